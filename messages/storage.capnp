@@ -37,7 +37,7 @@ struct VolumesPost {
 }
 struct VolumeSource {
   name        @0 :Text;
-  type        @1 :Text;          # copy
+  type        @1 :Text;          # copy, url
   pool        @2 :Text;
   project     @3 :Text;
   volumeOnly  @4 :Bool;
@@ -47,6 +47,8 @@ struct VolumeSource {
   operation   @8 :Text;
   secrets     @9 :List(Json.KeyValue) $Json.map;
   location   @10 :Text;
+  url        @11 :Text;          # of an ISO image that the server fetches
+  sha256     @12 :Text;          # what that must be; empty: whatever comes
 }
 struct VolumePut {
   config      @0 :List(Json.KeyValue) $Json.map;
