@@ -28,8 +28,9 @@ add_subdirectory(runtime)
 add_subdirectory(actors)
 add_subdirectory(gateway)
 add_subdirectory(cli)
+add_subdirectory(ui ui-build) # ui/ of the build folder is the page itself
 # What runs on a server, without tests, benchmarks and examples.
 add_custom_target(products DEPENDS trouped troupe troupe-lxc troupe-qemu troupe-agent troupe-syscalls troupe-proxy
-  troupe-fence troupe-unpack troupe-pack troupe-convert troupe-receive troupe-rsync troupe-sinks troupe-web)
+  troupe-fence troupe-unpack troupe-pack troupe-convert troupe-receive troupe-rsync troupe-sinks troupe-web web_ui)
 add_subdirectory(tests)
 add_subdirectory(examples)

@@ -1,0 +1,168 @@
+import type { Operation, Warning } from "../api/types";
+import { path } from "../api/urls";
+import { cancelText } from "../text/steps";
+import type { Change } from "./change";
+import { busLine, line, queryLine } from "./commands";
+import { changeOf, creation, memberThing, type Thing } from "./things";
+
+// Changes of trust, warnings, operations and the cluster. The server plans few of them, so each says what it does.
+
+export function trustToken(name: string, projects: string[]): Change {
+  const restricted = projects.length > 0;
+  const body = { name, type: "client", token: true, restricted, projects };
+  const flags = restricted ? ["--restricted", "--projects", projects.join(",")] : [];
+  return {
+    title: `Invite ${name}`,
+    method: "POST",
+    url: "/1.0/certificates",
+    body,
+    unplanned: `Whoever brings the token first may do everything ${restricted ? `in ${projects.join(", ")}` : "on this server"}.`,
+    commands: [line(undefined, "lxc", "config", "trust", "add", "--name", name, ...flags)],
+    bus: line(undefined, "troupe", "bus", "call", "auth.certificates.invite", JSON.stringify(body)),
+  };
+}
+
+export function certificateCreation(name: string, type: string, pem: string, projects: string[]): Change {
+  const certificate = pem.replace(/-----[A-Z ]+-----|\s/g, "");
+  const body = { name, type, certificate, restricted: projects.length > 0, projects };
+  return {
+    ...creation({ noun: "certificate", collection: "certificates", body, bus: "auth.certificates.create" }),
+    unplanned: "Whoever has this certificate's key is trusted from now on.",
+  };
+}
+
+export function identityToken(name: string, groups: string[]): Change {
+  const flags = groups.length > 0 ? ["--groups", groups.join(",")] : [];
+  return {
+    title: `Invite ${name}`,
+    method: "POST",
+    url: "/1.0/auth/identities/tls",
+    body: { name, groups, token: true },
+    unplanned: `Whoever brings the token first may do ${groups.length > 0 ? `what ${groups.join(", ")} may` : "nothing yet"}.`,
+    commands: [line(undefined, "troupe", "auth", "identity", "create", `tls/${name}`, ...flags)],
+    bus: busLine(undefined, "auth.identities.invite", { name, groups }),
+  };
+}
+
+export function groupCreation(name: string, description: string): Change {
+  return creation({ noun: "group", collection: "auth/groups", body: { name, description }, bus: "auth.groups.create" });
+}
+
+export function mappingCreation(name: string, groups: string[]): Change {
+  const collection = "auth/identity-provider-groups";
+  return creation({ noun: "mapping", collection, body: { name, groups }, bus: "auth.providerGroups.create" });
+}
+
+function warningThing({ uuid, type }: Warning): Thing {
+  return { noun: "warning", name: type, url: path`/1.0/warnings/${uuid}`, bus: `warning(${uuid})` };
+}
+
+export function acknowledging(warning: Warning): Change {
+  const body = { status: "acknowledged" };
+  return changeOf(warningThing(warning), {
+    title: `Acknowledge: ${warning.type}`,
+    method: "PUT",
+    body,
+    unplanned: "The warning stays in the list, and no longer counts as new.",
+    words: ["lxc", "warning", "acknowledge", warning.uuid],
+    call: ["update", body],
+  });
+}
+
+export function warningDeletion(warning: Warning): Change {
+  return changeOf(warningThing(warning), {
+    title: `Delete: ${warning.type}`,
+    method: "DELETE",
+    unplanned: "The warning comes again if its cause does.",
+    words: ["lxc", "warning", "delete", warning.uuid],
+    call: ["delete"],
+  });
+}
+
+export function cancelling({ id, description, cancel_effect, class: kind }: Operation): Change {
+  return {
+    title: `Cancel: ${description}`,
+    method: "DELETE",
+    url: path`/1.0/operations/${id}`,
+    unplanned: kind === "token" ? "The token is revoked." : cancelText[cancel_effect ?? "now"],
+    commands: [line(undefined, "lxc", "operation", "delete", id)],
+    bus: line(undefined, "troupe", "bus", "call", `operations.get(${id}).cancel`),
+  };
+}
+
+export function subscriptionDeletion(name: string): Change {
+  return {
+    title: `Delete subscription ${name}`,
+    method: "DELETE",
+    url: path`/1.0/events/subscriptions/${name}`,
+    unplanned: "The server forgets how far this reader has come.",
+    commands: [line(undefined, "troupe", "subscription", "delete", name)],
+    bus: busLine(undefined, "events.deleteDurable", { name }),
+  };
+}
+
+export function joinToken(name: string): Change {
+  return {
+    title: `Invite member ${name}`,
+    method: "POST",
+    url: "/1.0/cluster/members",
+    body: { server_name: name },
+    unplanned: "The server that brings the token first becomes a member, with all rights.",
+    commands: [line(undefined, "lxc", "cluster", "add", name)],
+    bus: line(undefined, "troupe", "bus", "call", "cluster.invite", JSON.stringify({ name })),
+  };
+}
+
+export function founding(name: string): Change {
+  const body = { server_name: name, enabled: true };
+  return {
+    title: `Found a cluster as ${name}`,
+    method: "PUT",
+    url: "/1.0/cluster",
+    body,
+    unplanned: "This server becomes the first member. Its instances go on running.",
+    commands: [line(undefined, "lxc", "cluster", "enable", name)],
+    bus: busLine(undefined, "cluster.enter", body),
+  };
+}
+
+const memberEffects = {
+  evacuate: "Its instances are moved or stopped, each as its key cluster.evacuate says, and it gets no new ones.",
+  restore: "Its instances come back and are started again.",
+};
+
+export function memberTurn(name: string, action: keyof typeof memberEffects): Change {
+  return changeOf(memberThing(name), {
+    title: `${action === "evacuate" ? "Evacuate" : "Restore"} ${name}`,
+    method: "POST",
+    below: "/state",
+    body: { action },
+    unplanned: memberEffects[action],
+    words: ["lxc", "cluster", action, name, "--force"],
+    call: [action],
+  });
+}
+
+export function memberRemoval(name: string, force: boolean): Change {
+  return changeOf(memberThing(name), {
+    title: `Remove member ${name}`,
+    method: "DELETE",
+    below: force ? "?force=1" : "",
+    unplanned: force
+      ? "The cluster forgets the member and all instances and volumes that are on it."
+      : "The member leaves the cluster. That is refused while it has instances or volumes.",
+    words: ["lxc", "cluster", "remove", name, force && "--force"],
+    call: ["remove", { force }],
+  });
+}
+
+export function memberGroupCreation(name: string, description: string, members: string[]): Change {
+  const request = { method: "POST", url: "/1.0/cluster/groups", body: { name, description, members } };
+  return {
+    ...request,
+    title: `Create cluster group ${name}`,
+    unplanned: `New instances can be sent to its members, by the target @${name}.`,
+    commands: [queryLine(request)],
+    bus: busLine(undefined, "cluster.createGroup", request.body),
+  };
+}

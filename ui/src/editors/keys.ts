@@ -1,0 +1,39 @@
+import type { KeyHelp } from "../api/types";
+import { session } from "../live/session";
+
+export interface Key extends KeyHelp {
+  name: string;
+  section: string;
+}
+
+/** The keys that the server explains for such a thing: "instance", "network-bridge", "storage-dir". */
+export function keysOf(entity: string, only?: string): Key[] {
+  const sections = Object.entries(session.value?.metadata.configs[entity] ?? {});
+  return sections
+    .filter(([section]) => !only || section === only)
+    .flatMap(([section, { keys }]) =>
+      keys.flatMap((one) => Object.entries(one).map(([name, help]) => ({ ...help, name, section }))),
+    );
+}
+
+/** What follows these words in the names of the entities: "network-" gives bridge, macvlan, … */
+export function kindsOf(beginning: string): string[] {
+  const all = Object.keys(session.value?.metadata.configs ?? {});
+  return all.filter((each) => each.startsWith(beginning)).map((each) => each.slice(beginning.length));
+}
+
+export const isOpen = (key: Key) => key.name.endsWith("*");
+
+/** Its own row, or that of a family such as user.*. */
+export function helpFor(keys: Key[], name: string): Key | undefined {
+  return (
+    keys.find((key) => key.name === name) ?? keys.find((key) => isOpen(key) && name.startsWith(key.name.slice(0, -1)))
+  );
+}
+
+export function choicesOf(key: Key | undefined): string[] | undefined {
+  if (key?.type === "bool") return ["true", "false"];
+  return /^One of: (.*)/.exec(key?.longdesc ?? "")?.[1]?.split(/[ ,]+/);
+}
+
+export const defaultOf = (key: Key | undefined) => key?.defaultdesc?.replaceAll("`", "");

@@ -1,0 +1,47 @@
+import { get } from "../api/http";
+import type { Group, Image, Member, MemberGroup, Network, Pool, Profile, Volume } from "../api/types";
+import { path, withQuery } from "../api/urls";
+import { about, Query, usage, useLive, useQuery } from "./query";
+import { clustered, withRights } from "./session";
+
+// The lists that several pages show or choose from, and the events that change them.
+
+const listed = (url: string, type: string, project?: string) =>
+  withRights(withQuery(url, { recursion: 1, project }), type);
+
+export const profileChanges = about("profile", "project", ...usage);
+export const networkChanges = about("network", "profile", "project", ...usage);
+export const poolChanges = about("storage", "profile", "image", "instance-snapshot", ...usage);
+
+export const useProfiles = (project: string) =>
+  useLive<Profile[]>(listed("/1.0/profiles", "profile", project), profileChanges);
+
+export const useNetworks = (project: string) =>
+  useLive<Network[]>(listed("/1.0/networks", "network", project), networkChanges);
+
+export const usePools = (project: string) =>
+  useLive<Pool[]>(listed("/1.0/storage-pools", "storage_pool", project), poolChanges);
+
+export const useImages = (project: string) =>
+  useLive<Image[]>(listed("/1.0/images", "image", project), about("image", "project"));
+
+export const useGroups = () => useLive<Group[]>(listed("/1.0/auth/groups", "group"), about("auth-group", "identity"));
+
+export const useMembers = () =>
+  useLive<Member[]>(clustered.value ? "/1.0/cluster/members?recursion=1" : undefined, about("cluster"));
+
+export const useMemberGroups = () =>
+  useLive<MemberGroup[]>(clustered.value ? "/1.0/cluster/groups?recursion=1" : undefined, about("cluster"));
+
+/** Pool by pool, since only there the server tells the caller's rights on each. */
+async function readVolumes(project: string) {
+  const pools = await get<Pool[]>(withQuery("/1.0/storage-pools", { recursion: 1, project }));
+  const of = ({ name }: Pool) =>
+    get<Volume[]>(listed(path`/1.0/storage-pools/${name}/volumes/custom`, "storage_volume", project));
+  const all = await Promise.all(pools.filter(({ status }) => status !== "Pending").map(of));
+  return { metadata: all.flat().filter(({ name }) => !name.includes("/")) };
+}
+
+/** The custom volumes of all pools, without their snapshots. */
+export const useVolumes = (project: string) =>
+  useQuery(project, () => new Query(() => readVolumes(project), poolChanges));

@@ -1,0 +1,100 @@
+import { signal } from "@preact/signals";
+import { useEffect, useMemo } from "preact/hooks";
+import { type ApiError, asApiError, send } from "../api/http";
+import type { ServerEvent } from "../api/types";
+import { connected, listen } from "./stream";
+
+export type Concerns = (event: ServerEvent) => boolean;
+
+const restMilliseconds = 150; // between two readings, however many events come
+const changesNothing = /-(retrieved|exec|console)$/;
+
+export const isChange = (action: string) => !changesNothing.test(action);
+
+/** Events whose action begins with one of these: "profile", "instance-snapshot". */
+export function about(...beginnings: string[]): Concerns {
+  return ({ type, metadata }) =>
+    type === "lifecycle" && isChange(metadata.action) && beginnings.some((each) => metadata.action.startsWith(each));
+}
+
+/** What changes who uses a profile, a network, a pool or a volume. */
+export const usage = ["created", "deleted", "updated", "renamed", "restored"].map((verb) => `instance-${verb}`);
+
+/** Something of the server that is read again whenever an event says that it may have changed. */
+export class Query<T> {
+  private readonly answer = signal<{ data?: T; etag?: string; error?: ApiError }>({});
+  private reading = false;
+  private outdated = false;
+  private stop?: () => void;
+
+  constructor(
+    private readonly read: () => Promise<{ metadata: T; etag?: string }>,
+    private readonly concerns: Concerns,
+  ) {}
+
+  get data(): T | undefined {
+    return this.answer.value.data;
+  }
+  get etag(): string {
+    return this.answer.value.etag ?? "";
+  }
+  get error(): ApiError | undefined {
+    return this.answer.value.error;
+  }
+
+  /** Returns what ends it. */
+  begin(): () => void {
+    const stop = listen({
+      event: (event) => this.concerns(event) && this.renew(),
+      back: () => this.renew(),
+    });
+    this.stop = stop;
+    this.renew();
+    return () => {
+      stop();
+      this.stop = undefined;
+    };
+  }
+
+  renew(): void {
+    this.outdated = true;
+    if (!this.reading) void this.keepReading();
+  }
+
+  private async keepReading(): Promise<void> {
+    this.reading = true;
+    while (this.outdated && this.stop) {
+      await connected(); // what changes after the reading must be heard
+      this.outdated = false;
+      await this.readOnce();
+      if (this.outdated) await new Promise((go) => setTimeout(go, restMilliseconds));
+    }
+    this.reading = false;
+  }
+
+  private async readOnce(): Promise<void> {
+    try {
+      const { metadata, etag } = await this.read();
+      this.answer.value = { data: metadata, etag };
+    } catch (problem) {
+      const error = asApiError(problem);
+      // What was read last stays while the server is away.
+      if (!error.unreachable || this.answer.peek().data === undefined) this.answer.value = { error };
+    }
+  }
+}
+
+export function queryOf<T>(url: string, concerns: Concerns): Query<T> {
+  return new Query(() => send<T>({ method: "GET", url }), concerns);
+}
+
+/** A query that lives as long as the component and the key. Without a key nothing is read. */
+export function useQuery<T>(key: string | undefined, make: (key: string) => Query<T>): Query<T> {
+  const query = useMemo(() => make(key ?? ""), [key]);
+  useEffect(() => (key === undefined ? undefined : query.begin()), [query]);
+  return query;
+}
+
+export function useLive<T>(url: string | undefined, concerns: Concerns): Query<T> {
+  return useQuery(url, (key) => queryOf<T>(key, concerns));
+}

@@ -1,0 +1,212 @@
+import { useSignal } from "@preact/signals";
+import type { Config, Devices, Profile } from "../../api/types";
+import type { Job } from "../../changes/change";
+import { withoutEmpty } from "../../changes/differences";
+import { instanceCreation, instanceImport } from "../../changes/instances";
+import { ConfigEditor } from "../../editors/config";
+import { part } from "../../editors/editor";
+import { keysOf } from "../../editors/keys";
+import { useInstances } from "../../live/instances";
+import { useMemberGroups, useMembers, useNetworks, usePools, useProfiles } from "../../live/lists";
+import { clustered } from "../../live/session";
+import { Review } from "../../review/review";
+import { freeInstanceName, sshKeys } from "../../text/names";
+import { typedSize } from "../../text/units";
+import { CheckField, ManyField, type Option, SelectField, TextField } from "../../widgets/fields";
+import { Page } from "../../widgets/page";
+import { go, href, project as shownProject } from "../../widgets/router";
+import { rootDisk } from "./facts";
+import { SetUpNotice } from "./set_up";
+import { type Origin, useOrigin } from "./source";
+
+const blank = { name: "", cpu: "", memory: "", disk: "", pool: "", network: "", user: "root", keys: "", target: "" };
+type Typed = typeof blank;
+
+function configOf({ cpu, memory, user, keys }: Typed, more: Config): Config {
+  const ssh = sshKeys(keys).map((key, at) => [`cloud-init.ssh-keys.key${at + 1}`, `${user.trim() || "root"}:${key}`]);
+  return withoutEmpty({
+    "limits.cpu": cpu.trim(),
+    "limits.memory": typedSize(memory),
+    ...Object.fromEntries(ssh),
+    ...more,
+  });
+}
+
+/** Only what is to be otherwise than the profiles say. */
+function devicesOf({ disk, pool, network }: Typed, given: Devices, firstPool: string): Devices {
+  const [rootName = "root", root] = rootDisk(given) ?? [];
+  const [card = "eth0"] = Object.entries(given).find(([, { type }]) => type === "nic") ?? [];
+  const own = withoutEmpty({
+    type: "disk",
+    path: "/",
+    pool: firstPool,
+    ...root,
+    ...withoutEmpty({ pool, size: typedSize(disk) }),
+  });
+  return {
+    ...((pool || disk.trim() || !root) && { [rootName]: own }),
+    ...(network && { [card]: { type: "nic", name: card, network } }),
+  };
+}
+
+function useForm(project: string) {
+  const all = useSignal(blank);
+  const instances = useInstances(project).data ?? [];
+  return {
+    field: (name: keyof Typed) => part(all, name),
+    values: all.value,
+    proposedName: (origin: Origin) =>
+      freeInstanceName(origin.word, (name) => instances.some((one) => one.name === name)),
+  };
+}
+
+function givenBy(chosen: string[], profiles: Profile[]): Devices {
+  return Object.assign({}, ...chosen.map((name) => profiles.find((one) => one.name === name)?.devices));
+}
+
+function CreateForm({ project }: { project: string }) {
+  const { field, values, proposedName } = useForm(project);
+  const [chosenProfiles, more, start] = [useSignal(["default"]), useSignal<Config>({}), useSignal(true)];
+  const [profiles, pools, networks] = [
+    useProfiles(project).data,
+    usePools(project).data ?? [],
+    useNetworks(project).data ?? [],
+  ];
+  const members = (useMembers().data ?? []).map(({ server_name }) => server_name);
+  const targets = [...members, ...(useMemberGroups().data ?? []).map(({ name }) => `@${name}`)];
+  const { fields, origin } = useOrigin(project, members.includes(values.target) ? values.target : undefined);
+  const made = typeof origin === "string" || origin instanceof File ? undefined : origin;
+  const name = values.name.trim() || (made ? proposedName(made) : "");
+  const isCopy = made?.source.type === "copy";
+
+  const jobs = (): Job[] | string => {
+    if (origin instanceof File) return [[instanceImport(origin, project, name, values.pool)]];
+    if (!made || !profiles) return made ? "Loading" : String(origin);
+    const { source, type, before = [] } = made;
+    if (clustered.value && before.length > 0 && !members.includes(values.target))
+      return "Choose the member: the ISO image has to be there, too.";
+    const given = givenBy(chosenProfiles.value, profiles);
+    const devices = isCopy && !values.pool ? {} : devicesOf(values, given, pools[0]?.name ?? "");
+    const config = configOf(values, more.value);
+    const starts = start.value && (source.type !== "none" || type === "virtual-machine");
+    const wish = {
+      name,
+      project,
+      type,
+      source,
+      config,
+      devices,
+      start: starts,
+      target: values.target || undefined,
+      ...(!isCopy && { profiles: chosenProfiles.value }),
+    };
+    const whole = instanceCreation({ ...wish, devices: { ...devices, ...made.devices } });
+    return [[...before, before.length > 0 ? { ...whole, plannedBody: instanceCreation(wish).body } : whole]];
+  };
+  const judged = () => {
+    try {
+      return jobs();
+    } catch (problem) {
+      return (problem as Error).message;
+    }
+  };
+  const proposed = judged();
+  const then = href(name ? ["instances", name, ...(made?.devices ? ["screen"] : [])] : ["instances"], project);
+  const unless = (words: string, names: string[]): Option[] => [["", words], ...names];
+
+  return (
+    <Review
+      verb={start.value && made ? "Create and start" : "Create"}
+      jobs={proposed}
+      onDone={(watched) => watched && go(then)}
+    >
+      {fields}
+      <TextField label="Name" of={field("name")} placeholder={name || "As the backup says"} />
+      {!(origin instanceof File) && (
+        <div class="row">
+          <TextField
+            label="Processors"
+            of={field("cpu")}
+            placeholder={made?.type === "virtual-machine" ? "1" : "all"}
+          />
+          <TextField
+            label="Memory"
+            of={field("memory")}
+            placeholder={made?.type === "virtual-machine" ? "1GiB" : "no limit"}
+          />
+          {!isCopy && (
+            <TextField
+              label="Disk"
+              of={field("disk")}
+              placeholder={made?.type === "virtual-machine" ? "10GiB" : "no limit"}
+            />
+          )}
+        </div>
+      )}
+      <div class="row">
+        <SelectField
+          label="Pool"
+          of={field("pool")}
+          options={unless(
+            "As the profiles say",
+            pools.map(({ name }) => name),
+          )}
+        />
+        {!(origin instanceof File) && !isCopy && (
+          <SelectField
+            label="Network"
+            of={field("network")}
+            options={unless(
+              "As the profiles say",
+              networks.filter(({ managed }) => managed).map(({ name }) => name),
+            )}
+          />
+        )}
+        {clustered.value && !(origin instanceof File) && (
+          <SelectField label="Member" of={field("target")} options={unless("Any", targets)} />
+        )}
+      </div>
+      {made?.source.type === "image" && (
+        <>
+          <TextField
+            label="SSH public key"
+            of={field("keys")}
+            rows={2}
+            placeholder="ssh-ed25519 AAAA…"
+            help="cloud-init adds it at the first start, so the image must have cloud-init."
+          />
+          {values.keys.trim() && <TextField label="For the user" of={field("user")} />}
+        </>
+      )}
+      {!(origin instanceof File) && (
+        <>
+          <details>
+            <summary>Profiles and more keys</summary>
+            <div class="stack">
+              {!isCopy && (
+                <ManyField label="Profiles" of={chosenProfiles} options={(profiles ?? []).map(({ name }) => name)} />
+              )}
+              <ConfigEditor
+                of={more}
+                keys={keysOf("instance")}
+                usual={["boot.autostart", "cloud-init.user-data", "security.nesting", "security.secureboot"]}
+              />
+            </div>
+          </details>
+          <CheckField label="Start it" of={start} />
+        </>
+      )}
+    </Review>
+  );
+}
+
+export function CreatePage() {
+  return (
+    <Page title="Create instance" within={["instances", "Instances"]}>
+      <SetUpNotice />
+      <div class="card">
+        <CreateForm project={shownProject.value} />
+      </div>
+    </Page>
+  );
+}

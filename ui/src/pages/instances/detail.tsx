@@ -1,0 +1,109 @@
+import type { ComponentChildren } from "preact";
+import type { Instance } from "../../api/types";
+import { instanceThing } from "../../changes/things";
+import { useInstance } from "../../live/instances";
+import type { Query } from "../../live/query";
+import { follows } from "../../live/stream";
+import { Actions, present } from "../../widgets/actions";
+import { Badge, Empty, Loaded, Notice } from "../../widgets/basics";
+import { hasDialog } from "../../widgets/dialog";
+import { targetOf } from "../../widgets/links";
+import { Page, type Tab, Tabs, useFollowRename } from "../../widgets/page";
+import { href, project as shownProject } from "../../widgets/router";
+import { KeptOperations, OperationCard, subjectOf, tasks } from "../activity/operations";
+import { Events, ofInstance } from "../activity/timeline";
+import { KeptList } from "../kept";
+import { actionsFor, mayDo, offspringActions } from "./actions";
+import { DisplayTab } from "./display";
+import { isMachine, isUp, runs } from "./facts";
+import { FilesTab } from "./files";
+import { LogsTab } from "./logs";
+import { Overview } from "./overview";
+import { InstanceSettings } from "./settings";
+import { TextTab } from "./terminal";
+
+function tabsOf(instance: Instance, query: Query<Instance>): Tab[] {
+  const [{ name, project }, thing] = [instance, instanceThing(instance)];
+  const can = (entitlement: string) => mayDo(entitlement, instance);
+  const starts = present(actionsFor(instance)).filter(({ label }) => label === "Start" || label === "Resume");
+  const down = (
+    <Empty title={`${name} is ${instance.status.toLowerCase()}`}>
+      <Actions of={starts} />
+    </Empty>
+  );
+  const whileUp = (content: ComponentChildren) => () => (runs(instance) ? content : down);
+  const snapshots = {
+    mayManage: can("can_manage_snapshots"),
+    mayRestore: can("can_edit"),
+    withMemory: isMachine(instance) && isUp(instance),
+  };
+  return [
+    ["Overview", () => <Overview instance={instance} />],
+    can("can_exec") && ["Terminal", whileUp(<TextTab instance={instance} kind="shell" />)],
+    can("can_access_console") && ["Console", whileUp(<TextTab instance={instance} kind="console" />)],
+    can("can_access_console") && isMachine(instance) && ["Screen", whileUp(<DisplayTab instance={instance} />)],
+    ["Configuration", () => <InstanceSettings instance={instance} query={query} shows="keys" />],
+    ["Devices", () => <InstanceSettings instance={instance} query={query} shows="devices" />],
+    [
+      "Snapshots",
+      () => (
+        <KeptList
+          thing={thing}
+          kind="snapshots"
+          {...snapshots}
+          more={(one) => offspringActions(project, `${name}/${one}`)}
+        />
+      ),
+    ],
+    can("can_manage_backups") && ["Backups", () => <KeptList thing={thing} kind="backups" mayManage />],
+    can("can_access_files") && ["Files", () => <FilesTab instance={instance} />],
+    ["Logs", () => <LogsTab instance={instance} />],
+    follows(project) && ["Timeline", () => <Events choice={ofInstance(project, name)} named={false} />],
+    ["Operations", () => <KeptOperations project={project} entity={`instance/${project}/${name}`} />],
+  ];
+}
+
+/** What anybody has asked of the instance, while it takes its time. */
+function AtWork({ name, project }: { name: string; project: string }) {
+  const own = tasks().filter((one) => {
+    const target = targetOf(subjectOf(one) ?? "");
+    return target.kind === "instance" && target.name === name && target.project === project;
+  });
+  return (
+    <>
+      {!hasDialog() &&
+        own.map((one) => (
+          <div key={one.id} class="late">
+            <OperationCard operation={one} />
+          </div>
+        ))}
+    </>
+  );
+}
+
+export function InstancePage({ name }: { name: string }) {
+  const project = shownProject.value;
+  const query = useInstance(project, name);
+  useFollowRename("instance", name, project);
+  const instance = query.data;
+  const gone = query.error?.status === 404;
+  return (
+    <Page
+      title={name}
+      within={["instances", "Instances"]}
+      beside={instance && <Badge text={instance.status} />}
+      actions={instance && actionsFor(instance, href(["instances"]))}
+      buttons={2}
+    >
+      {gone ? (
+        <>
+          <Notice>There is no instance of this name in project {project}.</Notice>
+          {follows(project) && <Events choice={ofInstance(project, name)} named={false} />}
+        </>
+      ) : (
+        <Loaded from={query}>{(one) => <Tabs at={["instances", name]} of={tabsOf(one, query)} />}</Loaded>
+      )}
+      <AtWork name={name} project={project} />
+    </Page>
+  );
+}

@@ -1,0 +1,70 @@
+import { useSignal } from "@preact/signals";
+import type { Profile } from "../../api/types";
+import { networkCreation, poolCreation } from "../../changes/resources";
+import { profileThing, update } from "../../changes/things";
+import { useNetworks, usePools } from "../../live/lists";
+import { about, useLive } from "../../live/query";
+import { clustered, session } from "../../live/session";
+import { ReviewDialog } from "../../review/review";
+import { ActionButton } from "../../widgets/actions";
+import { Notice } from "../../widgets/basics";
+import { openDialog } from "../../widgets/dialog";
+import { firstUnlessChosen, SelectField, TextField } from "../../widgets/fields";
+import { storageDrivers } from "../storage/pools";
+
+function SetUpForm() {
+  const driver = firstUnlessChosen(useSignal("btrfs"), storageDrivers());
+  const bridge = useSignal("troupebr0");
+  const networks = useNetworks("default").data;
+  const profile = useLive<Profile>("/1.0/profiles/default", about("profile"));
+  const jobs = () => {
+    if (!profile.data || !networks) return "Loading";
+    const { description, config, devices } = profile.data;
+    const network = bridge.value.trim();
+    const isThere = networks.some(({ name, managed }) => managed && name === network);
+    const added = {
+      root: { type: "disk", path: "/", pool: "default" },
+      ...(network && { eth0: { type: "nic", name: "eth0", network } }),
+    };
+    const filled = update(
+      profileThing("default", "default"),
+      { description, config, devices },
+      { description, config, devices: { ...added, ...devices } },
+      profile.etag,
+    );
+    return [
+      [
+        ...poolCreation("default", driver.value, {}, []),
+        ...(network && !isThere ? networkCreation("default", network, "bridge", {}, []) : []),
+        { ...filled, unplanned: "New instances get these devices." },
+      ],
+    ];
+  };
+  return (
+    <ReviewDialog title="Set up this server" verb="Set up" jobs={jobs()}>
+      <SelectField
+        label="Storage"
+        of={driver}
+        options={storageDrivers()}
+        help="On btrfs copies and snapshots take no time. A dir pool works everywhere."
+      />
+      <TextField
+        label="Bridge"
+        of={bridge}
+        help="A private network with addresses, names and a way out. Empty: none."
+      />
+    </ReviewDialog>
+  );
+}
+
+/** For a server on which `troupe init` has not run. */
+export function SetUpNotice() {
+  const pools = usePools("default").data;
+  if (pools?.length !== 0 || session.value?.rights !== "all" || clustered.value) return null;
+  return (
+    <Notice tone="busy">
+      <p>This server has no storage pool yet, so instances have nowhere to be.</p>
+      <ActionButton action={{ label: "Set up storage and network", run: () => openDialog(<SetUpForm />) }} />
+    </Notice>
+  );
+}

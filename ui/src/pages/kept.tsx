@@ -1,0 +1,148 @@
+import { useSignal } from "@preact/signals";
+import { Archive, Camera, Download, History, Pencil, Trash2 } from "lucide-preact";
+import type { Kept } from "../api/types";
+import { path } from "../api/urls";
+import { backingUp, type KeptKind, keptDeletion, keptRenaming, restoring, snapshotting } from "../changes/kept";
+import { type Thing, urlOf } from "../changes/things";
+import { about, useLive } from "../live/query";
+import { propose, ReviewDialog } from "../review/review";
+import { askName } from "../review/usual_actions";
+import { type Action, Actions, type Offered } from "../widgets/actions";
+import { Empty, Loaded, When } from "../widgets/basics";
+import { openDialog } from "../widgets/dialog";
+import { download } from "../widgets/download";
+import { CheckField, SelectField, TextField } from "../widgets/fields";
+import { type Column, Table } from "../widgets/table";
+
+// The snapshots and backups of an instance or a custom volume.
+
+const lifetimes: [days: string, label: string][] = [
+  ["1", "A day"],
+  ["7", "A week"],
+  ["30", "30 days"],
+  ["365", "A year"],
+];
+
+function KeepForm({ thing, kind, withMemory }: { thing: Thing; kind: KeptKind; withMemory?: boolean }) {
+  const [name, days, flag, opened] = [useSignal(""), useSignal(""), useSignal(false), useSignal(Date.now())];
+  const expires = days.value ? new Date(opened.value + Number(days.value) * 86_400_000).toISOString() : undefined;
+  const change = (kind === "snapshots" ? snapshotting : backingUp)(thing, name.value.trim(), flag.value, expires);
+  return (
+    <ReviewDialog title={change.title} verb={kind === "snapshots" ? "Take snapshot" : "Back up"} jobs={[[change]]}>
+      <TextField label="Name" of={name} help="The server chooses one if this is empty." />
+      <SelectField
+        label="Keep it for"
+        of={days}
+        options={[["", kind === "snapshots" ? "As snapshots.expiry says" : "Ever"], ...lifetimes]}
+      />
+      {kind === "backups" && <CheckField label="Leave out the snapshots" of={flag} />}
+      {withMemory && <CheckField label="With the machine's memory" of={flag} help="Needs migration.stateful=true." />}
+    </ReviewDialog>
+  );
+}
+
+export function snapshotAction(thing: Thing, withMemory = false): Action {
+  return {
+    label: "Take snapshot",
+    icon: Camera,
+    run: () => openDialog(<KeepForm thing={thing} kind="snapshots" withMemory={withMemory} />),
+  };
+}
+
+const backupAction = (thing: Thing): Action => ({
+  label: "Back up",
+  icon: Archive,
+  run: () => openDialog(<KeepForm thing={thing} kind="backups" />),
+});
+
+const shortName = ({ name }: Kept) => name.slice(name.lastIndexOf("/") + 1);
+
+const columns: Column<Kept>[] = [
+  {
+    title: "Name",
+    value: shortName,
+    cell: (one) => (
+      <>
+        {shortName(one)} {one.stateful && <span class="faint">with memory</span>}
+      </>
+    ),
+  },
+  { title: "Made", value: (one) => Date.parse(one.created_at), cell: (one) => <When time={one.created_at} /> },
+  {
+    title: "Expires",
+    value: (one) => Date.parse(one.expires_at),
+    cell: (one) => <When time={one.expires_at} never="never" />,
+    minor: true,
+  },
+];
+
+interface Props {
+  thing: Thing;
+  kind: KeptKind;
+  mayManage: boolean;
+  mayRestore?: boolean;
+  withMemory?: boolean;
+  more?: (name: string) => Offered[];
+}
+
+export function KeptList({ thing, kind, mayManage, mayRestore, withMemory, more }: Props) {
+  const beginning = `${thing.noun === "volume" ? "storage-volume" : "instance"}-${kind.slice(0, -1)}`;
+  const list = useLive<Kept[]>(urlOf(thing, `/${kind}?recursion=1`), about(beginning));
+  const selected = useSignal<ReadonlySet<string>>(new Set());
+  const chosen = (list.data ?? []).map(shortName).filter((name) => selected.value.has(name));
+  const remove = (names: string[], label: string): Action => ({
+    label,
+    icon: Trash2,
+    danger: true,
+    run: () =>
+      propose(
+        "Delete",
+        names.map((name) => [keptDeletion(thing, kind, name)]),
+        { danger: true },
+      ),
+  });
+  const actions = (one: Kept): Offered[] => {
+    const name = shortName(one);
+    const naming = {
+      title: `Rename ${name}`,
+      verb: "Rename",
+      was: name,
+      change: (to: string) => keptRenaming(thing, kind, name, to),
+    };
+    return [
+      mayRestore && {
+        label: "Restore",
+        icon: History,
+        run: () => propose("Restore", [[restoring(thing, name, one.stateful ?? false)]], { danger: true }),
+      },
+      kind === "backups" && {
+        label: "Download",
+        icon: Download,
+        run: () => download(urlOf(thing, path`/backups/${name}/export`)),
+      },
+      ...(more?.(name) ?? []),
+      mayManage && { label: "Rename", icon: Pencil, run: () => askName(naming) },
+      mayManage && remove([name], "Delete"),
+    ];
+  };
+  const make = { ...(kind === "snapshots" ? snapshotAction(thing, withMemory) : backupAction(thing)), primary: true };
+  return (
+    <>
+      {mayManage && <Actions of={[make, chosen.length > 0 && remove(chosen, `Delete ${chosen.length}`)]} />}
+      <Loaded from={list}>
+        {(rows) => (
+          <Table
+            label={kind}
+            rows={rows}
+            columns={columns}
+            keyOf={shortName}
+            firstOrder="-Made"
+            selected={mayManage ? selected : undefined}
+            actions={actions}
+            empty={<Empty title={`No ${kind} yet`} />}
+          />
+        )}
+      </Loaded>
+    </>
+  );
+}

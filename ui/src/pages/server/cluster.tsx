@@ -1,0 +1,251 @@
+import { useSignal } from "@preact/signals";
+import { LogIn, LogOut, Network, Plus, Ticket, Trash2 } from "lucide-preact";
+import type { Member, MemberGroup } from "../../api/types";
+import { founding, joinToken, memberGroupCreation, memberRemoval, memberTurn } from "../../changes/server";
+import { memberGroupThing, memberThing } from "../../changes/things";
+import { ConfigEditor } from "../../editors/config";
+import { Editor, part } from "../../editors/editor";
+import { keysOf } from "../../editors/keys";
+import { allProjects, useInstances } from "../../live/instances";
+import { useMemberGroups, useMembers } from "../../live/lists";
+import { about, useLive } from "../../live/query";
+import { clustered, mayOnServer, session } from "../../live/session";
+import { propose, ReviewDialog } from "../../review/review";
+import { askName, deleteAction, renameAction } from "../../review/usual_actions";
+import { ActionButton, type Offered } from "../../widgets/actions";
+import { Badge, Card, Copyable, Empty, Facts, Loaded } from "../../widgets/basics";
+import { openDialog } from "../../widgets/dialog";
+import { CheckField, ManyField, TextField } from "../../widgets/fields";
+import { Page, Tabs, useFollowRename } from "../../widgets/page";
+import { href } from "../../widgets/router";
+import { Table } from "../../widgets/table";
+import { descriptionColumn } from "../columns";
+import { OpenTokens } from "./certificates";
+import { type Issued, issuedToken } from "./token";
+
+function InviteForm() {
+  const name = useSignal("");
+  const typed = name.value.trim();
+  const result = (answer: unknown) => (
+    <div class="stack">
+      <p>This is shown once. On the new server:</p>
+      <Copyable
+        label="the command"
+        text={`troupe cluster join ${issuedToken({ server_name: typed }, answer as Issued)}`}
+      />
+    </div>
+  );
+  return (
+    <ReviewDialog
+      title="Add a member"
+      verb="Make token"
+      jobs={typed ? [[joinToken(typed)]] : "Give it a name."}
+      result={result}
+    >
+      <TextField label="Name" of={name} />
+    </ReviewDialog>
+  );
+}
+
+function GroupForm() {
+  const [name, description, members] = [useSignal(""), useSignal(""), useSignal<string[]>([])];
+  const typed = name.value.trim();
+  return (
+    <ReviewDialog
+      title="Create cluster group"
+      verb="Create"
+      jobs={typed ? [[memberGroupCreation(typed, description.value, members.value)]] : "Give it a name."}
+    >
+      <TextField label="Name" of={name} />
+      <TextField label="Description" of={description} />
+      <ManyField
+        label="Members"
+        of={members}
+        options={(useMembers().data ?? []).map(({ server_name }) => server_name)}
+      />
+    </ReviewDialog>
+  );
+}
+
+function RemoveForm({ name }: { name: string }) {
+  const force = useSignal(false);
+  const option = <CheckField label="By force: the member is lost for good" of={force} />;
+  return (
+    <ReviewDialog
+      title={`Remove member ${name}`}
+      verb="Remove"
+      jobs={[[memberRemoval(name, force.value)]]}
+      option={option}
+      danger
+    />
+  );
+}
+
+function memberActions({ server_name: name, status }: Member): Offered[] {
+  if (!mayOnServer("can_edit")) return [];
+  return [
+    status === "Evacuated"
+      ? { label: "Restore", icon: LogIn, run: () => propose("Restore", [[memberTurn(name, "restore")]]) }
+      : {
+          label: "Evacuate",
+          icon: LogOut,
+          run: () => propose("Evacuate", [[memberTurn(name, "evacuate")]], { danger: true }),
+        },
+    renameAction(memberThing(name)),
+    { label: "Remove", icon: Trash2, danger: true, run: () => openDialog(<RemoveForm name={name} />) },
+  ];
+}
+
+const instancesOn = (name: string) => href(["instances"], allProjects, { q: `member:${name}` });
+
+function Members() {
+  const instances = useInstances(allProjects).data ?? [];
+  const held = ({ server_name }: Member) => instances.filter(({ location }) => location === server_name).length;
+  return (
+    <>
+      <Loaded from={useMembers()}>
+        {(rows) => (
+          <Table<Member>
+            label="Members"
+            rows={rows}
+            keyOf={({ server_name }) => server_name}
+            columns={[
+              {
+                title: "Name",
+                value: (one) => one.server_name,
+                cell: (one) => (
+                  <a class="named" href={href(["cluster", "members", one.server_name])}>
+                    {one.server_name}
+                  </a>
+                ),
+              },
+              { title: "Status", value: (one) => one.status, cell: (one) => <Badge text={one.status} /> },
+              { title: "Instances", value: held, look: "number" },
+              { title: "Roles", value: (one) => one.roles.join(", "), minor: true },
+              { title: "Groups", value: (one) => one.groups.join(", "), minor: true },
+              { title: "Address", value: (one) => one.url, look: "code", minor: true },
+            ]}
+            actions={memberActions}
+            empty={null}
+          />
+        )}
+      </Loaded>
+      <OpenTokens nameOf={({ serverName }) => serverName} />
+    </>
+  );
+}
+
+function Groups() {
+  const actions = ({ name }: MemberGroup) =>
+    mayOnServer("can_edit") && name !== "default"
+      ? [renameAction(memberGroupThing(name)), deleteAction(memberGroupThing(name))]
+      : [];
+  return (
+    <Loaded from={useMemberGroups()}>
+      {(rows) => (
+        <Table<MemberGroup>
+          label="Cluster groups"
+          rows={rows}
+          keyOf={({ name }) => name}
+          columns={[
+            { title: "Name", value: ({ name }) => name },
+            { title: "Members", value: ({ members }) => members.join(", ") },
+            descriptionColumn,
+          ]}
+          actions={actions}
+          empty={null}
+        />
+      )}
+    </Loaded>
+  );
+}
+
+function Alone() {
+  const naming = { title: "Found a cluster", verb: "Found", label: "This server's name in it", change: founding };
+  return (
+    <Empty title="This server is in no cluster">
+      <p>It can become the first member of one. Other servers then join with a token.</p>
+      {session.value?.rights === "all" && (
+        <ActionButton action={{ label: "Found a cluster", icon: Network, run: () => askName(naming) }} />
+      )}
+    </Empty>
+  );
+}
+
+export function ClusterPage() {
+  const actions = [
+    clustered.value &&
+      mayOnServer("can_edit") && { label: "Create group", icon: Plus, run: () => openDialog(<GroupForm />) },
+    clustered.value &&
+      mayOnServer("admin") && {
+        label: "Add member",
+        icon: Ticket,
+        primary: true,
+        run: () => openDialog(<InviteForm />),
+      },
+  ];
+  return (
+    <Page title="Cluster" actions={actions}>
+      {clustered.value ? (
+        <Tabs
+          at={["cluster"]}
+          of={[
+            ["Members", () => <Members />],
+            ["Groups", () => <Groups />],
+          ]}
+        />
+      ) : (
+        <Alone />
+      )}
+    </Page>
+  );
+}
+
+export function MemberPage({ name }: { name: string }) {
+  const thing = memberThing(name);
+  const query = useLive<Member>(thing.url, about("cluster"));
+  const groups = (useMemberGroups().data ?? []).map((one) => one.name);
+  useFollowRename("cluster-member", name, undefined, 2);
+  const member = query.data;
+  const writable = ({ description, failure_domain, roles, groups, config }: Member) => ({
+    description,
+    failure_domain,
+    roles,
+    groups,
+    config,
+  });
+  return (
+    <Page
+      title={name}
+      within={["cluster", "Cluster"]}
+      beside={member && <Badge text={member.status} />}
+      actions={member && memberActions(member)}
+    >
+      {member && (
+        <Card title="General">
+          <Facts
+            of={{
+              Says: member.message,
+              Address: member.url,
+              Roles: member.roles.join(", "),
+              Architecture: member.architecture,
+              Instances: <a href={instancesOn(name)}>Those on {name}</a>,
+            }}
+          />
+        </Card>
+      )}
+      <Editor thing={thing} query={query} writable={writable} mayEdit={mayOnServer("can_edit")}>
+        {(draft) => (
+          <>
+            <div class="row">
+              <TextField label="Description" of={part(draft, "description")} />
+              <TextField label="Failure domain" of={part(draft, "failure_domain")} />
+            </div>
+            <ManyField label="Groups" of={part(draft, "groups")} options={groups} />
+            <ConfigEditor of={part(draft, "config")} keys={keysOf("cluster")} usual={["scheduler.instance"]} />
+          </>
+        )}
+      </Editor>
+    </Page>
+  );
+}

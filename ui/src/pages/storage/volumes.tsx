@@ -1,0 +1,136 @@
+import { Copy, MoveRight, Plug, Plus } from "lucide-preact";
+import type { Volume } from "../../api/types";
+import { urlOf, volumeThing } from "../../changes/things";
+import { keysOf } from "../../editors/keys";
+import { Settings } from "../../editors/settings";
+import { poolChanges, usePools, useVolumes } from "../../live/lists";
+import { useLive } from "../../live/query";
+import { clustered, may, mayInProject, withRights } from "../../live/session";
+import { deleteAction, renameAction } from "../../review/usual_actions";
+import type { Offered } from "../../widgets/actions";
+import { Badge, Empty, Loaded } from "../../widgets/basics";
+import { openDialog } from "../../widgets/dialog";
+import { UsedBy } from "../../widgets/links";
+import { Page, Tabs, useFollowRename } from "../../widgets/page";
+import { href, parameter, project } from "../../widgets/router";
+import { type Column, Table } from "../../widgets/table";
+import { descriptionColumn, usedColumn } from "../columns";
+import { KeptList } from "../kept";
+import { AttachForm, CopyForm, CreateForm, MoveForm } from "./volume_forms";
+
+const kinds: Record<string, string> = { filesystem: "File system", block: "Disk", iso: "ISO image" };
+const thingOf = ({ pool, name, location }: Volume) => volumeThing(pool, name, project.value, location);
+const mayDo = (entitlement: string, volume: Volume) => may(entitlement, "storage_volume", volume);
+
+function actionsFor(volume: Volume, then?: string): Offered[] {
+  const [thing, mayEdit] = [thingOf(volume), mayDo("can_edit", volume)];
+  return [
+    { label: "Attach", icon: Plug, run: () => openDialog(<AttachForm volume={volume} />) },
+    mayInProject("can_create_storage_volumes", project.value) && {
+      label: "Copy",
+      icon: Copy,
+      run: () => openDialog(<CopyForm volume={volume} thing={thing} />),
+    },
+    mayEdit && { label: "Move", icon: MoveRight, run: () => openDialog(<MoveForm volume={volume} thing={thing} />) },
+    mayEdit && renameAction(thing),
+    mayDo("can_delete", volume) && deleteAction(thing, then),
+  ];
+}
+
+const columns: Column<Volume>[] = [
+  {
+    title: "Name",
+    value: ({ name }) => name,
+    cell: (one) => (
+      <a class="named" href={href(["volumes", one.pool, one.name], project.value, { member: thingOf(one).member })}>
+        {one.name}
+      </a>
+    ),
+  },
+  { title: "Kind", value: (one) => kinds[one.content_type] ?? one.content_type },
+  { title: "Pool", value: (one) => (clustered.value ? `${one.pool} on ${one.location}` : one.pool), minor: true },
+  { title: "Size", value: ({ config }) => config.size ?? "", minor: true },
+  descriptionColumn,
+  { ...usedColumn, minor: true },
+];
+
+export function VolumesPage() {
+  const create = { label: "Create volume", icon: Plus, primary: true, run: () => openDialog(<CreateForm />) };
+  const none = (
+    <Empty title="No volumes yet">A volume holds files, a disk or an ISO image, and belongs to no instance.</Empty>
+  );
+  return (
+    <Page title="Volumes" actions={[mayInProject("can_create_storage_volumes", project.value) && create]}>
+      <Loaded from={useVolumes(project.value)}>
+        {(rows) => (
+          <Table
+            label="Volumes"
+            rows={rows}
+            keyOf={(one) => urlOf(thingOf(one))}
+            nameOf={({ name }) => name}
+            columns={columns}
+            actions={actionsFor}
+            empty={none}
+          />
+        )}
+      </Loaded>
+    </Page>
+  );
+}
+
+export function VolumePage({ pool, name }: { pool: string; name: string }) {
+  const thing = volumeThing(pool, name, project.value, parameter("member"));
+  const query = useLive<Volume>(withRights(urlOf(thing), "storage_volume"), poolChanges);
+  const driver = usePools(project.value).data?.find((one) => one.name === pool)?.driver;
+  useFollowRename("storage-volume", name, undefined, 2);
+  const beside = query.data && <Badge text={`${kinds[query.data.content_type]} in ${pool}`} />;
+  return (
+    <Page
+      title={name}
+      within={["volumes", "Volumes"]}
+      beside={beside}
+      actions={query.data && actionsFor(query.data, href(["volumes"]))}
+      buttons={2}
+    >
+      <Loaded from={query}>
+        {(one) => (
+          <Tabs
+            at={["volumes", pool, name]}
+            keep={{ member: thing.member }}
+            of={[
+              [
+                "Configuration",
+                () => (
+                  <Settings
+                    thing={thing}
+                    query={query}
+                    keys={keysOf(`storage-${driver}`, "volume-conf")}
+                    usual={["size", "snapshots.schedule"]}
+                    mayEdit={mayDo("can_edit", one)}
+                  />
+                ),
+              ],
+              one.content_type !== "iso" && [
+                "Snapshots",
+                () => (
+                  <KeptList
+                    thing={thing}
+                    kind="snapshots"
+                    mayManage={mayDo("can_manage_snapshots", one)}
+                    mayRestore={mayDo("can_edit", one)}
+                  />
+                ),
+              ],
+              one.content_type !== "iso" &&
+                mayDo("can_manage_backups", one) && [
+                  "Backups",
+                  () => <KeptList thing={thing} kind="backups" mayManage />,
+                ],
+              ["Used by", () => <UsedBy urls={one.used_by} />],
+            ]}
+          />
+        )}
+      </Loaded>
+    </Page>
+  );
+}

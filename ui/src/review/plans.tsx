@@ -1,0 +1,78 @@
+import { useRef } from "preact/hooks";
+import type { Plan } from "../api/types";
+import type { Change, Job } from "../changes/change";
+import type { Difference } from "../changes/differences";
+import { planOf } from "../changes/run";
+import { about, Query, useQuery } from "../live/query";
+import { Notice } from "../widgets/basics";
+import { Steps } from "./steps";
+
+/** For each change of each job. */
+export type Plans = (Plan | undefined)[][];
+
+const replannedMax = 10; // jobs; the plans of so many are made anew whenever anything changes
+
+/** `fresh`: the plans are of these very jobs. Until they are, the last ones stay, so that nothing flickers while one types. */
+export function usePlans(jobs: Job[] | undefined): { plans?: Plans; fresh: boolean } {
+  const key = jobs && JSON.stringify(jobs);
+  const newest = useRef(key);
+  const last = useRef<Plans>();
+  newest.current = key;
+  const query = useQuery(key, () => {
+    const plan = (change: Change) => planOf(change, () => newest.current === key);
+    const read = async () => ({ metadata: await Promise.all((jobs ?? []).map((job) => Promise.all(job.map(plan)))) });
+    return new Query(read, (jobs?.length ?? 0) <= replannedMax ? about("") : () => false);
+  });
+  last.current = query.data ?? last.current;
+  return { plans: last.current, fresh: jobs !== undefined && query.data !== undefined };
+}
+
+export const refusalsOf = (plans: (Plan | undefined)[] = []) =>
+  plans.flatMap((plan) => plan?.restrictions ?? []).map(({ message }) => message);
+
+function shown(value: unknown): string {
+  if (Array.isArray(value)) return value.map(shown).join(Object(value[0]) === value[0] ? "\n" : ", ") || "none";
+  if (typeof value !== "object" || value === null) return String(value) || "empty";
+  return Object.entries(value)
+    .map(([key, each]) => `${key}=${each}`)
+    .join(" ");
+}
+
+function DifferenceLine({ path: [first, ...rest], before, after }: Difference) {
+  return (
+    <li>
+      <code>{(first === "config" && rest.length > 0 ? rest : [first, ...rest]).join(" ")}</code>
+      {before !== undefined && (
+        <del>
+          <span class="unseen">was </span>
+          {shown(before)}
+        </del>
+      )}
+      {after !== undefined && (
+        <ins>
+          <span class="unseen">becomes </span>
+          {shown(after)}
+        </ins>
+      )}
+    </li>
+  );
+}
+
+export function ChangePlan({ change, plan, titled }: { change: Change; plan?: Plan; titled: boolean }) {
+  return (
+    <div class="plan">
+      {titled && <strong>{change.title}</strong>}
+      {change.differences && <ul class="differences">{change.differences.map(DifferenceLine)}</ul>}
+      {change.unplanned && <p>{change.unplanned}</p>}
+      {plan?.possible && <Steps steps={plan.steps} committed={false} />}
+      {plan && plan.at_restart.length > 0 && (
+        <Notice tone="busy">At the next start only: {plan.at_restart.join(", ")}</Notice>
+      )}
+      {refusalsOf([plan]).map((message) => (
+        <Notice key={message} tone="bad">
+          {message}
+        </Notice>
+      ))}
+    </div>
+  );
+}

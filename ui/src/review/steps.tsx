@@ -1,0 +1,99 @@
+import { Check, Circle, CircleAlert, Undo2 } from "lucide-preact";
+import type { Operation, Step } from "../api/types";
+import { Run } from "../changes/run";
+import { cancelling } from "../changes/server";
+import { isOver } from "../live/operations";
+import { cancelText, stepText } from "../text/steps";
+import { duration, moment, size, sizeRate } from "../text/units";
+import { Meter, Spinner } from "../widgets/basics";
+import { tell } from "../widgets/toasts";
+
+function Mark({ state }: { state: string }) {
+  if (state === "running") return <Spinner />;
+  if (state === "done") return <Check />;
+  if (state === "undone") return <Undo2 />;
+  return state === "planned" ? <Circle /> : <CircleAlert />;
+}
+
+export function Amount({
+  label,
+  done = 0,
+  total = 0,
+  rate = 0,
+}: {
+  label: string;
+  done?: number;
+  total?: number;
+  rate?: number;
+}) {
+  const left = rate > 0 && total > done ? `${duration(((total - done) / rate) * 1000)} left` : "";
+  const text = [total ? `${size(done)} of ${size(total)}` : size(done), rate > 0 && sizeRate(rate), left]
+    .filter(Boolean)
+    .join(" · ");
+  return total ? <Meter label={label} used={done} total={total} text={text} /> : <small>{text}</small>;
+}
+
+function StepLine({ step }: { step: Step }) {
+  const [began, ended] = [moment(step.started_at), moment(step.ended_at)];
+  return (
+    <li class={step.state}>
+      <Mark state={step.state} />
+      <div>
+        {stepText(step)}
+        {step.state !== "planned" && <span class="unseen"> ({step.state})</span>}
+        {began && ended && ended >= began && <span class="faint"> {duration(ended - began)}</span>}
+        {step.undo && <small>If it fails: {step.undo}</small>}
+        {step.unit === "bytes" && <Amount label={stepText(step)} {...step} />}
+        {step.problem && <small class="problem">{step.problem}</small>}
+      </div>
+    </li>
+  );
+}
+
+/** The steps before the commit, the commit, and the steps after it. */
+export function Steps({ steps, committed }: { steps: Step[]; committed: boolean }) {
+  const lines = (after: boolean) => steps.map((step, at) => step.after === after && <StepLine key={at} step={step} />);
+  const state = committed ? "done" : "planned";
+  return (
+    <ol class="steps">
+      {lines(false)}
+      <li class={state}>
+        <Mark state={state} />
+        <div>
+          Record the change
+          {!committed && steps.some(({ after }) => after) && <small>From here on it only goes forward</small>}
+        </div>
+      </li>
+      {lines(true)}
+    </ol>
+  );
+}
+
+/** The button stands beside the words for what it does, so it needs no dialog. */
+function Cancel({ operation }: { operation: Operation }) {
+  const cancel = async () => {
+    const { error } = await new Run([cancelling(operation)]).ended;
+    if (error) tell(error, true);
+  };
+  return (
+    <div class="cancel">
+      <button type="button" class="warn" onClick={cancel}>
+        Cancel the operation
+      </button>
+      <small>{cancelling(operation).unplanned}</small>
+    </div>
+  );
+}
+
+export function OperationSteps({ operation }: { operation: Operation }) {
+  const steps = operation.steps ?? [];
+  const committed = operation.status_code === 200 || steps.some(({ after, state }) => after && state !== "planned");
+  const runs = !isOver(operation);
+  return (
+    <>
+      {operation.class === "task" && (steps.length > 0 || committed) && <Steps steps={steps} committed={committed} />}
+      {runs && operation.may_cancel && <Cancel operation={operation} />}
+      {runs && !operation.may_cancel && operation.class === "task" && <small>{cancelText.no}</small>}
+    </>
+  );
+}

@@ -1,0 +1,173 @@
+import { signal } from "@preact/signals";
+import { FitAddon } from "@xterm/addon-fit";
+import { Terminal } from "@xterm/xterm";
+import { asApiError, get, request, send } from "../api/http";
+import type { Operation } from "../api/types";
+import { path } from "../api/urls";
+import { instanceThing, type Named, urlOf } from "../changes/things";
+import { isOver } from "../live/operations";
+import { answersAgain } from "../live/stream";
+import { type ScreenState, type Secrets, streamOf } from "./streams";
+import { strictDocument } from "./strict_document";
+
+const shell = ["sh", "-c", "command -v bash >/dev/null && exec bash -l; exec sh -l"];
+const reattachesMax = 3; // in a row, without anything said in between
+
+/** A shell in an instance, or its text console. It goes on while other pages are shown. */
+export class TextScreen {
+  readonly element = document.createElement("div");
+  readonly state = signal<ScreenState>("connecting");
+  readonly title = signal("");
+  readonly reason = signal("");
+  private readonly styles = strictDocument();
+  private readonly fitter = new FitAddon();
+  private readonly terminal = new Terminal({
+    documentOverride: this.styles.document,
+    fontFamily: getComputedStyle(document.body).getPropertyValue("--code"),
+    fontSize: 14,
+    scrollback: 10_000,
+    theme: { background: "#14131b", foreground: "#e9e7f2" },
+  });
+  private data?: WebSocket;
+  private control?: WebSocket;
+  private reattaches = 0;
+
+  constructor(
+    private readonly instance: Named,
+    private readonly kind: "shell" | "console",
+    private readonly leave: () => void,
+  ) {
+    this.terminal.loadAddon(this.fitter);
+    this.terminal.onData((text) => this.type(text));
+    this.terminal.onBinary((bytes) => this.put(Uint8Array.from(bytes, (each) => each.charCodeAt(0))));
+    this.terminal.onResize(() => this.tellSize());
+    this.terminal.onTitleChange((title) => {
+      this.title.value = title.slice(0, 200);
+    });
+    this.terminal.attachCustomKeyEventHandler((event) => this.isForGuest(event));
+  }
+
+  /** Returns what takes it off the page again. */
+  showIn(parent: HTMLElement): () => void {
+    parent.append(this.element);
+    const first = !this.terminal.element;
+    if (first) this.terminal.open(this.element);
+    const watcher = new ResizeObserver(() => this.fitter.fit());
+    watcher.observe(parent);
+    this.fitter.fit();
+    this.terminal.focus();
+    if (first) this.begin().catch((problem) => this.end(asApiError(problem).message));
+    return () => {
+      watcher.disconnect();
+      this.element.remove();
+    };
+  }
+
+  type(text: string): void {
+    this.put(new TextEncoder().encode(text));
+    this.terminal.focus();
+  }
+
+  speak(on: boolean): void {
+    this.terminal.options.screenReaderMode = on;
+  }
+
+  close(): void {
+    this.end("");
+    this.terminal.dispose();
+    this.styles.dispose();
+  }
+
+  /** The Tab key is the guest's, so another one has to lead out. Copying is the browser's, where there is a selection. */
+  private isForGuest(event: KeyboardEvent): boolean {
+    if (event.type !== "keydown") return true;
+    const leaves = event.key === "Escape" && event.shiftKey;
+    const copies = event.code === "KeyC" && event.ctrlKey && (event.shiftKey || this.terminal.hasSelection());
+    if (leaves || copies) event.preventDefault();
+    if (leaves) this.leave();
+    if (copies)
+      void navigator.clipboard.writeText(this.terminal.getSelection()).then(() => this.terminal.clearSelection());
+    return !leaves && !copies;
+  }
+
+  private put(bytes: Uint8Array<ArrayBuffer>): void {
+    if (this.data?.readyState === WebSocket.OPEN) this.data.send(bytes);
+  }
+
+  private get size() {
+    return { width: this.terminal.cols, height: this.terminal.rows };
+  }
+
+  private tellSize(): void {
+    const args = { width: String(this.size.width), height: String(this.size.height) };
+    if (this.control?.readyState === WebSocket.OPEN)
+      this.control.send(JSON.stringify({ command: "window-resize", args }));
+  }
+
+  private async begin(): Promise<void> {
+    const thing = instanceThing(this.instance);
+    const command = {
+      command: shell,
+      interactive: true,
+      "wait-for-websocket": true,
+      environment: { TERM: "xterm-256color" },
+    };
+    if (this.kind === "console") await this.showLog();
+    const [below, body] = this.kind === "shell" ? ["/exec", command] : ["/console", { type: "console" }];
+    const { metadata } = await send<Operation>({
+      method: "POST",
+      url: urlOf(thing, below),
+      body: { ...body, ...this.size },
+    });
+    this.connect(metadata.id, metadata.metadata as unknown as Secrets);
+  }
+
+  /** What the console said before. Questions to the terminal that are in there get no answers: nothing is connected yet. */
+  private async showLog(): Promise<void> {
+    const answer = await request({ method: "GET", url: urlOf(instanceThing(this.instance), "/console") });
+    const bytes = new Uint8Array(await answer.arrayBuffer());
+    await new Promise<void>((written) => this.terminal.write(bytes, written));
+  }
+
+  private connect(operation: string, secrets: Secrets): void {
+    if (this.state.peek() === "ended") return;
+    this.control = streamOf(operation, secrets, "control");
+    this.data = streamOf(operation, secrets, "0");
+    this.control.onopen = () => this.tellSize();
+    this.data.onopen = () => {
+      this.state.value = "open";
+    };
+    this.data.onmessage = ({ data }) => {
+      this.reattaches = 0;
+      if (typeof data !== "string") this.terminal.write(new Uint8Array(data));
+      else if (data === "") this.end(""); // how the server says that the output has ended
+    };
+    this.data.onclose = () => this.goOn(operation).catch((problem) => this.end(asApiError(problem).message));
+  }
+
+  /** A command outlives the daemon, and the page sits down at it again. */
+  private async goOn(operation: string): Promise<void> {
+    if (this.kind === "console" || ++this.reattaches > reattachesMax) return this.end("");
+    this.hangUp();
+    this.state.value = "connecting";
+    await answersAgain();
+    if (isOver(await get<Operation>(path`/1.0/operations/${operation}`))) return this.end("");
+    const url = path`/1.0/operations/${operation}/attach`;
+    this.connect(operation, (await send<Secrets>({ method: "POST", url, body: this.size })).metadata);
+  }
+
+  private hangUp(): void {
+    if (this.data) this.data.onclose = this.data.onmessage = null;
+    this.data?.close();
+    this.control?.close();
+  }
+
+  private end(reason: string): void {
+    // Who has only attached leaves the command running when he hangs up.
+    if (this.kind === "shell" && this.control?.readyState === WebSocket.OPEN)
+      this.control.send(JSON.stringify({ command: "signal", signal: 1 }));
+    this.hangUp();
+    this.reason.value = reason;
+    this.state.value = "ended";
+  }
+}

@@ -1,0 +1,44 @@
+import { useSignal } from "@preact/signals";
+import { useId } from "preact/hooks";
+import { SearchBox, type Value } from "./fields";
+
+export interface Pickable {
+  key: string;
+  title: string;
+  details: string;
+}
+
+const shownMax = 60;
+
+/** One of many, with a search. */
+export function Picker({ label, of, among }: { label: string; of: Value<string>; among: Pickable[] }) {
+  const [search, name] = [useSignal(""), useId()];
+  const words = search.value.toLowerCase().split(/\s+/);
+  const found = among.filter(({ title, details }) =>
+    words.every((word) => `${title} ${details}`.toLowerCase().includes(word)),
+  );
+  return (
+    <fieldset class="field picker">
+      <legend>{label}</legend>
+      {among.length > 6 && <SearchBox label={`Search: ${label}`} placeholder="Search" of={search} />}
+      <div class="choices">
+        {found.slice(0, shownMax).map(({ key, title, details }) => (
+          <label key={key}>
+            <input
+              type="radio"
+              name={name}
+              checked={of.value === key}
+              onChange={() => {
+                of.value = key;
+              }}
+            />
+            <strong>{title}</strong>
+            <span class="faint">{details}</span>
+          </label>
+        ))}
+        {found.length === 0 && <p class="faint">There is none.</p>}
+        {found.length > shownMax && <p class="faint">A search finds the other {found.length - shownMax}.</p>}
+      </div>
+    </fieldset>
+  );
+}
