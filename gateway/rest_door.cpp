@@ -12,6 +12,7 @@
 #include "gateway/rest/browser.hpp"
 #include "gateway/rest/cluster/forwarding.hpp"
 #include "gateway/rest/image_seal.hpp"
+#include "gateway/rest/overviews.hpp"
 #include "gateway/rest/request.hpp"
 #include "gateway/rest/routes.hpp"
 #include "gateway/rest/shared_collection.hpp"
@@ -207,10 +208,18 @@ void pass_on_expiry(http_request& request, int64_t until) {
   if (until) request.headers.emplace_back(until_header, std::to_string(until));
 }
 
+/// By a cookie or a token. A browser shows its certificate to any name, but these only to the one that gave them.
+bool is_known_without_certificate(const principal& who, const http_peer& peer) {
+  return !who.username.empty() && !(peer.shown && peer.shown->fingerprint == who.username);
+}
+
 void handle(entrance& at, door_kind which, std::shared_ptr<http_request> request, responder answer, caller caller,
             const snapshot& records, member_id via = 0) {
   auto found = match(request->method, request->segments);
   if (found.row && !is_offered(which, *found.row)) found = {};
+  bool is_page = found.row && found.row->handle == get_web_file;
+  bool any_name = is_page || is_known_without_certificate(caller.who, request->peer);
+  if (!is_page && via == 0) keep_from_running(*request, answer); // else the member that the client speaks to does
   welcome_scraper(caller.who, found.row, records);
   welcome_pusher(caller.who, *request);
   rest_request one{at.context, std::move(request), answer, std::move(found.parameters), nullptr};
@@ -221,7 +230,7 @@ void handle(entrance& at, door_kind which, std::shared_ptr<http_request> request
   one.head = head_of(*one.http, std::move(caller.who), via);
   allow_origin(*one.http, records, answer);
   if (one.http->method == "OPTIONS") return answer.send({});
-  if (auto judged = judge_origin(*one.http, records, at.context.listeners); !judged)
+  if (auto judged = judge_origin(*one.http, records, at.context.listeners, any_name); !judged)
     return reply_error(one, judged.error());
   if (caller.refused) return refuse_token(at, one, *caller.refused, records);
   if (!found.row) return answer.send(no_such_route(found.path_known));

@@ -22,22 +22,39 @@ bool is_own_name(std::string_view authority, const tls_identity* own) {
                             [&](auto& each) { return same_text(each, name); });
 }
 
-bool is_own_page(std::string_view origin, std::string_view authority) {
+} // namespace
+
+bool is_from_own_page(const http_request& request) {
+  auto origin = request.header("Origin");
   for (std::string_view scheme : {"https://", "wss://"}) // some websocket clients name the latter
-    if (origin.starts_with(scheme) && same_text(origin.substr(scheme.size()), authority)) return true;
+    if (origin.starts_with(scheme) && same_text(origin.substr(scheme.size()), request.header("Host"))) return true;
   return false;
 }
 
-} // namespace
-
-outcome<void> judge_origin(const http_request& request, const snapshot& records, const tls_listeners& listeners) {
+outcome<void> judge_origin(const http_request& request, const snapshot& records, const tls_listeners& listeners,
+                           bool any_name) {
   auto origin = request.header("Origin");
   if (origin.empty() || request.peer.address.empty()) return {};
   auto allowed = server_text(records, "core.https_allowed_origin");
   if (allowed == "*" || (!allowed.empty() && origin == allowed)) return {};
-  auto host = request.header("Host");
-  if (is_own_page(origin, host) && is_own_name(host, listeners.present().identity.get())) return {};
-  return fail(fault::forbidden, "Requests from this origin are not allowed");
+  if (!is_from_own_page(request))
+    return fail(fault::forbidden, "Requests from this origin are not allowed; core.https_allowed_origin can name it");
+  if (any_name || is_own_name(request.header("Host"), listeners.present().identity.get())) return {};
+  return fail(fault::forbidden, "Requests from this origin are not allowed, as its name is not in the server's "
+                                "certificate: use the server's IP address, or set core.https_allowed_origin to it");
+}
+
+void keep_from_running(const http_request& request, const responder& answer) {
+  // No browser reaches the unix socket but through a relay; its other clients pay nothing.
+  bool may_be_browser = !request.peer.address.empty() || request.header("User-Agent").starts_with("Mozilla/") ||
+                        !request.header("Via").empty();
+  if (!may_be_browser) return;
+  answer.before_sending([](http_response& response) {
+    constexpr std::string_view no_guessing = "X-Content-Type-Options";
+    if (std::ranges::none_of(response.headers, [&](auto& each) { return same_text(each.first, no_guessing); }))
+      response.headers.emplace_back(no_guessing, "nosniff");
+    response.headers.emplace_back("Content-Security-Policy", "sandbox; frame-ancestors 'none'");
+  });
 }
 
 void allow_origin(const http_request& request, const snapshot& records, const responder& answer) {

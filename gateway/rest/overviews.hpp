@@ -18,9 +18,7 @@ void get_all_volumes_of_type(const rest_request&);
 // network_allocations.cpp: the addresses of all networks
 void get_network_allocations(const rest_request&);
 
-/// web_files.cpp: a web page that manages the server (lxd-ui), served below /ui/. Its folder is where the environment's
-/// LXD_UI says; empty: there is none.
-std::string web_folder();
+// web_files.cpp: the web UI below /ui/; ours, or the one in the folder that the environment's LXD_UI names
 void get_web_file(const rest_request&);
 
 } // namespace troupe

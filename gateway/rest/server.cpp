@@ -72,7 +72,7 @@ void change_config(const rest_request& from, bool patch) {
 
 void get_root(const rest_request& from) {
   bool browser = from.http->header("Accept").find("text/html") != std::string_view::npos;
-  if (!browser || web_folder().empty()) return reply_sync(from, R"(["/1.0"])");
+  if (!browser) return reply_sync(from, R"(["/1.0"])");
   http_response out;
   out.status = 303;
   out.headers = {{"Location", "/ui/"}};

@@ -26,6 +26,10 @@ class OidcTest(RolesTest):
         cls.keys = tempfile.TemporaryDirectory()
         certificate, _ = certificate_in(pathlib.Path(cls.keys.name))
         cls.process_env = {"SSL_CERT_FILE": str(certificate)}  # whom the daemon trusts
+        page = pathlib.Path(cls.keys.name, "ui/index.html")  # where a login ends, whether or not our UI has been built
+        page.parent.mkdir()
+        page.write_text("<p>page")
+        cls.process_env["LXD_UI"] = str(page.parent)
         super().setUpClass()
         try:
             cls.provider = Provider(pathlib.Path(cls.keys.name), f"{cls.url}/oidc/callback")
@@ -206,7 +210,7 @@ class OidcTest(RolesTest):
         self.must("POST", self.MAPPINGS, {"name": "staff", "groups": ["lookers"]})
         browser = Browser()
         status, at, text = browser.log_in(f"{self.url}/oidc/login", "hal")
-        self.assertEqual((status, at), (200, f"{self.url}/"), text)
+        self.assertEqual((status, at), (200, f"{self.url}/ui/"), text)
         self.assertIsNone(browser.cookie("__Host-login"))
         session = browser.cookie("__Host-session")
         self.assertTrue(session.secure and session.has_nonstandard_attr("HttpOnly") and session.path == "/")
