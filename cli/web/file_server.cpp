@@ -2,19 +2,13 @@
 
 #include "cli/interrupt.hpp"
 #include "cli/web/client_stream.hpp"
+#include "cli/web/crowd.hpp"
 #include "cli/web/file_answer.hpp"
 
-#include <atomic>
 #include <boost/beast/core/flat_buffer.hpp>
 #include <boost/beast/http/empty_body.hpp>
 #include <boost/beast/http/parser.hpp>
 #include <ctime>
-#include <list>
-#include <poll.h>
-#include <sys/eventfd.h>
-#include <sys/socket.h>
-#include <system_error>
-#include <thread>
 
 namespace troupe {
 namespace {
@@ -23,7 +17,6 @@ namespace http = boost::beast::http;
 using namespace std::chrono;
 using request_parser = http::request_parser<http::empty_body>;
 
-constexpr size_t clients_max = 400; // each has a socket and a file, and a process 1024 descriptors
 constexpr uint32_t head_bytes_max = 16 << 10;
 constexpr size_t piece_bytes = 64 << 10;
 constexpr seconds head_time{10};  // for a handshake and a head, and between two requests
@@ -108,64 +101,12 @@ private:
   std::string piece_;
 };
 
-/// The threads of those who are connected.
-class crowd {
-public:
-  crowd() : left_{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)} {}
-  ~crowd() {
-    for (auto& each : members_) each.thread.join();
-  }
-
-  /// Waits for a place; fails when `stop` fires.
-  outcome<void> make_room(const interrupt& stop) {
-    for (;;) {
-      members_.remove_if([](member& each) { return each.has_ended && (each.thread.join(), true); });
-      if (members_.size() < clients_max) return {};
-      if (auto ended = stop.wait(left_.get(), POLLIN); !ended) return tl::unexpected{ended.error()};
-      eventfd_t count;
-      ::eventfd_read(left_.get(), &count);
-    }
-  }
-
-  template <class Work>
-  void add(Work work) {
-    auto& added = members_.emplace_back();
-    try {
-      added.thread = std::thread{[this, &added, work = std::move(work)]() mutable {
-        work();
-        added.has_ended = true;
-        ::eventfd_write(left_.get(), 1);
-      }};
-    } catch (const std::system_error&) { // the system has no thread left: the client is hung up on
-      members_.pop_back();
-    }
-  }
-
-private:
-  struct member {
-    std::thread thread = {};
-    std::atomic<bool> has_ended = false;
-  };
-
-  unique_fd left_; // readable: somebody has left
-  std::list<member> members_;
-};
-
 } // namespace
 
 void serve_files(const file_server& what, const interrupt& stop) {
-  crowd clients;
-  while (clients.make_room(stop) && stop.wait(what.socket.get(), POLLIN)) {
-    unique_fd socket{::accept4(what.socket.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK)};
-    if (!socket) { // gone already, or the system is short of something: then it takes a moment
-      constexpr int moment_ms = 100;
-      if (errno != EAGAIN && errno != ECONNABORTED && !stop.wait(-1, 0, moment_ms)) return;
-      continue;
-    }
-    clients.add([socket = std::move(socket), &what, &stop]() mutable {
-      conversation{{std::move(socket), what.tls, stop}, what.tree.get()}.run();
-    });
-  }
+  serve_clients({what.socket.get()}, stop, [&](unique_fd socket) {
+    conversation{{std::move(socket), what.tls, stop}, what.tree.get()}.run();
+  });
 }
 
 } // namespace troupe
