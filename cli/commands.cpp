@@ -2,6 +2,7 @@
 
 #include "cli/list/list.hpp"
 #include "cli/runs.hpp"
+#include "cli/ui/runs.hpp"
 
 namespace troupe {
 namespace {
@@ -63,6 +64,17 @@ constexpr argument image_serve_arguments[] = {
     {"--key", text, "with --certificate: its key (PEM file)"},
     {"--http", flag, "without TLS, for a web server in front; the stock client wants HTTPS"},
 };
+
+constexpr argument ui_arguments[] = {
+    remote_argument,
+    {"--listen", text, "127.0.0.1:PORT (default: a free port)"},
+    {"--no-open", flag, "print the link, and start no browser"},
+    {"--link", text, "only print a link for another device, which the server will know by this name"},
+    {"--groups", text, "with --link: the groups whose rights it gets (comma-separated; default: all rights)"},
+};
+constexpr const char* ui_help =
+    "Serves the web UI on this host's loopback, with your rights, until it is ended. Its link works once, within ten "
+    "minutes; Enter prints another.";
 
 constexpr argument query_arguments[] = {
     {"PATH", required_positional, "e.g. /1.0/instances?recursion=1"},
@@ -225,6 +237,7 @@ constexpr command table[] = {
      image_tree_arguments, run_image_tree, "", here},
     {"image serve", "Offer such a folder by HTTPS, until it is ended", image_serve_arguments, run_image_serve, "",
      here},
+    {"ui", "Open the web UI in a browser", ui_arguments, run_ui, ui_help},
     {"version", "Show the client's and the server's version", version_arguments, run_version, "", here},
     {"query", "Send one request to the API", query_arguments, run_query, "", here},
     {"operation list", "List operations", operation_list_arguments, run_operation_list, "", here},

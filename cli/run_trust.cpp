@@ -4,6 +4,7 @@
 #include "cli/list/list.hpp"
 #include "cli/list/local_time.hpp"
 #include "cli/output.hpp"
+#include "cli/remote/join_token.hpp"
 #include "cli/runs.hpp"
 #include "cli/server.hpp"
 
@@ -36,17 +37,6 @@ json request_of(const invocation& call) {
   json body{{"type", call.text("--type")}, {"name", call.text("--name")}, {"restricted", call.flag("--restricted")}};
   body["projects"] = words_of(call.text("--projects"));
   return body;
-}
-
-// What `lxc remote add` and `troupe` take: base64 of a JSON object.
-std::string token_text(const json& operation) {
-  auto& metadata = operation["metadata"];
-  json token{{"client_name", metadata["request"].value("name", "")},
-             {"fingerprint", metadata.value("fingerprint", "")},
-             {"addresses", metadata.value("addresses", json::array())},
-             {"secret", metadata.value("secret", "")},
-             {"expires_at", metadata.value("expiresAt", "0001-01-01T00:00:00Z")}};
-  return to_base64(token.dump());
 }
 
 outcome<void> issue_token(const invocation& call) {

@@ -21,4 +21,14 @@ std::optional<join_token> read_join_token(std::string_view text) {
   return out;
 }
 
+std::string token_text(const nlohmann::json& operation) {
+  auto& metadata = operation["metadata"];
+  nlohmann::json token{{"client_name", metadata["request"].value("name", "")},
+                       {"fingerprint", metadata.value("fingerprint", "")},
+                       {"addresses", metadata.value("addresses", nlohmann::json::array())},
+                       {"secret", metadata.value("secret", "")},
+                       {"expires_at", metadata.value("expiresAt", "0001-01-01T00:00:00Z")}};
+  return to_base64(token.dump());
+}
+
 } // namespace troupe

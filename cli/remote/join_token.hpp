@@ -1,5 +1,6 @@
 #pragma once
 
+#include <nlohmann/json_fwd.hpp>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -16,5 +17,8 @@ struct join_token {
 
 /// Nothing if the text is no such token.
 std::optional<join_token> read_join_token(std::string_view text);
+
+/// What `lxc remote add` and `troupe` take, base64 of a JSON object, from the operation that a client's token is.
+std::string token_text(const nlohmann::json& operation);
 
 } // namespace troupe
