@@ -2,6 +2,7 @@
 
 #include "actors/config/server_keys.hpp"
 #include "actors/storage/disk_room.hpp"
+#include "gateway/browser_login.hpp"
 #include "gateway/cluster/cluster_door.hpp"
 #include "gateway/cluster/member_headers.hpp"
 #include "gateway/http/door_limits.hpp"
@@ -81,8 +82,15 @@ struct entrance {
   oidc_gate gate;
   authentication_log guests;
   login_pages pages;
+  browser_login browsers;
   std::unique_ptr<trust_watch> watch;
 };
+
+/// Nothing: the identity provider has to be asked first.
+std::optional<caller> caller_at_once(entrance& at, const http_request& request, const snapshot& records) {
+  if (auto browser = at.browsers.caller_by_cookie(request, records)) return browser;
+  return at.gate.caller_at_once(request, records);
+}
 
 /// The member of the cluster that sends it; 0: a client does.
 member_id sending_member(const entrance& at, const http_request& request, const snapshot& records) {
@@ -106,7 +114,7 @@ body_rule rule_of(entrance& at, const http_request& request) {
   if (request.peer.address.empty() || !found.row) return out;
   auto records = at.context.with.db.read();
   if (sending_member(at, request, records) != 0) return out;
-  auto known = at.gate.caller_at_once(request, records);
+  auto known = caller_at_once(at, request, records);
   if (known) welcome_pusher(known->who, request);
   bool proved = known && !known->refused; // who is not will be told why, and that needs the whole request
   if (proved)
@@ -264,9 +272,9 @@ void receive(entrance& at, door_kind which, http_request request, responder answ
   auto records = at.context.with.db.read();
   if (auto via = which == door_kind::rest_tls ? sending_member(at, request, records) : 0)
     return receive_from_member(at, via, std::make_shared<http_request>(std::move(request)), answer);
-  auto known = at.gate.caller_at_once(request, records);
+  auto known = caller_at_once(at, request, records);
   auto held = std::make_shared<http_request>(std::move(request));
-  if (which == door_kind::rest_tls && at.pages.serve(held, answer)) return;
+  if (which == door_kind::rest_tls && (at.pages.serve(held, answer) || at.browsers.serve(held, answer))) return;
   if (known) return handle(at, which, std::move(held), std::move(answer), std::move(*known), records);
   at.gate.find_caller(*held, [&at, which, held, answer](caller found) {
     handle(at, which, held, answer, std::move(found), at.context.with.db.read());
@@ -288,11 +296,9 @@ void lend_identity(door_context& context, std::function<void(std::shared_ptr<con
 
 struct rest_door::data {
   data(services& with, tls_listeners& listeners, transfers& moves)
-      : streams{with.io}, at{{with, streams, listeners, moves},
-                             oidc_gate{with},
-                             authentication_log{with},
-                             login_pages{with, at.gate, at.guests},
-                             nullptr} {}
+      : streams{with.io}, at{{with, streams, listeners, moves},  oidc_gate{with},
+                             authentication_log{with},           login_pages{with, at.gate, at.guests},
+                             browser_login{at.context, at.gate}, nullptr} {}
 
   std::unique_ptr<http_server> make_server(door_kind which) {
     auto& with = at.context.with;
@@ -326,10 +332,11 @@ rest_door::~rest_door() {
 void rest_door::open() {
   pass_over_unknown_fields([](const std::string& path) { log().debug("Passed over the unknown field {}", path); });
   auto& context = data_->at.context;
-  auto lost = [&context, &gate = data_->at.gate](const std::string& user) {
+  auto lost = [&context, &at = data_->at](const std::string& user) {
     context.listeners.disconnect([&](const http_peer& peer) { return peer.shown && peer.shown->fingerprint == user; });
+    at.browsers.cut(user);
     context.streams.cut(user);
-    gate.forget(user);
+    at.gate.forget(user);
   };
   auto distrusted = [&context, lost] {
     std::set<std::string> users;

@@ -177,6 +177,12 @@ answers<operation_record> join(const trust_ptr& me, const join_by_secret& reques
   }
   if (!me->attempts.may_try(request.head->who.address, me->self->clock().now()))
     return error{fault::busy, "Too many wrong passwords or tokens came from your address; try again in a minute"};
+  // A password gives what is asked for. Who asks for no type of trust, as a browser, gets in by a token alone.
+  if (request.body.read([](auto put) { return put.getType().size() == 0; })) {
+    auto refused = promise_of(me->self);
+    refuse(me, request, refused);
+    return refused;
+  }
   if (me->checks >= checks_max) return error{fault::busy, "Too many others are trying to join; try again"};
   auto promise = promise_of(me->self);
   ++me->checks;

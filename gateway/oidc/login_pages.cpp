@@ -49,6 +49,10 @@ header head_of(const http_request& request) {
 
 } // namespace
 
+std::string strict_cookie(std::string_view name, std::string_view value, int64_t seconds) {
+  return cookie(name, value, strict, seconds);
+}
+
 bool login_pages::serve(const std::shared_ptr<const http_request>& request, const responder& answer) {
   auto& path = request->segments;
   if (request->method != "GET" || path.size() != 2 || path[0] != "oidc" || request->peer.address.empty()) return false;

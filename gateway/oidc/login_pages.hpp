@@ -35,4 +35,7 @@ private:
   authentication_log& guests_;
 };
 
+/// For Set-Cookie: over TLS only, hidden from scripts, and sent from our own site only. 0 seconds: it is removed.
+std::string strict_cookie(std::string_view name, std::string_view value, int64_t seconds);
+
 } // namespace troupe

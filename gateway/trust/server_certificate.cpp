@@ -53,24 +53,30 @@ bool set_serial(X509* of) {
   return number && BN_to_ASN1_INTEGER(number.get(), X509_get_serialNumber(of)) != nullptr;
 }
 
-bool set_name(X509* of, const std::string& host_name) {
+bool set_name(X509* of, const std::string& common_name) {
   auto* name = X509_get_subject_name(of);
   auto add = [&](const char* field, const std::string& value) {
     return X509_NAME_add_entry_by_txt(name, field, MBSTRING_UTF8, reinterpret_cast<const unsigned char*>(value.data()),
                                       static_cast<int>(value.size()), -1, 0) == 1;
   };
-  return add("O", "Troupe") && add("CN", ("root@" + host_name).substr(0, 64)) && X509_set_issuer_name(of, name) == 1;
+  return add("O", "Troupe") && add("CN", common_name.substr(0, 64)) && X509_set_issuer_name(of, name) == 1;
 }
 
-x509_ptr make_certificate(EVP_PKEY* key, const std::string& host_name) {
+struct certificate_wish {
+  std::string common_name, other_names, usage;
+  long begins = 0, ends = valid_seconds; // seconds from now
+};
+
+x509_ptr make_certificate(EVP_PKEY* key, const certificate_wish& wish) {
   x509_ptr made{X509_new()};
   auto* x = made.get();
-  bool good = x && X509_set_version(x, 2) == 1 && set_serial(x) && set_name(x, host_name) &&
-              X509_gmtime_adj(X509_getm_notBefore(x), 0) && X509_gmtime_adj(X509_getm_notAfter(x), valid_seconds) &&
-              X509_set_pubkey(x, key) == 1 && add_extension(x, NID_basic_constraints, "critical,CA:FALSE") &&
+  bool good = x && X509_set_version(x, 2) == 1 && set_serial(x) && set_name(x, wish.common_name) &&
+              X509_gmtime_adj(X509_getm_notBefore(x), wish.begins) &&
+              X509_gmtime_adj(X509_getm_notAfter(x), wish.ends) && X509_set_pubkey(x, key) == 1 &&
+              add_extension(x, NID_basic_constraints, "critical,CA:FALSE") &&
               add_extension(x, NID_key_usage, "critical,digitalSignature,keyEncipherment") &&
-              add_extension(x, NID_ext_key_usage, "serverAuth") &&
-              add_extension(x, NID_subject_alt_name, names_of(host_name)) && X509_sign(x, key, EVP_sha384()) > 0;
+              add_extension(x, NID_ext_key_usage, wish.usage) &&
+              add_extension(x, NID_subject_alt_name, wish.other_names) && X509_sign(x, key, EVP_sha384()) > 0;
   return good ? std::move(made) : nullptr;
 }
 
@@ -80,14 +86,18 @@ std::string content_of(BIO* from) {
   return {text, static_cast<size_t>(size > 0 ? size : 0)};
 }
 
-outcome<key_pair> make_keys(const std::string& host_name, const char* curve) {
+certificate_wish of_server(const std::string& host_name) {
+  return {"root@" + host_name, names_of(host_name), "serverAuth"};
+}
+
+outcome<key_pair> make_keys(const certificate_wish& wish, const char* curve) {
   key_ptr key{EVP_EC_gen(curve)};
-  auto made = key ? make_certificate(key.get(), host_name) : nullptr;
+  auto made = key ? make_certificate(key.get(), wish) : nullptr;
   bio_ptr certificate_text{BIO_new(BIO_s_mem())}, key_text{BIO_new(BIO_s_mem())};
   bool good = made && PEM_write_bio_X509(certificate_text.get(), made.get()) == 1 &&
               PEM_write_bio_PrivateKey(key_text.get(), key.get(), nullptr, nullptr, 0, nullptr, nullptr) == 1;
   ERR_clear_error();
-  if (!good) return fail(fault::internal, "The server's certificate could not be made");
+  if (!good) return fail(fault::internal, "A certificate for " + wish.common_name + " could not be made");
   return key_pair{content_of(certificate_text.get()), content_of(key_text.get())};
 }
 
@@ -118,13 +128,19 @@ outcome<key_pair> load_or_make_server_certificate(const std::string& folder, con
   if (have_certificate && have_key) return key_pair{read_file(certificate), read_file(key)};
   if (have_certificate)
     return fail(fault::wrong_state, certificate + " is there without its key: put the key back, or remove both");
-  auto made = make_keys(host_name, "P-384"); // a key alone is what a crash of the lines below leaves
+  auto made = make_keys(of_server(host_name), "P-384"); // a key alone is what a crash of the lines below leaves
   if (!made) return made;
   if (auto done = write_file(key, made->key, 0600); !done) return tl::unexpected{done.error()};
   if (auto done = write_file(certificate, made->certificate, 0644); !done) return tl::unexpected{done.error()};
   return made;
 }
 
-outcome<key_pair> make_member_certificate() { return make_keys("member", "P-256"); }
+outcome<key_pair> make_member_certificate() { return make_keys(of_server("member"), "P-256"); }
+
+outcome<std::string> make_browser_certificate(const std::string& dns_name, long seconds) {
+  constexpr long clocks_differ = 300; // of the members of a cluster
+  return make_keys({"browser", "DNS:" + dns_name, "clientAuth", -clocks_differ, seconds}, "P-256")
+      .map([](const key_pair& made) { return made.certificate; });
+}
 
 } // namespace troupe

@@ -18,4 +18,7 @@ outcome<key_pair> load_or_make_server_certificate(const std::string& folder, con
 /// A new one that a member of a cluster shows to the others. EC P-256: a new leader shakes hands with all of them.
 outcome<key_pair> make_member_certificate();
 
+/// A client's certificate (PEM) with that DNS name, whose key is forgotten: nobody can show it in a handshake.
+outcome<std::string> make_browser_certificate(const std::string& dns_name, long seconds);
+
 } // namespace troupe

@@ -228,6 +228,15 @@ class OidcTest(RolesTest):
         self.assertIsNone(browser.cookie("__Host-session"))
         self.assertEqual(self.ask("/1.0/projects", Cookie=f"__Host-session={again}")[0], 403)
 
+    def test_a_session_works_by_any_name_and_ends_by_the_pages_logout(self):
+        self.provider.says("ida")
+        browser = Browser()
+        browser.log_in(f"{self.url}/oidc/login", "ida")
+        headers = {"Cookie": f"__Host-session={browser.cookie('__Host-session').value}", "Host": "lab.example", "Origin": "https://lab.example"}
+        self.assertEqual(self.call("GET", "/1.0", headers=headers)[1]["metadata"]["auth"], "trusted")
+        self.assertEqual(self.call("POST", "/browser/logout", headers=headers)[0], 200)
+        self.assertEqual(self.call("GET", "/1.0", headers={"Cookie": headers["Cookie"]})[1]["metadata"]["auth"], "untrusted")
+
     def test_a_login_that_another_browser_began_is_refused(self):
         status, _, headers = self.ask("/oidc/login")
         self.assertEqual(status, 303)
