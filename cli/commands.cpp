@@ -72,9 +72,10 @@ constexpr argument ui_arguments[] = {
     {"--link", text, "only print a link for another device, which the server will know by this name"},
     {"--groups", text, "with --link: the groups whose rights it gets (comma-separated; default: all rights)"},
 };
-constexpr const char* ui_help =
-    "Serves the web UI on this host's loopback, with your rights, until it is ended. Its link works once, within ten "
-    "minutes; Enter prints another.";
+constexpr const char* ui_help = "Serves the web UI on this host's loopback, with your rights, until it is ended.\n"
+                                "Its link works once, within ten minutes; Enter prints another.\n\n"
+                                "    troupe ui office:\n"
+                                "    troupe ui --link phone --groups viewers\n";
 
 constexpr argument query_arguments[] = {
     {"PATH", required_positional, "e.g. /1.0/instances?recursion=1"},

@@ -20,7 +20,7 @@ std::vector<std::string> addresses_of(const endpoint& server, const nlohmann::js
   if (server.socket.empty()) out.push_back(host_and_port{server.host, server.port}.text());
   for (auto& each : environment.value("addresses", nlohmann::json::array()))
     if (each.is_string() && std::ranges::count(out, each.get<std::string>()) == 0) out.push_back(each);
-  std::ranges::stable_partition(out, [](auto& each) { return !is_of_loopback(each); });
+  std::stable_partition(out.begin(), out.end(), [](auto& each) { return !is_of_loopback(each); });
   return out;
 }
 

@@ -61,6 +61,7 @@ LEFT_OUT = {
     r"image (refresh|serve)": "remote_images, image_tree",
     r"launch cloud ": "cloud_init",
     r"operation attach": "exec_restart",
+    r"^troupe ui\b": "ui_relay, browser_login: it serves until it is ended, or needs a listener",
     r"parent=": "networks: needs a card of the host",
     r"^troupe init|apt-get": "package: needs a whole Debian",
 }
