@@ -6,12 +6,14 @@ import datetime
 import hashlib
 import http.client
 import json
+import re
 import shutil
 import signal
 import unittest
 import urllib.parse
 
 from browser_e2e import ask, read_until, rest_of, upgrade
+from cluster_e2e import ClusterTest
 from https_e2e import RolesTest
 from identities import Identity, context_of
 from troupe_e2e import COMMAND_SECONDS, eventually, run
@@ -205,6 +207,26 @@ class RefusalTest(LoginTest):
         (self.daemon.dir / "server.ca").unlink()
         self.daemon.stop()
         self.daemon.start()
+
+
+class MembersTest(ClusterTest):
+    count = 2
+    bare = True
+
+    def test_a_cookie_counts_at_every_member(self):
+        first, second = self.cluster[:2]
+
+        def ask_at(member, path, *options):
+            url = f"https://{member.https}"
+            return first.there("curl", "-q", "-sik", "--noproxy", "*", "-H", f"Origin: {url}", *options, url + path).stdout
+
+        token = first.troupe("config", "trust", "add", "--name", "phone").stdout
+        cookie = re.search("__Host-browser=[^;]+", ask_at(first, "/browser/login", "-d", json.dumps({"token": token})))[0]
+        eventually(lambda: '"auth":"trusted"' in ask_at(second, "/1.0", "-b", cookie), "trust at the second member")
+        passed_on = ask_at(second, "/1.0/resources?target=m1", "-b", cookie)
+        self.assertEqual((passed_on.split()[1], passed_on.count("Content-Security-Policy: sandbox")), ("200", 1))
+        self.assertEqual(ask_at(second, "/browser/logout", "-X", "POST", "-b", cookie).split()[1], "200")
+        eventually(lambda: '"auth":"untrusted"' in ask_at(first, "/1.0", "-b", cookie), "the end of trust at the first member")
 
 
 if __name__ == "__main__":
