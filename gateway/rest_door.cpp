@@ -2,6 +2,7 @@
 
 #include "actors/config/server_keys.hpp"
 #include "actors/storage/disk_room.hpp"
+#include "gateway/browser_login.hpp"
 #include "gateway/cluster/cluster_door.hpp"
 #include "gateway/cluster/member_headers.hpp"
 #include "gateway/http/door_limits.hpp"
@@ -12,6 +13,7 @@
 #include "gateway/rest/browser.hpp"
 #include "gateway/rest/cluster/forwarding.hpp"
 #include "gateway/rest/image_seal.hpp"
+#include "gateway/rest/overviews.hpp"
 #include "gateway/rest/request.hpp"
 #include "gateway/rest/routes.hpp"
 #include "gateway/rest/shared_collection.hpp"
@@ -80,8 +82,15 @@ struct entrance {
   oidc_gate gate;
   authentication_log guests;
   login_pages pages;
+  browser_login browsers;
   std::unique_ptr<trust_watch> watch;
 };
+
+/// Nothing: the identity provider has to be asked first.
+std::optional<caller> caller_at_once(entrance& at, const http_request& request, const snapshot& records) {
+  if (auto browser = at.browsers.caller_by_cookie(request, records)) return browser;
+  return at.gate.caller_at_once(request, records);
+}
 
 /// The member of the cluster that sends it; 0: a client does.
 member_id sending_member(const entrance& at, const http_request& request, const snapshot& records) {
@@ -105,7 +114,7 @@ body_rule rule_of(entrance& at, const http_request& request) {
   if (request.peer.address.empty() || !found.row) return out;
   auto records = at.context.with.db.read();
   if (sending_member(at, request, records) != 0) return out;
-  auto known = at.gate.caller_at_once(request, records);
+  auto known = caller_at_once(at, request, records);
   if (known) welcome_pusher(known->who, request);
   bool proved = known && !known->refused; // who is not will be told why, and that needs the whole request
   if (proved)
@@ -207,10 +216,18 @@ void pass_on_expiry(http_request& request, int64_t until) {
   if (until) request.headers.emplace_back(until_header, std::to_string(until));
 }
 
+/// By a cookie or a token. A browser shows its certificate to any name, but these only to the one that gave them.
+bool is_known_without_certificate(const principal& who, const http_peer& peer) {
+  return !who.username.empty() && !(peer.shown && peer.shown->fingerprint == who.username);
+}
+
 void handle(entrance& at, door_kind which, std::shared_ptr<http_request> request, responder answer, caller caller,
             const snapshot& records, member_id via = 0) {
   auto found = match(request->method, request->segments);
   if (found.row && !is_offered(which, *found.row)) found = {};
+  bool is_page = found.row && found.row->handle == get_web_file;
+  bool any_name = is_page || is_known_without_certificate(caller.who, request->peer);
+  if (!is_page && via == 0) keep_from_running(*request, answer); // else the member that the client speaks to does
   welcome_scraper(caller.who, found.row, records);
   welcome_pusher(caller.who, *request);
   rest_request one{at.context, std::move(request), answer, std::move(found.parameters), nullptr};
@@ -221,7 +238,7 @@ void handle(entrance& at, door_kind which, std::shared_ptr<http_request> request
   one.head = head_of(*one.http, std::move(caller.who), via);
   allow_origin(*one.http, records, answer);
   if (one.http->method == "OPTIONS") return answer.send({});
-  if (auto judged = judge_origin(*one.http, records, at.context.listeners); !judged)
+  if (auto judged = judge_origin(*one.http, records, at.context.listeners, any_name); !judged)
     return reply_error(one, judged.error());
   if (caller.refused) return refuse_token(at, one, *caller.refused, records);
   if (!found.row) return answer.send(no_such_route(found.path_known));
@@ -255,9 +272,9 @@ void receive(entrance& at, door_kind which, http_request request, responder answ
   auto records = at.context.with.db.read();
   if (auto via = which == door_kind::rest_tls ? sending_member(at, request, records) : 0)
     return receive_from_member(at, via, std::make_shared<http_request>(std::move(request)), answer);
-  auto known = at.gate.caller_at_once(request, records);
+  auto known = caller_at_once(at, request, records);
   auto held = std::make_shared<http_request>(std::move(request));
-  if (which == door_kind::rest_tls && at.pages.serve(held, answer)) return;
+  if (which == door_kind::rest_tls && (at.pages.serve(held, answer) || at.browsers.serve(held, answer))) return;
   if (known) return handle(at, which, std::move(held), std::move(answer), std::move(*known), records);
   at.gate.find_caller(*held, [&at, which, held, answer](caller found) {
     handle(at, which, held, answer, std::move(found), at.context.with.db.read());
@@ -279,11 +296,9 @@ void lend_identity(door_context& context, std::function<void(std::shared_ptr<con
 
 struct rest_door::data {
   data(services& with, tls_listeners& listeners, transfers& moves)
-      : streams{with.io}, at{{with, streams, listeners, moves},
-                             oidc_gate{with},
-                             authentication_log{with},
-                             login_pages{with, at.gate, at.guests},
-                             nullptr} {}
+      : streams{with.io}, at{{with, streams, listeners, moves},  oidc_gate{with},
+                             authentication_log{with},           login_pages{with, at.gate, at.guests},
+                             browser_login{at.context, at.gate}, nullptr} {}
 
   std::unique_ptr<http_server> make_server(door_kind which) {
     auto& with = at.context.with;
@@ -317,10 +332,11 @@ rest_door::~rest_door() {
 void rest_door::open() {
   pass_over_unknown_fields([](const std::string& path) { log().debug("Passed over the unknown field {}", path); });
   auto& context = data_->at.context;
-  auto lost = [&context, &gate = data_->at.gate](const std::string& user) {
+  auto lost = [&context, &at = data_->at](const std::string& user) {
     context.listeners.disconnect([&](const http_peer& peer) { return peer.shown && peer.shown->fingerprint == user; });
+    at.browsers.cut(user);
     context.streams.cut(user);
-    gate.forget(user);
+    at.gate.forget(user);
   };
   auto distrusted = [&context, lost] {
     std::set<std::string> users;

@@ -26,6 +26,10 @@ class OidcTest(RolesTest):
         cls.keys = tempfile.TemporaryDirectory()
         certificate, _ = certificate_in(pathlib.Path(cls.keys.name))
         cls.process_env = {"SSL_CERT_FILE": str(certificate)}  # whom the daemon trusts
+        page = pathlib.Path(cls.keys.name, "ui/index.html")  # where a login ends, whether or not our UI has been built
+        page.parent.mkdir()
+        page.write_text("<p>page")
+        cls.process_env["LXD_UI"] = str(page.parent)
         super().setUpClass()
         try:
             cls.provider = Provider(pathlib.Path(cls.keys.name), f"{cls.url}/oidc/callback")
@@ -206,7 +210,7 @@ class OidcTest(RolesTest):
         self.must("POST", self.MAPPINGS, {"name": "staff", "groups": ["lookers"]})
         browser = Browser()
         status, at, text = browser.log_in(f"{self.url}/oidc/login", "hal")
-        self.assertEqual((status, at), (200, f"{self.url}/"), text)
+        self.assertEqual((status, at), (200, f"{self.url}/ui/"), text)
         self.assertIsNone(browser.cookie("__Host-login"))
         session = browser.cookie("__Host-session")
         self.assertTrue(session.secure and session.has_nonstandard_attr("HttpOnly") and session.path == "/")
@@ -223,6 +227,15 @@ class OidcTest(RolesTest):
         browser.open(f"{self.url}/oidc/logout")
         self.assertIsNone(browser.cookie("__Host-session"))
         self.assertEqual(self.ask("/1.0/projects", Cookie=f"__Host-session={again}")[0], 403)
+
+    def test_a_session_works_by_any_name_and_ends_by_the_pages_logout(self):
+        self.provider.says("ida")
+        browser = Browser()
+        browser.log_in(f"{self.url}/oidc/login", "ida")
+        headers = {"Cookie": f"__Host-session={browser.cookie('__Host-session').value}", "Host": "lab.example", "Origin": "https://lab.example"}
+        self.assertEqual(self.call("GET", "/1.0", headers=headers)[1]["metadata"]["auth"], "trusted")
+        self.assertEqual(self.call("POST", "/browser/logout", headers=headers)[0], 200)
+        self.assertEqual(self.call("GET", "/1.0", headers={"Cookie": headers["Cookie"]})[1]["metadata"]["auth"], "untrusted")
 
     def test_a_login_that_another_browser_began_is_refused(self):
         status, _, headers = self.ask("/oidc/login")
