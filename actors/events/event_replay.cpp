@@ -1,12 +1,11 @@
 #include "actors/events/event_replay.hpp"
 
+#include "actors/events/event_history.hpp"
 #include "actors/records/instance_lifecycle.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/records.hpp"
 #include "messages/json.hpp"
-
-#include <deque>
 
 namespace troupe {
 namespace {
@@ -161,18 +160,13 @@ outcome<snapshot_rows> read_rows(const snapshot& from, const event_matcher& want
 std::vector<message<schema::Event>> entity_history(const snapshot& from, std::string_view kind,
                                                    std::string_view project, std::string_view name, uint64_t before,
                                                    size_t count_max) {
-  std::deque<uint64_t> newest; // LMDB is walked forwards; an entity's index is short, and without values
-  from.scan(table::history, history_prefix(kind, project, name), [&](std::string_view key, std::string_view) {
-    auto seq = event_seq(key);
-    if (before != 0 && seq >= before) return false;
-    newest.push_back(seq);
-    if (newest.size() > count_max) newest.pop_front();
-    return true;
-  });
-  std::vector<message<schema::Event>> out;
-  for (auto seq : newest)
-    if (auto bytes = from.get(table::events, event_key(seq))) out.push_back(message<schema::Event>::from_bytes(*bytes));
-  return out;
+  history_search search{{.wanted = *event_matcher::parse({}),
+                         .entity = history_prefix(kind, project, name),
+                         .before = before,
+                         .count_max = count_max}};
+  while (search.go_on(from)) { // without a filter it looks at little more than it finds
+  }
+  return {search.found().begin(), search.found().end()};
 }
 
 } // namespace troupe

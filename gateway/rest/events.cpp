@@ -1,4 +1,4 @@
-#include "actors/events/event_replay.hpp"
+#include "actors/events/event_history.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "gateway/rest/event_session.hpp"
 #include "gateway/rest/request.hpp"
@@ -7,6 +7,7 @@
 #include "gateway/views/event_scope.hpp"
 #include "gateway/views/json_lists.hpp"
 #include "messages/time.hpp"
+#include "runtime/keyed_work.hpp"
 #include "runtime/uuid.hpp"
 
 #include <algorithm>
@@ -38,24 +39,20 @@ std::vector<std::string> words_of_list(const std::string& list) {
 }
 
 // The project is a subject's first part; what belongs to the server reaches everybody.
-outcome<std::vector<std::string>> subjects_of(const rest_request& from) {
+outcome<std::vector<std::string>> subjects_of(const rest_request& from, bool durable) {
   bool all = is_true(from.http->parameter("all-projects"));
   auto project = parameter(from, "project");
   if (all && !project.empty()) return fail(fault::invalid, "\"all-projects\" excludes \"project\"");
   auto subjects = words_of_list(parameter(from, "filter"));
-  bool durable = !from.http->parameter("durable").empty();
   if ((durable || !subjects.empty()) && (all || !project.empty()))
     return fail(fault::invalid, "\"filter\" and \"durable\" exclude \"project\": it is the first part of a subject");
   if (durable || all || !subjects.empty()) return subjects;
   return usual_subjects(from.head->who, from.head->project);
 }
 
-outcome<event_filter> filter_of(const rest_request& from) {
-  auto subjects = subjects_of(from);
-  if (!subjects) return tl::unexpected{subjects.error()};
-  if (auto good = judge_event_scope(from.head->who, !from.http->parameter("durable").empty(), *subjects); !good)
-    return tl::unexpected{good.error()};
-  event_filter out{std::move(*subjects), words_of_list(parameter(from, "type"))};
+// For subjects that the caller may follow.
+outcome<event_filter> filter_within(const rest_request& from, std::vector<std::string> subjects) {
+  event_filter out{std::move(subjects), words_of_list(parameter(from, "type"))};
   out.operation = parameter(from, "operation");
   out.principal = parameter(from, "principal");
   auto level = parameter(from, "level");
@@ -65,8 +62,15 @@ outcome<event_filter> filter_of(const rest_request& from) {
   return out;
 }
 
+outcome<event_filter> filter_of(const rest_request& from, bool durable) {
+  auto subjects = subjects_of(from, durable);
+  if (!subjects) return tl::unexpected{subjects.error()};
+  if (auto good = judge_event_scope(from.head->who, durable, *subjects); !good) return tl::unexpected{good.error()};
+  return filter_within(from, std::move(*subjects));
+}
+
 outcome<open_subscription> subscription_of(const rest_request& from) {
-  auto filter = filter_of(from);
+  auto filter = filter_of(from, !from.http->parameter("durable").empty());
   if (!filter) return tl::unexpected{filter.error()};
   open_subscription out;
   out.head = from.head;
@@ -111,13 +115,62 @@ outcome<uint64_t> number_of(const rest_request& from, std::string_view name, uin
   return value;
 }
 
-std::string history_json(const std::vector<message<schema::Event>>& events) {
+outcome<std::string> entity_of(const rest_request& from) {
+  auto entity = from.http->parameter("entity");
+  auto first = entity.find('/');
+  auto second = first == entity.npos ? first : entity.find('/', first + 1);
+  if (second == entity.npos || second + 1 == entity.size() || entity.size() > 500)
+    return fail(fault::invalid, "\"entity\" must be KIND/PROJECT/NAME, like instance/default/c1");
+  auto project = entity.substr(first + 1, second - first - 1);
+  if (!may_follow(from.head->who, project)) return fail(fault::not_found, "Project not found");
+  return history_prefix(entity.substr(0, first), project, entity.substr(second + 1));
+}
+
+outcome<void> read_page(const rest_request& from, history_query& into) {
+  auto limit = number_of(from, "limit", history_shown);
+  auto before = number_of(from, "before", 0), after = number_of(from, "after", 0);
+  for (auto* each : {&limit, &before, &after})
+    if (!*each) return tl::unexpected{each->error()};
+  if (*limit == 0 || *limit > history_max) return fail(fault::invalid, "\"limit\" must be between 1 and 10000");
+  into.count_max = *limit;
+  into.before = *before;
+  if (!from.http->parameter("after").empty()) into.after = *after;
+  if (from.http->parameter("until").empty()) return {};
+  auto until = from_rfc3339(from.http->parameter("until"));
+  if (!until) return fail(fault::invalid, "\"until\": " + until.error().message);
+  into.until = *until;
+  return {};
+}
+
+outcome<history_query> history_query_of(const rest_request& from) {
+  bool of_one = from.http->query.count("entity") > 0;
+  auto entity = of_one ? entity_of(from) : std::string{};
+  if (!entity) return tl::unexpected{entity.error()};
+  auto wanted = (of_one ? filter_within(from, {}) : filter_of(from, false)).and_then(event_matcher::parse);
+  if (!wanted) return tl::unexpected{wanted.error()};
+  history_query out{std::move(*wanted), std::move(*entity)};
+  if (auto good = read_page(from, out); !good) return tl::unexpected{good.error()};
+  return out;
+}
+
+std::string history_json(const std::deque<message<schema::Event>>& events) {
   json_list list;
   for (auto& event : events)
     event.read([&](schema::Event::Reader e) {
       list.next() += event_json(e, to_string({e.getEpoch(), text(e.getMember()), e.getSeq()}));
     });
   return std::move(list).take();
+}
+
+// Each portion queues anew, among those of the same caller: who searches much holds up himself only.
+void search_history(const rest_request& from, const std::shared_ptr<history_search>& search) {
+  auto portion = [from, search] {
+    if (from.answer.gone()) return;
+    if (search->go_on(from.with().db.read())) return search_history(from, search);
+    reply_sync(from, history_json(search->found()));
+  };
+  if (!from.with().blocking.submit(keyed_work{"history for " + from.head->who.username, portion}))
+    reply_error(from, {fault::busy, "The server has too much to do right now; try again"});
 }
 
 /// Closed when its user loses rights. Who has a certificate loses the whole connection.
@@ -183,24 +236,9 @@ void events_websocket(const rest_request& from) {
 }
 
 void get_event_history(const rest_request& from) {
-  auto entity = parameter(from, "entity");
-  auto first = entity.find('/');
-  auto second = first == entity.npos ? first : entity.find('/', first + 1);
-  if (second == entity.npos || second + 1 == entity.size() || entity.size() > 500)
-    return reply_error(from, {fault::invalid, "\"entity\" must be KIND/PROJECT/NAME, like instance/default/c1"});
-  auto project = std::string_view{entity}.substr(first + 1, second - first - 1);
-  if (!may_follow(from.head->who, project)) return reply_error(from, {fault::not_found, "Project not found"});
-  auto limit = number_of(from, "limit", history_shown), before = number_of(from, "before", 0);
-  if (!limit || !before) return reply_error(from, limit ? before.error() : limit.error());
-  if (*limit == 0 || *limit > history_max)
-    return reply_error(from, {fault::invalid, "\"limit\" must be between 1 and 10000"});
-  reply_from_blocking_thread(from,
-                             [from, entity, first, second, limit = *limit, before = *before]() -> outcome<std::string> {
-                               std::string_view all = entity;
-                               return history_json(entity_history(from.with().db.read(), all.substr(0, first),
-                                                                  all.substr(first + 1, second - first - 1),
-                                                                  all.substr(second + 1), before, limit));
-                             });
+  auto query = history_query_of(from);
+  if (!query) return reply_error(from, query.error());
+  search_history(from, std::make_shared<history_search>(std::move(*query)));
 }
 
 void get_event_subscriptions(const rest_request& from) {

@@ -3,6 +3,7 @@
 // Floors: one synced LMDB transaction with the same bytes; one write of such a frame into a unix socket until it is
 // read.
 
+#include "actors/events/event_history.hpp"
 #include "actors/records/records.hpp"
 #include "gateway/migration/transfers.hpp"
 #include "gateway/rest_door.hpp"
@@ -201,6 +202,19 @@ std::string replay_rate(stage& on) {
   return text;
 }
 
+// The newest 100 events of a subject: what it takes in all, and how long it holds a thread at a time.
+std::string history_cost(stage& on, const std::string& subject, std::optional<int64_t> until = {}) {
+  history_search search{{.wanted = *event_matcher::parse({{subject}}), .until = until, .count_max = 100}};
+  std::vector<double> portions;
+  auto begin = now_us();
+  for (bool more = true; more;) {
+    auto at = now_us();
+    more = search.go_on(on.db->read());
+    portions.push_back(now_us() - at);
+  }
+  return "{\"whole_us\": " + std::to_string(now_us() - begin) + ", \"portion\": " + line_of(portions) + "}";
+}
+
 // ---- websockets
 
 int connect_websocket(const std::string& path, const std::string& target) {
@@ -320,11 +334,15 @@ int main(int argc, char** argv) {
     }
     for (size_t subscribers : {0, 1, 50})
       print("sustained_" + std::to_string(subscribers), sustained(on, subscribers, 50'000));
+    auto early = now_ns();
     for (auto left = count - static_cast<int>(on.db->last_seq()); left > 0; left -= 1000)
       commit_one(on, events_of(1000));
     on.stop();
     on.start(); // with nothing in memory
     print("replay", replay_rate(on));
+    print("history_newest", history_cost(on, "default.>"));
+    print("history_until", history_cost(on, "default.>", early));
+    print("history_of_nothing", history_cost(on, "default.instance.nobody.*"));
     {
       open_door(on);
       tls_listeners listeners{*on.with};

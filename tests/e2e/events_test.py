@@ -149,7 +149,7 @@ class Quiet(DaemonTest):
         shown = self.daemon.troupe("history", f"profile/default/{name}").stdout
         self.assertEqual(shown.count("profile-updated"), 4)
         self.assertEqual(self.daemon.get("/1.0/events/history?entity=profile/default/nobody"), [])
-        for bad in ("", "?entity=x", "?entity=a/b/", "?entity=a/b/c&limit=0", "?entity=a/b/c&limit=x", "?entity=a/b/c&before=-1"):
+        for bad in ("?entity=", "?entity=x", "?entity=a/b/", "?entity=a/b/c&limit=0", "?entity=a/b/c&limit=x", "?entity=a/b/c&before=-1"):
             self.assertEqual(self.daemon.request("GET", f"/1.0/events/history{bad}")[0], 400, bad)
 
     def test_the_monitor(self):
