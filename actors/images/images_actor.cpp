@@ -5,6 +5,7 @@
 #include "actors/images/image_download.hpp"
 #include "actors/images/image_publish.hpp"
 #include "actors/images/image_send.hpp"
+#include "actors/images/iso_downloads.hpp"
 #include "actors/images/remote_images.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/projects/instance_admission.hpp"
@@ -26,6 +27,7 @@ struct images_data {
   caf::event_based_actor* self;
   blocking_pool& threads;
   remote_images remote{with, self, threads};
+  iso_downloads isos{with, self, threads};
   // By operation: what ends the reading of its upload, and the fingerprint whose files are there before the record is.
   std::map<std::string, std::shared_ptr<cancel_token>> reading = {};
   std::map<std::string, std::string> storing = {};
@@ -320,6 +322,7 @@ caf::behavior images(caf::event_based_actor* self, services& with, blocking_pool
   auto me = std::make_shared<images_data>(images_data{with, self, threads});
   self->attach_functor([me] { // nobody waits for what goes on with other servers
     me->remote.stop();
+    me->isos.stop();
     for (auto& [operation, stop] : me->reading) stop->cancel();
   });
   return handlers{
@@ -339,19 +342,23 @@ caf::behavior images(caf::event_based_actor* self, services& with, blocking_pool
       },
       [me](const send_image& request) { return begin_sending(me, request); },
       [me](const find_remote_image& request) { return me->remote.find(request); },
+      [me](const create_volume& request) { return begin(me, me->isos.plan(request)); },
       [me](const step_act& act) {
         return in_turn(me->self, me->with, act.operation, [me, act](sure_promise promise) {
           if (act.step.kind == "image.fetch") return me->remote.fetch(act, promise);
+          if (act.step.kind == "volume.download") return me->isos.fetch(act, promise);
           act.step.kind == "image.store" ? store_upload(me, act, promise) : forget_files(me, act, promise);
         });
       },
       [me](const step_undo& undo) -> answers<void> {
-        if (undo.step.kind == "image.fetch") return {}; // the image stays for the next who wants it
+        if (undo.step.kind == "image.fetch") return {};     // the image stays for the next who wants it
+        if (undo.step.kind == "volume.download") return {}; // its file has no name
         return in_turn(me->self, me->with, undo.operation,
                        [me, operation = undo.operation](sure_promise promise) { take_back(me, operation, promise); });
       },
       [me](const step_interrupt& stop) {
         me->remote.interrupt(stop.operation);
+        me->isos.interrupt(stop.operation);
         if (auto at = me->reading.find(stop.operation); at != me->reading.end()) at->second->cancel();
       },
       [me](const operation_ended& over) {

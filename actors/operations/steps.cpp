@@ -21,7 +21,8 @@ constexpr step_kind rows[] = {
     {"volume.clone", role::pools, "destroy the volume", cuts},
     {"volume.copy", role::pools, "destroy the volume"},
     {"volume.create", role::pools, "destroy the volume"},
-    {"volume.import", role::pools, "destroy the volume"}, // with what was uploaded
+    {"volume.download", role::images, "", cuts},          // an ISO image, into a file that goes with the operation
+    {"volume.import", role::pools, "destroy the volume"}, // with what was uploaded or downloaded
     {"volume.limit", role::pools, "set the limit it had"},
     {"volume.replace", role::pools}, // another volume takes its place (after the commit)
     {"volume.check", role::pools},   // one that was there before is what it should be; nothing to undo

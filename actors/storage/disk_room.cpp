@@ -5,6 +5,8 @@
 #include "backends/storage/size.hpp"
 #include "runtime/uuid.hpp"
 
+#include <algorithm>
+
 namespace troupe {
 namespace {
 
@@ -27,6 +29,17 @@ uint64_t room_for_image(const snapshot& from, std::string_view project) {
   if (!most) return UINT64_MAX;
   auto taken = use_of_project(from, project, [](std::string_view) { return false; }).disk + image_bytes(from, project);
   return *most > taken ? *most - taken : 0;
+}
+
+uint64_t room_for_volume(const snapshot& from, std::string_view project, const std::string& pool) {
+  auto config = project_config(from, project);
+  if (!is_limited(config)) return UINT64_MAX;
+  auto left = [&](const std::string& limit, uint64_t taken) {
+    auto most = parse_size(get(config, limit)).value_or(UINT64_MAX);
+    return most > taken ? most - taken : 0;
+  };
+  auto use = use_of_project(from, project, [](std::string_view) { return false; });
+  return std::min(left("limits.disk", use.disk), left("limits.disk.pool." + pool, use.pools[pool]));
 }
 
 // Two that come at the same moment are judged one after the other, by the mark that each leaves.

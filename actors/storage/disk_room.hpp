@@ -15,6 +15,9 @@ namespace troupe {
 /// How large an image may be that the project gets now.
 uint64_t room_for_image(const snapshot& from, std::string_view project);
 
+/// How large a custom volume may be that the project gets now on that pool.
+uint64_t room_for_volume(const snapshot& from, std::string_view project, const std::string& pool);
+
 /// For a commit that adds an image of that size, judged on this snapshot. fault::forbidden: there is no room for it.
 outcome<batch> admit_image(const snapshot& judged_on, std::string_view project, uint64_t bytes);
 

@@ -5,6 +5,7 @@
 #include "actors/storage/found_volume.hpp"
 #include "actors/storage/image_replicas.hpp"
 #include "actors/storage/pools.hpp"
+#include "actors/storage/volume_download.hpp"
 #include "actors/storage/volume_owner.hpp"
 #include "actors/storage/volumes.hpp"
 #include "backends/storage/disk_import.hpp"
@@ -305,7 +306,8 @@ void copy_from_pool(const pool_ptr& me, const saga_step& step, const std::string
 
 void import(const pool_ptr& me, const step_act& act, sure_promise promise) {
   run(me, promise, act.operation, [act](const volume_work& at) -> outcome<void> {
-    auto upload = input_of<volume_upload>(act);
+    auto download = input_of<volume_download>(act);
+    auto upload = download ? download->came->upload : input_of<volume_upload>(act);
     if (!upload) return fail(fault::internal, "The upload is gone");
     return take_name(at, volume_in(act.step),
                      [&](auto& volume) { return import_disk(at.driver, volume, upload->file); });

@@ -304,7 +304,9 @@ caf::behavior pools(caf::event_based_actor* self, services& with) {
       [me](const follow_record_of& request) {
         return change(me, request.key + '/', [me, request] { return plan_pool(me->with, request); });
       },
-      [me](const create_volume& request) {
+      [me](const create_volume& request) -> answers<operation_record> {
+        // It takes no turn here: its server would decide how long the changes of that name wait, in all projects.
+        if (is_download(request)) return hand_over(me->self, me->with.find(role::images), request);
         auto name = request.request.body.read([](auto post) { return text(post.getName()); });
         return change_volume(me, name, request);
       },

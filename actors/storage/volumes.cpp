@@ -113,7 +113,7 @@ struct beginning {
 };
 
 beginning begin_import(const volume_place& where, const volume_upload& upload, config_map& config) {
-  config["size"] = std::to_string(upload.size);
+  config["size"] = std::to_string((upload.size + iso_sector_bytes - 1) / iso_sector_bytes * iso_sector_bytes);
   return {{"volume.import", {{"pool", where.pool}, {"volume", where.volume("iso")}}}, "iso"};
 }
 
@@ -126,7 +126,8 @@ outcome<beginning> begin_volume(const snapshot& records, const create_volume& re
   if (type.empty() && source.getName().size() == 0) {
     auto content = content_named(view(post.getContentType()));
     if (!content) return tl::unexpected{content.error()};
-    if (*content == "iso" && !request.restores) return fail(fault::invalid, "An ISO image is made by uploading it");
+    if (*content == "iso" && !request.restores)
+      return fail(fault::invalid, "An ISO image is made by uploading it, or from a URL");
     if (auto good = settle_size(*content, "", config); !good) return tl::unexpected{good.error()};
     config_map args{
         {"pool", where.pool}, {"volume", where.volume(*content)}, {"size", std::string{get(config, "size")}}};
@@ -203,6 +204,10 @@ outcome<void> check_volume_config(const snapshot& records, const std::string& po
     return fail(fault::invalid, "\"security.shared\" is for block volumes only; all others are shared anyway");
   auto on = load<schema::PoolSpec>(records, table::pools, pool);
   return is_disk(content) || get(config, "size").empty() || !on ? outcome<void>{} : on->read(check_quotas);
+}
+
+bool is_download(const create_volume& request) {
+  return request.request.body.read([](auto post) { return view(post.getSource().getType()) == "url"; });
 }
 
 outcome<plan_ptr> plan_of(const snapshot& records, const create_volume& request) {

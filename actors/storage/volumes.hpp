@@ -15,10 +15,12 @@ namespace troupe {
 outcome<void> check_volume_config(const snapshot& records, const std::string& pool, std::string_view content,
                                   const config_map& config);
 
-/// What a new ISO image holds, as the gateway has spooled it.
+constexpr uint64_t iso_sector_bytes = 2048;
+
+/// What a new ISO image holds, as the gateway has spooled it or as it was downloaded.
 struct volume_upload {
   unique_fd file;
-  uint64_t size = 0;
+  uint64_t size = 0; // of the file; the volume has whole sectors
 };
 
 /// Requests to the pools actor. -> operation_record
@@ -28,6 +30,9 @@ struct create_volume {
   std::shared_ptr<const volume_upload> upload = nullptr;
   bool restores = false; // a backup brings what it holds, an ISO image perhaps
 };
+/// Whether its source is a URL: see volume_download.hpp.
+bool is_download(const create_volume& request);
+
 struct update_volume {
   std::string pool, name, etag;
   envelope<schema::VolumePut> request;

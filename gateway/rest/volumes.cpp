@@ -54,13 +54,11 @@ void import_file(const rest_request& from) {
   if (from.http->header("X-LXD-type") != "iso") return import_backup(from);
   if (!from.http->spool || from.http->spool_size == 0)
     return reply_error(from, {fault::invalid, "The ISO image is missing"});
-  constexpr uint64_t sector = 2048;
-  auto size = (from.http->spool_size + sector - 1) / sector * sector;
   auto post = message<schema::VolumesPost>::make([&](schema::VolumesPost::Builder p) {
     p.setName(std::string{from.http->header("X-LXD-name")});
     p.setContentType("iso");
   });
-  auto upload = std::make_shared<volume_upload>(volume_upload{std::move(from.http->spool), size});
+  auto upload = std::make_shared<volume_upload>(volume_upload{std::move(from.http->spool), from.http->spool_size});
   ask_async(from, role::pools, create_volume{from.parameter(0), {post, from.head}, std::move(upload)});
 }
 
@@ -70,7 +68,7 @@ void post(const rest_request& from) {
   if (!body) return reply_error(from, body.error());
   create_volume request{from.parameter(0), {*body, from.head}};
   bool copies = body->read([](auto p) { return p.getSource().getName().size() > 0; });
-  if (copies) return ask_async(from, role::pools, std::move(request));
+  if (copies || is_download(request)) return ask_async(from, role::pools, std::move(request));
   ask_sync(from, role::pools, "", std::move(request));
 }
 

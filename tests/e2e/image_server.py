@@ -131,14 +131,15 @@ class Server(ThreadingHTTPServer):
 
 class ImageServer:
     """Serves `files` (path -> bytes). `faults`: a pattern of paths -> what is done instead of answering; if that gives back
-    False, the answer comes after all."""
+    False, the answer comes after all. Without an authority it speaks plain HTTP."""
 
     def __init__(self, authority):
         self.files, self.faults, self.asked, self.products = {}, {}, [], {}
         self.http = Server(("127.0.0.1", 0), Handler)
-        self.http.socket = authority.context().wrap_socket(self.http.socket, server_side=True, do_handshake_on_connect=False)
+        if authority:
+            self.http.socket = authority.context().wrap_socket(self.http.socket, server_side=True, do_handshake_on_connect=False)
         self.http.images = self
-        self.url = f"https://127.0.0.1:{self.http.server_port}"
+        self.url = f"{'https' if authority else 'http'}://127.0.0.1:{self.http.server_port}"
         threading.Thread(target=self.http.serve_forever, daemon=True).start()
 
     def close(self):

@@ -157,7 +157,7 @@ class Host:
             found |= {f"{pool}: {place}/{name}" for place in (".trash", ".incomplete") for name in self.names_in(f"{folder}/{place}")}
             volumes = [f"{v['project']}_{v['name']}" for v in self.daemon.get(f"/1.0/storage-pools/{pool}/volumes/custom?recursion=1")]
             custom = {name for name in volumes if "/" not in name}
-            lying = self.names_in(f"{folder}/custom")
+            lying = self.names_in(f"{folder}/custom") | self.names_in(f"{folder}/disks")
             copies = {name for name in lying if name.startswith("snapshot-")}
             found |= {f"{pool}: custom volume or record alone: {name}" for name in (lying - copies) ^ custom}
             if len(copies) != len(volumes) - len(custom):

@@ -118,7 +118,7 @@ class SagaKillTest(DaemonTest):
         "network.delete": ["delete_network"],
         "pool.create": ["create_pool"], "pool.update": ["update_pool", "grow_pool"], "pool.delete": ["delete_pool"],
         "pool.recover": ["recover_pool"], "instance.recover": ["recover_instance"], "volume.recover": ["recover_volume"],
-        "volume.create": ["create_volume", "copy_volume", "copy_volume_with_snapshots"], "volume.update": ["update_volume"],
+        "volume.create": ["create_volume", "copy_volume", "copy_volume_with_snapshots", "download_iso"], "volume.update": ["update_volume"],
         "volume.move": ["rename_volume", "move_volume"], "volume.delete": ["delete_volume"], "volume.restore": ["restore_volume"],
         "volume.backup.create": ["back_up_volume"], "volume.backup.rename": ["rename_volume_backup"], "volume.backup.delete": ["delete_volume_backup"],
         "volume.import": ["import_volume"],
@@ -335,6 +335,12 @@ class SagaKillTest(DaemonTest):
     def create_volume(self):
         name = self.name()
         return Case("POST", self.volumes("default"), {"name": name}, self.there_is(f"{self.volumes('default')}/{name}"))
+
+    def download_iso(self):
+        name = self.name()
+        self.image_server.files["/a.iso"] = b"an ISO image"
+        body = {"name": name, "content_type": "iso", "source": {"type": "url", "url": self.image_server.url + "/a.iso"}}
+        return Case("POST", self.volumes("default"), body, self.there_is(f"{self.volumes('default')}/{name}"))
 
     def copy_volume(self):
         source, name, pool = self.volume(), self.name(), self.other_pool()

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <poll.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 namespace troupe {
@@ -27,7 +28,7 @@ public:
       auto reply = transfer_web(
           request(by), {[this](auto& head) { return begin(head); }, [this](auto bytes) { return take(bytes); }}, stop);
       if (reply && (reply->status < 200 || reply->status >= 300)) reply = refusal(*reply);
-      if (reply && what_.size > 0 && have_ < what_.size) reply = broken();
+      if (reply && have_ < total_) reply = broken();
       if (reply) return finish(std::move(*reply));
       idle = have_ > before ? 0 : idle + 1;
       if (!may_go_on(reply.error()) || idle == tries_max) return tl::unexpected{reply.error()};
@@ -85,10 +86,9 @@ private:
   }
 
   outcome<fetched_file> finish(web_reply reply) {
-    if (!what_.sha256.empty() && sum_.hex() != what_.sha256)
-      return fail(fault::invalid,
-                  place() + " is not the file that its server had promised: its SHA-256 is another one");
-    return fetched_file{std::move(file_), std::move(reply)};
+    if (what_.sha256.empty() || sum_.hex() == what_.sha256) return fetched_file{std::move(file_), std::move(reply)};
+    std::string which = what_.own_sum ? "was asked for" : "its server had promised";
+    return fail(fault::invalid, place() + " is not the file that " + which + ": its SHA-256 is another one");
   }
 
   tl::unexpected<error> no_room() const {
@@ -97,7 +97,7 @@ private:
   }
   tl::unexpected<error> broken() const {
     return fail(fault::backend_failed,
-                place() + " ended after " + std::to_string(have_) + " of " + std::to_string(what_.size) + " bytes");
+                place() + " ended after " + std::to_string(have_) + " of " + std::to_string(total_) + " bytes");
   }
   tl::unexpected<error> refusal(const web_reply& reply) const {
     bool later = reply.status >= 500 || reply.status == 429;
@@ -117,10 +117,26 @@ private:
   unique_fd file_;
   sha256_sum sum_;
   std::string validator_;
-  uint64_t have_ = 0, total_ = 0;
+  uint64_t have_ = 0, total_ = what_.size;
 };
 
 } // namespace
+
+bool is_plain_url(std::string_view url) {
+  if (url.size() > url_bytes_max || !(url.starts_with("https://") || url.starts_with("http://"))) return false;
+  auto host = url.substr(url.find("://") + 3);
+  host = host.substr(0, host.find('/'));
+  auto is_plain = [](char c) { return c > ' ' && c < 0x7f && c != '\\' && c != '"'; };
+  return !host.empty() && host.find('@') == host.npos && std::all_of(url.begin(), url.end(), is_plain);
+}
+
+// Others need the disk as well: the last tenth of it is not for files from elsewhere.
+uint64_t room_in(const std::string& folder) {
+  struct statvfs disk {};
+  if (statvfs(folder.c_str(), &disk) != 0) return UINT64_MAX;
+  auto free = uint64_t{disk.f_bavail} * disk.f_frsize, tenth = uint64_t{disk.f_blocks} * disk.f_frsize / 10;
+  return free > tenth ? free - tenth : 0;
+}
 
 outcome<fetched_file> fetch_file(const remote_file& what, const web_route& by, const std::string& spool,
                                  uint64_t bytes_max, const progress_sink& progress, const cancel_token& stop) {

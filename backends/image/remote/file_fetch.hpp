@@ -5,14 +5,23 @@
 
 namespace troupe {
 
+constexpr size_t url_bytes_max = 2048;
+
 struct remote_file {
   std::string url, sha256 = {}; // no sum: whoever fetches it knows another way to judge it
   uint64_t size = 0;            // 0: not known
+  bool own_sum = false;         // whoever wants the file has said the sum, and not its server
 };
 struct fetched_file {
   unique_fd file; // unnamed, in the spool folder
   web_reply reply;
 };
+
+/// An http or https URL with a host, without a user, and with nothing in it that would have to be escaped.
+bool is_plain_url(std::string_view url);
+
+/// How much of the disk that this folder lies on is for files from elsewhere.
+uint64_t room_in(const std::string& folder);
 
 /// Fetches a file of any size; its hash is counted while it comes. A broken line is taken up where it broke, as long as
 /// each try brings something more. `bytes_max`: what there is room for. Blocks. What does not fit what is known of the

@@ -6,7 +6,6 @@
 #include "messages/percent.hpp"
 
 #include <algorithm>
-#include <sys/statvfs.h>
 
 namespace troupe {
 namespace {
@@ -21,14 +20,6 @@ constexpr image_protocol protocols[] = {
 const image_protocol* find_protocol(std::string_view name) {
   auto at = std::find_if(std::begin(protocols), std::end(protocols), [&](auto& row) { return row.name == name; });
   return at == std::end(protocols) ? nullptr : at;
-}
-
-// Others need the disk as well: the last tenth of it is not for files from elsewhere.
-uint64_t room_in(const std::string& folder) {
-  struct statvfs disk {};
-  if (statvfs(folder.c_str(), &disk) != 0) return UINT64_MAX;
-  auto free = uint64_t{disk.f_bavail} * disk.f_frsize, tenth = uint64_t{disk.f_blocks} * disk.f_frsize / 10;
-  return free > tenth ? free - tenth : 0;
 }
 
 uint64_t size_of_files(const found_image& image) {
@@ -54,17 +45,12 @@ std::vector<remote_file> files_of(const found_image& image, const image_place& p
 } // namespace
 
 outcome<void> check_image_place(const image_place& place) {
-  constexpr std::string_view scheme = "https://";
-  constexpr size_t url_max = 2048;
   if (!find_protocol(place.protocol))
     return fail(fault::invalid, "Unknown protocol of an image server: \"" + place.protocol + '"');
   auto& url = place.server;
-  auto host = url.substr(std::min(scheme.size(), url.size()));
-  host = host.substr(0, host.find('/'));
-  bool plain = std::all_of(url.begin(), url.end(), [](char c) { return c > ' ' && c < 0x7f && c != '\\' && c != '"'; });
-  if (!url.starts_with(scheme) || host.empty() || host.find('@') != host.npos || !plain || url.size() > url_max)
+  if (!url.starts_with("https://") || !is_plain_url(url))
     return fail(fault::invalid,
-                "Images come from servers with an https URL, not from \"" + url.substr(0, url_max) + '"');
+                "Images come from servers with an https URL, not from \"" + url.substr(0, url_bytes_max) + '"');
   if (place.protocol != "direct" && url.find_first_of("?#") != url.npos)
     return fail(fault::invalid, "The URL of an image server has no query");
   return {};
