@@ -11,6 +11,7 @@
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_backup.hpp"
+#include "actors/storage/volume_keys.hpp"
 #include "actors/storage/volume_snapshots.hpp"
 #include "backends/storage/pool_quotas.hpp"
 #include "backends/storage/size.hpp"
@@ -24,23 +25,18 @@ namespace {
 using plan_ptr = std::shared_ptr<saga>;
 
 // Keys of a custom volume, and why the others that LXD has are refused.
-struct volume_key {
-  std::string_view key; // a trailing '*' stands for any suffix
-  value_type type;
-  std::string_view refused = {};
-};
 constexpr std::string_view no_shift = "ids on disk are always the instances' own, so that they can share a volume",
                            no_format = "a volume is a directory or a plain disk, which nobody formats for you";
 constexpr volume_key keys[] = {
-    {"block.*", value_type::text, no_format},
-    {"security.shared", value_type::boolean}, // of block volumes
-    {"security.shifted", value_type::boolean, no_shift},
-    {"security.unmapped", value_type::boolean, no_shift},
-    {"size", value_type::size},
-    {"snapshots.expiry", value_type::span},
-    {"snapshots.pattern", value_type::pattern},
-    {"snapshots.schedule", value_type::times},
-    {"user.*", value_type::text},
+    {"block.*", value_type::text, {}, {}, no_format},
+    {"security.shared", value_type::boolean, "Several machines that run may have it (block volumes only)", "false"},
+    {"security.shifted", value_type::boolean, {}, {}, no_shift},
+    {"security.unmapped", value_type::boolean, {}, {}, no_shift},
+    {"size", value_type::size, "What it may hold; without it a file system has no limit, and a block volume 10GiB"},
+    {"snapshots.expiry", value_type::span, "When snapshots expire, behind their making"},
+    {"snapshots.pattern", value_type::pattern, "What snapshots are called that are given no name", "snap%d"},
+    {"snapshots.schedule", value_type::times, "When snapshots are taken"},
+    {"user.*", value_type::text, "Free data of the user"},
 };
 
 const volume_key* find_key(std::string_view key) {
@@ -190,6 +186,8 @@ outcome<void> check_unused(const snapshot& records, const volume_place& where) {
 }
 
 } // namespace
+
+std::span<const volume_key> volume_keys() { return keys; }
 
 outcome<void> check_volume_config(const snapshot& records, const std::string& pool, std::string_view content,
                                   const config_map& config) {

@@ -26,13 +26,13 @@ problem check_source(std::string_view value) {
 
 problem anything(std::string_view) { return {}; }
 
-// Those that pools of all drivers have.
 constexpr pool_key common_keys[] = {
-    {"source", check_source},
+    {"source", check_source, "Where it lies, for good; without it, in the state folder of the server",
+     "an absolute path"},
     {"rsync.bwlimit", nullptr},
     {"rsync.compression", nullptr},
-    {"user.", anything},
-    {"volatile.initial_source", anything},
+    {"user.", anything, "Free data of the user", "text"},
+    {"volatile.initial_source", anything, "The source that it was made with (set by the server)", "text"},
     {"volume.", nullptr},
 };
 
@@ -64,6 +64,8 @@ outcome<void> check_entry(const storage_driver_row& driver, const std::string& k
 bool is_fixed(std::string_view key) { return key == "source" || key.starts_with("volatile."); }
 
 } // namespace
+
+std::span<const pool_key> common_pool_keys() { return common_keys; }
 
 std::string check_pool_size(std::string_view value) {
   constexpr uint64_t size_min = 128ull << 20; // below this mkfs.btrfs makes file systems that are full from the start

@@ -15,7 +15,13 @@ struct pool_key {
   /// What is wrong with a value, as the end of a sentence; empty: nothing. nullptr: known to LXD, does nothing here
   /// yet.
   std::string (*check)(std::string_view value);
+  std::string_view meaning = {};
+  std::string_view form = {};     // of a value, after "Must be"
+  std::string_view fallback = {}; // shown as default
 };
+
+/// Those that pools of all drivers have.
+std::span<const pool_key> common_pool_keys();
 
 /// Checks keys and values of a storage pool's config against those that all pools have and the driver's own, without
 /// looking at the host. `fault::invalid` names the key that is unknown or has a bad value; `fault::unsupported` a key

@@ -4,6 +4,8 @@
 #include "actors/config/device_options.hpp"
 #include "actors/config/project_keys.hpp"
 #include "actors/config/server_keys.hpp"
+#include "actors/storage/volume_keys.hpp"
+#include "backends/storage/storage_drivers.hpp"
 #include "messages/entitlements.hpp"
 #include "net/network_driver.hpp"
 
@@ -97,6 +99,21 @@ json network_sections(const network_keys& keys) {
   return out;
 }
 
+json storage_sections(const storage_driver_row& driver) {
+  json out;
+  for (auto keys : {common_pool_keys(), driver.keys})
+    for (auto& row : keys) {
+      if (!row.check) continue;
+      auto key = std::string{row.key} + (row.key.ends_with('.') ? "*" : "");
+      add(out["pool-conf"], {key, row.form == describe(value_type::boolean) ? "bool" : "string", row.meaning,
+                             row.fallback, "Must be " + std::string{row.form}});
+    }
+  for (auto& row : volume_keys())
+    if (row.refused.empty())
+      add(out["volume-conf"], {row.key, type_of(row.type), row.meaning, row.fallback, form_of(row.type, {})});
+  return out;
+}
+
 /// LXD's documents call two kinds by other names than their configuration does.
 std::string entity_of(std::string_view kind) {
   return kind == "usb" ? "device-unix-usb" : kind == "gpu" ? "device-gpu-physical" : "device-" + std::string{kind};
@@ -128,6 +145,8 @@ std::shared_ptr<const std::string> key_metadata_json() {
     json configs{{"instance", instance_sections()}, {"project", project_sections()}, {"server", server_sections()}};
     for (auto* driver : network_drivers())
       configs["network-" + std::string{driver->traits().type}] = network_sections(driver->keys());
+    for (auto& driver : storage_drivers())
+      configs["storage-" + std::string{driver.traits.name}] = storage_sections(driver);
     add_devices(configs);
     return std::make_shared<const std::string>(json{{"configs", configs}, {"entities", entities()}}.dump());
   }();

@@ -141,6 +141,16 @@ class ClientBodiesTest(DaemonTest):
         keys = self.daemon.get("/1.0/metadata/configuration")["configs"]["instance"]["resource-limits"]["keys"]
         self.assertIn("limits.memory", [name for key in keys for name in key])
 
+    def test_keys_of_pools_and_volumes_are_described(self):
+        configs = self.daemon.get("/1.0/metadata/configuration")["configs"]
+        keys = {(driver, part): {name: about for key in configs[f"storage-{driver}"][f"{part}-conf"]["keys"] for name, about in key.items()}
+                for driver in ("dir", "btrfs") for part in ("pool", "volume")}
+        self.assertEqual(set(keys["dir", "pool"]) & set(keys["btrfs", "pool"]), {"source", "user.*", "volatile.initial_source"})
+        self.assertEqual(keys["dir", "pool"]["dir.shared"]["type"], "bool")
+        self.assertEqual(keys["btrfs", "pool"]["btrfs.mount_options"]["defaultdesc"], "`user_subvol_rm_allowed`")
+        self.assertEqual(("size" in keys["dir", "volume"], "security.shifted" in keys["dir", "volume"]), (True, False))
+        self.assertEqual([name for some in keys.values() for name, about in some.items() if not about["shortdesc"]], [])
+
     def test_the_ui_is_served(self):
         answers = {path: self.daemon.request("GET", path, headers={"Accept": "text/html"})
                    for path in ("/ui", "/ui/", "/ui/project/default/instances", "/ui/assets/a.js", "/ui/..%2F..%2Fetc%2Fpasswd", "/ui/%2Fetc%2Fpasswd", "/")}
