@@ -11,6 +11,7 @@
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_backup.hpp"
+#include "actors/storage/volume_keys.hpp"
 #include "actors/storage/volume_snapshots.hpp"
 #include "backends/storage/pool_quotas.hpp"
 #include "backends/storage/size.hpp"
@@ -24,23 +25,18 @@ namespace {
 using plan_ptr = std::shared_ptr<saga>;
 
 // Keys of a custom volume, and why the others that LXD has are refused.
-struct volume_key {
-  std::string_view key; // a trailing '*' stands for any suffix
-  value_type type;
-  std::string_view refused = {};
-};
 constexpr std::string_view no_shift = "ids on disk are always the instances' own, so that they can share a volume",
                            no_format = "a volume is a directory or a plain disk, which nobody formats for you";
 constexpr volume_key keys[] = {
-    {"block.*", value_type::text, no_format},
-    {"security.shared", value_type::boolean}, // of block volumes
-    {"security.shifted", value_type::boolean, no_shift},
-    {"security.unmapped", value_type::boolean, no_shift},
-    {"size", value_type::size},
-    {"snapshots.expiry", value_type::span},
-    {"snapshots.pattern", value_type::pattern},
-    {"snapshots.schedule", value_type::times},
-    {"user.*", value_type::text},
+    {"block.*", value_type::text, {}, {}, no_format},
+    {"security.shared", value_type::boolean, "Several machines that run may have it (block volumes only)", "false"},
+    {"security.shifted", value_type::boolean, {}, {}, no_shift},
+    {"security.unmapped", value_type::boolean, {}, {}, no_shift},
+    {"size", value_type::size, "What it may hold; without it a file system has no limit, and a block volume 10GiB"},
+    {"snapshots.expiry", value_type::span, "When snapshots expire, behind their making"},
+    {"snapshots.pattern", value_type::pattern, "What snapshots are called that are given no name", "snap%d"},
+    {"snapshots.schedule", value_type::times, "When snapshots are taken"},
+    {"user.*", value_type::text, "Free data of the user"},
 };
 
 const volume_key* find_key(std::string_view key) {
@@ -113,7 +109,7 @@ struct beginning {
 };
 
 beginning begin_import(const volume_place& where, const volume_upload& upload, config_map& config) {
-  config["size"] = std::to_string(upload.size);
+  config["size"] = std::to_string((upload.size + iso_sector_bytes - 1) / iso_sector_bytes * iso_sector_bytes);
   return {{"volume.import", {{"pool", where.pool}, {"volume", where.volume("iso")}}}, "iso"};
 }
 
@@ -126,7 +122,8 @@ outcome<beginning> begin_volume(const snapshot& records, const create_volume& re
   if (type.empty() && source.getName().size() == 0) {
     auto content = content_named(view(post.getContentType()));
     if (!content) return tl::unexpected{content.error()};
-    if (*content == "iso" && !request.restores) return fail(fault::invalid, "An ISO image is made by uploading it");
+    if (*content == "iso" && !request.restores)
+      return fail(fault::invalid, "An ISO image is made by uploading it, or from a URL");
     if (auto good = settle_size(*content, "", config); !good) return tl::unexpected{good.error()};
     config_map args{
         {"pool", where.pool}, {"volume", where.volume(*content)}, {"size", std::string{get(config, "size")}}};
@@ -190,6 +187,8 @@ outcome<void> check_unused(const snapshot& records, const volume_place& where) {
 
 } // namespace
 
+std::span<const volume_key> volume_keys() { return keys; }
+
 outcome<void> check_volume_config(const snapshot& records, const std::string& pool, std::string_view content,
                                   const config_map& config) {
   for (auto& [key, value] : config) {
@@ -203,6 +202,10 @@ outcome<void> check_volume_config(const snapshot& records, const std::string& po
     return fail(fault::invalid, "\"security.shared\" is for block volumes only; all others are shared anyway");
   auto on = load<schema::PoolSpec>(records, table::pools, pool);
   return is_disk(content) || get(config, "size").empty() || !on ? outcome<void>{} : on->read(check_quotas);
+}
+
+bool is_download(const create_volume& request) {
+  return request.request.body.read([](auto post) { return view(post.getSource().getType()) == "url"; });
 }
 
 outcome<plan_ptr> plan_of(const snapshot& records, const create_volume& request) {
