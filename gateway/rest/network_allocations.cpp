@@ -16,7 +16,7 @@ namespace {
 
 using network_record = message<schema::NetworkSpec>;
 
-std::string lower(std::string text) {
+std::string in_lower_case(std::string text) {
   std::transform(text.begin(), text.end(), text.begin(), [](unsigned char c) { return std::tolower(c); });
   return text;
 }
@@ -31,7 +31,7 @@ std::map<std::string, std::string> owners_of_cards(const rest_request& from, con
                  if (!from.head->who.may("can_view", {"instance", thing.project, thing.name})) return true;
                  message<schema::InstanceSpec>::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
                    for (auto& nic : nics_of(expand(records, spec)))
-                     out.emplace(lower(nic.hwaddr), url_of_in("instances", thing.project, thing.name));
+                     out.emplace(in_lower_case(nic.hwaddr), url_of_in("instances", thing.project, thing.name));
                  });
                  return true;
                });
@@ -61,7 +61,7 @@ outcome<std::vector<allocation>> allocations_of(const rest_request& from, const 
   if (!leases) return tl::unexpected{leases.error()};
   for (auto& lease : *leases)
     lease.read([&](schema::NetworkLease::Reader l) {
-      auto owner = owners.find(lower(text(l.getHwaddr())));
+      auto owner = owners.find(in_lower_case(text(l.getHwaddr())));
       if (l.getHwaddr().size() == 0 || owner == owners.end()) return;
       auto address = text(l.getAddress());
       out.push_back({address + (address.find(':') == address.npos ? "/32" : "/128"), owner->second, "instance",

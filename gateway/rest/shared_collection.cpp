@@ -8,10 +8,10 @@
 namespace troupe {
 namespace {
 
-constexpr shared_collection rows[] = {{"/1.0/images", feature::images},
-                                      {"/1.0/profiles", feature::profiles},
-                                      {"/1.0/networks", feature::networks},
-                                      {"/1.0/storage-pools/{name}/volumes", feature::volumes, false}};
+constexpr shared_collection shared_rows[] = {{"/1.0/images", feature::images},
+                                             {"/1.0/profiles", feature::profiles},
+                                             {"/1.0/networks", feature::networks},
+                                             {"/1.0/storage-pools/{name}/volumes", feature::volumes, false}};
 
 // And all that is below them.
 constexpr std::string_view one_pool = "/1.0/storage-pools/{name}", one_network = "/1.0/networks/{name}";
@@ -21,11 +21,11 @@ bool reads(const route& row) { return row.method == "GET" || row.method == "HEAD
 } // namespace
 
 const shared_collection* find_shared_collection(const route& row) {
-  auto at = std::find_if(std::begin(rows), std::end(rows), [&](auto& each) {
+  auto at = std::find_if(std::begin(shared_rows), std::end(shared_rows), [&](auto& each) {
     auto rest = row.pattern.substr(std::min(each.routes.size(), row.pattern.size()));
     return row.pattern.starts_with(each.routes) && (rest.empty() || rest.front() == '/');
   });
-  return at == std::end(rows) ? nullptr : at;
+  return at == std::end(shared_rows) ? nullptr : at;
 }
 
 outcome<void> judge_shared(const principal& who, const std::string& project, const route& row,

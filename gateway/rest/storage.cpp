@@ -24,7 +24,7 @@ std::string pool_json(const rest_request& from, const snapshot& records, const p
   return out + "}";
 }
 
-void update(const rest_request& from, bool patch) {
+void ask_pool_update(const rest_request& from, bool patch) {
   auto body = body_of<schema::PoolPut>(from);
   if (!body) return reply_error(from, body.error());
   change_on_all(from, role::pools, {table::pools, from.parameter(0)},
@@ -81,8 +81,8 @@ void get_pool(const rest_request& from) {
   reply_sync(from, pool_json(from, records, shown), etag_of(pool->second.bytes()));
 }
 
-void put_pool(const rest_request& from) { update(from, false); }
-void patch_pool(const rest_request& from) { update(from, true); }
+void put_pool(const rest_request& from) { ask_pool_update(from, false); }
+void patch_pool(const rest_request& from) { ask_pool_update(from, true); }
 void delete_pool_(const rest_request& from) {
   delete_on_all(from, role::pools, {table::pools, from.parameter(0)}, delete_pool{from.parameter(0), from.head});
 }

@@ -16,7 +16,7 @@ bool has_backups(const rest_request& from) {
   return false;
 }
 
-volume_place place_in(const rest_request& from, const snapshot& records) {
+volume_place backed_up_volume(const rest_request& from, const snapshot& records) {
   return place_of(records, *from.head, from.parameter(0), from.parameter(2));
 }
 
@@ -24,7 +24,7 @@ std::optional<volume_backup> find_backup(const rest_request& from) {
   if (!has_backups(from)) return std::nullopt;
   auto records = from.with().db.read();
   auto found = load<schema::VolumeBackupSpec>(records, volume_backups_table,
-                                              volume_backup_key(place_in(from, records), from.parameter(3)));
+                                              volume_backup_key(backed_up_volume(from, records), from.parameter(3)));
   if (!found) reply_error(from, {fault::not_found, "Backup not found"});
   return found;
 }
@@ -40,7 +40,7 @@ void change(const rest_request& from, volume_backup_verb what, std::string new_n
 void get_volume_backups(const rest_request& from) {
   if (!has_backups(from)) return;
   auto records = from.with().db.read();
-  auto of = place_in(from, records);
+  auto of = backed_up_volume(from, records);
   if (!records.get(table::custom_volumes, of.key()))
     return reply_error(from, {fault::not_found, "Storage volume not found"});
   json_list list;

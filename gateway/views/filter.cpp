@@ -9,7 +9,7 @@ namespace {
 constexpr size_t filter_bytes_max = 4096, pattern_bytes_max = 256;
 
 // Words, with quoted values kept together.
-outcome<std::vector<std::string>> words_of(std::string_view text) {
+outcome<std::vector<std::string>> filter_words(std::string_view text) {
   std::vector<std::string> out;
   std::string word;
   char quote = 0;
@@ -65,7 +65,7 @@ bool text_matches(const std::string& have, const std::string& wanted, const re2:
 outcome<list_filter> list_filter::parse(std::string_view text) {
   list_filter out;
   if (text.size() > filter_bytes_max) return fail(fault::invalid, "The filter is too long");
-  auto words = words_of(text);
+  auto words = filter_words(text);
   if (!words) return tl::unexpected{words.error()};
   size_t i = 0;
   bool with_or = false;
