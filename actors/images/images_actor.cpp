@@ -5,6 +5,7 @@
 #include "actors/images/image_download.hpp"
 #include "actors/images/image_publish.hpp"
 #include "actors/images/image_send.hpp"
+#include "actors/images/remote_catalog.hpp"
 #include "actors/images/remote_images.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/projects/instance_admission.hpp"
@@ -26,6 +27,7 @@ struct images_data {
   caf::event_based_actor* self;
   blocking_pool& threads;
   remote_images remote{with, self, threads};
+  remote_catalogs catalogs{with, self, threads};
   // By operation: what ends the reading of its upload, and the fingerprint whose files are there before the record is.
   std::map<std::string, std::shared_ptr<cancel_token>> reading = {};
   std::map<std::string, std::string> storing = {};
@@ -320,6 +322,7 @@ caf::behavior images(caf::event_based_actor* self, services& with, blocking_pool
   auto me = std::make_shared<images_data>(images_data{with, self, threads});
   self->attach_functor([me] { // nobody waits for what goes on with other servers
     me->remote.stop();
+    me->catalogs.stop();
     for (auto& [operation, stop] : me->reading) stop->cancel();
   });
   return handlers{
@@ -339,6 +342,7 @@ caf::behavior images(caf::event_based_actor* self, services& with, blocking_pool
       },
       [me](const send_image& request) { return begin_sending(me, request); },
       [me](const find_remote_image& request) { return me->remote.find(request); },
+      [me](const list_remote_images& request) { return me->catalogs.list(request); },
       [me](const step_act& act) {
         return in_turn(me->self, me->with, act.operation, [me, act](sure_promise promise) {
           if (act.step.kind == "image.fetch") return me->remote.fetch(act, promise);

@@ -20,6 +20,7 @@ struct need {
 constexpr need rows[] = {
     {"/1.0/resources", "server", "can_view_resources", "", "", ""},
     {"/1.0/metrics", "server", "*", "", "", ""},
+    {"/1.0/figures", "server", "*", "", "", ""},
     {"/1.0/metadata", "server", "*", "", "", ""},
     {"/1.0/warnings", "server", "can_view_warnings", "", "can_edit", "can_edit"},
     {"/1.0/cluster/placement", "project", "", "can_create_instances", "", ""},
@@ -63,6 +64,7 @@ constexpr need rows[] = {
     {"/1.0/images/aliases", "project", "*", "can_create_image_aliases", "", ""},
     {"/1.0/images/{fingerprint}", "image", "*", "can_edit", "can_edit", "can_delete"},
     {"/1.0/images", "project", "*", "can_create_images", "", ""},
+    {"/1.0/image-catalog", "project", "can_create_instances", "", "", ""}, // it calls a server, as a launch does
     {"/1.0/profiles/{name}", "profile", "can_view", "can_edit", "can_edit", "can_delete"},
     {"/1.0/profiles", "project", "*", "can_create_profiles", "", ""},
     {"/1.0/networks/{name}", "network", "can_view", "can_edit", "can_edit", "can_delete"},

@@ -3,6 +3,7 @@
 #include "gateway/rest/cluster/routes.hpp"
 #include "gateway/rest/needs.hpp"
 #include "gateway/rest/overviews.hpp"
+#include "gateway/rest/page_routes.hpp"
 #include "gateway/rest/volume_snapshots.hpp"
 
 #include <algorithm>
@@ -20,6 +21,7 @@ constexpr route rows[] = {
     {"PATCH", "/1.0", access::admin, patch_server},
     {"GET", "/1.0/resources", access::project, get_resources},
     {"GET", "/1.0/metrics", access::metrics, get_metrics},
+    {"GET", "/1.0/figures", access::trusted, figures_websocket},
     {"GET", "/1.0/metadata/configuration", access::trusted, get_configuration_keys},
     {"GET", "/1.0/projects", access::trusted, get_projects},
     {"POST", "/1.0/projects", access::admin, post_projects},
@@ -133,6 +135,7 @@ constexpr route rows[] = {
     {"POST", "/1.0/images/{fingerprint}/export", access::project, post_image_export, false, false},
     {"POST", "/1.0/images/{fingerprint}/refresh", access::project, post_image_refresh},
     {"POST", "/1.0/images/{fingerprint}/secret", access::project, post_image_secret, false, false},
+    {"GET", "/1.0/image-catalog", access::project, get_image_catalog},
     {"GET", "/1.0/profiles", access::project, get_profiles},
     {"POST", "/1.0/profiles", access::project, post_profiles},
     {"GET", "/1.0/profiles/{name}", access::project, get_profile},

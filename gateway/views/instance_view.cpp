@@ -233,15 +233,20 @@ message<schema::InstanceState> measure_state(services& with, expander& expand, s
   });
 }
 
+void write_state(std::string& out, services& with, expander& expand, schema::InstanceSpec::Reader spec,
+                 const status_record& status, const measured_elsewhere& others) {
+  out += R"(,"state":)";
+  auto* told = others.empty() ? nullptr : state_among(others, spec, status);
+  (told ? *told : measure_state(with, expand, spec, status)).read([&](auto state) { write_json(out, state); });
+}
+
 void write_instance_full(std::string& out, services& with, expander& expand, schema::InstanceSpec::Reader spec,
                          const status_record& status, const measured_elsewhere& others) {
   out += '{';
   write_fields(out, expand, spec, status);
   write_backups(out, expand.records(), spec);
   write_snapshots(out, expand.records(), spec);
-  out += R"(,"state":)";
-  auto* told = others.empty() ? nullptr : state_among(others, spec, status);
-  (told ? *told : measure_state(with, expand, spec, status)).read([&](auto state) { write_json(out, state); });
+  write_state(out, with, expand, spec, status, others);
   out += '}';
 }
 

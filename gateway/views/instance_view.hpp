@@ -27,6 +27,10 @@ measured_states measure_running(services& with);
 using measured_elsewhere = std::map<member_id, std::shared_ptr<const measured_states>>;
 measured_elsewhere measure_elsewhere(const services& with, const std::string& beginning);
 
+/// Appends the field "state": as its member has told it, or measured here. Blocks.
+void write_state(std::string& out, services& with, expander& expand, schema::InstanceSpec::Reader spec,
+                 const status_record& status, const measured_elsewhere& others);
+
 /// Appends InstanceFull (recursion 2).
 void write_instance_full(std::string& out, services& with, expander& expand, schema::InstanceSpec::Reader spec,
                          const status_record& status, const measured_elsewhere& others = {});

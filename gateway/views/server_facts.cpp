@@ -267,6 +267,11 @@ constexpr std::string_view extensions[] = {
     "troupe_operation_history",          // ours: see docs/operations.md
     "troupe_sinks",                      // ours: see docs/sinks.md
     "troupe_exec_attach",                // ours: see docs/inside.md
+    "troupe_figures",                    // ours: see docs/metrics.md
+    "troupe_image_catalog",              // ours: see docs/images.md
+    "troupe_event_history",              // ours: see docs/events.md
+    "troupe_volume_url",                 // ours: see docs/volumes.md
+    "troupe_browser_login",              // ours: see docs/security.md
 };
 
 std::string os_release(std::string_view key) {

@@ -147,12 +147,12 @@ def device_login(headers, name):
 
 
 @contextlib.contextmanager
-def event_stream(port, token):
-    """A websocket of /1.0/events that somebody with this token has open."""
+def event_stream(port, token, path="/1.0/events"):
+    """A websocket of events, or of that path, that somebody with this token has open."""
     connection = http.client.HTTPSConnection("127.0.0.1", port, context=context_of(), timeout=COMMAND_SECONDS)
     try:
-        connection.request("GET", "/1.0/events", headers={"Authorization": f"Bearer {token}", "Connection": "Upgrade", "Upgrade": "websocket",
-                                                          "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "AAAAAAAAAAAAAAAAAAAAAA=="})
+        connection.request("GET", path, headers={"Authorization": f"Bearer {token}", "Connection": "Upgrade", "Upgrade": "websocket",
+                                                 "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "AAAAAAAAAAAAAAAAAAAAAA=="})
         reply = connection.getresponse()
         assert reply.status == 101, reply.read()
         yield connection.sock

@@ -150,9 +150,10 @@ class OidcTest(RolesTest):
         self.must("PATCH", url, {"groups": ["all"]})
         other = self.provider.token("mallory", email="eve@example.org")
         self.assertEqual(self.ask("/1.0", other)[0], 401)
-        with event_stream(self.port, token) as stream:
+        with event_stream(self.port, token) as stream, event_stream(self.port, token, "/1.0/figures") as figures:
             self.must("DELETE", url)
             wait_for_end(stream)
+            self.assertEqual(figures.recv(4), b"\x88\x02\x03\xf0")  # closed with 1008
         self.assertTrue(self.trusted(token))  # the provider still vouches for her: known again, without rights
         self.assertEqual(self.daemon.get(url)["groups"], [])
 

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "backends/image/remote/image_server.hpp"
+#include "backends/image/remote/image_catalog.hpp"
 
 namespace troupe {
 
@@ -8,11 +8,18 @@ namespace troupe {
 struct image_protocol {
   std::string_view name;
   outcome<found_image> (*ask)(const image_place& place, const cancel_token& stop);
+  outcome<image_catalog> (*list)(const image_place& place, const cancel_token& stop); // null: it has one image
 };
 
 outcome<found_image> ask_simplestreams(const image_place& place, const cancel_token& stop);
 outcome<found_image> ask_lxd(const image_place& place, const cancel_token& stop);
 outcome<found_image> ask_direct(const image_place& place, const cancel_token& stop);
+
+outcome<image_catalog> list_simplestreams(const image_place& place, const cancel_token& stop);
+outcome<image_catalog> list_lxd(const image_place& place, const cancel_token& stop);
+
+/// fault::too_large: more images than a catalog has.
+outcome<void> check_catalog_size(const image_place& place, size_t images);
 
 /// The URL of something on the server.
 std::string below(std::string_view server, std::string_view path);

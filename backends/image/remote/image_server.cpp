@@ -12,10 +12,10 @@ namespace troupe {
 namespace {
 
 constexpr image_protocol protocols[] = {
-    {"simplestreams", ask_simplestreams},
-    {"lxd", ask_lxd},
-    {"incus", ask_lxd}, // the same requests
-    {"direct", ask_direct},
+    {"simplestreams", ask_simplestreams, list_simplestreams},
+    {"lxd", ask_lxd, list_lxd},
+    {"incus", ask_lxd, list_lxd}, // the same requests
+    {"direct", ask_direct, nullptr},
 };
 
 const image_protocol* find_protocol(std::string_view name) {
@@ -75,6 +75,18 @@ outcome<found_image> ask_image_server(const image_place& place, const cancel_tok
   return find_protocol(place.protocol)->ask(place, stop);
 }
 
+outcome<image_catalog> list_image_server(const image_place& place, const cancel_token& stop) {
+  if (auto good = check_image_place(place); !good) return tl::unexpected{good.error()};
+  auto* list = find_protocol(place.protocol)->list;
+  if (!list) return fail(fault::invalid, "Protocol \"" + place.protocol + "\" has no list of images");
+  auto all = list(place, stop);
+  if (!all) return all;
+  for (auto& entry : *all)
+    if (entry.aliases.empty())
+      entry.aliases.push_back(entry.image.read([](auto i) { return text(i.getSpec().getFingerprint()); }));
+  return all;
+}
+
 outcome<image_upload> fetch_image(const found_image& image, const image_place& place, const std::string& spool,
                                   uint64_t bytes_max, const progress_sink& progress, const cancel_token& stop) {
   auto total = size_of_files(image);
@@ -106,6 +118,13 @@ outcome<image_upload> fetch_image(const found_image& image, const image_place& p
 std::string below(std::string_view server, std::string_view path) {
   while (server.ends_with('/')) server.remove_suffix(1);
   return std::string{server} + '/' + std::string{path};
+}
+
+outcome<void> check_catalog_size(const image_place& place, size_t images) {
+  constexpr size_t images_max = 10'000;
+  if (images <= images_max) return {};
+  return fail(fault::too_large,
+              shown_web_url(place.server) + " has more than " + std::to_string(images_max) + " images");
 }
 
 tl::unexpected<error> no_such_image(const image_place& place) {

@@ -22,13 +22,16 @@ std::string url_of(const image_place& place, const std::string& path, bool with_
   return out;
 }
 
+tl::unexpected<error> is_no_lxd(const image_place& place) {
+  return fail(fault::backend_failed, shown_web_url(place.server) + " does not answer as an LXD server does");
+}
+
 outcome<json> ask(const image_place& place, const std::string& path, const cancel_token& stop) {
   auto answer = fetch_text(url_of(place, path, true), place.by, stop);
   if (!answer) return tl::unexpected{answer.error()};
   auto document = json::parse(*answer, nullptr, false);
   auto& metadata = part(document, "metadata");
-  if (!metadata.is_object())
-    return fail(fault::backend_failed, shown_web_url(place.server) + " does not answer as an LXD server does");
+  if (!metadata.is_object()) return is_no_lxd(place);
   return metadata;
 }
 
@@ -54,6 +57,34 @@ config_map properties_of(const json& image) {
   return out;
 }
 
+found_image described(const image_place& place, const json& image) {
+  auto fingerprint = word(image, "fingerprint");
+  return found_image::make([&](schema::FoundImage::Builder out) {
+    auto spec = out.initSpec();
+    auto properties = properties_of(image);
+    fill(spec.initProperties(static_cast<unsigned>(properties.size())), properties);
+    auto file = word(image, "filename");
+    spec.setFingerprint(fingerprint);
+    spec.setFilename(file.substr(file.find_last_of("/\\") + 1)); // npos + 1 is 0
+    spec.setArchitecture(word(image, "architecture"));
+    spec.setSize(static_cast<int64_t>(number(image, "size")));
+    bool machine = word(image, "type") == "virtual-machine";
+    spec.setType(machine ? schema::InstanceType::VIRTUAL_MACHINE : schema::InstanceType::CONTAINER);
+    spec.setPublic(place.secret.empty());
+    spec.setCreatedAt(moment(image, "created_at"));
+    spec.setExpiresAt(moment(image, "expires_at"));
+    out.initFiles(1)[0].setUrl(url_of(place, fingerprint + "/export", false));
+  });
+}
+
+std::vector<std::string> aliases_of(const json& image) {
+  std::vector<std::string> out;
+  if (auto& all = part(image, "aliases"); all.is_array())
+    for (auto& alias : all)
+      if (auto name = word(alias, "name"); !name.empty()) out.push_back(std::move(name));
+  return out;
+}
+
 } // namespace
 
 outcome<found_image> ask_lxd(const image_place& place, const cancel_token& stop) {
@@ -66,22 +97,22 @@ outcome<found_image> ask_lxd(const image_place& place, const cancel_token& stop)
   if (!is_fingerprint(fingerprint) || !fingerprint.starts_with(*wanted))
     return fail(fault::backend_failed,
                 shown_web_url(place.server) + " answered with another image than it was asked for");
-  return found_image::make([&](schema::FoundImage::Builder out) {
-    auto spec = out.initSpec();
-    auto properties = properties_of(*image);
-    fill(spec.initProperties(static_cast<unsigned>(properties.size())), properties);
-    auto file = word(*image, "filename");
-    spec.setFingerprint(fingerprint);
-    spec.setFilename(file.substr(file.find_last_of("/\\") + 1)); // npos + 1 is 0
-    spec.setArchitecture(word(*image, "architecture"));
-    spec.setSize(static_cast<int64_t>(number(*image, "size")));
-    bool machine = word(*image, "type") == "virtual-machine";
-    spec.setType(machine ? schema::InstanceType::VIRTUAL_MACHINE : schema::InstanceType::CONTAINER);
-    spec.setPublic(place.secret.empty());
-    spec.setCreatedAt(moment(*image, "created_at"));
-    spec.setExpiresAt(moment(*image, "expires_at"));
-    out.initFiles(1)[0].setUrl(url_of(place, fingerprint + "/export", false));
-  });
+  return described(place, *image);
+}
+
+outcome<image_catalog> list_lxd(const image_place& place, const cancel_token& stop) {
+  auto answer = fetch_text(below(place.server, "1.0/images?recursion=1"), place.by, stop);
+  if (!answer) return tl::unexpected{answer.error()};
+  auto document = json::parse(*answer, nullptr, false);
+  auto& images = part(document, "metadata");
+  if (!images.is_array()) return is_no_lxd(place);
+  image_catalog out;
+  for (auto& image : images) {
+    if (word(image, "architecture") != place.what.architecture || !is_fingerprint(word(image, "fingerprint"))) continue;
+    out.push_back({aliases_of(image), described(place, image)});
+    if (auto good = check_catalog_size(place, out.size()); !good) return tl::unexpected{good.error()};
+  }
+  return out;
 }
 
 } // namespace troupe

@@ -2,12 +2,14 @@
 
 #include "backends/image/image_files.hpp"
 #include "backends/image/remote/foreign_json.hpp"
+#include "backends/image/remote/image_catalog.hpp"
 #include "messages/architectures.hpp"
 #include "messages/config_map.hpp"
 #include "messages/time.hpp"
 
 #include <algorithm>
 #include <ctime>
+#include <map>
 #include <nlohmann/json.hpp>
 #include <span>
 
@@ -127,12 +129,18 @@ bool is_hex(std::string_view name) {
          std::all_of(name.begin(), name.end(), [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
 }
 
+std::vector<std::string> typed_aliases(const json& product, const wanted_image& wanted) {
+  auto all = split(word(product, "aliases"));
+  for (auto& alias : all)
+    if (alias.starts_with(wanted.prefix)) alias.erase(0, wanted.prefix.size());
+  return all;
+}
+
 // An alias is that of the wanted architecture, or names one itself: "debian/12/arm64".
 bool has_alias(const json& product, const wanted_image& wanted) {
   auto arch = word(product, "arch");
   auto kernel = kernel_architecture(arch);
-  for (auto& alias : split(word(product, "aliases"))) {
-    if (alias.starts_with(wanted.prefix)) alias.erase(0, wanted.prefix.size());
+  for (auto& alias : typed_aliases(product, wanted)) {
     if (alias == wanted.name && kernel == wanted.architecture) return true;
     if (wanted.name == alias + '/' + arch || wanted.name == alias + '/' + std::string{kernel}) return true;
   }
@@ -166,12 +174,15 @@ bool is_asked_for(const json& product, const wanted_image& wanted) {
 }
 
 // Lists are long, and a document takes ten times the memory of its text: only what is asked for is kept of one.
-json read_products(std::string_view text, const wanted_image& wanted) {
+template <class Keep>
+outcome<json> read_products(std::string_view text, Keep is_kept) {
   constexpr int product_depth = 2;
   auto keep = [&](int depth, json::parse_event_t event, json& parsed) {
-    return depth != product_depth || event != json::parse_event_t::object_end || is_asked_for(parsed, wanted);
+    return depth != product_depth || event != json::parse_event_t::object_end || is_kept(parsed);
   };
-  return json::parse(text, keep, false);
+  auto document = json::parse(text, keep, false);
+  if (!document.is_object()) return fail(fault::backend_failed, "its list of images cannot be read");
+  return document;
 }
 
 choices choose(const json& products, const wanted_image& wanted) {
@@ -186,6 +197,43 @@ choices choose(const json& products, const wanted_image& wanted) {
         out.by_fingerprint.push_back({&product, serial, &version, what});
     });
   }
+  return out;
+}
+
+// ---- listing
+
+/// Its newest container and its newest virtual machine, as far as it has such.
+std::vector<choice> newest_of(const json& product) {
+  std::optional<choice> container, machine;
+  each_offer(product, [&](const std::string& serial, const json& version, const offer& what) {
+    prefer(what.machine ? machine : container, {&product, serial, &version, what});
+  });
+  std::vector<choice> out;
+  if (container) out.push_back(std::move(*container));
+  if (machine) out.push_back(std::move(*machine));
+  return out;
+}
+
+/// False: nothing is left of it.
+bool drop_older_versions(json& product) {
+  auto kept = json::object();
+  auto newest = newest_of(product);
+  if (newest.empty()) return false;
+  // Moved, not copied: a copy recurses as deep as the server has nested.
+  for (auto& one : newest)
+    if (!kept.contains(one.serial)) kept[one.serial] = std::move(product["versions"][one.serial]);
+  product["versions"] = std::move(kept);
+  return true;
+}
+
+/// What each alias leads to, for containers and for machines: several products may have the same.
+using alias_targets = std::map<std::pair<std::string, bool>, const choice*>;
+
+alias_targets targets_among(const std::vector<choice>& all, const wanted_image& wanted) {
+  alias_targets out;
+  for (auto& one : all)
+    for (auto& alias : typed_aliases(*one.product, wanted))
+      if (auto& best = out[{alias, one.what.machine}]; !best || one.serial > best->serial) best = &one;
   return out;
 }
 
@@ -262,15 +310,33 @@ outcome<std::vector<std::string>> product_lists(std::string_view index) {
 }
 
 outcome<std::optional<found_image>> find_product(std::string_view products, const wanted_image& wanted) {
-  auto document = read_products(products, wanted);
-  if (!document.is_object()) return fail(fault::backend_failed, "its list of images cannot be read");
-  auto found = choose(part(document, "products"), wanted);
+  auto document = read_products(products, [&](const json& product) { return is_asked_for(product, wanted); });
+  if (!document) return tl::unexpected{document.error()};
+  auto found = choose(part(*document, "products"), wanted);
   if (found.by_alias) return describe(*found.by_alias);
   auto& all = found.by_fingerprint;
   if (all.empty()) return std::nullopt;
   if (std::any_of(all.begin(), all.end(), [&](auto& each) { return each.what.fingerprint != all[0].what.fingerprint; }))
     return fail(fault::invalid, "more than one of its images matches the fingerprint");
   return describe(all.front());
+}
+
+outcome<image_catalog> list_products(std::string_view products, const wanted_image& wanted) {
+  auto document = read_products(products, [&](json& product) {
+    return kernel_architecture(word(product, "arch")) == wanted.architecture && drop_older_versions(product);
+  });
+  if (!document) return tl::unexpected{document.error()};
+  std::vector<choice> all;
+  if (auto& kept = part(*document, "products"); kept.is_object())
+    for (auto& product : kept) std::ranges::move(newest_of(product), std::back_inserter(all));
+  auto targets = targets_among(all, wanted);
+  image_catalog out;
+  for (auto& one : all) {
+    auto aliases = typed_aliases(*one.product, wanted);
+    std::erase_if(aliases, [&](auto& alias) { return alias.empty() || targets.at({alias, one.what.machine}) != &one; });
+    out.push_back({std::move(aliases), describe(one)});
+  }
+  return out;
 }
 
 } // namespace troupe

@@ -1,6 +1,8 @@
 #include "backends/image/remote/file_fetch.hpp"
 #include "backends/image/remote/image_protocol.hpp"
 
+#include <set>
+
 namespace troupe {
 namespace {
 
@@ -25,26 +27,60 @@ tl::unexpected<error> told_by(const image_place& place, const error& why) {
   return fail(why.code, shown_web_url(place.server) + ": " + why.message);
 }
 
-} // namespace
+wanted_image wanted_at(const image_place& place) {
+  auto out = place.what;
+  out.prefix = prefix_of(place.server);
+  return out;
+}
 
-outcome<found_image> ask_simplestreams(const image_place& place, const cancel_token& stop) {
+/// Fetches one list of products after the other, until `read` says that it has enough.
+outcome<void> each_product_list(const image_place& place, const cancel_token& stop,
+                                const std::function<outcome<bool>(std::string_view products)>& read) {
   auto begun = std::chrono::steady_clock::now();
   auto index = fetch_text(below(place.server, "streams/v1/index.json"), place.by, stop);
   if (!index) return tl::unexpected{index.error()};
   auto lists = product_lists(*index);
   if (!lists) return told_by(place, lists.error());
-  auto wanted = place.what;
-  wanted.prefix = prefix_of(place.server);
   for (auto& path : *lists) {
     if (std::chrono::steady_clock::now() - begun > patience)
       return fail(fault::timed_out, shown_web_url(place.server) + " takes too long to say which images it has");
-    auto products = fetch_text(below(place.server, path), place.by, stop);
-    if (!products) return tl::unexpected{products.error()};
-    auto found = find_product(*products, wanted);
-    if (!found) return told_by(place, found.error());
-    if (*found) return with_whole_urls(**found, place.server);
+    auto enough = fetch_text(below(place.server, path), place.by, stop).and_then(read);
+    if (!enough) return tl::unexpected{enough.error()};
+    if (*enough) break;
   }
-  return no_such_image(place);
+  return {};
+}
+
+} // namespace
+
+outcome<found_image> ask_simplestreams(const image_place& place, const cancel_token& stop) {
+  std::optional<found_image> out;
+  auto read = each_product_list(place, stop, [&](std::string_view products) -> outcome<bool> {
+    auto found = find_product(products, wanted_at(place));
+    if (!found) return told_by(place, found.error());
+    out = std::move(*found);
+    return out.has_value();
+  });
+  if (!read) return tl::unexpected{read.error()};
+  if (!out) return no_such_image(place);
+  return with_whole_urls(*out, place.server);
+}
+
+outcome<image_catalog> list_simplestreams(const image_place& place, const cancel_token& stop) {
+  image_catalog out;
+  std::set<std::pair<schema::InstanceType, std::string>> taken; // an alias is that of the first list that has it
+  auto read = each_product_list(place, stop, [&](std::string_view products) -> outcome<bool> {
+    auto found = list_products(products, wanted_at(place));
+    if (!found) return told_by(place, found.error());
+    for (auto& entry : *found) {
+      auto type = entry.image.read([](auto i) { return i.getSpec().getType(); });
+      std::erase_if(entry.aliases, [&](auto& alias) { return !taken.emplace(type, alias).second; });
+      out.push_back(std::move(entry));
+    }
+    return check_catalog_size(place, out.size()).map([] { return false; });
+  });
+  if (!read) return tl::unexpected{read.error()};
+  return out;
 }
 
 } // namespace troupe
