@@ -36,7 +36,14 @@ constexpr source sources[] = {
     {"storage_volume", "/1.0/storage-pools/{name}/volumes", "", "type name"},
     {"storage_volume", "/1.0/storage-pools/{name}/volumes/{type}", "/1.0/storage-pools/{name}/volumes/{type}/{volume}",
      "type name"},
+    {"storage_volume", "/1.0/storage-volumes", "", "pool type name"},
+    {"storage_volume", "/1.0/storage-volumes/{type}", "", "pool type name"},
 };
+
+// LXD's, for things that cannot be made here. Nobody has them, but lxd-ui asks for them with every project.
+bool is_held_by_nobody(std::string_view type, std::string_view entitlement) {
+  return type == "project" && (entitlement == "can_create_network_acls" || entitlement == "can_create_storage_buckets");
+}
 
 const source* find_source(std::string_view pattern) {
   for (auto& row : sources)
@@ -48,6 +55,7 @@ outcome<std::vector<std::string>> wanted_of(const rest_request& from, std::strin
   std::istringstream words{std::string{from.http->parameter(parameter)}};
   std::vector<std::string> out;
   for (std::string word; std::getline(words, word, ',');) {
+    if (is_held_by_nobody(type, word)) continue;
     if (!find_entitlement(type, word))
       return fail(fault::invalid,
                   "There is no entitlement \"" + word + "\" on the entity type \"" + std::string{type} + '"');
@@ -76,7 +84,7 @@ public:
 
 private:
   std::string name_of(const json& item) const {
-    std::string out = row_.type == "storage_volume" ? from_.parameter(0) : std::string{};
+    std::string out = row_.list.starts_with("/1.0/storage-pools/") ? from_.parameter(0) : std::string{};
     std::istringstream fields{std::string{row_.name}};
     for (std::string field; fields >> field;) out += (out.empty() ? "" : "/") + text_in(item, field);
     return out;

@@ -81,6 +81,8 @@ constexpr need rows[] = {
     {"/1.0/storage-pools", "server", "*", "can_create_storage_pools", "", ""},
     {"/1.0/storage-volumes", "project", "*", "", "", ""},
     {"/1.0/network-allocations", "project", "*", "", "", ""},
+    {"/1.0/network-acls", "project", "*", "*", "", ""},
+    {"/1.0/placement-groups", "project", "*", "*", "", ""},
     {"/1.0/sinks", "server", "", "", "", ""},
     {"/1.0", "server", "*", "", "can_edit", ""},
 };

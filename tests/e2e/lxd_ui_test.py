@@ -1,0 +1,55 @@
+"""What lxd-ui asks of every server, whatever extensions that has. The page itself is not run here. See docs/integrations.md."""
+
+import unittest
+
+from https_e2e import RolesTest
+from identities import Identity
+
+
+class LxdUiTest(RolesTest):
+    driver = "dir"
+
+    def member(self, *permissions):
+        """Somebody whose rights come from a group."""
+        self.group("people", *permissions)
+        made = Identity(self.folder, self._testMethodName[:40])
+        self.must("POST", f"{self.IDENTITIES}/tls", {"name": "person", "certificate": made.base64, "groups": ["people"]})
+        return made
+
+    def shown(self, who, path):
+        status, answer = self.call("GET", path, identity=who)
+        self.assertEqual(status, 200, (path, answer))
+        return answer["metadata"]
+
+    def test_of_what_we_have_not_there_is_none_and_none_is_made(self):
+        viewer = self.member(("project", "/1.0/projects/default", "viewer"))
+        for path in ("/1.0/network-acls", f"/1.0/networks/{self.daemon.bridge}/forwards", "/1.0/placement-groups"):
+            self.assertEqual(self.shown(viewer, path + "?project=default&recursion=1&with-access-entitlements=can_edit"), [])
+            status, error = self.daemon.outcome("POST", path, {"name": "one"})
+            self.assertEqual(status, 400, path)
+            self.assertIn("are not supported", error)
+            self.assertEqual(self.daemon.get(path), [])
+            self.assertEqual(self.call("GET", path)[0], 403)
+        self.assertEqual(self.daemon.outcome("GET", "/1.0/networks/nowhere/forwards"), (404, "Network not found"))
+        self.assertFalse({"network_acl", "network_forward", "instance_placement_groups"} & set(self.daemon.get("/1.0")["api_extensions"]))
+
+    def test_nobody_is_entitled_to_create_what_we_have_not(self):
+        operator = self.member(("project", "/1.0/projects/default", "operator"))
+        asked = "with-access-entitlements=can_create_network_acls,can_create_instances,can_create_storage_buckets"
+        project, = self.shown(operator, f"/1.0/projects?recursion=1&{asked}")
+        self.assertEqual(project["access_entitlements"], ["can_create_instances"])
+        self.assertEqual(self.call("GET", "/1.0/projects/default?with-access-entitlements=can_create_nonsense", identity=operator)[0], 400)
+
+    def test_the_volumes_of_all_pools_tell_what_one_may_do_with_them(self):
+        for name in ("mine", "theirs"):
+            self.must("POST", "/1.0/storage-pools/default/volumes/custom", {"name": name})
+        keeper = self.member(("project", "/1.0/projects/default", "viewer"),
+                             ("storage_volume", "/1.0/storage-pools/default/volumes/custom/mine?project=default", "can_edit"))
+        for path in ("/1.0/storage-volumes", "/1.0/storage-volumes/custom"):
+            volumes = self.shown(keeper, path + "?recursion=1&with-access-entitlements=can_edit,can_delete")
+            self.assertEqual({one["name"]: one.get("access_entitlements") for one in volumes if one["type"] == "custom"},
+                             {"mine": ["can_edit"], "theirs": None})
+
+
+if __name__ == "__main__":
+    unittest.main()
