@@ -1,6 +1,7 @@
 #include "actors/messaging/warnings.hpp"
 
 #include "actors/messaging/commit.hpp"
+#include "actors/records/lifecycle_event.hpp"
 #include "actors/records/location.hpp"
 #include "runtime/uuid.hpp"
 
@@ -14,8 +15,25 @@ std::string key_of(const warning_kind& kind, const std::string& project, const s
   return (std::string{kind.type} + '/' + project + url).substr(0, 500);
 }
 
-void commit(const services& with, const snapshot& records, const std::string& key, const warning_record& to) {
+message<schema::Event> event_of(const warning_record& warning, std::string_view action) {
+  header nobody;
+  nobody.project.clear(); // it concerns the server
+  return warning.read([&](schema::Warning::Reader w) {
+    auto uuid = text(w.getUuid());
+    return lifecycle_event(nobody, "warning", uuid, action, "/1.0/warnings/" + uuid,
+                           {{"type", text(w.getType())}, {"entity_url", text(w.getEntityUrl())}});
+  });
+}
+
+bool is_open(const std::optional<warning_record>& warning) {
+  return warning && warning->read([](auto w) { return w.getStatus(); }) != status::RESOLVED;
+}
+
+/// `action`: of the event that tells of it; empty: there is none.
+void commit(const services& with, const snapshot& records, const std::string& key, std::string_view action,
+            const warning_record& to) {
   batch change;
+  if (!action.empty()) change.events.push_back(event_of(to, action));
   change.conditions.push_back(unchanged(records, table::warnings, key)); // seen by two at once, it counts once
   change.writes.push_back(put(table::warnings, key, to));
   post(with.find(role::store), propose{std::make_shared<const batch>(std::move(change))});
@@ -37,7 +55,9 @@ void raise_warning(const services& with, const warning_kind& kind, const std::st
     w.setEntityUrl(url);
     w.setFirstSeenAt(now_ns());
   });
-  commit(with, records, key, changed(known.value_or(fresh), [&](schema::Warning::Builder w) {
+  // What is only seen again is no event: that may be many times a second.
+  commit(with, records, key, is_open(known) ? "" : "warning-raised",
+         changed(known.value_or(fresh), [&](schema::Warning::Builder w) {
            if (w.getStatus() == status::RESOLVED) w.setStatus(status::NEW);
            w.setCount(w.getCount() + 1);
            w.setLastSeenAt(now_ns());
@@ -50,8 +70,9 @@ void resolve_warning(const services& with, const warning_kind& kind, const std::
   auto records = with.db.read();
   auto key = key_of(kind, project, url);
   auto known = load<schema::Warning>(records, table::warnings, key);
-  if (!known || known->read([](auto w) { return w.getStatus(); }) == status::RESOLVED) return;
-  commit(with, records, key, changed(*known, [](schema::Warning::Builder w) { w.setStatus(status::RESOLVED); }));
+  if (!is_open(known)) return;
+  commit(with, records, key, "warning-resolved",
+         changed(*known, [](schema::Warning::Builder w) { w.setStatus(status::RESOLVED); }));
 }
 
 std::vector<stored_warning> all_warnings(const snapshot& records) {

@@ -5,6 +5,7 @@
 #include "actors/config/project_keys.hpp"
 #include "actors/config/server_keys.hpp"
 #include "actors/storage/volume_keys.hpp"
+#include "backends/sink/sink_config.hpp"
 #include "backends/storage/storage_drivers.hpp"
 #include "messages/entitlements.hpp"
 #include "net/network_driver.hpp"
@@ -129,6 +130,19 @@ void add_devices(json& configs) {
   }
 }
 
+void add_sinks(json& configs) {
+  for (auto& row : sink_keys())
+    add(configs["sink-" + std::string{row.type}]["sink-conf"],
+        {row.key, row.form == sink_value::boolean ? "bool" : "string", row.meaning, row.fallback, {}});
+}
+
+json member_sections() {
+  json out;
+  add(out["cluster"], {"scheduler.instance", "string", "Which new instances the member gets without being their target",
+                       "all", form_of(value_type::text, "all group manual")});
+  return out;
+}
+
 json entities() {
   json out = json::object();
   for (auto& type : entity_types())
@@ -147,7 +161,9 @@ std::shared_ptr<const std::string> key_metadata_json() {
       configs["network-" + std::string{driver->traits().type}] = network_sections(driver->keys());
     for (auto& driver : storage_drivers())
       configs["storage-" + std::string{driver.traits.name}] = storage_sections(driver);
+    configs["cluster"] = member_sections();
     add_devices(configs);
+    add_sinks(configs);
     return std::make_shared<const std::string>(json{{"configs", configs}, {"entities", entities()}}.dump());
   }();
   return made;

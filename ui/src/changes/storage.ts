@@ -74,7 +74,7 @@ export function isoName(source: string): string {
     file
       .replace(/\.iso$/i, "")
       .replace(/[^\w.-]+/g, "-")
-      .replace(/^[.-]+/, "")
+      .replace(/^[.-]+|-+$/g, "")
       .slice(0, 60) || "installer"
   );
 }

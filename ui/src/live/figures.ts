@@ -1,6 +1,6 @@
 import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import type { InstanceState, Lease } from "../api/types";
+import type { InstanceState } from "../api/types";
 import { socketUrl } from "../api/urls";
 import { keyOf } from "./instance_set";
 import { answersAgain, listen } from "./stream";
@@ -18,12 +18,10 @@ interface Named {
 interface Wish {
   instances?: Named[];
   metrics?: { project?: string };
-  leases?: Named;
 }
 type Frame =
   | { type: "states"; time: number; states: (Named & { state: InstanceState })[] }
   | { type: "metrics"; time: number; text: string }
-  | { type: "leases"; leases: Lease[] }
   | { type: "error"; error: string }
   | { type: "beat" };
 

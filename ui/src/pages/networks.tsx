@@ -1,5 +1,6 @@
 import { useSignal } from "@preact/signals";
 import { Plus } from "lucide-preact";
+import { useEffect } from "preact/hooks";
 import type { Config, Lease, Network } from "../api/types";
 import { networkCreation } from "../changes/resources";
 import { networkThing, urlOf } from "../changes/things";
@@ -7,12 +8,13 @@ import { ConfigEditor } from "../editors/config";
 import { keysOf, kindsOf } from "../editors/keys";
 import { Settings } from "../editors/settings";
 import { useFigures } from "../live/figures";
+import { useInstances } from "../live/instances";
 import { networkChanges, useMembers, useNetworks } from "../live/lists";
-import { useLive } from "../live/query";
+import { about, useLive } from "../live/query";
 import { clustered, may, mayInProject, withRights } from "../live/session";
 import { ReviewDialog } from "../review/review";
 import { deleteAction, renameAction } from "../review/usual_actions";
-import { Badge, Empty, Loaded, Notice, Waiting } from "../widgets/basics";
+import { Badge, Empty, Loaded } from "../widgets/basics";
 import { openDialog } from "../widgets/dialog";
 import { CheckField, SelectField, TextField } from "../widgets/fields";
 import { UsedBy } from "../widgets/links";
@@ -20,6 +22,7 @@ import { Page, Tabs, useFollowRename } from "../widgets/page";
 import { go, href, project } from "../widgets/router";
 import { type Column, Table } from "../widgets/table";
 import { descriptionColumn, nameColumn, usedColumn } from "./columns";
+import { addressesOf, runs, stateOf } from "./instances/facts";
 
 const usual = ["ipv4.address", "ipv4.nat", "ipv6.address", "parent", "vlan"];
 
@@ -97,22 +100,28 @@ const leaseColumns: Column<Lease>[] = [
 ];
 const memberColumn: Column<Lease> = { title: "Member", value: (one) => one.location, minor: true };
 
-/** Guests take leases by themselves, so these come with the figures and not by events. */
+/** No event tells that a guest has taken a lease. Its address shows in its figures, and then the leases are read. */
 function Leases({ name }: { name: string }) {
-  const [leases, problem] = [useSignal<Lease[] | undefined>(undefined), useSignal("")];
-  useFigures({ leases: { project: project.value, name } }, (frame) => {
-    if (frame.type === "leases") leases.value = frame.leases;
-    if (frame.type === "error") problem.value = frame.error;
-  });
-  if (!leases.value) return problem.value ? <Notice tone="bad">{problem.value}</Notice> : <Waiting />;
+  const leases = useLive<Lease[]>(urlOf(networkThing(name, project.value), "/leases"), about("instance", "network"));
+  const isThere = ({ network, parent }: Config) => network === name || parent === name;
+  const guests = (useInstances(project.value).data ?? []).filter(
+    (one) => runs(one) && Object.values(one.expanded_devices).some(isThere),
+  );
+  useFigures({ instances: guests.map(({ project, name }) => ({ project, name })) });
+  const addresses = guests.flatMap((one) => [addressesOf(stateOf(one), "inet"), addressesOf(stateOf(one), "inet6")]);
+  useEffect(() => leases.renew(), [String(addresses)]);
   return (
-    <Table
-      label="Leases"
-      rows={leases.value}
-      keyOf={({ address, hwaddr }) => `${address} ${hwaddr}`}
-      columns={clustered.value ? [...leaseColumns, memberColumn] : leaseColumns}
-      empty={<Empty title="No leases" />}
-    />
+    <Loaded from={leases}>
+      {(rows) => (
+        <Table
+          label="Leases"
+          rows={rows}
+          keyOf={({ address, hwaddr }) => `${address} ${hwaddr}`}
+          columns={clustered.value ? [...leaseColumns, memberColumn] : leaseColumns}
+          empty={<Empty title="No leases" />}
+        />
+      )}
+    </Loaded>
   );
 }
 

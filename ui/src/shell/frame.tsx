@@ -3,7 +3,7 @@ import { CircleUser, Menu as MenuIcon, Search } from "lucide-preact";
 import { useEffect, useErrorBoundary } from "preact/hooks";
 import { allProjects } from "../live/instances";
 import { session } from "../live/session";
-import { link } from "../live/stream";
+import { connect, link } from "../live/stream";
 import { tasks } from "../pages/activity/operations";
 import { useWarnings } from "../pages/activity/warnings";
 import { ActionButton, Popup } from "../widgets/actions";
@@ -116,6 +116,22 @@ function Content() {
   );
 }
 
+/** Somebody whom the identity provider has let in may do nothing until a group says so. */
+const hasRights = () => Boolean(session.value?.projects.length || session.value?.server.access_entitlements?.length);
+
+function Blind() {
+  return (
+    <Notice>
+      <p>
+        {hasRights()
+          ? "You may not follow events, so the page does not hear of what others change."
+          : "You have no rights on this server yet. An administrator has to put you into a group."}
+      </p>
+      <ActionButton action={{ label: "Look again", run: connect }} />
+    </Notice>
+  );
+}
+
 function skipToPage(event: Event): void {
   event.preventDefault();
   document.querySelector("h1")?.focus();
@@ -165,10 +181,8 @@ export function Frame() {
             The server does not answer. This is how things were; the page catches up when it is back.
           </Notice>
         )}
-        {link.value === "blind" && (
-          <Notice>You may not follow events, so changes that others make appear when a page is opened.</Notice>
-        )}
-        <Content key={scope.value} />
+        {link.value === "blind" && <Blind />}
+        {hasRights() && <Content key={scope.value} />}
       </main>
       <Dialogs />
       <Toasts />

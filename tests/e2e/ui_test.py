@@ -1,0 +1,53 @@
+"""The web UI in Chromium, against a real daemon with containers."""
+
+import unittest
+
+from troupe_e2e import DaemonTest
+from ui_stage import WebServer, need_browser, play
+
+
+class Logic(unittest.TestCase):
+    def test_properties(self):
+        play("properties.mjs")
+
+
+class Pages(DaemonTest):
+    process_env = {"TROUPE_FAULTS": ""}
+
+    @classmethod
+    def prepare(cls):
+        need_browser()
+        cls.web = WebServer()
+        cls.addClassCleanup(cls.web.close)
+        cls.process_env = cls.process_env | cls.web.env
+
+    @classmethod
+    def furnish(cls):
+        cls.web.offer_busybox(cls.daemon)
+
+    def test_it_is_alive(self):
+        play("live.mjs", self.daemon)
+
+    def test_what_people_do_by_hand(self):
+        play("doings.mjs", self.daemon, web=self.web.url)
+
+    def test_every_page(self):
+        play("pages.mjs", self.daemon)
+
+    def test_the_commands_do_the_same(self):
+        play("commands.mjs", self.daemon)
+
+
+class FreshServer(DaemonTest):
+    bare = True
+
+    @classmethod
+    def prepare(cls):
+        need_browser()
+
+    def test_it_is_set_up_by_the_page(self):
+        play("fresh.mjs", self.daemon)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,210 @@
+// Every page: users' text stays text, the content security policy holds, and it can be used by everybody and anywhere.
+import assert from "node:assert/strict";
+import { readdir, readFile, stat } from "node:fs/promises";
+import { fitsItsWidth, isAccessible, isLoaded } from "./looks.mjs";
+import {
+  api,
+  button,
+  choose,
+  create,
+  curtain,
+  deleteInstances,
+  dialog,
+  field,
+  get,
+  goTo,
+  row,
+  scene,
+  shows,
+  stage,
+  visit,
+} from "./stage.mjs";
+
+const markup = `<img src=x onerror=alert(1)><b class="foreign">'&amp;`;
+const description = markup;
+const config = { "user.note": markup };
+
+const name = await create("text", { start: true, description, config: { ...config, "image.description": markup } });
+const inside = (script) => api("POST", `/1.0/instances/${name}/exec`, { command: ["sh", "-c", script, "sh", markup] });
+await inside('echo "$1" >"/root/$1"; echo "$1" >/dev/console; ln -s "$1" /root/link');
+await api("POST", `/1.0/instances/${name}/snapshots`, { name: "one" });
+await api("POST", `/1.0/instances/${name}/backups`, { name: "one" });
+await api("POST", "/1.0/profiles", {
+  name: "marked",
+  description,
+  config,
+  devices: { d: { type: "disk", source: "/tmp", path: `/${markup}` } },
+});
+await api("POST", "/1.0/projects", { name: "marked", description, config });
+await api("POST", "/1.0/storage-pools/default/volumes/custom", { name: "marked", description, config });
+await api("POST", "/1.0/auth/groups", {
+  name: "marked",
+  description,
+  permissions: [{ entity_type: "server", url: "/1.0", entitlement: "viewer" }],
+});
+await api("POST", "/1.0/sinks", { name: "marked", type: "file", description });
+for (const url of [`/1.0/networks/${stage.bridge}`, "/1.0/storage-pools/default"])
+  await api("PATCH", url, { description, config });
+await api("PATCH", "/1.0", { config });
+const { target: image } = await get("/1.0/images/aliases/busybox");
+await api("PATCH", `/1.0/images/${image}`, { properties: { description } });
+const [{ id: operation }] = (await get(`/1.0/operations?recursion=1&all=1&entity=instance/default/${name}`)).success;
+
+/** Each address, and whether the markup is to be seen there. */
+const addresses = {
+  instances: true,
+  create: true,
+  ...Object.fromEntries(
+    Object.entries({
+      "": true,
+      "/terminal": false,
+      "/console": true,
+      "/configuration": true,
+      "/devices": false,
+      "/snapshots": false,
+      "/backups": false,
+      "/files?path=/root": true,
+      "/files?path=/root/link": true,
+      [`/files?path=${encodeURIComponent(`/root/${markup}`)}`]: true,
+      "/logs": true,
+      "/timeline": true,
+      "/operations": false,
+    }).map(([tab, marked]) => [`instances/${name}${tab}`, marked]),
+  ),
+  [`instances/${encodeURIComponent(markup)}`]: true,
+  images: true,
+  [`images/${image}`]: true,
+  [`images/${image}/configuration`]: true,
+  profiles: true,
+  "profiles/marked": true,
+  "profiles/marked/devices": true,
+  "profiles/default/used-by": false,
+  networks: true,
+  [`networks/${stage.bridge}`]: false,
+  [`networks/${stage.bridge}/configuration`]: true,
+  volumes: true,
+  "volumes/default/marked": true,
+  timeline: true,
+  operations: false,
+  [`operations/${operation}`]: false,
+  metrics: false,
+  warnings: false,
+  projects: true,
+  "projects/marked": false,
+  "projects/marked/configuration": true,
+  pools: true,
+  "pools/default/configuration": true,
+  cluster: false,
+  access: false,
+  "access/identities": false,
+  "access/groups": true,
+  "access/provider-groups": false,
+  "groups/marked": true,
+  readers: true,
+  "readers/subscriptions": false,
+  "sinks/marked": true,
+  settings: true,
+  "settings/about": false,
+};
+
+const showsMarkup = (page) =>
+  page.waitForFunction(
+    (text) =>
+      document.body.textContent.replaceAll("\u00a0", " ").includes(text) ||
+      [...document.querySelectorAll("input, textarea")].some(({ value }) => value.includes(text)),
+    markup,
+  );
+const hasNoForeignElement = async (page, where) => assert.equal(await page.locator("img, .foreign").count(), 0, where);
+
+async function looksWell(page, where) {
+  await isAccessible(page, where);
+  await page.emulateMedia({ colorScheme: "dark" });
+  await isAccessible(page, `${where}, dark`, ["color-contrast", "link-in-text-block"]);
+  await page.emulateMedia({ colorScheme: "light" });
+  await page.setViewportSize({ width: 320, height: 640 });
+  await fitsItsWidth(page, where);
+  await page.setViewportSize({ width: 1280, height: 800 });
+}
+
+scene("every page shows markup as text, passes axe in light and dark, and fits a telephone", async () => {
+  const page = await visit();
+  const elsewhere = [];
+  page.on(
+    "request",
+    (request) => new URL(request.url()).origin !== new URL(page.url()).origin && elsewhere.push(request.url()),
+  );
+  for (const [address, marked] of Object.entries(addresses)) {
+    await goTo(page, address);
+    await isLoaded(page);
+    if (marked) await showsMarkup(page);
+    await hasNoForeignElement(page, address);
+    await looksWell(page, address);
+  }
+  assert.deepEqual(elsewhere, []);
+});
+
+scene("so do plans, refusals, menus and the search", async () => {
+  const page = await visit(`instances/${name}/configuration`);
+  await field(page, "limits.cpu").fill(markup);
+  await button(page, "Review").click();
+  await shows(dialog(page).getByRole("alert"), markup);
+  await hasNoForeignElement(page, "a refusal");
+  await looksWell(page, "a refusal");
+  await page.keyboard.press("Escape");
+  await choose(page, "More actions", "Rename");
+  await field(page, "Name").fill("other");
+  await shows(dialog(page), "lxc rename");
+  await looksWell(page, "a form");
+  await page.keyboard.press("Escape");
+  await button(page, "More actions").click();
+  await isAccessible(page, "a menu");
+  await page.keyboard.press("Escape");
+  await page.keyboard.press("Control+k");
+  await page.keyboard.type("mark");
+  await page.getByRole("option", { name: "marked volume" }).waitFor();
+  await looksWell(page, "the search");
+});
+
+scene("a terminal's title stays text, and its colours need no inline style", async () => {
+  const page = await visit(`instances/${name}/terminal`);
+  await isLoaded(page);
+  await page.keyboard.type(
+    `printf '\\033]0;%s\\007\\033[38;2;1;2;3m%s\\033[0;31m%s\\033[0m\\n' "$(cat /root/link)" $((111*2)) $((111*3))\n`,
+  );
+  await shows(page.locator(".screen-title"), markup);
+  await hasNoForeignElement(page, "the terminal");
+  const colour = (text) =>
+    page.locator(".xterm-rows span", { hasText: text }).evaluate((one) => getComputedStyle(one).color);
+  assert.deepEqual([await colour("222"), await colour("333")], ["rgb(1, 2, 3)", "rgb(204, 0, 0)"]);
+});
+
+scene("the policy allows nothing inline, and the page is small", async () => {
+  const page = await visit();
+  const policy = (await page.reload()).headers()["content-security-policy"];
+  assert.match(policy, /default-src 'none'/);
+  assert.doesNotMatch(policy, /unsafe|\*/);
+  const folder = `${stage.bin}/../ui`;
+  const files = (await readdir(`${folder}/assets`)).filter(
+    (file) => file.endsWith(".gz") && !/^(terminal|display)-/.test(file),
+  );
+  const sizes = await Promise.all(files.map(async (file) => (await stat(`${folder}/assets/${file}`)).size));
+  assert.ok(sizes.reduce((a, b) => a + b) < 300_000);
+  assert.doesNotMatch(await readFile(`${folder}/index.html`, "utf8"), /terminal-|display-/);
+});
+
+scene("of a long list only the rows near the screen are made", async () => {
+  const names = await Promise.all(Array.from({ length: 150 }, (_, number) => create(`n${number}`)));
+  const page = await visit();
+  await shows(page, "151 instances");
+  assert.ok((await page.locator("tbody tr").count()) < 70);
+  await page.keyboard.press("End");
+  await row(page, names.at(-1)).waitFor();
+  await row(page, names[0]).waitFor({ state: "detached" });
+  await isAccessible(page, "a long list");
+});
+
+await curtain(undefined, async () => {
+  await deleteInstances();
+  for (const url of ["sinks", "projects", "profiles", "storage-pools/default/volumes/custom"])
+    await api("DELETE", `/1.0/${url}/marked`);
+});
