@@ -197,8 +197,8 @@ std::string replay_rate(stage& on) {
   one.events->grant(UINT32_MAX);
   wait_until([&] { return one.told == total; });
   char text[100];
-  std::snprintf(text, sizeof text, "{\"events_per_s\": %.0f, \"n\": %llu}", total / ((now_us() - begin) / 1e6),
-                static_cast<unsigned long long>(total));
+  std::snprintf(text, sizeof text, "{\"events_per_s\": %.0f, \"n\": %llu}",
+                static_cast<double>(total) / ((now_us() - begin) / 1e6), static_cast<unsigned long long>(total));
   return text;
 }
 
@@ -292,8 +292,8 @@ std::string websocket_replay(stage& on, const std::string& path) {
   for (uint64_t got = 0; got < total;) got += reader.take(fd);
   ::close(fd);
   char text[100];
-  std::snprintf(text, sizeof text, "{\"events_per_s\": %.0f, \"n\": %llu}", total / ((now_us() - begin) / 1e6),
-                static_cast<unsigned long long>(total));
+  std::snprintf(text, sizeof text, "{\"events_per_s\": %.0f, \"n\": %llu}",
+                static_cast<double>(total) / ((now_us() - begin) / 1e6), static_cast<unsigned long long>(total));
   return text;
 }
 
