@@ -5,6 +5,7 @@ import hashlib
 import json
 import os
 import pathlib
+import signal
 import tempfile
 import threading
 import unittest
@@ -37,7 +38,7 @@ class IsoDownloads(HttpsTest):
         cls.certificates = tempfile.TemporaryDirectory(prefix="images-", dir="/var/tmp")
         cls.addClassCleanup(cls.certificates.cleanup)
         authority = Authority(pathlib.Path(cls.certificates.name))
-        cls.process_env = authority.env
+        cls.process_env = {"TROUPE_FAULTS": "", **authority.env}
         cls.web, cls.plain = ImageServer(authority), ImageServer(None)
         for server in (cls.web, cls.plain):
             cls.addClassCleanup(server.close)
@@ -166,6 +167,25 @@ class IsoDownloads(HttpsTest):
         self.assertEqual(self.daemon.request("DELETE", operation)[0], 200)
         self.assertEqual(self.daemon.request("GET", operation + "/wait")[0], 200)
         self.assertEqual(self.daemon.get(operation)["status"], "Cancelled")
+        self.assert_nothing_is_left()
+
+    def test_a_daemon_that_is_killed_half_way_leaves_nothing(self):
+        self.hold_half_way()
+        operation = self.begin()
+        eventually(lambda: self.daemon.get(operation + "?recursion=2")["steps"][0].get("done"), "its first bytes")
+        self.daemon.stop(signal.SIGKILL)
+        self.daemon.start()
+        self.assertIn("what the operation had done was undone", self.daemon.get(operation + "/wait")["err"])
+        self.assert_nothing_is_left()
+        self.assertEqual(list((self.daemon.dir / "spool").iterdir()), [])
+
+    def test_it_ends_with_the_actor_that_fetches_it(self):
+        self.hold_half_way()
+        operation = self.begin()
+        eventually(self.spooled, "its file")
+        name = next(each["name"] for each in self.daemon.get("/internal/faults")["actors"] if each["kind"] == "images")
+        self.assertEqual(self.daemon.request("POST", "/internal/faults", {"kill": {"kind": "images", "name": name}})[0], 200)
+        self.assertEqual(self.daemon.get(operation + "/wait")["status"], "Failure")
         self.assert_nothing_is_left()
 
     def test_it_keeps_nobody_waiting_and_is_judged_by_what_holds_at_its_end(self):
