@@ -49,6 +49,15 @@ class Pulls:
 class Copies:
     """What holds between any two storage drivers."""
 
+    def assert_copied(self, name, target, text, mode):
+        """A failure shows whether the push, the transfer or the pull has lost it: what lies in each volume of both pools."""
+        if (pulled := self.read(target)) == text:
+            return
+        lying = [f"{file}: {file.read_bytes()!r}, changed at {file.stat().st_mtime_ns}" for daemon in self.daemons
+                 for file in sorted((daemon.dir / "storage-pools" / "default").glob("*/*/**/root/file"))]
+        self.fail("\n".join([f"{mode}: pulled {pulled!r} instead of {text!r}, then {self.read(target)!r}; "
+                             f"from the source {self.read(name, daemon=self.near)!r}", *lying]))
+
     def test_copies_in_all_modes_bring_files_and_snapshots(self):
         name = self.stopped("modes")
         self.near.lxc("snapshot", name, "one")
@@ -59,7 +68,7 @@ class Copies:
         for mode in MODES:
             target = self.name(f"modes-{mode}")
             self.lxc("copy", f"near:{name}", f"far:{target}", "--mode", mode)
-            self.assertEqual(self.read(target), "third", mode)
+            self.assert_copied(name, target, "third", mode)
             self.assertEqual(self.snapshots(target), ["one", "two"], mode)
             spec = self.far.get(f"/1.0/instances/{target}")
             self.assertEqual((spec["config"]["user.mark"], spec["status"]), ("here", "Stopped"))
