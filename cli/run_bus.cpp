@@ -156,7 +156,8 @@ outcome<void> guarded(Act act) {
 
 } // namespace
 
-// A path begins at the project "default" unless its first method, after `on`, is one of the bus's own.
+// A path begins at the project (--project, else "default") unless its first method, after `on`, is one of the bus's
+// own.
 outcome<void> run_bus_call(const invocation& call) {
   auto steps = parse_bus_path(call.text("METHOD"));
   if (!steps) return tl::unexpected{steps.error()};
@@ -165,7 +166,8 @@ outcome<void> run_bus_call(const invocation& call) {
   if (!arguments) return fail(fault::invalid, "The arguments are not JSON");
   auto first = steps->begin() + (steps->size() > 1 && steps->front().method == "on" ? 1 : 0);
   auto own = capnp::Schema::from<bus::Bus>().findMethodByName(first->method) != nullptr;
-  if (!own) steps->insert(first, {"project", {"default"}});
+  auto& project = call.text("--project");
+  if (!own) steps->insert(first, {"project", {project.empty() ? "default" : project}});
   return guarded([&]() -> outcome<void> {
     auto client = connect(call);
     if (!client) return tl::unexpected{client.error()};

@@ -44,7 +44,7 @@ const story = [
     edited(ui.profileThing("p", "default"), "description config devices", (to) =>
       Object.assign(to.devices, { d: { type: "disk", source: "/tmp", path: "/t" } }),
     ),
-  () => ui.poolCreation("other", "dir", { "user.a": odd }, [])[0],
+  () => ui.poolCreation("other", "btrfs", { "user.a": odd, size: "1GiB" }, [])[0],
   () => ui.networkCreation("default", network, "bridge", { "ipv4.address": "none", "ipv6.address": "none" }, [])[0],
   () =>
     edited(ui.networkThing(network, "default"), "description config", (to) =>

@@ -146,10 +146,10 @@ scene("keys with their help, devices, and YAML", async () => {
     ["true", "two words", { disk0: { type: "disk", source: stage.home, path: "/host" } }],
   );
   await radio(page, "YAML").check();
-  const text = await eventually(async () => (await field(page, "YAML").inputValue()).match(/.*disk0.*/s)[0]);
-  await field(page, "YAML").fill("config: [");
+  const text = await eventually(async () => (await field(page, "As YAML").inputValue()).match(/.*disk0.*/s)[0]);
+  await field(page, "As YAML").fill("config: [");
   await page.getByRole("alert").waitFor();
-  await field(page, "YAML").fill(text.replace("user.note: two words", "limits.cpu: 1"));
+  await field(page, "As YAML").fill(text.replace("user.note: two words", "limits.cpu: 1"));
   await reviewAndApply(page);
   assert.deepEqual(
     Object.keys((await instance(name)).config).filter((key) => /^(user|limits)/.test(key)),
@@ -218,7 +218,7 @@ scene("a download shows its rate, and its cancel says what it will do", async ()
 });
 
 scene("volumes, pools, networks with their leases, profiles, projects, images and sinks", async () => {
-  const name = await create("guest");
+  const name = await create("guest", { source: { type: "image", alias: "busybox" } });
   const page = await visit(`networks/${stage.bridge}`);
   await row(page, "gateway").waitFor();
   await turn(name, "start");

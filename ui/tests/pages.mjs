@@ -197,10 +197,10 @@ scene("of a long list only the rows near the screen are made", async () => {
   const page = await visit();
   await shows(page, "151 instances");
   assert.ok((await page.locator("tbody tr").count()) < 70);
+  await isAccessible(page, "a long list");
   await page.keyboard.press("End");
   await row(page, names.at(-1)).waitFor();
   await row(page, names[0]).waitFor({ state: "detached" });
-  await isAccessible(page, "a long list");
 });
 
 await curtain(undefined, async () => {

@@ -53,7 +53,7 @@ function YamlEditor<T extends object>({ of, problem }: { of: Value<T>; problem: 
     typed.value = { text: written, means: JSON.stringify(means) };
     of.value = means;
   });
-  return <TextField label="YAML" of={text} rows={24} />;
+  return <TextField label="As YAML" of={text} rows={24} />;
 }
 
 interface Props<Read, T> {

@@ -8,7 +8,7 @@ import { instanceThing, type Named, urlOf } from "../changes/things";
 import { isOver } from "../live/operations";
 import { answersAgain } from "../live/stream";
 import { type ScreenState, type Secrets, streamOf } from "./streams";
-import { strictDocument } from "./strict_document";
+import { withStyleSheets } from "./strict_styles";
 
 const shell = ["sh", "-c", "command -v bash >/dev/null && exec bash -l; exec sh -l"];
 const reattachesMax = 3; // in a row, without anything said in between
@@ -19,15 +19,14 @@ export class TextScreen {
   readonly state = signal<ScreenState>("connecting");
   readonly title = signal("");
   readonly reason = signal("");
-  private readonly styles = strictDocument();
   private readonly fitter = new FitAddon();
   private readonly terminal = new Terminal({
-    documentOverride: this.styles.document,
     fontFamily: getComputedStyle(document.body).getPropertyValue("--code"),
     fontSize: 14,
     scrollback: 10_000,
     theme: { background: "#14131b", foreground: "#e9e7f2" },
   });
+  private dropStyles?: () => void;
   private data?: WebSocket;
   private control?: WebSocket;
   private reattaches = 0;
@@ -51,7 +50,7 @@ export class TextScreen {
   showIn(parent: HTMLElement): () => void {
     parent.append(this.element);
     const first = !this.terminal.element;
-    if (first) this.terminal.open(this.element);
+    if (first) this.dropStyles = withStyleSheets(() => this.terminal.open(this.element));
     const watcher = new ResizeObserver(() => this.fitter.fit());
     watcher.observe(parent);
     this.fitter.fit();
@@ -75,7 +74,7 @@ export class TextScreen {
   close(): void {
     this.end("");
     this.terminal.dispose();
-    this.styles.dispose();
+    this.dropStyles?.();
   }
 
   /** The Tab key is the guest's, so another one has to lead out. Copying is the browser's, where there is a selection. */

@@ -39,7 +39,7 @@ const words: Record<string, string> = {
   "volume.copy": "Copy the volume",
   "volume.create": "Create the volume",
   "volume.destroy": "Destroy the volume",
-  "volume.fetch": "Download the ISO image",
+  "volume.download": "Download the ISO image",
   "volume.import": "Import the volume",
   "volume.limit": "Set the volume's size",
   "volume.pack": "Pack the backup",

@@ -51,7 +51,7 @@ function Field(props: { label: string; help?: ComponentChildren; children: (wire
 }
 
 /** Names, keys and paths are no prose: a telephone must not correct them. */
-export const literal = { autocomplete: "off", autocapitalize: "off", autocorrect: "off", spellcheck: false } as const;
+export const literal = { autocomplete: "off", autocapitalize: "off", autoCorrect: "off", spellcheck: false } as const;
 
 export function typing(into: Value<string>) {
   return {

@@ -68,7 +68,9 @@ export function useIso(project: string, target?: string, onlyNew = false) {
       {way.value === "url" && (
         <TextField label="URL" of={url} placeholder="https://…/installer.iso" help="The server fetches it." />
       )}
-      {way.value === "url" && <TextField label="SHA-256" of={sha256} help="If it is given, another file is refused." />}
+      {way.value === "url" && (
+        <TextField label="SHA-256" of={sha256} help="A file with another sum is refused. An http:// URL needs it." />
+      )}
       {way.value !== "here" && pools.length > 1 && <SelectField label="Keep it in pool" of={pool} options={pools} />}
     </>
   );
