@@ -41,9 +41,12 @@ std::string project_of(const http_request& request) {
   return given.empty() ? "default" : std::string{given};
 }
 
-/// Empty: a list of all projects, of what the caller may see there.
+/// Empty: a list of all projects, of what the caller may see there; or events by a filter, which names its projects
+/// itself and is judged by them.
 std::string judged_project(const http_request& request, const route& row) {
-  return is_of_all_projects(request, row) ? std::string{} : project_of(request);
+  bool by_filter = (row.pattern == "/1.0/events" || row.pattern == "/1.0/events/history") &&
+                   !request.parameter("filter").empty() && request.parameter("project").empty();
+  return by_filter || is_of_all_projects(request, row) ? std::string{} : project_of(request);
 }
 
 std::shared_ptr<const header> head_of(const http_request& request, principal who, member_id via) {

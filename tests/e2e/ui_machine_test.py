@@ -1,5 +1,7 @@
 """The web UI with virtual machines: their screen and console, and ISO images."""
 
+import os
+import pathlib
 import unittest
 
 from machine_e2e import MachineTest
@@ -15,6 +17,10 @@ class Machines(MachineTest):
         cls.web = WebServer()
         cls.addClassCleanup(cls.web.close)
         cls.process_env = cls.web.env
+
+    @unittest.skipUnless(os.environ.get("TROUPE_WRITE_DOCS"), "TROUPE_WRITE_DOCS=1 has it write the pictures of docs/web-ui.md")
+    def test_pictures(self):
+        play("screenshots.mjs", self.daemon, vm=self.vm, web=self.web.url, folder=str(pathlib.Path(__file__).resolve().parents[2] / "docs/pictures"))
 
     def test_screens_and_discs(self):
         play("machines.mjs", self.daemon, vm=self.vm, web=self.web.url)

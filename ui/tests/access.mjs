@@ -102,7 +102,7 @@ scene("a tenant sees his project only, and is put out when his trust ends", asyn
   await isAtLogin(page);
 });
 
-scene("groups shape what is offered, and more rights show at once", async () => {
+scene("groups shape what is offered, and more rights show with the next page", async () => {
   const name = await create("watched", { start: true });
   const admin = await visit("access/groups");
   await button(admin, "Create group").click();
@@ -136,6 +136,7 @@ scene("groups shape what is offered, and more rights show at once", async () => 
   await link(page, "Configuration").click();
   assert.ok(await field(page, "limits.cpu").isDisabled());
   await give("instance", "operator");
+  await link(page, "Overview").click();
   await link(page, "Terminal").waitFor();
   await button(page, "Restart").waitFor();
 });

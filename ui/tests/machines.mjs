@@ -54,6 +54,7 @@ scene("the screen of a machine shows its login, and takes keys", async () => {
   await field(page, "Text to type").fill("-B_2");
   await button(page, "Type it").click();
   await eventually(async () => assert.match(await textOnScreen(), /login: ada-B_2/));
+  await lxc("exec", vm, "--", "sh", "-c", "echo >/dev/tty2"); // Linux switches only to a console that was used
   await choose(page, "Keys", "Ctrl-Alt-F2");
   await eventually(async () => assert.equal(await lxc("exec", vm, "--", "cat", "/sys/class/tty/tty0/active"), "tty2"));
   await isAccessible(page, "the screen");

@@ -228,7 +228,9 @@ export interface Identity extends Entitled {
   name: string;
   type: string;
   groups: string[] | null;
+  // Of the caller himself only.
   fine_grained?: boolean;
+  effective_permissions?: Permission[];
 }
 
 export interface Permission {

@@ -1,7 +1,7 @@
 import { computed, signal } from "@preact/signals";
 import { type ApiError, asApiError, get } from "../api/http";
 import type { Entitled, Identity, Metadata, Project, Server } from "../api/types";
-import { withQuery } from "../api/urls";
+import { partsOf, withQuery } from "../api/urls";
 
 /** Who uses the page, and what the server is. */
 export interface Session {
@@ -32,6 +32,13 @@ function rightsOf(identity: Identity | undefined): Session["rights"] {
   return identity?.type.includes("(restricted)") ? "projects" : "all";
 }
 
+/** Who has a right on one instance works in its project, although he may not view the project itself. */
+function withUnlisted(listed: Project[], identity: Identity | undefined): Project[] {
+  const named = identity?.effective_permissions?.flatMap(({ url }) => partsOf(url).query.get("project") ?? []);
+  const unlisted = [...new Set(named)].filter((name) => !listed.some((one) => one.name === name));
+  return [...listed, ...unlisted.map((name) => ({ name, description: "", config: {} }))];
+}
+
 async function read(server: Server): Promise<Session> {
   const [metadata, identity] = await Promise.all([
     get<Metadata>("/1.0/metadata/configuration"),
@@ -42,7 +49,7 @@ async function read(server: Server): Promise<Session> {
     get<Project[]>(asked("/1.0/projects?recursion=1", "project", known)),
     known.rights === "groups" ? get<Server>(asked("/1.0", "server", known)) : server,
   ]);
-  return { ...known, projects, server: entitled };
+  return { ...known, projects: withUnlisted(projects, identity), server: entitled };
 }
 
 let newest = 0;

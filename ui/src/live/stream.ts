@@ -136,8 +136,10 @@ export async function connect(): Promise<void> {
 
 /** After projects or rights have changed. */
 export async function renewSession(): Promise<void> {
+  const rights = () => JSON.stringify([scope(), session.peek()?.identity?.effective_permissions]);
+  const before = rights();
   const known = await loadSession().catch(() => false);
-  if (known && scope() !== subscribed && link.peek() !== "lost") await connect();
+  if (known && rights() !== before && link.peek() !== "lost") await connect();
 }
 
 /** Has all pages read again, for a caller who hears no events of what he has changed. */

@@ -3,7 +3,7 @@ import { CircleUser, Menu as MenuIcon, Search } from "lucide-preact";
 import { useEffect, useErrorBoundary } from "preact/hooks";
 import { allProjects } from "../live/instances";
 import { session } from "../live/session";
-import { connect, link } from "../live/stream";
+import { connect, link, renewSession } from "../live/stream";
 import { tasks } from "../pages/activity/operations";
 import { useWarnings } from "../pages/activity/warnings";
 import { ActionButton, Popup } from "../widgets/actions";
@@ -142,7 +142,9 @@ export function Frame() {
   useShortcuts(singleKeys.value === "on");
   useEffect(() => {
     open.value = false;
-  }, [place.value]);
+    // Who loses rights is cut off by the server. No event tells somebody that he has got more.
+    if (session.peek()?.rights === "groups") void renewSession();
+  }, [String(place.value.parts), scope.value]);
   const toggle = () => {
     open.value = !open.value;
   };
