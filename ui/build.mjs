@@ -1,5 +1,5 @@
 // node build.mjs FOLDER: writes the page there, as the daemon serves it.
-import { mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -53,11 +53,26 @@ const head = [
     .map(({ path }) => `<link rel="modulepreload" href="/ui/${path}">`),
 ];
 
+/** The licence of each package that has code in the page. */
+async function licences() {
+  const packages = new Set(
+    Object.keys(metafile.inputs).flatMap((file) => /^node_modules\/(@[^/]+\/)?[^/]+/.exec(file)?.[0] ?? []),
+  );
+  const texts = [...packages].sort().map(async (place) => {
+    const { name, version } = JSON.parse(await readFile(join(here, place, "package.json"), "utf8"));
+    const files = (await readdir(join(here, place))).filter((file) => /^(licen[sc]e|authors)/i.test(file));
+    const words = await Promise.all(files.map((file) => readFile(join(here, place, file), "utf8")));
+    return `${name} ${version}\n\n${words.join("\n")}`;
+  });
+  return (await Promise.all(texts)).join(`\n${"=".repeat(80)}\n`);
+}
+
 await rm(fresh, { recursive: true, force: true });
 await mkdir(join(fresh, "assets"), { recursive: true });
 const page = await readFile(join(here, "src/index.html"), "utf8");
 await Promise.all([
   put("index.html", page.replace("<!-- assets -->", head.join("\n"))),
+  put("licences.txt", await licences()),
   ...outputFiles.map((file) => put(join("assets", basename(file.path)), file.contents)),
 ]);
 await rm(folder, { recursive: true, force: true });

@@ -1,4 +1,5 @@
 import { render } from "preact";
+import { decoded } from "./api/urls";
 import { watchClock } from "./live/clock";
 import { followFigures } from "./live/figures";
 import { about } from "./live/query";
@@ -19,7 +20,7 @@ function App() {
 function enter(): void {
   const token = /^#token=(.+)/.exec(location.hash)?.[1];
   if (token) history.replaceState(null, "", location.pathname + location.search);
-  void (token ? logIn(decodeURIComponent(token)) : connect());
+  void (token ? logIn(decoded(token)) : connect());
 }
 
 const changesSession = about(

@@ -1,6 +1,6 @@
 // Over HTTPS: the ways in, and what each caller is shown.
 import assert from "node:assert/strict";
-import { isAccessible } from "./looks.mjs";
+import { isAccessible, isLoaded } from "./looks.mjs";
 import {
   api,
   apply,
@@ -92,7 +92,20 @@ scene("a tenant sees his project only, and is put out when his trust ends", asyn
     (await sections(page)).filter((title) => /Access|Warnings|Cluster|readers/.test(title)),
     [],
   );
-  await row(page, await create("second", {}, "?project=team")).waitFor();
+  const second = await create("second", { start: true }, "?project=team");
+  await shows(row(page, second), /^10\./);
+  await choose(page, `Actions for ${second}`, "Pause");
+  await apply(page, "Pause");
+  await choose(page, `Actions for ${second}`, "Resume");
+  await apply(page, "Resume");
+  await link(page, second).click();
+  await link(page, "Terminal").click();
+  await shows(page.locator(".xterm-rows"), "#");
+  for (const title of await sections(page)) {
+    await page.getByRole("navigation", { name: "Sections" }).getByRole("link", { name: title }).click();
+    await isLoaded(page);
+    assert.deepEqual(await page.getByRole("alert").allInnerTexts(), [], title);
+  }
   await link(page, "Storage pools").click();
   await link(page, "default").waitFor();
   assert.equal(await button(page, "Create pool").count(), 0);

@@ -55,6 +55,10 @@ scene("an instance of another server's image, with limits and an SSH key", async
     .waitFor();
   assert.ok(await button(page, "Create and start").isDisabled());
   await field(page, "Memory").fill("0,5 g");
+  await page.getByText("Profiles and more keys").click();
+  await field(page, "Find or add a key").fill("user.note");
+  await page.keyboard.press("Enter"); // adds the key, and creates nothing
+  await field(page, "user.note").fill("typed");
   await field(page, "SSH public key").fill(`${key}\r\n`);
   await shows(page, "Download the image");
   await button(page, "Create and start").click();
@@ -172,6 +176,8 @@ scene("files, snapshots, a copy, a backup and its import", async () => {
   await goTo(page, `instances/${name}/files?path=/root`);
   await link(page, "é #1?.txt").click();
   await field(page, "é #1?.txt").fill("second\n");
+  await api("POST", `/1.0/instances/${name}/files?path=${encodeURIComponent("/root/é #1?.txt")}`, "theirs");
+  await shows(page, "Somebody has written this file");
   await button(page, "Save").click();
   await shows(page, "Write /root/é #1?.txt: done");
   assert.equal(await readFile(await downloaded(page, () => button(page, "Download").click()), "utf8"), "second\n");

@@ -31,3 +31,8 @@ export async function fitsItsWidth(page, where) {
   ]);
   assert.ok(needed <= there, `${where} is ${needed} pixels wide`);
 }
+
+export async function showsAllColumns(page, where) {
+  const hidden = await page.locator(".table").evaluateAll((all) => all.map((one) => one.scrollWidth - one.clientWidth));
+  assert.deepEqual(hidden.filter(Boolean), [], `${where}: so many pixels of a table are out of sight`);
+}

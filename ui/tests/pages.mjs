@@ -1,7 +1,7 @@
 // Every page: users' text stays text, the content security policy holds, and it can be used by everybody and anywhere.
 import assert from "node:assert/strict";
 import { readdir, readFile, stat } from "node:fs/promises";
-import { fitsItsWidth, isAccessible, isLoaded } from "./looks.mjs";
+import { fitsItsWidth, isAccessible, isLoaded, showsAllColumns } from "./looks.mjs";
 import {
   api,
   button,
@@ -118,6 +118,7 @@ const hasNoForeignElement = async (page, where) => assert.equal(await page.locat
 
 async function looksWell(page, where) {
   await isAccessible(page, where);
+  await showsAllColumns(page, where);
   await page.emulateMedia({ colorScheme: "dark" });
   await isAccessible(page, `${where}, dark`, ["color-contrast", "link-in-text-block"]);
   await page.emulateMedia({ colorScheme: "light" });

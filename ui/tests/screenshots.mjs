@@ -7,6 +7,7 @@ import {
   curtain,
   deleteInstances,
   dialog,
+  eventually,
   field,
   get,
   goTo,
@@ -22,14 +23,18 @@ const make = (name, more = {}) =>
 const work = (name, script) => lxc("exec", name, "--", "sh", "-c", `(${script}) >/dev/null 2>&1 &`);
 
 scene("pictures", async () => {
+  await lxc("network", "create", "troupe0", "ipv6.address=none");
+  await lxc("profile", "device", "set", "default", "eth0", "network=troupe0");
+  await lxc("launch", "busybox-vm", "desktop", "--vm", "-c", "security.secureboot=false");
+  await eventually(() => lxc("exec", "desktop", "--", "grep", "-q", "login:", "/dev/vcs1"));
   const limits = { "limits.cpu": "2", "limits.memory": "512MiB", "boot.autostart": "true" };
   await make("web-1", { description: "The shop's front", config: limits });
   for (const name of ["web-2", "db", "cache"]) await make(name);
   for (const name of ["build", "staging"]) await make(name, { start: false });
   await api("PUT", "/1.0/instances/cache/state", { action: "freeze" });
   await api("POST", "/1.0/instances/db/snapshots", { name: "before-upgrade" });
-  await api("POST", `/1.0/instances/${stage.vm}/snapshots`, { name: "fresh" });
-  const gateway = (await get(`/1.0/networks/${stage.bridge}`)).config["ipv4.address"].split("/")[0];
+  await api("POST", `/1.0/instances/desktop/snapshots`, { name: "fresh" });
+  const gateway = (await get(`/1.0/networks/troupe0`)).config["ipv4.address"].split("/")[0];
   await work(
     "web-1",
     `while :; do head -c $((RANDOM * 300)) /dev/urandom | gzip >/tmp/out; ping -c1 -s $((RANDOM / 2)) ${gateway}; sleep 1; done`,
@@ -64,12 +69,12 @@ scene("pictures", async () => {
   await button(page, "Review").click();
   await shoot("plan");
   await page.keyboard.press("Escape");
-  await at(`instances/${stage.vm}/screen`, "screen");
+  await at(`instances/desktop/screen`, "screen");
   await goTo(page, "volumes");
   await button(page, "Create volume").click();
   await page.getByRole("radio", { name: "ISO image" }).check();
   await page.getByRole("radio", { name: "From a URL" }).check();
-  await field(page, "URL").fill(`${stage.web}/slow.iso`);
+  await field(page, "URL").fill(`${stage.web}/debian-13-netinst.iso`);
   await button(dialog(page), "Create").click();
   await button(page, "Go on in the background").click();
   await at("operations", "operations", 5);
@@ -89,4 +94,4 @@ scene("pictures", async () => {
   await shoot("phone", phone);
 });
 
-await curtain(() => deleteInstances([stage.vm]));
+await curtain(deleteInstances);

@@ -158,7 +158,7 @@ async function playOne({ title, play }) {
   } catch (problem) {
     process.exitCode = 1;
     console.error(`FAILED  ${title}\n${problem.stack ?? problem}\n${complaints.join("\n")}`);
-    for (const page of visited)
+    for (const page of visited.filter((each) => !each.isClosed()))
       console.error(`--- ${page.url()}\n${(await page.innerText("body").catch(String)).slice(0, 3000)}\n---`);
   }
   for (const undo of undoings) await Promise.resolve(undo()).catch(console.error);

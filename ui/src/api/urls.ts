@@ -17,7 +17,7 @@ export function inProject(url: string, project: string | undefined): string {
   return withQuery(url, { project: project === "default" ? undefined : project });
 }
 
-function decoded(part: string): string {
+export function decoded(part: string): string {
   try {
     return decodeURIComponent(part);
   } catch {

@@ -1,5 +1,5 @@
 import type { Operation, Warning } from "../api/types";
-import { path } from "../api/urls";
+import { inProject, path } from "../api/urls";
 import { cancelText } from "../text/steps";
 import type { Change } from "./change";
 import { busLine, line, queryLine } from "./commands";
@@ -79,14 +79,14 @@ export function warningDeletion(warning: Warning): Change {
   });
 }
 
-export function cancelling({ id, description, cancel_effect, class: kind }: Operation): Change {
+export function cancelling({ id, description, cancel_effect, class: kind }: Operation, project?: string): Change {
   return {
     title: `Cancel: ${description}`,
     method: "DELETE",
-    url: path`/1.0/operations/${id}`,
+    url: inProject(path`/1.0/operations/${id}`, project),
     unplanned: kind === "token" ? "The token is revoked." : cancelText[cancel_effect ?? "now"],
-    commands: [line(undefined, "lxc", "operation", "delete", id)],
-    bus: line(undefined, "troupe", "bus", "call", `operations.get(${id}).cancel`),
+    commands: [line(project, "lxc", "operation", "delete", id)],
+    bus: line(project, "troupe", "bus", "call", `operations.get(${id}).cancel`),
   };
 }
 

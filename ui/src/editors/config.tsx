@@ -115,7 +115,7 @@ export function ConfigEditor({ of, keys, inherited = {}, usual = [], suggestions
   return (
     <div class="config">
       <div class="toolbar">
-        <SearchBox label="Find or add a key" of={search} />
+        <SearchBox label="Find or add a key" of={search} onEnter={mayAdd ? add : undefined} />
         {mayAdd && (
           <button type="button" onClick={add}>
             <Plus /> Add {sought}

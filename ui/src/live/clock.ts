@@ -4,6 +4,8 @@ const tickMilliseconds = 2000;
 // Browsers let the timers of a hidden page run once a minute.
 const asleepMilliseconds = 90_000;
 
+export const pause = (milliseconds: number) => new Promise((go) => setTimeout(go, milliseconds));
+
 /** For "3 minutes ago". It moves every ten seconds. */
 export const now = signal(Date.now());
 

@@ -18,7 +18,8 @@ const rereads = /^instance-(?!snapshot|backup|file|log|console|exec|metadata|age
  */
 export class InstanceSet {
   readonly instances = new Map<string, Instance>();
-  private doubtful = new Set<string>();
+  /** Those of which an event has told since the last reading began, and whether they have to be read. */
+  private doubtful = new Map<string, boolean>();
   private allDoubtful = false;
   private reading = false;
 
@@ -41,8 +42,8 @@ export class InstanceSet {
     if (action === "instance-state-changed" && known && context.to)
       this.instances.set(key, { ...known, status: context.to });
     if (this.instances.get(key) !== known) this.changed();
-    this.doubtful.add(key);
-    if (context.old_name) this.doubtful.add(keyOf({ project, name: context.old_name }));
+    this.doubtful.set(key, action !== "instance-deleted");
+    if (context.old_name) this.doubtful.set(keyOf({ project, name: context.old_name }), true);
     void this.keepReading();
   }
 
@@ -51,9 +52,9 @@ export class InstanceSet {
     this.reading = true;
     try {
       while (this.allDoubtful || this.doubtful.size > 0) {
-        const keys = [...this.doubtful];
+        const keys = [...this.doubtful].flatMap(([key, unread]) => (unread ? [key] : []));
         const all = this.allDoubtful || keys.length > singlesMax;
-        this.doubtful = new Set();
+        this.doubtful = new Map();
         this.allDoubtful = false;
         await (all ? this.readAll() : this.readSome(keys));
         this.changed();

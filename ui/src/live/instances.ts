@@ -3,6 +3,7 @@ import { useEffect, useMemo } from "preact/hooks";
 import { type ApiError, asApiError, get } from "../api/http";
 import type { Instance, ServerEvent } from "../api/types";
 import { partsOf, path, withQuery } from "../api/urls";
+import { pause } from "./clock";
 import { InstanceSet, type InstanceSource } from "./instance_set";
 import { about, useLive } from "./query";
 import { withRights } from "./session";
@@ -35,10 +36,14 @@ export function useInstance(project: string, name: string) {
 
 function sourceOf(project: string): InstanceSource {
   const scope = project === allProjects ? { "all-projects": true } : { project };
+  let rested: Promise<unknown> | undefined;
   return {
     async all() {
+      await rested;
       await connected();
-      return get(withRights(withQuery("/1.0/instances?recursion=1", scope), "instance"));
+      const all = await get<Instance[]>(withRights(withQuery("/1.0/instances?recursion=1", scope), "instance"));
+      rested = pause(all.length); // a millisecond for each, so that a storm of events leaves time to draw
+      return all;
     },
     one: (project, name) =>
       get<Instance>(urlOf(project, name)).catch((problem) =>
@@ -51,6 +56,7 @@ function sourceOf(project: string): InstanceSource {
 class InstanceList {
   private readonly answer = signal<{ data?: Instance[]; error?: ApiError }>({});
   private readonly set: InstanceSet;
+  private frame = 0;
   readonly stop: () => void;
 
   constructor(readonly project: string) {
@@ -76,7 +82,11 @@ class InstanceList {
   }
 
   private show(): void {
-    this.answer.value = { data: [...this.set.instances.values()] };
+    cancelAnimationFrame(this.frame);
+    // However many events come before the next frame, the list is sorted and drawn once.
+    this.frame = requestAnimationFrame(() => {
+      this.answer.value = { data: [...this.set.instances.values()] };
+    });
   }
 
   private fail(error: ApiError): void {

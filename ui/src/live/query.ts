@@ -2,11 +2,13 @@ import { signal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
 import { type ApiError, asApiError, send } from "../api/http";
 import type { ServerEvent } from "../api/types";
+import { pause } from "./clock";
 import { connected, listen } from "./stream";
 
 export type Concerns = (event: ServerEvent) => boolean;
 
 const restMilliseconds = 150; // between two readings, however many events come
+const retryPauses = [500, 2000, 8000]; // milliseconds, after a reading that found the server busy
 const changesNothing = /-(retrieved|exec|console)$/;
 
 export const isChange = (action: string) => !changesNothing.test(action);
@@ -25,6 +27,7 @@ export class Query<T> {
   private readonly answer = signal<{ data?: T; etag?: string; error?: ApiError }>({});
   private reading = false;
   private outdated = false;
+  private failures = 0;
   private stop?: () => void;
 
   constructor(
@@ -67,7 +70,7 @@ export class Query<T> {
       await connected(); // what changes after the reading must be heard
       this.outdated = false;
       await this.readOnce();
-      if (this.outdated) await new Promise((go) => setTimeout(go, restMilliseconds));
+      if (this.outdated) await pause(restMilliseconds);
     }
     this.reading = false;
   }
@@ -76,8 +79,11 @@ export class Query<T> {
     try {
       const { metadata, etag } = await this.read();
       this.answer.value = { data: metadata, etag };
+      this.failures = 0;
     } catch (problem) {
       const error = asApiError(problem);
+      const later = retryPauses[this.failures++];
+      if (error.unreachable && later) setTimeout(() => this.renew(), later);
       // What was read last stays while the server is away.
       if (!error.unreachable || this.answer.peek().data === undefined) this.answer.value = { error };
     }

@@ -89,3 +89,9 @@ export function mayInProject(entitlement: string, name: string): boolean {
   if (session.value?.rights === "projects") return project !== undefined && entitlement !== "can_create_networks";
   return may(entitlement, "project", project);
 }
+
+/** For what the server finds by an id, but judges in a project: any that the caller knows will do. */
+export function usualProject(): string {
+  const names = session.value?.projects.map(({ name }) => name) ?? [];
+  return names.includes("default") ? "default" : (names[0] ?? "default");
+}

@@ -1,4 +1,4 @@
-import { Check, Circle, CircleAlert } from "lucide-preact";
+import { Check, CircleAlert, CircleDashed } from "lucide-preact";
 import type { Job } from "../changes/change";
 import type { Run } from "../changes/run";
 import { useOperation } from "../live/operations";
@@ -54,9 +54,10 @@ export function RunView({ run }: { run: Run }) {
 function JobLine({ job, plans, run }: { job: Job; plans?: Plans[number]; run?: Run }) {
   const progress = run?.progress.value;
   const problem = progress ? progress.error : refusalsOf(plans).join("; ");
-  const state = problem ? "failed" : (progress?.state ?? "planned");
+  const queued = !progress || (progress.state === "running" && !progress.operation && !progress.upload);
+  const state = problem ? "failed" : queued ? "planned" : progress.state;
   const steps = job.flatMap((change, at) => change.unplanned ?? plans?.[at]?.steps.map(stepText) ?? []);
-  const mark = { failed: <CircleAlert />, done: <Check />, running: <Spinner />, planned: <Circle /> }[state];
+  const mark = { failed: <CircleAlert />, done: <Check />, running: <Spinner />, planned: <CircleDashed /> }[state];
   return (
     <li class={state}>
       {mark}

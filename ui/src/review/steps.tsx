@@ -1,8 +1,9 @@
-import { Check, Circle, CircleAlert, Undo2 } from "lucide-preact";
+import { Check, CircleAlert, CircleDashed, Undo2 } from "lucide-preact";
 import type { Operation, Step } from "../api/types";
 import { Run } from "../changes/run";
 import { cancelling } from "../changes/server";
 import { isOver } from "../live/operations";
+import { usualProject } from "../live/session";
 import { cancelText, stepText } from "../text/steps";
 import { duration, moment, size, sizeRate } from "../text/units";
 import { Meter, Spinner } from "../widgets/basics";
@@ -12,7 +13,7 @@ function Mark({ state }: { state: string }) {
   if (state === "running") return <Spinner />;
   if (state === "done") return <Check />;
   if (state === "undone") return <Undo2 />;
-  return state === "planned" ? <Circle /> : <CircleAlert />;
+  return state === "planned" ? <CircleDashed /> : <CircleAlert />;
 }
 
 export function Amount({
@@ -42,7 +43,7 @@ function StepLine({ step }: { step: Step }) {
         {stepText(step)}
         {step.state !== "planned" && <span class="unseen"> ({step.state})</span>}
         {began && ended && ended >= began && <span class="faint"> {duration(ended - began)}</span>}
-        {step.undo && <small>If it fails: {step.undo}</small>}
+        {step.undo && <small>If the change fails: {step.undo}</small>}
         {step.unit === "bytes" && <Amount label={stepText(step)} {...step} />}
         {step.problem && <small class="problem">{step.problem}</small>}
       </div>
@@ -72,7 +73,7 @@ export function Steps({ steps, committed }: { steps: Step[]; committed: boolean 
 /** The button stands beside the words for what it does, so it needs no dialog. */
 function Cancel({ operation }: { operation: Operation }) {
   const cancel = async () => {
-    const { error } = await new Run([cancelling(operation)]).ended;
+    const { error } = await new Run([cancelling(operation, usualProject())]).ended;
     if (error) tell(error, true);
   };
   return (

@@ -3,6 +3,7 @@ import { signal } from "@preact/signals";
 import { asApiError, send } from "../api/http";
 import type { Operation } from "../api/types";
 import { instanceThing, type Named, urlOf } from "../changes/things";
+import { pause } from "../live/clock";
 import { type ScreenState, type Secrets, streamOf } from "./streams";
 
 /** An X keysym, and the key's place on the keyboard. */
@@ -54,7 +55,7 @@ export class Display {
       const point = letter.codePointAt(0) ?? 0;
       const key: Key = [{ "\n": 0xff0d, "\t": 0xff09 }[letter] ?? (point > 0xff ? 0x1000000 + point : point), null];
       this.press(shifted.test(letter) ? [shift, key] : [key]);
-      await new Promise((go) => setTimeout(go, keyMilliseconds));
+      await pause(keyMilliseconds);
     }
   }
 

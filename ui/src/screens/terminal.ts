@@ -3,9 +3,8 @@ import { FitAddon } from "@xterm/addon-fit";
 import { Terminal } from "@xterm/xterm";
 import { asApiError, get, request, send } from "../api/http";
 import type { Operation } from "../api/types";
-import { path } from "../api/urls";
 import { instanceThing, type Named, urlOf } from "../changes/things";
-import { isOver } from "../live/operations";
+import { isOver, operationUrl } from "../live/operations";
 import { answersAgain } from "../live/stream";
 import { type ScreenState, type Secrets, streamOf } from "./streams";
 import { withStyleSheets } from "./strict_styles";
@@ -23,6 +22,7 @@ export class TextScreen {
   private readonly terminal = new Terminal({
     fontFamily: getComputedStyle(document.body).getPropertyValue("--code"),
     fontSize: 14,
+    lineHeight: 1.15,
     scrollback: 10_000,
     theme: { background: "#14131b", foreground: "#e9e7f2" },
   });
@@ -149,9 +149,12 @@ export class TextScreen {
     if (this.kind === "console" || ++this.reattaches > reattachesMax) return this.end("");
     this.hangUp();
     this.state.value = "connecting";
-    await answersAgain();
-    if (isOver(await get<Operation>(path`/1.0/operations/${operation}`))) return this.end("");
-    const url = path`/1.0/operations/${operation}/attach`;
+    const read = () => get<Operation>(operationUrl(operation));
+    const now = await read().catch((problem) =>
+      asApiError(problem).unreachable ? answersAgain().then(read) : Promise.reject(problem),
+    );
+    if (isOver(now)) return this.end("");
+    const url = operationUrl(operation, "/attach");
     this.connect(operation, (await send<Secrets>({ method: "POST", url, body: this.size })).metadata);
   }
 

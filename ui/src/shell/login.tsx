@@ -1,5 +1,6 @@
 import { signal, useSignal } from "@preact/signals";
 import { asApiError, send } from "../api/http";
+import { decoded } from "../api/urls";
 import { connect } from "../live/stream";
 import { Copyable, Notice } from "../widgets/basics";
 import { TextField } from "../widgets/fields";
@@ -30,7 +31,7 @@ function TokenForm({ oidc }: { oidc: boolean }) {
   const submit = (event: Event) => {
     event.preventDefault();
     // The token may come alone, in its link, or in the line that lxc prints before it.
-    void logIn(decodeURIComponent(token.value.replace(/^.*(#token=|token:\s)/is, "")));
+    void logIn(decoded(token.value.replace(/^.*(#token=|token:\s)/is, "")));
   };
   return (
     <>

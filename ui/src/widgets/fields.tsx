@@ -72,8 +72,10 @@ export function Suggestions({ id, of }: { id: string; of: string[] }) {
   );
 }
 
-export function TextField(props: FieldProps<string> & { placeholder?: string; rows?: number; suggestions?: string[] }) {
-  const { of, placeholder, rows, suggestions } = props;
+export function TextField(
+  props: FieldProps<string> & { placeholder?: string; rows?: number; suggestions?: string[]; onEnter?: () => void },
+) {
+  const { of, placeholder, rows, suggestions, onEnter } = props;
   return (
     <Field {...props}>
       {(wired) =>
@@ -86,6 +88,7 @@ export function TextField(props: FieldProps<string> & { placeholder?: string; ro
               {...literal}
               {...typing(of)}
               placeholder={placeholder}
+              onKeyDown={onEnter && insteadOfSubmit(onEnter)}
               list={suggestions && `${wired.id}-list`}
             />
             {suggestions && <Suggestions id={`${wired.id}-list`} of={suggestions} />}
@@ -192,9 +195,24 @@ export function Segments<T extends string>({ label, of, options }: FieldProps<T>
   );
 }
 
-export function SearchBox({ label, of, placeholder }: FieldProps<string> & { placeholder?: string }) {
+/** Enter would apply the form that the field is in. */
+function insteadOfSubmit(act: (() => void) | undefined) {
+  return (event: KeyboardEvent) => {
+    if (event.key !== "Enter") return;
+    event.preventDefault();
+    act?.();
+  };
+}
+
+export function SearchBox({
+  label,
+  of,
+  placeholder,
+  onEnter,
+}: FieldProps<string> & { placeholder?: string; onEnter?: () => void }) {
   return (
     <input
+      onKeyDown={insteadOfSubmit(onEnter)}
       type="search"
       class="search"
       aria-label={label}

@@ -1,7 +1,7 @@
 import { computed, signal } from "@preact/signals";
 import { partsOf, withQuery } from "../api/urls";
 import { allProjects } from "../live/instances";
-import { session } from "../live/session";
+import { usualProject } from "../live/session";
 
 const root = "/ui/";
 
@@ -14,10 +14,7 @@ export const place = computed(() => {
 });
 
 /** What the address names, which may be all projects. */
-export const scope = computed(() => {
-  const names = session.value?.projects.map(({ name }) => name) ?? [];
-  return place.value.query.get("project") ?? (names.includes("default") ? "default" : (names[0] ?? "default"));
-});
+export const scope = computed(() => place.value.query.get("project") ?? usualProject());
 
 /** The project of the pages that show one only. */
 export const project = computed(() => (scope.value === allProjects ? "default" : scope.value));

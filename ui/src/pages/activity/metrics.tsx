@@ -109,7 +109,7 @@ function Charts({ project }: { project: string }) {
     <>
       {problem.value && <Notice tone="bad">{problem.value}</Notice>}
       <div class="cards charts">
-        <Chart title="Processor" series={[line("of one core", "cpu")]} format={percent} least={0.1} />
+        <Chart title="Processor" series={[line("used, of one core", "cpu")]} format={percent} least={0.1} />
         <Chart title="Memory" series={[line("used", "memory")]} format={size} least={2 ** 24} />
         <Chart
           title="Network"

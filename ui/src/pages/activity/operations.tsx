@@ -13,7 +13,7 @@ import { count, duration } from "../../text/units";
 import { Badge, Card, Empty, Facts, Loaded, Notice } from "../../widgets/basics";
 import { ThingLink, targetOf } from "../../widgets/links";
 import { Page } from "../../widgets/page";
-import { href, parameter, scope } from "../../widgets/router";
+import { href, parameter, project, scope } from "../../widgets/router";
 import { type Column, Table } from "../../widgets/table";
 import { chosenMoment, clockTime, ofProject, Stretch, TimeTools } from "./timeline";
 
@@ -53,7 +53,7 @@ function OperationTable({ rows }: { rows: Operation[] }) {
       one.class !== "task" && {
         label: "Cancel",
         danger: true,
-        run: () => propose("Cancel it", [[cancelling(one)]], { danger: true }),
+        run: () => propose("Cancel it", [[cancelling(one, project.value)]], { danger: true }),
       },
   ];
   return (

@@ -1,6 +1,7 @@
 import { useSignal } from "@preact/signals";
 import {
   Camera,
+  CirclePower,
   Copy,
   Disc3,
   Hammer,
@@ -10,14 +11,13 @@ import {
   Pause,
   Play,
   RotateCw,
-  Square,
   Trash2,
 } from "lucide-preact";
 import type { Instance } from "../../api/types";
 import { publishing } from "../../changes/images";
 import { instanceDeletion, type Power, power, powerWords } from "../../changes/instances";
 import { snapshotting } from "../../changes/kept";
-import { instanceThing } from "../../changes/things";
+import { deletion, instanceThing } from "../../changes/things";
 import { may, mayInProject } from "../../live/session";
 import { propose, ReviewDialog } from "../../review/review";
 import { askName, removal, renameAction } from "../../review/usual_actions";
@@ -38,7 +38,7 @@ const powers: [Power, LucideIcon, (instance: Instance) => boolean][] = [
   ["start", Play, ({ status }) => status === "Stopped"],
   ["unfreeze", Play, ({ status }) => status === "Frozen"],
   ["restart", RotateCw, runs],
-  ["stop", Square, ({ status }) => status !== "Stopped"],
+  ["stop", CirclePower, ({ status }) => status !== "Stopped"],
   ["freeze", Pause, runs],
 ];
 
@@ -72,7 +72,9 @@ function powerActions(instances: Instance[]): Action[] {
 export function actionsForMany(instances: Instance[]): Offered[] {
   const title = (verb: string) => `${verb} ${count(instances.length, "instance")}`;
   const snapshots = () => instances.map((one) => [snapshotting(instanceThing(one), "", false)]);
-  const deletions = () => propose("Delete", instances.map(instanceDeletion), { title: title("Delete"), danger: true });
+  // One that he may not delete is not stopped first: its plan says no.
+  const jobOf = (one: Instance) => (mayDo("can_delete", one) ? instanceDeletion(one) : [deletion(instanceThing(one))]);
+  const deletions = () => propose("Delete", instances.map(jobOf), { title: title("Delete"), danger: true });
   return [
     ...powerActions(instances),
     instances.some((one) => mayDo("can_manage_snapshots", one)) && {

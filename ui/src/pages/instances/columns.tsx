@@ -40,7 +40,7 @@ export const instanceColumns: Column<Instance>[] = [
   {
     title: "Name",
     value: (one) => one.name,
-    look: "wide",
+    look: "name",
     cell: (one) => (
       <a class="named" href={href(["instances", one.name], one.project)}>
         <TypeIcon of={one} />
@@ -57,8 +57,8 @@ export const instanceColumns: Column<Instance>[] = [
   measured("Processor", (one) => shown(processorUse(measuresOf(one).slice(-2))[0]?.[1], percent), "number"),
   measured("Memory", (one) => shown(stateOf(one)?.memory.usage, size), "number"),
   measured("Processes", (one) => shown(stateOf(one)?.processes, String), "number"),
-  text("Image", (one) => one.config["image.description"] ?? ""),
-  text("Description", (one) => one.description),
+  { ...text("Image", (one) => one.config["image.description"] ?? ""), look: "wide" },
+  { ...text("Description", (one) => one.description), look: "wide" },
   text("Profiles", (one) => one.profiles.join(", ")),
   text("Pool", (one) => rootDisk(one.expanded_devices)?.[1].pool ?? ""),
   time("Created", "created_at"),

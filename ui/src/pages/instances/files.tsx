@@ -14,7 +14,7 @@ import { size } from "../../text/units";
 import { Actions } from "../../widgets/actions";
 import { Empty, Loaded, Notice, When } from "../../widgets/basics";
 import { download } from "../../widgets/download";
-import { TextField } from "../../widgets/fields";
+import { bound, TextField } from "../../widgets/fields";
 import { href, parameter } from "../../widgets/router";
 import { type Column, Table } from "../../widgets/table";
 
@@ -50,13 +50,20 @@ async function look(instance: Instance, path: string): Promise<Entry> {
   };
 }
 
-function asText(bytes: ArrayBuffer): string | undefined {
+/** Nothing if it is no plain text, or more than its head has said: the guest writes it, and it may never end. */
+async function textOf(answer: Response): Promise<string | undefined> {
+  const reader = answer.body?.pipeThrough(new TextDecoderStream("utf-8", { fatal: true, ignoreBOM: true })).getReader();
+  let text = "";
   try {
-    const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
-    return /[\0\r]/.test(text) ? undefined : text; // a text field would change the ends of such lines
+    for (let part = await reader?.read(); part?.value; part = await reader?.read()) {
+      text += part.value;
+      // A text field would change the ends of lines that have a carriage return.
+      if (text.length > textMax || /[\0\r]/.test(part.value)) return void reader?.cancel();
+    }
   } catch {
     return undefined;
   }
+  return text;
 }
 
 async function read(instance: Instance, path: string): Promise<{ metadata: Content }> {
@@ -67,7 +74,7 @@ async function read(instance: Instance, path: string): Promise<{ metadata: Conte
   if (entry?.type === "file" && (entry.size ?? 0) > textMax) return { metadata: entry };
   const answer = await request({ method: "GET", url: fileUrl(instance, path) });
   if (entry?.type === "directory") return { metadata: { ...entry, names: (await answer.json()).metadata } };
-  return { metadata: { path, ...entry, text: asText(await answer.arrayBuffer()) } };
+  return { metadata: { path, ...entry, text: await textOf(answer) } };
 }
 
 function FolderView({ instance, path, names }: { instance: Instance; path: string; names: string[] }) {
@@ -94,7 +101,7 @@ function FolderView({ instance, path, names }: { instance: Instance; path: strin
     </a>
   );
   const columns: Column<Entry>[] = [
-    { title: "Name", value: ({ path }) => baseName(path), cell: named, look: "wide" },
+    { title: "Name", value: ({ path }) => baseName(path), cell: named, look: "name" },
     { title: "Size", cell: (one) => one.type === "file" && size(one.size ?? 0), look: "number" },
     { title: "Mode", cell: ({ mode }) => mode, look: "code", minor: true },
     { title: "Owner", cell: ({ owner }) => owner, look: "code", minor: true },
@@ -124,12 +131,22 @@ function FolderView({ instance, path, names }: { instance: Instance; path: strin
 }
 
 function TextView({ instance, path, text }: { instance: Instance; path: string; text: string }) {
-  const typed = useSignal(text);
-  const change = filePush(instance, path, new Blob([typed.value]), baseName(path));
+  const edit = useSignal<{ of: string; typed: string } | undefined>(undefined);
+  const mine = edit.value?.typed === text ? undefined : edit.value;
+  const shown = bound(mine?.typed ?? text, (typed) => {
+    edit.value = { of: mine?.of ?? text, typed };
+  });
+  const forget = () => {
+    edit.value = undefined;
+  };
+  const jobs = mine ? [[filePush(instance, path, new Blob([mine.typed]), baseName(path))]] : "Nothing was changed.";
   return (
     <div class="card">
-      <Review key={text} verb="Save" jobs={typed.value === text ? "Nothing was changed." : [[change]]}>
-        <TextField label={baseName(path)} of={typed} rows={22} />
+      <Review key={text} verb="Save" jobs={jobs} onDone={forget}>
+        {mine && mine.of !== text && (
+          <Notice tone="busy">Somebody has written this file since you began. Saving replaces what they wrote.</Notice>
+        )}
+        <TextField label={baseName(path)} of={shown} rows={22} />
       </Review>
     </div>
   );

@@ -18,7 +18,7 @@ function Charts({ instance }: { instance: Instance }) {
     <div class="cards charts">
       <Chart
         title="Processor"
-        series={[{ name: "of one core", points: processorUse(all) }]}
+        series={[{ name: "used, of one core", points: processorUse(all) }]}
         format={percent}
         least={0.1}
       />
