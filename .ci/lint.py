@@ -28,6 +28,8 @@ FLOORS = {
     "gateway": "http trust cluster views streams guest_api migration oidc rest bus",
 }
 
+# The same of the web page.
+UI_FLOORS = "api text live changes widgets review editors screens pages shell".split()
 
 Rule = namedtuple("Rule", "files forbidden why")  # two patterns: what a path begins with, and what such a file may not hold
 
@@ -54,6 +56,9 @@ def include_rules():
         for at, folder in enumerate(floors[:-1]):
             above = "|".join(floors[at + 1:])
             yield Rule(f"{top}/{folder}/", rf'^\s*#\s*include "{top}/(?:{above})/', f"{top}/{folder} may know only the folders before it")
+    for at, folder in enumerate(UI_FLOORS[:-1]):
+        above = "|".join(UI_FLOORS[at + 1:])
+        yield Rule(f"ui/src/{folder}/", rf'from "(?:\.\./)+(?:{above})/', f"ui/src/{folder} may know only the folders before it")
 
 
 def broken(path, text, rules):

@@ -10,7 +10,7 @@
 namespace troupe {
 namespace {
 
-std::string target_of(const invocation& call) {
+std::string target_of(const invocation& call, const std::string& project) {
   std::string target = "/1.0/events";
   auto add = [&](const char* name, const std::string& value) {
     if (value.empty()) return;
@@ -19,6 +19,7 @@ std::string target_of(const invocation& call) {
   };
   add("type", call.text("--type"));
   add("filter", call.text("--filter"));
+  if (call.text("--filter").empty() && project != "default") add("project", project); // a filter names its own
   add("since", call.text("--since"));
   add("snapshot", call.flag("--snapshot") ? "1" : "");
   return target;
@@ -31,7 +32,7 @@ outcome<void> run_monitor(const invocation& call) {
   auto there = chosen_server(call);
   if (!there) return tl::unexpected{there.error()};
   auto& daemon = there->at;
-  return read_messages(daemon.http(), target_of(call), [pretty = format == "pretty"](const std::string& event) {
+  return read_messages(daemon.http(), target_of(call, there->project), [pretty = format == "pretty"](const std::string& event) {
     auto parsed = pretty ? nlohmann::json::parse(event, nullptr, false) : nlohmann::json{};
     // Each at once: somebody may wait at the other end of a pipe.
     std::cout << (parsed.is_object() ? event_line(parsed) : event) << std::endl;

@@ -22,6 +22,7 @@ BROKEN = {
         ("gateway/a.cpp", "caf::behavior door(caf::event_based_actor* self) {\n  return {\n      // Ends it.\n      [self](const stop&) { self->quit(); }};"),
     "messages may not know persist": ("messages/a.hpp", '#include "persist/store.hpp"'),
     "actors/config may know only the folders before it": ("actors/config/a.hpp", '#include "actors/events/sink.hpp"'),
+    "ui/src/live may know only the folders before it": ("ui/src/live/a.ts", 'import { go } from "../widgets/router";'),
     f"at most {lint.LINES_MAX} lines": ("net/a.cpp", "int x;\n" * (lint.LINES_MAX + 1)),
 }
 OTHER_BEHAVIOURS = ("auto f = [self]() -> caf::behavior { return {[self](const stop&) {}}; };", "caf::behavior serve = {[self](const stop&) {}};",

@@ -1,5 +1,7 @@
 """The event log through REST, the stock client and troupe: cursors, filters, snapshots, durable names, history, retention."""
 
+import itertools
+import json
 import subprocess
 import unittest
 
@@ -151,6 +153,17 @@ class Quiet(DaemonTest):
         self.assertEqual(self.daemon.get("/1.0/events/history?entity=profile/default/nobody"), [])
         for bad in ("?entity=", "?entity=x", "?entity=a/b/", "?entity=a/b/c&limit=0", "?entity=a/b/c&limit=x", "?entity=a/b/c&before=-1"):
             self.assertEqual(self.daemon.request("GET", f"/1.0/events/history{bad}")[0], 400, bad)
+
+    def test_monitor_and_bus_call_work_in_the_project_that_is_named(self):
+        self.assertEqual(self.daemon.outcome("POST", "/1.0/projects", {"name": "watched"})[1], "")
+        self.addCleanup(self.daemon.lxc, "project", "delete", "watched")
+        self.daemon.troupe("bus", "call", "profiles.create", '{"name":"there"}', "--wait", "--project", "watched")
+        self.daemon.lxc("profile", "delete", "there", "--project", "watched")
+        with subprocess.Popen([BIN / "troupe", "monitor", "--project", "watched", "--since", "beginning", "--type", "lifecycle"], env=self.daemon.env,
+                              stdout=subprocess.PIPE, text=True) as monitor:
+            told = list(itertools.takewhile(lambda frame: frame["type"] != "bookmark", map(json.loads, monitor.stdout)))
+            monitor.terminate()
+        self.assertIn("/1.0/profiles/there?project=watched", [frame["metadata"]["source"] for frame in told])
 
     def test_the_monitor(self):
         with subprocess.Popen([BIN / "troupe", "monitor", "--filter", "default.profile.>", "--since", "beginning", "--format", "pretty"],

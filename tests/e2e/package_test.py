@@ -116,6 +116,8 @@ class PackageTest(unittest.TestCase):
         self.host.run("usermod -aG troupe bob; su bob -c 'set -e; troupe init --auto; troupe image build busybox; troupe launch busybox c1'")
         self.assertEqual(self.status(), "Running")
         self.assertEqual(self.daemon.get("/1.0/storage-pools/default")["driver"], "btrfs")
+        script = re.search(r'src="(/ui/assets/[^"]+)"', self.daemon.request("GET", "/ui/")[1].decode())[1]
+        self.assertEqual(self.daemon.request("GET", script)[0], 200)
 
     def test_2_nobody_notices_an_upgrade(self):
         proxy = {"type": "proxy", "listen": "tcp:127.0.0.1:8080", "connect": "tcp:127.0.0.1:80"}

@@ -1,4 +1,4 @@
-// The page's logic, without a browser. A property that fails prints its seed; SEED=NUMBER repeats it.
+// The page's logic, without a browser. A property that fails prints its seed; TROUPE_SEED=NUMBER repeats it.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import fc from "fast-check";
@@ -16,7 +16,7 @@ const ui = await sources(
   "text/open_metrics",
   "text/units",
 );
-if (process.env.SEED) fc.configureGlobal({ seed: Number(process.env.SEED) });
+if (process.env.TROUPE_SEED) fc.configureGlobal({ seed: Number(process.env.TROUPE_SEED) });
 
 const anyText = fc.oneof(
   fc.fullUnicodeString(),
