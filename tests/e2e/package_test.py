@@ -5,6 +5,7 @@ That Debian is a privileged container. The cases share it, and each goes on wher
 
 import concurrent.futures
 import pathlib
+import re
 import threading
 import time
 import unittest
