@@ -7,6 +7,7 @@
 #include "actors/images/image_send.hpp"
 #include "actors/images/remote_catalog.hpp"
 #include "actors/images/remote_images.hpp"
+#include "actors/messaging/ask.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/projects/instance_admission.hpp"
 #include "actors/records/names.hpp"

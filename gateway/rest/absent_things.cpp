@@ -1,3 +1,4 @@
+#include "actors/records/records.hpp"
 #include "gateway/rest/page_routes.hpp"
 
 namespace troupe {

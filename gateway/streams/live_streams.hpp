@@ -2,6 +2,7 @@
 
 #include "gateway/http/http_server.hpp"
 #include "gateway/trust/door_context.hpp"
+#include "messages/envelope.hpp"
 #include "runtime/loop.hpp"
 
 #include <chrono>

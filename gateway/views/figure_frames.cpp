@@ -7,6 +7,7 @@
 #include "gateway/views/json_lists.hpp"
 #include "gateway/views/metrics_text.hpp"
 #include "messages/json_read.hpp"
+#include "messages/rights.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -37,17 +38,17 @@ outcome<std::string> wished_name(const nlohmann::json& object, const std::string
   return *name;
 }
 
-outcome<entity> wished_instance(const nlohmann::json& one) {
+outcome<instance_names::value_type> wished_instance(const nlohmann::json& one) {
   if (auto good = check_wished_fields(one, "An instance", {"project", "name"}); !good)
     return tl::unexpected{good.error()};
   auto project = wished_name(one, "project"), name = wished_name(one, "name");
   if (!project || !name) return tl::unexpected{project ? name.error() : project.error()};
   if (name->empty()) return fail(fault::invalid, "An instance needs a \"name\"");
-  return entity{"instance", project->empty() ? "default" : *project, *name};
+  return std::pair{project->empty() ? "default" : *project, *name};
 }
 
-outcome<std::set<entity>> wished_instances(const nlohmann::json& list) {
-  std::set<entity> out;
+outcome<instance_names> wished_instances(const nlohmann::json& list) {
+  instance_names out;
   if (list.is_null()) return out;
   if (!list.is_array()) return fail(fault::invalid, "\"instances\" must be a list");
   if (list.size() > wished_instances_max)
@@ -75,16 +76,16 @@ std::string timed_frame(std::string_view type) {
 }
 
 template <class Use>
-void each_seen_instance(const snapshot& records, const principal& who, const std::set<entity>& instances, Use use) {
-  for (auto& one : instances)
-    if (auto spec = who.may("can_view", one)
-                        ? load<schema::InstanceSpec>(records, table::instances, in_project(one.project, one.name))
+void each_seen_instance(const snapshot& records, const principal& who, const instance_names& instances, Use use) {
+  for (auto& [project, name] : instances)
+    if (auto spec = who.may("can_view", {"instance", project, name})
+                        ? load<schema::InstanceSpec>(records, table::instances, in_project(project, name))
                         : std::nullopt)
       spec->read(use);
 }
 
 /// The other members on which any of these runs.
-std::set<member_id> members_running(const snapshot& records, const principal& who, const std::set<entity>& instances) {
+std::set<member_id> members_running(const snapshot& records, const principal& who, const instance_names& instances) {
   std::set<member_id> out;
   if (!is_clustered(records)) return out;
   member_lookup members{records};
@@ -111,7 +112,7 @@ outcome<figure_wish> read_figure_wish(std::string_view text) {
   return figure_wish{std::move(*instances), std::move(*metrics)};
 }
 
-std::string states_frame(services& with, const principal& who, const std::set<entity>& instances) {
+std::string states_frame(services& with, const principal& who, const instance_names& instances) {
   auto members = members_running(with.db.read(), who, instances);
   auto others = members.empty() ? measured_elsewhere{} : cluster_door::of(with)->measures().of(members);
   auto records = with.db.read();

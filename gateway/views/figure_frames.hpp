@@ -1,7 +1,7 @@
 #pragma once
 
 #include "actors/messaging/services.hpp"
-#include "messages/rights.hpp"
+#include "messages/envelope.hpp"
 
 #include <optional>
 #include <set>
@@ -10,9 +10,11 @@ namespace troupe {
 
 // What is said on the websocket /1.0/figures, in both directions. Docs: metrics.md.
 
+using instance_names = std::set<std::pair<std::string, std::string>>; // project, name
+
 /// What a client wants to be told again and again.
 struct figure_wish {
-  std::set<entity> instances;
+  instance_names instances;
   std::optional<std::string> metrics; // of that project; empty: of all that the caller may measure
 };
 
@@ -20,7 +22,7 @@ struct figure_wish {
 outcome<figure_wish> read_figure_wish(std::string_view text);
 
 /// Of those that there are and that `who` may see. Blocks.
-std::string states_frame(services& with, const principal& who, const std::set<entity>& instances);
+std::string states_frame(services& with, const principal& who, const instance_names& instances);
 /// Blocks. fault::not_found: no such project for `who`; fault::too_large: more than a websocket takes.
 outcome<std::string> metrics_frame(services& with, const principal& who, const std::string& project);
 std::string beat_frame();
