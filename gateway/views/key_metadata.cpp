@@ -4,6 +4,9 @@
 #include "actors/config/device_options.hpp"
 #include "actors/config/project_keys.hpp"
 #include "actors/config/server_keys.hpp"
+#include "actors/storage/volume_keys.hpp"
+#include "backends/sink/sink_config.hpp"
+#include "backends/storage/storage_drivers.hpp"
 #include "messages/entitlements.hpp"
 #include "net/network_driver.hpp"
 
@@ -97,6 +100,21 @@ json network_sections(const network_keys& keys) {
   return out;
 }
 
+json storage_sections(const storage_driver_row& driver) {
+  json out;
+  for (auto keys : {common_pool_keys(), driver.keys})
+    for (auto& row : keys) {
+      if (!row.check) continue;
+      auto key = std::string{row.key} + (row.key.ends_with('.') ? "*" : "");
+      add(out["pool-conf"], {key, row.form == describe(value_type::boolean) ? "bool" : "string", row.meaning,
+                             row.fallback, "Must be " + std::string{row.form}});
+    }
+  for (auto& row : volume_keys())
+    if (row.refused.empty())
+      add(out["volume-conf"], {row.key, type_of(row.type), row.meaning, row.fallback, form_of(row.type, {})});
+  return out;
+}
+
 /// LXD's documents call two kinds by other names than their configuration does.
 std::string entity_of(std::string_view kind) {
   return kind == "usb" ? "device-unix-usb" : kind == "gpu" ? "device-gpu-physical" : "device-" + std::string{kind};
@@ -110,6 +128,19 @@ void add_devices(json& configs) {
       if (row.refused.empty() && has_word(row.kinds, kind.kind))
         add(section, {row.option, type_of(row.form), row.meaning, row.fallback, form_of(row.form, row.choices)});
   }
+}
+
+void add_sinks(json& configs) {
+  for (auto& row : sink_keys())
+    add(configs["sink-" + std::string{row.type}]["sink-conf"],
+        {row.key, row.form == sink_value::boolean ? "bool" : "string", row.meaning, row.fallback, {}});
+}
+
+json member_sections() {
+  json out;
+  add(out["cluster"], {"scheduler.instance", "string", "Which new instances the member gets without being their target",
+                       "all", form_of(value_type::text, "all group manual")});
+  return out;
 }
 
 json entities() {
@@ -128,7 +159,11 @@ std::shared_ptr<const std::string> key_metadata_json() {
     json configs{{"instance", instance_sections()}, {"project", project_sections()}, {"server", server_sections()}};
     for (auto* driver : network_drivers())
       configs["network-" + std::string{driver->traits().type}] = network_sections(driver->keys());
+    for (auto& driver : storage_drivers())
+      configs["storage-" + std::string{driver.traits.name}] = storage_sections(driver);
+    configs["cluster"] = member_sections();
     add_devices(configs);
+    add_sinks(configs);
     return std::make_shared<const std::string>(json{{"configs", configs}, {"entities", entities()}}.dump());
   }();
   return made;
