@@ -4,6 +4,7 @@
 #include "actors/access/identities.hpp"
 #include "actors/images/images.hpp"
 #include "actors/records/project_homes.hpp"
+#include "gateway/views/identity_access.hpp"
 #include "messages/rights.hpp"
 
 #include <algorithm>
@@ -150,7 +151,7 @@ entity thing_of(const principal& who, const need& row, std::string_view project,
 }
 
 outcome<void> judge_thing(const principal& who, std::string_view entitlement, const entity& thing) {
-  if (who.may(entitlement, thing)) return {};
+  if (who.may(entitlement, thing) || is_view_of_oneself(who, entitlement, thing)) return {};
   bool viewable = find_entitlement(thing.type, "can_view") != nullptr; // who may see it is told that he may not
   if (thing.type != "server" && viewable && !who.may("can_view", thing) &&
       !(thing.type == "project" && who.knows(thing.project)))

@@ -36,10 +36,16 @@ bool may_view_identity(const principal& who, std::string_view key) {
   return who.may("can_view", {"identity", {}, std::string{key}});
 }
 
+bool is_view_of_oneself(const principal& who, std::string_view entitlement, const entity& thing) {
+  return entitlement == "can_view" && thing.type == "identity" &&
+         thing.name == identity_key(who.protocol, who.username);
+}
+
 outcome<identity_record> named_identity(const principal& who, const snapshot& records, const std::string& method,
                                         const std::string& name, std::string_view entitlement) {
   if (auto good = check_authentication_method(method); !good) return tl::unexpected{good.error()};
   auto found = find_identity(records, method, name);
+  if (found && is_view_of_oneself(who, entitlement, {"identity", {}, key_of_identity(*found)})) return found;
   // Judged once more: the one that he had the right on by its name may be gone, and another have this name.
   if (found && !who.may(entitlement, {"identity", {}, key_of_identity(*found)}))
     return fail(fault::not_found, "Identity not found");

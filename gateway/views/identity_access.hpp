@@ -3,6 +3,7 @@
 #include "actors/access/identities.hpp"
 #include "gateway/trust/door.hpp"
 #include "messages/envelope.hpp"
+#include "messages/rights.hpp"
 
 #include <nlohmann/json.hpp>
 #include <string>
@@ -17,6 +18,8 @@ class tls_listeners;
 outcome<void> check_authentication_method(std::string_view method);
 std::string key_of_identity(const identity_record& record);
 bool may_view_identity(const principal& who, std::string_view key);
+/// Everybody may ask for his own by its id: it tells less than identities/current does.
+bool is_view_of_oneself(const principal& who, std::string_view entitlement, const entity& thing);
 
 /// By its id or name, as find_identity (on a blocking thread); not_found also for what the caller has not that right
 /// on.

@@ -50,6 +50,15 @@ class LxdUiTest(RolesTest):
             self.assertEqual({one["name"]: one.get("access_entitlements") for one in volumes if one["type"] == "custom"},
                              {"mine": ["can_edit"], "theirs": None})
 
+    def test_one_may_read_ones_own_identity_and_neither_change_it_nor_read_another(self):
+        person, other = self.member(), Identity(self.folder, "other")
+        self.must("POST", f"{self.IDENTITIES}/tls", {"name": "other", "certificate": other.base64})
+        own = f"{self.IDENTITIES}/tls/{person.fingerprint}"
+        self.assertEqual(self.shown(person, own)["name"], "person")
+        self.assertEqual(self.call("GET", own, identity=other)[0], 404)
+        for method in ("PUT", "PATCH", "DELETE"):
+            self.assertIn(self.call(method, own, {"groups": []}, person)[0], (403, 404), method)
+
 
 if __name__ == "__main__":
     unittest.main()
