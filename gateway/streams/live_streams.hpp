@@ -13,6 +13,8 @@
 
 namespace troupe {
 
+class work_gate;
+
 /// The code (going away) that a websocket is closed with when what it was about goes on without its peer.
 constexpr uint16_t seat_is_lost = 1001;
 
@@ -82,6 +84,8 @@ public:
   /// A timer on the loop; it dies with this object. The answer is for `cancel`.
   uint64_t after(std::chrono::milliseconds delay, std::function<void()> then);
   void cancel(uint64_t timer);
+  /// For blocking work of streams: the end of this object waits for what has begun, and nothing begins after it.
+  std::shared_ptr<work_gate> gate() const;
 
 private:
   struct data;

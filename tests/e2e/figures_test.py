@@ -126,6 +126,15 @@ class FiguresTest(RolesTest):
             answers += 1
         self.assertLessEqual(answers, 1 + 10 * (time.monotonic() - begun))
 
+    def test_the_daemon_ends_well_while_it_measures(self):
+        for _ in range(3):
+            for figures in [self.local() for _ in range(200)]:
+                figures.wish(self.running, metrics={})
+            process = self.daemon.process
+            self.daemon.stop()
+            self.daemon.start()
+            self.assertEqual(process.returncode, 0)
+
     def test_it_is_a_websocket_for_the_trusted(self):
         self.assertEqual(self.daemon.outcome("GET", "/1.0/figures"), (400, "The figures are a websocket"))
         self.assertEqual(self.remote().status, 403)
