@@ -3,12 +3,11 @@
 #include "gateway/rest/event_session.hpp"
 #include "gateway/rest/request.hpp"
 #include "gateway/rest/routes.hpp"
-#include "gateway/streams/live_streams.hpp"
+#include "gateway/streams/socket_guard.hpp"
 #include "gateway/views/event_scope.hpp"
 #include "gateway/views/json_lists.hpp"
 #include "messages/time.hpp"
 #include "runtime/keyed_work.hpp"
-#include "runtime/uuid.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -46,7 +45,8 @@ outcome<std::vector<std::string>> subjects_of(const rest_request& from, bool dur
   auto subjects = words_of_list(parameter(from, "filter"));
   if ((durable || !subjects.empty()) && (all || !project.empty()))
     return fail(fault::invalid, "\"filter\" and \"durable\" exclude \"project\": it is the first part of a subject");
-  if (durable || all || !subjects.empty()) return subjects;
+  if (all) return all_subjects_of(from.head->who, from.with().db.read());
+  if (durable || !subjects.empty()) return subjects;
   return usual_subjects(from.head->who, from.head->project);
 }
 
@@ -173,28 +173,6 @@ void search_history(const rest_request& from, const std::shared_ptr<history_sear
     reply_error(from, {fault::busy, "The server has too much to do right now; try again"});
 }
 
-/// Closed when its user loses rights. Who has a certificate loses the whole connection.
-class cut_socket final : public stream_set {
-public:
-  explicit cut_socket(std::weak_ptr<websocket> socket) : socket_{std::move(socket)} {}
-  void connected(const std::string&, std::shared_ptr<websocket>) override {}
-  void abandoned() override {}
-  void cut() override {
-    constexpr uint16_t policy_violation = 1008;
-    if (auto socket = socket_.lock()) socket->close(policy_violation);
-  }
-
-private:
-  std::weak_ptr<websocket> socket_;
-};
-
-void cut_with_rights(const rest_request& from, const std::shared_ptr<websocket>& socket) {
-  auto& streams = from.context.streams;
-  auto id = "events " + make_uuid_v4(); // no operation's
-  streams.open(id, from.head->who.username, {}, {}, std::make_shared<cut_socket>(socket));
-  socket->on_close([&streams, id] { streams.close(id); });
-}
-
 void open_events(const rest_request& from, open_subscription request, std::optional<event_counts> had = {}) {
   bool own = std::any_of(std::begin(own_parameters), std::end(own_parameters),
                          [&](auto name) { return from.http->query.count(name) > 0; });
@@ -207,7 +185,7 @@ void open_events(const rest_request& from, open_subscription request, std::optio
       [from, session](const outcome<subscription_ptr>& events) {
         if (!events) return reply_error(from, events.error());
         from.answer.accept_websocket([from, session, events = *events](std::shared_ptr<websocket> socket) {
-          if (from.head->who.protocol == "oidc") cut_with_rights(from, socket);
+          if (from.head->who.protocol == "oidc") close_with_rights(from.context.streams, from.head->who.username, socket);
           session->begin(std::move(socket), events);
         });
       },

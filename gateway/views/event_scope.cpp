@@ -23,6 +23,16 @@ std::vector<std::string> usual_subjects(const principal& who, const std::string&
   return {project + ".>", "_.>"};
 }
 
+std::vector<std::string> all_subjects_of(const principal& who, const snapshot& records) {
+  if (who.level == trust::full) return {};
+  if (may_follow(who, "*") && sees_server_events(who)) return {"*.>"};
+  std::vector<std::string> out;
+  for (auto& project : keys_of(records, table::projects, ""))
+    if (may_follow(who, project)) out.push_back(project + ".>");
+  if (sees_server_events(who)) out.emplace_back("_.>");
+  return out;
+}
+
 outcome<void> judge_event_scope(const principal& who, bool durable, const std::vector<std::string>& subjects) {
   if (who.level == trust::full) return {};
   bool own = !durable && !subjects.empty() && std::all_of(subjects.begin(), subjects.end(), [&](auto& subject) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "actors/records/records.hpp"
 #include "messages/envelope.hpp"
 #include "messages/error.hpp"
 
@@ -11,6 +12,9 @@ namespace troupe {
 
 /// The subjects of a project's stream, when none are named: the project's, and the server's for who may see all of it.
 std::vector<std::string> usual_subjects(const principal& who, const std::string& project);
+
+/// The subjects of "all projects": none for who may do everything, else those that he may follow now.
+std::vector<std::string> all_subjects_of(const principal& who, const snapshot& records);
 
 /// Who is restricted sees what his projects are, and nothing of the server. fault::forbidden.
 outcome<void> judge_event_scope(const principal& who, bool durable, const std::vector<std::string>& subjects);

@@ -69,7 +69,9 @@ class History(HttpsTest):
         status, answer = self.call("GET", path_of({"project": "other"}), None, tenant)
         self.assertEqual((status, {event["project"] for event in answer["metadata"]}), (200, {"other"}))
         self.assertEqual(answer["metadata"], self.history(filter="other.>"))
-        for query in ({}, {"project": "default"}, {"all-projects": "true"}, {"filter": "other.>,default.>"}, {"filter": "*.>"},
+        for query in ({"all-projects": "true"}, {"filter": "other.>"}):
+            self.assertEqual(self.call("GET", path_of(query), None, tenant)[1]["metadata"], answer["metadata"], query)
+        for query in ({}, {"project": "default"}, {"filter": "other.>,default.>"}, {"filter": "*.>"},
                       {"filter": "_.>"}, {"project": "other", "entity": "profile/default/p1"}):
             self.assertIn(self.call("GET", path_of(query), None, tenant)[0], (403, 404), query)
 

@@ -12,7 +12,7 @@ class LxdUiTest(RolesTest):
     def member(self, *permissions):
         """Somebody whose rights come from a group."""
         self.group("people", *permissions)
-        made = Identity(self.folder, self._testMethodName[:40])
+        made = self.person = Identity(self.folder, self._testMethodName[:40])
         self.must("POST", f"{self.IDENTITIES}/tls", {"name": "person", "certificate": made.base64, "groups": ["people"]})
         return made
 
@@ -58,6 +58,20 @@ class LxdUiTest(RolesTest):
         self.assertEqual(self.call("GET", own, identity=other)[0], 404)
         for method in ("PUT", "PATCH", "DELETE"):
             self.assertIn(self.call(method, own, {"groups": []}, person)[0], (403, 404), method)
+
+    def test_the_events_of_all_projects_are_those_of_ones_own(self):
+        for name in ("own", "foreign"):
+            self.must("POST", "/1.0/projects", {"name": name})
+        socket = self.websocket("/1.0/events?type=lifecycle&all-projects=true", self.member(("project", "/1.0/projects/own", "viewer")))
+        self.must("PATCH", "/1.0", {"config": {"user.seen": "by administrators"}})
+        for name in ("foreign", "own"):
+            self.must("POST", f"/1.0/profiles?project={name}", {"name": f"of-{name}"})
+        seen = b""
+        while b"of-own" not in seen:
+            seen += next(self.frames(socket))
+        self.assertEqual(seen.count(b'"lifecycle"'), 1, seen)
+        self.give("people", ("server", "/1.0", "admin"))
+        self.websocket("/1.0/events?all-projects=true", self.person)
 
 
 if __name__ == "__main__":
