@@ -56,6 +56,7 @@
 #include <filesystem>
 #include <grp.h>
 #include <iostream>
+#include <optional>
 #include <sys/stat.h>
 #include <thread>
 
@@ -300,6 +301,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   tell_of_losses(with, lost, found);
   lxcfs_follower::of(*containers)->follow_lxcfs(tell_of_lxcfs(with));
   outcome<void> listening;
+  std::optional<rest_door> rest; // outlives the blocking work of its requests
   if (config.clear_host) {
     log().info("Taking everything off the host");
     stop_instances(with);
@@ -307,7 +309,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
     has.migrations.stop();
     (*db)->watch_disk(nullptr);
   } else {
-    rest_door door{with, has.listeners, has.migrations};
+    auto& door = rest.emplace(with, has.listeners, has.migrations);
     bus_door bus{door.context(), [&door](const std::string& user, int64_t until) { door.trusts(user, until); }};
     has.guests.open_for_running(!found.unknown.empty());
     door.open();
@@ -335,14 +337,17 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
     observe_log(nullptr);
     (*db)->watch_disk(nullptr);
   }
+  if (rest) rest->close();
   lxcfs_follower::of(*containers)->follow_lxcfs({});
   caf::anon_send_exit(root, caf::exit_reason::user_shutdown);
   caf::scoped_actor { system } -> wait_for(root);
   with.forget_all(); // the directory's handles keep dead actors, and the store's thread, in memory
   root = nullptr;
   system.await_all_actors_done();
+  auto ended = config.clear_host && !gave_up ? clear_host(with) : listening;
+  blocking.finish(); // its work uses the services, which end before it
   if (listening && gave_up) return fail(fault::internal, "The daemon's parts fail too often");
-  return config.clear_host ? clear_host(with) : listening;
+  return ended;
 }
 
 } // namespace

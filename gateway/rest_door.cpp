@@ -28,6 +28,7 @@
 #include "runtime/uuid.hpp"
 
 #include <sstream>
+#include <utility>
 
 namespace troupe {
 namespace {
@@ -319,17 +320,22 @@ struct rest_door::data {
   live_streams streams;
   entrance at;
   std::unique_ptr<http_server> server;
+  bool closed = false;
 };
 
 rest_door::rest_door(services& with, tls_listeners& listeners, transfers& moves)
     : data_{std::make_unique<data>(with, listeners, moves)} {}
 
-rest_door::~rest_door() {
+rest_door::~rest_door() { close(); }
+
+void rest_door::close() {
+  if (std::exchange(data_->closed, true)) return;
   if (data_->at.watch) data_->at.watch->stop();
   data_->close_tls();
   data_->at.context.listeners.cut_also(nullptr);
   data_->server.reset();
   data_->at.gate.close();
+  data_->streams.close_all();
 }
 
 void rest_door::open() {

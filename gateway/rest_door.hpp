@@ -23,6 +23,8 @@ public:
   /// Once it is open, and all other doors are: who gets an answer here may rely on them.
   outcome<void> listen(const std::string& unix_socket);
   void stop_listening();
+  /// Ends all connections and streams. Requests that are on blocking threads by then still use the context.
+  void close();
 
   /// What runs for requests of this door; other doors share it. As long as this object lives.
   door_context& context();

@@ -159,7 +159,9 @@ struct blocking_pool::data {
 blocking_pool::blocking_pool(size_t threads_max, size_t queue_max, std::chrono::milliseconds idle_max)
     : data_{std::make_unique<data>(std::max<size_t>(threads_max, 1), queue_max, idle_max)} {}
 
-blocking_pool::~blocking_pool() {
+blocking_pool::~blocking_pool() { finish(); }
+
+void blocking_pool::finish() {
   std::unique_lock held{data_->lock};
   auto keyed = std::move(data_->keyed);
   data_->no_more_keyed = true;
@@ -169,7 +171,7 @@ blocking_pool::~blocking_pool() {
   data_->closing = true;
   while (!data_->idle.empty()) data_->call_one();
   data_->empty.wait(held, [this] { return data_->threads == 0; });
-  auto last = data_->retired;
+  auto last = std::exchange(data_->retired, std::nullopt);
   held.unlock();
   if (last) pthread_join(*last, nullptr);
 }

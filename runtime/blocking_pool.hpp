@@ -14,10 +14,12 @@ class blocking_pool {
 public:
   explicit blocking_pool(size_t threads_max, size_t queue_max = 4096,
                          std::chrono::milliseconds idle_max = std::chrono::seconds{10});
-  ~blocking_pool(); // refuses new work, finishes what was taken, joins
+  ~blocking_pool(); // finishes
 
   /// False: the queue is full or the pool is closing; `work` was not taken.
   [[nodiscard]] bool submit(std::function<void()> work);
+  /// Refuses new work, and returns when what was taken is done: what that work uses may end then.
+  void finish();
   size_t queued() const;  // taken, not yet begun
   size_t threads() const; // busy or idle
 

@@ -10,7 +10,7 @@ void figures_websocket(const rest_request& from) {
   from.answer.accept_websocket(
       [&context = from.context, who = from.head->who, over_network](const std::shared_ptr<websocket>& socket) {
         if (over_network) close_with_rights(context.streams, who.username, socket);
-        push_figures(context, who, socket);
+        push_figures(context.with, who, socket);
       });
 }
 

@@ -1,7 +1,5 @@
 #include "gateway/streams/figure_stream.hpp"
 
-#include "gateway/streams/live_streams.hpp"
-#include "gateway/streams/work_gate.hpp"
 #include "gateway/views/figure_frames.hpp"
 #include "runtime/loop.hpp"
 
@@ -43,8 +41,8 @@ class figure_feed {
 public:
   using measure = std::function<outcome<std::string>()>;
 
-  figure_feed(std::chrono::milliseconds period, std::shared_ptr<figure_outlet> to, std::shared_ptr<work_gate> gate)
-      : period_{period}, to_{std::move(to)}, gate_{std::move(gate)} {}
+  figure_feed(std::chrono::milliseconds period, std::shared_ptr<figure_outlet> to)
+      : period_{period}, to_{std::move(to)} {}
 
   /// Due at once; null: never. What is being measured for the wish before is not sent.
   void wish(measure next) {
@@ -68,26 +66,21 @@ private:
     std::atomic<bool> over = false; // replaced, or refused: that is said once
   };
 
-  static void perform(task& what, figure_outlet& to) {
-    if (what.over) return;
-    auto frame = what.run();
-    if (what.over) return;
-    if (!frame) what.over = true;
-    to.send(frame ? std::move(*frame) : refusal_frame(frame.error()));
-  }
-
   bool begin(blocking_pool& threads) {
     auto running = std::make_shared<int>();
     running_ = running;
-    return threads.submit([what = task_, to = to_, gate = gate_, running = std::move(running)]() mutable {
+    return threads.submit([what = task_, to = to_, running = std::move(running)]() mutable {
       auto held = std::move(running); // let go also by a throw
-      gate->pass([&] { perform(*what, *to); });
+      if (what->over) return;
+      auto frame = what->run();
+      if (what->over) return;
+      if (!frame) what->over = true;
+      to->send(frame ? std::move(*frame) : refusal_frame(frame.error()));
     });
   }
 
   const std::chrono::milliseconds period_;
   const std::shared_ptr<figure_outlet> to_;
-  const std::shared_ptr<work_gate> gate_;
   std::shared_ptr<task> task_;
   std::weak_ptr<int> running_; // held by the thread that measures
   figure_time due_;
@@ -96,9 +89,8 @@ private:
 /// Only on the loop's thread; the socket's callbacks own it.
 class figure_stream {
 public:
-  figure_stream(door_context& context, principal who, const std::shared_ptr<websocket>& socket)
-      : with_{context.with}, who_{std::move(who)}, to_{std::make_shared<figure_outlet>(socket)},
-        states_{states_period, to_, context.streams.gate()}, metrics_{metrics_period, to_, context.streams.gate()} {}
+  figure_stream(services& with, principal who, const std::shared_ptr<websocket>& socket)
+      : with_{with}, who_{std::move(who)}, to_{std::make_shared<figure_outlet>(socket)} {}
 
   // Of a flood only the newest wish is read.
   void hear(std::string text) {
@@ -151,7 +143,7 @@ private:
   services& with_;
   const principal who_;
   const std::shared_ptr<figure_outlet> to_;
-  figure_feed states_, metrics_;
+  figure_feed states_{states_period, to_}, metrics_{metrics_period, to_};
   std::optional<std::string> unread_;
   figure_time next_wish_;
   loop::handle_ptr timer_;
@@ -159,8 +151,8 @@ private:
 
 } // namespace
 
-void push_figures(door_context& context, principal who, const std::shared_ptr<websocket>& socket) {
-  auto stream = std::make_shared<figure_stream>(context, std::move(who), socket);
+void push_figures(services& with, principal who, const std::shared_ptr<websocket>& socket) {
+  auto stream = std::make_shared<figure_stream>(with, std::move(who), socket);
   stream->go_on();
   socket->on_message([stream](std::string text, bool) { stream->hear(std::move(text)); });
   socket->on_close([stream] { stream->end(); });

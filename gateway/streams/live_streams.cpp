@@ -1,7 +1,6 @@
 #include "gateway/streams/live_streams.hpp"
 
 #include "gateway/http/error_response.hpp"
-#include "gateway/streams/work_gate.hpp"
 
 #include "runtime/uuid.hpp"
 
@@ -38,7 +37,6 @@ struct live_streams::data {
   std::map<std::string, entry> open; // only on the loop's thread
   std::map<uint64_t, loop::handle_ptr> timers;
   std::atomic<uint64_t> next_timer{1};
-  const std::shared_ptr<work_gate> gate = std::make_shared<work_gate>();
 
   /// The names of its streams.
   outcome<std::vector<std::string>> offer_seat(const std::string& operation, const std::string& user,
@@ -55,8 +53,9 @@ struct live_streams::data {
 
 live_streams::live_streams(loop& on) : on_{on}, data_{std::make_shared<data>()} {}
 
-live_streams::~live_streams() {
-  data_->gate->close();
+live_streams::~live_streams() { close_all(); }
+
+void live_streams::close_all() {
   on_.post([d = data_] {
     d->open.clear();
     d->timers.clear();
@@ -77,8 +76,6 @@ uint64_t live_streams::after(std::chrono::milliseconds delay, std::function<void
 void live_streams::cancel(uint64_t timer) {
   on_.post([d = data_, timer] { d->timers.erase(timer); });
 }
-
-std::shared_ptr<work_gate> live_streams::gate() const { return data_->gate; }
 
 void live_streams::open(const std::string& operation, const std::string& owner,
                         std::map<std::string, std::string> secrets, std::vector<std::string> required,

@@ -13,8 +13,6 @@
 
 namespace troupe {
 
-class work_gate;
-
 /// The code (going away) that a websocket is closed with when what it was about goes on without its peer.
 constexpr uint16_t seat_is_lost = 1001;
 
@@ -60,6 +58,8 @@ class live_streams {
 public:
   explicit live_streams(loop& on);
   ~live_streams();
+  /// Drops all streams and timers.
+  void close_all();
 
   /// `owner`: the user it is opened for. `secrets`: stream name -> secret. `required`: must be connected in that time.
   /// Both empty: nothing is to be connected, and it is there to be cut.
@@ -84,8 +84,6 @@ public:
   /// A timer on the loop; it dies with this object. The answer is for `cancel`.
   uint64_t after(std::chrono::milliseconds delay, std::function<void()> then);
   void cancel(uint64_t timer);
-  /// For blocking work of streams: the end of this object waits for what has begun, and nothing begins after it.
-  std::shared_ptr<work_gate> gate() const;
 
 private:
   struct data;

@@ -128,8 +128,13 @@ class FiguresTest(RolesTest):
 
     def test_the_daemon_ends_well_while_it_measures(self):
         for _ in range(3):
-            for figures in [self.local() for _ in range(200)]:
+            for figures in [self.local() for _ in range(100)]:
                 figures.wish(self.running, metrics={})
+            for _ in range(100):
+                asking = socket.socket(socket.AF_UNIX)
+                self.addCleanup(asking.close)
+                asking.connect(str(self.daemon.dir / "unix.socket"))
+                asking.sendall(b"GET /1.0/metrics HTTP/1.1\r\nHost: a\r\n\r\n")
             process = self.daemon.process
             self.daemon.stop()
             self.daemon.start()
