@@ -2,6 +2,7 @@
 
 import unittest
 
+from identities import free_port
 from troupe_e2e import DaemonTest
 from ui_stage import WebServer, need_browser, play
 
@@ -46,7 +47,7 @@ class FreshServer(DaemonTest):
         need_browser()
 
     def test_it_is_set_up_by_the_page(self):
-        play("fresh.mjs", self.daemon)
+        play("fresh.mjs", self.daemon, port=free_port())
 
 
 if __name__ == "__main__":

@@ -1,5 +1,6 @@
 // Over HTTPS: the ways in, and what each caller is shown.
 import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
 import { isAccessible, isLoaded } from "./looks.mjs";
 import {
   api,
@@ -51,6 +52,30 @@ scene("a client certificate needs no login, and / leads to the page", async () =
   await page.goto(stage.url);
   await isLive(page);
   assert.ok((await sections(page)).includes("Access"));
+});
+
+scene("a certificate is pasted and narrowed, and a provider's group is mapped", async () => {
+  const [{ fingerprint }] = await get("/1.0/certificates?recursion=1");
+  await api("DELETE", `/1.0/certificates/${fingerprint}`);
+  const page = await visit("access");
+  await button(page, "Trust a certificate").click();
+  await field(page, "Name").fill("pasted");
+  await field(page, "Certificate").fill((await readFile(stage.crt, "utf8")).replaceAll("\n", "\r\n"));
+  await apply(page, "Trust");
+  await choose(page, "Actions for pasted", "Edit");
+  await dialog(page).getByRole("checkbox", { name: "default" }).check();
+  await apply(page, "Apply");
+  const { restricted, projects } = await get(`/1.0/certificates/${fingerprint}`);
+  assert.deepEqual([restricted, projects], [true, ["default"]]);
+  await api("POST", "/1.0/auth/groups", { name: "staff" });
+  await link(page, "Provider groups").click();
+  await button(page, "Map a group").click();
+  await field(page, "Its name at the provider").fill("Staff of IT");
+  await apply(page, "Create");
+  await choose(page, "Actions for Staff of IT", "Groups");
+  await dialog(page).getByRole("checkbox", { name: "staff" }).check();
+  await apply(page, "Apply");
+  assert.deepEqual((await get("/1.0/auth/identity-provider-groups/Staff%20of%20IT")).groups, ["staff"]);
 });
 
 scene("a token lets a browser in once, for longer than the daemon lives, until it logs out", async () => {

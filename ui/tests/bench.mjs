@@ -20,7 +20,7 @@ import {
 const figures = {};
 const share = (all, part) => Math.round([...all].sort((a, b) => a - b)[Math.ceil(all.length * part) - 1] * 10) / 10;
 const spread = (all) => ({ median: share(all, 0.5), p95: share(all, 0.95), worst: share(all, 1) });
-const now = () => performance.timeOrigin + performance.now();
+const now = Date.now; // the one clock that this process and the browser share
 
 /** When the page was first painted, and when it showed instances, in browsers that have nothing of it. */
 async function loads() {
@@ -49,7 +49,7 @@ async function deletions(page) {
     const name = await create(`a${round}`);
     await row(page, name).waitFor();
     await page.evaluate(async (name) => {
-      const time = () => performance.timeOrigin + performance.now();
+      const time = Date.now;
       const socket = new WebSocket(`ws://${location.host}/1.0/events?filter=default.instance.*.deleted`);
       const event = new Promise((resolve) => socket.addEventListener("message", () => resolve(time())));
       const frame = new Promise((resolve) => {

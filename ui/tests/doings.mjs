@@ -293,6 +293,42 @@ scene("volumes, pools, networks with their leases, profiles, projects, images an
     await remove(list, thing);
 });
 
+scene("an instance is rebuilt and moved, a volume copied, an image downloaded", async () => {
+  const name = await create("moved");
+  await api("POST", "/1.0/projects", { name: "there", config: { "features.profiles": "false" } });
+  await api("POST", "/1.0/storage-pools/default/volumes/custom", { name: "data" });
+  const page = await visit(`instances/${name}`);
+  await choose(page, "More actions", "Rebuild");
+  await apply(page, "Rebuild");
+  assert.equal((await instance(name)).config["image.os"], "BusyBox");
+  await choose(page, "More actions", "Move");
+  await radio(page, "To a project").check();
+  await apply(page, "Move");
+  await page.waitForURL(/project=there/);
+  await shows(page, "General");
+  await goTo(page, "volumes");
+  await choose(page, "Actions for data", "Copy");
+  await apply(page, "Copy");
+  await row(page, "data-copy").waitFor();
+
+  await page.evaluate((url) => localStorage.setItem("troupe.image-server", JSON.stringify(url)), stage.web);
+  await goTo(page, "images");
+  await page.reload();
+  await button(page, "Download").click();
+  await page.getByRole("radio", { name: /^tiny\/1/ }).check();
+  await field(page, "Alias").fill("kept");
+  await apply(page, "Download");
+  const { cached, auto_update } = await get(`/1.0/images/${(await get("/1.0/images/aliases/kept")).target}`);
+  assert.deepEqual([cached, auto_update], [false, true]);
+  await deleteInstances();
+  for (const url of [
+    "projects/there",
+    "storage-pools/default/volumes/custom/data",
+    "storage-pools/default/volumes/custom/data-copy",
+  ])
+    await api("DELETE", `/1.0/${url}`);
+});
+
 scene("an image is made of an instance, exported and uploaded again", async () => {
   const name = await create("model", { source: { type: "image", alias: "busybox" } });
   const page = await visit(`instances/${name}`);

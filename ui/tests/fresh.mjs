@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { apply, button, curtain, dialog, field, get, scene, shows, stage, visit } from "./stage.mjs";
+import { api, apply, button, curtain, dialog, field, get, row, scene, shows, stage, visit } from "./stage.mjs";
 
 scene("a server without a pool is set up by the page", async () => {
   const page = await visit();
@@ -13,6 +13,15 @@ scene("a server without a pool is set up by the page", async () => {
     root: { type: "disk", path: "/", pool: "default" },
     eth0: { type: "nic", name: "eth0", network: stage.bridge },
   });
+});
+
+scene("it founds a cluster", async () => {
+  await api("PATCH", "/1.0", { config: { "core.https_address": `127.0.0.1:${stage.port}` } });
+  const page = await visit("cluster");
+  await button(page, "Found a cluster").click();
+  await field(page, "This server's name in it").fill("first");
+  await apply(page, "Found");
+  await shows(row(page, "first"), "Online");
 });
 
 await curtain();

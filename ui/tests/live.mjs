@@ -60,6 +60,8 @@ scene("from the first visit to a running container with an open terminal", async
   await button(page, "Create and start").click();
   await link(page, "Terminal").click();
   await enter(page, "echo $((6 * 7)) on $(hostname)", `42 on ${named("first")}`);
+  await page.keyboard.press("Shift+Escape");
+  await page.locator(".screen-bar button:focus").waitFor();
   await link(page, "Overview").click();
   await shows(page, /^10\.\d+\.\d+\.\d+\/24$/);
   await link(page, "Terminal").click();

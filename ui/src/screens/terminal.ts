@@ -34,7 +34,6 @@ export class TextScreen {
   constructor(
     private readonly instance: Named,
     private readonly kind: "shell" | "console",
-    private readonly leave: () => void,
   ) {
     this.terminal.loadAddon(this.fitter);
     this.terminal.onData((text) => this.type(text));
@@ -77,16 +76,13 @@ export class TextScreen {
     this.dropStyles?.();
   }
 
-  /** The Tab key is the guest's, so another one has to lead out. Copying is the browser's, where there is a selection. */
+  /** Ctrl-C copies where there is a selection, and Ctrl-Shift-C always. */
   private isForGuest(event: KeyboardEvent): boolean {
-    if (event.type !== "keydown") return true;
-    const leaves = event.key === "Escape" && event.shiftKey;
     const copies = event.code === "KeyC" && event.ctrlKey && (event.shiftKey || this.terminal.hasSelection());
-    if (leaves || copies) event.preventDefault();
-    if (leaves) this.leave();
-    if (copies)
-      void navigator.clipboard.writeText(this.terminal.getSelection()).then(() => this.terminal.clearSelection());
-    return !leaves && !copies;
+    if (event.type !== "keydown" || !copies) return true;
+    event.preventDefault();
+    void navigator.clipboard.writeText(this.terminal.getSelection()).then(() => this.terminal.clearSelection());
+    return false;
   }
 
   private put(bytes: Uint8Array<ArrayBuffer>): void {

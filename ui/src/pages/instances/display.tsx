@@ -1,14 +1,12 @@
 import { useSignal } from "@preact/signals";
-import { Keyboard } from "lucide-preact";
 import { useEffect, useRef } from "preact/hooks";
 import type { Instance } from "../../api/types";
 import { keyOf } from "../../live/instance_set";
 import { link } from "../../live/stream";
 import type { Display, Key } from "../../screens/display";
-import { ActionButton, Menu, Popup } from "../../widgets/actions";
-import { Spinner } from "../../widgets/basics";
+import { ActionButton, Popup } from "../../widgets/actions";
 import { TextField } from "../../widgets/fields";
-import { ScreenFrame } from "./screen_frame";
+import { notLoaded, ScreenFrame } from "./screen_frame";
 
 const control: Key = [0xffe3, "ControlLeft"];
 const alt: Key = [0xffe9, "AltLeft"];
@@ -23,13 +21,6 @@ const combinations: Record<string, Key[]> = {
   Escape: [[0xff1b, "Escape"]],
   Enter: [[0xff0d, "Enter"]],
 };
-
-/** The display takes all keys, Tab among them. */
-function leaveByShiftEscape(event: KeyboardEvent): void {
-  if (event.key !== "Escape" || !event.shiftKey) return;
-  event.stopPropagation();
-  document.querySelector<HTMLElement>(".screen-bar button")?.focus();
-}
 
 function TextSender({ display }: { display?: Display }) {
   const text = useSignal("");
@@ -59,48 +50,24 @@ export function DisplayTab({ instance }: { instance: Instance }) {
       if (wanted && surface.current) display.value = new Display(instance, surface.current);
     };
     import("../../screens/display").then(show, () => {
-      problem.value = "The display could not be loaded. If the server was updated, load the page again.";
+      problem.value = notLoaded;
     });
-    surface.current?.addEventListener("keydown", leaveByShiftEscape, true);
     return () => {
       wanted = false;
       display.peek()?.end("");
     };
   }, [keyOf(instance), instance.last_used_at, round.value, link.value === "live"]);
 
-  const state = display.value?.state.value ?? "connecting";
-  const ended = (
-    <>
-      {display.value?.reason.value || "The screen was closed."}
-      <ActionButton action={{ label: "Connect again", primary: true, run: () => round.value++ }} />
-    </>
-  );
-  const tools = (
-    <>
-      <span class="faint minor">Shift-Esc leaves the screen</span>
-      <Menu
-        label="Keys"
-        face={
-          <>
-            <Keyboard /> Keys
-          </>
-        }
-        actions={Object.entries(combinations).map(([label, keys]) => ({
-          label,
-          run: () => display.value?.press(keys),
-        }))}
-      />
+  return (
+    <ScreenFrame
+      title={instance.name}
+      state={problem.value ? "ended" : (display.value?.state.value ?? "connecting")}
+      ended={problem.value || display.value?.reason.value || "The screen was closed."}
+      again={{ label: "Connect again", run: () => round.value++ }}
+      keys={Object.entries(combinations).map(([label, keys]) => ({ label, run: () => display.value?.press(keys) }))}
+      surface={surface}
+    >
       <TextSender display={display.value} />
-    </>
+    </ScreenFrame>
   );
-  const cover =
-    problem.value ||
-    (state === "ended"
-      ? ended
-      : state === "connecting" && (
-          <>
-            <Spinner /> Connecting
-          </>
-        ));
-  return <ScreenFrame title={instance.name} tools={tools} cover={cover} surface={surface} />;
 }

@@ -1,22 +1,18 @@
 import { useSignal } from "@preact/signals";
-import { Keyboard } from "lucide-preact";
 import { useEffect, useRef } from "preact/hooks";
 import type { Instance } from "../../api/types";
 import { keyOf } from "../../live/instance_set";
 import { link } from "../../live/stream";
 import type { TextScreen } from "../../screens/terminal";
-import { ActionButton, Menu } from "../../widgets/actions";
-import { Spinner } from "../../widgets/basics";
 import { bound, CheckField } from "../../widgets/fields";
 import { saved } from "../../widgets/saved";
-import { ScreenFrame } from "./screen_frame";
+import { notLoaded, ScreenFrame } from "./screen_frame";
 
 // A shell goes on while other pages are shown. A console has one seat, which is given up with its tab.
 const shells = new Map<string, TextScreen>();
 
 const speaks = saved<string>("terminal.screen-reader", "");
 
-/** What a browser keeps for itself, or a telephone does not have. */
 const keys: Record<string, string> = {
   "Ctrl-C": "\x03",
   "Ctrl-D": "\x04",
@@ -29,8 +25,6 @@ const keys: Record<string, string> = {
   "Arrow up": "\x1b[A",
 };
 
-const leave = () => document.querySelector<HTMLElement>(".screen-bar button")?.focus();
-
 export function TextTab({ instance, kind }: { instance: Instance; kind: "shell" | "console" }) {
   const [screen, round, problem] = [useSignal<TextScreen | undefined>(undefined), useSignal(0), useSignal("")];
   const surface = useRef<HTMLDivElement>(null);
@@ -41,7 +35,7 @@ export function TextTab({ instance, kind }: { instance: Instance; kind: "shell" 
       if (undo === false || !surface.current) return;
       const kept = kind === "shell" ? shells.get(key) : undefined;
       if (kept?.state.peek() === "ended") kept.close();
-      const mine = kept && kept.state.peek() !== "ended" ? kept : new TextScreen(instance, kind, leave);
+      const mine = kept && kept.state.peek() !== "ended" ? kept : new TextScreen(instance, kind);
       if (kind === "shell") shells.set(key, mine);
       const hide = mine.showIn(surface.current);
       screen.value = mine;
@@ -51,7 +45,7 @@ export function TextTab({ instance, kind }: { instance: Instance; kind: "shell" 
       };
     };
     import("../../screens/terminal").then(show, () => {
-      problem.value = "The terminal could not be loaded. If the server was updated, load the page again.";
+      problem.value = notLoaded;
     });
     return () => {
       if (undo) undo();
@@ -60,46 +54,25 @@ export function TextTab({ instance, kind }: { instance: Instance; kind: "shell" 
   }, [key, round.value, kind === "console" && link.value === "live"]);
   useEffect(() => screen.value?.speak(speaks.value !== ""), [screen.value, speaks.value]);
 
-  const state = screen.value?.state.value ?? "connecting";
-  const again = () => round.value++;
-  const ended = (
-    <>
-      {screen.value?.reason.value || (kind === "shell" ? "The shell has ended." : "The console was closed.")}
-      <ActionButton action={{ label: kind === "shell" ? "New shell" : "Connect again", primary: true, run: again }} />
-    </>
-  );
-  const tools = (
-    <>
-      <span class="faint minor">Shift-Esc leaves the terminal</span>
-      <span class="minor">
-        <CheckField
-          label="Screen reader"
-          of={bound(speaks.value !== "", (on) => {
-            speaks.value = on ? "on" : "";
-          })}
-        />
-      </span>
-      <Menu
-        label="Keys"
-        face={
-          <>
-            <Keyboard /> Keys
-          </>
-        }
-        actions={Object.entries(keys).map(([label, text]) => ({ label, run: () => screen.value?.type(text) }))}
-      />
-    </>
-  );
-  const cover =
-    problem.value ||
-    (state === "ended"
-      ? ended
-      : state === "connecting" && (
-          <>
-            <Spinner /> Connecting
-          </>
-        ));
+  const speaking = bound(speaks.value !== "", (on) => {
+    speaks.value = on ? "on" : "";
+  });
   return (
-    <ScreenFrame title={screen.value?.title.value || instance.name} tools={tools} cover={cover} surface={surface} />
+    <ScreenFrame
+      title={screen.value?.title.value || instance.name}
+      state={problem.value ? "ended" : (screen.value?.state.value ?? "connecting")}
+      ended={
+        problem.value ||
+        screen.value?.reason.value ||
+        (kind === "shell" ? "The shell has ended." : "The console was closed.")
+      }
+      again={{ label: kind === "shell" ? "New shell" : "Connect again", run: () => round.value++ }}
+      keys={Object.entries(keys).map(([label, text]) => ({ label, run: () => screen.value?.type(text) }))}
+      surface={surface}
+    >
+      <span class="minor">
+        <CheckField label="Screen reader" of={speaking} />
+      </span>
+    </ScreenFrame>
   );
 }
