@@ -51,7 +51,9 @@ async function deletions(page) {
     await page.evaluate(async (name) => {
       const time = Date.now;
       const socket = new WebSocket(`ws://${location.host}/1.0/events?filter=default.instance.*.deleted`);
-      const event = new Promise((resolve) => socket.addEventListener("message", () => resolve(time())));
+      const event = new Promise((resolve) =>
+        socket.addEventListener("message", ({ data }) => data.includes("instance-deleted") && resolve(time())),
+      );
       const frame = new Promise((resolve) => {
         const look = () =>
           document.querySelector(`a[href$="/${name}"]`) ? requestAnimationFrame(look) : resolve(time());
