@@ -185,7 +185,8 @@ void open_events(const rest_request& from, open_subscription request, std::optio
       [from, session](const outcome<subscription_ptr>& events) {
         if (!events) return reply_error(from, events.error());
         from.answer.accept_websocket([from, session, events = *events](std::shared_ptr<websocket> socket) {
-          if (from.head->who.protocol == "oidc") close_with_rights(from.context.streams, from.head->who.username, socket);
+          if (from.head->who.protocol == "oidc")
+            close_with_rights(from.context.streams, from.head->who.username, socket);
           session->begin(std::move(socket), events);
         });
       },

@@ -57,7 +57,8 @@ std::optional<web_folder> find_web_folder() {
   std::error_code failed;
   auto programs = fs::read_symlink("/proc/self/exe", failed).parent_path();
   if (failed) return std::nullopt;
-  for (auto* place : {"../ui", "../../share/troupe/ui"}) // in a build tree, and installed
+  // In a build tree; installed; and in the folder below that, from which the package's service runs its release.
+  for (auto* place : {"../ui", "../../share/troupe/ui", "../../../share/troupe/ui"})
     if (fs::is_regular_file(programs / place / "index.html", failed)) return web_folder{programs / place, true};
   return std::nullopt;
 }
