@@ -299,6 +299,7 @@ scene("an instance is rebuilt and moved, a volume copied, an image downloaded", 
   await api("POST", "/1.0/storage-pools/default/volumes/custom", { name: "data" });
   const page = await visit(`instances/${name}`);
   await choose(page, "More actions", "Rebuild");
+  await field(dialog(page), "Image").selectOption({ label: "busybox" });
   await apply(page, "Rebuild");
   assert.equal((await instance(name)).config["image.os"], "BusyBox");
   await choose(page, "More actions", "Move");

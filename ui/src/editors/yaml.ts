@@ -1,6 +1,18 @@
 import { parse, stringify } from "yaml";
 
-export const toYaml = (thing: unknown) => stringify(thing, { lineWidth: 0 });
+/** Text of several lines is written as a block, unless the block would lose a blank of it. */
+export function toYaml(thing: unknown): string {
+  const withBlocks = stringify(thing, { lineWidth: 0 });
+  const isTrue = JSON.stringify(parse(withBlocks)) === JSON.stringify(thing);
+  return isTrue
+    ? withBlocks
+    : stringify(thing, {
+        lineWidth: 0,
+        blockQuote: false,
+        doubleQuotedAsJSON: true,
+        defaultStringType: "QUOTE_DOUBLE",
+      });
+}
 
 const isMap = (value: unknown): value is Record<string, unknown> =>
   typeof value === "object" && value !== null && !Array.isArray(value);
