@@ -46,7 +46,8 @@ class Failures(ClusterTest):
         shell.stdin.write("before\n")
         self.assertEqual(shell.stdout.readline(), "before\n")
         lost = self.names[self.leader]
-        command = self.near.request("POST", f"/1.0/instances/{lost}/exec", {"command": ["sh", "-c", "until [ -e /end ]; do sleep 1; done; exit 7"]})[1]["operation"]
+        command = self.near.request("POST", f"/1.0/instances/{lost}/exec", {"command": ["sh", "-c", "touch /begun; until [ -e /end ]; do sleep 1; done; exit 7"]})[1]["operation"]
+        eventually(lambda: self.near.exec(lost, "test", "-e", "/begun", check=False).returncode == 0, "the command's beginning")
         eventually(lambda: command in self.far.get("/1.0/operations").get("running", []), "the operation in another member's list")
         self.leader.kill()
         self.near.lxc("profile", "create", "after-the-leader")

@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import subprocess
 import threading
+import time
 
 from stream import Stream
 
@@ -12,10 +13,13 @@ class Output(Stream):
     """Says that somebody reads whenever it is asked: else the command is given up after a while."""
 
     def frame(self):
+        end = time.monotonic() + self.socket.gettimeout()  # which each of the daemon's pings would begin anew
         while True:
             opcode, data = super().frame()
             if opcode != 9:
                 return opcode, data
+            if time.monotonic() > end:
+                raise TimeoutError
             self.send(data, 10)
 
 

@@ -4,6 +4,7 @@
 //   {"account": "a", "claims": {...}}  what it says of somebody
 //   {"sign": {...}, "alg": "none"}     a token with these claims, by the present key (or by none)
 import https from 'node:https'
+import { register } from 'node:module'
 import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { generateKeyPairSync, randomUUID, sign, webcrypto } from 'node:crypto'
@@ -18,6 +19,7 @@ URL.parse ??= (url, base) => {
     return null
   }
 }
+register('./with_hash.mjs', import.meta.url)
 const { default: Provider } = await import('oidc-provider')
 
 const [certificate, key, redirect] = process.argv.slice(2)
