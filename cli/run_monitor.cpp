@@ -32,12 +32,13 @@ outcome<void> run_monitor(const invocation& call) {
   auto there = chosen_server(call);
   if (!there) return tl::unexpected{there.error()};
   auto& daemon = there->at;
-  return read_messages(daemon.http(), target_of(call, there->project), [pretty = format == "pretty"](const std::string& event) {
-    auto parsed = pretty ? nlohmann::json::parse(event, nullptr, false) : nlohmann::json{};
-    // Each at once: somebody may wait at the other end of a pipe.
-    std::cout << (parsed.is_object() ? event_line(parsed) : event) << std::endl;
-    return static_cast<bool>(std::cout);
-  });
+  return read_messages(daemon.http(), target_of(call, there->project),
+                       [pretty = format == "pretty"](const std::string& event) {
+                         auto parsed = pretty ? nlohmann::json::parse(event, nullptr, false) : nlohmann::json{};
+                         // Each at once: somebody may wait at the other end of a pipe.
+                         std::cout << (parsed.is_object() ? event_line(parsed) : event) << std::endl;
+                         return static_cast<bool>(std::cout);
+                       });
 }
 
 } // namespace troupe

@@ -18,7 +18,7 @@ namespace troupe {
 namespace {
 
 /// Drivers recurse little; the default of 8 MiB would only cost address space and, once touched, memory.
-constexpr size_t stack_bytes = 512 * 1024;
+constexpr size_t stack_bytes = 512 << 10;
 
 void run_guarded(std::function<void()> work) {
   try {
