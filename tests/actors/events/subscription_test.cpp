@@ -418,6 +418,7 @@ TEST_CASE("a closed subscription hears nothing more, and neither does a dropped 
   for (auto& one : {a, b, c}) one->grant(100);
   closed.wait(1), dropped.wait(1), open.wait(1);
   a->close();
+  while (b.use_count() > 1) std::this_thread::yield(); // the answer that brought it may still be on the actor's thread
   b.reset();
   on.commit(1);
   open.wait(2);
