@@ -59,6 +59,13 @@ bool was_left(const snapshot& records, const std::string& maker) {
   return operation && is_over(state_of(*operation)) && state_of(*operation) != schema::Operation::State::SUCCEEDED;
 }
 
+// What bears its mark may be the only volume of an instance, on its way to another name.
+bool renames(const snapshot& records, const std::string& maker) {
+  auto operation = load<schema::Operation>(records, table::operations, maker);
+  return operation &&
+         std::ranges::any_of(steps_of(*operation, false), [](auto& step) { return step.kind == "volume.rename"; });
+}
+
 tl::unexpected<error> taken(const volume_id& name) {
   return fail(fault::already_exists, "The storage volume " + name.kind + '/' + name.name + " already exists");
 }
@@ -113,6 +120,7 @@ bool is_lost(const snapshot& records, const std::string& pool, const storage_dri
 
 outcome<void> take_name(const volume_work& at, volume_id name,
                         const std::function<outcome<void>(const volume_id&)>& make) {
+  if (has_record(at.db.read(), at.pool, name)) return taken(name); // also while its volume is away under another name
   name.maker = at.operation;
   auto made = make(name);
   if (!made && made.error().code == fault::already_exists) {
@@ -120,8 +128,8 @@ outcome<void> take_name(const volume_work& at, volume_id name,
     if (made) made = make(name);
   }
   if (!made) return made;
-  // The name was free because the volume that it belongs to is being renamed. Should that be undone, it is needed, and
-  // ours has gone: so the mark is looked at last.
+  // The name may have been free because the volume that it belongs to is being renamed. Should that be undone, it is
+  // needed, and ours has gone: so the mark is looked at last.
   bool recorded = has_record(at.db.read(), at.pool, name);
   auto maker = at.driver.maker_of(name);
   if (!recorded && (maker == anybody || maker == name.maker)) return {};
@@ -142,6 +150,7 @@ outcome<void> undo_renaming(const volume_work& at, const volume_id& from, const 
   auto maker = at.driver.maker_of(from);
   auto records = at.db.read();
   if (mine->maker != at.operation || !is_at_work(records, maker) || !has_record(records, at.pool, from)) return back;
+  if (renames(records, maker)) return back; // that one is undone first; this is tried again
   if (auto gone = at.driver.destroy_volume(of(from, maker)); !gone) return gone;
   return at.driver.rename_volume(*mine, of(from, {}));
 }

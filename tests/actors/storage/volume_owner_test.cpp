@@ -119,10 +119,35 @@ TEST_CASE("A name is not free while the instance that has it is being renamed") 
   s.journal("creating", journal_running);
   REQUIRE(s.rename("renaming", a, b));
   CHECK(fault_of(s.make("creating", a)) == fault::already_exists);
-  CHECK(undo_renaming(s.by("renaming"), a, b)); // before the creation is undone
+  CHECK(s.who(a).empty());
+  REQUIRE(s.driver->create_volume({a.kind, a.name, "creating"})); // as if it had looked before there was the record
+  CHECK(undo_renaming(s.by("renaming"), a, b));                   // before the creation is undone
   CHECK(s.who(a) == "precious");
   CHECK(undo_making(s.by("creating"), a));
   CHECK(s.who(a) == "precious");
+}
+
+TEST_CASE("A renaming that is undone leaves the volume that another one has brought to its name") {
+  scene s;
+  const volume_id c{"containers", "c"};
+  REQUIRE(s.make("old", a, "first"));
+  REQUIRE(s.make("older", c, "second"));
+  REQUIRE(s.commit({s.record("a", "first"), s.record("c", "second")}));
+  REQUIRE(s.rename("renaming", a, b));
+  saga plan;
+  plan.head = std::make_shared<header>();
+  plan.before = {{"volume.rename", {{"pool", "p"}, {"from", "c"}, {"to", "a"}}}};
+  batch running;
+  add_writes(running, make_record(plan, "following", ""), journal_running);
+  REQUIRE(s.commit(running.writes));
+  CHECK(fault_of(s.rename("following", c, a)) == fault::already_exists);
+  CHECK(s.who(c) == "second");
+  REQUIRE(s.driver->rename_volume(c, {a.kind, a.name, "following"})); // as if it had looked before there was the record
+  CHECK(fault_of(undo_renaming(s.by("renaming"), a, b)) == fault::already_exists);
+  CHECK(undo_renaming(s.by("following"), c, a));
+  CHECK(undo_renaming(s.by("renaming"), a, b));
+  CHECK(s.who(a) == "first");
+  CHECK(s.who(c) == "second");
 }
 
 TEST_CASE("What follows a commit leaves what was made anew since") {
@@ -349,9 +374,10 @@ private:
 } // namespace
 
 TEST_CASE("Whatever happens at once, each instance keeps its own volume") {
-  auto seed = std::random_device{}();
+  auto* given = std::getenv("TROUPE_SEED");
+  auto seed = given ? static_cast<unsigned>(std::stoul(given)) : std::random_device{}();
   for (unsigned round = 0; round < 8; ++round) {
-    INFO("seed " << seed + round);
+    INFO("TROUPE_SEED=" << seed + round);
     scene s;
     crowd all{s, seed + round};
     all.run(60);
