@@ -42,7 +42,8 @@ bool stays_within(const fs::path& path) {
 }
 
 constexpr const char* own_policy =
-    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data: blob:; font-src 'self'; "
+    "default-src 'none'; script-src 'self' 'sha256-WOBEC53k/Frznt2TagBBRITXlj8wQ4EBJqtZlrINnmo='; style-src 'self'; "
+    "img-src 'self' data: blob:; font-src 'self'; "
     "connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'";
 constexpr const char* lxd_ui_policy = "frame-ancestors 'self'"; // it needs inline styles
 

@@ -16,7 +16,7 @@ from identities import context_of
 from troupe_e2e import BIN, COMMAND_SECONDS
 
 SCRIPT = "/ui/assets/main-0a1b.js"
-POLICY = ("default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data: blob:; font-src 'self'; connect-src 'self'; "
+POLICY = ("default-src 'none'; script-src 'self' 'sha256-WOBEC53k/Frznt2TagBBRITXlj8wQ4EBJqtZlrINnmo='; style-src 'self'; img-src 'self' data: blob:; font-src 'self'; connect-src 'self'; "
           "base-uri 'none'; form-action 'self'; frame-ancestors 'none'")
 
 

@@ -39,6 +39,6 @@ followOperations();
 followFigures();
 watchClock(connect);
 addEventListener("hashchange", enter);
-enter();
+if (!document.documentElement.dataset.loading) enter(); // else index.html loads the page anew, which needs the token
 document.body.replaceChildren();
 render(<App />, document.body);

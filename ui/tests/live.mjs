@@ -70,6 +70,18 @@ scene("from the first visit to a running container with an open terminal", async
   await shows(page, "The shell has ended.");
 });
 
+scene("requests that the browser drops are made again", async () => {
+  const name = await create("dropped", { start: true });
+  const page = await newPage();
+  for (const once of [/main-.*js/, /page-.*css/, /instances\?recursion/, /plan=true/, /terminal-.*js/])
+    await page.route(once, (route) => route.abort(), { times: 1 });
+  await page.goto(String(await relayLink()));
+  await choose(page, `Actions for ${name}`, "Restart");
+  await apply(page, "Restart");
+  await goTo(page, `instances/${name}/terminal`);
+  await shows(page.locator(".xterm-rows"), "#");
+});
+
 scene("what another client deletes is gone by its event alone", async () => {
   const [stays, goes] = [await create("stays"), await create("goes")];
   const page = await visit();

@@ -179,7 +179,7 @@ scene("a terminal's title stays text, and its colours need no inline style", asy
   assert.deepEqual([await colour("222"), await colour("333")], ["rgb(1, 2, 3)", "rgb(204, 0, 0)"]);
 });
 
-scene("the policy allows nothing inline, and the page is small", async () => {
+scene("the policy has no unsafe-inline, and the page is small", async () => {
   const page = await visit();
   const policy = (await page.reload()).headers()["content-security-policy"];
   assert.match(policy, /default-src 'none'/);

@@ -45,15 +45,24 @@ function opened<T>(status: number, text: string, etag: string | null): Answer<T>
   return { metadata: envelope.metadata, etag: etag ?? "", running: envelope.type === "async" };
 }
 
+/** For what may be asked twice: a browser drops requests when its host's network changes. */
+export async function persistently<T>(ask: () => Promise<T>, tries = 4): Promise<T> {
+  return ask().catch((problem) => (tries > 1 ? persistently(ask, tries - 1) : Promise.reject(problem)));
+}
+
+const changesNothing = ({ method, url }: Call) => method === "GET" || method === "HEAD" || /[?&]plan=true/.test(url);
+
 /** The answer as it comes, for files and logs. */
 export async function request(call: Call): Promise<Response> {
   const json = call.body !== undefined;
-  const response = await fetch(call.url, {
-    method: call.method,
-    headers: { ...(json && { "Content-Type": "application/json" }), ...call.headers },
-    body: json ? JSON.stringify(call.body) : null,
-    cache: "no-store",
-  }).catch(() => Promise.reject(noAnswer()));
+  const ask = () =>
+    fetch(call.url, {
+      method: call.method,
+      headers: { ...(json && { "Content-Type": "application/json" }), ...call.headers },
+      body: json ? JSON.stringify(call.body) : null,
+      cache: "no-store",
+    });
+  const response = await (changesNothing(call) ? persistently(ask) : ask()).catch(() => Promise.reject(noAnswer()));
   if (!response.ok) opened(response.status, await response.text().catch(() => ""), null);
   return response;
 }

@@ -1,6 +1,7 @@
 import { type Signal, signal, useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
+import { persistently } from "../api/http";
 import { applied, type Difference, differences } from "../changes/differences";
 import { type Thing, update, urlOf } from "../changes/things";
 import type { Query } from "../live/query";
@@ -31,7 +32,7 @@ function YamlEditor<T extends object>({ of, problem }: { of: Value<T>; problem: 
   const yaml = useSignal<typeof import("./yaml") | undefined>(undefined);
   const typed = useSignal({ text: "", means: "" });
   useEffect(() => {
-    void import("./yaml").then((loaded) => {
+    void persistently(() => import("./yaml")).then((loaded) => {
       yaml.value = loaded;
     });
     return () => {

@@ -1,5 +1,6 @@
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
+import { persistently } from "../../api/http";
 import type { Instance } from "../../api/types";
 import { keyOf } from "../../live/instance_set";
 import { link } from "../../live/stream";
@@ -49,7 +50,7 @@ export function DisplayTab({ instance }: { instance: Instance }) {
     const show = ({ Display }: typeof import("../../screens/display")) => {
       if (wanted && surface.current) display.value = new Display(instance, surface.current);
     };
-    import("../../screens/display").then(show, () => {
+    persistently(() => import("../../screens/display")).then(show, () => {
       problem.value = notLoaded;
     });
     return () => {

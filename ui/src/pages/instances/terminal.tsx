@@ -1,5 +1,6 @@
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
+import { persistently } from "../../api/http";
 import type { Instance } from "../../api/types";
 import { keyOf } from "../../live/instance_set";
 import { link } from "../../live/stream";
@@ -44,7 +45,7 @@ export function TextTab({ instance, kind }: { instance: Instance; kind: "shell" 
         if (kind === "console") mine.close();
       };
     };
-    import("../../screens/terminal").then(show, () => {
+    persistently(() => import("../../screens/terminal")).then(show, () => {
       problem.value = notLoaded;
     });
     return () => {
