@@ -208,6 +208,7 @@ struct InstanceState {
   pid        @5 :Int64;
   processes  @6 :Int64;
   cpu        @7 :Cpu;
+  accelerator @8 :Text $Json.omitEmpty;   # of a running VM: "kvm" or "tcg"
   struct Disk { name @0 :Text; value @1 :Usage; struct Usage { usage @0 :Int64; } }
   struct Memory { usage @0 :Int64; usagePeak @1 :Int64; swapUsage @2 :Int64; swapUsagePeak @3 :Int64; }
   struct Cpu { usage @0 :Int64; }

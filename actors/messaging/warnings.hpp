@@ -34,6 +34,8 @@ inline constexpr warning_kind not_followed{"Member lacks what the cluster has", 
 inline constexpr warning_kind not_healed{"Instance of a lost member is not started elsewhere",
                                          schema::Warning::Severity::HIGH};
 inline constexpr warning_kind left_cluster{"Server was removed from its cluster", schema::Warning::Severity::MODERATE};
+inline constexpr warning_kind no_kvm{"Virtual machines run without KVM", schema::Warning::Severity::HIGH};
+inline constexpr warning_kind autostart_failed{"Failed to autostart instance", schema::Warning::Severity::MODERATE};
 } // namespace warnings
 
 /// Records it; nobody waits. `url`: of the entity. Any thread.
