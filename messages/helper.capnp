@@ -82,6 +82,7 @@ struct Entrance {
   noNewPrivs  @3 :Bool;
   personality @4 :UInt32;
   limits      @5 :List(Limit);  # of each process: those of its configuration
+  procFiles   @6 :List(Json.KeyValue);   # written below /proc/PID of each process (lxc.proc.*)
   struct Limit { resource @0 :UInt8; soft @1 :UInt64; hard @2 :UInt64; }
 }
 

@@ -97,5 +97,7 @@ target_link_libraries(unix_talk PRIVATE troupe_flags)
 if(NOT TROUPE_SANITIZE)
   target_link_options(unix_talk PRIVATE -static)
 endif()
+add_executable(isolation_probe e2e/isolation_probe.cpp) # runs inside containers; without troupe_flags, so without sanitizers
+target_link_options(isolation_probe PRIVATE -static)
 add_executable(bench_bus bench/bus_bench.cpp)
 target_link_libraries(bench_bus PRIVATE troupe_client)

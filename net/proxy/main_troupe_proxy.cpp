@@ -5,6 +5,7 @@
 //
 // Descriptor 3 gets an empty line when it listens, or a line that says why it cannot.
 
+#include "messages/descriptors.hpp"
 #include "net/proxy/helper/forwarder.hpp"
 
 #include <cerrno>
@@ -96,6 +97,8 @@ int main(int argc, char** argv) {
     if (!root) give_up("Cannot open the instance's namespaces");
   }
   auto host = open_side("self"), instance = open_side(std::to_string(leader));
+  bool is_guest_path = !inside && connect->what == proxy_address::kind::unix_path;
+  auto descriptors = is_guest_path ? open_own_descriptors() : unique_fd{};
   step_to(inside ? instance : host, *listen);
   auto listeners = open_listeners(*listen, owner, root.get());
   if (!listeners) give_up(listeners.error().message);
@@ -103,11 +106,15 @@ int main(int argc, char** argv) {
   if (inside && listen->what == proxy_address::kind::unix_path && ::setns(host.mounts.get(), CLONE_NEWNS) < 0)
     give_up("Cannot come back from the instance");
   step_to(inside ? host : instance, *connect);
+  if (is_guest_path && ::fchdir(descriptors.get()) < 0) give_up("Cannot mount /proc/self/fd");
+  host = {};
+  instance = {};
+  root.reset();
   drop_to(argv[8]);
   if (::write(ready, "\n", 1) != 1) return 1;
   ::alarm(0);
   ::close(ready);
-  forwarder all{std::move(*listeners), *connect, std::strcmp(argv[6], "header") == 0};
+  forwarder all{std::move(*listeners), *connect, std::strcmp(argv[6], "header") == 0, is_guest_path};
   all.run(alive.get(), signals.get());
   return 0;
 }

@@ -491,7 +491,7 @@ class CutTest(HttpsTest):
         for pid in filter(str.isdigit, os.listdir("/proc")):
             with contextlib.suppress(OSError):
                 status = pathlib.Path(f"/proc/{pid}/status").read_text()
-                if f"\nPPid:\t{parent or self.daemon.process.pid}\n" in status and os.readlink(f"/proc/{pid}/exe").endswith("troupe-lxc"):
+                if f"\nPPid:\t{parent or self.daemon.process.pid}\n" in status and status.startswith("Name:\ttroupe-lxc\n"):
                     found += [int(pid)] + ([] if parent else self.helpers(pid))
         self.assertTrue(found or parent, "troupe-lxc is missing")
         return found

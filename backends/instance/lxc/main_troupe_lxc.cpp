@@ -3,6 +3,7 @@
 // longer than most jobs. It has no threads and never blocks on a job, and the monitors of containers share this
 // process's memory. It ends when the daemon closes the socket; jobs and monitors live on.
 
+#include "backends/instance/lxc/helper/isolation.hpp"
 #include "backends/instance/lxc/helper/jobs.hpp"
 
 #include <array>
@@ -106,6 +107,7 @@ int main(int argc, char** argv) {
     return ::write(STDOUT_FILENO, text.data(), text.size()) < 0 ? 1 : 0;
   }
   if (argc != 2) return 64; // argv[1]: where a warm-up may look, the daemon's lxcpath
+  run_from_read_only_mount(argv);
   // liblxc would run newuidmap and newgidmap, which insist on /etc/subuid; without them it writes the maps itself.
   ::clearenv();
   ::setenv("PATH", "/nonexistent", 1);

@@ -1,5 +1,6 @@
 #include "net/proxy/helper/forwarder.hpp"
 
+#include "messages/descriptors.hpp"
 #include "net/proxy/helper/socket_address.hpp"
 
 #include <algorithm>
@@ -127,8 +128,9 @@ struct forwarder::session {
   flow up = {};
 };
 
-forwarder::forwarder(std::vector<listener> listeners, proxy_address to, bool header)
-    : listeners_{std::move(listeners)}, to_{std::move(to)}, header_{header}, poll_{::epoll_create1(EPOLL_CLOEXEC)} {
+forwarder::forwarder(std::vector<listener> listeners, proxy_address to, bool header, bool is_guest_path)
+    : listeners_{std::move(listeners)}, to_{std::move(to)}, header_{header},
+      is_guest_path_{is_guest_path}, poll_{::epoll_create1(EPOLL_CLOEXEC)} {
   for (size_t i = 0; i < listeners_.size(); ++i) watch(listeners_[i].socket.get(), EPOLLIN, i, true);
 }
 
@@ -162,7 +164,14 @@ void forwarder::pause_listeners(bool pause) {
 }
 
 unique_fd forwarder::connect_to(size_t index) {
-  auto address = to_socket_address(to_, index);
+  auto target = to_;
+  unique_fd file;
+  if (is_guest_path_) { // connect would follow the guest's links through /proc, with the host's privileges
+    file = open_without_magic_links(to_.host.c_str(), O_PATH);
+    if (!file) return {};
+    target.host = std::to_string(file.get());
+  }
+  auto address = to_socket_address(target, index);
   int type = (takes_datagrams() ? SOCK_DGRAM : SOCK_STREAM) | SOCK_CLOEXEC | SOCK_NONBLOCK;
   unique_fd socket{::socket(address.get()->sa_family, type, 0)};
   if (socket && ::connect(socket.get(), address.get(), address.size) < 0 && errno != EINPROGRESS) return {};

@@ -35,7 +35,8 @@ outcome<std::vector<listener>> open_listeners(const proxy_address& where, const 
 /// connections (the one that was idle for longest makes room), each with memory only for what is on its way.
 class forwarder {
 public:
-  forwarder(std::vector<listener> listeners, proxy_address to, bool header);
+  /// `is_guest_path`: `to` is a path in the instance. The working directory must be open_own_descriptors() then.
+  forwarder(std::vector<listener> listeners, proxy_address to, bool header, bool is_guest_path);
   ~forwarder();
   void run(int leader, int signals);
 
@@ -61,7 +62,7 @@ private:
 
   std::vector<listener> listeners_;
   const proxy_address to_;
-  const bool header_;
+  const bool header_, is_guest_path_;
   unique_fd poll_;
   bool paused_ = false;
   uint64_t next_ = 4096; // tags below: listeners, and the two that end it

@@ -1,3 +1,4 @@
+#include "messages/descriptors.hpp"
 #include "net/proxy/helper/forwarder.hpp"
 #include "net/proxy/helper/socket_address.hpp"
 
@@ -69,7 +70,9 @@ int make_file_as(int root, const listener& it, const owner_of_socket& owner) {
 outcome<void> bind_to_file(listener& it, const std::string& path, const owner_of_socket& owner, int root) {
   auto slash = path.rfind('/');
   it.file = path.substr(slash + 1);
-  it.folder = unique_fd{::open(path.substr(0, slash + 1).c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC)};
+  auto directory = path.substr(0, slash + 1);
+  it.folder = root < 0 ? unique_fd{::open(directory.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC)}
+                       : open_without_magic_links(directory.c_str(), O_PATH | O_DIRECTORY);
   if (!it.folder) return fail_errno(errno, "Cannot open the folder of " + path);
   int problem = root < 0 ? make_file(it, owner) : make_file_as(root, it, owner);
   if (::chdir("/") < 0) return fail_errno(errno, "Cannot leave the folder of " + path);

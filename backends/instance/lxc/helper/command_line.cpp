@@ -1,8 +1,10 @@
 #include "backends/instance/lxc/helper/command_line.hpp"
 
 #include "messages/config_map.hpp"
+#include "messages/descriptors.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <csignal>
 #include <sys/prctl.h>
@@ -57,8 +59,7 @@ outcome<start_report> make_report() {
 }
 
 command_line::command_line(schema::ExecJob::Reader request, const start_report& report)
-    : report_{report.process.get()}, jobs_end_{report.job.get()}, words_{to_vector(request.getCommand())},
-      cwd_{text(request.getCwd())} {
+    : report_{report.process.get()}, words_{to_vector(request.getCommand())}, cwd_{text(request.getCwd())} {
   for (auto variable : request.getEnvironment())
     variables_.push_back(text(variable.getKey()) + "=" + text(variable.getValue()));
   if (!words_.empty()) places_ = places_of(words_.front(), variables_);
@@ -89,7 +90,8 @@ void command_line::run() {
 }
 
 int command_line::become() {
-  ::close(jobs_end_);
+  std::array keep{report_}; // a socket, through which no path leads
+  close_all_except(keep);
   ::setsid(); // fails when a terminal has already made it a session leader
   for (int number = 1; number < NSIG; ++number) ::signal(number, SIG_DFL);
   sigset_t none;

@@ -30,9 +30,11 @@ public:
   command_line(schema::ExecJob::Reader request, const start_report& report);
 
   const std::string& cwd() const { return cwd_; }
+  int report() const { return report_; }
 
   // Inside the container, in the new process.
-  /// As the wanted user. Returns if there is no command: the exit status.
+  /// Closes every descriptor but the standard streams and the report, then resolves the working directory and the
+  /// command. Call it as the command's user. Returns the exit status if the command cannot start.
   int become();
   /// Tells the job, with errno as the cause. Returns the exit status.
   int give_up(stage where, int status = 126) const;
@@ -40,7 +42,7 @@ public:
 private:
   void run();
 
-  int report_, jobs_end_;
+  int report_;
   std::vector<std::string> words_, variables_, places_; // places: where the program may be
   std::vector<char*> argv_, envp_, shell_;              // shell: for a script that does not name its interpreter
   std::string cwd_;

@@ -8,6 +8,7 @@
 #include <cstdlib>
 #include <fcntl.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 namespace troupe::lxc {
@@ -25,7 +26,7 @@ constexpr limit_row limit_rows[] = {
     {"rtprio", RLIMIT_RTPRIO},   {"rttime", RLIMIT_RTTIME},     {"sigpending", RLIMIT_SIGPENDING},
     {"stack", RLIMIT_STACK},
 };
-constexpr std::string_view limit_key = "lxc.prlimit.";
+constexpr std::string_view limit_key = "lxc.prlimit.", proc_key = "lxc.proc.";
 
 struct limit {
   int resource;
@@ -54,6 +55,14 @@ std::vector<limit> limits_in(capnp::List<schema::KeyValue>::Reader settings) {
   return out;
 }
 
+config_map proc_files_in(capnp::List<schema::KeyValue>::Reader settings) {
+  config_map out;
+  for (auto item : settings)
+    if (auto key = view(item.getKey()); key.starts_with(proc_key) && item.getValue().size() > 0)
+      out[std::string{key.substr(proc_key.size())}] = text(item.getValue());
+  return out;
+}
+
 std::string path_of(const job_context& job) { return job.lxcpath + entrances + "/" + job.key; }
 
 unsigned long number_from(const std::string& path, int base) {
@@ -73,12 +82,14 @@ outcome<entrance> describe_entrance(const job_context& job, schema::StartJob::Re
   bool filtered = read_status(leader, "Seccomp_filters") != read_status(::getpid(), "Seccomp_filters");
   if (filtered && policy.empty()) return fail(fault::unsupported, "Nobody knows the instance's system call policy");
   auto limits = limits_in(request.getSettings());
+  auto proc_files = proc_files_in(request.getSettings());
   return entrance::make([&](schema::Entrance::Builder e) {
     fill(e.initGroups(static_cast<unsigned>(folders.size())), folders);
     e.setUnified(unified);
     e.setPolicy({reinterpret_cast<const kj::byte*>(policy.data()), policy.size()});
     e.setNoNewPrivs(read_status(leader, "NoNewPrivs") == "1");
     e.setPersonality(static_cast<uint32_t>(number_from("/proc/" + std::to_string(leader) + "/personality", 16)));
+    fill(e.initProcFiles(static_cast<unsigned>(proc_files.size())), proc_files);
     auto list = e.initLimits(static_cast<unsigned>(limits.size()));
     for (unsigned i = 0; i < limits.size(); ++i) {
       list[i].setResource(static_cast<uint8_t>(limits[i].resource));
@@ -102,6 +113,24 @@ std::optional<entrance> find_entrance(const job_context& job) {
   auto bytes = read_small(path_of(job));
   if (bytes.empty()) return std::nullopt;
   return entrance::from_bytes(bytes);
+}
+
+process_settings::process_settings(const entrance& way) {
+  way.read([&](schema::Entrance::Reader e) {
+    for (auto row : e.getLimits()) limits_.emplace_back(row.getResource(), rlimit64{row.getSoft(), row.getHard()});
+    for (auto file : e.getProcFiles()) proc_files_.emplace_back(text(file.getKey()), text(file.getValue()));
+  });
+}
+
+bool process_settings::apply_to(const char* directory, pid_t process) const {
+  unique_fd proc{proc_files_.empty() ? -1 : ::open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC)};
+  for (auto& [name, value] : proc_files_) {
+    unique_fd file{::openat(proc.get(), name.c_str(), O_WRONLY | O_CLOEXEC)};
+    if (!file || ::write(file.get(), value.data(), value.size()) < 0) return false;
+  }
+  for (auto& [resource, bounds] : limits_)
+    if (::syscall(SYS_prlimit64, process, resource, &bounds, nullptr) < 0) return false;
+  return true;
 }
 
 } // namespace troupe::lxc

@@ -4,6 +4,7 @@
 #include "backends/instance/lxc/helper/jobs.hpp"
 
 #include <optional>
+#include <sys/resource.h>
 
 namespace troupe::lxc {
 
@@ -19,5 +20,18 @@ outcome<entrance> describe_entrance(const job_context& job, schema::StartJob::Re
 void keep_entrance(const job_context& job, const entrance& what);
 void forget_entrance(const job_context& job);
 std::optional<entrance> find_entrance(const job_context& job);
+
+/// The resource limits (lxc.prlimit.*) and /proc files (lxc.proc.*) that commands get as init got them.
+class process_settings {
+public:
+  process_settings() = default;
+  explicit process_settings(const entrance& way);
+  /// `directory`: the process's own in the host's /proc. Makes only system calls; errno is set on failure.
+  bool apply_to(const char* directory, pid_t process) const;
+
+private:
+  std::vector<std::pair<int, rlimit64>> limits_;
+  std::vector<std::pair<std::string, std::string>> proc_files_;
+};
 
 } // namespace troupe::lxc

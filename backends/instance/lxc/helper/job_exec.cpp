@@ -1,4 +1,5 @@
 #include "backends/instance/lxc/helper/exec_keeper.hpp"
+#include "backends/instance/lxc/helper/isolation.hpp"
 #include "backends/instance/lxc/helper/jobs.hpp"
 #include "backends/instance/lxc/helper/newcomer.hpp"
 #include "backends/instance/lxc/helper/root_view.hpp"
@@ -11,7 +12,9 @@
 #include <lxc/attach_options.h>
 #include <poll.h>
 #include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
+#include <tuple>
 #include <unistd.h>
 
 namespace troupe::lxc {
@@ -77,6 +80,14 @@ outcome<kept_command> what_is_kept(job_context& job, schema::ExecJob::Reader req
   return kept;
 }
 
+/// Lets the command open /dev/stdout and its like. A user who has no id on the host cannot start it anyway.
+void chown_pipes(const newcomer::person& who, pid_t leader) {
+  auto ids = maps_of_process(leader);
+  for (int stream : who.streams)
+    if (struct stat st{}; ::fstat(stream, &st) == 0 && S_ISFIFO(st.st_mode))
+      std::ignore = ::fchown(stream, host_id(ids.uids, who.uid), host_id(ids.gids, who.gid));
+}
+
 /// What liblxc's attach needs.
 struct guided {
   command_line& line;
@@ -94,7 +105,8 @@ int begin_guided(void* data) {
 /// Under a seccomp policy that asks a supervisor, liblxc's attach fails now and then for no lasting reason, at a moment
 /// when the process inside may be there already. That one is told nothing and ends; only the one that liblxc reports
 /// becomes the command.
-outcome<pid_t> enter_guided(const job_context& job, command_line& line, const newcomer::person& who) {
+outcome<pid_t> enter_guided(const job_context& job, command_line& line, const newcomer::person& who,
+                            const process_settings& settings) {
   auto c = open_container(job);
   if (!c) return tl::unexpected{c.error()};
   lxc_attach_options_t options = LXC_ATTACH_OPTIONS_DEFAULT;
@@ -112,6 +124,8 @@ outcome<pid_t> enter_guided(const job_context& job, command_line& line, const ne
     unique_fd read_end{me.go[0]}, write_end{me.go[1]};
     pid_t command = -1;
     if ((*c)->attach(c->get(), begin_guided, &me, &options, &command) < 0 || command <= 0) continue;
+    if (!settings.apply_to(("/proc/" + std::to_string(command)).c_str(), command))
+      return fail_errno(errno, "Cannot set the limits of the command");
     if (::write(write_end.get(), "g", 1) == 1) return command;
   }
   return fail(fault::backend_failed, "liblxc could not enter the instance");
@@ -169,13 +183,17 @@ outcome<void> run_exec(job_context& job, schema::ExecJob::Reader request) {
     who.streams.fill(terminal.get());
   } else {
     for (size_t i = 0; i < who.streams.size(); ++i) who.streams[i] = job.fds[i].get();
+    chown_pipes(who, request.getLeader());
   }
-  auto way = newcomer::prepare(job, request.getLeader());
+  auto known = find_entrance(job);
+  auto way = known ? newcomer::prepare(job, *known, request.getLeader()) : std::nullopt;
+  if (auto isolated = isolate_next_process(); !isolated) return isolated;
   exec_keeper keeper{job, std::move(*kept)};
   if (auto opened = keeper.open_socket(); !opened) return opened;
   bool is_held = request.getHeld();
   if (is_held && !await_go(job, keeper.terminal())) return {};
-  auto entered = way ? way->start(line, who) : enter_guided(job, line, who);
+  auto entered =
+      way ? way->start(line, who) : enter_guided(job, line, who, known ? process_settings{*known} : process_settings{});
   if (!entered) return tl::unexpected{entered.error()};
   // From here only the command holds its descriptors: their end must be its end.
   report->process.reset();

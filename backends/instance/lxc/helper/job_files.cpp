@@ -1,5 +1,5 @@
-#include "backends/instance/helper/confined.hpp"
 #include "backends/instance/helper/file_service.hpp"
+#include "backends/instance/lxc/helper/isolation.hpp"
 #include "backends/instance/lxc/helper/jobs.hpp"
 #include "backends/instance/lxc/helper/leader.hpp"
 #include "backends/instance/lxc/helper/root_view.hpp"
@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <grp.h>
 #include <sched.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 namespace troupe::lxc {
@@ -32,8 +33,10 @@ outcome<void> look_around(visited& at, int more_spaces = 0) {
 
 outcome<visited> enter_running(schema::FileJob::Reader request) {
   auto ids = request.getRoot().getIdCount();
+  auto proc = own_descriptors();
+  if (!proc) return tl::unexpected{proc.error()};
   visited result;
-  result.root.proc = open_proc_self_fd();
+  result.root.proc = std::move(*proc);
   result.root.ids = ids;
   auto leader = open_leader(request.getLeader(), request.getRoot().getHostId(), ids);
   if (!leader) return tl::unexpected{leader.error()};
@@ -66,13 +69,11 @@ outcome<opened_root> open_stopped(const job_context& job, schema::FileJob::Reade
   if (!view) return tl::unexpected{view.error()};
   if (request.isWrite() || request.isRemove()) // who only reads, by SFTP, may do so on a full disk
     if (auto good = check_writable(job.stage, request.getRoot(), *view); !good) return tl::unexpected{good.error()};
-  opened_root result;
-  result.proc = open_proc_self_fd();
-  result.base = view->owner;
-  result.ids = request.getRoot().getIdCount();
-  result.directory = unique_fd{::open(view->path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC)};
-  if (!result.directory) return fail_errno(errno, "Cannot open the root file system " + view->path);
-  return result;
+  auto proc = own_descriptors();
+  if (!proc) return tl::unexpected{proc.error()};
+  auto root = change_root(view->path);
+  if (!root) return tl::unexpected{root.error()};
+  return opened_root{std::move(*root), std::move(*proc), view->owner, request.getRoot().getIdCount()};
 }
 
 } // namespace

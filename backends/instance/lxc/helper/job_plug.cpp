@@ -1,6 +1,7 @@
 #include "backends/instance/beneath.hpp"
 #include "backends/instance/helper/confined.hpp"
 #include "backends/instance/lxc/helper/device_view.hpp"
+#include "backends/instance/lxc/helper/isolation.hpp"
 #include "backends/instance/lxc/helper/jobs.hpp"
 #include "backends/instance/lxc/helper/leader.hpp"
 #include "backends/instance/lxc/helper/root_view.hpp"
@@ -95,7 +96,7 @@ struct look {
   }
 };
 
-/// `proc`: /proc/self/fd of the host; a mount is named by descriptor, so that nobody can put a link in between.
+/// `proc`: from own_descriptors. A mount is named by descriptor, so that nobody can put a link in between.
 outcome<void> detach(int root, int proc, const std::string& path, const look& device) {
   auto target = open_confined(root, path, O_PATH);
   if (!target || !is_mount(target.get()) || !device.fits(target.get())) return {};
@@ -129,12 +130,13 @@ outcome<void> add(const device_tree& tree, int leader, const std::string& path, 
 }
 
 outcome<void> take_away(schema::PlugJob::Reader request, int leader, uid_t owner) {
-  auto proc = open_proc_self_fd();
+  auto proc = own_descriptors();
+  if (!proc) return tl::unexpected{proc.error()};
   look device{request};
   auto root = enter_mounts(leader);
   if (!root) return tl::unexpected{root.error()};
   auto path = path_of(request);
-  if (auto done = detach(root->get(), proc.get(), path, device); !done) return done;
+  if (auto done = detach(root->get(), proc->get(), path, device); !done) return done;
   if (request.isNode()) remove_target(root->get(), path, owner);
   return {};
 }

@@ -1,7 +1,8 @@
-#include "backends/instance/helper/confined.hpp"
 #include "backends/instance/lxc/cgroup_tree.hpp"
+#include "backends/instance/lxc/helper/boot_files.hpp"
 #include "backends/instance/lxc/helper/device_view.hpp"
 #include "backends/instance/lxc/helper/entrance.hpp"
+#include "backends/instance/lxc/helper/isolation.hpp"
 #include "backends/instance/lxc/helper/jobs.hpp"
 #include "backends/instance/lxc/helper/lxcfs_view.hpp"
 #include "backends/instance/lxc/helper/policy_copy.hpp"
@@ -20,39 +21,6 @@
 
 namespace troupe::lxc {
 namespace {
-
-/// A template never changes the mode of what is there, and is never written into anything but a regular file.
-outcome<void> write_boot_file(int root, int proc, schema::StartJob::BootFile::Reader file) {
-  auto path = text(file.getPath());
-  auto parts = split(path);
-  if (!parts) return tl::unexpected{parts.error()};
-  auto directory = make_directories(root, parts->parent);
-  if (!directory) return tl::unexpected{directory.error()};
-  unique_fd target;
-  if (auto there = open_confined(root, path, O_PATH)) {
-    struct stat st {};
-    if (file.getCreateOnly()) return {};
-    if (::fstat(there.get(), &st) < 0 || !S_ISREG(st.st_mode))
-      return fail(fault::wrong_state, "The template's target is not a regular file: " + path);
-    target = reopen(proc, there.get(), O_WRONLY | O_TRUNC);
-  } else {
-    target = open_confined(root, path, O_WRONLY | O_CREAT | O_NONBLOCK, 0644);
-  }
-  if (!target) return fail_errno(errno, "Cannot write the template " + path);
-  return write_all(target.get(), reinterpret_cast<const char*>(file.getContent().begin()), file.getContent().size(),
-                   path);
-}
-
-outcome<void> write_boot_files(const root_view& view, capnp::List<schema::StartJob::BootFile>::Reader files) {
-  unique_fd root{::open(view.path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC)};
-  if (!root) return fail_errno(errno, "Cannot open the root file system " + view.path);
-  auto proc = open_proc_self_fd();
-  file_identity as_owner{view.owner};
-  ::umask(022);
-  for (auto file : files)
-    if (auto done = write_boot_file(root.get(), proc.get(), file); !done) return done;
-  return {};
-}
 
 /// liblxc's own words: "lxc c1 20260101120000.123 ERROR    conf - ../src/lxc/conf.c:fn:3708 - Why". The first error is
 /// the cause, the others follow from it.
@@ -152,6 +120,8 @@ outcome<void> run_start(job_context& job, schema::StartJob::Reader request) {
   c->want_close_all_fds(c, true);
   // The monitor becomes a child of this process instead of the machine's init: a failed one can be waited for.
   ::prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
+  // liblxc gives init a keyring of its own, but only logs a warning if it cannot.
+  if (auto isolated = isolate_next_process(); !isolated) return isolated;
   forget_entrance(job);
   policy_copy policy;
   if (c->start(c, 0, nullptr)) {

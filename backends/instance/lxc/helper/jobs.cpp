@@ -1,7 +1,8 @@
 #include "backends/instance/lxc/helper/jobs.hpp"
 
 #include "backends/instance/helper/file_service.hpp"
-#include "backends/instance/lxc/helper/newcomer.hpp"
+#include "backends/instance/lxc/helper/command_line.hpp"
+#include "backends/instance/lxc/helper/entrance.hpp"
 #include "messages/config_map.hpp"
 
 #include <array>
@@ -116,7 +117,7 @@ void rehearse(const char* lxcpath) {
     auto report = make_report();
     if (report) command_line{r.getExec(), *report};
   });
-  static_cast<void>(newcomer::prepare(job, ::getpid()));
+  static_cast<void>(find_entrance(job));
 }
 
 std::optional<frame> await_request(int socket, const unique_fd& until) {

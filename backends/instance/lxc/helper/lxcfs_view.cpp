@@ -6,6 +6,7 @@
 #include "backends/instance/lxc/places.hpp"
 #include "backends/instance/lxc/proc_facts.hpp"
 #include "messages/config_map.hpp"
+#include "messages/descriptors.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -58,7 +59,7 @@ class inside {
 public:
   inside(pid_t leader, std::string device)
       : rows_{read_mounts(read_small("/proc/" + std::to_string(leader) + "/mountinfo"))}, device_{std::move(device)},
-        proc_{open_proc_self_fd()} {}
+        proc_{open_own_descriptors()} {}
 
   outcome<void> enter(int leader) {
     if (::setns(leader, CLONE_NEWNS) < 0) {
@@ -123,6 +124,8 @@ outcome<void> run_renew_lxcfs(job_context& job, schema::LxcfsJob::Renew::Reader 
   });
   inside container{request.getLeader(), text(request.getDevice())};
   renew_stage(read_proc(request.getLeader()).parent, job.stage, tree.get());
+  tree.reset();
+  job.fds.clear();
   auto done = container.enter(leader->get());
   for (size_t i = 0; done && i < std::size(files); ++i)
     done = container.show("/" + std::string{lxcfs_files[i]}, files[i]);

@@ -4,6 +4,7 @@
 #include "backends/instance/lxc/helper/entrance.hpp"
 #include "backends/instance/lxc/proc_facts.hpp"
 #include "messages/config_map.hpp"
+#include "messages/descriptors.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -28,12 +29,13 @@ namespace {
 constexpr size_t stack_bytes = 64 << 10, label_bytes_max = 4096;
 alignas(16) char stack[stack_bytes], stack_ahead[stack_bytes]; // of the one process that a job makes, and its maker
 
-/// Which of a process's namespaces are others than ours.
-bool has_other(const std::string& process, const char* kind) {
+/// Whether a process has another namespace of this kind than we have. nullopt: its namespace cannot be read.
+std::optional<bool> has_other(const std::string& process, const char* kind) {
   struct stat theirs {
   }, ours{};
-  return ::stat((process + "/ns/" + kind).c_str(), &theirs) == 0 &&
-         ::stat((std::string{"/proc/self/ns/"} + kind).c_str(), &ours) == 0 && theirs.st_ino != ours.st_ino;
+  if (::stat((std::string{"/proc/self/ns/"} + kind).c_str(), &ours) < 0 && errno == ENOENT) return false;
+  if (::stat((process + "/ns/" + kind).c_str(), &theirs) < 0) return std::nullopt;
+  return theirs.st_ino != ours.st_ino;
 }
 
 /// "NAME (enforce)" without what follows the name.
@@ -50,12 +52,13 @@ bool is_supervised(std::string_view policy) {
 }
 
 /// The group's folder for processes that are not the container's own children, as liblxc has it: in a group that has
-/// others below it there can be none.
+/// others below it there can be none. The new process inherits the descriptor and can be frozen with it, so it is a
+/// detached mount, from which no path leads to the host.
 unique_fd open_leaf(const std::string& group) {
   auto leaf = group + "/.lxc";
   ::mkdir(leaf.c_str(), 0755);
-  unique_fd folder{::open(leaf.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC)};
-  return folder ? std::move(folder) : unique_fd{::open(group.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC)};
+  auto directory = open_detached(leaf.c_str());
+  return directory ? std::move(directory) : open_detached(group.c_str());
 }
 
 bool write_word(int folder, const char* file, std::string_view word) {
@@ -111,19 +114,22 @@ bool newcomer::look_at(pid_t leader, const std::string& key) {
   auto bounding = read_status(leader, "CapBnd");
   if (bounding.empty()) return false;
   capabilities_ = std::strtoull(bounding.c_str(), nullptr, 16);
-  is_mapped_ = has_other(process, "user");
-  has_own_time_ = has_other(process, "time");
+  auto mapped = has_other(process, "user"), own_time = has_other(process, "time");
+  if (!mapped || !own_time) return false;
+  is_mapped_ = *mapped;
+  has_own_time_ = *own_time;
+  // With fs.suid_dumpable=1 a change of ids lets the container's root trace the process.
+  shares_memory_ = is_mapped_ && !read_small("/proc/sys/fs/suid_dumpable").starts_with('1');
   label_ = label_in(read_small(process + "/attr/apparmor/current"));
   if (label_ == label_in(read_small("/proc/self/attr/apparmor/current"))) label_.clear();
   // Another security module's label.
   return !label_.empty() || read_small(process + "/attr/current") == read_small("/proc/self/attr/current");
 }
 
-std::optional<newcomer> newcomer::prepare(const job_context& job, pid_t leader) {
-  auto way = find_entrance(job);
+std::optional<newcomer> newcomer::prepare(const job_context& job, const entrance& way, pid_t leader) {
   newcomer made;
-  if (!way || leader <= 0 || !made.look_at(leader, job.key)) return std::nullopt;
-  way->read([&](schema::Entrance::Reader e) {
+  if (leader <= 0 || !made.look_at(leader, job.key)) return std::nullopt;
+  bool has_cgroups = way.read([&](schema::Entrance::Reader e) {
     // One thread that moves itself holds nobody up. "cgroup.procs" would wait until all processors have noticed.
     for (auto group : e.getGroups())
       made.groups_.emplace_back(::open((text(group) + "/tasks").c_str(), O_WRONLY | O_CLOEXEC));
@@ -131,17 +137,18 @@ std::optional<newcomer> newcomer::prepare(const job_context& job, pid_t leader) 
     made.policy_.assign(reinterpret_cast<const char*>(e.getPolicy().begin()), e.getPolicy().size());
     made.no_new_privileges_ = e.getNoNewPrivs();
     made.personality_ = e.getPersonality();
-    for (auto limit : e.getLimits()) made.limits_.push_back({limit.getResource(), {limit.getSoft(), limit.getHard()}});
+    return e.getUnified().size() == 0 || made.unified_;
   });
-  if (is_supervised(made.policy_)) return std::nullopt;
+  if (!has_cgroups || is_supervised(made.policy_)) return std::nullopt;
+  made.settings_ = process_settings{way};
   return made;
 }
 
 /// One that shares the job's user namespace could be looked at by a privileged container's root, who must not reach the
 /// job through it: it gets a copy of the memory.
 pid_t newcomer::clone() {
-  uint64_t flags = CLONE_PARENT | (is_mapped_ ? CLONE_VM : 0); // the job's child, with the same signal at its end
-  is_in_unified_ = static_cast<bool>(unified_);                // it may run before we know that there is one
+  uint64_t flags = CLONE_PARENT | (shares_memory_ ? CLONE_VM : 0); // the job's child, with the same signal at its end
+  is_in_unified_ = static_cast<bool>(unified_);                    // it may run before we know that there is one
   pid_t made = unified_ ? clone_into(unified_.get(), flags, walk, this) : -1;
   if (made > 0) return made;
   is_in_unified_ = false; // it has all the processes that it may have, but lets one in
@@ -151,6 +158,8 @@ pid_t newcomer::clone() {
 outcome<pid_t> newcomer::start(command_line& line, const person& who) {
   line_ = &line;
   who_ = who;
+  needed_ = {line.report(), leader_.get(), unified_.get()};
+  for (auto& group : groups_) needed_.push_back(group.get());
   ::prctl(PR_SET_DUMPABLE, 0); // neither is the process, which has our memory
   made_ = problem_ = 0;
   if (has_own_time_ && ::setns(leader_.get(), CLONE_NEWTIME) < 0) // only who shares no memory can change it
@@ -172,14 +181,17 @@ bool newcomer::revoke() { return ::prctl(PR_SET_DUMPABLE, 1) == 0; }
 /// takes on, the process it makes has from its first moment.
 int newcomer::lead(void* self) {
   auto& me = *static_cast<newcomer*>(self);
-  if (me.take_limits() && me.take_label() && me.enter_spaces()) me.made_ = me.clone();
+  bool inside = me.settings_.apply_to("/proc/self", 0) && me.share_core() && me.take_label() && me.take_streams() &&
+                me.enter_spaces();
+  if (inside) {
+    close_all_except(me.needed_);
+    me.made_ = me.clone();
+  }
   if (me.made_ <= 0) me.problem_ = errno;
   return 0;
 }
 
-bool newcomer::take_limits() const {
-  for (auto& [resource, bounds] : limits_)
-    if (::syscall(SYS_prlimit64, 0, resource, &bounds, nullptr) < 0) return false;
+bool newcomer::share_core() const {
   // Which processes may share a core: a kernel that cannot separate them says EINVAL or ENODEV.
   return ::prctl(PR_SCHED_CORE, PR_SCHED_CORE_SHARE_FROM, leader_number_, PR_SCHED_CORE_SCOPE_THREAD, 0) == 0 ||
          errno == EINVAL || errno == ENODEV;
@@ -195,6 +207,12 @@ bool newcomer::take_label() const {
                     {order.data(), static_cast<size_t>(end - order.begin())});
 }
 
+bool newcomer::take_streams() const {
+  for (int i = 0; i < 3; ++i)
+    if (::dup2(who_.streams[i], i) < 0) return false;
+  return true;
+}
+
 bool newcomer::enter_spaces() const {
   int spaces = CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWIPC | CLONE_NEWNET | CLONE_NEWPID;
   return ::setns(leader_.get(), spaces | (is_mapped_ ? CLONE_NEWUSER : 0)) == 0;
@@ -202,10 +220,10 @@ bool newcomer::enter_spaces() const {
 
 // ---- in the new process: system calls only
 
-/// It holds nothing but what the command gets, and what an exec closes.
+/// It holds the standard streams and `needed_`, which `become` closes.
 int newcomer::walk(void* self) {
   auto& me = *static_cast<newcomer*>(self);
-  bool inside = me.enter_groups() && me.become_root() && me.take_streams() && me.drop_capabilities() &&
+  bool inside = me.enter_groups() && me.become_root() && me.take_terminal() && me.drop_capabilities() &&
                 me.take_policy() && become_user(me.who_.uid, me.who_.gid);
   return inside ? me.line_->become() : me.line_->give_up(stage::enter);
 }
@@ -223,11 +241,7 @@ bool newcomer::become_root() const {
   return alone && become_user(0, 0);
 }
 
-bool newcomer::take_streams() const {
-  for (int i = 0; i < 3; ++i)
-    if (::dup2(who_.streams[i], i) < 0) return false;
-  return !who_.has_terminal || (::setsid() > 0 && ::ioctl(0, TIOCSCTTY, 0) == 0);
-}
+bool newcomer::take_terminal() const { return !who_.has_terminal || (::setsid() > 0 && ::ioctl(0, TIOCSCTTY, 0) == 0); }
 
 bool newcomer::drop_capabilities() const {
   for (int each = 0; ::prctl(PR_CAPBSET_READ, each, 0, 0, 0) >= 0; ++each)

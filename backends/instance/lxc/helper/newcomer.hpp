@@ -1,13 +1,12 @@
 #pragma once
 
 #include "backends/instance/lxc/helper/command_line.hpp"
-#include "backends/instance/lxc/helper/jobs.hpp"
+#include "backends/instance/lxc/helper/entrance.hpp"
 
 #include <array>
 #include <cstdint>
 #include <linux/filter.h>
 #include <optional>
-#include <sys/resource.h>
 
 namespace troupe::lxc {
 
@@ -19,7 +18,7 @@ namespace troupe::lxc {
 class newcomer {
 public:
   /// `leader`: the container's init. nullopt: only liblxc knows the way.
-  static std::optional<newcomer> prepare(const job_context& job, pid_t leader);
+  static std::optional<newcomer> prepare(const job_context& job, const entrance& way, pid_t leader);
 
   struct person {
     uint32_t uid = 0, gid = 0;
@@ -34,33 +33,30 @@ public:
   static bool revoke();
 
 private:
-  struct limit {
-    int resource;
-    rlimit64 bounds;
-  };
-
   newcomer() = default;
   bool look_at(pid_t leader, const std::string& key);
   static int lead(void* self); // who goes ahead
-  bool take_limits() const;
+  bool share_core() const;
   bool take_label() const;
+  bool take_streams() const;
   bool enter_spaces() const;
   pid_t clone();
   static int walk(void* self); // the process
   bool enter_groups() const;
   bool become_root() const;
-  bool take_streams() const;
+  bool take_terminal() const;
   bool drop_capabilities() const;
   bool take_policy() const;
 
   std::vector<unique_fd> groups_; // files that take a process
   unique_fd unified_;             // the group that a process can be made in
-  std::vector<limit> limits_;
+  std::vector<int> needed_;       // the only descriptors that the process inherits beside its streams
+  process_settings settings_;
   std::string label_; // AppArmor's; empty: the job's own
   std::string policy_;
   unique_fd leader_;
   pid_t leader_number_ = 0;
-  bool is_mapped_ = false, has_own_time_ = false, is_in_unified_ = false;
+  bool is_mapped_ = false, shares_memory_ = false, has_own_time_ = false, is_in_unified_ = false;
   uint64_t capabilities_ = 0; // that may ever be had inside
   uint32_t personality_ = 0;
   bool no_new_privileges_ = false;

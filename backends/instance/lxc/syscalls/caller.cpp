@@ -1,11 +1,13 @@
 #include "backends/instance/lxc/syscalls/caller.hpp"
 
+#include "messages/descriptors.hpp"
+
+#include <array>
 #include <cerrno>
 #include <csignal>
 #include <cstdlib>
 #include <fcntl.h>
 #include <grp.h>
-#include <linux/openat2.h>
 #include <poll.h>
 #include <sched.h>
 #include <sstream>
@@ -100,13 +102,15 @@ unique_fd base_of(const notification& call, int directory) {
 }
 
 int act_for(const notification& call, const caller& who, int base, std::initializer_list<int> capabilities,
-            const std::function<int()>& act, const std::string& group) {
+            const std::function<int()>& act, const std::string& group, int kept) {
   auto mounts = call.open("ns/mnt", O_RDONLY), root = call.open("root", O_PATH | O_DIRECTORY);
   if (!mounts || !root || !call.is_valid()) return ESRCH;
   pid_t child = ::fork();
   if (child < 0) return errno;
   if (child == 0) {
     int problem = enter(group) ? become(who, mounts.get(), root.get(), base, capabilities) : EPERM;
+    std::array keep{kept};
+    close_all_except(keep);
     ::_exit(problem != 0 ? problem : act());
   }
   return await(child);
@@ -136,10 +140,7 @@ std::optional<place> walk(const std::string& path) {
   auto name =
       path.substr(slash == std::string::npos ? 0 : slash + 1, end - (slash == std::string::npos ? 0 : slash + 1) + 1);
   auto folder = slash == std::string::npos ? std::string{"."} : slash == 0 ? std::string{"/"} : path.substr(0, slash);
-  open_how how{};
-  how.flags = O_PATH | O_DIRECTORY | O_CLOEXEC;
-  how.resolve = RESOLVE_NO_MAGICLINKS;
-  unique_fd there{static_cast<int>(::syscall(SYS_openat2, AT_FDCWD, folder.c_str(), &how, sizeof how))};
+  auto there = open_without_magic_links(folder.c_str(), O_PATH | O_DIRECTORY);
   if (!there) return std::nullopt;
   return place{std::move(there), name};
 }

@@ -22,9 +22,9 @@ std::optional<caller> identify(const notification& of);
 /// Does `act` in a process of its own that sees what the caller sees (mounts, root, working directory `base`) and may
 /// do what the caller may with files, plus these capabilities. Gives back act's result, an errno; ETIMEDOUT if it
 /// hangs. What the caller can change meanwhile are only its own paths, which are walked with its own rights.
-/// `group`: the control group that it enters first; empty: none.
+/// `group`: the control group that it enters first; empty: none. `kept`: the only descriptor that stays open for `act`.
 int act_for(const notification& call, const caller& who, int base, std::initializer_list<int> capabilities,
-            const std::function<int()>& act, const std::string& group = {});
+            const std::function<int()>& act, const std::string& group = {}, int kept = -1);
 
 /// The folder, on the host, of a process's group with that controller, by its /proc/PID/cgroup.
 std::string group_of(const std::string& table, const std::string& controller);

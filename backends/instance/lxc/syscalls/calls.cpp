@@ -2,6 +2,7 @@
 
 #include "backends/instance/lxc/syscalls/caller.hpp"
 #include "backends/instance/lxc/syscalls/mount_call.hpp"
+#include "messages/descriptors.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -10,7 +11,6 @@
 #include <cstring>
 #include <fcntl.h>
 #include <linux/capability.h>
-#include <linux/openat2.h>
 #include <sstream>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -88,10 +88,7 @@ verdict set_attribute(const notification& call) {
   auto flags = static_cast<int>(args[4]);
   if (!base || !call.is_valid()) return on_its_own;
   return done_with(act_for(call, *who, base.get(), {CAP_SYS_ADMIN}, [&]() -> int {
-    open_how how{};
-    how.flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NONBLOCK;
-    how.resolve = RESOLVE_NO_MAGICLINKS;
-    unique_fd folder{static_cast<int>(::syscall(SYS_openat2, AT_FDCWD, path->c_str(), &how, sizeof how))};
+    auto folder = open_without_magic_links(path->c_str(), O_RDONLY | O_DIRECTORY | O_NONBLOCK);
     struct stat info {};
     if (!folder || ::fstat(folder.get(), &info) < 0) return errno;
     if (!is_mapped(users, info.st_uid)) return EPERM;

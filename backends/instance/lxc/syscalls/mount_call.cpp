@@ -1,6 +1,7 @@
 #include "backends/instance/lxc/syscalls/mount_call.hpp"
 
 #include "backends/instance/lxc/syscalls/caller.hpp"
+#include "messages/descriptors.hpp"
 
 #include <cerrno>
 #include <climits>
@@ -8,7 +9,6 @@
 #include <fstream>
 #include <linux/capability.h>
 #include <linux/mount.h>
-#include <linux/openat2.h>
 #include <sstream>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -54,13 +54,6 @@ bool is_harmless(const std::string& options) {
          options.find("device") == options.npos;
 }
 
-unique_fd open_inside(const std::string& path, uint64_t flags) {
-  open_how how{};
-  how.flags = flags | O_CLOEXEC;
-  how.resolve = RESOLVE_NO_MAGICLINKS;
-  return unique_fd{static_cast<int>(::syscall(SYS_openat2, AT_FDCWD, path.c_str(), &how, sizeof how))};
-}
-
 bool configure(int system, const wish& what) {
   auto set = [system](unsigned command, const char* key, const char* value) {
     return ::syscall(SYS_fsconfig, system, command, key, value, 0) == 0;
@@ -92,11 +85,12 @@ unsigned attributes_of(uint64_t flags) {
 
 /// In the caller's mounts, with its file ids, and in its control group: which devices it may use says the kernel.
 int mount_now(const wish& what, int users) {
-  auto disk = open_inside(what.source, ((what.flags & read_only) != 0 ? O_RDONLY : O_RDWR) | O_NONBLOCK);
+  auto disk =
+      open_without_magic_links(what.source.c_str(), ((what.flags & read_only) != 0 ? O_RDONLY : O_RDWR) | O_NONBLOCK);
   struct stat info {};
   if (!disk || ::fstat(disk.get(), &info) < 0) return errno;
   if (!S_ISBLK(info.st_mode)) return ENOTBLK;
-  auto target = open_inside(what.target, O_PATH | O_DIRECTORY);
+  auto target = open_without_magic_links(what.target.c_str(), O_PATH | O_DIRECTORY);
   if (!target) return errno;
   unique_fd system{static_cast<int>(::syscall(SYS_fsopen, what.kind.c_str(), FSOPEN_CLOEXEC))};
   if (!system || !configure(system.get(), what)) return errno;
@@ -136,7 +130,7 @@ verdict mount_disk(const notification& call) {
   auto group = group_of(call.file("cgroup"), "devices");
   if (!base || !users || group.empty() || !call.is_valid()) return on_its_own;
   return done_with(act_for(
-      call, *who, base.get(), {CAP_SYS_ADMIN}, [&] { return mount_now(what, users.get()); }, group));
+      call, *who, base.get(), {CAP_SYS_ADMIN}, [&] { return mount_now(what, users.get()); }, group, users.get()));
 }
 
 } // namespace troupe::syscalls
