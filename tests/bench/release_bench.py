@@ -1,0 +1,45 @@
+"""exec, launch and backup beside another build, in turns in one run. TROUPE_OLDER names its programs' directory; without it the build runs beside
+itself, which shows the noise. The ratio is this build's median to the other's."""
+
+import os
+import pathlib
+
+from bench_client import BenchDaemon, Timings, exec_true, report
+from exec_bench import running
+from troupe_e2e import BIN
+
+ROUNDS = int(os.environ.get("BENCH_ROUNDS", "40"))
+BUILDS = {"older": pathlib.Path(os.environ.get("TROUPE_OLDER", BIN)), "this": BIN}
+
+
+def one_round(daemon, client, timings):
+    name = daemon.name("c")
+    url = f"/1.0/instances/{name}"
+    with timings.time("launch"):
+        running(client, name)
+    for _ in range(10):
+        with timings.time("exec"):
+            exec_true(client, name)
+    client.call("PUT", f"{url}/state", {"action": "stop", "force": True})
+    with timings.time("backup"):
+        client.call("POST", f"{url}/backups", {"name": "b"})
+    client.call("DELETE", url)
+
+
+def compare(driver):
+    daemons = {build: BenchDaemon(driver) for build in BUILDS}
+    timings = {build: Timings() for build in BUILDS}
+    for build, daemon in daemons.items():
+        daemon.program = BUILDS[build] / "trouped"
+        daemon.start().set_up().add_busybox()
+    clients = {build: daemon.client() for build, daemon in daemons.items()}
+    for at in range(ROUNDS):
+        for build in sorted(BUILDS, reverse=at % 2 == 1):
+            one_round(daemons[build], clients[build], timings[build])
+    found = {build: each.report() for build, each in timings.items()}
+    ratios = {name: round(found["this"][name]["median_ms"] / older["median_ms"], 3) for name, older in found["older"].items()}
+    return {**found, "ratio": ratios, "left_behind": [problem for daemon in daemons.values() for problem in daemon.finish()]}
+
+
+if __name__ == "__main__":
+    report({driver: compare(driver) for driver in ("btrfs", "dir")})
