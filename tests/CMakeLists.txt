@@ -50,6 +50,12 @@ foreach(script ${scripts})
   get_filename_component(name ${script} NAME_WE)
   troupe_script(${name} ${script})
 endforeach()
+# In an emulated Debian host. All but the smoke test are left to ./dev test --all.
+foreach(name smoke kvm kernel_features)
+  troupe_script(host_${name}_test ${CMAKE_CURRENT_SOURCE_DIR}/host/${name}_test.py)
+endforeach()
+set_tests_properties(e2e_host_smoke_test PROPERTIES TIMEOUT 2400 PROCESSORS 2)
+set_tests_properties(e2e_host_kvm_test e2e_host_kernel_features_test PROPERTIES TIMEOUT 5400 PROCESSORS 2 LABELS long)
 # Hundreds of kills, in parts.
 foreach(part RANGE 1 4)
   troupe_script(saga_kill_test_${part} ${CMAKE_CURRENT_SOURCE_DIR}/fault/saga_kill_test.py TROUPE_PART=${part}/4)
@@ -57,7 +63,7 @@ endforeach()
 # The longest are begun first, in this order, so that at the end nobody waits for one of them. Some of these mostly wait
 # (cloud_init, package, backends, snapshots), and stand beside others that need the processor.
 set(cost 1000)
-foreach(name e2e_cloud_init_test e2e_saga_kill_test_1 e2e_ui_test e2e_package_test e2e_machine_devices_test backends e2e_saga_kill_test_2
+foreach(name e2e_host_smoke_test e2e_cloud_init_test e2e_saga_kill_test_1 e2e_ui_test e2e_package_test e2e_machine_devices_test backends e2e_saga_kill_test_2
     e2e_cluster_members_test e2e_cluster_healing_test e2e_cluster_moves_test e2e_cluster_client_test
     e2e_saga_kill_test_3 e2e_ui_machine_test e2e_ui_access_test e2e_machines_test e2e_machine_migration_test e2e_snapshots_test e2e_saga_kill_test_4 e2e_ansible_test
     e2e_migration_test e2e_machine_images_test e2e_warm_test e2e_volumes_test e2e_machine_state_test e2e_micro_test e2e_oidc_test

@@ -1,0 +1,90 @@
+"""A Debian host in QEMU, with cgroup v2, AppArmor and a working KVM (QEMU emulates AMD's SVM). It has no NIC.
+
+Commands reach it through QEMU's guest agent. Its disk is not written: each host starts from the same state."""
+
+import base64
+import itertools
+import json
+import os
+import socket
+import subprocess
+import time
+
+from host_image import make_disk
+from troupe_e2e import eventually
+
+BOOT_SECONDS, COMMAND_SECONDS = 400, 600
+KERNEL_OPTIONS = "root=/dev/vda rw console=ttyS0 mitigations=off quiet loglevel=4 random.trust_cpu=on cryptomgr.notests tsc=reliable no_timer_check"
+
+
+class EmulatedHost:
+    """`payload`: a directory that the host sees at /mnt. `work`: an empty directory."""
+
+    def __init__(self, image, payload, work):
+        self.work, self.numbers = work, itertools.count(1)
+        make_disk(work / "payload.img", "4G", payload)
+        drives = [word for file in (image / "root.img", work / "payload.img") for word in ("-drive", f"file={file},if=virtio,format=raw,cache=unsafe,snapshot=on")]
+        # Both CPUs share one thread: boots with a thread for each have hung now and then.
+        command = ["qemu-system-x86_64", "-accel", "tcg,thread=single,tb-size=1024", "-cpu", "max", "-M", "q35", "-smp", "2", "-m", "4096", "-nodefaults",
+                   "-display", "none", "-kernel", image / "vmlinuz", "-initrd", image / "initrd.img", "-append", KERNEL_OPTIONS, *drives,
+                   "-device", "virtio-rng-pci", "-serial", f"file:{work / 'console.log'}", "-device", "virtio-serial-pci",
+                   "-chardev", "socket,id=agent,fd=0", "-device", "virtserialport,chardev=agent,name=org.qemu.guest_agent.0"]
+        self.agent, theirs = socket.socketpair()
+        with theirs:
+            self.qemu = subprocess.Popen(["setpriv", "--pdeathsig=KILL", *command], stdin=theirs, env={**os.environ, "TMPDIR": str(work)})
+        self.received = b""
+
+    def close(self):
+        self.qemu.kill()
+        self.qemu.wait()
+        self.agent.close()
+
+    def console(self):
+        return (self.work / "console.log").read_text(errors="replace")[-4000:]
+
+    def _ask(self, command, seconds=COMMAND_SECONDS, **arguments):
+        """The agent's answer. Raises TimeoutError. 0xFF resets the agent's parser; answers to earlier requests are skipped."""
+        number = next(self.numbers)
+        self.agent.settimeout(seconds)
+        self.agent.sendall(b"\xff" + json.dumps({"execute": command, "arguments": arguments, "id": number}).encode() + b"\n")
+        while True:
+            while b"\n" not in self.received:
+                more = self.agent.recv(1 << 16)
+                assert more, f"QEMU has ended\n{self.console()}"
+                self.received += more
+            line, self.received = self.received.split(b"\n", 1)
+            if f'"id": {number}}}'.encode() in line or f'"id": {number},'.encode() in line:
+                answer = json.loads(line)
+                assert "error" not in answer, answer
+                return answer["return"]
+
+    def _boot_id(self):
+        """None while the agent does not answer: what is sent before it has opened its port is lost."""
+        try:
+            file = self._ask("guest-file-open", 3, path="/proc/sys/kernel/random/boot_id")
+            return self._ask("guest-file-read", 3, handle=file)["buf-b64"]
+        except TimeoutError:
+            return None
+
+    def await_boot(self, after=None):
+        try:
+            self.boot_id = eventually(lambda: (found := self._boot_id()) != after and found, "the host's boot", BOOT_SECONDS)
+        except AssertionError as late:
+            raise AssertionError(f"{late}\n{self.console()}") from None
+        self.run("systemctl is-system-running --wait", check=False)
+
+    def reboot(self):
+        self.run("systemd-run --on-active=1 --timer-property=AccuracySec=1ms systemctl reboot")
+        self.await_boot(after=self.boot_id)
+
+    def run(self, script, check=True, seconds=COMMAND_SECONDS):
+        """Runs a shell script as root and returns what it has printed, errors included."""
+        environment = ["PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "LC_ALL=C.UTF-8"]
+        pid = self._ask("guest-exec", path="/bin/sh", arg=["-ec", f"exec 2>&1 </dev/null\n{script}"], env=environment, **{"capture-output": True})["pid"]
+        deadline = time.monotonic() + seconds
+        while not (status := self._ask("guest-exec-status", pid=pid))["exited"]:
+            assert time.monotonic() < deadline, f"still running after {seconds} s: {script}\n{self.console()}"
+            time.sleep(0.5)  # the agent reports no end by itself, and each question takes emulated CPU time
+        printed = base64.b64decode(status.get("out-data", "")).decode(errors="replace").strip()
+        assert not check or status.get("exitcode") == 0, f"{script}\n  exit code {status.get('exitcode')}\n{printed}"
+        return printed

@@ -1,0 +1,69 @@
+"""One VM through UEFI with Secure Boot, hot-plug, a saved state and a live migration, on a host where KVM must work. kvm_test.py runs it."""
+
+import pathlib
+import unittest
+
+from kept_images import take_image
+from machine_e2e import await_agent
+from pair_e2e import Pair
+from troupe_e2e import eventually
+
+BOOT_SECONDS = 900
+
+
+class UnderKvm(Pair):
+    drivers = ("btrfs", "btrfs")
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.vm = cls.near.name("vm")
+
+    @classmethod
+    def tearDownClass(cls):
+        for daemon in cls.daemons:
+            daemon.lxc("delete", "-f", cls.vm, check=False)
+        super().tearDownClass()
+
+    def inside(self, script, daemon=None):
+        return (daemon or self.near).exec(self.vm, "sh", "-c", script).stdout.strip()
+
+    def assert_runs_under_kvm(self, daemon):
+        await_agent(daemon, self.vm, BOOT_SECONDS)
+        state = daemon.get(f"/1.0/instances/{self.vm}/state")
+        self.assertEqual(state["accelerator"], "kvm")
+        self.assertIn("\0-accel\0kvm", pathlib.Path(f"/proc/{state['pid']}/cmdline").read_text())
+
+    def test_1_uefi_with_secure_boot(self):
+        take_image(self.near, "busybox", "--vm")
+        self.near.lxc("launch", "busybox-vm", self.vm, "--vm", "-c", "limits.memory=384MiB", "-c", "migration.stateful=true")
+        self.assert_runs_under_kvm(self.near)
+        self.assertIn("Secure boot enabled", self.inside("dmesg"))
+        self.inside("echo in-memory >/run/mark")
+
+    def test_2_hot_plug(self):
+        self.near.lxc("storage", "volume", "create", "default", "hot", "--type=block", "size=32MiB")
+        for listing, device in (("ls /sys/block", ("disk", "pool=default", "source=hot")), ("ls /sys/class/net", ("nic", f"network={self.near.bridge}"))):
+            before = self.inside(listing)
+            self.near.lxc("config", "device", "add", self.vm, "hot", *device)
+            eventually(lambda: self.inside(listing) != before, f"the new {device[0]}")
+            self.near.lxc("config", "device", "remove", self.vm, "hot")
+            eventually(lambda: self.inside(listing) == before, f"the removal of the {device[0]}")
+        self.near.lxc("config", "set", self.vm, "limits.cpu=2")
+        eventually(lambda: self.inside("nproc") == "2", "the second CPU")
+
+    def test_3_saved_state(self):
+        self.near.lxc("stop", "--stateful", self.vm)
+        self.near.lxc("start", self.vm)
+        self.assert_runs_under_kvm(self.near)
+        self.assertEqual(self.inside("cat /run/mark"), "in-memory")
+
+    def test_4_live_migration(self):
+        self.lxc("move", f"near:{self.vm}", f"far:{self.vm}")
+        self.assert_runs_under_kvm(self.far)
+        self.assertEqual(self.inside("cat /run/mark", self.far), "in-memory")
+        self.assertFalse(self.is_there(self.vm, self.near))
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2, failfast=True)
