@@ -34,6 +34,7 @@ struct operation_data {
   admission admit = {};
   std::any input = {};
   sure_promise accepted = {}; // the 202, pending until the journal has us
+  sure_promise revoked = {};  // the answer to the cancellation of a live operation, pending until its end is on disk
   phase now = phase::before;
   size_t at = 0; // the step that runs
   bool cancel_asked = false, something_left = false;
@@ -114,6 +115,7 @@ void end(operation_ptr op, state how, std::string_view journal, error why) {
     fails_at(op, moment::ended);
     op->record = ended;
     leave(op, how == state::SUCCEEDED, why);
+    if (op->revoked.pending()) op->revoked.deliver();
   };
   put_on_disk(op, std::move(last), done, [op, done](const error& disk) {
     log().error("The end of operation {} could not be recorded: {}", id_of(op->record), disk.message);
@@ -472,8 +474,9 @@ caf::behavior live_operation(caf::event_based_actor* self, services& with, opera
       [op](const cancel_operation&) -> answers<void> {
         if (!op->owner || std::exchange(op->cancel_asked, true))
           return error{fault::invalid, "This operation can't be cancelled"};
+        op->revoked = promise_of(op->self); // lists read the database, and must not show it as running afterwards
         end(op, state::CANCELLED, {}, {fault::cancelled, "The operation was cancelled"});
-        return {};
+        return op->revoked;
       },
       [op](const operation_progress& progress) {
         if (op->cancel_asked || progress.key.empty()) return;
