@@ -205,8 +205,9 @@ outcome<std::shared_ptr<saga>> plan_restore(const instance_data& me, const envel
   work.before = {{"volume.copy", {{"pool", pool}, {"from", volume_of(*taken)}, {"volume", copy}, {"size", size}}}};
   if (!is_down(me)) work.before.push_back(step_of(me, "instance.halt", {{"force", "true"}, {"action", "restore"}}));
   work.after.push_back({"volume.replace", {{"pool", pool}, {"volume", me.volume()}, {"by", copy}}});
-  if (from_state || !is_down(me))
-    work.after.push_back(step_of(me, "instance.boot", {{"action", "restore"}, {"state", from_state ? "true" : ""}}));
+  if (from_state || !is_down(me)) // the restore stands if the start fails, for example because its address is in use
+    work.after.push_back(step_of(me, "instance.boot",
+                                 {{"action", "restore"}, {"state", from_state ? "true" : ""}, {"may_fail", "true"}}));
   if (from_state) work.after.push_back(step_of(me, "instance.wake"));
   return plan;
 }
