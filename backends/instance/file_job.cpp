@@ -1,15 +1,21 @@
 #include "backends/instance/file_job.hpp"
 
+#include <cerrno>
+#include <fcntl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 namespace troupe {
 namespace {
 
-/// The job takes this byte when all is sent. If it dies before, the kernel tells us so instead of an end of file.
-unique_fd begin_stream(unique_fd socket) {
-  static_cast<void>(::send(socket.get(), "?", 1, MSG_NOSIGNAL));
-  return socket;
+/// The job reads this byte when it has sent everything. If it dies with the byte unread, our read fails with a reset
+/// instead of an end of file. If it is dead already, the byte cannot be sent.
+outcome<void> begin_stream(const unique_fd& socket) {
+  ssize_t sent = 0;
+  do sent = ::send(socket.get(), "?", 1, MSG_NOSIGNAL);
+  while (sent < 0 && errno == EINTR);
+  return sent == 1 ? outcome<void>{} : fail(fault::backend_failed, "Reading the file in the instance failed");
 }
 
 } // namespace
@@ -39,14 +45,26 @@ outcome<file_info> read_info(job_reply& reply) {
     info.entries = to_vector(f.getEntries());
     info.streamed = f.getStreamed();
     if (!reply.fds.empty()) info.content = std::move(reply.fds[0]);
-    if (info.streamed) info.content = begin_stream(std::move(reply.socket));
+    if (!info.streamed) return info;
+    if (auto begun = begin_stream(reply.socket); !begun) return tl::unexpected{begun.error()};
+    info.content = std::move(reply.socket);
     return info;
   });
 }
 
+outcome<unique_fd> begin_upload(unique_fd file, const file_write& how) {
+  if (how.append || ::ftruncate(file.get(), 0) == 0) return file;
+  return fail_errno(errno, "Cannot truncate the file");
+}
+
 outcome<void> finish_upload(const unique_fd& file) {
   struct stat info {};
-  if (!file || ::fstat(file.get(), &info) != 0 || !S_ISSOCK(info.st_mode)) return {};
+  if (!file) return {};
+  if (::fstat(file.get(), &info) != 0) return fail_errno(errno, "Cannot write the file");
+  if (!S_ISSOCK(info.st_mode)) { // NFS reports a failed write when a descriptor of the file is closed
+    int copy = ::fcntl(file.get(), F_DUPFD_CLOEXEC, 0);
+    return copy >= 0 && ::close(copy) == 0 ? outcome<void>{} : fail_errno(errno, "Cannot write the file");
+  }
   ::shutdown(file.get(), SHUT_WR);
   auto reply = next_answer(file.get());
   return reply ? outcome<void>{} : tl::unexpected{reply.error()};

@@ -108,6 +108,8 @@ outcome<frame> receive_frame(int socket) {
   if (length > frame_bytes_max) return fail(fault::too_large, "A message of the helper is too large");
   result.bytes.resize(length);
   if (auto body = receive_all(socket, result.bytes.data(), length); !body) return tl::unexpected{body.error()};
+  // The kernel drops the descriptors that it cannot install. The message would mean something else without them.
+  if (header.msg_flags & MSG_CTRUNC) return fail_errno(EMFILE, "Cannot receive a file descriptor from the helper");
   return result;
 }
 

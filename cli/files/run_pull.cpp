@@ -53,6 +53,7 @@ private:
           return {};
         });
     if (!got) return tl::unexpected{got.error()};
+    if (file && ::close(file.release()) != 0) return fail_errno(errno, "Cannot write " + to);
     if (got->type == "directory") return fetch_folder(path, to, got->mode);
     if (got->type != "symlink") return {};
     if (inside_) return make_link(target_here(path, text), to);
@@ -63,7 +64,7 @@ private:
   outcome<void> open(const std::string& to, mode_t mode, unique_fd& file) const {
     if (to == "-") {
       file = unique_fd{::dup(STDOUT_FILENO)};
-      return {};
+      return file ? outcome<void>{} : fail_errno(errno, "Cannot write to the standard output");
     }
     file = unique_fd{::open(to.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | (inside_ ? O_NOFOLLOW : 0), 0600)};
     if (!file) return fail_errno(errno, "Cannot write " + to);

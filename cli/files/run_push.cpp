@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <fcntl.h>
 #include <filesystem>
+#include <poll.h>
 #include <sys/stat.h>
 
 namespace troupe {
@@ -36,7 +37,9 @@ public:
     }
     unique_fd file{::open(from.c_str(), O_RDONLY | O_CLOEXEC)};
     if (!file) return fail_errno(errno, "Cannot read " + from);
-    if (!S_ISREG(info.st_mode)) return send_stream(file.get(), path, rights_of(info));
+    // Files in /proc and /sys occupy no blocks, and report a size of zero or one page whatever they contain.
+    bool size_unknown = info.st_blocks == 0 && info.st_size <= ::getpagesize();
+    if (!S_ISREG(info.st_mode) || size_unknown) return send_stream(file.get(), path, rights_of(info));
     return send_file(to_, path, "file", rights_of(info), {body_file{file.get(), static_cast<uint64_t>(info.st_size)}},
                      progress());
   }
@@ -48,7 +51,11 @@ public:
     if (!file) return fail_errno(errno, "Cannot make a temporary file");
     std::string buffer(256 << 10, '\0');
     uint64_t size = 0;
-    for (ssize_t got = 0; (got = ::read(from, buffer.data(), buffer.size())) != 0;) {
+    for (;;) {
+      if (auto ready = wait_for(from, POLLIN, -1, to_.on.at.http().stop()); !ready)
+        return tl::unexpected{ready.error()};
+      auto got = ::read(from, buffer.data(), buffer.size());
+      if (got == 0) break;
       if (got < 0 && errno == EINTR) continue;
       if (got < 0) return fail_errno(errno, "Cannot read what to send");
       if (::write(file.get(), buffer.data(), static_cast<size_t>(got)) != got)

@@ -46,13 +46,15 @@ outcome<std::vector<std::string>> list_entries(int fd, const std::string& path) 
   if (directory == nullptr) return fail_errno(errno, "Cannot list " + path);
   std::vector<std::string> names;
   size_t bytes = 0;
-  while (auto* entry = bytes <= listing_bytes_max ? ::readdir(directory) : nullptr) {
+  for (errno = 0; auto* entry = bytes <= listing_bytes_max ? ::readdir(directory) : nullptr; errno = 0) {
     std::string_view name = entry->d_name;
     if (name == "." || name == "..") continue;
     names.emplace_back(name);
     bytes += name.size() + entry_bytes;
   }
+  int problem = errno;
   ::closedir(directory);
+  if (problem != 0) return fail_errno(problem, "Cannot list " + path);
   if (bytes > listing_bytes_max) return fail(fault::too_large, "There are too many entries in " + path);
   std::sort(names.begin(), names.end());
   return names;
@@ -178,7 +180,8 @@ outcome<unique_fd> write_regular(const opened_root& root, const std::string& pat
     struct stat st {};
     if (::fstat(there.get(), &st) < 0 || !S_ISREG(st.st_mode))
       return fail(fault::invalid, "Not a regular file: " + path);
-    auto fd = reopen(root.proc.get(), there.get(), flags | (how.getAppend() ? 0 : O_TRUNC));
+    bool truncates = !how.getAppend() && may_hang(root, there.get()); // else the daemon does: see begin_upload
+    auto fd = reopen(root.proc.get(), there.get(), flags | (truncates ? O_TRUNC : 0));
     if (!fd) return fail_errno(errno, "Cannot open " + path);
     return fd;
   }

@@ -390,14 +390,14 @@ private:
       if (!it.list) return said(id, status::failure);
       writer names{kind::name};
       std::vector<std::pair<std::string, struct stat>> found;
-      while (found.size() < names_per_answer) {
+      for (errno = 0; found.size() < names_per_answer; errno = 0) {
         auto* entry = ::readdir(it.list.get());
         if (!entry) break;
         struct stat st {};
         if (::fstatat(::dirfd(it.list.get()), entry->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0)
           found.emplace_back(entry->d_name, st);
       }
-      if (found.empty()) return said(id, status::end_of_file);
+      if (errno != 0 || found.empty()) return said(id, errno != 0 ? status_of(errno) : status::end_of_file);
       names.u32(id).u32(found.size());
       for (auto& [entry, st] : found) add(names.text(entry).text(long_name(entry, st)), st);
       return names;

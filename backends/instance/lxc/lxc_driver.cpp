@@ -254,7 +254,7 @@ public:
     if (!reply) return tl::unexpected{reply.error()};
     if (how.type == 'f' && reply->fds.empty()) return std::move(reply->socket); // the job passes on what it gets
     keep_for_files(root, *reply);
-    return reply->fds.empty() ? unique_fd{} : std::move(reply->fds[0]);
+    return reply->fds.empty() ? unique_fd{} : begin_upload(std::move(reply->fds[0]), how);
   }
   outcome<void> finish_write(const unique_fd& file) override { return finish_upload(file); }
   outcome<void> remove_file(const file_root& root, const std::string& path) override {

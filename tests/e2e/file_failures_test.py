@@ -1,0 +1,76 @@
+"""A push or pull of a file that fails never ends with status 0."""
+
+import http.client
+import os
+import pathlib
+import resource
+import signal
+import subprocess
+import unittest
+
+from troupe_e2e import BIN, DaemonTest, eventually
+
+
+class FileFailures(DaemonTest):
+    driver = "dir"
+
+    @classmethod
+    def furnish(cls):
+        cls.name = cls.daemon.launch("files")
+
+    def waiting_jobs(self):
+        """The file jobs that have entered the container and wait there for the next request."""
+        inside = os.readlink(f"/proc/{self.daemon.get(f'/1.0/instances/{self.name}/state')['pid']}/ns/mnt")
+        found = []
+        for process in pathlib.Path("/proc").glob("[0-9]*"):
+            try:
+                if (process / "comm").read_text() == "troupe-lxc\n" and os.readlink(process / "ns/mnt") == inside:
+                    found.append(int(process.name))
+            except OSError:
+                continue
+        return found
+
+    def test_a_file_that_cannot_be_read_is_an_error(self):
+        """Its first read fails with EIO. The job may die before or after the daemon has begun the stream."""
+        for _ in range(100):
+            try:
+                status = self.daemon.request("GET", f"/1.0/instances/{self.name}/files?path=/proc/1/mem")[0]
+            except (ConnectionError, http.client.IncompleteRead):
+                continue
+            self.assertEqual(status, 500)
+
+    def test_a_push_whose_descriptor_is_dropped_fails_and_keeps_the_file(self):
+        def push_and_find():
+            self.daemon.lxc("file", "push", "-", f"{self.name}/root/file", stdin="second")
+            return self.waiting_jobs()
+
+        jobs, pid = eventually(push_and_find, "a job that waits"), self.daemon.process.pid
+        limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
+        for job in jobs:
+            os.kill(job, signal.SIGSTOP)
+        push = subprocess.Popen(["lxc", "file", "push", "/etc/passwd", f"{self.name}/root/file"], env=self.daemon.env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        try:
+            waits_for_job = lambda: any((task / "wchan").read_text().startswith("unix_stream") for task in pathlib.Path(f"/proc/{pid}/task").iterdir())
+            eventually(waits_for_job, "the daemon's request to the job", 10)
+            resource.prlimit(pid, resource.RLIMIT_NOFILE, (3, limits[1]))
+        finally:
+            for job in jobs:
+                os.kill(job, signal.SIGCONT)
+            said = push.communicate()[0]
+            resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
+        self.assertIn("Cannot receive a file descriptor", said)
+        self.assertNotEqual(push.returncode, 0)
+        self.assertEqual(self.daemon.exec(self.name, "cat", "/root/file").stdout, "second")
+
+    def test_a_file_whose_size_says_nothing_is_pushed_whole(self):
+        self.daemon.troupe("file", "push", "/proc/version", f"{self.name}/root/version")
+        self.assertEqual(self.daemon.exec(self.name, "cat", "/root/version").stdout, pathlib.Path("/proc/version").read_text())
+
+    def test_a_pull_to_a_full_disk_fails(self):
+        with open("/dev/full", "wb") as full:
+            done = subprocess.run([BIN / "troupe", "file", "pull", f"{self.name}/etc/passwd", "-"], env=self.daemon.env, stdout=full, stderr=subprocess.PIPE)
+        self.assertNotEqual(done.returncode, 0)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
