@@ -129,7 +129,7 @@ outcome<void> take_image(const order& what, std::vector<unique_fd> roots) {
   limits.bytes_max = what.bytes_max;
   unpack_rules rules{limits};
   if (what.to_disk) {
-    disk_sink sink{std::move(roots.front())};
+    disk_sink sink{std::move(roots.front()), false};
     return walk_image(what, sink, rules);
   }
   check_sink sink;
@@ -153,7 +153,7 @@ outcome<void> take_backup(const order& what, std::vector<unique_fd> roots) {
   std::deque<disk_sink> sinks;
   std::vector<tree_sink*> all;
   all.reserve(roots.size());
-  for (auto& root : roots) all.push_back(&sinks.emplace_back(std::move(root)));
+  for (auto& root : roots) all.push_back(&sinks.emplace_back(std::move(root), true));
   auto judge = what.backup ? backup_judge{*what.backup, what.trees, all, limits} : backup_judge{};
   if (auto ok = walk_backup(judge, to, *file); !ok) return ok;
   for (auto& sink : sinks)
@@ -187,7 +187,8 @@ outcome<void> run(int count, char** words) {
   std::setlocale(LC_CTYPE, "C.UTF-8"); // names in archives
   std::vector<visible_tree> trees;
   for (size_t i = 0; i < what->targets(); ++i) trees.push_back({unique_fd{first_target + static_cast<int>(i)}});
-  auto roots = confine(std::move(trees), tree_access::write, what->bytes_max);
+  auto access = what->backup && what->to_disk ? tree_access::restore : tree_access::write;
+  auto roots = confine(std::move(trees), access, what->bytes_max);
   if (!roots) return tl::unexpected{roots.error()};
   if (what->streams) return take_streams(*what);
   return what->backup || what->index ? take_backup(*what, std::move(*roots)) : take_image(*what, std::move(*roots));

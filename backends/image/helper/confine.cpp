@@ -88,17 +88,21 @@ outcome<std::vector<unique_fd>> show_trees(const std::vector<visible_tree>& tree
   return open_all(*copies);
 }
 
+// trusted.* attributes need CAP_SYS_ADMIN. The seccomp filter allows none of the other calls that it would unlock.
 outcome<void> drop_rights_for(tree_access how) {
   switch (how) {
     case tree_access::read:
-      return drop_rights(nobody_else, nobody_else, {CAP_DAC_READ_SEARCH});
+      return drop_rights(nobody_else, nobody_else, {CAP_DAC_READ_SEARCH, CAP_SYS_ADMIN});
     case tree_access::write:
       return drop_rights(nobody_else, nobody_else, {CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER, CAP_FSETID, CAP_SETFCAP});
+    case tree_access::restore:
+      return drop_rights(nobody_else, nobody_else,
+                         {CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER, CAP_FSETID, CAP_SETFCAP, CAP_SYS_ADMIN});
     case tree_access::receive:
       break;
   }
   return drop_rights(nobody_else, nobody_else,
-                     {CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER, CAP_FSETID, CAP_SETFCAP, CAP_MKNOD});
+                     {CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER, CAP_FSETID, CAP_SETFCAP, CAP_MKNOD, CAP_SYS_ADMIN});
 }
 
 } // namespace

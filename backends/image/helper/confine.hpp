@@ -13,8 +13,9 @@ namespace troupe::unpack {
 outcome<void> die_with(pid_t parent);
 
 /// What a helper may do with the trees it sees.
-/// receive: writes by commands of a foreign system, which rename, remove and clone, too.
-enum class tree_access : uint8_t { read, write, receive };
+/// restore: writes, trusted.* attributes too. receive: the same by commands of a foreign system, which rename, remove
+/// and clone, too.
+enum class tree_access : uint8_t { read, write, restore, receive };
 
 /// A directory of the host; with `lower`, that as an overlay below it (read only).
 struct visible_tree {

@@ -35,18 +35,19 @@ tl::unexpected<error> failed(const char* what, const std::string& path) {
   return fail(fault::backend_failed, out.value().message);
 }
 
-outcome<void> set_xattrs(int fd, const std::string& path, const attributes& attrs) {
+outcome<void> set_xattrs(int fd, const std::string& path, const attributes& attrs, bool keeps_trusted) {
   for (const auto& [key, value] : attrs.xattrs)
-    if (fsetxattr(fd, key.c_str(), value.data(), value.size(), 0) != 0)
+    if ((keeps_trusted || !key.starts_with("trusted.")) &&
+        fsetxattr(fd, key.c_str(), value.data(), value.size(), 0) != 0)
       return failed("set an extended attribute of", path);
   return {};
 }
 
 // Order matters: a new owner clears setuid bits and file capabilities, so those come after it.
-outcome<void> settle(int fd, const std::string& path, const attributes& attrs) {
+outcome<void> settle(int fd, const std::string& path, const attributes& attrs, bool keeps_trusted) {
   if (fchown(fd, attrs.uid, attrs.gid) != 0) return failed("set the owner of", path);
   if (fchmod(fd, attrs.mode) != 0) return failed("set the mode of", path);
-  return set_xattrs(fd, path, attrs);
+  return set_xattrs(fd, path, attrs, keeps_trusted);
 }
 
 } // namespace
@@ -95,7 +96,7 @@ outcome<void> disk_sink::directory(const placement& at, const attributes& attrs)
     return failed("create the directory", at.path);
   unique_fd fd{openat(*parent, name_of(at.path).data(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
   if (!fd) return failed("open the directory", at.path);
-  if (auto ok = settle(fd.get(), at.path, attrs); !ok) return ok;
+  if (auto ok = settle(fd.get(), at.path, attrs, keeps_trusted_); !ok) return ok;
   times_.emplace_back(at.path, attrs.modified);
   parent_ = std::move(fd);
   parent_path_ = at.path;
@@ -183,7 +184,7 @@ outcome<void> disk_sink::end_file(const attributes& attrs) {
     return failed("extend", file_path_);
   // The disk may start while we decompress; the final sync then finds little left to do.
   if (file_end_ >= early_write_out) sync_file_range(file_.get(), 0, 0, SYNC_FILE_RANGE_WRITE);
-  if (auto ok = settle(file_.get(), file_path_, attrs); !ok) return ok;
+  if (auto ok = settle(file_.get(), file_path_, attrs, keeps_trusted_); !ok) return ok;
   const timespec times[] = {attrs.modified, attrs.modified};
   if (futimens(file_.get(), times) != 0) return failed("set the times of", file_path_);
   file_.reset();

@@ -9,7 +9,9 @@ namespace troupe::unpack {
 /// opened beneath the root without following any link, every file is created, never opened.
 class disk_sink final : public tree_sink {
 public:
-  explicit disk_sink(unique_fd root) : root_{std::move(root)} {}
+  /// Without `keeps_trusted`, trusted.* attributes are dropped. An image must have none: it becomes a layer of the
+  /// host's overlay mounts, which interpret them.
+  disk_sink(unique_fd root, bool keeps_trusted) : root_{std::move(root)}, keeps_trusted_{keeps_trusted} {}
   bool wants_data(std::string_view) const noexcept override { return true; }
   outcome<void> directory(const placement& at, const attributes& attrs) override;
   outcome<void> symlink(const placement& at, const attributes& attrs) override;
@@ -27,6 +29,7 @@ private:
   outcome<int> make_way(const placement& at); // the parent, with an earlier entry of that name removed
 
   unique_fd root_;
+  const bool keeps_trusted_;
   unique_fd parent_; // of the last entry: entries come in runs
   std::string parent_path_;
   std::vector<std::pair<std::string, timespec>> times_; // of directories: set at the end, filling them changes them

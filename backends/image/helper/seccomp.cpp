@@ -202,7 +202,8 @@ outcome<void> allow_file_calls_only(tree_access how) {
   filter calls;
   calls.allow(allowed);
   if (how == tree_access::read) calls.allow(allowed_to_readers);
-  if (how == tree_access::write) calls.allow_with(SYS_ioctl, 1, {FS_IOC_GETFLAGS, FS_IOC_SETFLAGS}); // turn_off_cow
+  if (how == tree_access::write || how == tree_access::restore)
+    calls.allow_with(SYS_ioctl, 1, {FS_IOC_GETFLAGS, FS_IOC_SETFLAGS}); // turn_off_cow
   if (how == tree_access::receive) {
     calls.allow(allowed_to_receivers);
     calls.allow_with(SYS_ioctl, 1, {FICLONERANGE}); // the sharing of extents

@@ -2,6 +2,7 @@
 
 #include "backends/image/qcow2_header.hpp"
 #include "backends/storage/boot_files.hpp"
+#include "backends/transfer/trusted_attributes.hpp"
 
 #include <algorithm>
 
@@ -9,7 +10,7 @@ namespace troupe::unpack {
 
 bool keeps_xattr(std::string_view name) noexcept {
   return name.starts_with("user.") || name == "security.capability" || name == "system.posix_acl_access" ||
-         name == "system.posix_acl_default";
+         name == "system.posix_acl_default" || is_guests_trusted_attribute(name);
 }
 
 void own_by_daemon(std::string_view path, attributes& attrs) {
