@@ -189,6 +189,7 @@ caf::behavior instance(caf::event_based_actor* self, services& with, std::string
       },
       [me](const run_exec& request) { return exec(me, request); },
       [me](const locate_root&) { return locate_files(me); },
+      [me](locate_root_to_write) { return locate_files_to_write(me); },
       [me](files_at_rest) {
         if (me->file_visits.expired() && me->when_files_rest) std::exchange(me->when_files_rest, nullptr)();
       },

@@ -1,6 +1,7 @@
 #include "actors/instances/instance_files.hpp"
 
 #include "actors/messaging/ask.hpp"
+#include "actors/operations/pins.hpp"
 #include "actors/storage/pools.hpp"
 #include "backends/instance/id_maps.hpp"
 
@@ -34,21 +35,12 @@ void end_sessions(const instance_ptr& me, const sure_promise& promise) {
       [promise](const outcome<step_result_ptr>& done) { answer(promise, done); });
 }
 
-} // namespace
-
-sure_promise locate_files(const instance_ptr& me) {
-  auto promise = promise_of(me->self);
+void locate_pinned(const instance_ptr& me, const sure_promise& promise, pins_ptr pins) {
   auto spec = me->spec();
-  if (!spec) {
-    promise.deliver(error{fault::not_found, "Instance not found"});
-    return promise;
-  }
-  if (me->files_closed) {
-    promise.deliver(error{fault::busy, "The instance is moving to another member"});
-    return promise;
-  }
+  if (!spec) return promise.deliver(error{fault::not_found, "Instance not found"});
+  if (me->files_closed) return promise.deliver(error{fault::busy, "The instance is moving to another member"});
   auto found = std::make_shared<located_root>();
-  found->visit = begin_visit(me);
+  found->visit = std::make_shared<std::pair<std::shared_ptr<void>, pins_ptr>>(begin_visit(me), std::move(pins));
   found->key = me->key();
   found->driver = &me->driver();
   bool up = has_processes(me->now);
@@ -73,7 +65,28 @@ sure_promise locate_files(const instance_ptr& me) {
     promise.deliver(file_root_ptr{found});
   };
   ask<root_mount_ptr>(me->self, me->with.find(role::pools), borrow_volume{pool, volume_named(me->volume())}, located);
+}
+
+} // namespace
+
+sure_promise locate_files(const instance_ptr& me) {
+  auto promise = promise_of(me->self);
+  locate_pinned(me, promise, nullptr);
   return promise;
+}
+
+sure_promise locate_files_to_write(const instance_ptr& me) {
+  if (me->files_closed) return locate_files(me); // refused without waiting
+  auto promise = promise_of(me->self);
+  take_pins(me->self, me->with, {{{instance_pin(me->key()), pin_kind::write}}, "Writing a file"},
+            [me, promise](const outcome<pins_ptr>& pins) {
+              pins ? locate_pinned(me, promise, *pins) : promise.deliver(pins.error());
+            });
+  return promise;
+}
+
+letter root_request(std::shared_ptr<const header> head, file_access access) {
+  return access == file_access::write ? letter{locate_root_to_write{}} : letter{locate_root{std::move(head)}};
 }
 
 void close_files(const instance_ptr& me, const sure_promise& promise) {

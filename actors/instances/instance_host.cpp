@@ -54,7 +54,7 @@ void clear_host(const instance_ptr& me) {
       });
 }
 
-// In a cluster it waits for a majority, unless the instance is started again meanwhile.
+// Waits for a majority of the cluster, and for the end of transfers, unless the instance is started again meanwhile.
 void remove(const instance_ptr& me) {
   auto head = std::make_shared<header>();
   head->project = me->project;
@@ -63,7 +63,7 @@ void remove(const instance_ptr& me) {
   };
   ask<operation_record>(me->self, handle_of(me->self), delete_instance{head},
                         [me, again](const outcome<operation_record>& begun) {
-                          if (!begun && begun.error().code == fault::unavailable)
+                          if (!begun && (begun.error().code == fault::unavailable || begun.error().code == fault::busy))
                             send_later(me->self, majority_pause, resume{again});
                         });
 }

@@ -3,6 +3,7 @@
 #include "actors/config/device_options.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/messaging/ask.hpp"
+#include "actors/operations/pins.hpp"
 #include "actors/records/project_homes.hpp"
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/pools.hpp"
@@ -25,6 +26,10 @@ outcome<disk_volume> lend(const services& with, const volume_place& place, const
   out.shared = record && record->read([](auto v) { return is_true(get(to_map(v.getConfig()), "security.shared")); });
   auto driver = driver_of_pool(with, place.pool);
   if (!driver) return tl::unexpected{driver.error()};
+  // A volume that is being moved to another pool would lose what the instance writes.
+  pin writes{volume_pin(place.pool, place.volume(out.content)), pin_kind::write};
+  if (auto free = take_pins_and_wait(with, {{writes}, "Attaching storage volume", {}}); !free)
+    return tl::unexpected{free.error()};
   auto lent = (*driver)->use(volume_named(place.volume(out.content)));
   if (!lent) return tl::unexpected{lent.error()};
   out.where = std::move(*lent);

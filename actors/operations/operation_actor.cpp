@@ -4,6 +4,7 @@
 #include "actors/operations/operation_log.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/operations/operations.hpp"
+#include "actors/operations/saga_pins.hpp"
 #include "actors/records/event_cause.hpp"
 #include "actors/records/records.hpp"
 
@@ -39,6 +40,7 @@ struct operation_data {
   size_t at = 0; // the step that runs
   bool cancel_asked = false, something_left = false;
   event_pace pace = {};
+  saga_pins pins = {};
   unsigned tries_in_a_row = 0; // of a step whose performer failed at it
   bool recovered = false;      // what was done until now, an earlier daemon did
 };
@@ -107,6 +109,7 @@ void leave(const operation_ptr& op, bool succeeded, error why) {
 
 void end(operation_ptr op, state how, std::string_view journal, error why) {
   op->now = phase::ending;
+  op->pins.release();
   auto ended = in_state(op->record, how, how == state::SUCCEEDED ? nullptr : &why);
   batch last;
   add_writes(last, ended, journal);
@@ -178,6 +181,7 @@ void take_result(const operation_ptr& op, const step_result& result) {
 
 void run_before(operation_ptr op, size_t step) {
   op->at = step;
+  op->pins.reach(step);
   if (op->cancel_asked)
     return begin_undo(op, step, {fault::cancelled, "The operation was cancelled"}, state::CANCELLED);
   if (step == op->before.size()) return commit_now(op);
@@ -217,6 +221,7 @@ void leave(const operation_ptr& op, size_t row, error why) {
 void run_after(operation_ptr op, size_t step) {
   op->now = phase::after;
   op->at = step;
+  op->pins.reach(op->before.size() + 1 + step);
   if (step == op->after.size()) return end(op, state::SUCCEEDED, {}, {});
   auto row = op->before.size() + step;
   op->record = with_step(op->record, row, step_state::RUNNING);
@@ -421,9 +426,12 @@ caf::behavior operation(caf::event_based_actor* self, services& with, operation_
   auto op = std::make_shared<operation_data>(operation_data{with, self, std::move(record), what->head, what->before,
                                                             what->after, what->commit, what->owner, what->may_cancel,
                                                             admission{what->admit}, what->input});
-  handlers begin{[op](const begin_saga&) -> sure_promise {
+  handlers begin{[op](const begin_saga& request) -> sure_promise {
     op->accepted = promise_of(op->self);
-    op->before.empty() ? accept_and_commit(op) : accept_and_run(op);
+    op->pins.take(op->self, op->with, *request.what, [op](const outcome<void>& pinned) {
+      if (!pinned) return refused(op, pinned.error());
+      op->before.empty() ? accept_and_commit(op) : accept_and_run(op);
+    });
     return op->accepted;
   }};
   return std::move(begin).with(saga_handlers(op));
@@ -449,6 +457,7 @@ caf::behavior operation_recovery(caf::event_based_actor* self, services& with, s
       self->quit();
       return {};
     }
+  if (*found == journal_committed) op->pins.force(self, with, *record);
   recover(op, std::string{*found});
   return saga_handlers(op);
 }

@@ -6,6 +6,7 @@
 #include "actors/messaging/settle_store.hpp"
 #include "actors/operations/operation_claims.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "actors/operations/pins.hpp"
 #include "actors/records/members.hpp"
 #include "actors/records/records.hpp"
 #include "messages/time.hpp"
@@ -18,6 +19,9 @@ namespace {
 
 struct trim_old {};  // INTERNAL: remove what retention has passed
 struct trim_tick {}; // INTERNAL: the same, now and every hour
+struct kept_pins {   // INTERNAL: their time is over
+  pins_ptr pins;
+};
 
 constexpr size_t running_max = 10'000;
 constexpr size_t trim_batch = 1'000; // operations removed in one commit
@@ -302,6 +306,8 @@ caf::behavior operations(caf::event_based_actor* self, services& with) {
       [all](const find_operation& request) { return find(all, request); },
       [all](const cancel_operation& request) { return cancel(all, request); },
       [all](const operation_over& last) { over(all, id_of(last.record), last.record); },
+      [self](const keep_pins& kept) { send_later(self, kept.time, kept_pins{kept.pins}); },
+      [](const kept_pins& over) { over.pins->release(); },
       [all](journal_complete) { recover_all(all); },
       [all](trim_old) { trim(all); },
       [self, all](trim_tick) {

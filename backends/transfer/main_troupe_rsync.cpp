@@ -1,11 +1,16 @@
 // Runs rsync where it sees one volume and nothing else. Descriptors: 2 complaints, 3 the tree, 4 the wire (a socket).
 //   troupe-rsync send PARENT OPTION...     sends what is in the tree
 //   troupe-rsync receive PARENT OPTION...  makes the tree what is sent
+//   troupe-rsync describe PARENT [--changing]  sends the tree's manifest (helper/manifest.hpp)
+//   troupe-rsync verify PARENT             applies a manifest to the tree
+//   troupe-rsync inspect PARENT            exits with 3 if the tree has attributes that only a manifest carries
 // As a program that rsync takes for its remote shell (no other way leads to its protocol on the sending side), it joins
 // its standard input and output with the wire.
 
 #include "backends/transfer/helper/confine.hpp"
+#include "backends/transfer/helper/manifest.hpp"
 
+#include <algorithm>
 #include <array>
 #include <csignal>
 #include <cstdio>
@@ -24,7 +29,8 @@ namespace {
 
 constexpr int tree_fd = 3, wire_fd = 4;
 constexpr const char* program = "/usr/bin/rsync";
-// btrfs names these attributes also to who may neither read nor remove them, and marks of ours are not for others.
+constexpr int exit_has_attributes = 3;
+// rsync may neither read nor write these attributes, and btrfs lists them nevertheless. The manifest carries them.
 constexpr const char* not_ours = "--filter=-x trusted.*";
 
 int refuse(const error& why) {
@@ -33,8 +39,9 @@ int refuse(const error& why) {
 }
 
 bool is_option(std::string_view word) {
-  for (std::string_view known : {"--xattrs", "--filter=-x security.selinux", "--delete", "--compress",
-                                 "--compress-level=2", "--hard-links", "--acls", "--exclude=/root.img"})
+  for (std::string_view known :
+       {"--xattrs", "--filter=-x security.selinux", "--delete", "--compress", "--compress-level=2", "--hard-links",
+        "--acls", "--exclude=/root.img", "--checksum", "--ignore-times", "--changing"})
     if (word == known) return true;
   return false;
 }
@@ -50,15 +57,19 @@ bool is_option(std::string_view word) {
   std::exit(127);
 }
 
-int work(std::string_view verb, int parent, const std::vector<std::string>& options) {
-  bool receives = verb == "receive";
-  auto ready = transfer::die_with(parent).and_then([&] { return transfer::confine(unique_fd{tree_fd}, receives); });
-  if (ready) ready = transfer::die_with(parent); // a change of identity clears the death signal
-  if (!ready) return refuse(ready.error());
+using option_list = std::vector<std::string>;
+
+bool has(const option_list& options, std::string_view option) { return std::ranges::count(options, option) > 0; }
+
+int exit_code(const outcome<void>& done) { return done ? 0 : refuse(done.error()); }
+
+int run_rsync(bool receives, const option_list& options) {
   std::vector<std::string> words{program};
   if (receives) {
+    if (auto split = has(options, "--checksum") ? transfer::remove_extra_links() : outcome<void>{}; !split)
+      return refuse(split.error());
     if (dup2(wire_fd, 0) < 0 || dup2(wire_fd, 1) < 0 || close(wire_fd) != 0) return 1;
-    // Nanoseconds count: else a file of the same size and second would be taken for unchanged.
+    // Nanoseconds count: else a file of the same content and second would keep its old time.
     words.insert(words.end(), {"--server", "--modify-window=-1", "-vlogDtpre.iLsfx", "--numeric-ids", "--devices",
                                "--partial", "--sparse", "--super", not_ours});
     words.insert(words.end(), options.begin(), options.end());
@@ -69,6 +80,35 @@ int work(std::string_view verb, int parent, const std::vector<std::string>& opti
     words.insert(words.end(), {"-e", transfer::own_path, "./", "localhost:."});
   }
   execute(std::move(words));
+}
+
+int inspect(const option_list&) {
+  auto count = transfer::count_trusted_attributes();
+  if (!count) return refuse(count.error());
+  return *count > 0 ? exit_has_attributes : 0;
+}
+
+struct verb {
+  std::string_view name;
+  transfer::tree_use use;
+  int (*run)(const option_list& options);
+};
+constexpr verb verbs[] = {
+    {"send", transfer::tree_use::read, [](const option_list& options) { return run_rsync(false, options); }},
+    {"receive", transfer::tree_use::write, [](const option_list& options) { return run_rsync(true, options); }},
+    {"describe", transfer::tree_use::read_attributes,
+     [](const option_list& options) {
+       return exit_code(transfer::send_manifest(wire_fd, has(options, "--changing")));
+     }},
+    {"verify", transfer::tree_use::write_attributes,
+     [](const option_list&) { return exit_code(transfer::apply_manifest(wire_fd)); }},
+    {"inspect", transfer::tree_use::read_attributes, inspect},
+};
+
+int work(const verb& what, int parent, const option_list& options) {
+  auto ready = transfer::die_with(parent).and_then([&] { return transfer::confine(unique_fd{tree_fd}, what.use); });
+  if (ready) ready = transfer::die_with(parent); // a change of identity clears the death signal
+  return ready ? what.run(options) : refuse(ready.error());
 }
 
 /// One direction of bytes between two descriptors.
@@ -124,10 +164,10 @@ int join() {
 
 int main(int argc, char** argv) {
   if (argc < 1 || std::string_view{argv[0]} == transfer::own_path) return join();
-  std::string_view verb = argc > 2 ? argv[1] : "";
-  if (verb != "send" && verb != "receive") return 2;
+  auto* what = std::ranges::find(verbs, std::string_view{argc > 2 ? argv[1] : ""}, &verb::name);
+  if (what == std::end(verbs)) return 2;
   std::vector<std::string> options{argv + 3, argv + argc};
   for (auto& option : options)
     if (!is_option(option)) return refuse({fault::invalid, "Not an option: " + option});
-  return work(verb, std::atoi(argv[2]), options);
+  return work(*what, std::atoi(argv[2]), options);
 }

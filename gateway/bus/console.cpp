@@ -159,7 +159,7 @@ kj::Promise<void> connect_sftp(const call_ptr& c) {
     return root.driver->serve_sftp(root).map(
         [](unique_fd&& socket) { return std::make_shared<unique_fd>(std::move(socket)); });
   };
-  return with_root(c->at, open).then([c](std::shared_ptr<unique_fd>&& socket) {
+  return with_root(c->at, file_access::write, open).then([c](std::shared_ptr<unique_fd>&& socket) {
     using params_type = bus::Instance::SftpParams;
     auto sits = std::make_shared<seat>(c->at, std::vector<std::string>{"0"});
     seat::sinks sinks;

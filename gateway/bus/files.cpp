@@ -19,7 +19,7 @@ void tell(const place& at, std::string_view action, const std::string& path) {
 using found_file = std::shared_ptr<file_info>;
 
 kj::Promise<found_file> look_at(const call_ptr& c, const std::string& path) {
-  return with_root(c->at, [path](const located_root& root) -> outcome<found_file> {
+  return with_root(c->at, file_access::read, [path](const located_root& root) -> outcome<found_file> {
     auto info = root.driver->read_file(root, path);
     if (!info) return tl::unexpected{info.error()};
     return std::make_shared<file_info>(std::move(*info));
@@ -56,7 +56,7 @@ file_write how_to_write(char type, bus::Files::Owner::Reader owner) {
 using open_file = std::shared_ptr<const unique_fd>;
 
 kj::Promise<open_file> make_file(const call_ptr& c, const std::string& path, const file_write& how) {
-  return with_root(c->at, [path, how](const located_root& root) -> outcome<open_file> {
+  return with_root(c->at, file_access::write, [path, how](const located_root& root) -> outcome<open_file> {
     auto file = root.driver->write_file(root, path, how);
     if (!file) return tl::unexpected{file.error()};
     auto held = std::make_shared<std::pair<unique_fd, std::shared_ptr<void>>>(std::move(*file), root.visit);
@@ -118,7 +118,9 @@ kj::Promise<void> remove_file(const call_ptr& c) {
     if (!done) return tl::unexpected{done.error()};
     return true;
   };
-  return with_root(c->at, remove).then([c, path](bool) { tell(c->at, "instance-file-deleted", path); });
+  return with_root(c->at, file_access::write, remove).then([c, path](bool) {
+    tell(c->at, "instance-file-deleted", path);
+  });
 }
 
 } // namespace troupe::on_bus

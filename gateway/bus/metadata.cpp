@@ -11,8 +11,8 @@ using metadata = volume_metadata::metadata;
 
 // `work(volume)` on a thread for what may hang there.
 template <class Work>
-auto with_volume(const call_ptr& c, Work work) {
-  return with_root(c->at, [work](const located_root& root) {
+auto with_volume(const call_ptr& c, file_access access, Work work) {
+  return with_root(c->at, access, [work](const located_root& root) {
     return volume_metadata::open(root.root).and_then([&](volume_metadata&& volume) { return work(volume); });
   });
 }
@@ -44,25 +44,28 @@ std::vector<std::string> fields_in(schema::ImageMetadata::Reader body) {
 } // namespace
 
 kj::Promise<void> view_metadata(const call_ptr& c) {
-  return with_volume(c, [](volume_metadata& volume) { return volume.read(); }).then([c](metadata&& now) {
-    tell(c, "instance-metadata-retrieved");
-    auto results = c->results<bus::Metadata::ViewResults>();
-    now.read([&](auto is) { results.setMetadata(is); });
-    results.setEtag(etag_of(now.bytes()));
-  });
+  return with_volume(c, file_access::read, [](volume_metadata& volume) { return volume.read(); })
+      .then([c](metadata&& now) {
+        tell(c, "instance-metadata-retrieved");
+        auto results = c->results<bus::Metadata::ViewResults>();
+        now.read([&](auto is) { results.setMetadata(is); });
+        results.setEtag(etag_of(now.bytes()));
+      });
 }
 
 kj::Promise<void> update_metadata(const call_ptr& c) {
   auto params = c->params<bus::Metadata::UpdateParams>();
   auto given = params.getGuard().getPatch() ? std::optional{fields_in(params.getBody())} : std::nullopt;
-  return with_volume(c, [body = copy_of<schema::ImageMetadata>(params.getBody()), given,
-                         etag = text(params.getGuard().getEtag())](
-                            volume_metadata& volume) { return done(change_metadata(volume, body, given, etag)); })
+  return with_volume(c, file_access::write,
+                     [body = copy_of<schema::ImageMetadata>(params.getBody()), given,
+                      etag = text(params.getGuard().getEtag())](volume_metadata& volume) {
+                       return done(change_metadata(volume, body, given, etag));
+                     })
       .then([c](bool) { tell(c, "instance-metadata-updated"); });
 }
 
 kj::Promise<void> list_templates(const call_ptr& c) {
-  return with_volume(c, [](volume_metadata& volume) { return volume.templates(); })
+  return with_volume(c, file_access::read, [](volume_metadata& volume) { return volume.templates(); })
       .then([c](std::vector<std::string>&& names) {
         fill(c->results<bus::Metadata::TemplatesResults>().initNames(static_cast<unsigned>(names.size())), names);
       });
@@ -70,7 +73,7 @@ kj::Promise<void> list_templates(const call_ptr& c) {
 
 kj::Promise<void> read_template(const call_ptr& c) {
   auto name = text(c->params<bus::Metadata::ReadTemplateParams>().getName());
-  return with_volume(c, [name](volume_metadata& volume) { return volume.read_template(name); })
+  return with_volume(c, file_access::read, [name](volume_metadata& volume) { return volume.read_template(name); })
       .then([c, name](std::string&& content) {
         tell_of_template(c, "instance-metadata-template-retrieved", name);
         c->results<bus::Metadata::ReadTemplateResults>().setContent(
@@ -81,8 +84,9 @@ kj::Promise<void> read_template(const call_ptr& c) {
 kj::Promise<void> write_template(const call_ptr& c) {
   auto params = c->params<bus::Metadata::WriteTemplateParams>();
   auto bytes = params.getContent().asChars();
-  return with_volume(c, [name = text(params.getName()), content = std::string{bytes.begin(), bytes.size()}](
-                            volume_metadata& volume) { return done(volume.write_template(name, content)); })
+  return with_volume(c, file_access::write,
+                     [name = text(params.getName()), content = std::string{bytes.begin(), bytes.size()}](
+                         volume_metadata& volume) { return done(volume.write_template(name, content)); })
       .then([c, name = text(params.getName())](bool) {
         tell_of_template(c, "instance-metadata-template-created", name);
       });
@@ -90,7 +94,8 @@ kj::Promise<void> write_template(const call_ptr& c) {
 
 kj::Promise<void> delete_template(const call_ptr& c) {
   auto name = text(c->params<bus::Metadata::DeleteTemplateParams>().getName());
-  return with_volume(c, [name](volume_metadata& volume) { return done(volume.remove_template(name)); })
+  return with_volume(c, file_access::write,
+                     [name](volume_metadata& volume) { return done(volume.remove_template(name)); })
       .then([c, name](bool) { tell_of_template(c, "instance-metadata-template-deleted", name); });
 }
 

@@ -37,7 +37,7 @@ kj::Promise<void> send_instance(const call_ptr& c) {
   auto out = std::make_shared<outgoing>(value_of(gather(c->with(), what)));
   return ask<operation_record>(c->at, role::operations, operation_of(c->with(), c->at.head, what))
       .then([c, what, out](operation_record&& record) {
-        tell_secrets<bus::Sending>(c, send(c->at.of->context, c->at.head->who, record, what, std::move(*out)));
+        tell_secrets<bus::Sending>(c, send(c->at.of->context, c->at.head->who, record, what, *out));
         reply_operation(c, record, std::nullopt);
       });
 }

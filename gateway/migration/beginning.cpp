@@ -100,7 +100,8 @@ outcome<outgoing> gather(const services& with, const sending& what) {
   out.project = what.project;
   out.type = spec->read([](auto s) { return s.getType(); });
   out.departs = records.get(table::counters, departure_mark(key)).has_value();
-  out.may_change = what.may_change || runs;
+  out.runs = runs && what.snapshot.empty();
+  out.allow_inconsistent = what.may_change;
   if (what.live && runs && what.snapshot.empty()) {
     if (auto good = spec->read([&](auto is) { return check_live_move(out.type, expand(records, is)); }); !good)
       return tl::unexpected{good.error()};
@@ -151,12 +152,20 @@ outcome<coming> sender_of(schema::CreateInstance::Reader post) {
 }
 
 migration_secrets send(door_context& context, const principal& who, const operation_record& operation,
-                       const sending& what, outgoing out) {
+                       const sending& what, const outgoing& out) {
   auto id = id_of(operation);
   bool live = out.live();
   auto link = std::make_shared<transfer_link>(what.to, live);
   auto secrets = open_streams(context, who, id, link, live, what.to.has_value());
-  context.moves.send(id, link, std::move(out));
+  // A departure to another member holds the pins itself.
+  send_order order{what.project, what.name, what.snapshot.empty(), out.departs && what.to.has_value()};
+  order.gather = [what, live](const services& with) {
+    return gather(with, what).and_then([live](outgoing&& now) -> outcome<outgoing> {
+      if (now.live() == live) return std::move(now);
+      return fail(fault::wrong_state, "The virtual machine has stopped or started in the meantime");
+    });
+  };
+  context.moves.send(id, link, std::move(order));
   return secrets;
 }
 

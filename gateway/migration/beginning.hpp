@@ -34,7 +34,7 @@ outcome<coming> sender_of(schema::CreateInstance::Reader post);
 /// The streams' secrets for who connects to us; none if we connect. Only who asked may have them.
 using migration_secrets = std::map<std::string, std::string>;
 migration_secrets send(door_context& context, const principal& who, const operation_record& operation,
-                       const sending& what, outgoing out);
+                       const sending& what, const outgoing& out);
 /// None either if the operation has its streams already: a repeated request.
 migration_secrets receive(door_context& context, const principal& who, const operation_record& operation,
                           const coming& what);

@@ -20,6 +20,8 @@ namespace {
 
 constexpr size_t index_bytes_max = 16 << 20;
 constexpr uint64_t stream_bytes_max = uint64_t{1} << 44; // the disk is the limit, as with rsync
+// A sender that does not confirm still reports its failure. Older releases of Troupe wait two seconds before they do.
+constexpr std::chrono::seconds objection_time{5};
 
 bool is_machine(const saga_step& step) { return get(step.args, "volume").starts_with("virtual-machines/"); }
 bool is_live(const saga_step& step) { return get(step.args, "live") == "true"; }
@@ -52,6 +54,7 @@ transfer_header answer_to(const transfer_header& offer, const rsync_features& fe
   out.by_disk = machine;
   out.features = features;
   out.refresh = refresh;
+  out.confirmed = offer.confirmed;
   out.index_version = std::min(offer.index_version, index_version_max);
   for (auto& each : wanted) {
     auto name = each.read([](auto s) { return text(s.getName()); });
@@ -84,6 +87,19 @@ outcome<void> receive_list(message_channel& data, size_t streams) {
       return fail(fault::unsupported, "The other server sends subvolumes inside of its instance");
   if (list.size() == streams) return {};
   return fail(fault::invalid, "The other server sends other subvolumes than it has offered");
+}
+
+/// Fails if a sender that does not confirm reports a failure, or leaves, within that time.
+outcome<void> await_objection(message_channel& control, std::chrono::milliseconds within) {
+  auto said = control.receive(within);
+  if (said) return decode_verdict(said->data);
+  return said.error().code == fault::timed_out ? outcome<void>{} : tl::unexpected{said.error()};
+}
+
+/// Success if the sender has sent everything, as far as the protocol tells.
+outcome<void> await_confirmation(message_channel& control, bool confirmed) {
+  if (!confirmed) return await_objection(control, {});
+  return control.receive(silence_max).and_then([](auto&& said) { return decode_verdict(said.data); });
 }
 
 /// A machine's volume: what is beside the disk by rsync, then the disk, unless that arrives while the machine runs.
@@ -131,8 +147,9 @@ private:
 /// The stages one after the other, each a later state of the one before.
 class stages {
 public:
-  stages(message_channel& data, storage_driver& driver, rsync_session session, std::optional<volume_id> base)
-      : data_{data}, driver_{driver}, session_{std::move(session)}, base_{std::move(base)} {}
+  stages(message_channel& data, storage_driver& driver, rsync_session session, std::optional<volume_id> base,
+         bool confirmed)
+      : data_{data}, driver_{driver}, session_{std::move(session)}, base_{std::move(base)}, confirmed_{confirmed} {}
 
   outcome<void> receive(const volume_id& into, std::function<void(uint64_t)> moved) {
     session_.moved = std::move(moved);
@@ -157,9 +174,16 @@ private:
       auto copied = copy_tree("/proc/self/fd/" + std::to_string(from->get()) + "/.", directory);
       if (!copied) return copied;
     }
-    auto tree = open_directory(directory);
-    if (!tree) return tl::unexpected{tree.error()};
-    if (auto came = session_.run(rsync_session::way::receive, std::move(*tree), data_); !came) return came;
+    // Equal size and time do not prove equal content. --checksum needs the sender's cooperation; --ignore-times does
+    // not, but writes every file again. With either, only the blocks that differ are sent.
+    auto session = session_;
+    if (base_) session.options.emplace_back(confirmed_ ? "--checksum" : "--ignore-times");
+    auto came = open_directory(directory).and_then(
+        [&](unique_fd&& tree) { return session.run(rsync_session::way::receive, std::move(tree), data_); });
+    if (came && confirmed_)
+      came = open_directory(directory).and_then(
+          [&](unique_fd&& tree) { return session.apply_manifest(std::move(tree), data_); });
+    if (!came) return came;
     auto settled = settle_received(directory); // LXD's own description of it is not ours
     return settled ? outcome<void>{} : tl::unexpected{settled.error()};
   }
@@ -168,6 +192,7 @@ private:
   storage_driver& driver_;
   rsync_session session_;
   std::optional<volume_id> base_;
+  const bool confirmed_;
 };
 
 outcome<void> limit(storage_driver& driver, const volume_id& volume, const saga_step& step) {
@@ -208,10 +233,12 @@ outcome<received> receive_instance(transfer_link& from, store& db, storage_drive
   if (by_streams)
     if (auto listed = receive_list(from.data(), taken->size() + 1); !listed) return tl::unexpected{listed.error()};
   auto series = by_streams ? driver.streams()->receive(stream_bytes_max, machine) : nullptr;
-  stages by_rsync{from.data(), driver, rsync_session{rsync, features.options(), {}, true},
-                  refresh ? std::optional{volume_named(base)} : std::nullopt};
-  machine_stages by_disk{from.data(), driver, rsync_session{rsync, features.options(), {}, true}, offer->disk_size,
-                         features.sparse_disk};
+  bool confirmed = offer->confirmed;
+  // Only the sender knows whether files may vanish.
+  auto on_vanished = [&] { return confirmed ? outcome<void>{} : await_objection(from.control(), objection_time); };
+  rsync_session session{rsync, features.options(), {}, on_vanished};
+  stages by_rsync{from.data(), driver, session, refresh ? std::optional{volume_named(base)} : std::nullopt, confirmed};
+  machine_stages by_disk{from.data(), driver, session, offer->disk_size, features.sparse_disk};
   auto receive = [&](const volume_id& into, const std::string& part, bool runs = false) {
     auto moved = [&progress, part](uint64_t bytes) { progress(part, bytes); };
     if (machine && !by_streams) return by_disk.receive(into, !runs, moved);
@@ -225,6 +252,7 @@ outcome<received> receive_instance(transfer_link& from, store& db, storage_drive
   auto volume = volume_named(get(step.args, "volume"));
   volume_work at{db, std::string{get(step.args, "pool")}, driver, act.operation};
   auto came = take_name(at, volume, [&](auto& into) { return receive(into, name, live); });
+  if (came) came = await_confirmation(from.control(), confirmed);
   if (!came) return tl::unexpected{came.error()};
   if (!live) // else its disk grows when it begins anew
     if (auto fits = limit(driver, volume, step); !fits) return tl::unexpected{fits.error()};

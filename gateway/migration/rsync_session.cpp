@@ -15,7 +15,7 @@ namespace {
 constexpr size_t read_bytes = 64 << 10;
 constexpr size_t complaint_max = 4096;
 constexpr std::chrono::seconds end_time{30}; // for the other side's end behind that of our rsync
-constexpr int exit_vanished = 24;
+constexpr int exit_vanished = 24, exit_has_attributes = 3;
 
 /// The helper: ends with this object.
 class helper {
@@ -165,28 +165,71 @@ private:
   bool silent_ = false;     // nobody is left who could complain
 };
 
-} // namespace
+struct helper_end {
+  int code = 0;
+  std::string complaint;
+};
 
-outcome<void> rsync_session::run(way which, unique_fd tree, message_channel& over) const {
+/// Runs a verb of the helper, with its wire joined to the channel.
+outcome<helper_end> run_helper(const rsync_session& session, const char* verb, const std::vector<std::string>& options,
+                               unique_fd tree, message_channel& over) {
   int ends[2], said[2];
   if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) return fail_errno(errno, "Cannot start rsync");
   unique_fd ours{ends[0]}, theirs{ends[1]};
   if (pipe2(said, O_CLOEXEC | O_NONBLOCK) != 0) return fail_errno(errno, "Cannot start rsync");
   unique_fd complaints{said[0]}, complains{said[1]};
-  std::vector<std::string> words{program, which == way::send ? "send" : "receive", std::to_string(getpid())};
+  std::vector<std::string> words{session.program, verb, std::to_string(getpid())};
   words.insert(words.end(), options.begin(), options.end());
   helper child;
-  if (auto started = child.start(std::move(words), tree, theirs, complains); !started) return started;
+  if (auto started = child.start(std::move(words), tree, theirs, complains); !started)
+    return tl::unexpected{started.error()};
   for (auto* each : {&theirs, &complains, &tree}) each->reset();
-  joint both{*this, ours.get(), complaints.get(), over};
+  joint both{session, ours.get(), complaints.get(), over};
   auto joined = both.run();
   if (!joined) child.end();
   auto code = child.reap();
-  if (!joined) return joined;
-  if (code == 0 || (code == exit_vanished && vanished_is_fine)) return {};
-  auto line = both.complaint();
-  return fail(fault::backend_failed,
-              "rsync failed with code " + std::to_string(code) + (line.empty() ? "" : ": " + line));
+  if (!joined) return tl::unexpected{joined.error()};
+  return helper_end{code, code == 0 ? "" : both.complaint()};
+}
+
+outcome<void> check_exit(const std::string& what, const helper_end& end) {
+  if (end.code == 0) return {};
+  return fail(fault::backend_failed, what + " failed with code " + std::to_string(end.code) +
+                                         (end.complaint.empty() ? "" : ": " + end.complaint));
+}
+
+} // namespace
+
+outcome<void> rsync_session::run(way which, unique_fd tree, message_channel& over) const {
+  return run_helper(*this, which == way::send ? "send" : "receive", options, std::move(tree), over)
+      .and_then([this](const helper_end& end) {
+        return end.code == exit_vanished && on_vanished ? on_vanished() : check_exit("rsync", end);
+      });
+}
+
+outcome<void> rsync_session::send_manifest(unique_fd tree, bool changing, message_channel& over) const {
+  std::vector<std::string> flags;
+  if (changing) flags.emplace_back("--changing");
+  return run_helper(*this, "describe", flags, std::move(tree), over).and_then([](const helper_end& end) {
+    return check_exit("Listing the sent files", end);
+  });
+}
+
+outcome<void> rsync_session::apply_manifest(unique_fd tree, message_channel& over) const {
+  return run_helper(*this, "verify", {}, std::move(tree), over).and_then([](const helper_end& end) {
+    return check_exit("Verifying the received files", end);
+  });
+}
+
+outcome<bool> rsync_session::needs_manifest(unique_fd tree) const {
+  unique_fd nowhere{::open("/dev/null", O_RDWR | O_CLOEXEC)};
+  if (!nowhere) return fail_errno(errno, "Cannot open /dev/null");
+  helper child;
+  if (auto started = child.start({program, "inspect", std::to_string(getpid())}, tree, nowhere, nowhere); !started)
+    return tl::unexpected{started.error()};
+  auto code = child.reap();
+  if (code == exit_has_attributes) return true;
+  return check_exit("Listing extended attributes", {code, ""}).map([] { return false; });
 }
 
 } // namespace troupe

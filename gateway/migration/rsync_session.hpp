@@ -10,10 +10,17 @@ struct rsync_session {
   std::string program; // troupe-rsync
   std::vector<std::string> options;
   std::function<void(uint64_t bytes)> moved; // now and then, with what it was since the last call
-  bool vanished_is_fine = false;             // files that went while they were read
+  /// Decides whether files that vanished while they were read fail the run. Empty: they do.
+  std::function<outcome<void>()> on_vanished = {};
 
   /// Blocks. `tree`: a directory, or a mount without a place; it is sent, or becomes what is sent. backend_failed.
   outcome<void> run(way which, unique_fd tree, message_channel& over) const;
+  /// Sends the manifest of a tree that `run` has sent (backends/transfer/helper/manifest.hpp).
+  outcome<void> send_manifest(unique_fd tree, bool changing, message_channel& over) const;
+  /// Completes a tree that `run` has received. backend_failed: it differs from the sender's.
+  outcome<void> apply_manifest(unique_fd tree, message_channel& over) const;
+  /// Whether the tree has extended attributes that only a manifest carries.
+  outcome<bool> needs_manifest(unique_fd tree) const;
 };
 
 } // namespace troupe

@@ -34,6 +34,7 @@ transfer_header offer_of(const outgoing& what) {
   if (!what.live() && can_stream(what)) out.streams = what.driver->traits().streams;
   out.by_disk = what.is_machine();
   out.index_version = index_version_max;
+  out.confirmed = true;
   for (auto& [offer, volume] : what.snapshots) {
     out.snapshot_names.push_back(offer.name);
     out.snapshots.push_back(offer);
@@ -79,13 +80,52 @@ outcome<void> send_index(message_channel& data, const outgoing& what) {
   return {};
 }
 
-outcome<void> send_volume(const outgoing& what, const volume_id& volume, const rsync_session& session,
-                          message_channel& data) {
-  auto root = what.driver->use(volume);
-  if (!root) return tl::unexpected{root.error()};
-  auto tree = open_volume_mount(*root);
-  if (!tree) return tl::unexpected{tree.error()};
-  return session.run(rsync_session::way::send, std::move(*tree), data);
+/// Sends the trees of a container one after the other.
+class tree_sender {
+public:
+  tree_sender(const transfer_header& answer, message_channel& data, const send_report& report)
+      : data_{data}, report_{report}, confirmed_{answer.confirmed}, has_base_{answer.refresh} {}
+
+  /// `changing`: a running guest writes to the volume.
+  outcome<void> send(const outcome<root_mount>& volume, rsync_session session, bool changing) {
+    auto tree = [&] { return volume.and_then(open_volume_mount); };
+    if (std::exchange(has_base_, true) && confirmed_) session.options.emplace_back("--checksum"); // as the receiver
+    auto sent = tree().and_then(
+        [&](unique_fd&& opened) { return session.run(rsync_session::way::send, std::move(opened), data_); });
+    if (!sent) return sent;
+    return tree().and_then([&](unique_fd&& opened) {
+      return confirmed_ ? session.send_manifest(std::move(opened), changing, data_)
+                        : report_loss(session, std::move(opened));
+    });
+  }
+
+private:
+  outcome<void> report_loss(const rsync_session& session, unique_fd tree) {
+    if (has_lost_) return {};
+    return session.needs_manifest(std::move(tree)).map([this](bool needs) {
+      has_lost_ = needs;
+      if (needs) report_.attributes_lost();
+    });
+  }
+
+  message_channel& data_;
+  const send_report& report_;
+  const bool confirmed_;
+  bool has_base_; // the receiver fills the next volume with an earlier state first
+  bool has_lost_ = false;
+};
+
+/// A running container is sent from a snapshot where its pool has them, unless that would lack nested subvolumes.
+outcome<void> send_container(const outgoing& what, tree_sender& trees, rsync_session session) {
+  if (!what.runs) return trees.send(what.driver->use(what.volume), std::move(session), false);
+  if (what.driver->traits().snapshots && can_stream(what))
+    return trees.send(what.driver->use_copy(what.volume), std::move(session), false);
+  session.on_vanished = [&what]() -> outcome<void> {
+    if (what.allow_inconsistent) return {};
+    return fail(fault::backend_failed, "Files of the running instance were deleted while it was copied; stop it, copy "
+                                       "a snapshot, or use --allow-inconsistent");
+  };
+  return trees.send(what.driver->use(what.volume), std::move(session), true);
 }
 
 /// What is beside a machine's disk, and the disk unless it follows in another way.
@@ -153,20 +193,23 @@ bool is_wanted(const transfer_header& answer, const std::string& name) {
 }
 
 outcome<void> send_by_rsync(const outgoing& what, const transfer_header& answer, const std::string& rsync,
-                            message_channel& data, const transfer_progress& progress) {
+                            message_channel& data, const send_report& report) {
   auto features = common(answer);
-  rsync_session session{rsync, features.options(), {}, what.may_change};
+  auto& progress = report.progress;
+  rsync_session session{rsync, features.options(), {}};
+  tree_sender trees{answer, data, report};
   for (auto& [offer, volume] : what.snapshots) {
     if (!is_wanted(answer, offer.name)) continue;
     session.moved = [&, name = what.name + "/" + offer.name](uint64_t bytes) { progress(name, bytes); };
     auto sent = what.is_machine()
                     ? send_machine_volume(what.driver->use(volume), session, features.sparse_disk, true, data)
-                    : send_volume(what, volume, session, data);
+                    : trees.send(what.driver->use(volume), session, false);
     if (!sent) return sent;
   }
   session.moved = [&](uint64_t bytes) { progress(what.name, bytes); };
-  if (!what.is_machine()) return send_volume(what, what.volume, session, data);
-  bool as_it_is = what.live() || !what.driver->traits().snapshots; // else it may run
+  if (!what.is_machine()) return send_container(what, trees, session);
+  if (what.live()) session.on_vanished = [] { return outcome<void>{}; }; // its disk and memory follow in another way
+  bool as_it_is = what.live() || !what.driver->traits().snapshots;       // else it may run
   return send_machine_volume(as_it_is ? what.driver->use(what.volume) : what.driver->use_copy(what.volume), session,
                              features.sparse_disk, !what.live(), data);
 }
@@ -198,7 +241,7 @@ outcome<void> await_verdict(transfer_link& to, const outgoing& what) {
 } // namespace
 
 outcome<void> send_instance(transfer_link& to, const outgoing& what, const std::string& rsync, loop& on,
-                            const transfer_progress& progress) {
+                            const send_report& report) {
   auto& control = to.control();
   auto offer = offer_of(what);
   if (what.is_machine()) {
@@ -221,9 +264,12 @@ outcome<void> send_instance(transfer_link& to, const outgoing& what, const std::
     return fail(fault::unsupported, "The other server does not speak rsync");
   if (answer->index_version > 0)
     if (auto sent = send_index(to.data(), what); !sent) return sent;
-  auto sent =
-      by_streams ? send_streams(what, to.data(), progress) : send_by_rsync(what, *answer, rsync, to.data(), progress);
-  if (sent && what.live()) sent = send_running(to, what, on, progress);
+  auto sent = by_streams ? send_streams(what, to.data(), report.progress)
+                         : send_by_rsync(what, *answer, rsync, to.data(), report);
+  if (sent && answer->confirmed && !to.accept())
+    return fail(fault::backend_failed, "The other server has closed the connection");
+  if (sent && what.live()) sent = send_running(to, what, on, report.progress);
+  report.all_read();
   return sent ? await_verdict(to, what) : sent;
 }
 

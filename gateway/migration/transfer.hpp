@@ -23,16 +23,24 @@ struct outgoing {
   instance_driver* runner = nullptr; // of a virtual machine that runs on the way; null: it does not
   volume_id volume;
   std::vector<std::pair<offered_snapshot, volume_id>> snapshots; // oldest first
-  bool may_change = false;                                       // files may go while they are read
+  bool runs = false;                                             // the guest may write to `volume` meanwhile
+  bool allow_inconsistent = false;                               // then files may vanish while they are read
   bool departs = false;                                          // to another member: the records say where it goes on
   bool is_machine() const { return type == schema::InstanceType::VIRTUAL_MACHINE; }
   bool live() const { return runner != nullptr; }
 };
 
+/// What a sender reports while it works.
+struct send_report {
+  transfer_progress progress;
+  std::function<void()> all_read;        // the volumes are not read any more
+  std::function<void()> attributes_lost; // the other server cannot receive the trusted.* attributes that the files have
+};
+
 /// Both block until the transfer is over, as far as the data goes. `rsync`: the helper's path. `on`: what a running
 /// machine's streams are joined on; that stands still when it has been taken, and goes on if it was not.
 outcome<void> send_instance(transfer_link& to, const outgoing& what, const std::string& rsync, loop& on,
-                            const transfer_progress& progress);
+                            const send_report& report);
 
 /// What a target has received.
 struct received {

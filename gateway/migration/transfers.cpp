@@ -1,7 +1,9 @@
 #include "gateway/migration/transfers.hpp"
 
 #include "actors/instances/instance.hpp"
+#include "actors/messaging/warnings.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "actors/operations/saga_pins.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/names.hpp"
 
@@ -16,6 +18,10 @@ namespace {
 constexpr size_t running_max = 8; // each takes a blocking thread for as long as it lasts
 constexpr std::chrono::seconds offer_time{10}, end_time{60};
 constexpr std::chrono::milliseconds tell_every{500};
+// To the source a move is a copy, after which the client deletes the instance. A write in between would be lost, so
+// writes wait this much longer.
+constexpr std::chrono::seconds delete_time{2};
+constexpr warning_kind attributes_lost{"Extended attributes were not migrated", schema::Warning::Severity::MODERATE};
 
 std::string amount(double bytes) {
   static constexpr const char* units[] = {"B", "kB", "MB", "GB", "TB"};
@@ -153,14 +159,45 @@ transfer_progress transfers::report_to(const std::string& operation) const {
   };
 }
 
-outcome<void> transfers::send_now(const std::string& operation, transfer_link& to, const outgoing& what) {
+outcome<pins_ptr> transfers::pin_source(const send_order& order) const {
+  pin_request request{{}, "Migrating instance"};
+  auto key = instance_key(order.project, order.name);
+  bool freezes = !order.is_pinned && order.reads_root && is_at_rest(with_.db.read(), key);
+  if (!order.is_pinned) request.pins.push_back({"instance/" + in_project(order.project, order.name), pin_kind::read});
+  if (freezes) request.pins.push_back({instance_pin(key), pin_kind::freeze});
+  auto pins = take_pins_and_wait(with_, std::move(request));
+  if (!pins || !freezes) return pins;
+  // It may have started while we waited.
+  is_at_rest(with_.db.read(), key) ? with_.containers.end_file_sessions(key) : (*pins)->release(pin_kind::freeze);
+  return pins;
+}
+
+outcome<void> transfers::send_pinned(const std::string& operation, transfer_link& to, const outgoing& what,
+                                     const pins_ptr& pins) {
+  auto warn = [&] {
+    raise_warning(with_, attributes_lost, what.project, "/1.0/instances/" + what.name,
+                  "The target server cannot receive trusted.* attributes, which Docker's overlay storage needs");
+  };
+  send_report report{report_to(operation), [&] { pins->release(pin_kind::read); }, warn};
+  auto sent = send_instance(to, what, rsync_, with_.io, report);
+  if (sent) post(with_.find(role::operations), keep_pins{pins, delete_time});
+  return sent;
+}
+
+outcome<void> transfers::send_now(const std::string& operation, transfer_link& to, const send_order& order) {
   auto mine = place::take(*this);
   if (!mine) return fail(fault::busy, "Too many migrations are running; try again later");
   if (auto there = to.connect(dialer_); !there) return there;
-  auto sent = send_instance(to, what, rsync_, with_.io, report_to(operation));
-  if (sent && !what.live()) return sent;
+  auto pins = pin_source(order);
+  auto what = pins.and_then([&](auto&) { return order.gather(with_); });
+  if (!what) {
+    to.refuse(what.error());
+    return tl::unexpected{what.error()};
+  }
+  auto sent = send_pinned(operation, to, *what, std::exchange(*pins, nullptr));
+  if (sent && !what->live()) return sent;
   if (sent) {
-    auto ended = end_here(what);
+    auto ended = end_here(*what);
     ended ? static_cast<void>(to.accept()) : to.refuse(ended.error()); // it goes on there, or stands still at both ends
     return ended;
   }
@@ -183,14 +220,14 @@ outcome<void> transfers::end_here(const outgoing& what) {
   return tl::unexpected{done.error()};
 }
 
-void transfers::send(const std::string& operation, std::shared_ptr<transfer_link> to, outgoing what) {
+void transfers::send(const std::string& operation, std::shared_ptr<transfer_link> to, send_order order) {
   auto end = [this, operation](const outcome<void>& done) {
     post(with_.find(role::operations), finish_live{operation, done.has_value(), done ? error{} : done.error()});
     forget(operation);
   };
   if (!offer(operation, to)) return end(fail(fault::busy, "The server is stopping"));
   bool taken = with_.blocking.submit(
-      [this, operation, to, what = std::move(what), end, inside = enter()] { end(send_now(operation, *to, what)); });
+      [this, operation, to, order = std::move(order), end, inside = enter()] { end(send_now(operation, *to, order)); });
   if (!taken) end(fail(fault::busy, "The server has too much to do right now; try again"));
 }
 

@@ -1,11 +1,21 @@
 #pragma once
 
+#include "actors/operations/pins.hpp"
 #include "gateway/migration/transfer.hpp"
 
 #include <atomic>
 #include <map>
 
 namespace troupe {
+
+/// What is to be sent. It is pinned only when the other server has connected, so that a request which that server
+/// refuses blocks nothing.
+struct send_order {
+  std::string project, name;
+  bool reads_root = true;                                        // else one snapshot
+  bool is_pinned = false;                                        // by the operation that asks for this one
+  std::function<outcome<outgoing>(const services&)> gather = {}; // called while the pins are held
+};
 
 /// The migrations under way in this daemon, by operation. Thread-safe.
 class transfers {
@@ -17,7 +27,7 @@ public:
   /// The streams that the operation's step will use. False: it has some already (a repeated request).
   bool offer(const std::string& operation, std::shared_ptr<transfer_link> by);
   /// Sends on a blocking thread, and ends the operation.
-  void send(const std::string& operation, std::shared_ptr<transfer_link> to, outgoing what);
+  void send(const std::string& operation, std::shared_ptr<transfer_link> to, send_order order);
   void cancel(const std::string& operation);
   void forget(const std::string& operation); // with its streams
 
@@ -32,7 +42,10 @@ private:
   std::shared_ptr<transfer_link> await_link(const std::string& operation);
   std::shared_ptr<transfer_link> find(const std::string& operation);
   transfer_progress report_to(const std::string& operation) const;
-  outcome<void> send_now(const std::string& operation, transfer_link& to, const outgoing& what);
+  outcome<pins_ptr> pin_source(const send_order& order) const;
+  outcome<void> send_now(const std::string& operation, transfer_link& to, const send_order& order);
+  outcome<void> send_pinned(const std::string& operation, transfer_link& to, const outgoing& what,
+                            const pins_ptr& pins);
   outcome<void> end_here(const outgoing& what);
   void expect(const step_act& act, const std::shared_ptr<transfer_link>& from, std::string machine);
   outcome<void> check_heard(const step_act& act, bool heard) const;

@@ -109,11 +109,16 @@ std::string encode(const transfer_header& header) {
   rsync->set_links_and_acls(header.features.links_and_acls);
   rsync->set_sparse_disk(header.features.sparse_disk);
   out.set_refresh(header.refresh);
+  if (header.confirmed) out.set_confirmed(true);
   out.set_index_version(header.index_version);
   return out.SerializeAsString();
 }
 
 outcome<transfer_header> decode_header(std::string_view bytes) {
+  // A refusal can come in place of a header, and would parse as one. No header has a text as its second field.
+  if (wire::Verdict refusal; refusal.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) &&
+                             !refusal.success() && refusal.has_message())
+    return tl::unexpected{decode_verdict(bytes).error()};
   wire::Header in;
   if (!in.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())))
     return fail(fault::invalid, "The other server's offer does not parse");
@@ -132,6 +137,7 @@ outcome<transfer_header> decode_header(std::string_view bytes) {
   out.snapshot_names.assign(in.snapshot_names().begin(), in.snapshot_names().end());
   for (auto& each : in.snapshots()) out.snapshots.push_back(read_offer(each));
   out.refresh = in.refresh();
+  out.confirmed = in.confirmed();
   out.shifted_ids = in.idmap_size() > 0;
   out.index_version = in.index_version();
   return out;

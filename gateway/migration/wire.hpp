@@ -25,6 +25,7 @@ struct transfer_header {
   std::vector<std::string> snapshot_names;
   std::vector<offered_snapshot> snapshots;
   bool refresh = false;
+  bool confirmed = false;   // the sender confirms what it has sent: see migration.proto
   bool shifted_ids = false; // files have other ids than the container sees
   unsigned index_version = 0;
 };

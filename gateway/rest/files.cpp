@@ -21,11 +21,11 @@ std::string path_of(const rest_request& from) {
 
 using file_work = std::function<void(const located_root&, const std::string& path)>;
 
-void with_path(const rest_request& from, file_work work) {
+void with_path(const rest_request& from, file_access access, file_work work) {
   auto path = path_of(from);
   if (path.empty()) return reply_error(from, {fault::invalid, "The parameter \"path\" is missing"});
   if (path.find('\0') != path.npos) return reply_error(from, {fault::invalid, "The path holds a NUL character"});
-  with_root(from, [work = std::move(work), path](const located_root& root) { work(root, path); });
+  with_root(from, access, [work = std::move(work), path](const located_root& root) { work(root, path); });
 }
 
 std::string go_time(int64_t seconds) {
@@ -158,7 +158,7 @@ void tell(const rest_request& from, std::string_view action, const std::string& 
 } // namespace
 
 void get_file(const rest_request& from) {
-  with_path(from, [from](const located_root& root, const std::string& path) {
+  with_path(from, file_access::read, [from](const located_root& root, const std::string& path) {
     auto info = root.driver->read_file(root, path);
     if (!info) return reply_error(from, info.error());
     if (from.http->method == "GET") tell(from, "instance-file-retrieved", path);
@@ -170,7 +170,7 @@ void post_file(const rest_request& from) {
   auto how = write_of(from);
   if (!how) return reply_error(from, how.error());
   if (how->type == 'l') how->target = read_spool(from);
-  with_path(from, [from, how = *how](const located_root& root, const std::string& path) {
+  with_path(from, file_access::write, [from, how = *how](const located_root& root, const std::string& path) {
     auto file = root.driver->write_file(root, path, how);
     if (!file) return reply_error(from, file.error());
     if (how.type == 'f' && from.http->spool_size > 0)
@@ -183,7 +183,7 @@ void post_file(const rest_request& from) {
 }
 
 void delete_file(const rest_request& from) {
-  with_path(from, [from](const located_root& root, const std::string& path) {
+  with_path(from, file_access::write, [from](const located_root& root, const std::string& path) {
     if (auto done = root.driver->remove_file(root, path); !done) return reply_error(from, done.error());
     tell(from, "instance-file-deleted", path);
     reply_sync(from, "{}");
@@ -197,7 +197,7 @@ void get_sftp(const rest_request& from) {
     return reply_error(from, {fault::unsupported, "SFTP is for clients with a certificate"});
   if (from.http->header("Upgrade") != "sftp")
     return reply_error(from, {fault::invalid, "This address is for SFTP: the header \"Upgrade: sftp\" is missing"});
-  with_root(from, [from](const located_root& root) {
+  with_root(from, file_access::write, [from](const located_root& root) {
     auto socket = root.driver->serve_sftp(root);
     if (!socket) return reply_error(from, socket.error());
     from.answer.hand_over("sftp", std::move(*socket));

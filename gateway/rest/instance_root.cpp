@@ -5,16 +5,22 @@
 
 namespace troupe {
 
-void with_root(const rest_request& from, std::function<void(const located_root&)> work) {
+void with_root(const rest_request& from, file_access access, std::function<void(const located_root&)> work) {
   ask<file_root_ptr>(
       from, role::instances,
       [from, work = std::move(work)](const outcome<file_root_ptr>& root) {
-        if (!root) return reply_error(from, root.error());
+        if (!root) { // a write that has waited for a move finds the instance's actor gone
+          bool exists = from.with()
+                            .db.read()
+                            .get(table::instances, in_project(from.head->project, from.parameter(0)))
+                            .has_value();
+          return reply_error(from, exists ? root.error() : error{fault::not_found, "Instance not found"});
+        }
         bool taken = from.with().blocking.submit(
             keyed_work{instance_key(from.head->project, from.parameter(0)), [root = *root, work] { work(*root); }});
         if (!taken) reply_error(from, {fault::busy, "The instance has too much to do right now; try again"});
       },
-      letter_to_instance{to_instance{from.head->project, from.parameter(0)}, locate_root{from.head}});
+      letter_to_instance{to_instance{from.head->project, from.parameter(0)}, root_request(from.head, access)});
 }
 
 } // namespace troupe

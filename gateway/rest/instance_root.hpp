@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/instances/instance.hpp"
+#include "actors/instances/instance_files.hpp"
 #include "gateway/rest/request.hpp"
 
 #include <functional>
@@ -9,6 +9,6 @@ namespace troupe {
 
 /// Where the files of the request's instance are right now, then `work` on a blocking thread; else the error is the
 /// answer.
-void with_root(const rest_request& from, std::function<void(const located_root& root)> work);
+void with_root(const rest_request& from, file_access access, std::function<void(const located_root& root)> work);
 
 } // namespace troupe

@@ -9,8 +9,8 @@ namespace troupe {
 namespace {
 
 // What was opened is worked on in the same call: the answer's error is whatever fails first.
-void with_volume(const rest_request& from, std::function<outcome<void>(volume_metadata&)> work) {
-  with_root(from, [from, work = std::move(work)](const located_root& root) {
+void with_volume(const rest_request& from, file_access access, std::function<outcome<void>(volume_metadata&)> work) {
+  with_root(from, access, [from, work = std::move(work)](const located_root& root) {
     auto done = volume_metadata::open(root.root).and_then([&](volume_metadata&& volume) { return work(volume); });
     if (!done) reply_error(from, done.error());
   });
@@ -23,12 +23,13 @@ void tell(const rest_request& from, std::string_view action, const std::string& 
 void edit_metadata(const rest_request& from, std::optional<std::vector<std::string>> given) {
   auto wanted = body_of<schema::ImageMetadata>(from);
   if (!wanted) return reply_error(from, wanted.error());
-  with_volume(from, [from, wanted = *wanted, given = std::move(given)](volume_metadata& volume) -> outcome<void> {
-    if (auto done = change_metadata(volume, wanted, given, from.etag()); !done) return done;
-    tell(from, "instance-metadata-updated", "/metadata");
-    reply_sync(from, "{}");
-    return {};
-  });
+  with_volume(from, file_access::write,
+              [from, wanted = *wanted, given = std::move(given)](volume_metadata& volume) -> outcome<void> {
+                if (auto done = change_metadata(volume, wanted, given, from.etag()); !done) return done;
+                tell(from, "instance-metadata-updated", "/metadata");
+                reply_sync(from, "{}");
+                return {};
+              });
 }
 
 std::string template_name(const rest_request& from) { return std::string{from.http->parameter("path")}; }
@@ -43,7 +44,7 @@ void send_template(const rest_request& from, std::string content) {
 } // namespace
 
 void get_metadata(const rest_request& from) {
-  with_volume(from, [from](volume_metadata& volume) -> outcome<void> {
+  with_volume(from, file_access::read, [from](volume_metadata& volume) -> outcome<void> {
     auto now = volume.read();
     if (!now) return tl::unexpected{now.error()};
     tell(from, "instance-metadata-retrieved", "/metadata");
@@ -61,7 +62,7 @@ void patch_metadata(const rest_request& from) {
 }
 
 void get_templates(const rest_request& from) {
-  with_volume(from, [from, name = template_name(from)](volume_metadata& volume) -> outcome<void> {
+  with_volume(from, file_access::read, [from, name = template_name(from)](volume_metadata& volume) -> outcome<void> {
     if (!name.empty()) {
       auto content = volume.read_template(name);
       if (!content) return tl::unexpected{content.error()};
@@ -78,7 +79,7 @@ void get_templates(const rest_request& from) {
 }
 
 void post_template(const rest_request& from) {
-  with_volume(from, [from, name = template_name(from)](volume_metadata& volume) -> outcome<void> {
+  with_volume(from, file_access::write, [from, name = template_name(from)](volume_metadata& volume) -> outcome<void> {
     if (auto done = volume.write_template(name, from.http->body); !done) return done;
     tell(from, "instance-metadata-template-created", "/metadata/templates", {{"path", name}});
     reply_sync(from, "{}");
@@ -87,7 +88,7 @@ void post_template(const rest_request& from) {
 }
 
 void delete_template(const rest_request& from) {
-  with_volume(from, [from, name = template_name(from)](volume_metadata& volume) -> outcome<void> {
+  with_volume(from, file_access::write, [from, name = template_name(from)](volume_metadata& volume) -> outcome<void> {
     if (auto done = volume.remove_template(name); !done) return done;
     tell(from, "instance-metadata-template-deleted", "/metadata/templates", {{"path", name}});
     reply_sync(from, "{}");

@@ -18,7 +18,7 @@ void send(const rest_request& from, const outcome<sending>& what) {
   auto begun = [from, what = *what,
                 out = std::make_shared<outgoing>(std::move(*out))](const outcome<operation_record>& record) {
     if (!record) return reply_error(from, record.error());
-    reply_operation(from, *record, shown(send(from.context, from.head->who, *record, what, std::move(*out))));
+    reply_operation(from, *record, shown(send(from.context, from.head->who, *record, what, *out)));
   };
   ask<operation_record>(from, role::operations, begun, operation_of(from.with(), from.head, *what));
 }

@@ -187,12 +187,14 @@ outcome<void> die_with(pid_t parent) {
   return {};
 }
 
-outcome<void> confine(unique_fd tree, bool writable) {
+outcome<void> confine(unique_fd tree, tree_use how) {
   umask(0);
+  bool writable = how == tree_use::write || how == tree_use::write_attributes;
   if (auto done = enter_root(tree, writable); !done) return done;
   tree.reset(); // a way back into the host's tree
   if (auto done = limit(); !done) return done;
-  if (!writable) return drop_rights({CAP_DAC_READ_SEARCH});
+  if (how == tree_use::read) return drop_rights({CAP_DAC_READ_SEARCH});
+  if (how != tree_use::write) return drop_rights({CAP_DAC_READ_SEARCH, CAP_SYS_ADMIN});
   return drop_rights({CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER, CAP_FSETID, CAP_SETFCAP, CAP_MKNOD});
 }
 

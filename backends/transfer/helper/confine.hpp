@@ -10,13 +10,17 @@ namespace troupe::transfer {
 /// Dies with `parent`, also if it is gone already.
 outcome<void> die_with(pid_t parent);
 
+/// What a process may do with its tree. The last two are for our own code only, never for rsync: they keep
+/// CAP_SYS_ADMIN, which trusted.* attributes need.
+enum class tree_use : uint8_t { read, write, read_attributes, write_attributes };
+
 /// Leaves nothing but a tree of a container and what rsync itself needs: in own mount, network, IPC and UTS namespaces
 /// the root is a read-only tmpfs with /usr (and /lib...) of the host, read-only as well, and the tree is the working
 /// directory. No id of another process, no capability but those to set owners, modes, nodes and file capabilities
-/// (`writable`), or those to read everything. Programs executed behind it keep this.
+/// (to write), or those to read everything. Programs executed behind it keep this.
 ///
 /// `tree`: a directory of a volume, or a mount that has no place yet. Nothing hostile may be read before.
-outcome<void> confine(unique_fd tree, bool writable);
+outcome<void> confine(unique_fd tree, tree_use how);
 
 /// Where this program is found in there.
 constexpr const char* own_path = "/join";

@@ -1,0 +1,171 @@
+#include "actors/operations/saga_pins.hpp"
+
+#include "actors/operations/operation_record.hpp"
+#include "actors/records/instance_records.hpp"
+#include "actors/records/names.hpp"
+#include "backends/storage/storage_driver.hpp"
+
+#include <algorithm>
+#include <caf/event_based_actor.hpp>
+#include <set>
+
+namespace troupe {
+namespace {
+
+constexpr size_t saga_end = SIZE_MAX;
+// A saga that waits holds up the other changes of its instance. This is enough for a clone, or a transfer that ends.
+constexpr std::chrono::seconds removal_patience{3};
+
+/// Steps that delete, replace or rename volumes, and the argument that lists these.
+constexpr std::pair<std::string_view, std::string_view> removing_steps[] = {
+    {"volume.destroy", "volume"},   {"volume.replace", "volume"},   {"volume.rename", "from"},
+    {"instance.depart", "volumes"}, {"instance.settle", "volumes"},
+};
+constexpr std::string_view creating_steps[] = {"volume.clone", "volume.copy", "volume.create", "volume.import"};
+
+/// The key of the instance that this pin stands for; empty for other pins.
+std::string pinned_instance(const std::string& pin) {
+  auto prefix = instance_pin("");
+  return pin.starts_with(prefix) ? pin.substr(prefix.size()) : std::string{};
+}
+
+/// Collects the pins of a saga's steps, in their order.
+class pin_collector {
+public:
+  pin_collector(const services& with, std::string entity) : with_{with}, entity_{std::move(entity)} {}
+
+  void add(const saga_step& step, size_t number, size_t commit) {
+    if (step.kind == "volume.copy") add_source(step, number);
+    if (step.kind == "backup.pack" || step.kind == "volume.pack") add(entity_, pin_kind::read, commit);
+    if (step.kind == "instance.boot") add(instance_of(step), pin_kind::write, saga_end);
+    if (step.kind == "volume.replace")
+      add(volume_pin(get(step.args, "pool"), get(step.args, "volume")), pin_kind::write, saga_end);
+    for (auto [kind, argument] : removing_steps)
+      if (step.kind == kind)
+        for (auto& volume : words_of(get(step.args, argument))) add_removal(volume_pin(get(step.args, "pool"), volume));
+    if (std::ranges::find(creating_steps, step.kind) != std::end(creating_steps))
+      created_.insert(volume_pin(get(step.args, "pool"), get(step.args, "volume")));
+  }
+
+  pin_request request(std::string purpose) const {
+    pin_request out{{}, std::move(purpose)};
+    for (auto& [which, last_step] : pins_) out.pins.push_back({which.first, which.second, last_step});
+    // A backup adds a record that the plan of a waiting deletion or rename would not know.
+    out.refuses_removals = has(entity_, pin_kind::read);
+    if (has(entity_, pin_kind::remove)) out.patience = removal_patience;
+    return out;
+  }
+
+  /// The keys of the instances that are copied file by file, not in one instant.
+  const std::vector<std::string>& copied_slowly() const { return copied_slowly_; }
+
+private:
+  static std::string instance_of(const saga_step& step) {
+    return instance_pin(instance_key(get(step.args, "project"), get(step.args, "name")));
+  }
+
+  bool has(const std::string& key, pin_kind kind) const { return pins_.contains({key, kind}); }
+
+  void add(const std::string& key, pin_kind kind, size_t last_step) {
+    auto& until = pins_[{key, kind}];
+    until = std::max(until, last_step);
+  }
+
+  void add_source(const saga_step& copy, size_t number) {
+    auto to_pool = get(copy.args, "pool"), pool = get(copy.args, "from_pool", to_pool);
+    auto source = volume_pin(pool, get(copy.args, "from"));
+    if (created_.contains(source)) return;
+    add(source, pin_kind::read, number);
+    auto instance = pinned_instance(source);
+    if (instance.empty() || !is_at_rest(with_.db.read(), instance)) return;
+    add(source, pin_kind::freeze, number);
+    auto driver = with_.pools->find(pool);
+    if (pool != to_pool || !driver || !driver->traits().snapshots) copied_slowly_.push_back(std::move(instance));
+  }
+
+  void add_removal(const std::string& volume) {
+    if (created_.contains(volume)) return;
+    add(volume, pin_kind::remove, saga_end);
+    add(entity_, pin_kind::remove, saga_end);
+    if (has(volume, pin_kind::read)) add(volume, pin_kind::freeze, saga_end); // a move: later writes would be lost
+  }
+
+  const services& with_;
+  const std::string entity_;
+  std::map<std::pair<std::string, pin_kind>, size_t> pins_; // with the last step that needs each
+  std::set<std::string> created_;                           // by the saga itself: no other one knows these volumes
+  std::vector<std::string> copied_slowly_;
+};
+
+/// The scheduler tries again later, and must not hold up the instance's other changes meanwhile.
+bool is_expiry(const saga& what) {
+  return what.head->who.protocol == "internal" &&
+         (what.kind.ends_with("snapshot.delete") || what.kind == "snapshot.prune");
+}
+
+/// A start may have ended while the saga waited. A running instance is copied as it is.
+void thaw_running(const snapshot& records, held_pins& pins) {
+  pins.release_if([&](const pin& each) {
+    auto instance = each.kind == pin_kind::freeze ? pinned_instance(each.key) : std::string{};
+    return !instance.empty() && !is_at_rest(records, instance);
+  });
+}
+
+} // namespace
+
+bool is_at_rest(const snapshot& records, std::string_view key) {
+  auto id = id_of_key(records, key);
+  auto status = id.empty() ? std::nullopt : load<schema::InstanceStatus>(records, table::statuses, id);
+  if (!status) return true;
+  auto now = status->read([](auto s) { return s.getState(); });
+  return now == schema::InstanceStatus::State::STOPPED || now == schema::InstanceStatus::State::ERROR;
+}
+
+void saga_pins::take(caf::event_based_actor* self, services& with, const saga& what,
+                     std::function<void(outcome<void>)> then) {
+  pin_collector found{with, what.entity};
+  auto commit = what.before.size();
+  for (size_t i = 0; i < commit; ++i) found.add(what.before[i], i, commit);
+  for (size_t i = 0; i < what.after.size(); ++i) found.add(what.after[i], commit + 1 + i, commit);
+  auto request = found.request(what.description);
+  if (request.pins.empty()) return then({});
+  if (is_expiry(what)) request.patience = {};
+  // SFTP sessions hold no pin, because they last for as long as a client keeps a mount. A snapshot leaves them open.
+  auto sessions = what.kind == "snapshot.create" ? std::vector<std::string>{} : found.copied_slowly();
+  auto granted = [this, self, &with, sessions, then = std::move(then)](const outcome<pins_ptr>& pins) mutable {
+    if (!pins) return then(tl::unexpected{pins.error()});
+    keep(self, *pins);
+    auto records = with.db.read();
+    thaw_running(records, *held_);
+    std::erase_if(sessions, [&](auto& key) { return !is_at_rest(records, key); });
+    if (sessions.empty()) return then({});
+    auto end_sessions = [&driver = with.containers, sessions]() -> outcome<void> {
+      for (auto& key : sessions) driver.end_file_sessions(key);
+      return {};
+    };
+    on_blocking_thread(self, with, end_sessions, then);
+  };
+  take_pins(self, with, std::move(request), std::move(granted));
+}
+
+void saga_pins::force(caf::event_based_actor* self, const services& with, const operation_record& record) {
+  pin_collector found{with, record.read([](auto operation) { return text(operation.getEntity()); })};
+  for (auto& step : steps_of(record, true)) found.add(step, saga_end, saga_end);
+  keep(self, force_pins(with, found.request("Completing an interrupted operation")));
+}
+
+// Messages on their way may keep the saga's state alive after its actor has failed.
+void saga_pins::keep(caf::event_based_actor* self, pins_ptr pins) {
+  self->attach_functor([pins] { pins->release(); });
+  held_ = std::move(pins);
+}
+
+void saga_pins::reach(size_t step) {
+  if (held_) held_->release_if([step](const pin& each) { return each.last_step < step; });
+}
+
+void saga_pins::release() {
+  if (held_) held_->release();
+}
+
+} // namespace troupe

@@ -1,0 +1,25 @@
+#pragma once
+
+#include "messages/error.hpp"
+
+namespace troupe::transfer {
+
+// The manifest of a tree follows the tree's run of rsync. It carries the trusted.* attributes, which rsync could only
+// read and write with CAP_SYS_ADMIN, and a digest of the name, type, mode, owner, size and link target of every entry.
+// All functions work on the working directory, and expect the confinement of confine.hpp.
+
+/// Sends the manifest, and waits until the receiver has closed its side. `changing`: a running guest writes to the
+/// tree, so the manifest has no digest and its paths may be missing at the receiver.
+outcome<void> send_manifest(int wire, bool changing);
+
+/// Replaces the tree's trusted.* attributes by those of the manifest. Fails if the tree differs from the sender's.
+outcome<void> apply_manifest(int wire);
+
+/// The number of trusted.* attributes that a manifest of the tree would carry.
+outcome<size_t> count_trusted_attributes();
+
+/// Leaves one name of each file that has several. rsync creates the hard links that the sender has, but never splits
+/// those that the receiver has in excess.
+outcome<void> remove_extra_links();
+
+} // namespace troupe::transfer

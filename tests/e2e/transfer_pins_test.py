@@ -1,0 +1,266 @@
+"""While a transfer reads an instance or a volume, nothing deletes, replaces or writes it; and the target commits only what the source has confirmed."""
+
+import concurrent.futures
+import contextlib
+import os
+import pathlib
+import signal
+import socket
+import threading
+import time
+import unittest
+
+from foreign_source import RSYNC_OPTIONS, ForeignSource, Header, start_rsync
+from identities import Identity, free_port
+from migration_cases import Pulls
+from pair_e2e import Pair
+from stream import Stream
+from troupe_e2e import eventually
+from volume_tree import add_small_image, differences, root_of, tree_of
+
+IN_USE = "in use by another operation"
+PAST = {"expires_at": "2020-01-01T00:00:00Z"}
+
+
+def packers_of(daemon):
+    found = []
+    for thread in pathlib.Path(f"/proc/{daemon.process.pid}/task").iterdir():
+        with contextlib.suppress(OSError):
+            found += [int(pid) for pid in (thread / "children").read_text().split() if pathlib.Path(f"/proc/{pid}/comm").read_text() == "troupe-pack\n"]
+    return found
+
+
+class ConfirmingSource(ForeignSource):
+    """Sends a tree and the manifest of `described`; then `last_word` on the control stream, or it leaves without one."""
+
+    def __init__(self, identity, tree, described, last_word):
+        self.described, self.last_word, self.sent = described, last_word, threading.Event()
+        super().__init__(identity, offer=Header.make() + (Header.int(1001, 1) if described else b""), tree=tree)
+
+    def control(self, stream):
+        self.send(stream, self.offer)
+        self.receive(stream)
+        if self.described:
+            self.sent.wait(60)
+        if self.last_word is None:
+            return stream.close()
+        self.send(stream, self.last_word)
+        while self.receive(stream):
+            pass
+
+    def files(self, stream):
+        try:
+            self.run_part(stream, "send", self.tree, RSYNC_OPTIONS)
+            if self.described:
+                self.run_part(stream, "describe", self.described, [])
+        finally:
+            self.sent.set()
+        while self.receive(stream):
+            pass
+
+    def run_part(self, stream, verb, tree, options):
+        process, wire = start_rsync(verb, tree, options)
+
+        def outwards():
+            with contextlib.suppress(OSError):
+                while data := wire.recv(1 << 15):
+                    self.send(stream, data)
+                self.send(stream, b"", 1)
+        sending = threading.Thread(target=outwards)
+        sending.start()
+        try:
+            while (frame := self.receive(stream))[0] not in (1, 8):
+                if frame[0] == 2:
+                    wire.sendall(frame[1])
+        finally:
+            wire.shutdown(socket.SHUT_WR)
+            sending.join()
+            wire.close()
+            process.wait()
+
+
+class Pins(Pulls, Pair):
+    drivers = ("btrfs", "dir")
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        for daemon in cls.daemons:
+            add_small_image(daemon)
+
+    def small(self, word, daemon=None, snapshots=("one",)):
+        daemon, name = daemon or self.near, self.name(word)
+        daemon.lxc("init", "small", name)
+        for snapshot in snapshots:
+            self.assertEqual(daemon.outcome("POST", f"/1.0/instances/{name}/snapshots", {"name": snapshot}), (200, ""))
+        return name
+
+    @contextlib.contextmanager
+    def migrating(self, name):
+        """A target has connected to the source, and takes its time."""
+        reply = self.near.request("POST", f"/1.0/instances/{name}", {"migration": True})[1]
+        streams = [Stream(self.near, reply["operation"], reply["metadata"]["metadata"][which]) for which in ("control", "fs")]
+        try:
+            self.assertEqual(streams[0].frame()[0], 2, "the offer")
+            yield
+        finally:
+            for each in streams:
+                each.close()
+            self.near.get(reply["operation"] + "/wait")
+
+    @contextlib.contextmanager
+    def packing(self, daemon, url):
+        """A backup has begun to pack, and stands still. It must succeed afterwards."""
+        status, begun = daemon.request("POST", f"{url}/backups", {"name": "b", "compression_algorithm": "xz-9"})
+        self.assertEqual(status, 202, begun)
+        packer = eventually(lambda: packers_of(daemon), "the packer")[0]
+        os.kill(packer, signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            os.kill(packer, signal.SIGCONT)
+        self.assertEqual(daemon.get(begun["operation"] + "/wait")["err"], "")
+
+    def assert_refused(self, daemon, requests):
+        with concurrent.futures.ThreadPoolExecutor(len(requests)) as together:
+            for request, (status, error) in zip(requests, together.map(lambda each: daemon.outcome(*each), requests)):
+                self.assertEqual((status, IN_USE in error), (409, True), f"{request[:2]}: {error}")
+
+    def test_a_migration_refuses_every_change_of_its_source(self):
+        names = [self.small(f"pinned{number}") for number in range(4)]  # the changes of one instance would wait one after the other
+        a, b, c, d = (f"/1.0/instances/{name}" for name in names)
+        before = [tree_of(self.near, name) for name in names]
+        with contextlib.ExitStack() as all_of_them:
+            for name in names:
+                all_of_them.enter_context(self.migrating(name))
+            self.assert_refused(self.near, [
+                ("POST", f"{a}/files?path=/root/new", b"x"), ("DELETE", f"{a}/files?path=/etc/a"), ("GET", f"{a}/sftp", None, {"Upgrade": "sftp", "Connection": "Upgrade"}),
+                ("PATCH", f"{a}/metadata", {"properties": {"a": "b"}}), ("POST", f"{a}/metadata/templates?path=t.tpl", b"x"), ("PUT", f"{a}/state", {"action": "start"}),
+                ("DELETE", b), ("DELETE", f"{b}/snapshots/one"), ("PUT", c, {"restore": "one"}), ("POST", c, {"name": self.name("other")}),
+                ("POST", f"{d}/rebuild", {"source": {"type": "none"}}),
+                ("POST", "/1.0/instances", {"name": names[3], "source": {"type": "copy", "source": names[0], "refresh": True}})])
+            self.assertEqual(self.near.request("GET", f"{a}/files?path=/etc/a"), (200, b"of the image"), "reading is allowed")
+            self.assertEqual(self.near.outcome("POST", f"{a}/snapshots", {"name": "two"}), (200, ""), "and so is another transfer")
+        self.assertEqual([tree_of(self.near, name) for name in names], before)
+        self.assertEqual(self.near.outcome("POST", f"{a}/files?path=/root/new", b"x"), (200, ""))
+        self.assertEqual(self.near.outcome("DELETE", b), (200, ""))
+
+    def test_a_write_waits_for_a_short_transfer(self):
+        name = self.small("waits")
+        with concurrent.futures.ThreadPoolExecutor(1) as beside:
+            with self.migrating(name):
+                pushed = beside.submit(self.near.outcome, "POST", f"/1.0/instances/{name}/files?path=/root/new", b"x")
+                self.assertFalse(concurrent.futures.wait([pushed], 0.5).done)
+            self.assertEqual(pushed.result(), (200, ""))
+
+    def test_a_target_that_never_connects_blocks_nothing(self):
+        name = self.small("alone")
+        self.assertEqual(self.near.request("POST", f"/1.0/instances/{name}", {"migration": True})[0], 202)
+        self.assertEqual(self.near.outcome("DELETE", f"/1.0/instances/{name}"), (200, ""))
+
+    def test_a_migration_ends_sftp_sessions(self):
+        name = self.small("sftp")
+        with socket.socket(socket.AF_UNIX) as session:
+            session.settimeout(60)
+            session.connect(str(self.near.dir / "unix.socket"))
+            session.sendall(f"GET /1.0/instances/{name}/sftp HTTP/1.1\r\nHost: x\r\nUpgrade: sftp\r\nConnection: Upgrade\r\n\r\n".encode())
+            self.assertIn(b" 101 ", session.recv(4096))
+            with self.migrating(name):
+                self.assertEqual(session.recv(4096), b"")
+
+    def test_an_ephemeral_instance_is_deleted_after_the_transfer(self):
+        name = self.name("ephemeral")
+        self.near.lxc("launch", "busybox", name, "--ephemeral")
+        with self.migrating(name):
+            self.assertEqual(self.near.outcome("POST", f"/1.0/instances/{name}/files?path=/root/new", b"x"), (200, ""), "a running instance can be written")
+            self.near.turn("stop", name, force=True)
+            self.assert_refused(self.near, [("DELETE", f"/1.0/instances/{name}")])
+        eventually(lambda: not self.is_there(name, self.near), "its deletion")
+
+    def test_a_backup_keeps_its_snapshots_and_an_expiry_comes_later(self):
+        name = self.small("packed", self.far, snapshots=())
+        url = f"/1.0/instances/{name}"
+        self.far.outcome("POST", f"{url}/files?path=/root/noise", os.urandom(4 << 20))
+        self.far.lxc("snapshot", name, "one")
+        with self.packing(self.far, url):
+            self.assert_refused(self.far, [("DELETE", f"{url}/snapshots/one"), ("DELETE", url), ("PUT", url, {"restore": "one"})])
+            self.assertEqual(self.far.outcome("POST", f"{url}/files?path=/root/later", b"x"), (200, ""), "a copy of the instance is packed")
+            self.assertEqual(self.far.outcome("PUT", f"{url}/snapshots/one", PAST), (200, ""))
+            eventually(lambda: f"Snapshots and backups of default/{name}" in self.far.log_tail(), "the refusal of the expiry")
+            self.assertEqual(self.snapshots(name), ["one"])
+        eventually(lambda: self.snapshots(name) == [], "the expiry")
+
+    def test_a_backup_of_a_volume_keeps_its_snapshots(self):
+        name = self.far.name("volume")
+        url = f"/1.0/storage-pools/default/volumes/custom/{name}"
+        self.far.lxc("storage", "volume", "create", "default", name)
+        (self.far.dir / f"storage-pools/default/custom/default_{name}/noise").write_bytes(os.urandom(4 << 20))
+        self.far.lxc("storage", "volume", "snapshot", "default", name, "one")
+        with self.packing(self.far, url):
+            self.assert_refused(self.far, [("DELETE", f"{url}/snapshots/one"), ("DELETE", url), ("PUT", url, {"restore": "one"}), ("POST", url, {"name": "other"})])
+        self.assertEqual(self.far.outcome("DELETE", url), (200, ""))
+
+    def test_a_move_brings_every_acknowledged_write(self):
+        self.near.lxc("storage", "create", "other", "dir")
+        for to, daemon in ((("--storage", "other"), self.near), ((), self.far)):
+            name, target, count = self.small(f"moved{len(to)}"), self.name(f"arrived{len(to)}"), 0
+            append = lambda: self.near.outcome("POST", f"/1.0/instances/{name}/files?path=/root/log", b"x" * 50_000, {"X-LXD-write": "append"})[0] == 200
+            count += append()
+            moving = self.client.popen("move", f"near:{name}", f"{'near' if to else 'far'}:{target}", *to)
+            while moving.poll() is None:
+                count += append()
+                time.sleep(0.005)
+            self.assertEqual(moving.returncode, 0, moving.communicate()[0])
+            self.assertEqual(len(self.read(target, "root/log", daemon)), count * 50_000, to)
+
+    def test_content_and_attributes_arrive_whatever_size_and_time_say(self):
+        name = self.small("same", self.far, snapshots=())
+        with root_of(self.far, name, writable=True) as root:
+            os.link(root / "etc/a", root / "etc/linked")
+            (root / "root/layer").mkdir()
+            os.setxattr(root / "root", "trusted.gone", b"later")
+        self.far.lxc("snapshot", name, "one")
+        self.lxc("copy", f"far:{name}", f"near:{name}")
+        with root_of(self.far, name, writable=True) as root:
+            (root / "etc/linked").unlink()
+            (root / "etc/linked").write_bytes(b"of the image")
+            (root / "etc/b").rename(root / "etc/c")
+            (root / "etc/b").write_bytes(b"of the IMAGE")
+            os.utime(root / "etc/b", (0, 0))
+            os.removexattr(root / "root", "trusted.gone")
+            os.setxattr(root / "root/layer", "trusted.note", b"y")
+        self.lxc("copy", f"far:{name}", f"near:{name}", "--refresh")
+        self.assertEqual(differences(tree_of(self.near, name), tree_of(self.far, name)), [])
+
+    def test_overlay_marks_of_a_guest_travel_and_our_own_do_not(self):
+        name, restored = self.small("marks"), self.name("restored")
+        with root_of(self.near, name) as root:
+            os.setxattr(root / "root", "trusted.overlay.opaque", b"y")
+            os.setxattr(root / "root", "trusted.troupe.maker", b"somebody")
+        self.copy(name)
+        arrived = [tree_of(self.far, name)]
+        for options in ((), ("--optimized-storage",)):
+            self.near.lxc("export", name, self.folder / "marks.tar.gz", *options)
+            self.near.lxc("import", self.folder / "marks.tar.gz", restored)
+            arrived.append(tree_of(self.near, restored))
+            self.near.delete(restored)
+        self.assertEqual([tree["root"]["attributes"] for tree in arrived], [{"trusted.overlay.opaque": b"y"}] * 3)
+
+    def test_the_target_commits_only_what_the_source_confirms(self):
+        tree, other = self.folder / "sent", self.folder / "described"
+        for each, text in ((tree, ""), (other, "third")):
+            (each / "rootfs").mkdir(parents=True)
+            (each / "rootfs" / "file").write_text(text)
+        success, failure = Header.int(1, 1), Header.int(1, 0) + Header.text(2, "its disk broke")
+        before, name = self.volumes(self.far), self.name("confirmed")
+        pull = lambda *how: self.pull(self.enterContext(contextlib.closing(ConfirmingSource(Identity(self.folder, f"server{free_port()}"), tree, *how))), name)
+        for described, last_word, words in ((tree, failure, "its disk broke"), (tree, None, "closed the connection"), (other, None, "differ from the source's"),
+                                            (None, failure, "its disk broke")):
+            with self.subTest(words, confirms=bool(described)):
+                self.assertIn(words, pull(described, last_word)[1])
+                self.assert_nothing_came(name, before)
+        self.assertEqual(pull(tree, success), (200, ""))
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
