@@ -1,0 +1,71 @@
+"""Containers go to servers that know neither manifests nor confirmations, and come back from them: Debian's `lxd` (5.0), and the release of Troupe
+whose programs are in TROUPE_OLDER."""
+
+import os
+import pathlib
+import shutil
+import unittest
+
+from identities import free_port
+from migration_cases import MODES
+from pair_e2e import Pair
+from real_lxd import Lxd
+from troupe_e2e import Daemon, eventually
+from volume_tree import add_small_image, differences, root_of, tree_of
+
+OLDER = os.environ.get("TROUPE_OLDER")
+
+
+class Peers(Pair):
+    drivers = ("btrfs", "dir")
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        add_small_image(cls.near)
+
+    def exchange(self, remote, peer):
+        address = f"127.0.0.1:{free_port()}"
+        peer.lxc("config", "set", f"core.https_address={address}", "core.trust_password=open")
+        self.lxc("remote", "add", remote, f"https://{address}", "--accept-certificate", "--password=open")
+        name = self.name(remote)
+        self.near.lxc("init", "small", name, "--no-profiles", "--storage", "default")
+        self.near.lxc("snapshot", name, "one")
+        self.write(name, "second")
+        for mode in MODES:
+            back = self.name(f"{remote}-{mode}")
+            self.lxc("copy", f"near:{name}", f"{remote}:{name}", "--mode", mode)
+            self.lxc("move", f"{remote}:{name}", f"far:{back}", "--mode", mode)
+            self.assertEqual((differences(tree_of(self.far, back), tree_of(self.near, name)), self.snapshots(back)), ([], ["one"]), mode)
+
+        self.lxc("copy", f"near:{name}", f"{remote}:{name}")
+        with root_of(self.far, back) as root:  # of the same size and time as the peer's
+            (root / "etc/b").rename(root / "etc/a")
+        self.lxc("copy", f"{remote}:{name}", f"far:{back}", "--refresh")
+        self.assertEqual(self.read(back, "etc/a"), "of the image")
+
+        warnings = lambda: [each for each in self.near.get("/1.0/warnings?recursion=1") if name in each["entity_url"]]
+        self.assertEqual(warnings(), [])
+        with root_of(self.near, name) as root:
+            os.setxattr(root / "root", "trusted.overlay.opaque", b"y")
+        self.lxc("copy", f"near:{name}", f"{remote}:{name}", "--refresh")
+        self.assertIn("trusted.*", eventually(warnings, "the warning")[0]["last_message"])
+
+    @unittest.skipUnless(shutil.which("lxd"), "the package lxd is not installed")
+    def test_lxd(self):
+        lxd = Lxd(self.far.home)
+        self.addCleanup(lxd.close)
+        if not lxd.is_ready():
+            self.skipTest("LXD does not start on this host")
+        self.exchange("lxd", lxd)
+
+    @unittest.skipUnless(OLDER, "TROUPE_OLDER is not set")
+    def test_the_release_before(self):
+        older = Daemon("dir")
+        self.addCleanup(older.close)
+        older.program = pathlib.Path(OLDER) / "trouped"
+        self.exchange("older", older.start().set_up())
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
