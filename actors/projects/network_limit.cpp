@@ -1,6 +1,5 @@
 #include "actors/projects/network_limit.hpp"
 
-#include "actors/config/project_keys.hpp"
 #include "runtime/uuid.hpp"
 
 #include <charconv>
@@ -33,10 +32,6 @@ limit_state network_limit(const snapshot& records, std::string_view project, con
 
 outcome<void> check_network_limit(const snapshot& records, std::string_view project, const config_map& project_config) {
   auto now = network_limit(records, project, project_config);
-  bool own = project == "default" || is_true(project_value_of(project_config, "features.networks"));
-  if (now.limit >= 0 && !own)
-    return fail(fault::invalid, "The project has no networks of its own: \"" + std::string{key} +
-                                    "\" can only be set for the project whose networks it uses");
   if (now.limit >= 0 && now.usage > static_cast<uint64_t>(now.limit))
     return tl::unexpected{reached(project, now.limit)};
   return {};

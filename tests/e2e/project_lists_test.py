@@ -89,8 +89,8 @@ class ProjectListsTest(RolesTest):
         self.assertEqual(self.daemon.get(f"{project}/state")["resources"]["networks"], {"Limit": have + 2, "Usage": have + 2})
         status, error = self.daemon.outcome("PATCH", project, {"config": {"limits.networks": "1"}})
         self.assertEqual(status, 403, error)
-        status, error = self.daemon.outcome("PATCH", "/1.0/projects/shown", {"config": {"limits.networks": "1"}})
-        self.assertEqual(status, 400, error)
+        self.must("PATCH", "/1.0/projects/shown", {"config": {"limits.networks": "1"}})  # it has no networks of its own
+        self.must("PATCH", "/1.0/projects/shown", {"config": {"limits.networks": ""}})
 
 
 if __name__ == "__main__":
