@@ -3,6 +3,7 @@
 #include "messages/error.hpp"
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,6 +24,14 @@ enum class lease_kind : uint8_t { dynamic, fixed, gateway };
 struct dhcp_lease {
   std::string hostname, hwaddr, address;
   lease_kind kind = lease_kind::dynamic;
+};
+
+/// The request for an address that is reserved for one NIC.
+struct address_request {
+  int family = 0; // AF_INET or AF_INET6
+  std::string hwaddr;
+  std::vector<std::string> preferred; // addresses that the NIC has already
+  std::set<std::string> taken;        // by others, spelled as ip_text does
 };
 
 /// Whether the running process sees a change by itself or has to be sent SIGHUP.
@@ -51,6 +60,10 @@ public:
                                             const std::vector<dhcp_host>& enter) const = 0;
   /// Whether a card can have this fixed address. unsupported: the network gives out none of that family.
   virtual outcome<void> check_address(const managed_network& of, const std::string& address) const = 0;
+
+  /// Chooses a free address that the NIC will get from DHCP or SLAAC once it is entered with it. Reads no files. Empty:
+  /// the network has no subnet of that family. unsupported: it gives out no addresses there; in_use: none is left.
+  virtual outcome<std::string> choose_address(const managed_network& of, const address_request& request) const = 0;
 
   /// The addresses that are given out, the network's own first.
   virtual outcome<std::vector<dhcp_lease>> leases(const managed_network& of) const = 0;

@@ -64,17 +64,17 @@ outcome<void> add_veth(nl_sock* socket, const nic_link& nic, pid_t leader) {
   link_ptr pair{rtnl_link_veth_alloc()};
   if (!pair) return fail(fault::backend_failed, "Cannot allocate a link");
   rtnl_link_set_name(pair.get(), nic.host_name.c_str());
-  uint32_t mtu = nic.mtu;
+  auto mtu = mtu_of(nic);
+  if (!mtu) return tl::unexpected{mtu.error()};
   if (nic.what == nic_link::kind::bridged) {
     auto bridge = need_link(socket, nic.parent);
     if (!bridge) return tl::unexpected{bridge.error()};
     rtnl_link_set_master(pair.get(), rtnl_link_get_ifindex(bridge->get()));
-    if (mtu == 0) mtu = rtnl_link_get_mtu(bridge->get());
   }
-  if (mtu > 0) rtnl_link_set_mtu(pair.get(), mtu);
+  if (*mtu > 0) rtnl_link_set_mtu(pair.get(), *mtu);
   link_ptr inside{rtnl_link_veth_get_peer(pair.get())};
   auto card = nic;
-  card.mtu = mtu;
+  card.mtu = *mtu;
   if (auto done = fill_inside(inside.get(), card, leader); !done) return done;
   if (int rc = rtnl_link_add(socket, pair.get(), NLM_F_CREATE | NLM_F_EXCL); rc < 0)
     return fail_nl(rc, "Cannot make the card " + nic.name + " (" + nic.host_name + " on the host)");
@@ -204,7 +204,8 @@ outcome<void> add_route(nl_sock* socket, const std::string& to, int index, uint3
 }
 
 /// What is routed to an instance must not be where the host itself, or another network, is.
-outcome<void> check_routes(nl_sock* socket, const std::vector<std::string>& routes) {
+/// `bridge`: the index of the NIC's bridge, or 0.
+outcome<void> check_routes(nl_sock* socket, const std::vector<std::string>& routes, int bridge) {
   auto addresses = netlink::dump_addresses(socket);
   if (!addresses) return tl::unexpected{addresses.error()};
   outcome<void> good;
@@ -214,7 +215,7 @@ outcome<void> check_routes(nl_sock* socket, const std::vector<std::string>& rout
       return fail(fault::invalid, "The host does not route " + text + " to an instance");
     netlink::for_each<rtnl_addr>(*addresses, [&](rtnl_addr* entry) {
       auto there = netlink::from_nl(rtnl_addr_get_local(entry));
-      if (good && there && there->family == wanted->family && overlap(*there, *wanted))
+      if (good && there && route_conflicts(*wanted, *there, rtnl_addr_get_ifindex(entry) == bridge))
         good = fail(fault::invalid, "The route to " + text + " overlaps with " + cidr_text(network_of(*there)) +
                                         ", a network of the host");
     });
@@ -349,7 +350,32 @@ const std::string& route_link(const nic_link& nic) {
   return nic.what == nic_link::kind::bridged ? nic.parent : nic.host_name;
 }
 
+outcome<void> set_host_routes(nl_sock* socket, const nic_link& nic) {
+  auto link = need_link(socket, route_link(nic));
+  if (!link) return tl::unexpected{link.error()};
+  int index = rtnl_link_get_ifindex(link->get());
+  auto done = check_routes(socket, nic.routes, nic.what == nic_link::kind::bridged ? index : 0);
+  auto* alias = rtnl_link_get_ifalias(link->get());
+  bool managed = alias != nullptr && std::string_view{alias} == network_mark;
+  for (auto& route : nic.routes) {
+    // IPv6 is disabled on a managed bridge without an IPv6 address, and the kernel takes no route there.
+    if (done && managed && route.find(':') != route.npos)
+      done = set_net_sysctl("ipv6/conf/" + nic.parent + "/disable_ipv6", "0");
+    if (done) done = add_route(socket, route, index);
+  }
+  return done;
+}
+
 } // namespace
+
+outcome<uint32_t> mtu_of(const nic_link& nic) {
+  if (nic.mtu > 0 || nic.parent.empty()) return nic.mtu;
+  auto socket = netlink::open_route_socket();
+  if (!socket) return tl::unexpected{socket.error()};
+  auto parent = need_link(socket->get(), nic.parent);
+  if (!parent) return tl::unexpected{parent.error()};
+  return std::min<uint32_t>(rtnl_link_get_mtu(parent->get()), UINT16_MAX); // the most that a veth takes
+}
 
 outcome<void> plug_nic(const nic_link& nic, pid_t leader) {
   auto socket = netlink::open_route_socket();
@@ -408,12 +434,7 @@ outcome<void> settle_nic(const nic_link& nic) {
   if (done && nic.what == nic_link::kind::bridged) done = silence(nic).and_then([&] { return isolate(nic); });
   if (done) done = set_port_vlans(socket->get(), nic.parent, nic.host_name, nic.vlans);
   if (!done || nic.routes.empty()) return done;
-  if (done = check_routes(socket->get(), nic.routes); !done) return done;
-  auto link = need_link(socket->get(), route_link(nic));
-  if (!link) return tl::unexpected{link.error()};
-  for (auto& route : nic.routes)
-    if (done) done = add_route(socket->get(), route, rtnl_link_get_ifindex(link->get()));
-  return done;
+  return set_host_routes(socket->get(), nic);
 }
 
 void unsettle_nic(const nic_link& nic) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "messages/error.hpp"
+#include "net/cidr.hpp"
 
 #include <cstdint>
 #include <string>
@@ -48,6 +49,7 @@ struct nic_link {
   bool isolated = false;                        // from other isolated ports of the bridge
   port_vlans vlans;                             // bridged
   vlan_link vlan;                               // what `parent` is, if it is to be made; `parent` is its name
+  std::vector<std::string> probed;              // routed: addresses that no neighbor on the parent may have
   bool has_host_end() const noexcept { return what < kind::macvlan; }
 };
 
@@ -55,6 +57,8 @@ struct nic_link {
 /// already_exists: the host has another link of that name; unsupported: the kernel knows no VLANs.
 outcome<void> prepare_nic(const nic_link& nic);
 void release_nic(const nic_link& nic);
+/// The MTU that the NIC gets: its own, or that of its parent, which must exist. 0: the kernel's default.
+outcome<uint32_t> mtu_of(const nic_link& nic);
 /// Makes the card and puts it, up, into the network namespace of process `leader`.
 outcome<void> plug_nic(const nic_link& nic, pid_t leader);
 /// Marks the host's end of a card that the driver has made, so that it can be removed.
@@ -63,8 +67,14 @@ outcome<void> claim_nic(const nic_link& nic);
 /// wrong_state: a card of the host's that cannot be told from others inside.
 outcome<void> unplug_nic(const nic_link& nic, pid_t leader);
 
+/// Whether a route to an instance would take traffic from a subnet that the host is on. A part of the subnet of the
+/// NIC's own bridge does not: the route leads to that same bridge.
+inline bool route_conflicts(const cidr& route, const cidr& subnet, bool own_bridge) {
+  return overlap(route, subnet) && !(own_bridge && route.prefix > subnet.prefix);
+}
+
 /// What the host has for a card that exists: addresses, routes, shaping. A route of somebody else is never replaced,
-/// and none may overlap with a network that the host is on (already_exists, invalid).
+/// and none may conflict with a network that the host is on (already_exists, invalid).
 outcome<void> settle_nic(const nic_link& nic);
 /// Takes away what would outlive the card itself, on the parent.
 void unsettle_nic(const nic_link& nic);

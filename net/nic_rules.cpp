@@ -1,11 +1,11 @@
 #include "net/nic_rules.hpp"
 
 #include "net/cidr.hpp"
+#include "net/eui64.hpp"
 #include "net/names.hpp"
 #include "net/nft.hpp"
 
 #include <algorithm>
-#include <array>
 #include <cstdio>
 
 namespace troupe {
@@ -24,30 +24,7 @@ bool is_table_name(const std::string& name) {
 }
 
 /// The link-local address that the kernel makes of a MAC.
-cidr link_local(const std::string& hwaddr) {
-  std::array<unsigned, 6> m{};
-  std::sscanf(hwaddr.c_str(), "%x:%x:%x:%x:%x:%x", &m[0], &m[1], &m[2], &m[3], &m[4], &m[5]);
-  cidr out;
-  out.family = AF_INET6;
-  out.prefix = 128;
-  out.bytes = {0xfe,
-               0x80,
-               0,
-               0,
-               0,
-               0,
-               0,
-               0,
-               static_cast<uint8_t>(m[0] ^ 2),
-               static_cast<uint8_t>(m[1]),
-               static_cast<uint8_t>(m[2]),
-               0xff,
-               0xfe,
-               static_cast<uint8_t>(m[3]),
-               static_cast<uint8_t>(m[4]),
-               static_cast<uint8_t>(m[5])};
-  return out;
-}
+cidr link_local(const std::string& hwaddr) { return eui64_address({AF_INET6, 64, {0xfe, 0x80}}, hwaddr); }
 
 /// The bytes that a neighbour advertisement may have there, as far as the subnet goes: the rest of the last one is
 /// looked at by ranges.

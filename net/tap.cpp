@@ -5,8 +5,8 @@
 
 #include <cerrno>
 #include <fcntl.h>
-#include <linux/if.h>
 #include <linux/if_tun.h>
+#include <net/if.h>
 #include <netlink/route/link/macvtap.h>
 #include <sys/ioctl.h>
 
@@ -29,14 +29,14 @@ outcome<void> connect(const nic_link& nic) {
   auto tap = need_link(socket->get(), nic.host_name);
   if (!tap) return tl::unexpected{tap.error()};
   link_ptr change{rtnl_link_alloc()};
-  auto mtu = nic.mtu;
+  auto mtu = mtu_of(nic);
+  if (!mtu) return tl::unexpected{mtu.error()};
   if (nic.what == nic_link::kind::bridged) {
     auto bridge = need_link(socket->get(), nic.parent);
     if (!bridge) return tl::unexpected{bridge.error()};
     rtnl_link_set_master(change.get(), rtnl_link_get_ifindex(bridge->get()));
-    if (mtu == 0) mtu = rtnl_link_get_mtu(bridge->get());
   }
-  if (mtu > 0) rtnl_link_set_mtu(change.get(), mtu);
+  if (*mtu > 0) rtnl_link_set_mtu(change.get(), *mtu);
   rtnl_link_set_flags(change.get(), IFF_UP);
   if (int rc = rtnl_link_change(socket->get(), tap->get(), change.get(), 0); rc < 0)
     return netlink::fail_nl(rc, "Cannot connect " + nic.host_name + " to " + nic.parent);

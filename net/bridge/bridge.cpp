@@ -13,6 +13,7 @@
 #include <net/if.h>
 #include <netlink/errno.h>
 #include <netlink/route/link/bridge.h>
+#include <netlink/route/route.h>
 
 namespace troupe {
 namespace {
@@ -147,15 +148,30 @@ outcome<void> match_addresses(nl_sock* socket, int index, const bridge_plan& pla
   return match_addresses(socket, index, found_addresses(*all, index, AF_INET6), plan.ipv6, AF_INET6);
 }
 
-/// Before the link is up, so that the bridge never asks for or takes an address of its own.
-outcome<void> prepare_ipv6(const bridge_plan& plan) {
+/// Whether the host has an IPv6 route through the interface that the kernel did not create, as "ipv6.routes" of a NIC.
+outcome<bool> has_ipv6_routes(nl_sock* socket, int index) {
+  auto routes = netlink::dump_routes(socket);
+  if (!routes) return tl::unexpected{routes.error()};
+  bool found = false;
+  netlink::for_each<rtnl_route>(*routes, [&](rtnl_route* route) {
+    found = found || (rtnl_route_get_family(route) == AF_INET6 && rtnl_route_get_protocol(route) > RTPROT_BOOT &&
+                      rtnl_route_get_nnexthops(route) == 1 &&
+                      rtnl_route_nh_get_ifindex(rtnl_route_nexthop_n(route, 0)) == index);
+  });
+  return found;
+}
+
+/// Before the link is up, so that the bridge never asks for or takes an address of its own. IPv6 is disabled on a
+/// bridge that needs none: instances could otherwise reach the host at the link-local address.
+outcome<void> prepare_ipv6(nl_sock* socket, int index, const bridge_plan& plan) {
   const std::string base = "ipv6/conf/" + plan.name + "/";
   if (!read_net_sysctl(base + "accept_dad")) {
     if (plan.ipv6.empty()) return {};
     return fail(fault::unsupported, "The host has no IPv6, set \"ipv6.address\" to \"none\"");
   }
-  if (!plan.ipv6.empty())
-    if (auto ok = set_net_sysctl(base + "disable_ipv6", "0"); !ok) return ok;
+  auto needed = plan.ipv6.empty() ? has_ipv6_routes(socket, index) : outcome<bool>{true};
+  if (!needed) return tl::unexpected{needed.error()};
+  if (auto ok = set_net_sysctl(base + "disable_ipv6", *needed ? "0" : "1"); !ok) return ok;
   for (auto* key : {"accept_dad", "autoconf", "accept_ra"})
     if (auto ok = set_net_sysctl(base + key, "0"); !ok) return ok;
   return {};
@@ -203,8 +219,9 @@ outcome<void> apply_bridge(const bridge_plan& plan) {
   auto link = find_or_create(socket->get(), plan, hwaddr->get());
   if (!link) return tl::unexpected{link.error()};
   if (auto ok = change_link(socket->get(), link->get(), plan, hwaddr->get()); !ok) return ok;
-  if (auto ok = prepare_ipv6(plan); !ok) return ok;
-  if (auto ok = match_addresses(socket->get(), rtnl_link_get_ifindex(link->get()), plan); !ok) return ok;
+  int index = rtnl_link_get_ifindex(link->get());
+  if (auto ok = prepare_ipv6(socket->get(), index, plan); !ok) return ok;
+  if (auto ok = match_addresses(socket->get(), index, plan); !ok) return ok;
   if (auto ok = raise_link(socket->get(), link->get(), plan.name); !ok) return ok;
   ask_for_listeners(plan.name);
   return enable_forwarding(plan);

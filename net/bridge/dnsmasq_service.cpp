@@ -2,7 +2,11 @@
 
 #include "net/bridge/dhcp.hpp"
 #include "net/cidr.hpp"
+#include "net/eui64.hpp"
 #include "net/network_driver.hpp"
+#include "net/ranges.hpp"
+
+#include <algorithm>
 
 namespace troupe {
 namespace {
@@ -16,6 +20,32 @@ std::string fault_of(const cidr& address, const cidr& subnet, const std::string&
   if (address.bytes == subnet.bytes) return "is the address of network " + network + " itself";
   bool broadcast = address.family == AF_INET && address.bytes == nth_address(whole, -1).bytes;
   if (broadcast || address.bytes == whole.bytes) return "is no host's address in the subnet " + cidr_text(whole);
+  return {};
+}
+
+/// The ranges from which DHCP gives out addresses of the subnet.
+std::vector<address_range> pool_of(const bridge_plan& plan, const cidr& subnet) {
+  bool v4 = subnet.family == AF_INET;
+  if (auto ranges = parse_ranges(v4 ? plan.ipv4_ranges : plan.ipv6_ranges, subnet.family)) return *ranges;
+  return {{nth_address(subnet, 2), nth_address(subnet, v4 ? -2 : -1)}};
+}
+
+/// The first free address in the pool: of the preferred ones, else the lowest. Empty: there is none.
+std::string first_free(const std::vector<address_range>& pool, const cidr& own,
+                       const std::vector<std::string>& preferred, const std::set<std::string>& taken) {
+  auto is_free = [&](const cidr& address) { return address.bytes != own.bytes && !taken.contains(ip_text(address)); };
+  for (auto& text : preferred) {
+    auto address = parse_ip(text, own.family);
+    auto within = [&](auto& range) {
+      return range.first.bytes <= address->bytes && address->bytes <= range.last.bytes;
+    };
+    if (address && std::any_of(pool.begin(), pool.end(), within) && is_free(*address)) return ip_text(*address);
+  }
+  for (auto [address, last] : pool)
+    for (address.prefix = address.width(); address.bytes <= last.bytes; address = nth_address(address, 1)) {
+      if (is_free(address)) return ip_text(address);
+      if (address.bytes == last.bytes) break; // the next one may wrap around
+    }
   return {};
 }
 
@@ -66,6 +96,24 @@ public:
                       (v4 ? "IPv4 addresses by DHCP (ipv4.dhcp)" : "IPv6 addresses by DHCP (ipv6.dhcp.stateful)"));
     auto why = fault_of(*wanted, *subnet, of.name);
     return why.empty() ? outcome<void>{} : fail(fault::invalid, address + " " + why);
+  }
+
+  outcome<std::string> choose_address(const managed_network& of, const address_request& request) const override {
+    auto plan = plan_of(of);
+    if (!plan) return tl::unexpected{plan.error()};
+    bool v4 = request.family == AF_INET;
+    auto subnet = parse_cidr(v4 ? plan->ipv4 : plan->ipv6, request.family);
+    if (!subnet) return std::string{};
+    bool dhcp = v4 ? plan->ipv4_dhcp : plan->ipv6_dhcp && plan->ipv6_stateful, slaac = !v4 && subnet->prefix == 64;
+    if (!dhcp && !slaac)
+      return fail(fault::unsupported, "network " + of.name + " gives out no " + (v4 ? "IPv4" : "IPv6") + " addresses");
+    auto preferred = request.preferred;
+    if (slaac) preferred.push_back(ip_text(eui64_address(*subnet, request.hwaddr)));
+    if (!dhcp) return preferred.back();
+    auto address = first_free(pool_of(*plan, *subnet), *subnet, preferred, request.taken);
+    if (address.empty())
+      return fail(fault::in_use, "network " + of.name + " has no free " + (v4 ? "IPv4" : "IPv6") + " address left");
+    return address;
   }
 
   outcome<std::vector<dhcp_lease>> leases(const managed_network& of) const override {

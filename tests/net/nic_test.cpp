@@ -168,8 +168,8 @@ TEST_CASE("a card's routes leave those of the host alone") {
   REQUIRE(settle_nic(card));
   CHECK(shown({"ip", "-6", "address", "show", "dev", "trnicv7"}).empty()); // a port needs none
   auto before = shown({"ip", "route"}), before6 = shown({"ip", "-6", "route"});
-  for (auto route : {"0.0.0.0/0", "::/0", "203.0.113.0/25", "203.0.113.64/26", "203.0.113.0/24", "fd00:6::/64",
-                     "127.0.0.0/16", "198.51.100.0/24"}) {
+  for (auto route :
+       {"0.0.0.0/0", "::/0", "203.0.113.0/25", "203.0.113.0/24", "fd00:6::/64", "127.0.0.0/16", "198.51.100.0/24"}) {
     INFO(route);
     card.routes = {route};
     CHECK_FALSE(settle_nic(card));
