@@ -115,7 +115,15 @@ outcome<void> check_vlan(const judged& it) {
   return {};
 }
 
+// On a bridge the address "none" makes the filter of that family drop everything.
+bool is_no_address(std::string_view kind, std::string_view option, std::string_view value) {
+  return kind == "nic-bridged" && value == "none" && (option == "ipv4.address" || option == "ipv6.address");
+}
+
 outcome<void> check_nic(const judged& it) {
+  for (std::string family : {"ipv4", "ipv6"})
+    if (it.get(family + ".address") == "none" && !it.is("security." + family + "_filtering"))
+      return it.bad('"' + family + ".address\" can be none only with \"security." + family + "_filtering\"");
   bool managed = it.has("network");
   if (managed && (it.has("nictype") || it.has("parent")))
     return it.bad("\"network\" excludes \"nictype\" and \"parent\"");
@@ -177,7 +185,7 @@ outcome<void> check_each_option(const judged& it, std::string_view kind) {
     if (key == "type" || key.starts_with("user.")) continue;
     auto row = find_option(kind, key);
     if (!row) return it.bad("a " + std::string{kind} + " has no option \"" + key + '"');
-    if (value.empty()) continue;
+    if (value.empty() || is_no_address(kind, key, value)) continue;
     if (!row->refused.empty()) return it.later("option \"" + key + "\" is not supported: " + std::string{row->refused});
     if (auto good = check_value(key, value, row->form, row->choices); !good) return it.bad(good.error().message);
   }

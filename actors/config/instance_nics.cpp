@@ -94,6 +94,14 @@ port_vlans port_vlans_of(const nic_facts& nic) {
   return out;
 }
 
+// The addresses and subnets that the filter of one family lets the NIC send from.
+std::vector<std::string> allowed_sources(const nic_facts& nic, const std::string& family, const std::string& address) {
+  if (get(nic.config, family + ".address") == "none") return {};
+  auto out = list_of(nic, family + ".routes");
+  if (!address.empty()) out.push_back(address);
+  return out;
+}
+
 // What the card lies on: its parent, or a VLAN of it.
 std::string parent_of(const nic_facts& nic) {
   auto vlan = get(nic.config, "vlan");
@@ -101,6 +109,18 @@ std::string parent_of(const nic_facts& nic) {
 }
 
 } // namespace
+
+bool needs_allocation(const nic_facts& nic, std::string_view family) {
+  std::string name{family};
+  return nic.managed && is_true(get(nic.config, "security." + name + "_filtering")) &&
+         get(nic.config, name + ".address").empty();
+}
+
+std::string allocation_key(std::string_view device, std::string_view family) {
+  return volatile_key(device, std::string{family} + ".allocated");
+}
+
+bool is_allocation_key(std::string_view key) { return key.starts_with("volatile.") && key.ends_with(".allocated"); }
 
 nic_plan plan_of(const nic_facts& nic) {
   nic_plan plan{nic.kind == nic_kind::routed ? std::string{} : parent_of(nic),
@@ -138,6 +158,8 @@ nic_link link_of(const nic_facts& nic, const std::string& table) {
   for (std::string family : families) {
     for (auto& route : list_of(nic, family + ".routes")) link.routes.push_back(route);
     if (auto number = number_of(nic, family + ".host_table"); number > 0) link.tables.push_back(number);
+    if (nic.kind == nic_kind::routed && is_true(option_of(nic.config, family + ".neighbor_probe")))
+      for (auto& address : list_of(nic, family + ".address")) link.probed.push_back(address);
   }
   link.ingress = rate_of(nic, "limits.ingress");
   link.queue_length = number_of(nic, "queue.tx.length");
@@ -151,10 +173,8 @@ nic_rules rules_of(const nic_facts& nic) {
   rules.mac_filtering = is_true(get(nic.config, "security.mac_filtering"));
   rules.ipv4_filtering = is_true(get(nic.config, "security.ipv4_filtering"));
   rules.ipv6_filtering = is_true(get(nic.config, "security.ipv6_filtering"));
-  rules.ipv4 = list_of(nic, "ipv4.routes");
-  rules.ipv6 = list_of(nic, "ipv6.routes");
-  if (!nic.ipv4.empty()) rules.ipv4.push_back(nic.ipv4);
-  if (!nic.ipv6.empty()) rules.ipv6.push_back(nic.ipv6);
+  rules.ipv4 = allowed_sources(nic, "ipv4", nic.ipv4.empty() ? nic.allocated_ipv4 : nic.ipv4);
+  rules.ipv6 = allowed_sources(nic, "ipv6", nic.ipv6.empty() ? nic.allocated_ipv6 : nic.ipv6);
   rules.egress = rate_of(nic, "limits.egress");
   rules.priority = number_of(nic, "limits.priority");
   return rules;
@@ -181,6 +201,10 @@ std::vector<nic_facts> nics_of(const expansion& effective) {
     if (nic.name.empty()) nic.name = "eth" + std::to_string(out.size());
     nic.ipv4 = get(config, "ipv4.address");
     nic.ipv6 = get(config, "ipv6.address");
+    for (auto* address : {&nic.ipv4, &nic.ipv6})
+      if (*address == "none") address->clear();
+    nic.allocated_ipv4 = get(effective.config, allocation_key(device, "ipv4"));
+    nic.allocated_ipv6 = get(effective.config, allocation_key(device, "ipv6"));
     nic.mtu = static_cast<uint32_t>(std::strtoul(std::string{get(config, "mtu")}.c_str(), nullptr, 10));
     out.push_back(std::move(nic));
   }

@@ -16,11 +16,18 @@ struct nic_facts {
   bool managed = false; // perhaps on one of our networks, which then knows it by name and address
   nic_kind kind = nic_kind::bridged;
   config_map config = {};
+  std::string allocated_ipv4 = {}, allocated_ipv6 = {}; // by its network, see needs_allocation
 };
 /// A card of a bridge is the same whether it names it as "network" or as "parent". Of a bridge of the host's own there
 /// is no record, and nobody to tell of the card. What other networks decide of a card must be among its options: see
 /// with_ports.
 std::vector<nic_facts> nics_of(const expansion& effective);
+
+/// Whether the NIC filters this family ("ipv4", "ipv6") without a configured address. Its network then allocates one.
+bool needs_allocation(const nic_facts& nic, std::string_view family);
+/// The config key of the allocated address. It is stored in the status of a running instance, never in its record.
+std::string allocation_key(std::string_view device, std::string_view family);
+bool is_allocation_key(std::string_view key);
 
 /// The same card as the driver, the kernel's links and the firewall see it.
 nic_plan plan_of(const nic_facts& nic);

@@ -4,6 +4,7 @@
 #include "actors/config/instance_firewall.hpp"
 #include "actors/instances/instance_tpms.hpp"
 #include "net/links.hpp"
+#include "net/neighbor_probe.hpp"
 #include "net/tap.hpp"
 
 #include <algorithm>
@@ -17,6 +18,16 @@ const config_map nothing;
 const config_map& device_of(const expansion& from, const std::string& name) {
   auto at = from.devices.find(name);
   return at == from.devices.end() ? nothing : at->second;
+}
+
+// A routed NIC is not attached to its parent, so neither liblxc nor QEMU knows that parent's MTU.
+outcome<void> prepare_routed(nic_plan& plan, const nic_link& link, bool probe) {
+  constexpr uint32_t default_mtu = 1500; // not set, so that the virtual hardware of a saved VM state still fits
+  if (link.what != nic_link::kind::routed) return {};
+  auto mtu = mtu_of(link);
+  if (!mtu) return tl::unexpected{mtu.error()};
+  if (*mtu != default_mtu) plan.mtu = *mtu;
+  return probe ? probe_neighbors(link) : outcome<void>{};
 }
 
 struct changer {
@@ -162,7 +173,9 @@ struct changer {
     if (type == "nic" && is_machine()) return plug_tap(name);
     if (type == "nic") {
       auto card = link(it.to, name);
-      auto done = plug_nic(card, it.who.leader).and_then([&] { return settle_nic(card); });
+      auto done = plug_nic(card, it.who.leader);
+      if (done && !it.repair) done = probe_neighbors(card);
+      if (done) done = settle_nic(card);
       if (done) return done;
       // What is not found is no thing of ours that was asked for.
       auto code = done.error().code == fault::not_found ? fault::invalid : done.error().code;
@@ -186,11 +199,23 @@ struct changer {
     auto plan = card(it.to, name);
     auto end = link(it.to, name);
     if (auto there = prepare_nic(end); !there) return there;
+    if (auto ready = prepare_routed(*plan, end, !it.repair); !ready) return ready;
     auto tap = open_tap(end);
     if (!tap) return tl::unexpected{tap.error()};
     plan->queues = {std::make_shared<unique_fd>(std::move(*tap))};
     if (auto settled = settle_nic(end); !settled) return settled;
     return driver().plug(it.who, *plan);
+  }
+
+  // The mount is still there if the API was on earlier.
+  outcome<void> plug_guest_api() {
+    mount_plan plan;
+    plan.device = "security.devlxd";
+    plan.source = it.guest_dir;
+    plan.path = "/dev/lxd";
+    plan.propagation = "private";
+    plan.readonly = true;
+    return driver().unplug(it.who, plan).and_then([&] { return driver().plug(it.who, plan); });
   }
 
   std::vector<std::string> names() const {
@@ -238,7 +263,7 @@ struct changer {
     for (auto& [name, device] : it.to.devices)
       if (std::find(replugged.begin(), replugged.end(), name) == replugged.end())
         if (auto done = follow(name, device); !done) return done;
-    return {};
+    return it.guest_dir.empty() ? outcome<void>{} : plug_guest_api();
   }
 };
 
@@ -254,6 +279,14 @@ outcome<host_now> change_host(services& with, host_change what) {
   changer change{with, what};
   if (auto done = change.run(); !done) return tl::unexpected{done.error()};
   return host_now{std::move(what.running), std::move(what.to.devices), std::move(kept)};
+}
+
+outcome<void> prepare_routed_nics(boot_plan& plan, const host_change& behind, bool probe) {
+  auto nics = nics_of(behind.to);
+  for (size_t i = 0; i < nics.size(); ++i)
+    if (auto ready = prepare_routed(plan.nics[i], link_of(nics[i], behind.table), probe); !ready)
+      return fail(ready.error().code, "Device \"" + nics[i].device + "\": " + ready.error().message);
+  return {};
 }
 
 outcome<void> make_taps(boot_plan& plan, const host_change& behind) {

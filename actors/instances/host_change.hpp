@@ -19,6 +19,7 @@ struct host_change {
   std::string table;
   forwarders running;
   std::function<void(const std::string& device)> forwarder_ended;
+  std::string guest_dir; // the directory of the guest API, if the change mounts it in the container
 };
 
 /// What a running instance has beyond its record.
@@ -32,6 +33,8 @@ struct host_now {
 /// some of it was done: change back with `repair`. Blocks.
 outcome<host_now> change_host(services& with, host_change what);
 
+/// After `prepare_host`: gives routed NICs their parents' MTU and, with `probe`, checks that their addresses are free.
+outcome<void> prepare_routed_nics(boot_plan& plan, const host_change& behind, bool probe);
 /// Makes the links that a virtual machine's cards end in; they go with the descriptors in the plan.
 outcome<void> make_taps(boot_plan& plan, const host_change& behind);
 /// What a boot needs besides what the driver does: the firewall's part, before it ...

@@ -3,6 +3,7 @@
 #include "actors/config/project_keys.hpp"
 #include "actors/instances/host_change.hpp"
 #include "actors/instances/inside.hpp"
+#include "actors/instances/instance_guest.hpp"
 #include "actors/instances/instance_status.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/commit.hpp"
@@ -20,6 +21,10 @@ namespace troupe {
 namespace {
 
 constexpr auto forwarder_pause = std::chrono::seconds{1};
+// In the config of a running instance: its guest API is off; the API was mounted after the container had started.
+constexpr const char *guest_api_key = "security.devlxd", *late_guest_api_key = "volatile.devlxd.hotplugged";
+
+bool has_guest_api(const expansion& of) { return is_true(get(of.config, guest_api_key, "true")); }
 
 bool is_up(const instance_data& me) {
   return me.now == instance_state::RUNNING || me.now == instance_state::FROZEN || me.now == instance_state::STOPPING;
@@ -45,28 +50,16 @@ host_change change_of(const instance_ptr& me, expansion to) {
   return what;
 }
 
-// New addresses of cards on our networks are made known to DHCP first; what it cannot give is refused.
-void announce(const instance_ptr& me, const expansion& to, std::function<void(outcome<void>)> then) {
-  struct progress {
-    size_t left = 1;
-    outcome<void> result;
-  };
-  auto all = std::make_shared<progress>();
-  auto one_done = [all, then] {
-    if (--all->left == 0) then(all->result);
-  };
-  for (auto& nic : nics_of(to)) {
-    auto at = me->live.devices.find(nic.device);
-    if (!nic.managed || (at != me->live.devices.end() && at->second == nic.config)) continue;
-    ++all->left;
-    dhcp_host host{me->key() + "." + nic.device, nic.hwaddr, dns_name(me->project, me->name), nic.ipv4, nic.ipv6};
-    ask<void>(me->self, me->with.find(role::networks), announce_host{nic.network, std::move(host)},
-              [one_done, all](const outcome<void>& done) {
-                if (!done) all->result = done;
-                one_done();
-              });
-  }
-  one_done();
+// The NICs whose network has to hear of the change: new and changed ones, and those that lack an allocated address.
+std::vector<nic_facts> nics_to_announce(const expansion& live, const expansion& to) {
+  auto nics = nics_of(to);
+  std::erase_if(nics, [&](const nic_facts& nic) {
+    auto at = live.devices.find(nic.device);
+    bool lacks = (needs_allocation(nic, "ipv4") && nic.allocated_ipv4.empty()) ||
+                 (needs_allocation(nic, "ipv6") && nic.allocated_ipv6.empty());
+    return at != live.devices.end() && at->second == nic.config && !lacks;
+  });
+  return nics;
 }
 
 void change_now(const instance_ptr& me, host_change what, std::function<void(outcome<void>)> then) {
@@ -125,10 +118,36 @@ void run_forwarder_again(const instance_ptr& me, uint64_t life, const std::strin
 
 namespace {
 
-// Its ids are those it was booted with, whatever the record says by now.
-expansion with_booted_ids(const instance_data& me, expansion to) {
-  if (auto at = me.live.config.find("raw.idmap"); at != me.live.config.end()) to.config.insert(*at);
+// Adds what only the status of the running instance knows: the ids that it was started with, a guest API that was
+// mounted later, and the allocated addresses of NICs that still need them.
+expansion with_running_keys(const instance_data& me, expansion to) {
+  std::erase_if(to.config, [](auto& entry) { return is_allocation_key(entry.first); });
+  auto keep = [&](const std::string& key) {
+    if (auto at = me.live.config.find(key); at != me.live.config.end()) to.config.insert(*at);
+  };
+  keep("raw.idmap");
+  keep(late_guest_api_key);
+  for (auto& nic : nics_of(to))
+    for (auto* family : {"ipv4", "ipv6"})
+      if (needs_allocation(nic, family)) keep(allocation_key(nic.device, family));
   return to;
+}
+
+// A container whose guest API is switched on gets the directory of its socket mounted. A VM's agent is offered the API
+// only at its start.
+void add_guest_api(const instance_ptr& me, host_change what, const std::function<void(outcome<void>)>& then) {
+  auto spec = me->spec();
+  if (!spec || me->is_machine() || has_guest_api(me->live) || !has_guest_api(what.to))
+    return locate_and_change(me, std::move(what), then);
+  listen_for_guest(me, *spec, [me, what = std::move(what), then](const outcome<std::string>& directory) mutable {
+    if (!directory) {
+      then(tl::unexpected{directory.error()});
+      return next_change(me);
+    }
+    what.guest_dir = *directory;
+    what.to.config[late_guest_api_key] = "true";
+    locate_and_change(me, std::move(what), then);
+  });
 }
 
 bool names_a_card(const std::string& key) {
@@ -142,7 +161,8 @@ expansion live_part(const expansion& effective) {
   expansion out;
   out.devices = effective.devices;
   for (auto& [key, value] : effective.config)
-    if (key.starts_with("limits.") || names_a_card(key)) out.config.emplace(key, value);
+    if (key.starts_with("limits.") || names_a_card(key) || is_allocation_key(key)) out.config.emplace(key, value);
+  if (!has_guest_api(effective)) out.config.emplace(guest_api_key, "false");
   return out;
 }
 
@@ -183,6 +203,25 @@ std::function<void(const std::string&)> restarts_forwarders(const instance_ptr& 
   };
 }
 
+void announce_nics(const instance_ptr& me, std::vector<nic_facts> nics, config_map allocated,
+                   std::function<void(outcome<config_map>)> then) {
+  std::erase_if(nics, [](auto& nic) { return !nic.managed; });
+  if (nics.empty()) return then(std::move(allocated));
+  auto nic = std::move(nics.front());
+  nics.erase(nics.begin());
+  announce_host request{nic.network,
+                        {me->key() + "." + nic.device, nic.hwaddr, dns_name(me->project, me->name), nic.ipv4, nic.ipv6},
+                        needs_allocation(nic, "ipv4"),
+                        needs_allocation(nic, "ipv6")};
+  auto announced = [me, nics, allocated, then, request, device = nic.device](const outcome<dhcp_host>& host) mutable {
+    if (!host) return then(tl::unexpected{host.error()});
+    if (request.allocate_ipv4) allocated[allocation_key(device, "ipv4")] = host->ipv4;
+    if (request.allocate_ipv6) allocated[allocation_key(device, "ipv6")] = host->ipv6;
+    announce_nics(me, std::move(nics), std::move(allocated), std::move(then));
+  };
+  ask<dhcp_host>(me->self, me->with.find(role::networks), request, announced);
+}
+
 void adapt(const instance_ptr& me, expansion to, bool repair, std::vector<expansion> also_from,
            std::function<void(outcome<void>)> then) {
   if (me->adapting)
@@ -192,13 +231,15 @@ void adapt(const instance_ptr& me, expansion to, bool repair, std::vector<expans
     then({});
     return next_change(me);
   }
-  auto what = change_of(me, with_booted_ids(*me, live_part(to)));
+  auto what = change_of(me, with_running_keys(*me, live_part(to)));
   what.repair = repair;
   what.from = std::move(also_from);
   what.from.push_back(me->live);
-  announce(me, what.to, [me, what, then](const outcome<void>& announced) {
-    if (announced || what.repair) return locate_and_change(me, what, then);
-    then(announced);
+  auto nics = nics_to_announce(me->live, what.to);
+  announce_nics(me, std::move(nics), what.to.config, [me, what, then](outcome<config_map> config) mutable {
+    if (config) what.to.config = std::move(*config);
+    if (config || what.repair) return add_guest_api(me, std::move(what), then);
+    then(tl::unexpected{config.error()});
     next_change(me);
   });
 }
@@ -245,7 +286,8 @@ namespace {
 
 void follow(const instance_ptr& me, const spec_record& spec, const std::function<void()>& then) {
   auto records = me->with.db.read();
-  auto to = with_booted_ids(*me, live_part(spec.read([&](auto s) { return with_ports(records, expand(records, s)); })));
+  auto to =
+      with_running_keys(*me, live_part(spec.read([&](auto s) { return with_ports(records, expand(records, s)); })));
   if (to.devices == without_nodes(me->live.devices) && to.config == me->live.config) return then();
   auto had = me->live;
   adapt(me, to, false, {}, [me, to, had, then](outcome<void> done) {
@@ -323,6 +365,7 @@ void recover_life(const instance_ptr& me, bool rebooted) {
   }
   auto to = me->live;
   me->live = {me->live.config, me->booted};
+  if (me->live.config.contains(late_guest_api_key)) me->live.config[guest_api_key] = "false"; // the mount is gone
   me->forwarding.clear(); // they have ended with the init they were for
   inside_instance(
       me->self, me->with, me->key(),

@@ -1,12 +1,14 @@
 #pragma once
 
+#include "actors/config/instance_nics.hpp"
 #include "actors/instances/instance.hpp"
 
 namespace troupe {
 
 // A running instance follows its record. In the instance's actor.
 
-/// What of an effective config a life can be told from another by: devices, limits, and what names its cards.
+/// What of an effective config a life can be told from another by: devices, limits, the names and allocated addresses
+/// of its NICs, and whether its guest API is off.
 expansion live_part(const expansion& effective);
 /// An expansion as arguments of a step, and back.
 config_map to_arguments(const expansion& live);
@@ -17,6 +19,11 @@ std::string table_of(const instance_data& me);
 live_instance live_instance_of(const instance_data& me);
 /// A forwarder of that life has ended: it is started again.
 std::function<void(const std::string&)> restarts_forwarders(const instance_ptr& me, uint64_t life);
+
+/// Tells the networks of these NICs about them, one after the other. Answers with the config keys of the addresses that
+/// the networks allocated (see `allocation_key`), added to `allocated`.
+void announce_nics(const instance_ptr& me, std::vector<nic_facts> nics, config_map allocated,
+                   std::function<void(outcome<config_map>)> then);
 
 /// Gives the instance what `to` says, and remembers it; one change after the other.
 void adapt(const instance_ptr& me, expansion to, bool repair, std::vector<expansion> also_from,

@@ -9,23 +9,29 @@
 
 namespace troupe {
 
-void open_guest_door(const instance_ptr& me, const spec_record& spec, std::function<void(std::string folder)> then) {
-  auto [id, wanted] = spec.read([&](schema::InstanceSpec::Reader s) {
-    return std::pair{s.getId(), is_true(get(expand(me->with.db.read(), s).config, "security.devlxd", "true"))};
-  });
+void listen_for_guest(const instance_ptr& me, const spec_record& spec,
+                      std::function<void(const outcome<std::string>& directory)> then) {
   auto doors = me->with.find(role::doors);
-  if (!wanted || !doors) return then("");
-  me->guest_door = id;
-  ask<std::string>(me->self, doors, open_guest{me->project, me->name, id},
-                   [me, then](const outcome<std::string>& made) {
-                     if (made) {
-                       resolve_warning(me->with, warnings::no_guest_api, me->project, me->url());
-                       return then(*made);
-                     }
-                     log().warn("Instance {} starts without the guest API: {}", me->id(), made.error().message);
-                     raise_warning(me->with, warnings::no_guest_api, me->project, me->url(), made.error().message);
-                     then("");
+  if (!doors) return then(std::string{});
+  me->guest_door = spec.read([](schema::InstanceSpec::Reader s) { return s.getId(); });
+  ask<std::string>(me->self, doors, open_guest{me->project, me->name, me->guest_door},
+                   [me, then = std::move(then)](const outcome<std::string>& made) {
+                     if (made) resolve_warning(me->with, warnings::no_guest_api, me->project, me->url());
+                     then(made);
                    });
+}
+
+void open_guest_door(const instance_ptr& me, const spec_record& spec, std::function<void(std::string folder)> then) {
+  bool wanted = spec.read([&](schema::InstanceSpec::Reader s) {
+    return is_true(get(expand(me->with.db.read(), s).config, "security.devlxd", "true"));
+  });
+  if (!wanted) return then("");
+  listen_for_guest(me, spec, [me, then](const outcome<std::string>& made) {
+    if (made) return then(*made);
+    log().warn("Instance {} starts without the guest API: {}", me->id(), made.error().message);
+    raise_warning(me->with, warnings::no_guest_api, me->project, me->url(), made.error().message);
+    then("");
+  });
 }
 
 void close_guest_door(const instance_ptr& me, std::function<void()> then) {

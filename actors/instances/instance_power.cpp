@@ -9,7 +9,7 @@
 #include "actors/instances/instance_tpms.hpp"
 #include "actors/instances/lxcfs.hpp"
 #include "actors/messaging/ask.hpp"
-#include "actors/networks/networks.hpp"
+#include "actors/projects/device_conflicts.hpp"
 #include "actors/records/location.hpp"
 #include "actors/storage/pools.hpp"
 
@@ -138,13 +138,13 @@ boot_outcome boot_now(services& with, const spec_record& spec, const root_mount&
     if (!taken) return tl::unexpected{taken.error()};
     state = std::move(*taken);
   }
-  if (auto ready = prepare_host(behind.to, behind.table); !ready) {
+  auto ready = prepare_host(behind.to, behind.table);
+  // The source of a live migration still answers for the addresses.
+  if (ready) ready = prepare_routed_nics(plan, behind, !request.arriving);
+  if (ready) ready = make_taps(plan, behind);
+  if (!ready) {
     clear_host_of(behind.to, behind.table);
     return tl::unexpected{ready.error()};
-  }
-  if (auto made = make_taps(plan, behind); !made) {
-    clear_host_of(behind.to, behind.table);
-    return tl::unexpected{made.error()};
   }
   auto& driver = with.driver(behind.type);
   auto alive = request.arriving ? machine_states::of(driver)->start_arriving(plan)
@@ -220,24 +220,20 @@ void boot_with(const instance_ptr& me, boot_request request, const spec_record& 
       [me, request](boot_outcome result) { boot_done(me, request, std::move(result)); });
 }
 
-// The names of its nics must be known to DHCP before the first packet.
-void announce_nics(const instance_ptr& me, std::vector<nic_facts> nics, size_t at,
-                   std::function<void(outcome<void>)> then) {
-  while (at < nics.size() && !nics[at].managed) ++at;
-  if (at == nics.size()) return then({});
-  auto& nic = nics[at];
-  dhcp_host host{me->key() + "." + nic.device, nic.hwaddr, dns_name(me->project, me->name), nic.ipv4, nic.ipv6};
-  auto announced = [me, nics, at, then](const outcome<void>& done) {
-    done ? announce_nics(me, nics, at + 1, then) : then(done);
-  };
-  ask<void>(me->self, me->with.find(role::networks), announce_host{nic.network, std::move(host)}, announced);
-}
-
-void boot_settled(const instance_ptr& me, const boot_request& request, const spec_record& spec) {
-  auto pool = spec.read([](auto s) { return text(s.getPool()); });
-  auto nics = spec.read([&](auto s) { return nics_of(expand(me->with.db.read(), s)); });
-  announce_nics(me, std::move(nics), 0, [me, request, spec, pool](outcome<void> announced) {
-    if (!announced) return boot_failed(me, request, announced.error());
+// The names of its NICs must be known to DHCP before the first packet. The boot is planned from the record plus the
+// addresses that the networks have allocated.
+void boot_settled(const instance_ptr& me, const boot_request& request, const spec_record& stored) {
+  auto records = me->with.db.read();
+  auto pool = stored.read([](auto s) { return text(s.getPool()); });
+  auto effective = stored.read([&](auto s) { return expand(records, s); });
+  if (auto free = check_beside_running(records, me->id(), effective); !free)
+    return boot_failed(me, request, free.error());
+  announce_nics(me, nics_of(effective), {}, [me, request, stored, pool](outcome<config_map> allocated) {
+    if (!allocated) return boot_failed(me, request, allocated.error());
+    auto spec = allocated->empty() ? stored : changed(stored, [&](schema::InstanceSpec::Builder s) {
+      allocated->merge(to_map(s.asReader().getConfig()));
+      fill(s.initConfig(static_cast<unsigned>(allocated->size())), *allocated);
+    });
     auto located = [me, request, spec](const outcome<root_mount_ptr>& root) {
       if (!root) return boot_failed(me, request, root.error());
       open_guest_door(me, spec, [me, request, spec, root = *root](std::string folder) {

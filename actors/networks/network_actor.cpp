@@ -3,6 +3,8 @@
 #include "actors/networks/networks.hpp"
 #include "actors/networks/service_keeper.hpp"
 #include "actors/records/network_records.hpp"
+#include "net/cidr.hpp"
+#include "net/names.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <deque>
@@ -133,10 +135,66 @@ void enter_host(const network_ptr& me, const driven_ptr& on, const dhcp_host& ho
       [on, change = std::move(*change)] {
         return on->service()->change_hosts(on->network, change.remove, change.write);
       },
-      [me, promise](outcome<dhcp_notice> done) {
+      [me, host, promise](outcome<dhcp_notice> done) {
         if (!done) return promise.deliver(done.error());
         if (*done == dhcp_notice::sighup) me->served->tell_of_changes();
-        promise.deliver();
+        promise.deliver(host);
+      });
+}
+
+// Addresses that are in use on the network without being in its host entries.
+struct known_addresses {
+  std::vector<dhcp_lease> leases;
+  std::set<std::string> configured;
+};
+
+// Gives `host` a free address of that family. A network without DHCP leaves it empty, with a warning: the filter then
+// drops all.
+outcome<void> allocate_address(const network_data& me, const driven_network& on, const known_addresses& known,
+                               dhcp_host& host, int family) {
+  address_request request{family, host.hwaddr, {}, known.configured};
+  for (auto& lease : known.leases) {
+    if (lease.kind != lease_kind::dynamic) continue;
+    if (lease.hwaddr == lower(host.hwaddr))
+      request.preferred.push_back(lease.address);
+    else
+      request.taken.insert(lease.address);
+  }
+  me.hosts->add_addresses(request, host.key);
+  auto chosen = on.service()->choose_address(on.network, request);
+  if (chosen) {
+    (family == AF_INET ? host.ipv4 : host.ipv6) = std::move(*chosen);
+    return {};
+  }
+  auto why = "NIC " + host.key + " has IP filtering and no address: " + chosen.error().message;
+  if (chosen.error().code != fault::unsupported) return fail(chosen.error().code, why);
+  raise_warning(me.with, not_given, "default", me.url(), why);
+  return {};
+}
+
+// Choosing and entering happen in one turn of the actor, so that two NICs never get the same address.
+void allocate_and_enter(const network_ptr& me, const driven_ptr& on, const announce_host& request,
+                        const sure_promise& promise) {
+  if (!me->hosts || (!request.allocate_ipv4 && !request.allocate_ipv6))
+    return enter_host(me, on, request.host, promise);
+  // Only the NIC's first allocation reads the records of all instances.
+  bool first = me->hosts->address_of(request.host.key, AF_INET).empty() &&
+               me->hosts->address_of(request.host.key, AF_INET6).empty();
+  on_blocking_thread(
+      me->self, me->with,
+      [&db = me->with.db, on, first]() -> outcome<known_addresses> {
+        auto leases = on->service()->leases(on->network);
+        if (!leases) return tl::unexpected{leases.error()};
+        return known_addresses{std::move(*leases),
+                               first ? configured_addresses(db.read(), on->network.name) : std::set<std::string>{}};
+      },
+      [me, on, request, promise](const outcome<known_addresses>& known) {
+        if (!known) return promise.deliver(known.error());
+        auto host = request.host;
+        outcome<void> done;
+        if (me->hosts && request.allocate_ipv4) done = allocate_address(*me, *on, *known, host, AF_INET);
+        if (me->hosts && request.allocate_ipv6 && done) done = allocate_address(*me, *on, *known, host, AF_INET6);
+        done ? enter_host(me, on, host, promise) : promise.deliver(done.error());
       });
 }
 
@@ -170,27 +228,28 @@ void announce_quietly(const network_ptr& me, const driven_ptr& on, const dhcp_ho
                                                     " has room for one card, and another instance runs with it"});
   on_blocking_thread(
       me->self, me->with, [on] { return on->driver->apply(on->network); },
-      [promise](const outcome<void>& done) { answer(promise, done); });
+      [host, promise](const outcome<void>& done) { done ? promise.deliver(host) : promise.deliver(done.error()); });
 }
 
 // Somebody may have got the address by DHCP meanwhile.
-void announce(const network_ptr& me, const dhcp_host& host, const sure_promise& promise) {
+void announce(const network_ptr& me, const announce_host& request, const sure_promise& promise) {
+  auto& host = request.host;
   auto on = me->now;
   if (!on) return promise.deliver(error{fault::not_found, "Network not found"});
   if (!on->service()) return announce_quietly(me, on, host, promise);
-  if (host.ipv4.empty() && host.ipv6.empty()) return enter_host(me, on, host, promise);
+  if (host.ipv4.empty() && host.ipv6.empty()) return allocate_and_enter(me, on, request, promise);
   warn_of_address(me, *on, host);
   on_blocking_thread(
       me->self, me->with, [on, host] { return on->service()->lease_holder(on->network, host); },
-      [me, on, host, promise](outcome<std::string> holder) {
-        if (!holder || holder->empty()) return enter_host(me, on, host, promise);
+      [me, on, request, promise](outcome<std::string> holder) {
+        if (!holder || holder->empty()) return allocate_and_enter(me, on, request, promise);
         if (me->hosts && me->hosts->is_up(me->with.db.read(), *holder))
-          return promise.deliver(error{fault::in_use, "Card " + host.key +
+          return promise.deliver(error{fault::in_use, "Card " + request.host.key +
                                                           ": its fixed address was given by DHCP to another instance, "
                                                           "which runs and has to let it go first"});
         on_blocking_thread(
             me->self, me->with, [on, mac = *holder] { return on->service()->release(on->network, mac); },
-            [me, on, host, promise](const outcome<void>&) { enter_host(me, on, host, promise); });
+            [me, on, request, promise](const outcome<void>&) { allocate_and_enter(me, on, request, promise); });
       });
 }
 
@@ -234,7 +293,7 @@ caf::behavior network(caf::event_based_actor* self, services& with, std::string 
       },
       [me](const announce_host& request) {
         auto promise = promise_of(me->self);
-        with_hosts(me, [me, host = request.host, promise] { announce(me, host, promise); });
+        with_hosts(me, [me, request, promise] { announce(me, request, promise); });
         return promise;
       },
       [me](const forget_host& request) {

@@ -1,5 +1,8 @@
 #include "actors/networks/network_hosts.hpp"
 
+#include "actors/config/instance_nics.hpp"
+#include "actors/records/expander.hpp"
+#include "net/cidr.hpp"
 #include "net/names.hpp"
 
 namespace troupe {
@@ -30,10 +33,15 @@ bool is_project(const snapshot& records, const std::string& name) {
   return found;
 }
 
+std::string canonical(const std::string& address) {
+  auto parsed = parse_ip(address);
+  return parsed ? ip_text(*parsed) : address;
+}
+
 /// The fixed address that both have; empty: none.
 std::string common_address(const dhcp_host& a, const dhcp_host& b) {
   if (!a.ipv4.empty() && a.ipv4 == b.ipv4) return a.ipv4;
-  return a.ipv6 == b.ipv6 ? a.ipv6 : std::string{};
+  return !a.ipv6.empty() && canonical(a.ipv6) == canonical(b.ipv6) ? a.ipv6 : std::string{};
 }
 
 } // namespace
@@ -44,6 +52,16 @@ std::string settled_name(const snapshot& records, const std::string& instance, c
   if (!own || dashes == hostname.npos || !is_project(records, lower(hostname.substr(dashes + 2)))) return hostname;
   auto longer = hostname + "--default";
   return longer.size() > label_max ? std::string{} : longer;
+}
+
+std::set<std::string> configured_addresses(const snapshot& records, const std::string& network) {
+  std::set<std::string> out;
+  expander expand{records};
+  each_own_instance(records, "", [&](const std::string&, schema::InstanceSpec::Reader spec) {
+    for (auto& nic : nics_of(expand(spec)))
+      if (nic.network == network) out.insert({canonical(nic.ipv4), canonical(nic.ipv6)});
+  });
+  return out;
 }
 
 network_hosts::network_hosts(const snapshot& records, std::vector<dhcp_host> found) {
@@ -101,6 +119,22 @@ outcome<network_hosts::change> network_hosts::announce(const snapshot& records, 
   out.write.push_back(std::move(host));
   out.write.insert(out.write.end(), renamed.begin(), renamed.end());
   return out;
+}
+
+void network_hosts::add_addresses(address_request& into, const std::string& key) const {
+  for (auto& [other, one] : all_) {
+    auto& address = into.family == AF_INET ? one.host.ipv4 : one.host.ipv6;
+    if (address.empty()) continue;
+    if (other == key)
+      into.preferred.insert(into.preferred.begin(), address);
+    else
+      into.taken.insert(canonical(address));
+  }
+}
+
+std::string network_hosts::address_of(const std::string& key, int family) const {
+  auto at = all_.find(key);
+  return at == all_.end() ? std::string{} : family == AF_INET ? at->second.host.ipv4 : at->second.host.ipv6;
 }
 
 std::vector<dhcp_host> network_hosts::forget(const std::string& instance) {

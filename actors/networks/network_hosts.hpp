@@ -23,6 +23,11 @@ public:
   };
   /// in_use: an instance that runs has its fixed address.
   outcome<change> announce(const snapshot& records, dhcp_host host);
+  /// Adds the addresses that are entered for the NIC `key` to the preferred ones, and those of others to the taken
+  /// ones.
+  void add_addresses(address_request& into, const std::string& key) const;
+  /// The address of that family that is entered for the NIC `key`; empty: none.
+  std::string address_of(const std::string& key, int family) const;
   /// All cards of an instance (by its key) go.
   std::vector<dhcp_host> forget(const std::string& instance);
   /// Whether an instance that runs has a card with this MAC address.
@@ -39,6 +44,9 @@ private:
 
   std::map<std::string, entry> all_; // by key
 };
+
+/// The static addresses that the instances of this host have on a network, also those that have never started.
+std::set<std::string> configured_addresses(const snapshot& records, const std::string& network);
 
 /// The name that an instance has in DNS, so that nobody takes that of another project's instance: what looks like one
 /// (NAME--PROJECT) and is in project default ends in its own project's name, too.

@@ -28,10 +28,12 @@ struct rename_network { // -> operation_record
   std::shared_ptr<const header> head;
 };
 
-/// A nic is about to be used: its name and MAC are made known to DHCP and DNS. -> unit
+/// A nic is about to be used: its name and MAC are made known to DHCP and DNS. -> dhcp_host, with the allocated
+/// addresses
 struct announce_host {
   std::string network;
   dhcp_host host;
+  bool allocate_ipv4 = false, allocate_ipv6 = false; // reserve an address for it until it is forgotten
 };
 /// The nic's owner is gone: host entry and lease go too. -> unit
 struct forget_host {

@@ -158,9 +158,9 @@ caf::behavior networks(caf::event_based_actor* self, services& with, driver_look
       [me](const delete_network& request) { return begin(me, request); },
       [me](const rename_network& request) { return begin(me, request); },
       [me](const follow_record_of& request) { return begin(me, request); },
-      [me](const announce_host& request) -> answers<void> {
+      [me](const announce_host& request) -> answers<dhcp_host> {
         // A bridge of the host's own has nobody to be told.
-        if (!is_there(me, request.network)) return {};
+        if (!is_there(me, request.network)) return request.host;
         return hand_over(me->self, actor_of(me, request.network), request);
       },
       [me](const forget_host& request) { return forget_everywhere(me, request); },

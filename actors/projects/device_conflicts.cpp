@@ -3,10 +3,12 @@
 #include "actors/config/device_options.hpp"
 #include "actors/config/instance_firewall.hpp"
 #include "actors/records/expander.hpp"
+#include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
 #include "net/cidr.hpp"
 #include "net/names.hpp"
 #include "net/network_service.hpp"
+#include "net/nic.hpp"
 #include "runtime/uuid.hpp"
 
 namespace troupe {
@@ -15,11 +17,11 @@ namespace {
 constexpr std::string_view uuid_key = "volatile.uuid";
 
 struct family {
-  std::string_view address, filtering;
+  std::string_view address, filtering, routes;
   std::string nic_facts::*own;
 };
-constexpr family families[] = {{"ipv4.address", "security.ipv4_filtering", &nic_facts::ipv4},
-                               {"ipv6.address", "security.ipv6_filtering", &nic_facts::ipv6}};
+constexpr family families[] = {{"ipv4.address", "security.ipv4_filtering", "ipv4.routes", &nic_facts::ipv4},
+                               {"ipv6.address", "security.ipv6_filtering", "ipv6.routes", &nic_facts::ipv6}};
 
 tl::unexpected<error> bad(fault code, const std::string& device, std::string what) {
   return fail(code, "Device \"" + device + "\": " + std::move(what));
@@ -146,6 +148,56 @@ outcome<void> check_addresses(const snapshot& records, const expansion& it, cons
   return {};
 }
 
+bool lacks_filter_address(const config_map& nic, const family& of) {
+  return is_true(get(nic, of.filtering)) && get(nic, of.address).empty();
+}
+
+// Only a managed network can allocate the address that a filter lets pass.
+outcome<void> check_filter(const snapshot& records, const nic_facts& nic, const config_map& had, const family& of) {
+  if (nic.kind != nic_kind::bridged || !lacks_filter_address(nic.config, of)) return {};
+  if (lacks_filter_address(had, of) && get(had, "parent") == nic.bridge) return {};
+  if (find_network(records, nic.bridge)) return {};
+  return bad(fault::invalid, nic.device,
+             '"' + std::string{of.filtering} + "\" needs \"" + std::string{of.address} +
+                 "\" (an address, or none) on the unmanaged bridge " + nic.bridge);
+}
+
+// The start checks the routes again, against all addresses of the host.
+outcome<void> check_nic_routes(const snapshot& records, const nic_facts& nic, const config_map& had, const family& of) {
+  auto routes = get(nic.config, of.routes);
+  if (routes.empty() || routes == get(had, of.routes)) return {};
+  auto networks = all_networks(records);
+  for (auto& word : words_of(routes)) {
+    auto route = parse_cidr(word);
+    if (!route) continue;
+    if (route->prefix == 0)
+      return bad(fault::invalid, nic.device, "the host's default route cannot lead to an instance");
+    for (auto& network : networks) {
+      auto subnet = parse_cidr(get(network.config, of.address));
+      bool own = nic.kind == nic_kind::bridged && nic.bridge == network.name;
+      if (subnet && route_conflicts(*route, *subnet, own))
+        return bad(fault::invalid, nic.device,
+                   "the route to " + word + " overlaps with " + cidr_text(network_of(*subnet)) +
+                       ", the subnet of a managed network");
+    }
+  }
+  return {};
+}
+
+// Validates the filters and routes that `before` does not have yet.
+outcome<void> check_filters_and_routes(const snapshot& records, const expansion& it, const device_map& before) {
+  static const config_map none;
+  for (auto& nic : nics_of(it)) {
+    auto at = before.find(nic.device);
+    auto& had = at == before.end() ? none : at->second;
+    for (auto& each : families) {
+      if (auto good = check_filter(records, nic, had, each); !good) return good;
+      if (auto good = check_nic_routes(records, nic, had, each); !good) return good;
+    }
+  }
+  return {};
+}
+
 std::string uuid_of(schema::InstanceSpec::Reader spec) {
   for (auto entry : spec.getConfig())
     if (view(entry.getKey()) == uuid_key) return text(entry.getValue());
@@ -180,19 +232,44 @@ bool stands_by(const expansion& it) {
 
 } // namespace
 
-outcome<void> check_together(const snapshot& records, const expansion& wants, const expansion* had_before) {
+outcome<void> check_together(const snapshot& records, const expansion& wants, const expansion* had_before,
+                             bool carried_over) {
   auto effective = with_ports(records, wants);
   auto before = had_before ? std::optional{with_ports(records, *had_before)} : std::nullopt;
   if (auto alone = check_alone(effective); !alone) { // the same fault it may keep
     auto known = before ? check_alone(*before) : outcome<void>{};
     if (known || known.error().message != alone.error().message) return alone;
   }
+  if (!carried_over)
+    if (auto good = check_filters_and_routes(records, effective, before ? before->devices : device_map{}); !good)
+      return good;
   auto wanted = wishes_of(effective);
   if (wanted.empty()) return {};
   auto had = before ? wishes_of(*before) : std::vector<wish>{};
   if (auto good = check_addresses(records, effective, had); !good) return good;
   std::erase_if(wanted, [&](auto& one) { return std::find(had.begin(), had.end(), one) != had.end(); });
-  return wanted.empty() || stands_by(effective) ? outcome<void>{} : check_among_others(records, effective, wanted);
+  if (wanted.empty() || carried_over || stands_by(effective)) return {};
+  return check_among_others(records, effective, wanted);
+}
+
+outcome<void> check_beside_running(const snapshot& records, std::string_view id, const expansion& effective) {
+  auto wanted = wishes_of(with_ports(records, effective));
+  std::erase_if(wanted, [&](auto& one) { return one.option != "hwaddr" && find_network(records, one.network); });
+  outcome<void> good;
+  if (wanted.empty()) return good;
+  records.scan(table::statuses, "", [&](std::string_view other, std::string_view bytes) {
+    message<schema::InstanceStatus>::from_bytes(bytes).read([&](schema::InstanceStatus::Reader status) {
+      if (other == id || status.getMonitor() <= 0) return;
+      auto theirs = belongings_of({to_map(status.getConfig()), to_map(status.getDevices())});
+      for (auto& one : wanted)
+        if (std::find(theirs.begin(), theirs.end(), one) != theirs.end())
+          good = bad(fault::in_use, one.device,
+                     std::string{one.option} + " " + one.value + " is in use on network " + one.network +
+                         " by another running instance");
+    });
+    return good.has_value();
+  });
+  return good;
 }
 
 void take_addresses(batch& commit, const snapshot& judged_on, const expansion& effective) {

@@ -12,7 +12,15 @@ namespace troupe {
 /// older daemon can be changed. Among the others it is known by "volatile.uuid" in its config. A copy that comes with
 /// its cards' MAC addresses stands by for its original: what both have is refused when both want to run
 /// (network_hosts.hpp).
-outcome<void> check_together(const snapshot& records, const expansion& effective, const expansion* before);
+///
+/// `carried_over`: the settings come from a copy, migration, backup or snapshot. Conflicts with other instances and
+/// networks are then refused only at the start, so that the data arrives and the settings can be corrected.
+outcome<void> check_together(const snapshot& records, const expansion& effective, const expansion* before,
+                             bool carried_over = false);
+
+/// For the start of instance `id` (PROJECT/NAME): in_use if a running instance on this host has one of its configured
+/// MAC addresses, or one of its static addresses on an unmanaged bridge. A managed network checks its own addresses.
+outcome<void> check_beside_running(const snapshot& records, std::string_view id, const expansion& effective);
 
 /// For the commit: of two who take the same address at the same moment one is refused.
 void take_addresses(batch& commit, const snapshot& judged_on, const expansion& effective);

@@ -28,6 +28,7 @@ resolved_instance resolve(const snapshot& records, const instance_draft& wanted,
       expand_at(records, out.project.home_of(feature::profiles), wanted.profiles, wanted.config, wanted.devices);
   if (replaced) out.before = replaced->read([&](auto spec) { return expand(records, spec); });
   out.is_snapshot = wanted.name.empty();
+  out.carried_over = wanted.carried_over;
   return out;
 }
 
@@ -116,7 +117,7 @@ outcome<project_use> judge(const resolved_instance& it) {
     return tl::unexpected{good.error()};
   auto use = judge(it.project, it.type, it.effective);
   if (!use || it.is_snapshot) return use;
-  auto good = check_together(it.records, it.effective, it.before ? &*it.before : nullptr);
+  auto good = check_together(it.records, it.effective, it.before ? &*it.before : nullptr, it.carried_over);
   return good ? use : tl::unexpected{good.error()};
 }
 

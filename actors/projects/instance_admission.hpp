@@ -17,6 +17,7 @@ struct instance_draft {
   device_map devices;
   std::string replaces = {};               // PROJECT/NAME of the record whose place it takes
   bool snapshots = false, backups = false; // whether it brings some into the project
+  bool carried_over = false;               // its settings come from a copy, migration, backup or snapshot
 };
 
 /// A draft with all that one snapshot of the database knows of it, looked up once. Judges and planners read this
@@ -28,6 +29,7 @@ struct resolved_instance {
   expansion effective = {};             // with the profiles applied
   std::optional<expansion> before = {}; // the same of the record whose place it takes
   bool is_snapshot = false;
+  bool carried_over = false; // as in the draft
 
   /// An option of its root disk: "pool", "size". Only after `judge`, which finds out that there is one.
   std::string root(std::string_view option) const { return std::string{get(*root_disk(effective.devices), option)}; }

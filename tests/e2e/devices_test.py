@@ -23,6 +23,7 @@ PROVED |= {("usb", option) for option in ("busnum", "devnum", "serial", "require
 PROVED |= {("unix-hotplug", option) for option in ("subsystem", "required")}
 PROVED |= {("disk", option) for option in ("boot.priority", "io.bus", "io.cache", "io.threads")}  # machines_test.py, machine_devices_test.py
 PROVED |= {(kind, "network") for kind in ("nic-macvlan", "nic-physical")}  # networks_test.py
+PROVED |= {("nic-routed", f"{family}.neighbor_probe") for family in ("ipv4", "ipv6")}  # nic_addresses_test.py
 
 
 def proves(kind, *options):
@@ -804,7 +805,7 @@ class DevicesTest(DaemonTest):
         routes = lambda: [route for route in run("ip", "route").stdout.splitlines() if not others(route)]
         before = routes()
         for more in ({"host_name": self.daemon.bridge}, {"host_name": theirs}, {"ipv4.routes": "0.0.0.0/0"},
-                     {"ipv4.routes": f"{self.daemon.subnet}.0/24"}, {"ipv4.routes": f"{self.daemon.subnet}.128/25"}):
+                     {"ipv4.routes": f"{self.daemon.subnet}.0/24"}, {"ipv4.routes": f"{self.daemon.subnet}.0/23"}):
             status, error = self.daemon.outcome("PATCH", f"/1.0/instances/{self.c}", {"devices": {"eth9": {**card, **more}}})
             self.assertGreaterEqual(status, 400, (more, error))
             self.assertEqual(routes(), before, more)
