@@ -43,12 +43,13 @@ outcome<void> judge_key(const judged& what, const std::string& key, const std::s
 
 constexpr std::string_view privilege_rule = "restricted.containers.privilege";
 
-outcome<void> judge_privilege(const judged& what) {
+// A profile need not set "security.idmap.isolated": the instance or another profile may.
+outcome<void> judge_privilege(const judged& what, bool is_profile) {
   auto most = what.rule(privilege_rule);
   if (most == "allow") return {};
   if (is_true(get(what.effective.config, "security.privileged")))
     return refuse(what, "A privileged container", privilege_rule);
-  if (most == "isolated" && !is_true(get(what.effective.config, "security.idmap.isolated")))
+  if (most == "isolated" && !is_true(get(what.effective.config, "security.idmap.isolated", is_profile ? "true" : "")))
     return refuse(what, "A container without \"security.idmap.isolated\"", privilege_rule);
   return {};
 }
@@ -134,11 +135,11 @@ outcome<void> judge_device(const judged& what, const std::string& name, const co
   return refuse(what, "Device \"" + name + '"', kind->rule);
 }
 
-outcome<void> judge_effect(const judged& what) {
+outcome<void> judge_effect(const judged& what, bool is_profile = false) {
   if (!is_true(what.rule("restricted"))) return {};
   for (auto& [key, value] : what.effective.config)
     if (auto good = judge_key(what, key, value); !good) return good;
-  if (auto good = judge_privilege(what); !good) return good;
+  if (auto good = judge_privilege(what, is_profile); !good) return good;
   for (auto& [name, device] : what.effective.devices)
     if (auto good = judge_device(what, name, device); !good) return good;
   return {};
@@ -154,6 +155,24 @@ outcome<void> check_allowed(const project_facts& in, std::string_view rule, cons
 outcome<project_use> judge(const project_facts& in, schema::InstanceType type, const expansion& effective) {
   if (auto good = judge_effect({in, effective}); !good) return tl::unexpected{good.error()};
   return use_of(in, type, effective);
+}
+
+outcome<void> check_profile_allowed(const project_facts& in, const expansion& profile) {
+  return judge_effect({in, profile}, true);
+}
+
+outcome<void> check_profiles_stay_allowed(const snapshot& records, const project_facts& before,
+                                          const project_facts& after) {
+  outcome<void> good;
+  records.scan(table::profiles, after.name + '/', [&](std::string_view, std::string_view bytes) {
+    message<schema::ProfileSpec>::from_bytes(bytes).read([&](schema::ProfileSpec::Reader spec) {
+      expansion profile{to_map(spec.getConfig()), to_map(spec.getDevices())};
+      if (auto now = check_profile_allowed(after, profile); !now && check_profile_allowed(before, profile))
+        good = fail(now.error().code, "Profile \"" + text(spec.getName()) + "\": " + now.error().message);
+    });
+    return good.has_value();
+  });
+  return good;
 }
 
 bool has_network(const config_map& project_config, std::string_view network, bool managed) {

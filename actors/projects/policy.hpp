@@ -13,6 +13,14 @@ namespace troupe {
 /// opens, is refused. fault::forbidden with one sentence that names the key and the rule; fault::invalid of use_of.
 outcome<project_use> judge(const project_facts& in, schema::InstanceType type, const expansion& effective);
 
+/// Validates the config keys and devices of a profile against the restrictions of the project that holds it. Rules
+/// that depend on what else an instance has are left to `judge`.
+outcome<void> check_profile_allowed(const project_facts& in, const expansion& profile);
+
+/// For a change of a project's config: forbidden if one of its profiles was allowed before and is not afterwards.
+outcome<void> check_profiles_stay_allowed(const snapshot& records, const project_facts& before,
+                                          const project_facts& after);
+
 /// Whether a project with this config has that network to use; if not, nobody who comes through the project sees it
 /// either. `managed`: it is one of ours, not just a link of the host's.
 bool has_network(const config_map& project_config, std::string_view network, bool managed);

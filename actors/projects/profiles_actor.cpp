@@ -1,9 +1,11 @@
 #include "actors/projects/profiles.hpp"
 
 #include "actors/config/config_keys.hpp"
+#include "actors/config/id_exceptions.hpp"
 #include "actors/config/volatile_keys.hpp"
 #include "actors/config/volume_content.hpp"
 #include "actors/projects/instance_admission.hpp"
+#include "actors/projects/policy.hpp"
 #include "actors/projects/project_limits.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/location.hpp"
@@ -20,8 +22,21 @@ using profile_verb = change_profile::verb;
 
 std::string url_of(const std::string& name) { return "/1.0/profiles/" + name; }
 
+// Settings that the profile has already are not validated again, so that a profile with several forbidden ones can be
+// corrected step by step.
+outcome<void> check_restrictions(const project_facts& in, expansion wanted, schema::ProfileSpec::Reader before) {
+  expansion had{to_map(before.getConfig()), to_map(before.getDevices())};
+  std::erase_if(wanted.config,
+                [&](auto& key) { return key.second.empty() || get(had.config, key.first) == key.second; });
+  for (auto& [name, device] : had.devices)
+    if (auto at = wanted.devices.find(name); at != wanted.devices.end() && at->second == device)
+      wanted.devices.erase(at);
+  return check_profile_allowed(in, wanted);
+}
+
 // What the profile says already is not asked again, as far as it is about this host and about who asks.
-outcome<void> check(const header& head, schema::ProfilePut::Reader put, schema::ProfileSpec::Reader before) {
+outcome<void> check(const snapshot& records, const header& head, schema::ProfilePut::Reader put,
+                    schema::ProfileSpec::Reader before) {
   auto config = to_map(put.getConfig());
   auto devices = to_map(put.getDevices());
   if (auto good = check_text("description", view(put.getDescription())); !good) return good;
@@ -30,7 +45,8 @@ outcome<void> check(const header& head, schema::ProfilePut::Reader put, schema::
     if (key.starts_with("volatile.") || key.starts_with("image."))
       return fail(fault::invalid, "Config key \"" + key + "\" cannot be set on a profile");
   if (auto good = check_devices(devices); !good) return good;
-  return check_seen_volumes(head.who, head.project, to_map(before.getDevices()), devices);
+  if (auto good = check_seen_volumes(head.who, head.project, to_map(before.getDevices()), devices); !good) return good;
+  return check_restrictions(find_project(records, head.project), {std::move(config), std::move(devices)}, before);
 }
 
 bool uses(schema::InstanceSpec::Reader spec, std::string_view profile) {
@@ -55,8 +71,11 @@ outcome<project_use> judge_user(const resolved_instance& it, schema::InstanceSpe
       check_volumes_at(it.records, it.project.name, it.effective.devices, view(spec.getLocation())).and_then([&] {
         return judge(it);
       });
-  if (!use || is_down(it.records, spec)) return use;
-  auto good = check_running_change(*it.before, it.effective);
+  if (!use) return use;
+  outcome<void> good;
+  if (get(it.effective.config, "raw.idmap") != get(it.before->config, "raw.idmap"))
+    good = check_raw_idmap(it.type, {spec.getIdmapBase(), spec.getIdmapSize()}, it.effective.config);
+  if (good && !is_down(it.records, spec)) good = check_running_change(*it.before, it.effective);
   return good ? use : fail(good.error().code, "Instance \"" + text(spec.getName()) + "\": " + good.error().message);
 }
 
@@ -254,8 +273,8 @@ outcome<std::shared_ptr<saga>> make_plan(const snapshot& records, const change_p
   if (request.what != profile_verb::rename && request.what != profile_verb::remove) {
     auto key = in_project(request.head->project, request.name);
     auto before = load<schema::ProfileSpec>(records, table::profiles, key).value_or(message<schema::ProfileSpec>{});
-    auto good =
-        request.body.read([&](auto put) { return before.read([&](auto p) { return check(*request.head, put, p); }); });
+    auto good = request.body.read(
+        [&](auto put) { return before.read([&](auto p) { return check(records, *request.head, put, p); }); });
     if (!good) return tl::unexpected{good.error()};
   }
   return request.what == profile_verb::create ? plan_create(records, request) : plan_rest(records, request);
