@@ -44,6 +44,16 @@ void refresh_snapshots(saga& plan, const snapshot& records, const instance_data&
   }
 }
 
+// `Reader` is that of an instance or of a snapshot.
+template <class Reader>
+void read_settings(original& into, Reader from) {
+  into.description = text(from.getDescription());
+  into.profiles = to_vector(from.getProfiles());
+  into.config = to_map(from.getConfig());
+  std::erase_if(into.config, [](auto& entry) { return entry.first.starts_with("volatile."); });
+  into.devices = to_map(from.getDevices());
+}
+
 } // namespace
 
 outcome<original> find_original(const snapshot& records, const header& head, schema::InstanceSource::Reader source) {
@@ -68,6 +78,7 @@ outcome<original> find_original(const snapshot& records, const header& head, sch
     auto runs = spec->read([&](auto s) { return find_copied(records, s); });
     if (!runs) return tl::unexpected{runs.error()};
     found.runs = *runs;
+    spec->read([&](auto s) { read_settings(found, s); });
     if (!source.getInstanceOnly() && !source.getContainerOnly()) found.snapshots = snapshots_of(records, project, name);
     return found;
   }
@@ -75,7 +86,15 @@ outcome<original> find_original(const snapshot& records, const header& head, sch
   if (!taken) return fail(fault::not_found, "Snapshot \"" + whole + "\" not found");
   found.volume = volume_of(*taken);
   found.stateful = taken->read([](auto s) { return s.getStateful(); });
+  taken->read([&](auto s) { read_settings(found, s); });
   return found;
+}
+
+void inherit_settings(instance_draft& copy, const original& from) {
+  copy.config.insert(from.config.begin(), from.config.end());
+  bool has_root = static_cast<bool>(root_disk(copy.devices));
+  for (auto& [name, device] : from.devices)
+    if (!has_root || !is_root(device)) copy.devices.emplace(name, device);
 }
 
 device_map with_root_in(const device_map& effective, device_map devices, const std::string& pool) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "actors/instances/instance_saved_state.hpp"
+#include "actors/projects/instance_admission.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/project_homes.hpp"
 
@@ -14,11 +15,23 @@ struct original {
   bool stateful = false;                  // its volume has a machine's state
   std::vector<snapshot_record> snapshots; // that come along, oldest first
   std::optional<copied_machine> runs;     // while it is copied
+  std::string description;
+  std::vector<std::string> profiles;
+  config_map config; // without the volatile keys, which identify the original
+  device_map devices;
 };
 
 /// What `source` names: "c1" or "c1/snap0", in its own project or the caller's. What the caller may not see is not
 /// there; what he may see but not read is forbidden.
 outcome<original> find_original(const snapshot& records, const header& head, schema::InstanceSource::Reader source);
+
+/// Adds the original's config keys and devices that the draft of its copy does not name. A root disk in the draft
+/// replaces the original's, whatever its name.
+void inherit_settings(instance_draft& copy, const original& from);
+
+/// `plan_create` for an instance that is restored from a backup or recovered from its volume.
+outcome<std::shared_ptr<saga>> plan_recreate(const services& with, const envelope<schema::CreateInstance>& request,
+                                             uint64_t id);
 
 /// A snapshot for an instance in that project and pool: the record, with a volume of its own and its root disk in the
 /// pool, and the step that copies the volume.

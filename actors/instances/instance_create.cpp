@@ -1,3 +1,4 @@
+#include "actors/config/id_exceptions.hpp"
 #include "actors/config/instance_nics.hpp"
 #include "actors/config/instance_types.hpp"
 #include "actors/config/volatile_keys.hpp"
@@ -53,11 +54,12 @@ outcome<instance_draft> read_draft(const header& head, schema::CreateInstance::R
                         to_map(post.getConfig()),
                         to_map(post.getDevices())};
   if (auto good = check_volatile_names(wanted.config); !good) return tl::unexpected{good.error()};
-  std::erase_if(wanted.config, [](auto& entry) { return entry.second.empty() || is_servers_own(entry.first); });
+  std::erase_if(wanted.config, [](auto& entry) { return is_servers_own(entry.first); });
   if (post.getInstanceType().size() == 0) return wanted;
   auto limits = limits_of_type(view(post.getInstanceType()));
   if (!limits) return tl::unexpected{limits.error()};
-  wanted.config.merge(std::move(*limits)); // what the request says itself goes before its type
+  for (auto& [key, value] : *limits) // what the request says itself goes before its type
+    if (get(wanted.config, key).empty()) wanted.config[key] = value;
   return wanted;
 }
 
@@ -85,7 +87,8 @@ std::string sent_base_image(schema::InstanceSource::Reader source) {
   return base.size() == 64 && base.find_first_not_of("0123456789abcdef") == base.npos ? std::string{base} : "";
 }
 
-// Fits the draft to it: a copy is of its original's type, and who names no profiles gets those of the image.
+// Completes the draft: a copy has its original's type and settings, and a request without profiles gets those of the
+// original or the image.
 outcome<beginning> find_beginning(const snapshot& records, const header& head, schema::CreateInstance::Reader post,
                                   instance_draft& wanted) {
   beginning out;
@@ -103,10 +106,15 @@ outcome<beginning> find_beginning(const snapshot& records, const header& head, s
     if (!from) return tl::unexpected{from.error()};
     wanted.type = from->type; // clients need not say it
     wanted.snapshots = !from->snapshots.empty();
+    wanted.carried_over = true;
+    if (!post.hasProfiles()) wanted.profiles = from->profiles;
+    inherit_settings(wanted, *from);
     out.base_image = from->base_image;
     out.from = std::move(*from);
   }
+  std::erase_if(wanted.config, [](auto& entry) { return entry.second.empty(); }); // this unsets an inherited key
   if (type == "migration") {
+    wanted.carried_over = true;
     out.comes = true;
     out.with_snapshots = !source.getInstanceOnly() && !source.getContainerOnly();
     out.base_image = sent_base_image(source);
@@ -142,7 +150,7 @@ spec_record make_spec(schema::CreateInstance::Reader post, const admitted_instan
   return spec_record::make([&](schema::InstanceSpec::Builder s) {
     s.setName(it.wanted().name);
     s.setProject(it.project.name);
-    s.setDescription(post.getDescription());
+    s.setDescription(from.from && !post.hasDescription() ? from.from->description : text(post.getDescription()));
     s.setType(it.type);
     s.setArchitecture(host_architecture());
     s.setEphemeral(post.getEphemeral());
@@ -227,15 +235,14 @@ std::shared_ptr<saga> make_saga(const envelope<schema::CreateInstance>& request,
   return plan;
 }
 
-} // namespace
-
-outcome<std::shared_ptr<saga>> plan_create(const services& with, const envelope<schema::CreateInstance>& request,
-                                           uint64_t id) {
+outcome<std::shared_ptr<saga>> plan_instance(const services& with, const envelope<schema::CreateInstance>& request,
+                                             uint64_t id, bool restored) {
   auto records = with.db.read();
   auto& head = *request.head;
   return request.body.read([&](schema::CreateInstance::Reader post) -> outcome<std::shared_ptr<saga>> {
     auto wanted = read_draft(head, post);
     if (!wanted) return tl::unexpected{wanted.error()};
+    wanted->carried_over = restored;
     if (auto good = check_request(post, records, *wanted); !good) return tl::unexpected{good.error()};
     auto from = find_beginning(records, head, post, *wanted);
     if (!from) return tl::unexpected{from.error()};
@@ -245,8 +252,22 @@ outcome<std::shared_ptr<saga>> plan_create(const services& with, const envelope<
       if (auto good = judge_start(head, *it); !good) return tl::unexpected{good.error()};
     auto ids = choose_ids(with, records, it->effective.config, "");
     if (ids.size == 0) return fail(fault::too_large, "No range of host ids is free");
+    if (!restored) // the data of a backup must stay reachable on a host with other ranges
+      if (auto good = check_raw_idmap(it->type, ids, it->effective.config); !good) return tl::unexpected{good.error()};
     return make_saga(request, *it, *from, make_spec(post, *it, *from, ids, id));
   });
+}
+
+} // namespace
+
+outcome<std::shared_ptr<saga>> plan_create(const services& with, const envelope<schema::CreateInstance>& request,
+                                           uint64_t id) {
+  return plan_instance(with, request, id, false);
+}
+
+outcome<std::shared_ptr<saga>> plan_recreate(const services& with, const envelope<schema::CreateInstance>& request,
+                                             uint64_t id) {
+  return plan_instance(with, request, id, true);
 }
 
 } // namespace troupe

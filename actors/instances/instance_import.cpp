@@ -212,7 +212,7 @@ outcome<std::shared_ptr<saga>> plan_import(const services& with, const import_ba
   auto taken = find_taken(records);
   taken.leave_to_others(to.config);
   if (auto done = apply_changes(records, in, request, to); !done) return tl::unexpected{done.error()};
-  auto plan = plan_create(with, {creation_of(request, to), request.head}, id);
+  auto plan = plan_recreate(with, {creation_of(request, to), request.head}, id);
   if (!plan) return plan;
   auto& work = **plan;
   auto record = work.entity.substr(work.entity.find('/') + 1);

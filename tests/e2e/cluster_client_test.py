@@ -63,9 +63,10 @@ class Managing(ClusterTest):
 
     def test_instances_go_to_their_target(self):
         web, copy = self.m1.name("web"), self.m1.name("webcopy")
-        troupe(self.m1, "create", "busybox", web, "--target", "m2")
+        troupe(self.m1, "create", "busybox", web, "--target", "m2", "-c", "user.team=blue")
         self.assertIn("Location: m2", troupe(self.m1, "info", web))
         troupe(self.m1, "copy", web, copy, "--target", "m1")
+        self.assertEqual(troupe(self.m1, "config", "get", copy, "user.team"), "blue")
         troupe(self.m1, "move", web, "--target", "m3")
         self.assertEqual(rows(self.m1, "list", columns="nL"), [f"{web},m3", f"{copy},m1"])
         troupe(self.m1, "cluster", "evacuate", "m3", "--action", "migrate")

@@ -55,6 +55,9 @@ function useForm(project: string) {
   return {
     field: (name: keyof Typed) => part(all, name),
     values: all.value,
+    /** The devices of the instance that is copied, or whose snapshot is copied. */
+    devicesOfSource: (source: string): Devices =>
+      instances.find((one) => one.name === source.split("/")[0])?.expanded_devices ?? {},
     proposedName: (origin: Origin) =>
       freeInstanceName(origin.word, (name) => instances.some((one) => one.name === name)),
   };
@@ -65,7 +68,7 @@ function givenBy(chosen: string[], profiles: Profile[]): Devices {
 }
 
 function CreateForm({ project }: { project: string }) {
-  const { field, values, proposedName } = useForm(project);
+  const { field, values, devicesOfSource, proposedName } = useForm(project);
   const [chosenProfiles, more, start] = [useSignal(["default"]), useSignal<Config>({}), useSignal(true)];
   const [profiles, pools, networks] = [
     useProfiles(project).data,
@@ -85,8 +88,9 @@ function CreateForm({ project }: { project: string }) {
     const { source, type, before = [] } = made;
     if (clustered.value && before.length > 0 && !members.includes(values.target))
       return "Choose the member: the ISO image has to be there, too.";
-    const given = givenBy(chosenProfiles.value, profiles);
-    const devices = isCopy && !values.pool ? {} : devicesOf(values, given, pools[0]?.name ?? "");
+    const given = source.type === "copy" ? devicesOfSource(source.source) : givenBy(chosenProfiles.value, profiles);
+    const chosen = isCopy ? { ...blank, pool: values.pool } : values;
+    const devices = isCopy && !values.pool ? {} : devicesOf(chosen, given, pools[0]?.name ?? "");
     const config = configOf(values, more.value);
     const starts = start.value && (source.type !== "none" || type === "virtual-machine");
     const wish = {
