@@ -134,11 +134,15 @@ std::string uuid_for(schema::CreateInstance::Reader post) {
 }
 
 // What was asked for, and what the server itself keeps of it.
-config_map config_of(const admitted_instance& it, const beginning& from, std::string uuid) {
+config_map config_of(schema::CreateInstance::Reader post, const admitted_instance& it, const beginning& from) {
   auto config = it.wanted().config;
   for (auto& [key, value] : from.image.properties) config.emplace(key, value);
+  // A new VM gets LXD's hardware layout, and one that LXD sends has it already. Copies keep the layout of their source.
+  bool from_lxd = from.comes && to_map(post.getConfig()).contains("volatile.vsock_id");
+  if (it.type == schema::InstanceType::VIRTUAL_MACHINE && ((!from.from && !from.comes) || from_lxd))
+    config.emplace("image.vm_layout", "lxd");
   if (!from.base_image.empty()) config["volatile.base_image"] = from.base_image;
-  config["volatile.uuid"] = std::move(uuid);
+  config["volatile.uuid"] = uuid_for(post);
   if (!from.image.fingerprint.empty()) config["volatile.apply_template"] = "create";
   if (from.from || (from.comes && !from.live)) config["volatile.apply_template"] = "copy";
   settle_volatile(it.wanted().name, config, with_ports(it.records, it.effective));
@@ -161,7 +165,7 @@ spec_record make_spec(schema::CreateInstance::Reader post, const admitted_instan
     s.setPool(it.root("pool"));
     s.setIdmapBase(ids.host);
     s.setIdmapSize(ids.size);
-    it.write(s, config_of(it, from, uuid_for(post)));
+    it.write(s, config_of(post, it, from));
   });
 }
 

@@ -212,6 +212,8 @@ outcome<std::shared_ptr<saga>> plan_import(const services& with, const import_ba
   auto taken = find_taken(records);
   taken.leave_to_others(to.config);
   if (auto done = apply_changes(records, in, request, to); !done) return tl::unexpected{done.error()};
+  if (to.type == schema::InstanceType::VIRTUAL_MACHINE) // only LXD's backups have a vsock id
+    to.config.emplace("image.vm_layout", to.config.contains("volatile.vsock_id") ? "lxd" : "legacy");
   auto plan = plan_recreate(with, {creation_of(request, to), request.head}, id);
   if (!plan) return plan;
   auto& work = **plan;
