@@ -72,7 +72,9 @@ outcome<void> check_disk(const judged& it) {
   auto source = it.get("source");
   if (it.has("pool")) return check_volume_disk(it);
   if (source.empty()) return it.bad("a disk needs a \"source\"");
-  for (auto remote : {"ceph:", "cephfs:", "cloud-init:"})
+  if (source == "cloud-init:config" || source == "agent:config")
+    return path.empty() ? outcome<void>{} : it.bad("a disk with source " + std::string{source} + " has no \"path\"");
+  for (auto remote : {"ceph:", "cephfs:"})
     if (source.starts_with(remote)) return it.later("source \"" + std::string{remote} + "\" is not supported");
   bool tmpfs = source == "tmpfs:";
   if (!tmpfs && !is_well_formed(value_type::path, source))

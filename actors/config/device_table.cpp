@@ -86,7 +86,7 @@ constexpr device_option options[] = {
     {"disk", "size.state", size, "", optional, replug, "Quota of the state volume", {}, for_vms},
     {"disk", "source", text, "", optional, replug,
      "Absolute path on the host (a folder, a file, or a block device whose file system is mounted), tmpfs:, or with a "
-     "pool the name of a custom volume"},
+     "pool the name of a custom volume; for VMs also cloud-init:config or agent:config"},
     {"disk", "source.snapshot", text, "", optional, replug, "Snapshot to attach", {}, for_vms},
     {"disk", "source.type", text, "", optional, replug, "Kind of volume", {}, "custom volumes are the only kind"},
 

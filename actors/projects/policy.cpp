@@ -111,6 +111,8 @@ outcome<void> judge_disk(const judged& what, const std::string& name, const conf
   if (get(device, "path") == "/" && !get(device, "pool").empty()) return {};
   auto may = what.rule(rule);
   bool is_volume = !get(device, "pool").empty();
+  auto source = get(device, "source");
+  if (!is_volume && (source == "cloud-init:config" || source == "agent:config")) return {}; // every VM has these drives
   if (is_volume && may == "managed") return {};
   if (may != "allow") return refuse(what, "Device \"" + name + '"', rule);
   if (!get(device, "source").starts_with('/')) return {};
