@@ -9,6 +9,7 @@
 #include "actors/records/member_parts.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
+#include "messages/architecture_table.hpp"
 #include "messages/rights.hpp"
 
 namespace troupe {
@@ -57,8 +58,8 @@ bool lacks_shared(const snapshot& records, const member_facts& member, const rec
 
 std::string refusal_by_needs(const snapshot& records, const member_facts& member, const placement_wish& wish) {
   auto architecture = member.record.read([](auto m) { return text(m.getArchitecture()); });
-  if (!wish.architecture.empty() && wish.architecture != architecture)
-    return "is " + architecture + ", not " + wish.architecture;
+  if (!wish.architecture.empty() && !runs_containers_of(architecture, wish.architecture))
+    return "is " + architecture + ", not " + std::string{canonical_architecture(wish.architecture)};
   if (auto good = check_volumes_at(records, wish.project, wish.devices, member.location()); !good)
     return "lacks a volume (" + good.error().message + ')';
   if (names_member(wish)) return {}; // it knows best what it has

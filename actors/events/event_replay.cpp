@@ -1,6 +1,7 @@
 #include "actors/events/event_replay.hpp"
 
 #include "actors/events/event_history.hpp"
+#include "actors/records/image_records.hpp"
 #include "actors/records/instance_lifecycle.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/location.hpp"
@@ -70,6 +71,12 @@ std::string show_record(const snapshot&, std::string_view, std::string_view byte
   return to_json(message<Schema>::from_bytes(bytes));
 }
 
+std::string show_image_row(const snapshot& from, std::string_view key, std::string_view bytes) {
+  return to_json(changed(message<schema::ImageSpec>::from_bytes(bytes), [&](schema::ImageSpec::Builder image) {
+    show_image(from, key.substr(0, key.find('/')), image);
+  }));
+}
+
 std::string show_instance(const snapshot& from, std::string_view, std::string_view bytes) {
   auto spec = spec_record::from_bytes(bytes);
   auto status = spec.read([&](auto s) { return shown_status_of(from, s); });
@@ -92,7 +99,7 @@ constexpr row_source row_sources[] = {
     {table::profiles, "profile", true, show_record<schema::ProfileSpec>},
     {table::networks, "network", true, show_record<schema::NetworkSpec>},
     {table::pools, "storage-pool", false, show_record<schema::PoolSpec>},
-    {table::images, "image", true, show_record<schema::ImageSpec>},
+    {table::images, "image", true, show_image_row},
     {table::instances, "instance", true, show_instance},
 };
 

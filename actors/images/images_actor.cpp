@@ -15,6 +15,7 @@
 #include "actors/storage/disk_room.hpp"
 #include "actors/storage/image_replicas.hpp"
 #include "backends/image/disk_repack.hpp"
+#include "messages/architecture_table.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
@@ -117,6 +118,7 @@ outcome<std::shared_ptr<saga>> plan_publishing(const images_ptr& me, const publi
 // What its server says of an image goes before what the image says of itself, as with LXD.
 void take_found(schema::ImageSpec::Builder image, schema::ImageSpec::Reader found) {
   if (found.getProperties().size() > 0) image.setProperties(found.getProperties());
+  if (architecture_named(view(found.getArchitecture()))) image.setArchitecture(found.getArchitecture());
   if (found.getExpiresAt() > 0) image.setExpiresAt(found.getExpiresAt());
   image.setUpdateSource(found.getUpdateSource());
   image.setAutoUpdate(found.getAutoUpdate());
@@ -129,7 +131,7 @@ message<schema::ImageSpec> make_spec(const import_image& request, const image_fa
       auto properties = to_map(meta.getProperties());
       for (auto& [key, value] : request.properties) properties.insert_or_assign(key, value);
       fill(image.initProperties(static_cast<unsigned>(properties.size())), properties);
-      image.setArchitecture(meta.getArchitecture());
+      image.setArchitecture(std::string{canonical_architecture(view(meta.getArchitecture()))});
       image.setCreatedAt(meta.getCreationDate() * 1'000'000'000);
       image.setExpiresAt(meta.getExpiryDate() * 1'000'000'000);
     });

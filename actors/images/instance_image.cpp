@@ -2,7 +2,9 @@
 
 #include "actors/config/config_keys.hpp"
 #include "actors/images/images.hpp"
+#include "actors/records/architecture.hpp"
 #include "actors/records/project_homes.hpp"
+#include "messages/architecture_table.hpp"
 
 #include <sys/utsname.h>
 
@@ -48,12 +50,42 @@ outcome<image_record> find_answered(const snapshot& records, const std::string& 
   });
 }
 
+// The source of a copy is "c1" or "c1/snap0", which is the rest of its key.
+std::string architecture_of_original(const snapshot& records, const std::string& project,
+                                     schema::InstanceSource::Reader source) {
+  auto key = in_project(source.getProject().size() ? view(source.getProject()) : project, view(source.getSource()));
+  auto of = [](auto record) { return text(record.getArchitecture()); };
+  if (auto taken = load<schema::SnapshotSpec>(records, table::snapshots, key)) return taken->read(of);
+  auto spec = load<schema::InstanceSpec>(records, table::instances, key);
+  return spec ? spec->read(of) : "";
+}
+
 } // namespace
 
 std::string host_architecture() {
   utsname host{};
   uname(&host);
   return host.machine;
+}
+
+outcome<std::string> runnable_architecture(std::string_view name, schema::InstanceType type) {
+  auto host = host_architecture();
+  std::string wanted{canonical_architecture(name)};
+  bool container = type == schema::InstanceType::CONTAINER;
+  if (container ? runs_containers_of(host, wanted) : wanted == host) return wanted;
+  return fail(fault::invalid, "Architecture \"" + wanted.substr(0, 100) + "\" does not run on this host (" + host +
+                                  (container ? ")" : ") in a VM"));
+}
+
+outcome<std::string> choose_architecture(const snapshot& records, const std::string& project,
+                                         schema::CreateInstance::Reader post, schema::InstanceType type,
+                                         const chosen_image& image) {
+  auto sent = view(post.getArchitecture());
+  auto requested = names_architecture(sent) ? runnable_architecture(sent, type) : host_architecture();
+  auto of_source = view(post.getSource().getType()) == "copy"
+                       ? architecture_of_original(records, project, post.getSource())
+                       : image.architecture;
+  return !requested || !names_architecture(of_source) ? requested : runnable_architecture(of_source, type);
 }
 
 // What a new virtual machine's root disk has at least where nothing is set, as LXD's.
@@ -81,9 +113,11 @@ outcome<chosen_image> choose_image(const snapshot& records, const std::string& p
     if (i.getType() != type)
       return fail(fault::invalid, "The image is for a " + std::string{word_of(i.getType())} + ", not for a " +
                                       std::string{word_of(type)});
-    if (view(i.getArchitecture()) != host_architecture())
-      return fail(fault::invalid, "The image is for another architecture (" + text(i.getArchitecture()) + ")");
-    chosen_image chosen{text(i.getFingerprint()), {}, {"default"}, {}};
+    auto architecture = runnable_architecture(view(i.getArchitecture()), type);
+    if (!architecture)
+      return fail(fault::invalid, "The image is for another architecture (" +
+                                      std::string{canonical_architecture(view(i.getArchitecture()))} + ")");
+    chosen_image chosen{text(i.getFingerprint()), {}, {"default"}, {}, *architecture};
     if (i.hasProfiles()) chosen.profiles = to_vector(i.getProfiles());
     for (auto& [key, value] : to_map(i.getProperties()))
       if (auto name = "image." + key; find_instance_key(name)) chosen.properties.emplace(name, value);

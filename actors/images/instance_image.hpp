@@ -13,10 +13,11 @@ struct chosen_image {
   config_map properties;             // as the instance's config has them: "image.os"
   std::vector<std::string> profiles; // of an instance that names none
   std::optional<saga_step> fetch; // comes before the step that makes the volume: the image is at another server still
+  std::string architecture = {};
 };
 
 /// That an alias, a fingerprint or the unique beginning of one stands for, in the images of `project`; for such
-/// instances of this host's architecture. One of another server is known once that was asked (find_remote_image).
+/// instances that this host can run. One of another server is known once that was asked (find_remote_image).
 outcome<chosen_image> choose_image(const snapshot& records, const std::string& project,
                                    schema::InstanceSource::Reader source, schema::InstanceType type);
 
@@ -30,5 +31,14 @@ saga_step make_volume_step(schema::InstanceType type, const std::string& pool, c
 
 /// As images and instances name it.
 std::string host_architecture();
+
+/// The canonical name of the architecture, or fault::invalid if this host cannot run such an instance.
+outcome<std::string> runnable_architecture(std::string_view name, schema::InstanceType type);
+
+/// The architecture of a new instance: that of its image or its original, else the requested one, else the host's.
+/// The caller has checked that the client may read the original.
+outcome<std::string> choose_architecture(const snapshot& records, const std::string& project,
+                                         schema::CreateInstance::Reader post, schema::InstanceType type,
+                                         const chosen_image& image);
 
 } // namespace troupe

@@ -4,6 +4,7 @@
 #include "actors/images/instance_image.hpp"
 #include "actors/images/remote_place.hpp"
 #include "backends/image/image_files.hpp"
+#include "messages/architecture_table.hpp"
 
 namespace troupe {
 namespace {
@@ -11,7 +12,8 @@ namespace {
 // Where images.default_architecture is another one, a plain alias means an image that does not run here.
 bool aliases_need_architecture(const snapshot& records, const list_remote_images& request) {
   auto chosen = inherited_setting(records, request.head->project, "images.default_architecture");
-  return request.place.protocol == "simplestreams" && !chosen.empty() && chosen != host_architecture();
+  return request.place.protocol == "simplestreams" && !chosen.empty() &&
+         canonical_architecture(chosen) != host_architecture();
 }
 
 image_catalog with_architecture(image_catalog all, const std::string& architecture) {

@@ -7,6 +7,7 @@
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
 #include "backends/image/sha256.hpp"
+#include "messages/architecture_table.hpp"
 #include "messages/rights.hpp"
 
 #include <algorithm>
@@ -19,7 +20,7 @@ constexpr int64_t answer_kept_ns = day_ns; // without its image
 
 std::string wanted_architecture(const snapshot& records, std::string_view project) {
   auto chosen = inherited_setting(records, project, "images.default_architecture");
-  return chosen.empty() ? host_architecture() : chosen;
+  return chosen.empty() ? host_architecture() : std::string{canonical_architecture(chosen)};
 }
 
 std::string or_lxd(std::string_view protocol) { return std::string{protocol.empty() ? "lxd" : protocol}; }

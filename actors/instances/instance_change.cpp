@@ -1,6 +1,7 @@
 #include "actors/config/config_keys.hpp"
 #include "actors/config/instance_nics.hpp"
 #include "actors/config/volatile_keys.hpp"
+#include "actors/images/instance_image.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/instances/instance_adapt.hpp"
 #include "actors/instances/instance_backup.hpp"
@@ -12,6 +13,7 @@
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
 #include "backends/instance/lxc/lxc_config.hpp"
+#include "messages/architecture_table.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
@@ -27,6 +29,13 @@ struct change {
   instance_draft wanted;
 };
 
+// A snapshot from before a rebuild can have another architecture than its instance.
+outcome<void> check_architecture(schema::InstanceSpec::Reader is, const std::string& wanted, bool restores) {
+  if (wanted == canonical_architecture(view(is.getArchitecture()))) return {};
+  if (!restores) return fail(fault::invalid, "The architecture of an instance cannot be changed");
+  return runnable_architecture(wanted, is.getType()).map([](const std::string&) {});
+}
+
 change read_change(const instance_data& me, schema::InstanceSpec::Reader is, schema::UpdateInstance::Reader put) {
   auto given = to_vector(put.getGiven());
   auto has = [&](std::string_view field) {
@@ -34,7 +43,7 @@ change read_change(const instance_data& me, schema::InstanceSpec::Reader is, sch
   };
   change out;
   bool named = has("architecture") && names_architecture(view(put.getArchitecture()));
-  out.architecture = text(named ? put.getArchitecture() : is.getArchitecture());
+  out.architecture = canonical_architecture(view(named ? put.getArchitecture() : is.getArchitecture()));
   out.description = text(has("description") ? put.getDescription() : is.getDescription());
   out.ephemeral = has("ephemeral") ? put.getEphemeral() : is.getEphemeral();
   auto profiles = has("profiles") ? put.getProfiles() : is.getProfiles(); // null: none
@@ -175,8 +184,7 @@ outcome<std::shared_ptr<saga>> plan_change(const instance_data& me, const envelo
         return fail(fault::invalid, "An instance becomes stateful by a stop that keeps its state");
       if (auto good = check_volatile_names(to_map(put.getConfig())); !good) return tl::unexpected{good.error()};
       auto to = read_change(me, is, put);
-      if (to.architecture != view(is.getArchitecture()))
-        return fail(fault::invalid, "The architecture of an instance cannot be changed");
+      if (auto good = check_architecture(is, to.architecture, restores); !good) return tl::unexpected{good.error()};
       if (auto good = check_text("description", to.description); !good) return tl::unexpected{good.error()};
       auto it = admit(records, request.head->who, std::move(to.wanted));
       if (!it) return tl::unexpected{it.error()};
@@ -203,6 +211,7 @@ outcome<std::shared_ptr<saga>> plan_change(const instance_data& me, const envelo
       it->bind(*plan);
       plan->commit.conditions.push_back(unchanged(records, table::instances, me.id()));
       plan->commit.writes.push_back(put_record(me, changed(*spec, [&](schema::InstanceSpec::Builder b) {
+                                                 b.setArchitecture(to.architecture);
                                                  b.setDescription(to.description);
                                                  b.setEphemeral(to.ephemeral);
                                                  if (restores) b.setStateful(put.getStateful());

@@ -53,6 +53,8 @@ outcome<std::shared_ptr<saga>> plan_rebuild(const instance_data& me, const envel
       plan->commit.writes.push_back(put_record(me, changed(*spec, [&](schema::InstanceSpec::Builder b) {
                                                  it->write(b, config_with(*image, it->wanted().config));
                                                  b.setStateful(false);
+                                                 if (!image->architecture.empty())
+                                                   b.setArchitecture(image->architecture);
                                                })));
       if (!image->fingerprint.empty())
         plan->commit.writes.push_back(

@@ -9,6 +9,7 @@
 #include "actors/records/expander.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/names.hpp"
+#include "messages/architecture_table.hpp"
 #include "messages/rights.hpp"
 #include "messages/time.hpp"
 #include "runtime/uuid.hpp"
@@ -55,9 +56,10 @@ outcome<snapshot_record> judge(const snapshot& records, const project_facts& in,
   auto devices = with_root_in(effective, offer.devices, pool);
   if (auto good = judge_snapshot(records, {in.name, "", type, offer.profiles, config, devices}); !good)
     return tl::unexpected{good.error()};
+  auto* architecture = architecture_numbered(offer.architecture);
   return snapshot_record::make([&](schema::SnapshotSpec::Builder s) {
     s.setName(offer.name);
-    s.setArchitecture(host_architecture());
+    s.setArchitecture(architecture ? std::string{architecture->name} : host_architecture());
     s.setEphemeral(offer.ephemeral);
     s.setStateful(offer.stateful);
     s.setCreatedAt(offer.created_at);

@@ -3,6 +3,7 @@
 #include "actors/config/config_keys.hpp"
 #include "actors/config/volatile_keys.hpp"
 #include "backends/image/bounded_yaml.hpp"
+#include "messages/architecture_table.hpp"
 #include "messages/json.hpp"
 #include "messages/json_read.hpp"
 #include "messages/time.hpp"
@@ -140,9 +141,9 @@ bool same_settings(Reader a, Reader b) {
     std::erase_if(out, [](auto& entry) { return entry.first.starts_with("volatile."); });
     return out;
   };
-  return view(a.getArchitecture()) == view(b.getArchitecture()) && a.getEphemeral() == b.getEphemeral() &&
-         to_vector(a.getProfiles()) == to_vector(b.getProfiles()) && config(a) == config(b) &&
-         to_map(a.getDevices()) == to_map(b.getDevices());
+  return canonical_architecture(view(a.getArchitecture())) == canonical_architecture(view(b.getArchitecture())) &&
+         a.getEphemeral() == b.getEphemeral() && to_vector(a.getProfiles()) == to_vector(b.getProfiles()) &&
+         config(a) == config(b) && to_map(a.getDevices()) == to_map(b.getDevices());
 }
 
 template <class Schema>

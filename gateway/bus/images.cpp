@@ -2,6 +2,7 @@
 #include "actors/images/image_publish.hpp"
 #include "actors/images/image_send.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "actors/records/image_records.hpp"
 #include "actors/storage/disk_room.hpp"
 #include "actors/storage/image_replicas.hpp"
 #include "gateway/bus/bytes.hpp"
@@ -28,8 +29,9 @@ message<schema::ImageSpec> image_of(const call_ptr& c, const snapshot& records) 
 }
 
 void fill_view(bus::ImageView::Builder out, const snapshot& records, const std::string& project,
-               schema::ImageSpec::Reader image) {
+               const std::string& asked, schema::ImageSpec::Reader image) {
   copy_shown(image, out.initSpec());
+  show_image(records, asked, out.getSpec());
   out.getSpec().setLastUsedAt(image_last_used(records, project, view(image.getFingerprint())));
   std::vector<std::pair<std::string, std::string>> aliases; // name, description
   records.scan(table::aliases, project + "/", [&](std::string_view, std::string_view bytes) {
@@ -122,8 +124,9 @@ kj::Promise<void> list_images(const call_ptr& c) {
   auto& project = c->at.head->project;
   return reply_page<bus::Images::ListResults, schema::ImageSpec>(
       c, c->params<bus::Page>(), table::images, project + "/",
-      [project](bus::ImageView::Builder item, const snapshot& records, schema::ImageSpec::Reader image) {
-        fill_view(item, records, project, image);
+      [project, asked = c->at.project()](bus::ImageView::Builder item, const snapshot& records,
+                                         schema::ImageSpec::Reader image) {
+        fill_view(item, records, project, asked, image);
       },
       visible_as(c, "image"));
 }
@@ -175,7 +178,7 @@ kj::Promise<void> view_image(const call_ptr& c) {
   auto records = c->with().db.read();
   auto image = image_of(c, records);
   auto results = c->results<bus::ImageView>();
-  image.read([&](auto i) { fill_view(results, records, c->at.head->project, i); });
+  image.read([&](auto i) { fill_view(results, records, c->at.head->project, c->at.project(), i); });
   results.setEtag(etag_of(image.bytes()));
   return kj::READY_NOW;
 }

@@ -1,6 +1,7 @@
 #include "actors/images/image_copy.hpp"
 #include "actors/images/image_publish.hpp"
 #include "actors/images/image_send.hpp"
+#include "actors/records/image_records.hpp"
 #include "gateway/rest/all_projects.hpp"
 #include "gateway/rest/image_seal.hpp"
 #include "gateway/rest/overviews.hpp"
@@ -42,10 +43,12 @@ alias_index all_aliases(const snapshot& records, const std::string& project) {
   return out;
 }
 
+// `project` has the image; `asked` is the project of the request.
 std::string image_json(const snapshot& records, const image_record& image, const std::string& project,
-                       const alias_index& aliases) {
+                       const std::string& asked, const alias_index& aliases) {
   std::string out = "{";
   auto used = changed(image, [&](schema::ImageSpec::Builder i) {
+    show_image(records, asked, i);
     i.setLastUsedAt(image_last_used(records, project, view(i.asReader().getFingerprint())));
   });
   used.read([&](schema::ImageSpec::Reader i) {
@@ -101,7 +104,7 @@ outcome<std::string> list_images(const rest_request& from) {
     if (!may_see(from, all ? project : from.project, image)) return true;
     auto known = aliases.find(project);
     if (known == aliases.end()) known = aliases.emplace(project, all_aliases(records, project)).first;
-    auto shown = image_json(records, image, project, known->second);
+    auto shown = image_json(records, image, project, all ? project : from.project, known->second);
     if (!filter->matches(shown)) return true;
     if (from.recursion() == 0)
       list.url("/1.0/images/", all ? with_project({project, fingerprint}) : fingerprint);
@@ -260,7 +263,8 @@ void post_images(const rest_request& from) {
 void get_image(const rest_request& from) {
   auto records = from.with().db.read();
   if (auto image = find_image(from, records))
-    reply_sync(from, image_json(records, *image, from.head->project, all_aliases(records, from.head->project)),
+    reply_sync(from,
+               image_json(records, *image, from.head->project, from.project, all_aliases(records, from.head->project)),
                etag_of(image->bytes()));
 }
 

@@ -4,6 +4,7 @@
 #include "actors/records/members.hpp"
 #include "backends/storage/storage_driver.hpp"
 #include "gateway/trust/tls_listeners.hpp"
+#include "messages/architecture_table.hpp"
 #include "messages/json.hpp"
 #include "messages/server.capnp.h"
 
@@ -315,8 +316,9 @@ config_map kernel_features() {
 void fill_environment(schema::Server::Environment::Builder env, const services& with, const announcement& announced) {
   utsname host{};
   uname(&host);
-  auto architectures = env.initArchitectures(1);
-  architectures.set(0, host.machine);
+  auto runnable = container_architectures(host.machine);
+  auto architectures = env.initArchitectures(static_cast<unsigned>(runnable.size()));
+  for (unsigned i = 0; i < architectures.size(); ++i) architectures.set(i, std::string{runnable[i]});
   fill(env.initAddresses(static_cast<unsigned>(announced.addresses.size())), announced.addresses);
   env.setCertificate(announced.certificate);
   env.setCertificateFingerprint(announced.fingerprint);

@@ -2,6 +2,7 @@
 #include "backends/image/remote/file_fetch.hpp"
 #include "backends/image/remote/foreign_json.hpp"
 #include "backends/image/remote/image_protocol.hpp"
+#include "messages/architecture_table.hpp"
 #include "messages/percent.hpp"
 #include "messages/time.hpp"
 
@@ -57,6 +58,10 @@ config_map properties_of(const json& image) {
   return out;
 }
 
+std::string architecture_of(const json& image) {
+  return std::string{canonical_architecture(word(image, "architecture"))};
+}
+
 found_image described(const image_place& place, const json& image) {
   auto fingerprint = word(image, "fingerprint");
   return found_image::make([&](schema::FoundImage::Builder out) {
@@ -66,7 +71,7 @@ found_image described(const image_place& place, const json& image) {
     auto file = word(image, "filename");
     spec.setFingerprint(fingerprint);
     spec.setFilename(file.substr(file.find_last_of("/\\") + 1)); // npos + 1 is 0
-    spec.setArchitecture(word(image, "architecture"));
+    spec.setArchitecture(architecture_of(image));
     spec.setSize(static_cast<int64_t>(number(image, "size")));
     bool machine = word(image, "type") == "virtual-machine";
     spec.setType(machine ? schema::InstanceType::VIRTUAL_MACHINE : schema::InstanceType::CONTAINER);
@@ -108,7 +113,7 @@ outcome<image_catalog> list_lxd(const image_place& place, const cancel_token& st
   if (!images.is_array()) return is_no_lxd(place);
   image_catalog out;
   for (auto& image : images) {
-    if (word(image, "architecture") != place.what.architecture || !is_fingerprint(word(image, "fingerprint"))) continue;
+    if (architecture_of(image) != place.what.architecture || !is_fingerprint(word(image, "fingerprint"))) continue;
     out.push_back({aliases_of(image), described(place, image)});
     if (auto good = check_catalog_size(place, out.size()); !good) return tl::unexpected{good.error()};
   }

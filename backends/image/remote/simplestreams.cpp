@@ -3,7 +3,7 @@
 #include "backends/image/image_files.hpp"
 #include "backends/image/remote/foreign_json.hpp"
 #include "backends/image/remote/image_catalog.hpp"
-#include "messages/architectures.hpp"
+#include "messages/architecture_table.hpp"
 #include "messages/config_map.hpp"
 #include "messages/time.hpp"
 
@@ -136,13 +136,20 @@ std::vector<std::string> typed_aliases(const json& product, const wanted_image& 
   return all;
 }
 
+// A variant needs a newer CPU, so it is chosen only by its name: "26.04/amd64v3".
+bool is_for(const json& product, std::string_view architecture) {
+  auto arch = word(product, "arch");
+  return arch != x86_64_variant && canonical_architecture(arch) == canonical_architecture(architecture);
+}
+
 // An alias is that of the wanted architecture, or names one itself: "debian/12/arm64".
 bool has_alias(const json& product, const wanted_image& wanted) {
-  auto arch = word(product, "arch");
-  auto kernel = kernel_architecture(arch);
+  std::string_view name = wanted.name;
   for (auto& alias : typed_aliases(product, wanted)) {
-    if (alias == wanted.name && kernel == wanted.architecture) return true;
-    if (wanted.name == alias + '/' + arch || wanted.name == alias + '/' + std::string{kernel}) return true;
+    if (name == alias && is_for(product, wanted.architecture)) return true;
+    if (!name.starts_with(alias + '/')) continue;
+    auto named = name.substr(alias.size() + 1);
+    if (named == word(product, "arch") || (named != x86_64_variant && is_for(product, named))) return true;
   }
   return false;
 }
@@ -284,7 +291,7 @@ found_image describe(const choice& of) {
     fill(spec.initProperties(static_cast<unsigned>(properties.size())), properties);
     spec.setFingerprint(of.what.fingerprint);
     spec.setFilename(path.substr(path.rfind('/') + 1));
-    spec.setArchitecture(std::string{kernel_architecture(word(*of.product, "arch"))});
+    spec.setArchitecture(std::string{canonical_architecture(word(*of.product, "arch"))});
     spec.setSize(static_cast<int64_t>(size));
     spec.setType(of.what.machine ? schema::InstanceType::VIRTUAL_MACHINE : schema::InstanceType::CONTAINER);
     spec.setPublic(true);
@@ -322,9 +329,8 @@ outcome<std::optional<found_image>> find_product(std::string_view products, cons
 }
 
 outcome<image_catalog> list_products(std::string_view products, const wanted_image& wanted) {
-  auto document = read_products(products, [&](json& product) {
-    return kernel_architecture(word(product, "arch")) == wanted.architecture && drop_older_versions(product);
-  });
+  auto document = read_products(
+      products, [&](json& product) { return is_for(product, wanted.architecture) && drop_older_versions(product); });
   if (!document) return tl::unexpected{document.error()};
   std::vector<choice> all;
   if (auto& kept = part(*document, "products"); kept.is_object())

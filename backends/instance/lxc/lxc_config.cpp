@@ -5,6 +5,7 @@
 #include "backends/instance/lxc/lxc_limits.hpp"
 #include "backends/instance/lxc/lxcfs_mounts.hpp"
 #include "backends/instance/lxc/proc_facts.hpp"
+#include "messages/architecture_table.hpp"
 
 #include <algorithm>
 #include <linux/magic.h>
@@ -191,9 +192,8 @@ void add_personality(settings& out, const boot_plan& plan) {
   // A container of the host's own architecture needs none, and every exec would have to ask for it.
   utsname host{};
   ::uname(&host);
-  if (plan.architecture == "i686" && std::string_view{host.machine} == "x86_64") out.emplace_back("lxc.arch", "i686");
-  if (plan.architecture == "armv7l" && std::string_view{host.machine} == "aarch64")
-    out.emplace_back("lxc.arch", "armv7l");
+  if (canonical_architecture(plan.architecture) != host.machine && runs_containers_of(host.machine, plan.architecture))
+    out.emplace_back("lxc.arch", "linux32");
 }
 
 } // namespace
