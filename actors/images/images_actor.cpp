@@ -15,6 +15,7 @@
 #include "actors/storage/disk_room.hpp"
 #include "actors/storage/image_replicas.hpp"
 #include "backends/image/disk_repack.hpp"
+#include "backends/image/remote/list_cache.hpp"
 #include "messages/architecture_table.hpp"
 
 #include <algorithm>
@@ -29,9 +30,10 @@ struct images_data {
   services& with;
   caf::event_based_actor* self;
   blocking_pool& threads;
-  remote_images remote{with, self, threads};
+  std::shared_ptr<list_cache> lists = std::make_shared<list_cache>(with.dir.spool);
+  remote_images remote{with, self, threads, lists};
   iso_downloads isos{with, self, threads};
-  remote_catalogs catalogs{with, self, threads};
+  remote_catalogs catalogs{with, self, threads, lists};
   // By operation: what ends the reading of its upload, and the fingerprint whose files are there before the record is.
   std::map<std::string, std::shared_ptr<cancel_token>> reading = {};
   std::map<std::string, std::string> storing = {};

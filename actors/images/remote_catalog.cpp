@@ -37,8 +37,9 @@ answers<image_catalog> remote_catalogs::list(const list_remote_images& request) 
   asking_.insert(request.stop);
   on_thread_of(
       threads_, self_,
-      [place, stop = request.stop, named = aliases_need_architecture(records, request)]() -> outcome<image_catalog> {
-        auto all = list_image_server(place, *stop);
+      [place, lists = lists_, stop = request.stop,
+       named = aliases_need_architecture(records, request)]() -> outcome<image_catalog> {
+        auto all = list_image_server(place, {*lists, *stop});
         return all && named ? with_architecture(std::move(*all), place.what.architecture) : all;
       },
       [this, promise, stop = request.stop](outcome<image_catalog> all) {

@@ -20,8 +20,9 @@ struct list_remote_images {
 /// The catalogs that the IMAGES actor waits for.
 class remote_catalogs {
 public:
-  remote_catalogs(services& with, caf::event_based_actor* self, blocking_pool& threads)
-      : with_{with}, self_{self}, threads_{threads} {}
+  remote_catalogs(services& with, caf::event_based_actor* self, blocking_pool& threads,
+                  std::shared_ptr<list_cache> lists)
+      : with_{with}, self_{self}, threads_{threads}, lists_{std::move(lists)} {}
 
   answers<image_catalog> list(const list_remote_images& request);
   void stop(); // the actor ends: so do the calls
@@ -30,6 +31,7 @@ private:
   services& with_;
   caf::event_based_actor* self_;
   blocking_pool& threads_;
+  std::shared_ptr<list_cache> lists_;
   std::set<std::shared_ptr<cancel_token>> asking_;
 };
 

@@ -6,6 +6,7 @@
 #include "actors/messaging/commit.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/project_homes.hpp"
+#include "backends/image/remote/list_cache.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
@@ -81,10 +82,12 @@ void remote_images::find(const find_remote_image& request, on_answer then) {
   if (asked.waiters.size() > 1) return;
   auto place = request.place;
   place.by = std::move(*route);
+  auto home = home_of(records, request.head->project, feature::images);
+  bool newest = request.anew || inherited_number(records, home, "images.auto_update_interval") == 0;
   on_thread_of(
       threads_, self_,
-      [place, trusted, stop = asked.stop]() -> outcome<found_image> {
-        auto answer = ask_image_server(place, *stop);
+      [place, trusted, newest, lists = lists_, stop = asked.stop]() -> outcome<found_image> {
+        auto answer = ask_image_server(place, {*lists, *stop, newest});
         return answer ? with_source(*answer, place, trusted) : answer;
       },
       [this, request, key](const outcome<found_image>& answer) { take_answer(request, key, answer); });
@@ -155,6 +158,7 @@ void remote_images::follow(const std::string& image, const std::string& operatio
 void remote_images::ended(const std::string& image, const operation_record& last) {
   auto& load = downloads_[image];
   if (with_.db.read().get(table::images, image)) return answer_waiters(image, std::nullopt);
+  lists_->expire(); // a kept list may name files that its server has removed since
   if (load.cancelled && !load.waiters.empty()) return begin(image);
   answer_waiters(image, last.read([](schema::Operation::Reader op) {
     if (!op.hasError()) return error{fault::cancelled, "The download of the image was cancelled"};

@@ -23,8 +23,8 @@ std::optional<saga_step> fetch_step(const snapshot& records, const std::string& 
 /// What the IMAGES actor has going on with other servers: each question and each download once, for all who wait.
 class remote_images {
 public:
-  remote_images(services& with, caf::event_based_actor* self, blocking_pool& threads)
-      : with_{with}, self_{self}, threads_{threads} {}
+  remote_images(services& with, caf::event_based_actor* self, blocking_pool& threads, std::shared_ptr<list_cache> lists)
+      : with_{with}, self_{self}, threads_{threads}, lists_{std::move(lists)} {}
 
   using on_answer = std::function<void(const outcome<void>&)>;
 
@@ -65,6 +65,7 @@ private:
   services& with_;
   caf::event_based_actor* self_;
   blocking_pool& threads_;
+  std::shared_ptr<list_cache> lists_;
   std::map<std::string, question> questions_; // by the answer's key, and by who may ask
   std::map<std::string, download> downloads_; // by PROJECT/FINGERPRINT
 };

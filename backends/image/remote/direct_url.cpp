@@ -4,7 +4,7 @@
 namespace troupe {
 
 // The URL is asked which image this server should take, and where that lies. What it is shows the file.
-outcome<found_image> ask_direct(const image_place& place, const cancel_token& stop) {
+outcome<found_image> ask_direct(const image_place& place, const server_call& call) {
   web_transfer what;
   what.method = "HEAD";
   what.url = place.server;
@@ -15,7 +15,7 @@ outcome<found_image> ask_direct(const image_place& place, const cancel_token& st
     what.headers.push_back(std::string{product} + "-Server-Architectures: " + place.what.architecture);
     what.headers.push_back(std::string{product} + "-Server-Version: 5.0.2");
   }
-  auto reply = transfer_web(what, {}, stop);
+  auto reply = transfer_web(what, {}, call.stop);
   if (!reply) return tl::unexpected{reply.error()};
   auto either = [&](const std::string& name) {
     auto said = get(reply->headers, "lxd-image-" + name);

@@ -15,7 +15,7 @@ namespace {
 constexpr unsigned redirects_max = 5, tries_max = 5;
 constexpr int first_pause_ms = 500; // doubled with every try that brought nothing
 constexpr uint64_t text_max = 32 << 20;
-constexpr std::chrono::seconds text_silence_max{15}, text_whole_max{60}; // somebody waits for the answer
+constexpr std::chrono::seconds text_silence_max{15}, text_whole_max{3600};
 
 class download {
 public:
@@ -145,7 +145,7 @@ outcome<fetched_file> fetch_file(const remote_file& what, const web_route& by, c
   return download{what, bytes_max, progress, std::move(*file)}.run(by, stop);
 }
 
-outcome<std::string> fetch_text(const std::string& url, const web_route& by, const cancel_token& stop) {
+web_transfer text_request(const std::string& url, const web_route& by) {
   web_transfer what;
   what.url = url;
   what.by = by;
@@ -154,13 +154,21 @@ outcome<std::string> fetch_text(const std::string& url, const web_route& by, con
   what.bytes_max = text_max;
   what.silence_max = text_silence_max;
   what.whole_max = text_whole_max;
+  return what;
+}
+
+outcome<void> check_text_status(const std::string& url, int status) {
+  if (status == 200) return {};
+  if (status == 404) return fail(fault::not_found, shown_web_url(url) + " is not there");
+  return fail(fault::backend_failed, shown_web_url(url) + " answered with status " + std::to_string(status));
+}
+
+outcome<std::string> fetch_text(const std::string& url, const web_route& by, const cancel_token& stop) {
   std::string out;
   web_receiver to{{}, [&](std::string_view bytes) -> outcome<void> { return out.append(bytes), outcome<void>{}; }};
-  auto reply = transfer_web(what, to, stop);
+  auto reply = transfer_web(text_request(url, by), to, stop);
   if (!reply) return tl::unexpected{reply.error()};
-  if (reply->status == 404) return fail(fault::not_found, shown_web_url(url) + " is not there");
-  if (reply->status != 200)
-    return fail(fault::backend_failed, shown_web_url(url) + " answered with status " + std::to_string(reply->status));
+  if (auto good = check_text_status(url, reply->status); !good) return tl::unexpected{good.error()};
   return out;
 }
 

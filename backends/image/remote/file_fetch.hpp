@@ -29,7 +29,12 @@ uint64_t room_in(const std::string& folder);
 outcome<fetched_file> fetch_file(const remote_file& what, const web_route& by, const std::string& spool,
                                  uint64_t bytes_max, const progress_sink& progress, const cancel_token& stop);
 
-/// A small text, such as a list of images.
+/// A request for a document that somebody waits for. It goes on while bytes arrive, for an hour at most.
+web_transfer text_request(const std::string& url, const web_route& by);
+/// An error that names the URL, unless the status is 200.
+outcome<void> check_text_status(const std::string& url, int status);
+
+/// A document of up to 32 MiB, such as an index.
 outcome<std::string> fetch_text(const std::string& url, const web_route& by, const cancel_token& stop);
 
 } // namespace troupe

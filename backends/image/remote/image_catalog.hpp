@@ -10,13 +10,15 @@ struct catalog_entry {
   found_image image;
 };
 using image_catalog = std::vector<catalog_entry>;
+inline constexpr size_t catalog_images_max = 10'000;
 
 /// The newest version of each product of that architecture in a list of products, once for each type of instance, with
 /// those of its aliases that lead `find_product` to it. Only `architecture` and `prefix` of `wanted` count.
+/// Collecting stops when the catalog has more than `catalog_images_max` entries.
 outcome<image_catalog> list_products(std::string_view products, const wanted_image& wanted);
 
 /// Asks the server what it has for the place's architecture; an image that no alias leads to has its fingerprint for
-/// one. Blocks, for a minute or two at most. Each error names the server.
-outcome<image_catalog> list_image_server(const image_place& place, const cancel_token& stop);
+/// one. Blocks while the server sends. Each error names the server.
+outcome<image_catalog> list_image_server(const image_place& place, const server_call& call);
 
 } // namespace troupe

@@ -56,16 +56,16 @@ outcome<void> check_image_place(const image_place& place) {
   return {};
 }
 
-outcome<found_image> ask_image_server(const image_place& place, const cancel_token& stop) {
+outcome<found_image> ask_image_server(const image_place& place, const server_call& call) {
   if (auto good = check_image_place(place); !good) return tl::unexpected{good.error()};
-  return find_protocol(place.protocol)->ask(place, stop);
+  return find_protocol(place.protocol)->ask(place, call);
 }
 
-outcome<image_catalog> list_image_server(const image_place& place, const cancel_token& stop) {
+outcome<image_catalog> list_image_server(const image_place& place, const server_call& call) {
   if (auto good = check_image_place(place); !good) return tl::unexpected{good.error()};
   auto* list = find_protocol(place.protocol)->list;
   if (!list) return fail(fault::invalid, "Protocol \"" + place.protocol + "\" has no list of images");
-  auto all = list(place, stop);
+  auto all = list(place, call);
   if (!all) return all;
   for (auto& entry : *all)
     if (entry.aliases.empty())
@@ -107,10 +107,9 @@ std::string below(std::string_view server, std::string_view path) {
 }
 
 outcome<void> check_catalog_size(const image_place& place, size_t images) {
-  constexpr size_t images_max = 10'000;
-  if (images <= images_max) return {};
+  if (images <= catalog_images_max) return {};
   return fail(fault::too_large,
-              shown_web_url(place.server) + " has more than " + std::to_string(images_max) + " images");
+              shown_web_url(place.server) + " has more than " + std::to_string(catalog_images_max) + " images");
 }
 
 tl::unexpected<error> no_such_image(const image_place& place) {

@@ -6,6 +6,8 @@
 
 namespace troupe {
 
+class list_cache;
+
 /// An image elsewhere, as somebody names it.
 struct image_place {
   std::string protocol;                  // "simplestreams", "lxd", "direct"
@@ -18,8 +20,15 @@ struct image_place {
 /// fault::invalid: no such protocol, or no usable URL.
 outcome<void> check_image_place(const image_place& place);
 
-/// Asks the server which image that is. Blocks, for a minute or two at most. Each error names the server.
-outcome<found_image> ask_image_server(const image_place& place, const cancel_token& stop);
+/// What a call to a server works with.
+struct server_call {
+  list_cache& lists;
+  const cancel_token& stop;
+  bool newest = false; // a product list that was fetched a few minutes ago is not good enough
+};
+
+/// Asks the server which image that is. Blocks while the server sends. Each error names the server.
+outcome<found_image> ask_image_server(const image_place& place, const server_call& call);
 
 /// Fetches the files of an image that was found there. Whether they are what was promised is known here only where the
 /// server has said their hashes: whoever stores them looks at the fingerprint.

@@ -92,10 +92,10 @@ std::vector<std::string> aliases_of(const json& image) {
 
 } // namespace
 
-outcome<found_image> ask_lxd(const image_place& place, const cancel_token& stop) {
-  auto wanted = fingerprint_of(place, stop);
+outcome<found_image> ask_lxd(const image_place& place, const server_call& call) {
+  auto wanted = fingerprint_of(place, call.stop);
   if (!wanted) return tl::unexpected{wanted.error()};
-  auto image = wanted->empty() ? fail(fault::not_found, "") : ask(place, percent_encoded(*wanted), stop);
+  auto image = wanted->empty() ? fail(fault::not_found, "") : ask(place, percent_encoded(*wanted), call.stop);
   if (!image && image.error().code == fault::not_found) return no_such_image(place);
   if (!image) return tl::unexpected{image.error()};
   auto fingerprint = word(*image, "fingerprint");
@@ -105,8 +105,8 @@ outcome<found_image> ask_lxd(const image_place& place, const cancel_token& stop)
   return described(place, *image);
 }
 
-outcome<image_catalog> list_lxd(const image_place& place, const cancel_token& stop) {
-  auto answer = fetch_text(below(place.server, "1.0/images?recursion=1"), place.by, stop);
+outcome<image_catalog> list_lxd(const image_place& place, const server_call& call) {
+  auto answer = fetch_text(below(place.server, "1.0/images?recursion=1"), place.by, call.stop);
   if (!answer) return tl::unexpected{answer.error()};
   auto document = json::parse(*answer, nullptr, false);
   auto& images = part(document, "metadata");

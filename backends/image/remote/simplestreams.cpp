@@ -12,6 +12,7 @@
 #include <map>
 #include <nlohmann/json.hpp>
 #include <span>
+#include <utility>
 
 namespace troupe {
 namespace {
@@ -168,43 +169,30 @@ void prefer(std::optional<choice>& best, choice next) {
   if (!best || next.serial > best->serial) best = std::move(next);
 }
 
-struct choices {
-  std::optional<choice> by_alias;
-  std::vector<choice> by_fingerprint;
-};
-
-bool is_asked_for(const json& product, const wanted_image& wanted) {
-  bool found = has_alias(product, wanted);
-  if (!found && is_hex(wanted.name))
-    each_offer(product, [&](auto&, auto&, const offer& what) { found |= what.fingerprint.starts_with(wanted.name); });
-  return found;
-}
-
-// Lists are long, and a document takes ten times the memory of its text: only what is asked for is kept of one.
-template <class Keep>
-outcome<json> read_products(std::string_view text, Keep is_kept) {
-  constexpr int product_depth = 2;
+// A parsed document takes ten times the memory of its text, so `use` gets one product at a time and none is kept.
+template <class Use>
+outcome<void> each_product(std::string_view text, Use use) {
+  constexpr int product_depth = 2, depth_max = 32;
+  constexpr size_t values_max = 1'000'000; // keys included; a product of Ubuntu's with 500 versions has 100,000
+  struct too_large {};
+  size_t held = 0, before_product = 0;
+  bool in_products = false;
   auto keep = [&](int depth, json::parse_event_t event, json& parsed) {
-    return depth != product_depth || event != json::parse_event_t::object_end || is_kept(parsed);
+    if (++held > values_max || depth > depth_max) throw too_large{};
+    if (depth == 1 && event == json::parse_event_t::key) in_products = parsed == "products";
+    if (!in_products || depth != product_depth) return true;
+    if (event == json::parse_event_t::object_start) before_product = held;
+    if (event != json::parse_event_t::object_end) return true;
+    use(std::as_const(parsed));
+    held = before_product;
+    return false;
   };
-  auto document = json::parse(text, keep, false);
-  if (!document.is_object()) return fail(fault::backend_failed, "its list of images cannot be read");
-  return document;
-}
-
-choices choose(const json& products, const wanted_image& wanted) {
-  choices out;
-  bool machine = wanted.type == "virtual-machine", hex = is_hex(wanted.name);
-  if (!products.is_object()) return out;
-  for (auto& product : products) {
-    bool named = has_alias(product, wanted);
-    each_offer(product, [&](const std::string& serial, const json& version, const offer& what) {
-      if (named && what.machine == machine) prefer(out.by_alias, {&product, serial, &version, what});
-      if (hex && what.fingerprint.starts_with(wanted.name))
-        out.by_fingerprint.push_back({&product, serial, &version, what});
-    });
+  try {
+    if (json::parse(text, keep, false).is_object()) return {};
+  } catch (const too_large&) {
+    return fail(fault::too_large, "a product in its list of images is too large or nested too deep");
   }
-  return out;
+  return fail(fault::backend_failed, "its list of images cannot be read");
 }
 
 // ---- listing
@@ -221,27 +209,17 @@ std::vector<choice> newest_of(const json& product) {
   return out;
 }
 
-/// False: nothing is left of it.
-bool drop_older_versions(json& product) {
-  auto kept = json::object();
-  auto newest = newest_of(product);
-  if (newest.empty()) return false;
-  // Moved, not copied: a copy recurses as deep as the server has nested.
-  for (auto& one : newest)
-    if (!kept.contains(one.serial)) kept[one.serial] = std::move(product["versions"][one.serial]);
-  product["versions"] = std::move(kept);
-  return true;
-}
-
-/// What each alias leads to, for containers and for machines: several products may have the same.
-using alias_targets = std::map<std::pair<std::string, bool>, const choice*>;
-
-alias_targets targets_among(const std::vector<choice>& all, const wanted_image& wanted) {
-  alias_targets out;
-  for (auto& one : all)
-    for (auto& alias : typed_aliases(*one.product, wanted))
-      if (auto& best = out[{alias, one.what.machine}]; !best || one.serial > best->serial) best = &one;
-  return out;
+/// Leaves each alias to the newest container and the newest VM that have it: several products may have the same.
+void settle_aliases(image_catalog& all, const std::vector<std::string>& serials) {
+  auto key_of = [&](size_t at, const std::string& alias) {
+    return std::pair{alias, all[at].image.read([](auto i) { return i.getSpec().getType(); })};
+  };
+  std::map<std::pair<std::string, schema::InstanceType>, size_t> targets;
+  for (size_t at = 0; at < all.size(); ++at)
+    for (auto& alias : all[at].aliases)
+      if (auto& best = targets.try_emplace(key_of(at, alias), at).first->second; serials[at] > serials[best]) best = at;
+  for (size_t at = 0; at < all.size(); ++at)
+    std::erase_if(all[at].aliases, [&](auto& alias) { return alias.empty() || targets.at(key_of(at, alias)) != at; });
 }
 
 // ---- what is known of it
@@ -317,31 +295,44 @@ outcome<std::vector<std::string>> product_lists(std::string_view index) {
 }
 
 outcome<std::optional<found_image>> find_product(std::string_view products, const wanted_image& wanted) {
-  auto document = read_products(products, [&](const json& product) { return is_asked_for(product, wanted); });
-  if (!document) return tl::unexpected{document.error()};
-  auto found = choose(part(*document, "products"), wanted);
-  if (found.by_alias) return describe(*found.by_alias);
-  auto& all = found.by_fingerprint;
-  if (all.empty()) return std::nullopt;
-  if (std::any_of(all.begin(), all.end(), [&](auto& each) { return each.what.fingerprint != all[0].what.fingerprint; }))
-    return fail(fault::invalid, "more than one of its images matches the fingerprint");
-  return describe(all.front());
+  std::optional<found_image> by_alias, by_fingerprint;
+  std::string newest, fingerprint;
+  bool machine = wanted.type == "virtual-machine", hex = is_hex(wanted.name), ambiguous = false;
+  auto read = each_product(products, [&](const json& product) {
+    if (has_alias(product, wanted))
+      for (auto& one : newest_of(product))
+        if (one.what.machine == machine && one.serial > newest) {
+          newest = one.serial;
+          by_alias = describe(one);
+        }
+    if (!hex) return;
+    each_offer(product, [&](const std::string& serial, const json& version, const offer& what) {
+      if (!what.fingerprint.starts_with(wanted.name)) return;
+      if (!by_fingerprint) {
+        fingerprint = what.fingerprint;
+        by_fingerprint = describe({&product, serial, &version, what});
+      }
+      ambiguous = ambiguous || what.fingerprint != fingerprint;
+    });
+  });
+  if (!read) return tl::unexpected{read.error()};
+  if (by_alias) return by_alias;
+  if (ambiguous) return fail(fault::invalid, "more than one of its images matches the fingerprint");
+  return by_fingerprint;
 }
 
 outcome<image_catalog> list_products(std::string_view products, const wanted_image& wanted) {
-  auto document = read_products(
-      products, [&](json& product) { return is_for(product, wanted.architecture) && drop_older_versions(product); });
-  if (!document) return tl::unexpected{document.error()};
-  std::vector<choice> all;
-  if (auto& kept = part(*document, "products"); kept.is_object())
-    for (auto& product : kept) std::ranges::move(newest_of(product), std::back_inserter(all));
-  auto targets = targets_among(all, wanted);
   image_catalog out;
-  for (auto& one : all) {
-    auto aliases = typed_aliases(*one.product, wanted);
-    std::erase_if(aliases, [&](auto& alias) { return alias.empty() || targets.at({alias, one.what.machine}) != &one; });
-    out.push_back({std::move(aliases), describe(one)});
-  }
+  std::vector<std::string> serials;
+  auto read = each_product(products, [&](const json& product) {
+    if (!is_for(product, wanted.architecture) || out.size() > catalog_images_max) return;
+    for (auto& one : newest_of(product)) {
+      out.push_back({typed_aliases(product, wanted), describe(one)});
+      serials.push_back(one.serial);
+    }
+  });
+  if (!read) return tl::unexpected{read.error()};
+  settle_aliases(out, serials);
   return out;
 }
 

@@ -1,12 +1,11 @@
 #include "backends/image/remote/file_fetch.hpp"
 #include "backends/image/remote/image_protocol.hpp"
+#include "backends/image/remote/list_cache.hpp"
 
 #include <set>
 
 namespace troupe {
 namespace {
-
-constexpr std::chrono::seconds patience{60}; // nothing more is asked for after that
 
 // Its aliases are "ubuntu/24.04"; everybody types "ubuntu:24.04".
 std::string prefix_of(std::string_view server) {
@@ -33,53 +32,73 @@ wanted_image wanted_at(const image_place& place) {
   return out;
 }
 
-/// Fetches one list of products after the other, until `read` says that it has enough.
-outcome<void> each_product_list(const image_place& place, const cancel_token& stop,
-                                const std::function<outcome<bool>(std::string_view products)>& read) {
-  auto begun = std::chrono::steady_clock::now();
-  auto index = fetch_text(below(place.server, "streams/v1/index.json"), place.by, stop);
-  if (!index) return tl::unexpected{index.error()};
-  auto lists = product_lists(*index);
+/// A server's index, which is small and always fetched, and the URLs of the product lists that it names.
+struct stream_index {
+  std::string text;
+  std::vector<std::string> lists;
+};
+
+outcome<stream_index> fetch_index(const image_place& place, const cancel_token& stop) {
+  auto text = fetch_text(below(place.server, "streams/v1/index.json"), place.by, stop);
+  if (!text) return tl::unexpected{text.error()};
+  auto lists = product_lists(*text);
   if (!lists) return told_by(place, lists.error());
-  for (auto& path : *lists) {
-    if (std::chrono::steady_clock::now() - begun > patience)
-      return fail(fault::timed_out, shown_web_url(place.server) + " takes too long to say which images it has");
-    auto enough = fetch_text(below(place.server, path), place.by, stop).and_then(read);
-    if (!enough) return tl::unexpected{enough.error()};
-    if (*enough) break;
-  }
-  return {};
+  for (auto& path : *lists) path = below(place.server, path);
+  return stream_index{std::move(*text), std::move(*lists)};
+}
+
+template <class Result>
+outcome<Result> search_list(const image_place& place, const list_cache::list& products,
+                            outcome<Result> (*search)(std::string_view, const wanted_image&)) {
+  outcome<Result> found;
+  auto read = products.read([&](std::string_view text) { found = search(text, wanted_at(place)); });
+  if (!read) return tl::unexpected{read.error()};
+  if (!found) return told_by(place, found.error());
+  return found;
 }
 
 } // namespace
 
-outcome<found_image> ask_simplestreams(const image_place& place, const cancel_token& stop) {
-  std::optional<found_image> out;
-  auto read = each_product_list(place, stop, [&](std::string_view products) -> outcome<bool> {
-    auto found = find_product(products, wanted_at(place));
-    if (!found) return told_by(place, found.error());
-    out = std::move(*found);
-    return out.has_value();
-  });
-  if (!read) return tl::unexpected{read.error()};
-  if (!out) return no_such_image(place);
-  return with_whole_urls(*out, place.server);
+outcome<found_image> ask_simplestreams(const image_place& place, const server_call& call) {
+  auto index = fetch_index(place, call.stop);
+  if (!index) return tl::unexpected{index.error()};
+  // The first round takes recent lists as they are. The image may be newer than they are, so the second round fetches
+  // those that the first did not.
+  std::set<std::string> fetched;
+  for (bool newest : {call.newest, true})
+    for (auto& url : index->lists) {
+      if (fetched.contains(url)) continue;
+      outcome<list_cache::list_ptr> list = newest ? nullptr : call.lists.recent(url, place.by, index->text);
+      bool fetches = *list == nullptr;
+      if (fetches) {
+        list = call.lists.fetch(url, place.by, index->text, call.stop);
+        fetched.insert(url);
+      }
+      if (!list) return tl::unexpected{list.error()};
+      auto found = search_list(place, **list, find_product);
+      if (!found && fetches) return tl::unexpected{found.error()};
+      if (found && *found) return with_whole_urls(**found, place.server);
+    }
+  return no_such_image(place);
 }
 
-outcome<image_catalog> list_simplestreams(const image_place& place, const cancel_token& stop) {
+outcome<image_catalog> list_simplestreams(const image_place& place, const server_call& call) {
+  auto index = fetch_index(place, call.stop);
+  if (!index) return tl::unexpected{index.error()};
   image_catalog out;
   std::set<std::pair<schema::InstanceType, std::string>> taken; // an alias is that of the first list that has it
-  auto read = each_product_list(place, stop, [&](std::string_view products) -> outcome<bool> {
-    auto found = list_products(products, wanted_at(place));
-    if (!found) return told_by(place, found.error());
+  for (auto& url : index->lists) {
+    auto list = call.lists.fetch(url, place.by, index->text, call.stop);
+    if (!list) return tl::unexpected{list.error()};
+    auto found = search_list(place, **list, list_products);
+    if (!found) return found;
     for (auto& entry : *found) {
       auto type = entry.image.read([](auto i) { return i.getSpec().getType(); });
       std::erase_if(entry.aliases, [&](auto& alias) { return !taken.emplace(type, alias).second; });
       out.push_back(std::move(entry));
     }
-    return check_catalog_size(place, out.size()).map([] { return false; });
-  });
-  if (!read) return tl::unexpected{read.error()};
+    if (auto good = check_catalog_size(place, out.size()); !good) return tl::unexpected{good.error()};
+  }
   return out;
 }
 
