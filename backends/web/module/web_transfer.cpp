@@ -1,4 +1,5 @@
 #include "backends/web/module/entry.hpp"
+#include "backends/web/module/proxy_exemptions.hpp"
 #include "backends/web/public_address.hpp"
 
 #include <algorithm>
@@ -6,7 +7,6 @@
 #include <curl/curl.h>
 #include <memory>
 #include <optional>
-#include <span>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -166,21 +166,38 @@ void set_trust(CURL* to, const web_route& by) {
   if (auto* folder = std::getenv("SSL_CERT_DIR"); folder && *folder) curl_easy_setopt(to, CURLOPT_CAPATH, folder);
 }
 
-std::string proxy_for(const web_route& by, std::string_view url) {
-  bool plain = url.starts_with("http:");
-  auto& set = plain ? by.http_proxy : by.https_proxy;
-  if (by.direct || !set.empty()) return by.direct ? "" : set;
-  constexpr const char* of_plain[] = {"http_proxy", "all_proxy", "ALL_PROXY"};
-  constexpr const char* of_tls[] = {"https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"};
-  for (auto* name : plain ? std::span<const char* const>{of_plain} : std::span<const char* const>{of_tls})
+std::string setting_or_environment(const std::string& set, std::initializer_list<const char*> variables) {
+  if (!set.empty()) return set;
+  for (auto* name : variables)
     if (auto* value = std::getenv(name); value && *value) return value;
   return {};
+}
+
+// As libcurl reads it when it connects; empty: the URL is malformed.
+std::string host_of(const std::string& url) {
+  std::unique_ptr<CURLU, decltype(&curl_url_cleanup)> parsed{curl_url(), curl_url_cleanup};
+  char* host = nullptr;
+  if (curl_url_set(parsed.get(), CURLUPART_URL, url.c_str(), 0) != CURLUE_OK ||
+      curl_url_get(parsed.get(), CURLUPART_HOST, &host, 0) != CURLUE_OK)
+    return {};
+  std::unique_ptr<char, decltype(&curl_free)> held{host, curl_free};
+  return host;
+}
+
+// Empty: the connection is direct.
+std::string proxy_for(const web_route& by, const std::string& url) {
+  if (by.direct) return {};
+  auto proxy = url.starts_with("http:")
+                   ? setting_or_environment(by.http_proxy, {"http_proxy", "all_proxy", "ALL_PROXY"})
+                   : setting_or_environment(by.https_proxy, {"https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"});
+  bool exempt = is_exempt_from_proxy(host_of(url), setting_or_environment(by.ignore_hosts, {"no_proxy", "NO_PROXY"}));
+  return exempt ? "" : proxy;
 }
 
 void set_route(CURL* to, const web_route& by, const std::string& url) {
   set_trust(to, by);
   curl_easy_setopt(to, CURLOPT_PROXY, proxy_for(by, url).c_str());
-  if (!by.ignore_hosts.empty()) curl_easy_setopt(to, CURLOPT_NOPROXY, by.ignore_hosts.c_str());
+  curl_easy_setopt(to, CURLOPT_NOPROXY, ""); // proxy_for has decided; libcurl would read the environment again
 }
 
 void set_request(CURL* to, exchange& of) {
