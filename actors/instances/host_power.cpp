@@ -5,6 +5,7 @@
 #include "actors/instances/instance_waves.hpp"
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/commit.hpp"
+#include "actors/messaging/warnings.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
@@ -15,7 +16,36 @@
 namespace troupe {
 namespace {
 
-constexpr std::chrono::seconds cluster_pause{1}, note_patience{2};
+constexpr std::chrono::seconds cluster_pause{1}, note_patience{2}, autostart_pause{5};
+constexpr int autostart_attempts = 3;
+
+/// Of table::meta: the instances that went down with the host and were to be started, each as its `boot_mark` of that
+/// time. One whose mark is still the same has not run since, so the next daemon starts it too.
+constexpr const char* unstarted_key = "instances that wait for their autostart";
+
+// It survives a rename, and changes with each successful start.
+std::string boot_mark(const snapshot& records, const std::string& key, schema::InstanceSpec::Reader spec) {
+  auto status = load<schema::InstanceStatus>(records, table::statuses, key).value_or(status_record{});
+  return std::to_string(spec.getId()) + ':' + std::to_string(status.read([](auto s) { return s.getBootedAt(); }));
+}
+
+void add_unstarted(std::set<std::string>& ran, const snapshot& records) {
+  auto listed = words_of(records.get(table::meta, unstarted_key).value_or(""));
+  if (listed.empty()) return;
+  std::set<std::string> marks{listed.begin(), listed.end()};
+  each_own_instance(records, "", [&](const std::string& key, schema::InstanceSpec::Reader spec) {
+    if (marks.contains(boot_mark(records, key, spec))) ran.insert(key);
+  });
+}
+
+std::string marks_to_keep(const snapshot& records, const std::vector<wave>& waves, const std::set<std::string>& ran) {
+  std::string out;
+  for (auto& one : waves)
+    for (auto& [key, timeout] : one.members)
+      if (auto spec = ran.contains(key) ? own_instance(records, key) : std::nullopt)
+        out += (out.empty() ? "" : ",") + spec->read([&, &id = key](auto s) { return boot_mark(records, id, s); });
+  return out;
+}
 
 struct host_power {
   caf::event_based_actor* self;
@@ -43,12 +73,42 @@ struct host_power {
     return status_of(key).read([](auto s) { return s.getBootedAt(); });
   }
 
-  void start(const std::string& key, const std::function<void()>& then) const {
+  /// `then` runs after the last attempt.
+  void start(const std::string& key, const std::function<void()>& then, int attempt = 1) const {
     if (status_of(key).read([](auto s) { return s.getMonitor() > 0; })) return then();
-    change(key, "start", -1, false, [host = *this, key, then](const outcome<void>& done) {
-      if (!done && done.error().code == fault::unavailable) host.start_when_able(key, host.booted_at(key));
+    auto ended = [host = *this, key, then, attempt, last_boot = booted_at(key)](const outcome<void>& done) {
+      if (done || !host.is_still_due(key, last_boot)) return then();
+      if (done.error().code == fault::unavailable)
+        host.start_when_able(key, last_boot);
+      else if (attempt < autostart_attempts)
+        return host.retry(key, last_boot, then, attempt + 1);
+      else
+        host.warn(key, done.error());
       then();
-    });
+    };
+    change(key, "start", -1, false, ended);
+  }
+
+  // A network file system or a bridge of the host may come up a few seconds after the daemon.
+  void retry(const std::string& key, int64_t last_boot, const std::function<void()>& then, int attempt) const {
+    send_later(self, autostart_pause, resume{[host = *this, key, last_boot, then, attempt] {
+                 bool going_down = host.with.db.read().get(table::meta, gone_down_key).has_value();
+                 !going_down&& host.is_still_due(key, last_boot) ? host.start(key, then, attempt) : then();
+               }});
+  }
+
+  // Not if somebody has started, deleted or moved the instance meanwhile. An evacuated member starts nothing.
+  bool is_still_due(const std::string& key, int64_t last_boot) const {
+    if (booted_at(key) != last_boot) return false;
+    auto records = with.db.read();
+    auto member = find_member(records, own_member(records));
+    return own_instance(records, key) && !(member && is_evacuated(*member));
+  }
+
+  void warn(const std::string& key, const error& why) const {
+    auto slash = key.find('/');
+    raise_warning(with, warnings::autostart_failed, key.substr(0, slash), "/1.0/instances/" + key.substr(slash + 1),
+                  why.message);
   }
 
   // A start may need the cluster's majority, or this member's lease. Not if somebody has started it meanwhile, or
@@ -108,12 +168,15 @@ void run_waves(caf::event_based_actor* self, const std::shared_ptr<std::vector<w
 
 void start_with_host(caf::event_based_actor* self, services& with, std::set<std::string> cut_off) {
   auto records = with.db.read();
-  if (auto list = records.get(table::meta, gone_down_key)) {
-    for (auto& key : words_of(*list)) cut_off.insert(key);
-    propose_quietly(self, with, {{}, {erase(table::meta, gone_down_key)}});
-  }
+  auto gone_down = records.get(table::meta, gone_down_key);
+  for (auto& key : words_of(gone_down.value_or(""))) cut_off.insert(key);
+  add_unstarted(cut_off, records);
+  auto waves = std::make_shared<std::vector<wave>>(waves_to_start(records, cut_off));
+  auto marks = marks_to_keep(records, *waves, cut_off);
+  if (gone_down || marks != records.get(table::meta, unstarted_key).value_or(""))
+    propose_quietly(self, with, {{}, {erase(table::meta, gone_down_key), {table::meta, unstarted_key, marks}}});
   auto start = [host = host_power{self, with}](auto& key, auto, const auto& then) { host.start(key, then); };
-  run_waves(self, std::make_shared<std::vector<wave>>(waves_to_start(records, cut_off)), 0, start, [] {});
+  run_waves(self, waves, 0, start, [] {});
 }
 
 void stop_with_host(caf::event_based_actor* self, services& with, std::function<void()> then) {

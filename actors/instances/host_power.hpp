@@ -11,7 +11,8 @@ namespace troupe {
 /// Of table::meta: who ran when the host was shut down, until the next daemon starts them.
 inline constexpr const char* gone_down_key = "instances that went down with the host";
 
-/// `cut_off`: those that ran when the host went down without a word.
+/// `cut_off`: those that ran when the host went down without a word. A start is tried three times, then a warning is
+/// raised; the next daemon tries again.
 void start_with_host(caf::event_based_actor* self, services& with, std::set<std::string> cut_off);
 /// `then` runs when all are down. They are started again by the next daemon.
 void stop_with_host(caf::event_based_actor* self, services& with, std::function<void()> then);

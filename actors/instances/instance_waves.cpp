@@ -47,6 +47,7 @@ std::vector<wave> waves_to_start(const snapshot& records, const std::set<std::st
   each_instance(records, [&](const std::string& key, const config_map& config) {
     auto wish = get(config, "boot.autostart");
     if (wish.empty() ? !ran.contains(key) : !is_true(wish)) return;
+    if (is_true(get(config, "security.protection.start"))) return;
     auto& mine = all[number(config, "boot.autostart.priority", 0)];
     mine.members.emplace_back(key, 0);
     mine.pause = std::max(mine.pause, std::chrono::seconds{number(config, "boot.autostart.delay", 0)});
