@@ -9,7 +9,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -20,13 +19,6 @@ namespace {
 constexpr int archive_at = 3, first_part = 4, first_target = 5; // the helpers' descriptors
 constexpr int pipe_bytes = 1 << 20;
 constexpr uint64_t machine_bytes_max = uint64_t{1} << 40; // of a disk, or of a stream that holds one
-
-struct algorithm_row {
-  std::string_view name;
-  int least, most; // level; 0, 0: there is none to choose
-};
-constexpr algorithm_row algorithms[] = {{"none", 0, 0}, {"gzip", 1, 9}, {"bzip2", 1, 9},
-                                        {"lzma", 1, 9}, {"xz", 1, 9},   {"zstd", 1, 19}};
 
 outcome<unique_fd> file_with(const std::string& name, const std::string& content) {
   unique_fd file{memfd_create(name.c_str(), MFD_CLOEXEC)};
@@ -108,27 +100,6 @@ outcome<std::string> run(helper_call::order what, const progress_sink& progress,
 }
 
 } // namespace
-
-outcome<compression> parse_compression(std::string_view text) {
-  auto dash = text.find('-');
-  auto name = text.substr(0, dash);
-  auto row = std::find_if(std::begin(algorithms), std::end(algorithms), [&](auto& each) { return each.name == name; });
-  if (text == "squashfs") return fail(fault::unsupported, "Compression \"squashfs\" is not supported yet");
-  auto invalid = [&] {
-    return fail(fault::invalid, "\"" + std::string{text} +
-                                    "\" is no compression: it is none, gzip, bzip2, lzma, xz or zstd, and may have a "
-                                    "level as in \"zstd-19\"");
-  };
-  if (row == std::end(algorithms)) return invalid();
-  compression out{std::string{name}};
-  if (dash == text.npos) return out;
-  auto level = text.substr(dash + 1);
-  auto [end, problem] = std::from_chars(level.data(), level.data() + level.size(), out.level);
-  if (problem != std::errc{} || end != level.data() + level.size() || out.level < row->least || out.level > row->most ||
-      row->most == 0)
-    return invalid();
-  return out;
-}
 
 outcome<std::vector<archive_part>> backup_parts(backup_kind kind, const std::string& name, root_mount volume) {
   const std::pair<std::string, std::string> files[] = {{volume.path + "/nvram", name + "/qemu.nvram"},

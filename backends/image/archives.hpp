@@ -16,7 +16,8 @@ struct compression {
   std::string algorithm; // none, gzip, bzip2, lzma, xz, zstd
   int level = 0;         // 0: the algorithm's own choice
 };
-/// "none", "gzip", "zstd-19"; fault::invalid for what is not one, fault::unsupported for what LXD knows besides.
+/// "none", "gzip", "zstd-19", or a command line as LXD takes it ("zstd -T0 -19", "pigz"), which is read and never run.
+/// fault::invalid for anything else, fault::unsupported for what LXD knows besides.
 outcome<compression> parse_compression(std::string_view text);
 
 /// A file, or what a volume holds (metadata.yaml, templates/ and rootfs/, but no disk of a virtual machine); of two

@@ -347,10 +347,21 @@ TEST_CASE("YAML that is refused takes no memory") {
   CHECK(peak() - before < 40'000);
 }
 
-TEST_CASE("a compression is a name and a level, and nothing else") {
+TEST_CASE("a compression is a format and a level, and never a command") {
   CHECK(parse_compression("zstd-19")->level == 19);
   CHECK(parse_compression("none")->algorithm == "none");
-  for (auto bad : {"", "gzip -9", "gzip-10", "zstd-0", "none-1", "pigz", "gzip;id", "zstd-", "zstd--1", "/bin/sh"})
+  for (auto [line, meant] : {std::pair{"gzip -9", "gzip 9"},
+                             {"pigz", "gzip 0"},
+                             {" pigz  -p 4 --best", "gzip 9"},
+                             {"zstd -T0", "zstd 0"},
+                             {"zstd --threads=2 --long -19", "zstd 19"},
+                             {"xz -T 0 -9e", "xz 9"}}) {
+    auto how = parse_compression(line);
+    REQUIRE(how);
+    CHECK(how->algorithm + ' ' + std::to_string(how->level) == meant);
+  }
+  for (auto bad : {"", "gzip-10", "gzip -10", "zstd-0", "none-1", "gzip;id", "zstd-", "zstd--1", "/bin/sh", "gzip -d",
+                   "zstd -o out", "zstd file", "zstd -T", "zstd -Tx", "xz --format=raw"})
     CHECK(parse_compression(bad).error().code == fault::invalid);
   CHECK(parse_compression("squashfs").error().code == fault::unsupported);
 }

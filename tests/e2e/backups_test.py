@@ -124,7 +124,7 @@ class Backups:
             self.daemon.turn("start", copy)
             self.assertEqual(self.read(copy), "now")
             self.daemon.delete(copy)
-        refused = self.daemon.lxc("export", name, self.file("no"), "--compression", "gzip -9", check=False)
+        refused = self.daemon.lxc("export", name, self.file("no"), "--compression", "gzip -d", check=False)
         self.assertIn("no compression", refused.stderr)
         self.daemon.lxc("config", "set", "backups.compression_algorithm", "zstd-3")
         self.addCleanup(self.daemon.lxc, "config", "unset", "backups.compression_algorithm")
