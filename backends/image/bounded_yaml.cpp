@@ -1,7 +1,10 @@
 #include "backends/image/bounded_yaml.hpp"
 
 #include <algorithm>
+#include <map>
 #include <nlohmann/json.hpp>
+#include <optional>
+#include <utility>
 #include <vector>
 #include <yaml.h>
 
@@ -17,6 +20,33 @@ bool is_null(const yaml_event_t& scalar) {
   auto text = text_of(scalar.data.scalar.value, scalar.data.scalar.length);
   return scalar.data.scalar.plain_implicit && scalar.data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
          std::find(std::begin(words), std::end(words), text) != std::end(words);
+}
+
+bool is_merge_key(const yaml_event_t& scalar) {
+  auto& it = scalar.data.scalar;
+  if (text_of(it.value, it.length) != "<<") return false;
+  return it.tag ? std::string_view{reinterpret_cast<const char*>(it.tag)} == "tag:yaml.org,2002:merge"
+                : it.style == YAML_PLAIN_SCALAR_STYLE;
+}
+
+std::string name_of_anchor(const yaml_char_t* anchor) { return anchor ? reinterpret_cast<const char*>(anchor) : ""; }
+
+/// What a value counts for in the limits.
+struct yaml_weight {
+  size_t nodes = 1, bytes = 0, depth = 0;
+};
+
+// The depth of the recursion is bounded by yaml_limits::nesting.
+yaml_weight weight_of(const json& value) {
+  if (!value.is_structured()) return {1, value.is_string() ? value.get_ref<const std::string&>().size() : 0, 0};
+  yaml_weight out{1, 0, 1};
+  for (auto at = value.begin(); at != value.end(); ++at) {
+    auto inner = weight_of(*at);
+    out.nodes += inner.nodes;
+    out.bytes += inner.bytes + (value.is_object() ? at.key().size() : 0);
+    out.depth = std::max(out.depth, inner.depth + 1);
+  }
+  return out;
 }
 
 struct event {
@@ -45,10 +75,13 @@ public:
   }
 
 private:
+  /// A map or a list that is being read. It joins its parent when it is complete.
   struct level {
-    json* into;
-    std::string key;
-    bool has_key = false;
+    json value;
+    std::string anchor;
+    std::optional<std::string> key = {}; // whose value comes next
+    bool merges = false;                 // that key is "<<"
+    json merged = json::object();        // members that count where the map has none of its own
   };
 
   tl::unexpected<error> refuse(const std::string& why) const { return fail(fault::invalid, what_ + " " + why); }
@@ -63,54 +96,112 @@ private:
   outcome<void> take(const yaml_event_t& next) {
     switch (next.type) {
       case YAML_ALIAS_EVENT:
-        return refuse("uses aliases, which are not accepted");
+        return take_alias(name_of_anchor(next.data.alias.anchor));
       case YAML_SCALAR_EVENT:
-        if (!open_.empty() && open_.back().into->is_object() && !open_.back().has_key)
-          return begin_member(text_of(next.data.scalar.value, next.data.scalar.length));
-        return add(is_null(next) ? json{} : json(text_of(next.data.scalar.value, next.data.scalar.length)));
+        return take_scalar(next);
       case YAML_SEQUENCE_START_EVENT:
-        return enter(json::array());
+        return enter(json::array(), name_of_anchor(next.data.sequence_start.anchor));
       case YAML_MAPPING_START_EVENT:
-        return enter(json::object());
+        return enter(json::object(), name_of_anchor(next.data.mapping_start.anchor));
       case YAML_SEQUENCE_END_EVENT:
       case YAML_MAPPING_END_EVENT:
-        open_.pop_back();
-        return {};
+        return leave();
       default:
         return {};
     }
   }
 
-  outcome<void> begin_member(std::string_view key) {
+  bool expects_key() const { return !open_.empty() && open_.back().value.is_object() && !open_.back().key; }
+
+  outcome<void> count(size_t nodes) {
+    nodes_ += nodes;
+    return nodes_ > limits_.nodes ? refuse("has too many values") : outcome<void>{};
+  }
+
+  outcome<void> take_scalar(const yaml_event_t& next) {
+    auto text = text_of(next.data.scalar.value, next.data.scalar.length);
+    json value = is_null(next) ? json{} : json(text);
+    if (auto good = remember(name_of_anchor(next.data.scalar.anchor), value); !good) return good;
+    if (expects_key()) return begin_member(text, is_merge_key(next));
+    if (auto good = count(1); !good) return good;
+    return add(std::move(value));
+  }
+
+  // An anchor is known only when its value is complete, so a value cannot contain itself.
+  outcome<void> take_alias(const std::string& name) {
+    auto at = anchors_.find(name);
+    if (at == anchors_.end()) return refuse("has an alias without an anchor before it: *" + name.substr(0, 100));
+    auto weight = weight_of(at->second);
+    aliased_bytes_ += weight.bytes;
+    if (aliased_bytes_ > limits_.bytes) return refuse("is too large when its aliases are expanded");
+    if (open_.size() + weight.depth > limits_.nesting) return refuse("is nested too deep");
+    if (auto good = count(weight.nodes); !good) return good;
+    if (!expects_key()) return add(at->second);
+    if (!at->second.is_string()) return refuse("has a key that is no plain value");
+    return begin_member(at->second.get_ref<const std::string&>(), false);
+  }
+
+  outcome<void> remember(const std::string& anchor, const json& value) {
+    if (anchor.empty()) return {};
+    auto weight = weight_of(value);
+    anchored_.nodes += weight.nodes;
+    anchored_.bytes += weight.bytes;
+    if (anchored_.nodes > limits_.nodes || anchored_.bytes > limits_.bytes)
+      return refuse("has too many anchored values");
+    anchors_.insert_or_assign(anchor, value);
+    return {};
+  }
+
+  outcome<void> begin_member(std::string_view key, bool merges) {
     auto& here = open_.back();
-    if (here.into->contains(key)) return refuse("says \"" + std::string{key.substr(0, 100)} + "\" twice");
+    if (here.value.contains(key)) return refuse("says \"" + std::string{key.substr(0, 100)} + "\" twice");
     here.key = key;
-    here.has_key = true;
+    here.merges = merges;
     return {};
   }
 
-  outcome<void> enter(json empty) {
+  outcome<void> enter(json empty, std::string anchor) {
     if (open_.size() >= limits_.nesting) return refuse("is nested too deep");
-    if (!open_.empty() && open_.back().into->is_object() && !open_.back().has_key)
-      return refuse("has a key that is no plain value");
-    if (auto good = add(std::move(empty)); !good) return good;
-    open_.push_back({last_, {}, false});
+    if (expects_key()) return refuse("has a key that is no plain value");
+    open_.push_back({std::move(empty), std::move(anchor)});
+    return count(1);
+  }
+
+  outcome<void> leave() {
+    auto done = std::move(open_.back());
+    open_.pop_back();
+    if (done.value.is_object()) add_missing(done.value, done.merged);
+    if (auto good = remember(done.anchor, done.value); !good) return good;
+    return add(std::move(done.value));
+  }
+
+  static void add_missing(json& to, json& from) {
+    to.get_ref<json::object_t&>().merge(from.get_ref<json::object_t&>());
+  }
+
+  // Of several maps the first one wins.
+  outcome<void> merge(json& into, json maps) {
+    if (maps.is_object()) return add_missing(into, maps), outcome<void>{};
+    for (auto& one : maps) {
+      if (!one.is_object()) return refuse("merges (<<) something that is no map");
+      add_missing(into, one);
+    }
     return {};
   }
 
-  // What is open is never moved: a list grows only after its last item was closed.
+  // Before a scalar "<<" is an ordinary key: earlier releases wrote such a key without quotes.
   outcome<void> add(json value) {
-    if (++nodes_ > limits_.nodes) return refuse("has too many values");
     if (open_.empty()) {
       whole_ = std::move(value);
-      last_ = &whole_;
-    } else if (auto& here = open_.back(); here.into->is_array()) {
-      here.into->push_back(std::move(value));
-      last_ = &here.into->back();
-    } else {
-      last_ = &((*here.into)[here.key] = std::move(value));
-      here.has_key = false;
+      return {};
     }
+    auto& here = open_.back();
+    auto key = std::exchange(here.key, std::nullopt);
+    if (key && here.merges && value.is_structured()) return merge(here.merged, std::move(value));
+    if (key)
+      here.value[*key] = std::move(value);
+    else
+      here.value.push_back(std::move(value));
     return {};
   }
 
@@ -118,9 +209,10 @@ private:
   const std::string& what_;
   yaml_limits limits_;
   json whole_;
-  json* last_ = nullptr; // what was added last
   std::vector<level> open_;
-  size_t nodes_ = 0;
+  std::map<std::string, json> anchors_;
+  yaml_weight anchored_{0}; // the copies in `anchors_`
+  size_t nodes_ = 0, aliased_bytes_ = 0;
 };
 
 class writer {
@@ -170,7 +262,7 @@ private:
         return yaml_mapping_start_event_initialize(e, nullptr, nullptr, 1, YAML_BLOCK_MAPPING_STYLE);
       });
       for (auto& [key, value] : from.items()) {
-        add_scalar(key, YAML_ANY_SCALAR_STYLE);
+        add_scalar(key, key == "<<" ? YAML_DOUBLE_QUOTED_SCALAR_STYLE : YAML_ANY_SCALAR_STYLE);
         add(value);
       }
       send([](auto* e) { return yaml_mapping_end_event_initialize(e); });

@@ -298,7 +298,6 @@ TEST_CASE("a virtual machine is packed with its disk, whose holes nobody reads")
 
 TEST_CASE("YAML is read within bounds, and a key twice is refused") {
   CHECK(json_of_yaml("a: {b: [1, true, ~]}", "It")->dump() == R"({"a":{"b":["1","true",null]}})");
-  CHECK_THAT(json_of_yaml("a: &x [1]\nb: *x", "It").error().message, has_text("aliases"));
   CHECK_THAT(json_of_yaml("a: 1\na: 2", "It").error().message, has_text("twice"));
   CHECK_THAT(json_of_yaml(std::string(40, '['), "It").error().message, has_text("deep"));
   std::string many = "[";

@@ -100,7 +100,6 @@ TEST_CASE("metadata.yaml may come from Windows, and text in it is kept as it is"
 }
 
 TEST_CASE("metadata.yaml bombs are refused") {
-  CHECK_THAT(refusal("a: &a [x,x]\nb: &b [*a,*a]\nc: [*b,*b]\n" + head).message, has_text("aliases"));
   CHECK_THAT(refusal(head + "x: " + std::string(100, '[') + std::string(100, ']')).message, has_text("too deep"));
   CHECK(refusal(head + "x: " + std::string(500'000, '[')).code == fault::invalid);
   std::string many = head + "x: [";
