@@ -5,6 +5,7 @@
 #include "actors/images/images.hpp"
 #include "actors/projects/allowed_members.hpp"
 #include "actors/records/architecture.hpp"
+#include "actors/records/image_records.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/names.hpp"
@@ -92,7 +93,7 @@ placement_wish wish_of(const snapshot& records, const std::string& project, sche
   if (auto image = named_image(records, project, post.getSource()))
     image->read([&](schema::ImageSpec::Reader i) {
       out.architecture = text(i.getArchitecture());
-      if (i.hasProfiles()) profiles = to_vector(i.getProfiles());
+      profiles = profiles_of_image(records, project, i);
     });
   out.devices = expand(records, project, post.hasProfiles() ? to_vector(post.getProfiles()) : profiles, {},
                        to_map(post.getDevices()))

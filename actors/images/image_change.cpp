@@ -1,6 +1,7 @@
 #include "actors/images/image_change.hpp"
 
 #include "actors/projects/instance_admission.hpp"
+#include "actors/records/image_records.hpp"
 #include "actors/records/names.hpp"
 
 #include <algorithm>
@@ -53,11 +54,13 @@ void add_aliases(batch& into, std::string_view project, const std::string& finge
   }
 }
 
-void remove_image(batch& into, const snapshot& records, const std::string& project, const std::string& fingerprint) {
+void remove_image(batch& into, const snapshot& records, const std::string& project, const std::string& fingerprint,
+                  const std::string& successor) {
   auto key = in_project(project, fingerprint);
   into.conditions.push_back(unchanged(records, table::images, key));
   into.writes.push_back(erase(table::images, key));
   forget_image_use(into, project, fingerprint);
+  if (project == "default") follow_image_change(into, records, fingerprint, successor); // only its images are inherited
   // Who else has the image keeps files and volumes; that must not change until the commit.
   records.scan(table::projects, "", [&](std::string_view other, std::string_view) {
     if (other != project) into.conditions.push_back(unchanged(records, table::images, in_project(other, fingerprint)));
@@ -117,7 +120,7 @@ outcome<std::shared_ptr<saga>> plan_update(const services& with, const update_im
   if (!fingerprint) return tl::unexpected{fingerprint.error()};
   auto image_key = in_project(project, *fingerprint);
   auto record = load<schema::ImageSpec>(records, table::images, image_key);
-  if (!request.etag.empty() && request.etag != etag_of(record->bytes()))
+  if (!request.etag.empty() && request.etag != etag_of_image(records, request.asked, *record))
     return fail(fault::precondition, "The image was changed in the meantime (ETag does not match)");
   return request.request.body.read([&](schema::ImagePut::Reader put_) -> outcome<std::shared_ptr<saga>> {
     auto has = [&](std::string_view field) {
@@ -128,13 +131,19 @@ outcome<std::shared_ptr<saga>> plan_update(const services& with, const update_im
     auto properties = to_map(put_.getProperties());
     for (auto& [key, value] : properties)
       if (auto good = check_text("properties." + key, value); !good) return tl::unexpected{good.error()};
-    if (auto good = check_profiles(records, find_project(records, project), to_vector(put_.getProfiles())); !good)
+    if (auto good = check_profiles(records, find_project(records, request.asked), to_vector(put_.getProfiles())); !good)
       return tl::unexpected{good.error()};
     if (request.patch)
       for (auto& [key, value] : record->read([](auto i) { return to_map(i.getProperties()); }))
         properties.emplace(key, value);
     auto plan = image_saga(request.request.head, "image.update", "Updating image", *fingerprint);
     plan->commit.conditions.push_back(unchanged(records, table::images, image_key));
+    bool sets_profiles = has("profiles") && put_.hasProfiles(), apart = has_own_image_profiles(records, request.asked);
+    if (sets_profiles && apart) {
+      auto list = put_image_profiles(request.asked, *fingerprint, to_vector(put_.getProfiles()));
+      plan->commit.conditions.push_back(unchanged(records, list.where, list.key));
+      plan->commit.writes.push_back(std::move(list));
+    }
     plan->commit.writes.push_back(put(table::images, image_key, changed(*record, [&](schema::ImageSpec::Builder image) {
                                         if (has("auto_update")) image.setAutoUpdate(put_.getAutoUpdate());
                                         if (has("public")) image.setPublic(put_.getPublic());
@@ -142,8 +151,7 @@ outcome<std::shared_ptr<saga>> plan_update(const services& with, const update_im
                                         if (has("properties"))
                                           fill(image.initProperties(static_cast<unsigned>(properties.size())),
                                                properties);
-                                        if (has("profiles") && put_.hasProfiles())
-                                          image.setProfiles(put_.getProfiles());
+                                        if (sets_profiles && !apart) image.setProfiles(put_.getProfiles());
                                       })));
     plan->commit.events.push_back(
         lifecycle_event(*request.request.head, "image", *fingerprint, "image-updated", image_url(*fingerprint)));

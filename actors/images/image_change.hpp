@@ -16,7 +16,9 @@ std::shared_ptr<saga> image_saga(std::shared_ptr<const header> head, std::string
                                  const std::string& entity);
 
 /// The record of an image goes, and with the last of them what pools have unpacked; its aliases do not.
-void remove_image(batch& into, const snapshot& records, const std::string& project, const std::string& fingerprint);
+/// `successor` takes over the profile lists that other projects have for it.
+void remove_image(batch& into, const snapshot& records, const std::string& project, const std::string& fingerprint,
+                  const std::string& successor = {});
 /// What is left to do then, if no other project has the image.
 std::vector<saga_step> steps_after_removal(const snapshot& records, const std::string& fingerprint);
 /// Keys of the aliases that name it.

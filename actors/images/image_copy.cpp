@@ -2,6 +2,7 @@
 
 #include "actors/images/image_change.hpp"
 #include "actors/projects/instance_admission.hpp"
+#include "actors/records/image_records.hpp"
 #include "actors/records/names.hpp"
 #include "messages/rights.hpp"
 
@@ -18,8 +19,7 @@ outcome<void> check_copy(const snapshot& records, const copy_image& request) {
   if (auto good = check_text("filename", request.filename); !good) return good;
   for (auto& [key, value] : request.properties)
     if (auto good = check_text("properties." + key, value); !good) return good;
-  if (auto good = check_profiles(records, find_project(records, request.head->project), request.profiles); !good)
-    return good;
+  if (auto good = check_profiles(records, find_project(records, request.asked), request.profiles); !good) return good;
   return check_new_aliases(records, request.head->project, request.aliases);
 }
 
@@ -28,11 +28,12 @@ bool may_change(const copy_image& request, const std::string& fingerprint, schem
   return image.getCached() || request.head->who.may("can_edit", {"image", request.head->project, fingerprint});
 }
 
-void take_wishes(schema::ImageSpec::Builder image, const copy_image& request, schema::ImageSource::Reader source) {
+void take_wishes(schema::ImageSpec::Builder image, const copy_image& request, schema::ImageSource::Reader source,
+                 bool with_profiles) {
   auto properties = to_map(image.asReader().getProperties());
   for (auto& [key, value] : request.properties) properties.insert_or_assign(key, value);
   fill(image.initProperties(static_cast<unsigned>(properties.size())), properties);
-  if (!request.profiles.empty())
+  if (with_profiles && !request.profiles.empty())
     fill(image.initProfiles(static_cast<unsigned>(request.profiles.size())), request.profiles);
   if (!request.filename.empty()) image.setFilename(request.filename);
   if (request.expires_at > 0) image.setExpiresAt(request.expires_at);
@@ -50,10 +51,13 @@ outcome<batch> adopt(const snapshot& now, const copy_image& request, const found
   if (!record) return fail(fault::not_found, "The image was deleted as soon as it was here");
   batch out;
   out.conditions.push_back(unchanged(now, table::images, key));
+  bool apart = has_own_image_profiles(now, request.asked);
+  if (apart && !request.profiles.empty())
+    out.writes.push_back(put_image_profiles(request.asked, fingerprint, request.profiles));
   if (record->read([&](auto image) { return may_change(request, fingerprint, image); }))
     found.read([&](schema::FoundImage::Reader i) {
       out.writes.push_back(put(table::images, key, changed(*record, [&](schema::ImageSpec::Builder image) {
-                                 take_wishes(image, request, i.getSpec().getUpdateSource());
+                                 take_wishes(image, request, i.getSpec().getUpdateSource(), !apart);
                                })));
     });
   add_aliases(out, request.head->project, fingerprint, request.aliases);

@@ -60,7 +60,7 @@ outcome<void> check_request(const snapshot& records, const publish_image& reques
     for (auto& [key, value] : *request.properties)
       if (auto good = check_text("properties." + key, value); !good) return good;
   if (auto good = check_text("filename", request.filename); !good) return good;
-  return check_profiles(records, find_project(records, request.head->project), request.profiles);
+  return check_profiles(records, find_project(records, request.project), request.profiles);
 }
 
 nlohmann::json templates_of(schema::ImageMetadata::Reader from) {
@@ -189,6 +189,7 @@ outcome<std::shared_ptr<saga>> plan_publish(services& with, const publish_image&
   plan->after = {{"volume.destroy", {{"pool", from->pool}, {"volume", copy}}}};
 
   into.head = request.head;
+  into.asked = request.project;
   into.upload = std::make_shared<image_upload>();
   into.upload->filename = request.filename;
   into.is_public = request.is_public;

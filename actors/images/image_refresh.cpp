@@ -24,7 +24,7 @@ outcome<batch> replace(const snapshot& now, const std::string& project, const st
   auto after = load<schema::ImageSpec>(now, table::images, in_project(project, next));
   if (!before || !after) return fail(fault::not_found, "The image was deleted while it was refreshed");
   batch out;
-  remove_image(out, now, project, old);
+  remove_image(out, now, project, old, next);
   out.conditions.push_back(unchanged(now, table::images, in_project(project, next)));
   out.writes.push_back(put(table::images, in_project(project, next), successor(*after, *before)));
   if (auto used = image_last_used(now, project, old)) out.writes.push_back(image_used(now, project, next, used));

@@ -45,6 +45,7 @@ struct update_image { // -> operation_record
   std::string etag;
   bool patch = false;
   std::vector<std::string> given;
+  std::string asked; // the project that asks
 };
 struct change_alias { // -> operation_record
   enum class verb : uint8_t { create, update, rename, remove };

@@ -11,6 +11,7 @@
 #include "actors/messaging/ask.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/projects/instance_admission.hpp"
+#include "actors/records/image_records.hpp"
 #include "actors/records/names.hpp"
 #include "actors/storage/disk_room.hpp"
 #include "actors/storage/image_replicas.hpp"
@@ -64,6 +65,10 @@ answers<operation_record> after_answer(const images_ptr& me, const find_remote_i
 
 // ---- import
 
+const std::string& asking_project(const import_image& request) {
+  return request.asked.empty() ? request.head->project : request.asked;
+}
+
 uint64_t bytes_of(const unique_fd& file) {
   struct stat info {};
   return file && fstat(file.get(), &info) == 0 ? static_cast<uint64_t>(info.st_size) : 0;
@@ -90,7 +95,7 @@ outcome<std::shared_ptr<saga>> plan_import(const images_ptr& me, const import_im
   auto records = me->with.db.read();
   if (auto good = check_new_aliases(records, request.head->project, request.aliases); !good)
     return tl::unexpected{good.error()};
-  if (auto good = check_profiles(records, find_project(records, request.head->project), request.profiles); !good)
+  if (auto good = check_profiles(records, find_project(records, asking_project(request)), request.profiles); !good)
     return tl::unexpected{good.error()};
   for (auto& [key, value] : request.properties)
     if (auto good = check_text("properties." + key, value); !good) return tl::unexpected{good.error()};
@@ -127,7 +132,7 @@ void take_found(schema::ImageSpec::Builder image, schema::ImageSpec::Reader foun
   image.setCached(true);
 }
 
-message<schema::ImageSpec> make_spec(const import_image& request, const image_facts& facts) {
+message<schema::ImageSpec> make_spec(const import_image& request, const image_facts& facts, bool with_profiles) {
   return message<schema::ImageSpec>::make([&](schema::ImageSpec::Builder image) {
     facts.metadata.read([&](schema::ImageMetadata::Reader meta) {
       auto properties = to_map(meta.getProperties());
@@ -144,19 +149,22 @@ message<schema::ImageSpec> make_spec(const import_image& request, const image_fa
     image.setPublic(request.is_public);
     image.setUploadedAt(now_ns());
     image.setSplit(facts.split);
-    auto profiles = request.profiles.empty() ? std::vector<std::string>{"default"} : request.profiles;
+    auto profiles = with_profiles ? request.profiles : std::vector<std::string>{"default"};
     fill(image.initProfiles(static_cast<unsigned>(profiles.size())), profiles);
     if (request.found) request.found->read([&](auto found) { take_found(image, found.getSpec()); });
   });
 }
 
-step_result_ptr stored(const import_image& request, const image_facts& facts) {
+step_result_ptr stored(const snapshot& records, const import_image& request, const image_facts& facts) {
   auto result = std::make_shared<step_result>();
   auto& more = result->more;
   auto& project = request.head->project;
   auto key = in_project(project, facts.fingerprint);
   more.conditions.push_back(absent(table::images, key));
-  more.writes.push_back(put(table::images, key, make_spec(request, facts)));
+  bool named = !request.profiles.empty(), apart = has_own_image_profiles(records, asking_project(request));
+  more.writes.push_back(put(table::images, key, make_spec(request, facts, named && !apart)));
+  if (named && apart)
+    more.writes.push_back(put_image_profiles(asking_project(request), facts.fingerprint, request.profiles));
   more.events.push_back(lifecycle_event(*request.head, "image", facts.fingerprint, "image-created",
                                         image_url(facts.fingerprint),
                                         {{"type", facts.virtual_machine ? "virtual-machine" : "container"}}));
@@ -235,7 +243,7 @@ void store_upload(const images_ptr& me, const step_act& act, sure_promise promis
             me->self, me->with,
             [&files = me->with.image_files, upload = request.upload, kept] { return files.keep(*upload, *kept); },
             [me, promise, operation, request, kept](outcome<void> done) mutable {
-              if (done) return promise.deliver(stored(request, *kept));
+              if (done) return promise.deliver(stored(me->with.db.read(), request, *kept));
               me->storing.erase(operation);
               promise.deliver(done.error());
             });

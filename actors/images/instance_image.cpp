@@ -3,6 +3,7 @@
 #include "actors/config/config_keys.hpp"
 #include "actors/images/images.hpp"
 #include "actors/records/architecture.hpp"
+#include "actors/records/image_records.hpp"
 #include "actors/records/project_homes.hpp"
 #include "messages/architecture_table.hpp"
 
@@ -117,8 +118,7 @@ outcome<chosen_image> choose_image(const snapshot& records, const std::string& p
     if (!architecture)
       return fail(fault::invalid, "The image is for another architecture (" +
                                       std::string{canonical_architecture(view(i.getArchitecture()))} + ")");
-    chosen_image chosen{text(i.getFingerprint()), {}, {"default"}, {}, *architecture};
-    if (i.hasProfiles()) chosen.profiles = to_vector(i.getProfiles());
+    chosen_image chosen{text(i.getFingerprint()), {}, profiles_of_image(records, project, i), {}, *architecture};
     for (auto& [key, value] : to_map(i.getProperties()))
       if (auto name = "image." + key; find_instance_key(name)) chosen.properties.emplace(name, value);
     if (elsewhere) chosen.fetch = fetch_step(records, home, answer_key(*elsewhere));

@@ -5,6 +5,7 @@
 #include "actors/projects/policy.hpp"
 #include "actors/projects/project_limits.hpp"
 #include "actors/records/expander.hpp"
+#include "actors/records/image_records.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/volume_records.hpp"
 
@@ -203,6 +204,7 @@ outcome<plan_ptr> plan_leaving(const snapshot& records, const change_project& re
     plan->commit.conditions.push_back(unchanged(records, table::profiles, in_project(request.name, "default")));
     plan->commit.writes.push_back(erase(table::profiles, in_project(request.name, "default")));
   }
+  follow_project_change(plan->commit, records, request.name, remove ? "" : request.new_name);
   if (remove) {
     tell(*plan, request.name, "project-deleted");
     return plan;

@@ -179,7 +179,7 @@ kj::Promise<void> view_image(const call_ptr& c) {
   auto image = image_of(c, records);
   auto results = c->results<bus::ImageView>();
   image.read([&](auto i) { fill_view(results, records, c->at.head->project, c->at.project(), i); });
-  results.setEtag(etag_of(image.bytes()));
+  results.setEtag(etag_of_image(records, c->at.project(), image));
   return kj::READY_NOW;
 }
 
@@ -190,7 +190,8 @@ kj::Promise<void> update_image_(const call_ptr& c) {
                             {copy_of<schema::ImagePut>(params.getBody()), c->at.head},
                             text(params.getEtag()),
                             params.hasGiven(),
-                            to_vector(params.getGiven())});
+                            to_vector(params.getGiven()),
+                            c->at.project()});
 }
 
 kj::Promise<void> delete_image_(const call_ptr& c) {

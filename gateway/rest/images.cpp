@@ -220,8 +220,12 @@ void put_image_with(const rest_request& from, bool patch) {
   if (!body) return reply_error(from, body.error());
   auto given = given_fields(from);
   ask_sync(from, role::images, "",
-           update_image{
-               from.parameter(0), {*body, from.head}, from.etag(), patch, given.value_or(std::vector<std::string>{})});
+           update_image{from.parameter(0),
+                        {*body, from.head},
+                        from.etag(),
+                        patch,
+                        given.value_or(std::vector<std::string>{}),
+                        from.project});
 }
 
 } // namespace
@@ -265,7 +269,7 @@ void get_image(const rest_request& from) {
   if (auto image = find_image(from, records))
     reply_sync(from,
                image_json(records, *image, from.head->project, from.project, all_aliases(records, from.head->project)),
-               etag_of(image->bytes()));
+               etag_of_image(records, from.project, *image));
 }
 
 void put_image(const rest_request& from) { put_image_with(from, false); }
