@@ -1,4 +1,5 @@
 #include "actors/archives/labels.hpp"
+#include "actors/records/missing_profiles.hpp"
 #include "actors/records/project_homes.hpp"
 #include "actors/records/records.hpp"
 
@@ -17,6 +18,7 @@ struct labels_data {
   services& with;
   caf::event_based_actor* self;
   keys due, failed = {};
+  keys known = {};       // the profiles and networks that exist
   std::string told = {}; // why
   bool writing = false;
 };
@@ -124,6 +126,23 @@ void write_due(const labels_ptr& me) {
       });
 }
 
+// A profile or a network that was just created or deleted is on no label. An instance that starts to use it is a change
+// of its own.
+bool concerns_labels(const labels_ptr& me, const snapshot& records, const record_key& which) {
+  if (which.first != table::profiles && which.first != table::networks) return true;
+  if (!records.get(which.first, which.second)) {
+    me->known.erase(which);
+    return false;
+  }
+  return !me->known.insert(which).second || (which.first == table::profiles && profiles_may_be_missing(records));
+}
+
+void note_changes(const labels_ptr& me, const records_changed& changes) {
+  auto records = me->with.db.read();
+  for (auto& each : changes.which)
+    if (concerns_labels(me, records, each)) me->due.insert(each);
+}
+
 void bring_up_to_date(const labels_ptr& me) {
   auto records = me->with.db.read();
   for (auto where : {table::pools, table::instances, table::snapshots, table::custom_volumes, table::volume_snapshots})
@@ -142,10 +161,11 @@ void bring_up_to_date(const labels_ptr& me) {
 
 handlers label_keeping(caf::event_based_actor* self, services& with) {
   auto me = std::make_shared<labels_data>(labels_data{with, self, {}});
+  for (auto where : {table::profiles, table::networks}) add_all(me->known, with.db.read(), where);
   send_later(self, first_look_after, look_at_all{});
   return handlers{
       [me](const records_changed& news) {
-        me->due.insert(news.which.begin(), news.which.end());
+        note_changes(me, news);
         write_due(me);
       },
       [me](look_at_all) { bring_up_to_date(me); },

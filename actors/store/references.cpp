@@ -3,6 +3,7 @@
 #include "actors/access/entities.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/members.hpp"
+#include "actors/records/missing_profiles.hpp"
 #include "actors/records/project_homes.hpp"
 #include "actors/records/volume_records.hpp"
 #include "messages/certificate.capnp.h"
@@ -244,7 +245,8 @@ private:
       auto had = was ? row.names(before_, one.key, *was) : naming{};
       if (auto good = check_there(row.names(after_, one.key, *one.value), had); !good) return good;
     }
-    return one.where == table::profiles ? check_users(one) : outcome<void>{};
+    bool has_users = one.where == table::profiles && (was || profiles_may_be_missing(records_));
+    return has_users ? check_users(one) : outcome<void>{};
   }
 
   /// After the batch. What was missing before may be missed on.
