@@ -93,14 +93,19 @@ std::string quoted(std::string_view key) {
   return '"' + out + '"';
 }
 
+// Values of refused keys that ask for what happens anyway.
+bool is_off_value(std::string_view key, std::string_view value) {
+  return (key == "bridge.driver" && value == "native") || (key == "bridge.mode" && value == "standard");
+}
+
 outcome<void> check_entry(const network_keys& keys, std::string_view key, std::string_view value) {
   if (key.starts_with("user.") && key.size() > 5 && key.find_first_of(std::string_view{"\0\n\r", 3}) == key.npos)
     return {};
   auto* row = keys.find(key);
   if (row == nullptr) {
-    if (is_among(keys.refused, key))
-      return fail(fault::unsupported, "Network key " + quoted(key) + " " + std::string{keys.refusal});
-    return fail(fault::invalid, "Unknown network key " + quoted(key));
+    if (!is_among(keys.refused, key)) return fail(fault::invalid, "Unknown network key " + quoted(key));
+    if (is_off_value(key, value)) return {};
+    return fail(fault::unsupported, "Network key " + quoted(key) + " " + std::string{keys.refusal});
   }
   if (value.empty()) return {}; // as if not set
   auto& kind = row_of(row->kind);

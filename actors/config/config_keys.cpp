@@ -167,6 +167,31 @@ constexpr sense_row senses[] = {
     {"snapshots.pattern", check_pattern},
 };
 
+// Keys that are not built, with the value that asks for what happens anyway. "false" stands for all its spellings.
+// security.guestapi is no such key: false would ask to switch the guest API off.
+constexpr std::pair<std::string_view, std::string_view> off_values[] = {
+    {"boot.host_shutdown_action", "stop"},
+    {"limits.memory.oom_priority", "0"},
+    {"limits.network.priority", "0"},
+    {"migration.incremental.memory", "false"},
+    {"nvidia.runtime", "false"},
+    {"security.delegate_bpf", "false"},
+    {"security.iommu", "false"},
+    {"security.sev", "false"},
+    {"security.sev.policy.es", "false"},
+    {"security.syscalls.deny_compat", "false"},
+    {"security.syscalls.intercept.bpf", "false"},
+    {"security.syscalls.intercept.bpf.devices", "false"},
+    {"security.syscalls.intercept.sched_setscheduler", "false"},
+    {"ubuntu_pro.guest_attach", "off"},
+};
+
+bool is_off_value(std::string_view key, std::string_view value) {
+  return std::any_of(std::begin(off_values), std::end(off_values), [&](auto& row) {
+    return row.first == key && (row.second == "false" ? is_boolean(value) && !is_true(value) : row.second == value);
+  });
+}
+
 outcome<void> check_sense(const std::string& key, const std::string& value) {
   if (key.starts_with("limits.kernel.")) return check_rlimit(key, value);
   auto at = std::find_if(std::begin(senses), std::end(senses), [&](auto& row) { return row.key == key; });
@@ -180,7 +205,7 @@ outcome<void> check_instance_config(const config_map& config, const config_map& 
     auto row = find_instance_key(key);
     if (!row) return fail(fault::invalid, "Unknown configuration key: " + key);
     if (auto good = check_key(key); !good) return good;
-    if (value.empty()) continue; // unset
+    if (value.empty() || is_off_value(key, value)) continue; // as if unset
     if (!row->refused.empty())
       return fail(fault::unsupported, "Config key \"" + key + "\" is not supported: " + std::string{row->refused});
     if (auto good = check_value(key, value, row->type, row->choices); !good) return good;

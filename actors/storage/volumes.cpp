@@ -15,6 +15,7 @@
 #include "actors/storage/volume_snapshots.hpp"
 #include "backends/storage/pool_quotas.hpp"
 #include "backends/storage/size.hpp"
+#include "messages/boolean.hpp"
 #include "messages/may_read.hpp"
 
 #include <algorithm>
@@ -194,7 +195,8 @@ outcome<void> check_volume_config(const snapshot& records, const std::string& po
   for (auto& [key, value] : config) {
     auto row = find_key(key);
     if (!row) return fail(fault::invalid, "Unknown configuration key of a volume: " + key);
-    if (!row->refused.empty())
+    bool is_off = row->type == value_type::boolean && is_boolean(value) && !is_true(value);
+    if (!row->refused.empty() && !is_off)
       return fail(fault::unsupported, "\"" + key + "\" is not supported: " + std::string{row->refused});
     if (auto good = check_value(key, value, row->type, {}); !good) return good;
   }
