@@ -56,7 +56,8 @@ change read_change(const instance_data& me, schema::InstanceSpec::Reader is, sch
   // The server keeps its own state: what a client sends back of it, or makes up, is not taken, except a MAC it chooses.
   std::erase_if(config, [](auto& entry) { return entry.second.empty() || is_servers_own(entry.first); });
   for (auto& [key, value] : own)
-    if (key.starts_with("volatile.")) config.try_emplace(key, value);
+    if (key.starts_with("volatile.") || (key == "image.vm_layout" && put.getRestore().size() == 0))
+      config.try_emplace(key, value);
   out.wanted = {me.project, me.name, me.type, to_vector(profiles), std::move(config), std::move(devices), me.id()};
   return out;
 }

@@ -37,6 +37,7 @@ outcome<std::shared_ptr<saga>> plan_rebuild(const instance_data& me, const envel
     outcome<chosen_image> image = chosen_image{};
     if (type == "image") image = choose_image(records, me.project, post.getSource(), me.type);
     if (!image) return tl::unexpected{image.error()};
+    if (me.type == schema::InstanceType::VIRTUAL_MACHINE) image->properties.emplace("image.vm_layout", "lxd");
     return spec->read([&](schema::InstanceSpec::Reader is) -> outcome<std::shared_ptr<saga>> {
       auto it = admit(records, request.head->who,
                       {me.project, me.name, me.type, to_vector(is.getProfiles()),
