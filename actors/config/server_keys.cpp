@@ -210,7 +210,8 @@ outcome<int64_t> later_by(int64_t seconds, std::string_view span) {
     auto unit =
         std::find_if(std::begin(units), std::end(units), [&, at = end](auto& row) { return row.letter == *at; });
     if (unit == std::end(units)) return bad();
-    parts.*(unit->field) += count * unit->times;
+    // Repeated units must not overflow.
+    parts.*(unit->field) = std::min(parts.*(unit->field) + count * unit->times, 1'000'000'000);
     rest.remove_prefix(static_cast<size_t>(end - rest.data()) + 1);
   }
   return timegm(&parts);

@@ -2,6 +2,7 @@
 
 #include "backends/image/remote/foreign_json.hpp"
 #include "backends/image/remote/image_protocol.hpp"
+#include "messages/json_read.hpp"
 #include "messages/percent.hpp"
 
 namespace troupe {
@@ -26,7 +27,7 @@ outcome<json> ask(const image_target& to, web_transfer what, const std::function
       {}, [&](std::string_view bytes) -> outcome<void> { return text.append(bytes), outcome<void>{}; }, sent};
   auto reply = transfer_web(what, receiver, stop);
   if (!reply) return tl::unexpected{reply.error()};
-  auto answer = json::parse(text, nullptr, false);
+  auto answer = parse_json_text(text).value_or(json{});
   if (reply->status >= 400)
     return refused(to,
                    word(answer, "error").empty() ? "status " + std::to_string(reply->status) : word(answer, "error"));

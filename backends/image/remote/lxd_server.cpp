@@ -3,6 +3,7 @@
 #include "backends/image/remote/foreign_json.hpp"
 #include "backends/image/remote/image_protocol.hpp"
 #include "messages/architecture_table.hpp"
+#include "messages/json_read.hpp"
 #include "messages/percent.hpp"
 #include "messages/time.hpp"
 
@@ -30,7 +31,7 @@ tl::unexpected<error> is_no_lxd(const image_place& place) {
 outcome<json> ask(const image_place& place, const std::string& path, const cancel_token& stop) {
   auto answer = fetch_text(url_of(place, path, true), place.by, stop);
   if (!answer) return tl::unexpected{answer.error()};
-  auto document = json::parse(*answer, nullptr, false);
+  auto document = parse_json_text(*answer).value_or(json{});
   auto& metadata = part(document, "metadata");
   if (!metadata.is_object()) return is_no_lxd(place);
   return metadata;
@@ -108,7 +109,7 @@ outcome<found_image> ask_lxd(const image_place& place, const server_call& call) 
 outcome<image_catalog> list_lxd(const image_place& place, const server_call& call) {
   auto answer = fetch_text(below(place.server, "1.0/images?recursion=1"), place.by, call.stop);
   if (!answer) return tl::unexpected{answer.error()};
-  auto document = json::parse(*answer, nullptr, false);
+  auto document = parse_json_text(*answer).value_or(json{});
   auto& images = part(document, "metadata");
   if (!images.is_array()) return is_no_lxd(place);
   image_catalog out;

@@ -5,6 +5,7 @@
 #include "backends/image/remote/image_catalog.hpp"
 #include "messages/architecture_table.hpp"
 #include "messages/config_map.hpp"
+#include "messages/json_read.hpp"
 #include "messages/time.hpp"
 
 #include <algorithm>
@@ -18,6 +19,7 @@ namespace troupe {
 namespace {
 
 constexpr size_t lists_max = 16, requirements_max = 64;
+constexpr size_t items_max = 64; // of one version: its offers are pairs of them
 
 std::vector<std::string> split(std::string_view list) {
   std::vector<std::string> out;
@@ -100,7 +102,7 @@ std::string first_sum(const json& metadata, const std::vector<const char*>& name
 std::vector<offer> offers_of(const json& version) {
   std::vector<offer> out;
   auto& items = part(version, "items");
-  if (!items.is_object()) return out;
+  if (!items.is_object() || items.size() > items_max) return out;
   for (auto& metadata : items) {
     if (!is_one_of(metadata_types, word(metadata, "ftype")) || !is_file(metadata)) continue;
     for (auto& kind : root_kinds())
@@ -282,7 +284,7 @@ found_image describe(const choice& of) {
 } // namespace
 
 outcome<std::vector<std::string>> product_lists(std::string_view index) {
-  auto document = json::parse(index, nullptr, false);
+  auto document = parse_json_text(index).value_or(json{});
   auto& entries = part(document, "index");
   if (!entries.is_object()) return fail(fault::backend_failed, "its index is no simplestreams index");
   std::vector<std::string> out;
