@@ -38,11 +38,16 @@ void add_unstarted(std::set<std::string>& ran, const snapshot& records) {
   });
 }
 
+bool runs_now(const snapshot& records, const std::string& key) {
+  auto status = load<schema::InstanceStatus>(records, table::statuses, key);
+  return status && status->read([](auto s) { return s.getMonitor() > 0 && view(s.getBootId()) == boot_id(); });
+}
+
 std::string marks_to_keep(const snapshot& records, const std::vector<wave>& waves, const std::set<std::string>& ran) {
   std::string out;
   for (auto& one : waves)
     for (auto& [key, timeout] : one.members)
-      if (auto spec = ran.contains(key) ? own_instance(records, key) : std::nullopt)
+      if (auto spec = ran.contains(key) && !runs_now(records, key) ? own_instance(records, key) : std::nullopt)
         out += (out.empty() ? "" : ",") + spec->read([&, &id = key](auto s) { return boot_mark(records, id, s); });
   return out;
 }
