@@ -118,8 +118,8 @@ class CatalogTest(RolesTest):
         for key, value in (("core.proxy_https", proxy.url), ("core.proxy_ignore_hosts", "nobody.invalid")):
             self.set(key, value)
             self.addCleanup(self.set, key, "")
-        self.assertIn(self.newest, self.aliases())
-        self.assertEqual(set(proxy.asked), {self.streams.url.removeprefix("https://")})
+        self.assertIn(self.newest, self.aliases(server=self.streams.proxied_url))
+        self.assertEqual(set(proxy.asked), {self.streams.proxied_url.removeprefix("https://")})
 
     def test_the_call_ends_when_its_client_has_gone(self):
         asked, ended = threading.Event(), threading.Event()

@@ -16,10 +16,12 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from identities import Identity
 
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
+# The daemon uses no proxy for 127.0.0.1, but does for this name. Without a proxy, libcurl resolves it to loopback by itself.
+PROXIED_HOST = "images.localhost"
 
 
 class Proxy:
-    """Forwards connections that are asked for by CONNECT, and remembers where they led."""
+    """Forwards each CONNECT to that port of 127.0.0.1, and remembers what was asked for."""
 
     def __init__(self):
         self.asked = []
@@ -38,8 +40,7 @@ class Proxy:
             head += client.recv(4096)
         place = head.split()[1].decode()
         self.asked.append(place)
-        host, port = place.rsplit(":", 1)
-        server = socket.create_connection((host, int(port)))
+        server = socket.create_connection(("127.0.0.1", int(place.rsplit(":", 1)[1])))
         client.sendall(b"HTTP/1.1 200 Connection established\r\n\r\n")
         back = threading.Thread(target=self.copy, args=(server, client), daemon=True)
         back.start()
@@ -63,7 +64,7 @@ class Authority:
     """Vouches for servers on 127.0.0.1. Whoever shall trust them has `env` in its environment."""
 
     def __init__(self, folder):
-        self.identity = Identity(folder, "image-server", "-addext", "subjectAltName=IP:127.0.0.1")
+        self.identity = Identity(folder, "image-server", "-addext", f"subjectAltName=IP:127.0.0.1,DNS:{PROXIED_HOST}")
         # Nothing of a test goes through a proxy of the machine that it runs on.
         self.env = {"SSL_CERT_FILE": str(self.identity.crt), "NO_PROXY": "127.0.0.1", "no_proxy": "127.0.0.1"}
 
@@ -96,6 +97,9 @@ class Handler(BaseHTTPRequestHandler):
         if content is None:
             return self.reply(404, b"")
         tag = '"%s"' % hashlib.sha256(content).hexdigest()[:16]
+        if self.headers.get("If-None-Match") == tag:
+            return self.reply(304, b"")
+        self.server.images.sent.append(path)
         wanted = re.fullmatch(r"bytes=(\d+)-", self.headers.get("Range") or "")
         begin = int(wanted[1]) if wanted and self.headers.get("If-Range", tag) == tag else 0
         headers = {"ETag": tag, "Accept-Ranges": "bytes"}
@@ -135,11 +139,13 @@ class ImageServer:
 
     def __init__(self, authority):
         self.files, self.faults, self.asked, self.products = {}, {}, [], {}
+        self.sent = []  # the paths that were answered with content
         self.http = Server(("127.0.0.1", 0), Handler)
         if authority:
             self.http.socket = authority.context().wrap_socket(self.http.socket, server_side=True, do_handshake_on_connect=False)
         self.http.images = self
         self.url = f"{'https' if authority else 'http'}://127.0.0.1:{self.http.server_port}"
+        self.proxied_url = self.url.replace("127.0.0.1", PROXIED_HOST)
         threading.Thread(target=self.http.serve_forever, daemon=True).start()
 
     def close(self):
@@ -152,6 +158,7 @@ class ImageServer:
     def reset(self):
         self.faults.clear()
         self.asked.clear()
+        self.sent.clear()
 
     # --- simplestreams
 

@@ -135,8 +135,8 @@ class IsoDownloads(HttpsTest):
         for key, value in (("core.proxy_https", proxy.url), ("core.proxy_ignore_hosts", "example.org")):
             self.set(key, value)
             self.addCleanup(self.set, key, "")
-        self.assertEqual(self.fetch(), (200, ""))
-        self.assertEqual(proxy.asked, [self.web.url.removeprefix("https://")])
+        self.assertEqual(self.fetch(url=self.web.proxied_url + "/a.iso"), (200, ""))
+        self.assertEqual(proxy.asked, [self.web.proxied_url.removeprefix("https://")])
 
     def test_it_comes_for_the_bus(self):
         self.daemon.troupe("bus", "call", "pools.get(default).createVolume", json.dumps(self.body()), "--wait")

@@ -277,12 +277,22 @@ class RemoteImagesTest(StreamsTest):
         proxy = Proxy()
         self.addCleanup(proxy.close)
         self.another("far")
-        # The environment would have servers here asked directly; what is set goes before it.
-        for key, value in {"core.proxy_https": proxy.url, "core.proxy_ignore_hosts": "other.example"}.items():
-            self.daemon.lxc("config", "set", f"{key}={value}")
-            self.addCleanup(self.daemon.lxc, "config", "unset", key)
-        self.must_create("through", alias="far")
-        self.assertEqual(set(proxy.asked), {self.streams.url.removeprefix("https://")})
+        self.daemon.lxc("config", "set", f"core.proxy_https={proxy.url}")
+        self.addCleanup(self.daemon.request, "PATCH", "/1.0", {"config": {"core.proxy_https": "", "core.proxy_ignore_hosts": ""}})
+        self.must_create("through", alias="far", server=self.streams.proxied_url)
+        self.assertEqual(set(proxy.asked), {self.streams.proxied_url.removeprefix("https://")})
+
+        def is_proxied(server, ignored):
+            proxy.asked.clear()
+            self.assertEqual(self.daemon.outcome("PATCH", "/1.0", {"config": {"core.proxy_ignore_hosts": ignored}}), (200, ""))
+            self.daemon.get(f"/1.0/image-catalog?protocol=simplestreams&server={server}")
+            return bool(proxy.asked)
+
+        self.assertFalse(is_proxied(self.streams.url, "other.example"))
+        for ignored in ("images.localhost:8443", "other.example, IMAGES.localhost", ".localhost", "localhost:1", "*"):
+            self.assertFalse(is_proxied(self.streams.proxied_url, ignored), ignored)
+        for ignored in ("ages.localhost", "a.images.localhost", "10.0.0.0/8,[::1]:80,:,."):
+            self.assertTrue(is_proxied(self.streams.proxied_url, ignored), ignored)
 
     def test_memory_does_not_grow_with_an_image(self):
         size = int(os.environ.get("TROUPE_IMAGE_MIB", 64)) << 20
