@@ -4,6 +4,7 @@
 #include "actors/images/instance_image.hpp"
 #include "actors/images/remote_place.hpp"
 #include "backends/image/image_files.hpp"
+#include "messages/architecture_table.hpp"
 
 namespace troupe {
 namespace {
@@ -11,7 +12,8 @@ namespace {
 // Where images.default_architecture is another one, a plain alias means an image that does not run here.
 bool aliases_need_architecture(const snapshot& records, const list_remote_images& request) {
   auto chosen = inherited_setting(records, request.head->project, "images.default_architecture");
-  return request.place.protocol == "simplestreams" && !chosen.empty() && chosen != host_architecture();
+  return request.place.protocol == "simplestreams" && !chosen.empty() &&
+         canonical_architecture(chosen) != host_architecture();
 }
 
 image_catalog with_architecture(image_catalog all, const std::string& architecture) {
@@ -35,8 +37,9 @@ answers<image_catalog> remote_catalogs::list(const list_remote_images& request) 
   asking_.insert(request.stop);
   on_thread_of(
       threads_, self_,
-      [place, stop = request.stop, named = aliases_need_architecture(records, request)]() -> outcome<image_catalog> {
-        auto all = list_image_server(place, *stop);
+      [place, lists = lists_, stop = request.stop,
+       named = aliases_need_architecture(records, request)]() -> outcome<image_catalog> {
+        auto all = list_image_server(place, {*lists, *stop});
         return all && named ? with_architecture(std::move(*all), place.what.architecture) : all;
       },
       [this, promise, stop = request.stop](outcome<image_catalog> all) {

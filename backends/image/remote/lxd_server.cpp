@@ -2,6 +2,8 @@
 #include "backends/image/remote/file_fetch.hpp"
 #include "backends/image/remote/foreign_json.hpp"
 #include "backends/image/remote/image_protocol.hpp"
+#include "messages/architecture_table.hpp"
+#include "messages/json_read.hpp"
 #include "messages/percent.hpp"
 #include "messages/time.hpp"
 
@@ -29,7 +31,7 @@ tl::unexpected<error> is_no_lxd(const image_place& place) {
 outcome<json> ask(const image_place& place, const std::string& path, const cancel_token& stop) {
   auto answer = fetch_text(url_of(place, path, true), place.by, stop);
   if (!answer) return tl::unexpected{answer.error()};
-  auto document = json::parse(*answer, nullptr, false);
+  auto document = parse_json_text(*answer).value_or(json{});
   auto& metadata = part(document, "metadata");
   if (!metadata.is_object()) return is_no_lxd(place);
   return metadata;
@@ -57,6 +59,10 @@ config_map properties_of(const json& image) {
   return out;
 }
 
+std::string architecture_of(const json& image) {
+  return std::string{canonical_architecture(word(image, "architecture"))};
+}
+
 found_image described(const image_place& place, const json& image) {
   auto fingerprint = word(image, "fingerprint");
   return found_image::make([&](schema::FoundImage::Builder out) {
@@ -66,7 +72,7 @@ found_image described(const image_place& place, const json& image) {
     auto file = word(image, "filename");
     spec.setFingerprint(fingerprint);
     spec.setFilename(file.substr(file.find_last_of("/\\") + 1)); // npos + 1 is 0
-    spec.setArchitecture(word(image, "architecture"));
+    spec.setArchitecture(architecture_of(image));
     spec.setSize(static_cast<int64_t>(number(image, "size")));
     bool machine = word(image, "type") == "virtual-machine";
     spec.setType(machine ? schema::InstanceType::VIRTUAL_MACHINE : schema::InstanceType::CONTAINER);
@@ -87,10 +93,10 @@ std::vector<std::string> aliases_of(const json& image) {
 
 } // namespace
 
-outcome<found_image> ask_lxd(const image_place& place, const cancel_token& stop) {
-  auto wanted = fingerprint_of(place, stop);
+outcome<found_image> ask_lxd(const image_place& place, const server_call& call) {
+  auto wanted = fingerprint_of(place, call.stop);
   if (!wanted) return tl::unexpected{wanted.error()};
-  auto image = wanted->empty() ? fail(fault::not_found, "") : ask(place, percent_encoded(*wanted), stop);
+  auto image = wanted->empty() ? fail(fault::not_found, "") : ask(place, percent_encoded(*wanted), call.stop);
   if (!image && image.error().code == fault::not_found) return no_such_image(place);
   if (!image) return tl::unexpected{image.error()};
   auto fingerprint = word(*image, "fingerprint");
@@ -100,15 +106,15 @@ outcome<found_image> ask_lxd(const image_place& place, const cancel_token& stop)
   return described(place, *image);
 }
 
-outcome<image_catalog> list_lxd(const image_place& place, const cancel_token& stop) {
-  auto answer = fetch_text(below(place.server, "1.0/images?recursion=1"), place.by, stop);
+outcome<image_catalog> list_lxd(const image_place& place, const server_call& call) {
+  auto answer = fetch_text(below(place.server, "1.0/images?recursion=1"), place.by, call.stop);
   if (!answer) return tl::unexpected{answer.error()};
-  auto document = json::parse(*answer, nullptr, false);
+  auto document = parse_json_text(*answer).value_or(json{});
   auto& images = part(document, "metadata");
   if (!images.is_array()) return is_no_lxd(place);
   image_catalog out;
   for (auto& image : images) {
-    if (word(image, "architecture") != place.what.architecture || !is_fingerprint(word(image, "fingerprint"))) continue;
+    if (architecture_of(image) != place.what.architecture || !is_fingerprint(word(image, "fingerprint"))) continue;
     out.push_back({aliases_of(image), described(place, image)});
     if (auto good = check_catalog_size(place, out.size()); !good) return tl::unexpected{good.error()};
   }
