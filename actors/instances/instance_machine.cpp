@@ -37,9 +37,26 @@ void see_why_it_stands(const instance_ptr& me) {
       });
 }
 
+/// Raises or resolves the host's warning about KVM, and the warning of a VM that is emulated although KVM works.
+void update_kvm_warnings(const instance_ptr& me, const machine_news& told) {
+  if (told.what == "no-kvm") {
+    log().warn("Virtual machine {} runs without KVM: {}", me->id(), told.detail);
+    raise_warning(me->with, warnings::no_kvm, "", "/1.0", "QEMU emulates the CPUs, which is slow. " + told.detail);
+  } else {
+    resolve_warning(me->with, warnings::no_kvm, "", "/1.0");
+  }
+  if (told.what == "resumed-emulated")
+    raise_warning(me->with, warnings::no_kvm, me->project, me->url(),
+                  "The VM resumed from a state that was saved without KVM. Stop and start it to use KVM");
+  else
+    resolve_warning(me->with, warnings::no_kvm, me->project, me->url());
+}
+
 } // namespace
 
 void on_machine_news(const instance_ptr& me, const machine_news& told) {
+  if (told.what == "kvm" || told.what == "no-kvm" || told.what == "resumed-emulated")
+    return update_kvm_warnings(me, told);
   if (told.what == "stopped" && me->now == instance_state::RUNNING) return see_why_it_stands(me);
   if (told.what == "resumed") return resolve_warning(me->with, stands_still, me->project, me->url());
   auto row = std::find_if(std::begin(rows), std::end(rows), [&](auto& r) { return r.what == told.what; });

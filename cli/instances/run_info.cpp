@@ -72,6 +72,8 @@ std::string info_text(const json& instance) {
   add(out, "Location", location_of(instance));
   add(out, "Description", instance.value("description", ""));
   add(out, "PID", cell(instance, 'p'));
+  if (auto state = instance.value("state", json{}); state.is_object())
+    add(out, "Accelerator", state.value("accelerator", ""));
   add(out, "Created", cell(instance, 'c'));
   add(out, "Last used", cell(instance, 'l'));
   add(used, "  Processes", cell(instance, 'N'));

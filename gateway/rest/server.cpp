@@ -1,6 +1,7 @@
 #include "actors/daemon/server.hpp"
 #include "actors/config/oidc_settings.hpp"
 #include "actors/config/server_keys.hpp"
+#include "backends/instance/vm_accelerators.hpp"
 #include "gateway/rest/access_entitlements.hpp"
 #include "gateway/rest/overviews.hpp"
 #include "gateway/rest/request.hpp"
@@ -21,6 +22,7 @@ struct cached_server {
   config_map config;
   announcement announced;
   std::string etag;
+  std::string_view accelerator;
 };
 
 // Who the caller is, for clients that show it.
@@ -33,21 +35,31 @@ std::string caller_fields(const principal& who) {
   return ',' + out;
 }
 
-/// With our own version beside LXD's. Quotes in values are escaped: only the field itself looks like this.
+std::string_view host_accelerator(const services& with) {
+  const auto* vms = vm_accelerators::of(with.machines);
+  return vms ? vms->host_accelerator() : std::string_view{};
+}
+
+/// With our own version and the VM accelerator beside LXD's fields. Quotes in values are escaped: only the field itself
+/// looks like this.
 std::string shown_server(const services& with, const config_map& config, const announcement& announced) {
   constexpr std::string_view environment = "\"environment\":{";
   auto out = server_json(with, config, announced);
-  return out.insert(out.find(environment) + environment.size(), R"("troupe_version":")" TROUPE_VERSION R"(",)");
+  std::string own = R"("troupe_version":")" TROUPE_VERSION R"(",)";
+  if (auto accelerator = host_accelerator(with); !accelerator.empty())
+    own += R"("vm_accelerator":")" + std::string{accelerator} + R"(",)";
+  return out.insert(out.find(environment) + environment.size(), own);
 }
 
 cached_server make_server(const services& with, config_map config, announcement announced) {
+  auto accelerator = host_accelerator(with);
   auto metadata = shown_server(with, config, announced);
   std::string body =
       R"({"type":"sync","status":"Success","status_code":200,"operation":"","error_code":0,"error":"","metadata":)";
   body.append(metadata, 0, metadata.size() - 1);
   auto etag = etag_of(nlohmann::json(config).dump());
   return {std::make_shared<const std::string>(std::move(body)), std::move(config), std::move(announced),
-          std::move(etag)};
+          std::move(etag), accelerator};
 }
 
 void change_config(const rest_request& from, bool patch) {
@@ -88,7 +100,8 @@ void get_server(const rest_request& from) {
   auto& cache = caches[whole];
   auto config = whole ? shown_server_config(from.with().db.read()) : config_map{};
   auto announced = announced_by(from.context.listeners, from.with().db.read());
-  if (!cache.whole || cache.config != config || cache.announced != announced)
+  if (!cache.whole || cache.config != config || cache.announced != announced ||
+      cache.accelerator != host_accelerator(from.with()))
     cache = make_server(from.with(), std::move(config), std::move(announced));
   if (asks_for_entitlements(from)) {
     auto shown = shown_server(from.with(), cache.config, cache.announced);

@@ -6,6 +6,7 @@
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/location.hpp"
 #include "actors/storage/pools.hpp"
+#include "backends/instance/vm_accelerators.hpp"
 #include "gateway/cluster/cluster_door.hpp"
 #include "gateway/views/json_lists.hpp"
 #include "gateway/views/link_addresses.hpp"
@@ -216,6 +217,8 @@ message<schema::InstanceState> measure_state(services& with, expander& expand, s
     auto told = asks ? with.machines.ask_guest(key) : std::nullopt;
     if (told) take_report(used, *told);
     out.setPid(leader);
+    if (const auto* vms = machine ? vm_accelerators::of(with.machines) : nullptr)
+      out.setAccelerator(std::string{vms->accelerator_of(leader)});
     out.setProcesses(used.processes);
     out.initCpu().setUsage(used.cpu_ns);
     auto memory = out.initMemory();

@@ -1,8 +1,11 @@
 #include "tests/backends/qemu_fixture.hpp"
 #include "tests/support/catch.hpp"
 
+#include "backends/instance/qemu/launch.hpp"
 #include "backends/instance/qemu/machine_arguments.hpp"
 #include "backends/instance/qemu/machine_devices.hpp"
+#include "backends/instance/qemu/machine_layout.hpp"
+#include "backends/instance/qemu/qemu_host.hpp"
 
 #include <fcntl.h>
 #include <nlohmann/json.hpp>
@@ -65,6 +68,14 @@ std::vector<json> devices_with(const words& all, const std::string& member, cons
     if (each.contains(member) && each[member] == value) out.push_back(each);
   }
   return out;
+}
+
+nic_plan tap_nic(const std::string& device) {
+  nic_plan nic;
+  nic.device = device;
+  nic.hwaddr = "00:16:3e:00:00:01";
+  nic.queues = {std::make_shared<unique_fd>(::open("/dev/null", O_RDWR))};
+  return nic;
 }
 
 std::string text_in(const std::string& path) {
@@ -214,6 +225,64 @@ TEST_CASE("a card has a queue for each descriptor of its tap", "[qemu]") {
   CHECK(device["vectors"] == 6);
   plan.nics[0].queues.clear();
   CHECK(command_of(world, plan).error().code == fault::unsupported);
+}
+
+TEST_CASE("vhost-net is opened for each queue where the host provides it", "[qemu]") {
+  nic_plan nic;
+  nic.device = "eth0";
+  nic.queues.resize(2);
+  CHECK(open_vhost_net(nic, true, "/dev/null")->size() == 2);
+  CHECK(open_vhost_net(nic, false, "/dev/null")->empty());
+  CHECK(open_vhost_net(nic, true, "/dev/no-vhost-net")->empty());
+  CHECK_FALSE(open_vhost_net(nic, true, "/dev")); // other errors are not taken for its absence
+  json backend{{"type", "tap"}, {"id", "net-eth0"}, {"vhost", false}, {"fd", "5"}};
+  CHECK(nic_backend_object(nic, {"5"}, {}) == backend);
+  backend.update({{"vhost", true}, {"vhostfd", "6"}});
+  CHECK(nic_backend_object(nic, {"5"}, {"6"}) == backend);
+  CHECK(nic_backend_object(nic, {"5", "6"}, {"7", "8"}) ==
+        json{{"type", "tap"}, {"id", "net-eth0"}, {"vhost", true}, {"fds", "5:6"}, {"vhostfds", "7:8"}});
+}
+
+TEST_CASE("a NIC keeps the features that it had when its state was saved", "[qemu]") {
+  qemu_world world{"features"};
+  auto plan = world.plan();
+  plan.nics = {tap_nic("eth0"), tap_nic("eth1")};
+  auto booted = command_of(world, plan);
+  REQUIRE(booted);
+  CHECK(devices_with(booted->words, "id", "dev-eth0").at(0)["queue_reset"] == false);
+  CHECK(devices_with(booted->words, "id", "net-eth0", "-netdev").at(0)["vhost"] == false); // it is emulated
+
+  machine_layout saved{"pc-q35-7.2", plan.uuid, 64 << 20, 1, 1, 1, 8, {}};
+  saved.places = {{"dev-root", "0"}, {"dev-eth0", "port0"}, {"dev-eth1", "port1"}};
+  saved.vhost_ready = {"dev-eth1"};
+  auto here = host(world, true);
+  here.layout = &saved;
+  auto resumed = make_command(plan, here, ends());
+  REQUIRE(resumed);
+  CHECK_FALSE(devices_with(resumed->words, "id", "dev-eth0").at(0).contains("queue_reset"));
+  CHECK(devices_with(resumed->words, "id", "net-eth0", "-netdev").at(0)["vhost"] == false);
+  CHECK(devices_with(resumed->words, "id", "dev-eth1").at(0)["queue_reset"] == false);
+  const bool has_vhost = static_cast<bool>(unique_fd{::open("/dev/vhost-net", O_RDWR | O_CLOEXEC)});
+  CHECK(devices_with(resumed->words, "id", "net-eth1", "-netdev").at(0)["vhost"] == has_vhost);
+}
+
+TEST_CASE("KVM is used where the probe passes, and only a refusal leads to emulation", "[qemu]") {
+  qemu_world world{"offer"};
+  const qemu_host here{qemu_world::helper(), world.place};
+  auto probed = probe(qemu_world::helper());
+  auto offered = here.offer(world.plan(), nullptr);
+  REQUIRE(offered);
+  CHECK(offered->kvm == probed.has_value());
+  CHECK(here.accelerator() == (probed ? "kvm" : "tcg"));
+  CHECK(accelerator_news("vm1", *offered).what == (probed ? "kvm" : "no-kvm"));
+  CHECK(accelerator_news("vm1", *offered).detail == (probed ? "" : probed.error().message));
+
+  machine_layout saved;
+  saved.emulated = true;
+  auto resumed = here.offer(world.plan(), &saved);
+  REQUIRE(resumed);
+  CHECK_FALSE(resumed->kvm);
+  CHECK(accelerator_news("vm1", *resumed).what == (probed ? "resumed-emulated" : "no-kvm"));
 }
 
 TEST_CASE("the firmware's variables are kept, and made anew for another choice of secure boot", "[qemu]") {

@@ -180,10 +180,12 @@ TEST_CASE("a program that cannot be executed is an error with its reason", "[qem
   fs::remove_all(place);
 }
 
-TEST_CASE("the probe tells within a second whether /dev/kvm runs guests", "[qemu]") {
+TEST_CASE("the KVM probe passes, or gives a reason that is not one of its own calls", "[qemu]") {
   auto found = probe(qemu_world::helper());
-  if (found) return;
-  INFO(found.error().message);
-  CHECK(
-      (found.error().code == fault::unsupported || found.error().code == fault::invalid)); // the latter: it was killed
+  auto reason = found ? std::string{} : found.error().message;
+  INFO(reason);
+  if (::access("/dev/kvm", F_OK) != 0) CHECK(reason.starts_with("/dev/kvm does not exist"));
+  CHECK((found || found.error().code == fault::unsupported));
+  // Every kernel that creates a vCPU accepts these calls, also one that cannot run the guest.
+  for (const auto* call : {"CPUID", "long mode"}) CHECK(reason.find(call) == std::string::npos);
 }

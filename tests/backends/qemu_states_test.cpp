@@ -271,6 +271,23 @@ TEST_CASE("a layout is read as it was written, and nothing else is one", "[qemu]
   }
 }
 
+TEST_CASE("a layout says whether the VM was emulated, also one of an older release", "[qemu]") {
+  auto with = [](std::string_view from, std::string_view to) {
+    auto text = good_layout;
+    return parse_layout(text.replace(text.find(from), from.size(), to));
+  };
+  CHECK(parse_layout(good_layout)->emulated);
+  CHECK(parse_layout(good_layout)->vhost_ready.empty());
+  CHECK_FALSE(with("avx2", "kvmclock")->emulated);
+  auto recorded = with("{", R"({"emulated":false,"vhost_ready":["dev-eth0"],)");
+  REQUIRE(recorded);
+  recorded = parse_layout(to_text(*recorded));
+  CHECK_FALSE(recorded->emulated);
+  CHECK(recorded->vhost_ready == std::set<std::string>{"dev-eth0"});
+  CHECK_FALSE(with("{", R"({"vhost_ready":["dev-other"],)"));
+  CHECK_FALSE(with("{", R"({"vhost_ready":[7],)"));
+}
+
 TEST_CASE("a machine fits its state with the same devices in the same kind of place", "[qemu]") {
   auto layout = parse_layout(good_layout);
   REQUIRE(layout);

@@ -48,11 +48,23 @@ std::optional<machine_process> read_process(const std::string& directory) {
 }
 
 outcome<void> probe(const std::string& helper) {
+  if (::access("/dev/kvm", F_OK) != 0)
+    return fail(fault::unsupported, "/dev/kvm does not exist: enable virtualization in the host's firmware (or nested "
+                                    "virtualization, if the host is a VM) and load the KVM kernel module");
   auto call = helper_call::start({"KVM probe", {helper, "probe"}});
   if (!call) return tl::unexpected{call.error()};
   auto found = call->wait({});
   if (!found) return tl::unexpected{found.error()};
   return {};
+}
+
+/// The sandbox always has /dev/null, and has /dev/kvm exactly when QEMU uses it. Asking QEMU could block.
+std::string_view launched_accelerator(pid_t qemu) {
+  auto has = [dev = "/proc/" + std::to_string(qemu) + "/root/dev/"](const char* node) {
+    return ::access((dev + node).c_str(), F_OK) == 0;
+  };
+  if (has("kvm")) return "kvm";
+  return has("null") ? "tcg" : "";
 }
 
 outcome<machine_process> launch(const std::string& helper, bool kvm, const std::vector<std::string>& groups,

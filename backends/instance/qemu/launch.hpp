@@ -18,8 +18,12 @@ struct machine_process {
 /// The process that a machine's run directory speaks of, if it still runs.
 std::optional<machine_process> read_process(const std::string& directory);
 
-/// Which processor: `unsupported` with the reason if KVM cannot be used. Blocks for milliseconds, a second at most.
+/// Tests KVM. `unsupported`, with the reason: it does not run guests. Any other error: the test itself failed.
+/// Blocks for milliseconds, on a slow or busy host for as long as the test takes.
 outcome<void> probe(const std::string& helper);
+
+/// "kvm" or "tcg" for a QEMU that `launch` has started. Empty: the process has ended.
+std::string_view launched_accelerator(pid_t qemu);
 
 /// Has QEMU started, confined, by the helper program. It runs when this returns, but may not have read its command line
 /// yet; what it prints goes to `output`.

@@ -222,17 +222,21 @@ outcome<void> machine::add(const nic_plan& nic) {
     return fail(fault::unsupported, "Device \"" + name + "\": virtual machines cannot have such a card");
   auto port = free_port();
   if (!port) return tl::unexpected{named(name, port.error())};
+  auto vhost = open_vhost_net(nic, launched_accelerator(process.pid) == "kvm");
+  if (!vhost) return tl::unexpected{vhost.error()};
   qmp->post("netdev_del", {{"id", nic_backend(name)}}); // left by somebody who did not come to an end
-  std::vector<std::string> names;
-  for (const auto& queue : nic.queues) {
-    auto fd_name = part_name("queue" + std::to_string(names.size()) + "-", name);
-    auto passed = qmp->call("getfd", {{"fdname", fd_name}}, queue->get());
-    if (!passed) return tl::unexpected{named(name, passed.error())};
-    names.push_back(fd_name);
-  }
+  std::vector<std::string> taps, vhosts;
+  auto pass = [&](std::vector<std::string>& names, const char* kind, const unique_fd& fd) {
+    names.push_back(part_name(kind + std::to_string(names.size()) + "-", name));
+    return only_success(qmp->call("getfd", {{"fdname", names.back()}}, fd.get()));
+  };
+  for (const auto& queue : nic.queues)
+    if (auto passed = pass(taps, "queue", *queue); !passed) return tl::unexpected{named(name, passed.error())};
+  for (const auto& each : *vhost)
+    if (auto passed = pass(vhosts, "vhost", each); !passed) return tl::unexpected{named(name, passed.error())};
   auto pci = qmp->call("query-pci");
-  auto done = only_success(qmp->call("netdev_add", nic_backend_object(nic, names))).and_then([&] {
-    return only_success(qmp->call("device_add", nic_device(nic, pci ? "pci" : "ccw", *port)));
+  auto done = only_success(qmp->call("netdev_add", nic_backend_object(nic, taps, vhosts))).and_then([&] {
+    return only_success(qmp->call("device_add", nic_device(nic, pci ? "pci" : "ccw", *port, true)));
   });
   if (done) return {};
   qmp->post("netdev_del", {{"id", nic_backend(name)}});

@@ -284,17 +284,22 @@ outcome<void> add_seed(command_line& to, const std::string& seed) {
   return add_drive(to, drive, std::nullopt, "incus_agent");
 }
 
-outcome<void> add_nic(command_line& to, const nic_plan& plan) {
+outcome<void> add_nic(command_line& to, const nic_plan& plan, bool kvm) {
   if (plan.queues.empty())
     return fail(fault::unsupported, "Device \"" + name_of(plan) + "\": virtual machines cannot have such a card");
-  std::vector<std::string> numbers;
+  auto id = device_id(name_of(plan));
+  const bool vhost_ready = !to.layout() || to.layout()->vhost_ready.contains(id);
+  auto vhost = open_vhost_net(plan, kvm && vhost_ready);
+  if (!vhost) return tl::unexpected{vhost.error()};
+  std::vector<std::string> vhost_numbers, tap_numbers;
+  for (auto& each : *vhost) vhost_numbers.push_back(to.give(std::move(each)));
   for (const auto& queue : plan.queues) {
     unique_fd own{::fcntl(queue->get(), F_DUPFD_CLOEXEC, 0)};
     if (!own) return fail_errno(errno, "Device \"" + name_of(plan) + "\"");
-    numbers.push_back(to.give(std::move(own)));
+    tap_numbers.push_back(to.give(std::move(own)));
   }
-  to.add_json("-netdev", nic_backend_object(plan, numbers));
-  to.add_device(nic_device(plan, to.arch().bus, to.port_for(device_id(name_of(plan)))));
+  to.add_json("-netdev", nic_backend_object(plan, tap_numbers, vhost_numbers));
+  to.add_device(nic_device(plan, to.arch().bus, to.port_for(id), vhost_ready));
   return {};
 }
 
@@ -313,7 +318,7 @@ outcome<void> add_tpm(command_line& to, unique_fd socket) {
   return {};
 }
 
-outcome<void> add_changing_devices(command_line& to, const boot_plan& plan, machine_ends& ends) {
+outcome<void> add_changing_devices(command_line& to, const boot_plan& plan, bool kvm, machine_ends& ends) {
   auto& seed = ends.seed;
   auto ports = plan.nics.size() + ends.shares.size() +
                static_cast<size_t>(std::count_if(plan.drives.begin(), plan.drives.end(), needs_port));
@@ -324,7 +329,7 @@ outcome<void> add_changing_devices(command_line& to, const boot_plan& plan, mach
     if (auto done = add_drive(to, *drive, boot_index++); !done) return done;
   if (auto done = add_seed(to, seed); !done) return done;
   for (const auto& nic : plan.nics)
-    if (auto done = add_nic(to, nic); !done) return done;
+    if (auto done = add_nic(to, nic, kvm); !done) return done;
   for (auto& share : ends.shares) add_share(to, share);
   return {};
 }
@@ -425,7 +430,7 @@ outcome<machine_command> make_command(const boot_plan& plan, const machine_host&
   else
     add_screen(to, host);
   if (auto done = add_tpm(to, std::move(ends.tpm)); !done) return tl::unexpected{done.error()};
-  if (auto done = add_changing_devices(to, plan, ends); !done) return tl::unexpected{done.error()};
+  if (auto done = add_changing_devices(to, plan, host.kvm, ends); !done) return tl::unexpected{done.error()};
   for (auto& word : *raw) to.add(std::move(word));
   if (host.layout) to.add("-S");
   if (host.layout) to.add("-incoming", "defer");

@@ -23,6 +23,7 @@ struct machine_host {
   abilities processor = {};               // here, for that machine
   bool spice = true;                      // QEMU has it
   uint64_t huge_page = 2 << 20;           // bytes, of those that a machine gets
+  std::string no_kvm_reason = {};         // why KVM does not work on this host; empty: it works
 };
 
 /// The config drive in a machine's folder, and a link by which the same is given to it once more.

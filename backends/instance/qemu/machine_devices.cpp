@@ -144,7 +144,7 @@ outcome<json> drive_device(const drive_plan& plan, const std::string& port, std:
   return out;
 }
 
-json nic_device(const nic_plan& plan, std::string_view bus, const std::string& port) {
+json nic_device(const nic_plan& plan, std::string_view bus, const std::string& port, bool vhost_ready) {
   json out{{"driver", "virtio-net-" + std::string{bus}},
            {"id", device_id(name_of(plan))},
            {"netdev", nic_backend(name_of(plan))},
@@ -156,16 +156,35 @@ json nic_device(const nic_plan& plan, std::string_view bus, const std::string& p
     if (plan.queues.size() > 1) out["vectors"] = 2 * plan.queues.size() + 2;
   }
   if (plan.queues.size() > 1) out["mq"] = true;
+  if (vhost_ready) out["queue_reset"] = false; // vhost-net of Linux 6.1 lacks it
   return out;
 }
 
-json nic_backend_object(const nic_plan& plan, const std::vector<std::string>& descriptors) {
-  std::string list;
-  for (const auto& each : descriptors) list += (list.empty() ? "" : ":") + each;
-  return {{"type", "tap"},
-          {"id", nic_backend(name_of(plan))},
-          {descriptors.size() > 1 ? "fds" : "fd", list},
-          {"vhost", false}};
+outcome<std::vector<unique_fd>> open_vhost_net(const nic_plan& plan, bool wanted, const char* node) {
+  std::vector<unique_fd> out;
+  while (wanted && out.size() < plan.queues.size()) {
+    unique_fd vhost{::open(node, O_RDWR | O_CLOEXEC | O_NONBLOCK)};
+    const int code = errno;
+    // There is no node, no module behind it, or the daemon runs in a container that may not use it.
+    const bool absent = code == ENOENT || code == ENODEV || code == ENXIO || code == EPERM || code == EACCES;
+    if (!vhost && absent) return std::vector<unique_fd>{};
+    if (!vhost) return fail_errno(code, "Device \"" + name_of(plan) + "\": cannot open " + node);
+    out.push_back(std::move(vhost));
+  }
+  return out;
+}
+
+json nic_backend_object(const nic_plan& plan, const std::vector<std::string>& taps,
+                        const std::vector<std::string>& vhosts) {
+  json out{{"type", "tap"}, {"id", nic_backend(name_of(plan))}, {"vhost", !vhosts.empty()}};
+  auto add = [&out](const std::string& option, const std::vector<std::string>& descriptors) {
+    std::string list;
+    for (const auto& each : descriptors) list += (list.empty() ? "" : ":") + each;
+    if (!list.empty()) out[descriptors.size() > 1 ? option + "s" : option] = list;
+  };
+  add("fd", taps);
+  add("vhostfd", vhosts);
+  return out;
 }
 
 } // namespace troupe::qemu

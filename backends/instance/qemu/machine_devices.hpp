@@ -39,10 +39,16 @@ json drive_backend(const drive_plan& plan, const drive_file& file, const std::st
 outcome<json> drive_device(const drive_plan& plan, const std::string& port, std::optional<int> boot_index);
 bool needs_port(const drive_plan& plan);
 
-/// `bus`: as in the table of architectures.
-json nic_device(const nic_plan& plan, std::string_view bus, const std::string& port);
-/// `descriptors`: names or numbers of the tap's queues in QEMU.
-json nic_backend_object(const nic_plan& plan, const std::vector<std::string>& descriptors);
+/// `bus`: as in the table of architectures. A `vhost_ready` NIC offers the guest only features that vhost-net has in
+/// every kernel, so its state can be loaded on hosts with and without vhost-net. Only NICs in states of older releases
+/// are not.
+json nic_device(const nic_plan& plan, std::string_view bus, const std::string& port, bool vhost_ready);
+/// Opens vhost-net once for each queue, if it is `wanted`. Empty: it is not wanted, or the host does not provide it.
+/// Emulated VMs must not use it: QEMU would not notice when the kernel overwrites code that it has translated.
+outcome<std::vector<unique_fd>> open_vhost_net(const nic_plan& plan, bool wanted, const char* node = "/dev/vhost-net");
+/// `taps`, `vhosts`: names or numbers in QEMU of the descriptors of the tap's queues, and of vhost-net if it is used.
+json nic_backend_object(const nic_plan& plan, const std::vector<std::string>& taps,
+                        const std::vector<std::string>& vhosts);
 inline const std::string& name_of(const nic_plan& nic) { return nic.device.empty() ? nic.name : nic.device; }
 
 } // namespace troupe::qemu

@@ -82,15 +82,29 @@ outcome<machine_layout> read_layout(qmp_client& of) {
     auto place = place_of(of, name);
     if (!place) return tl::unexpected{place.error()};
     out.places[name] = *place;
+    auto path = std::string{peripherals} + "/" + name;
+    if (property(of, path, "netdev") && property(of, path, "queue_reset").value_or(json{}) == false)
+      out.vhost_ready.insert(name);
   }
+  auto kvm = of.call("query-kvm");
+  if (!kvm) return tl::unexpected{kvm.error()};
+  out.emulated = member_of(*kvm, "enabled") != true;
   out.processor = read_abilities(of);
   return parse_layout(to_text(out)); // what QEMU says is judged in one place
 }
 
 std::string to_text(const machine_layout& layout) {
-  return json{{"type", layout.type},   {"uuid", layout.uuid},         {"memory", layout.memory},
-              {"cpus", layout.cpus},   {"cpus_now", layout.cpus_now}, {"cpus_most", layout.cpus_most},
-              {"ports", layout.ports}, {"places", layout.places},     {"processor", layout.processor}}
+  return json{{"type", layout.type},
+              {"uuid", layout.uuid},
+              {"memory", layout.memory},
+              {"cpus", layout.cpus},
+              {"cpus_now", layout.cpus_now},
+              {"cpus_most", layout.cpus_most},
+              {"ports", layout.ports},
+              {"places", layout.places},
+              {"processor", layout.processor},
+              {"emulated", layout.emulated},
+              {"vhost_ready", layout.vhost_ready}}
       .dump(-1, ' ', false, json::error_handler_t::replace);
 }
 
@@ -120,6 +134,14 @@ outcome<machine_layout> parse_layout(std::string_view text) {
     if (!place.is_string() || !is_place(place.get<std::string>(), out.ports)) return no_layout();
     out.places[device] = place.get<std::string>();
   }
+  for (const auto& nic : member_of(*in, "vhost_ready")) {
+    if (!nic.is_string() || !out.places.contains(nic.get<std::string>())) return no_layout();
+    out.vhost_ready.insert(nic.get<std::string>());
+  }
+  // Older releases did not record the accelerator. On x86 only KVM provides the kvmclock feature.
+  const auto& emulated = member_of(*in, "emulated");
+  out.emulated =
+      emulated.is_boolean() ? emulated.get<bool>() : out.type.starts_with("pc-") && !out.processor.contains("kvmclock");
   return out;
 }
 

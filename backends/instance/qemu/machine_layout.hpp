@@ -17,6 +17,8 @@ struct machine_layout {
   int ports = 0;                             // for devices that come and go
   std::map<std::string, std::string> places; // those devices by their ids: a port, or the number on the SCSI controller
   abilities processor = {};                  // of older daemons: empty, and not judged
+  bool emulated = false;                     // it ran without KVM, and resumes without it
+  std::set<std::string> vhost_ready = {};    // ids of the NICs that may use vhost-net; see nic_device
 };
 
 outcome<machine_layout> read_layout(qmp_client& of);

@@ -33,6 +33,18 @@ outcome<void> send_machine(machine& it, const unique_fd& disk, const unique_fd& 
 /// For a machine that was started for it, in its `directory`.
 outcome<void> receive_machine(machine& it, const std::string& directory, const machine_arrival& from);
 
+/// The state that a VM resumes from instead of booting.
+struct origin {
+  machine_layout layout;
+  std::function<outcome<void>(machine&)> load;
+
+  outcome<void> operator()(machine& it) const {
+    return first_status(it)
+        .and_then([&](const std::string&) { return it.have_processors(layout.cpus_now); })
+        .and_then([&] { return load(it); });
+  }
+};
+
 /// Lets a machine go on that stands still, also one whose state is being saved, or was.
 outcome<void> go_on(machine& it);
 

@@ -19,6 +19,7 @@
 #include "backends/instance/qemu/qemu_host.hpp"
 #include "backends/instance/qemu/qemu_parts.hpp"
 #include "backends/instance/qemu/qmp_values.hpp"
+#include "backends/instance/vm_accelerators.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -57,7 +58,7 @@ tl::unexpected<error> not_in_machines(const std::string& device) {
   return fail(fault::unsupported, "Device \"" + device + "\" cannot be given to virtual machines");
 }
 
-class driver final : public instance_driver, public machine_states {
+class driver final : public instance_driver, public machine_states, public vm_accelerators {
 public:
   driver(qemu_place place, parts with)
       : place_{std::move(place)}, parts_{std::move(with)}, host_{place_.helper, place_.directory}, cgroups_{
@@ -73,6 +74,8 @@ public:
   }
 
   std::string version() const override { return host_.version(); }
+  std::string_view host_accelerator() const override { return host_.accelerator(); }
+  std::string_view accelerator_of(pid_t qemu) const override { return launched_accelerator(qemu); }
 
   outcome<boot_result> start(const boot_plan& plan) override { return start_with(plan, nullptr); }
   outcome<std::optional<instance_found>> find(const std::string& key) override;
@@ -209,17 +212,6 @@ public:
 private:
   std::string directory_of(const std::string& key) const { return place_.directory + "/" + folder_of(key); }
 
-  /// What a machine goes on from instead of booting.
-  struct origin {
-    machine_layout layout;
-    std::function<outcome<void>(machine&)> load;
-
-    outcome<void> operator()(machine& it) const {
-      return first_status(it)
-          .and_then([&](const std::string&) { return it.have_processors(layout.cpus_now); })
-          .and_then([&] { return load(it); });
-    }
-  };
   outcome<boot_result> start_with(const boot_plan& plan, const origin* from);
   outcome<std::shared_ptr<machine>> boot(const boot_plan& plan, const std::string& directory, const origin* from);
   outcome<std::shared_ptr<machine>> meet(const std::string& key, const std::string& directory, machine_process process);
@@ -296,28 +288,30 @@ outcome<std::shared_ptr<machine>> driver::boot(const boot_plan& plan, const std:
   auto ends = fill_folder(plan, directory, parts_, place_.agent);
   if (!ends) return tl::unexpected{ends.error()};
   auto host = host_.offer(plan, from ? &from->layout : nullptr);
-  host.firmware_folder = parts_.firmware_folder;
+  if (!host) return tl::unexpected{host.error()};
+  host->firmware_folder = parts_.firmware_folder;
   auto groups = make_groups(place_.cgroup, plan.key);
   if (!groups) return tl::unexpected{groups.error()};
   if (auto served = start_servers(*ends, {place_.helper, *groups, directory}, plan); !served)
     return tl::unexpected{served.error()};
   auto servers = outputs_of(*ends);
-  auto command = make_command(plan, host, std::move(*ends));
+  auto command = make_command(plan, *host, std::move(*ends));
   if (!command) return tl::unexpected{command.error()};
   if (::access(command->words[0].c_str(), X_OK) < 0)
     return fail(fault::unsupported, "The program " + command->words[0] + " is not installed");
-  auto cpus = machine_processors(plan.config, host);
+  auto cpus = machine_processors(plan.config, *host);
   if (auto done = limit_group_of(cgroups_, plan.key, plan.config, host_.facts, *cpus, true); !done)
     return tl::unexpected{done.error()};
   auto output = bounded_output();
   if (!output) return tl::unexpected{output.error()};
-  auto process = launch(place_.helper, host.kvm, *groups, std::move(*command), directory, *output);
+  auto process = launch(place_.helper, host->kvm, *groups, std::move(*command), directory, *output);
   if (!process) return tl::unexpected{process.error()};
   auto it = meet(plan.key, directory, *process);
   if (!it) return it;
   auto runs = from ? (*from)(**it) : await_running(**it);
   if (runs && get(plan.config, "limits.cpu.pin_strategy") == "auto" && cpus->pinned.empty())
     runs = pin_processors(process->pid, host_.facts.cpus, place_.directory);
+  if (runs) news_->tell(accelerator_news(plan.key, *host));
   if (runs) return it;
   if (auto said = last_words(*output); !said.empty() && (*it)->qmp->over())
     return fail(fault::backend_failed, "QEMU does not start: " + said + failed_server(said, servers));

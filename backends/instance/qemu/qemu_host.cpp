@@ -15,6 +15,7 @@ namespace troupe::qemu {
 namespace {
 
 constexpr const char* emulator = "qemu-system-" TROUPE_HOST_ARCHITECTURE;
+constexpr std::chrono::seconds first_probe_wait{2}; // requests for the server's info wait no longer for the probe
 
 /// Another one after each upgrade. Empty: there is none.
 std::string identity_of_program() {
@@ -54,12 +55,28 @@ qemu_host::saying qemu_host::ask(const std::string& kept) {
 }
 
 qemu_host::qemu_host(std::string helper, const std::string& directory)
-    : helper_{std::move(helper)}, said_{std::async(std::launch::async, ask, directory + "/.qemu-version")} {}
+    : helper_{std::move(helper)}, said_{std::async(std::launch::async, ask, directory + "/.qemu-version")},
+      first_probe_due_{std::chrono::steady_clock::now() + first_probe_wait},
+      first_probe_{std::async(std::launch::async, [this] {
+        if (!identity_of_program().empty()) static_cast<void>(check_kvm()); // each start of a VM reports its own result
+      })} {}
 
-bool qemu_host::kvm(std::string_view architecture) const {
-  if (architecture != TROUPE_HOST_ARCHITECTURE) return false;
-  if (!kvm_) kvm_ = probe(helper_).has_value();
-  return kvm_;
+outcome<void> qemu_host::check_kvm() const {
+  if (kvm_ == kvm_support::works) return {};
+  auto result = probe(helper_);
+  auto unknown = kvm_support::unknown;
+  if (result)
+    kvm_ = kvm_support::works;
+  else if (result.error().code == fault::unsupported)
+    kvm_.compare_exchange_strong(unknown, kvm_support::missing);
+  return result;
+}
+
+std::string_view qemu_host::accelerator() const {
+  if (kvm_ == kvm_support::unknown) first_probe_.wait_until(first_probe_due_);
+  const kvm_support known = kvm_;
+  if (known == kvm_support::unknown) return {};
+  return known == kvm_support::works ? "kvm" : "tcg";
 }
 
 bool qemu_host::spice() const {
@@ -82,15 +99,26 @@ machine_host qemu_host::measures() const {
   return out;
 }
 
-machine_host qemu_host::offer(const boot_plan& plan, const machine_layout* layout) const {
+outcome<machine_host> qemu_host::offer(const boot_plan& plan, const machine_layout* layout) const {
   auto out = measures();
-  out.kvm = kvm(plan.architecture);
+  auto kvm = plan.architecture == TROUPE_HOST_ARCHITECTURE
+                 ? check_kvm()
+                 : fail(fault::unsupported, "KVM does not run guests of the architecture " + plan.architecture);
+  if (!kvm && kvm.error().code != fault::unsupported)
+    return fail(fault::backend_failed, "Cannot test whether KVM works: " + kvm.error().message);
+  if (!kvm) out.no_kvm_reason = kvm.error().message;
+  out.kvm = kvm && !(layout != nullptr && layout->emulated); // KVM cannot provide the emulator's CPU model
   out.first_descriptor = first_descriptor;
   out.spice = !is_micro(plan.config) && spice();
   out.layout = layout;
   if (auto* architecture = find_architecture(plan.architecture); architecture != nullptr && layout != nullptr)
     out.processor = processor(*architecture, out.kvm);
   return out;
+}
+
+machine_news accelerator_news(const std::string& key, const machine_host& host) {
+  if (!host.no_kvm_reason.empty()) return {key, "no-kvm", host.no_kvm_reason};
+  return {key, host.kvm ? "kvm" : "resumed-emulated", ""};
 }
 
 } // namespace troupe::qemu

@@ -22,9 +22,11 @@ public:
   const std::string& version() const { return said_.get().version; } // of QEMU, "7.2.22"; empty: it is not installed
   /// What sizes are judged by.
   machine_host measures() const;
-  /// What a machine gets that boots, or one whose state comes: that of a machine of this layout. Blocks for
-  /// milliseconds.
-  machine_host offer(const boot_plan& plan, const machine_layout* layout) const;
+  /// What a VM gets that boots, or that resumes from a state with this layout. Probes KVM until it works, and blocks
+  /// for that long. Fails if the probe itself cannot be run: that is no reason to emulate.
+  outcome<machine_host> offer(const boot_plan& plan, const machine_layout* layout) const;
+  /// See vm_accelerators::host_accelerator.
+  std::string_view accelerator() const;
 
   const lxc::host_facts facts = lxc::read_host();
 
@@ -34,15 +36,22 @@ private:
     bool spice = false;
   };
   static saying ask(const std::string& kept);
-  bool kvm(std::string_view architecture) const;                 // a second at most, until it works
+  outcome<void> check_kvm() const;                               // as `probe`, but a success is remembered
   bool spice() const;                                            // which Debian 13 has as a package of its own
   abilities processor(const architecture& arch, bool kvm) const; // asked until it is known
 
   const std::string helper_;
   std::shared_future<saying> said_;
-  mutable std::atomic<bool> kvm_{false}, spice_{false};
+  enum class kvm_support : uint8_t { unknown, works, missing };
+  mutable std::atomic<kvm_support> kvm_{kvm_support::unknown};
+  mutable std::atomic<bool> spice_{false};
   mutable std::mutex lock_;
   mutable std::map<std::pair<std::string, bool>, abilities> processors_; // by architecture, with KVM or not
+  const std::chrono::steady_clock::time_point first_probe_due_;
+  const std::shared_future<void> first_probe_; // last: its thread uses the members above
 };
+
+/// Reports how a VM was started: "kvm"; "no-kvm", with the reason; or "resumed-emulated" on a host with KVM.
+machine_news accelerator_news(const std::string& key, const machine_host& host);
 
 } // namespace troupe::qemu

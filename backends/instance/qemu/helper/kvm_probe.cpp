@@ -5,14 +5,15 @@
 #include "messages/unique_fd.hpp"
 
 #include <cerrno>
+#include <csignal>
 #include <cstring>
 #include <fcntl.h>
 #include <linux/kvm.h>
 #include <string>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
+#include <sys/time.h>
 #include <unistd.h>
-#include <vector>
 
 namespace troupe::qemu {
 namespace {
@@ -23,6 +24,24 @@ constexpr uint64_t tables = 0x1000, code = 0x8000, data = 0x9000;
 constexpr uint64_t far_data = 0x4000000000; // virtual, the same page as `data`; only a page table leads there
 constexpr uint8_t answer_port = 0x5a;
 constexpr uint32_t right_answer = 42;
+// The guest needs microseconds. The limit counts CPU time, so that a busy host is not taken for one without KVM.
+constexpr time_t guest_cpu_seconds = 10;
+
+// Older kernel headers declare flexible arrays with an empty struct, which has a size in C++. `kvm_cpuid2` then has 12
+// bytes instead of 8, and the ioctl numbers that contain its size are unknown to the kernel. So both are declared here.
+struct cpuid_header {
+  uint32_t count, padding;
+};
+struct cpuid_table {
+  static constexpr uint32_t capacity = 256; // the kernel's limit
+  cpuid_header header{capacity, 0};
+  kvm_cpuid_entry2 entries[capacity]{};
+};
+constexpr unsigned long get_supported_cpuid = _IOWR(KVMIO, 0x05, cpuid_header);
+constexpr unsigned long set_cpuid = _IOW(KVMIO, 0x90, cpuid_header);
+static_assert(get_supported_cpuid == 0xc008ae05 && set_cpuid == 0x4008ae90 && offsetof(cpuid_table, entries) == 8);
+
+volatile std::sig_atomic_t out_of_time = 0;
 
 // xmm0 = {6, 6, 6, 6}, times 7 through memory, and out with the lowest word.
 constexpr uint8_t program[] = {
@@ -39,6 +58,11 @@ constexpr uint8_t program[] = {
 
 tl::unexpected<error> unusable(const std::string& why) {
   return fail(fault::unsupported, "/dev/kvm does not run virtual machines here: " + why);
+}
+
+tl::unexpected<error> call_failed(const char* call) {
+  const int code = errno;
+  return unusable(std::string{call} + ": " + std::strerror(code));
 }
 
 struct mapping {
@@ -96,29 +120,47 @@ bool enter_long_mode(int cpu) {
   return ::ioctl(cpu, KVM_SET_SREGS, &system) >= 0 && ::ioctl(cpu, KVM_SET_REGS, &registers) >= 0;
 }
 
-/// All features of the host's, as QEMU would offer them.
-void offer_features(int kvm, int cpu) {
-  constexpr uint32_t entries_max = 256;
-  std::vector<uint64_t> room((sizeof(kvm_cpuid2) + entries_max * sizeof(kvm_cpuid_entry2)) / sizeof(uint64_t) + 1);
-  auto* features = reinterpret_cast<kvm_cpuid2*>(room.data());
-  features->nent = entries_max;
-  if (::ioctl(kvm, KVM_GET_SUPPORTED_CPUID, features) >= 0) ::ioctl(cpu, KVM_SET_CPUID2, features);
+/// Gives the vCPU all features of the host, as QEMU does. Without them the kernel refuses long mode.
+outcome<void> offer_features(int kvm, int cpu) {
+  cpuid_table features;
+  if (::ioctl(kvm, get_supported_cpuid, &features) < 0) return call_failed("KVM_GET_SUPPORTED_CPUID");
+  if (::ioctl(cpu, set_cpuid, &features) < 0) return call_failed("KVM_SET_CPUID2");
+  return {};
+}
+
+/// Interrupts KVM_RUN when the guest has used up its CPU time. The timer repeats, because a signal that arrives just
+/// before the call does not interrupt it.
+void limit_guest_time() {
+  struct sigaction action {};
+  action.sa_handler = [](int) { out_of_time = 1; };
+  ::sigaction(SIGPROF, &action, nullptr);
+  const itimerval timer{{1, 0}, {guest_cpu_seconds, 0}};
+  ::setitimer(ITIMER_PROF, &timer, nullptr);
+}
+
+unique_fd create_vm(int kvm) {
+  for (;;) {
+    unique_fd vm{::ioctl(kvm, KVM_CREATE_VM, 0)};
+    if (vm || errno != EINTR) return vm;
+  }
 }
 
 outcome<void> run(int cpu, kvm_run& state) {
   uint32_t answer = 0;
+  limit_guest_time();
   for (;;) {
+    if (out_of_time != 0) return unusable("a test guest does not finish");
     if (::ioctl(cpu, KVM_RUN, 0) < 0) {
       if (errno == EINTR || errno == EAGAIN) continue;
-      return unusable(std::strerror(errno));
+      return call_failed("KVM_RUN");
     }
     if (state.exit_reason == KVM_EXIT_IO && state.io.port == answer_port) {
       std::memcpy(&answer, reinterpret_cast<char*>(&state) + state.io.data_offset, sizeof answer);
     } else if (state.exit_reason == KVM_EXIT_HLT) {
       if (answer == right_answer) return {};
-      return unusable("a guest computes wrong");
+      return unusable("a test guest computes a wrong result");
     } else {
-      return unusable("a guest ends with reason " + std::to_string(state.exit_reason));
+      return unusable("a test guest stops with KVM exit reason " + std::to_string(state.exit_reason));
     }
   }
 }
@@ -126,27 +168,27 @@ outcome<void> run(int cpu, kvm_run& state) {
 } // namespace
 
 outcome<void> probe_kvm() {
-  ::alarm(1);
   unique_fd kvm{::open("/dev/kvm", O_RDWR | O_CLOEXEC)};
-  if (!kvm) return unusable(std::strerror(errno));
-  if (::ioctl(kvm.get(), KVM_GET_API_VERSION, 0) != KVM_API_VERSION) return unusable("another version");
-  unique_fd machine{::ioctl(kvm.get(), KVM_CREATE_VM, 0)};
-  if (!machine) return unusable(std::strerror(errno));
+  if (!kvm) return call_failed("open");
+  if (::ioctl(kvm.get(), KVM_GET_API_VERSION, 0) != KVM_API_VERSION) return unusable("its API version is unknown");
+  auto machine = create_vm(kvm.get());
+  if (!machine) return call_failed("KVM_CREATE_VM");
   ::ioctl(machine.get(), KVM_SET_TSS_ADDR, 0xfffbd000UL); // some processors want it
   mapping memory{-1, memory_size, MAP_SHARED | MAP_ANONYMOUS};
-  if (memory.at == MAP_FAILED) return unusable(std::strerror(errno));
+  if (memory.at == MAP_FAILED) return fail_errno(errno, "Cannot allocate memory for the KVM probe");
   fill_memory(static_cast<uint8_t*>(memory.at));
   kvm_userspace_memory_region region{};
   region.memory_size = memory_size;
   region.userspace_addr = reinterpret_cast<uint64_t>(memory.at);
-  if (::ioctl(machine.get(), KVM_SET_USER_MEMORY_REGION, &region) < 0) return unusable(std::strerror(errno));
+  if (::ioctl(machine.get(), KVM_SET_USER_MEMORY_REGION, &region) < 0) return call_failed("KVM_SET_USER_MEMORY_REGION");
   unique_fd cpu{::ioctl(machine.get(), KVM_CREATE_VCPU, 0)};
+  if (!cpu) return call_failed("KVM_CREATE_VCPU");
   int state_size = ::ioctl(kvm.get(), KVM_GET_VCPU_MMAP_SIZE, 0);
-  if (!cpu || state_size < static_cast<int>(sizeof(kvm_run))) return unusable(std::strerror(errno));
+  if (state_size < static_cast<int>(sizeof(kvm_run))) return call_failed("KVM_GET_VCPU_MMAP_SIZE");
   mapping state{cpu.get(), static_cast<size_t>(state_size), MAP_SHARED};
-  if (state.at == MAP_FAILED) return unusable(std::strerror(errno));
-  offer_features(kvm.get(), cpu.get());
-  if (!enter_long_mode(cpu.get())) return unusable(std::strerror(errno));
+  if (state.at == MAP_FAILED) return call_failed("mmap");
+  if (auto offered = offer_features(kvm.get(), cpu.get()); !offered) return offered;
+  if (!enter_long_mode(cpu.get())) return call_failed("entering long mode");
   return run(cpu.get(), *static_cast<kvm_run*>(state.at));
 }
 
