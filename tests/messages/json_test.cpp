@@ -144,7 +144,8 @@ TEST_CASE("Requests about instances have LXD's fields") {
 
 TEST_CASE("The state of an instance has LXD's fields at every level") {
   using state = schema::InstanceState;
-  check_names<state>({"status", "status_code", "disk", "memory", "network", "pid", "processes", "cpu"});
+  // "accelerator" is Troupe's own.
+  check_names<state>({"status", "status_code", "disk", "memory", "network", "pid", "processes", "cpu", "accelerator"});
   check_names<state::Disk::Usage>({"usage"});
   check_names<state::Memory>({"usage", "usage_peak", "swap_usage", "swap_usage_peak"});
   check_names<state::Cpu>({"usage"});
