@@ -131,6 +131,9 @@ TEST_CASE("a virtual machine freezes, is pictured, tells of its resets and of it
     REQUIRE(::write((*console)->pty(), "r", 1) == 1);
     CHECK(world.await_news("reset"));
     CHECK(read_until((*console)->pty(), "machine\r\n") == "hello from the machine\r\n");
+    REQUIRE(::shutdown((*console)->pty(), SHUT_RDWR) == 0); // the client detaches
+    REQUIRE(becomes_readable((*console)->done_fd()));
+    CHECK(*(*console)->result() == 0);
   }
   CHECK(await_log(world, "xhello").find("machine\r\nxhello from") != std::string::npos);
   auto console = world.driver->console("vm1", 80, 25); // the seat is free again

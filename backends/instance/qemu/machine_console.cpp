@@ -77,6 +77,11 @@ struct joint : std::enable_shared_from_this<joint> {
     loop.forget(reader_ticket);
     reader.reset();
   }
+  /// The client has left: the session is over, and its destruction frees the console.
+  void detach() {
+    loop.forget(reader_ticket);
+    ::eventfd_write(done.get(), 1);
+  }
   void end() {
     loop.forget(machine_ticket);
     loop.forget(reader_ticket);
@@ -99,7 +104,7 @@ struct joint : std::enable_shared_from_this<joint> {
     std::array<char, 4 << 10> block;
     auto n = ::recv(reader.get(), block.data(), block.size(), MSG_DONTWAIT);
     if (n < 0 && (errno == EAGAIN || errno == EINTR)) return;
-    if (n <= 0) return loop.forget(reader_ticket); // nobody types any more
+    if (n <= 0) return detach();
     typed.assign(block.data(), static_cast<size_t>(n));
     push();
   }
