@@ -4,6 +4,7 @@
 #include "actors/cluster/member_change.hpp"
 #include "actors/cluster/members.hpp"
 #include "actors/cluster/placement.hpp"
+#include "actors/config/built_in_drives.hpp"
 #include "actors/config/instance_kinds.hpp"
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/records/location.hpp"
@@ -102,7 +103,7 @@ bool is_bound_to_host(const device_map& devices) {
   return std::any_of(devices.begin(), devices.end(), [](auto& entry) {
     auto type = get(entry.second, "type");
     if (type == "nic") return get(entry.second, "nictype") == "physical";
-    return type == "disk" ? !is_root(entry.second) && get(entry.second, "source") != "cloud-init:config"
+    return type == "disk" ? !is_root(entry.second) && !is_built_in_drive(entry.second)
                           : type != "none" && type != "tpm";
   });
 }

@@ -1,5 +1,6 @@
 #include "actors/config/instance_kinds.hpp"
 
+#include "actors/config/built_in_drives.hpp"
 #include "actors/config/device_options.hpp"
 
 #include <algorithm>
@@ -86,6 +87,9 @@ tl::unexpected<error> only(std::string_view what, schema::InstanceType has_it) {
 outcome<void> check_disk(schema::InstanceType type, const std::string& name, const config_map& device) {
   if (is_root(device)) return {};
   auto whose = "Device \"" + name + '"';
+  if (is_built_in_drive(device))
+    return type == CONTAINER ? only(whose + ": source " + std::string{get(device, "source")}, VIRTUAL_MACHINE)
+                             : outcome<void>{};
   if (type == CONTAINER)
     return get(device, "path").empty() ? fail(fault::invalid, whose + ": \"path\" is required") : outcome<void>{};
   if (get(device, "pool").empty() && !get(device, "source").starts_with('/'))
@@ -180,7 +184,8 @@ outcome<void> check_live_move(schema::InstanceType type, const expansion& effect
     return fail(fault::invalid, "A virtual machine moves while it runs with migration.stateful=true only; stop it, or "
                                 "use --stateless");
   for (auto& [name, device] : effective.devices)
-    if ((get(device, "type") == "disk" && !is_root(device)) || get(device, "type") == "tpm")
+    if ((get(device, "type") == "disk" && !is_root(device) && !is_built_in_drive(device)) ||
+        get(device, "type") == "tpm")
       return fail(fault::unsupported, "Device \"" + name + "\" cannot come along while the virtual machine runs");
   return {};
 }

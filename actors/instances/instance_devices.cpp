@@ -1,5 +1,6 @@
 #include "actors/instances/instance_devices.hpp"
 
+#include "actors/config/built_in_drives.hpp"
 #include "actors/config/device_options.hpp"
 #include "actors/config/found_devices.hpp"
 #include "actors/config/project_keys.hpp"
@@ -133,6 +134,7 @@ std::vector<drive_plan> drives_of(const expansion& effective, const disk_places&
 
 bool is_missing(const drive_plan& drive, const expansion& effective) {
   auto& device = effective.devices.at(drive.device);
+  if (is_built_in_drive(device)) return true; // the driver attaches these drives by itself
   return !is_required(device) && access(drive.file.c_str(), F_OK) != 0;
 }
 
