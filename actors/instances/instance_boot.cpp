@@ -9,6 +9,7 @@
 #include "backends/image/template_engine.hpp"
 #include "backends/image/volume_metadata.hpp"
 #include "backends/instance/id_maps.hpp"
+#include "backends/instance/image_requirements.hpp"
 #include "messages/preparation.capnp.h"
 #include "runtime/uuid.hpp"
 
@@ -146,6 +147,10 @@ outcome<planned_boot> make_boot_plan(services& with, const spec_record& spec, ro
     if (auto good = check_profiles(records, s); !good) return tl::unexpected{good.error()};
     auto effective = expand(records, s);
     bool machine = s.getType() == schema::InstanceType::VIRTUAL_MACHINE;
+    // The QEMU driver checks those of a VM, because it decides whether Secure Boot is used.
+    if (auto met = machine ? outcome<void>{} : check_container_requirements(effective.config, host_has_cgroup_v1());
+        !met)
+      return tl::unexpected{met.error()};
     auto told = told_expansion(with, s, effective);
     auto files = render_templates(s, told, root);
     if (!files) return tl::unexpected{files.error()};

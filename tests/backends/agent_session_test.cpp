@@ -160,6 +160,50 @@ TEST_CASE("a guest that says nothing is not waited for without end", "[agent]") 
   CHECK(execute(*world.client, command({"echo", "here"})).out == "here\n");
 }
 
+namespace {
+
+/// The size in the root directory's record of the file with this Rock Ridge name; 0: there is none.
+size_t recorded_size(std::string_view image, const std::string& name) {
+  auto number = [image](size_t at) {
+    size_t value = 0;
+    for (size_t i = 4; i-- > 0;) value = value << 8 | static_cast<unsigned char>(image[at + i]);
+    return value;
+  };
+  constexpr size_t block = 2048, root_record = 16 * block + 156;
+  for (size_t at = number(root_record + 2) * block; image[at] != 0;) {
+    auto record = image.substr(at, static_cast<unsigned char>(image[at]));
+    if (record.find(name) != record.npos) return number(at + 10);
+    at += record.size();
+  }
+  return 0;
+}
+
+} // namespace
+
+TEST_CASE("the agent's CD and share hold the agent and no cloud-init data", "[agent]") {
+  namespace fs = std::filesystem;
+  scratch place;
+  auto cd = place.path + "/agent.iso", share = place.path + "/config", agent = place.path + "/agent";
+  { std::ofstream{agent} << "program"; }
+  auto umask_before = ::umask(077);
+  auto written = write_agent_media(cd, share, {{"user-data", "secret"}, {"preparation", "templates"}}, agent);
+  ::umask(umask_before);
+  REQUIRE(written);
+  std::ifstream raw{cd, std::ios::binary};
+  std::string bytes{std::istreambuf_iterator<char>{raw}, {}};
+  CHECK(bytes.substr(16 * 2048 + 40, 12) == "incus-agent ");
+  for (const auto& [name, size] :
+       std::map<std::string, size_t>{{"incus-agent", 7}, {"lxd-agent", 7}, {"preparation", 9}}) {
+    INFO(name);
+    CHECK(recorded_size(bytes, name) == size);
+    CHECK(fs::file_size(fs::path{share} / name) == size);
+  }
+  CHECK(recorded_size(bytes, "user-data") == 0);
+  CHECK_FALSE(fs::exists(share + "/user-data"));
+  for (const auto* name : {"", "/systemd", "/lxd-agent", "/troupe-agent", "/install.sh"})
+    CHECK(fs::status(share + name).permissions() == fs::perms{0755});
+}
+
 TEST_CASE("a config drive holds its files, the agent and what starts it", "[agent]") {
   scratch place;
   auto& folder = place.path;
@@ -192,8 +236,14 @@ TEST_CASE("a config drive holds its files, the agent and what starts it", "[agen
   archive_read_free(a);
   CHECK(found["user-data"] == "#cloud-config\n");
   CHECK(found["some/Long.name-with.many.dots"] == "x");
-  CHECK(found["troupe-agent"] == program);
-  CHECK(modes["incus-agent"] == modes["troupe-agent"]); // as stock images want it
+  // libarchive reads the content of hard links only once, and Linux goes by the size in each directory record.
+  CHECK(found["troupe-agent"] + found["incus-agent"] + found["lxd-agent"] == program);
+  std::string bytes{std::istreambuf_iterator<char>{raw.seekg(0)}, {}};
+  for (const std::string name : {"troupe-agent", "incus-agent", "lxd-agent"}) {
+    INFO(name);
+    CHECK(recorded_size(bytes, name) == program.size());
+    CHECK((modes[name] & 0111) == 0111);
+  }
   CHECK(std::filesystem::file_size(drive) < 2 * program.size() + (512 << 10));
   CHECK(found["start"].starts_with("#!/bin/sh\n"));
   CHECK(found.count("install.sh") == 1);

@@ -164,6 +164,60 @@ TEST_CASE("stock images find the agent on a drive of the name that they look for
   CHECK(found[0]["driver"] == "scsi-cd");
 }
 
+TEST_CASE("the hardware layout decides where NICs are and what offers the agent", "[qemu]") {
+  qemu_world world{"layouts"};
+  for (auto* name : {seed_name, agent_seed_name, lxd_agent_seed_name, "fast.img"})
+    world.make_disk(world.place / name, 4096);
+  auto plan = world.plan();
+  plan.nics = {tap_nic("eth0"), tap_nic("eth1")};
+  plan.drives.push_back({.device = "fast", .file = world.place / "fast.img", .bus = "virtio-blk"});
+  auto make = [&](const char* layout, const machine_layout* state = nullptr) {
+    plan.config["image.vm_layout"] = layout;
+    auto with = ends();
+    with.seed = world.place / seed_name;
+    auto here = host(world);
+    here.layout = state;
+    return make_command(plan, here, std::move(with));
+  };
+  auto ports = [](const words& all) {
+    words out;
+    for (auto* id : {"dev-fast", "dev-eth0", "dev-eth1"}) out.push_back(devices_with(all, "id", id).at(0)["bus"]);
+    return out;
+  };
+  auto lxd_devices = [](const words& all) {
+    return devices_with(all, "device_id", "lxd_agent").size() + devices_with(all, "mount_tag", "config").size() +
+           devices_with(all, "name", "com.canonical.lxd").size() + value_of(all, "-smbios").ends_with("product=LXD");
+  };
+  auto lxd = make("lxd"), legacy = make("");
+  REQUIRE(lxd);
+  REQUIRE(legacy);
+  CHECK(ports(lxd->words) == words{"port0", "port4", "port5"});
+  CHECK(lxd_devices(lxd->words) == 4);
+  CHECK(value_of(lxd->words, "-fsdev").find("readonly=on") != std::string::npos);
+  CHECK(ports(legacy->words) == words{"port0", "port1", "port2"});
+  CHECK(lxd_devices(legacy->words) == 0);
+  CHECK(make("legacy")->words == legacy->words);
+  CHECK(make("other").error().code == fault::invalid);
+
+  machine_layout saved{"pc-q35-7.2", plan.uuid, 64 << 20, 1, 1, 1, 11, {}};
+  saved.places = {{"dev-root", "0"},     {"dev-config-drive", "1"}, {"dev-agent-drive", "2"},
+                  {"dev-fast", "port0"}, {"dev-eth0", "port1"},     {"dev-eth1", "port2"}};
+  auto resumed = make("lxd", &saved); // the state's layout counts, not the key
+  REQUIRE(resumed);
+  CHECK(ports(resumed->words) == ports(legacy->words));
+  CHECK(lxd_devices(resumed->words) == 0);
+}
+
+TEST_CASE("NICs take consecutive ports from the fifth, and other devices keep away from them", "[qemu]") {
+  CHECK(port_order(hardware_layout::lxd, port_use::nic, 7) == std::vector{4, 5, 6, 3, 2, 1, 0});
+  CHECK(port_order(hardware_layout::lxd, port_use::other, 7) == std::vector{0, 1, 2, 3, 6, 5, 4});
+  CHECK(port_order(hardware_layout::legacy, port_use::nic, 6) == std::vector{0, 1, 2, 3, 4, 5});
+  CHECK(port_count(hardware_layout::lxd, 0, micro_spare_ports) == 5);
+  CHECK(port_count(hardware_layout::lxd, 3, micro_spare_ports) == 7);
+  CHECK(port_count(hardware_layout::lxd, 1, spare_ports) == 1 + spare_ports);
+  CHECK(port_count(hardware_layout::legacy, 1, micro_spare_ports) == 3);
+}
+
 TEST_CASE("drives boot by their priority, and files are never guessed at", "[qemu]") {
   qemu_world world{"drives"};
   auto plan = world.plan();

@@ -13,4 +13,10 @@ namespace troupe {
 outcome<void> write_seed_drive(const std::string& path, const std::map<std::string, std::string>& files,
                                const std::string& agent_program);
 
+/// Writes what the loaders of public images copy: the agent under the names that they run, what installs it, and the
+/// "preparation" among `files`. `cd_path` becomes an ISO 9660 image labelled "incus-agent". `directory` is created
+/// with the same content, readable by everybody, to be shared with the guest. Blocks.
+outcome<void> write_agent_media(const std::string& cd_path, const std::string& directory,
+                                const std::map<std::string, std::string>& files, const std::string& agent_program);
+
 } // namespace troupe

@@ -97,23 +97,32 @@ outcome<bool> machine::has(const std::string& device) {
   return false;
 }
 
+outcome<hardware_layout> machine::hardware() {
+  return has(lxd_layout_marker).map([](bool marked) {
+    return marked ? hardware_layout::lxd : hardware_layout::legacy;
+  });
+}
+
 /// Asks for what is plugged in where, not for what the guest has found of it. Empty: there are no ports, and QEMU finds
 /// a place.
-outcome<std::string> machine::free_port() {
+outcome<std::string> machine::free_port(port_use use) {
+  auto layout = hardware();
+  if (!layout) return tl::unexpected{layout.error()};
   auto list = qmp->call("qom-list", {{"path", peripherals}});
   if (!list) return tl::unexpected{list.error()};
-  std::set<std::string> ports, taken;
+  int ports = 0;
+  std::set<std::string> taken;
   for (const auto& each : *list) {
     auto name = text_of(each, "name");
-    if (name.starts_with(port_prefix)) ports.insert(name);
+    if (name.starts_with(port_prefix)) ++ports;
     if (!name.starts_with("dev-")) continue;
     auto bus = qmp->call("qom-get", {{"path", std::string{peripherals} + "/" + name}, {"property", "parent_bus"}});
     if (!bus) return tl::unexpected{bus.error()};
     if (bus->is_string()) taken.insert(last_part(bus->get<std::string>()));
   }
-  if (ports.empty()) return std::string{};
-  for (const auto& port : ports)
-    if (!taken.contains(port)) return port;
+  if (ports == 0) return std::string{};
+  for (int port : port_order(*layout, use, ports))
+    if (!taken.contains(port_name(port))) return port_name(port);
   return fail(fault::unsupported, "The virtual machine has no free place for another device");
 }
 
@@ -121,7 +130,7 @@ outcome<void> machine::add(const drive_plan& drive) {
   auto there = has(device_id(drive.device));
   if (!there) return tl::unexpected{there.error()};
   if (*there) return {};
-  auto port = needs_port(drive) ? free_port() : outcome<std::string>{std::string{}};
+  auto port = needs_port(drive) ? free_port(port_use::other) : outcome<std::string>{std::string{}};
   if (!port) return tl::unexpected{named(drive.device, port.error())};
   auto device = drive_device(drive, *port, std::nullopt);
   if (!device) return tl::unexpected{device.error()};
@@ -220,7 +229,7 @@ outcome<void> machine::add(const nic_plan& nic) {
   if (*there) return {};
   if (nic.queues.empty())
     return fail(fault::unsupported, "Device \"" + name + "\": virtual machines cannot have such a card");
-  auto port = free_port();
+  auto port = free_port(port_use::nic);
   if (!port) return tl::unexpected{named(name, port.error())};
   auto vhost = open_vhost_net(nic, launched_accelerator(process.pid) == "kvm");
   if (!vhost) return tl::unexpected{vhost.error()};
@@ -251,9 +260,9 @@ outcome<void> machine::remove(const nic_plan& nic) {
   return {};
 }
 
-outcome<void> machine::add(machine_share share) {
+outcome<void> machine::add(machine_share share, hardware_layout layout) {
   const auto& name = share.plan.device;
-  auto port = free_port();
+  auto port = free_port(port_use::other);
   if (!port) return tl::unexpected{named(name, port.error())};
   auto backend = share_backend(name);
   auto passed = qmp->call("getfd", {{"fdname", backend}}, share.socket.get());
@@ -262,7 +271,7 @@ outcome<void> machine::add(machine_share share) {
   json socket{{"type", "socket"}, {"data", {{"addr", address}, {"server", false}}}};
   auto pci = qmp->call("query-pci");
   auto done = only_success(qmp->call("chardev-add", {{"id", backend}, {"backend", socket}})).and_then([&] {
-    return only_success(qmp->call("device_add", share_device(share.plan, pci ? "pci" : "ccw", *port)));
+    return only_success(qmp->call("device_add", share_device(share.plan, layout, pci ? "pci" : "ccw", *port)));
   });
   if (done) return {};
   qmp->post("chardev-remove", {{"id", backend}});
@@ -282,6 +291,8 @@ outcome<bool> machine::is_served(const std::string& device) {
 }
 
 outcome<void> machine::show(const share_host& host, const mount_plan& folder, const id_range& ids) {
+  auto layout = hardware();
+  if (!layout) return tl::unexpected{layout.error()};
   auto there = has(device_id(folder.device)), served = is_served(folder.device);
   if (!there) return tl::unexpected{there.error()};
   if (!served) return tl::unexpected{served.error()};
@@ -290,19 +301,21 @@ outcome<void> machine::show(const share_host& host, const mount_plan& folder, co
     auto share = start_share(host, folder, ids);
     if (!share) return tl::unexpected{share.error()};
     if (!*share) return {};
-    if (auto done = add(std::move(**share)); !done) return done;
+    if (auto done = add(std::move(**share), *layout); !done) return done;
   }
   if (!agent || !agent->connected()) return {}; // it will be mounted when somebody is inside
-  auto mounted = agent->mount(share_tag(folder.device), folder.path, folder.readonly);
+  auto mounted = agent->mount(share_tag(folder.device, *layout), folder.path, folder.readonly);
   return mounted ? mounted : tl::unexpected{named(folder.device, mounted.error())};
 }
 
 outcome<void> machine::hide(const mount_plan& folder) {
+  auto layout = hardware();
+  if (!layout) return tl::unexpected{layout.error()};
   auto served = is_served(folder.device);
   if (!served) return tl::unexpected{served.error()};
   auto unmount = [&]() -> outcome<void> {
     if (!agent || !agent->connected()) return {};
-    auto done = agent->unmount(share_tag(folder.device), folder.path);
+    auto done = agent->unmount(share_tag(folder.device, *layout), folder.path);
     return done ? done : tl::unexpected{named(folder.device, done.error())};
   };
   if (*served)

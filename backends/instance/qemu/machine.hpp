@@ -55,11 +55,12 @@ private:
       : process{p}, qmp{std::move(q)}, console{std::move(c)}, jobs{std::move(j)}, deletions_{std::move(gone)},
         qemu_agent_{std::move(other)} {}
   outcome<bool> has(const std::string& device);
-  outcome<void> add(machine_share share);
+  outcome<void> add(machine_share share, hardware_layout layout);
   /// Whether there is somebody behind the folder.
   outcome<bool> is_served(const std::string& device);
   outcome<void> has_screen();
-  outcome<std::string> free_port();
+  outcome<hardware_layout> hardware();
+  outcome<std::string> free_port(port_use use);
   outcome<void> remove_device(const std::string& device);
 
   std::shared_ptr<deletions> deletions_;

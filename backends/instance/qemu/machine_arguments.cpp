@@ -1,5 +1,6 @@
 #include "backends/instance/qemu/machine_arguments.hpp"
 
+#include "backends/instance/image_requirements.hpp"
 #include "backends/instance/lxc/lxc_config.hpp"
 #include "backends/instance/qemu/direct_boot.hpp"
 #include "backends/instance/qemu/firmware.hpp"
@@ -10,6 +11,7 @@
 #include <algorithm>
 #include <charconv>
 #include <fcntl.h>
+#include <span>
 
 namespace troupe::qemu {
 namespace {
@@ -18,7 +20,17 @@ constexpr uint64_t memory_default = 1ULL << 30, memory_min = 64ULL << 20; // byt
 constexpr unsigned cpus_max = 255;
 constexpr int console_bytes = 1 << 20;
 constexpr int ports_on_slot = 8, first_port_slot = 16;
-constexpr const char *config_drive = "config-drive", *agent_drive = "agent-drive";
+
+/// The CDs that every VM has. The loaders of public images look for their agent on a drive with a certain identity.
+struct built_in_cd {
+  const char *device, *file, *identity;
+};
+constexpr built_in_cd built_in_cds[] = {{"config-drive", seed_name, nullptr},
+                                        {"agent-drive", agent_seed_name, "incus_agent"},
+                                        {"lxd-agent-drive", lxd_agent_seed_name, "lxd_agent"}};
+std::span<const built_in_cd> cds_of(hardware_layout hardware) {
+  return {built_in_cds, hardware == hardware_layout::legacy ? 2 : std::size(built_in_cds)};
+}
 
 std::string doubled_commas(std::string text) {
   for (size_t at = 0; (at = text.find(',', at)) != std::string::npos; at += 2) text.insert(at, ",");
@@ -28,8 +40,8 @@ std::string doubled_commas(std::string text) {
 /// Words and descriptors grow together.
 class command_line {
 public:
-  command_line(const architecture& arch, const machine_host& host)
-      : arch_{arch}, layout_{host.layout}, first_{host.first_descriptor} {
+  command_line(const architecture& arch, const machine_host& host, hardware_layout chosen)
+      : hardware{chosen}, arch_{arch}, layout_{host.layout}, first_{host.first_descriptor} {
     out.words.push_back(arch.program);
   }
 
@@ -73,19 +85,24 @@ public:
     add_device(properties);
   }
   /// Where a device is plugged in that may go; empty: QEMU finds a place.
-  std::string port_for(const std::string& device) {
+  std::string port_for(const std::string& device, port_use use = port_use::other) {
     if (layout_) return layout_->places.at(device);
-    return arch_.ports ? port_name(ports_used_++) : std::string{};
+    for (int port : port_order(hardware, use, ports))
+      if (ports_taken_.insert(port).second) return port_name(port);
+    return {};
   }
   const machine_layout* layout() const { return layout_; }
 
   const architecture& arch() const { return arch_; }
   machine_command out;
+  const hardware_layout hardware;
+  int ports = 0; // added so far
 
 private:
   const architecture& arch_;
   const machine_layout* layout_;
-  int first_, sets_ = 0, ports_used_ = 0;
+  int first_, sets_ = 0;
+  std::set<int> ports_taken_;
 };
 
 struct not_built {
@@ -142,6 +159,7 @@ outcome<void> add_machine(command_line& to, const boot_plan& plan, const machine
   if (!mode) return tl::unexpected{mode.error()};
   bool micro = is_micro(plan.config), uefi = *mode != boot_mode::bios && !micro,
        secure = *mode == boot_mode::secure && !micro;
+  if (auto met = check_vm_requirements(plan.config, secure); !met && !host.layout) return met;
   std::string machine = arch.machine;
   if (auto* was = host.layout) {
     machine.replace(0, machine.find(','), was->type);
@@ -192,11 +210,13 @@ void add_ports(command_line& to, int count) {
               {"id", port_name(i)},
               {"bus", to.arch().root},
               {"chassis", i + 1},
-              {"slot", i + 1},
               {"io-reserve", 0},
               {"addr", json(std::to_string(slot) + "." + std::to_string(i % ports_on_slot))}};
+    // Where PCIe hot-plug is native, systemd names a NIC after a slot number (ens5) in preference to its bus.
+    if (to.hardware == hardware_layout::legacy) port["slot"] = i + 1;
     if (i % ports_on_slot == 0) port["multifunction"] = true;
     to.add_device(port);
+    ++to.ports;
   }
 }
 
@@ -241,6 +261,17 @@ void add_fixed_devices(command_line& to, machine_ends& ends) {
   to.add("-mon", "chardev=qmp,mode=control");
 }
 
+/// Adds what the loaders of Canonical's images look for: they are started by a port or the board's name, and copy the
+/// agent from the share "config". The share is 9p, which prevents saving the VM's state only while it is mounted;
+/// virtio-fs would always prevent it.
+void add_lxd_devices(command_line& to, const machine_ends& ends) {
+  add_port(to, lxd_layout_marker, "com.canonical.lxd", {});
+  if (to.arch().firmware) to.add("-smbios", "type=2,manufacturer=Troupe,product=LXD");
+  if (ends.seed.empty()) return;
+  to.add("-fsdev", std::string{"local,id=agent-share,security_model=none,readonly=on,path=/"} + agent_share);
+  to.add_fixed("virtio-9p-", {{"fsdev", "agent-share"}, {"mount_tag", agent_share}});
+}
+
 /// The highest priority boots first; the root disk before others of its own. Without any all are tried like that.
 std::vector<const drive_plan*> boot_order(const std::vector<drive_plan>& drives) {
   std::vector<const drive_plan*> order;
@@ -268,20 +299,18 @@ outcome<void> add_drive(command_line& to, const drive_plan& plan, std::optional<
   return {};
 }
 
-/// The config drive, and once more as stock images want it: they look for the agent on a drive with that identity, and
-/// eject it when they have copied what is on it.
 outcome<void> add_seed(command_line& to, const std::string& seed) {
   if (seed.empty()) return {};
   drive_plan drive;
-  drive.device = config_drive;
-  drive.file = seed;
   drive.kind = drive_kind::cdrom;
   drive.readonly = true;
   drive.cache = "writeback";
-  if (auto done = add_drive(to, drive, std::nullopt); !done) return done;
-  drive.device = agent_drive;
-  drive.file = seed.substr(0, seed.rfind('/') + 1) + agent_seed_name; // bounds of I/O are by name
-  return add_drive(to, drive, std::nullopt, "incus_agent");
+  for (const auto& cd : cds_of(to.hardware)) {
+    drive.device = cd.device;
+    drive.file = seed.substr(0, seed.rfind('/') + 1) + cd.file;
+    if (auto done = add_drive(to, drive, std::nullopt, cd.identity); !done) return done;
+  }
+  return {};
 }
 
 outcome<void> add_nic(command_line& to, const nic_plan& plan, bool kvm) {
@@ -299,14 +328,14 @@ outcome<void> add_nic(command_line& to, const nic_plan& plan, bool kvm) {
     tap_numbers.push_back(to.give(std::move(own)));
   }
   to.add_json("-netdev", nic_backend_object(plan, tap_numbers, vhost_numbers));
-  to.add_device(nic_device(plan, to.arch().bus, to.port_for(id), vhost_ready));
+  to.add_device(nic_device(plan, to.arch().bus, to.port_for(id, port_use::nic), vhost_ready));
   return {};
 }
 
 void add_share(command_line& to, machine_share& share) {
   auto id = share_backend(share.plan.device);
   to.add("-chardev", "socket,id=" + id + ",fd=" + to.give(std::move(share.socket)));
-  to.add_device(share_device(share.plan, to.arch().bus, to.port_for(device_id(share.plan.device))));
+  to.add_device(share_device(share.plan, to.hardware, to.arch().bus, to.port_for(device_id(share.plan.device))));
 }
 
 outcome<void> add_tpm(command_line& to, unique_fd socket) {
@@ -320,10 +349,11 @@ outcome<void> add_tpm(command_line& to, unique_fd socket) {
 
 outcome<void> add_changing_devices(command_line& to, const boot_plan& plan, bool kvm, machine_ends& ends) {
   auto& seed = ends.seed;
-  auto ports = plan.nics.size() + ends.shares.size() +
-               static_cast<size_t>(std::count_if(plan.drives.begin(), plan.drives.end(), needs_port));
+  auto others =
+      ends.shares.size() + static_cast<size_t>(std::count_if(plan.drives.begin(), plan.drives.end(), needs_port));
   auto spare = is_micro(plan.config) ? micro_spare_ports : spare_ports;
-  add_ports(to, to.layout() ? to.layout()->ports : static_cast<int>(ports) + spare);
+  auto ports = port_count(to.hardware, static_cast<int>(plan.nics.size()), static_cast<int>(others) + spare);
+  add_ports(to, to.layout() ? to.layout()->ports : ports);
   int boot_index = is_micro(plan.config) ? 1 : 0; // there the kernel is the first
   for (auto* drive : boot_order(plan.drives))
     if (auto done = add_drive(to, *drive, boot_index++); !done) return done;
@@ -340,13 +370,17 @@ outcome<void> check_layout(const boot_plan& plan, const machine_host& host, cons
   std::map<std::string, bool> devices;
   for (const auto& drive : plan.drives) devices.emplace(device_id(drive.device), !needs_port(drive));
   if (!ends.seed.empty())
-    for (auto* drive : {config_drive, agent_drive}) devices.emplace(device_id(drive), true);
+    for (const auto& cd : cds_of(host.layout->hardware)) devices.emplace(device_id(cd.device), true);
   for (const auto& nic : plan.nics) devices.emplace(device_id(name_of(nic)), false);
   for (const auto& share : ends.shares) devices.emplace(device_id(share.plan.device), false);
   return check_fit(*host.layout, devices);
 }
 
 } // namespace
+
+outcome<hardware_layout> hardware_for(const boot_plan& plan, const machine_layout* state) {
+  return state ? state->hardware : hardware_layout_of(plan.config);
+}
 
 outcome<uint64_t> machine_memory(const config_map& config, const machine_host& host) {
   auto text = get(config, "limits.memory");
@@ -413,7 +447,9 @@ outcome<machine_command> make_command(const boot_plan& plan, const machine_host&
   auto raw = split_words(get(plan.config, "raw.qemu"));
   if (!raw) return tl::unexpected{raw.error()};
   if (auto fits = check_layout(plan, host, ends); !fits) return tl::unexpected{fits.error()};
-  command_line to{*arch, host};
+  auto hardware = hardware_for(plan, host.layout);
+  if (!hardware) return tl::unexpected{hardware.error()};
+  command_line to{*arch, host, *hardware};
   to.add("-nodefaults");
   to.add("-no-user-config");
   to.add("-sandbox", "on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny");
@@ -429,6 +465,7 @@ outcome<machine_command> make_command(const boot_plan& plan, const machine_host&
     to.add("-display", "none");
   else
     add_screen(to, host);
+  if (to.hardware == hardware_layout::lxd) add_lxd_devices(to, ends);
   if (auto done = add_tpm(to, std::move(ends.tpm)); !done) return tl::unexpected{done.error()};
   if (auto done = add_changing_devices(to, plan, host.kvm, ends); !done) return tl::unexpected{done.error()};
   for (auto& word : *raw) to.add(std::move(word));

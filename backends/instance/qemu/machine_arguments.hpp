@@ -2,6 +2,7 @@
 
 #include "backends/instance/instance_driver.hpp"
 #include "backends/instance/qemu/architectures.hpp"
+#include "backends/instance/qemu/hardware_layout.hpp"
 #include "backends/instance/qemu/machine_processor.hpp"
 #include "backends/instance/qemu/machine_shares.hpp"
 
@@ -26,8 +27,10 @@ struct machine_host {
   std::string no_kvm_reason = {};         // why KVM does not work on this host; empty: it works
 };
 
-/// The config drive in a machine's folder, and a link by which the same is given to it once more.
-constexpr const char *seed_name = "seed.iso", *agent_seed_name = "seed.iso.agent";
+/// The config drive and the two agent CDs in a VM's run directory. Each drive needs its own path, because I/O limits
+/// are named after it.
+constexpr const char *seed_name = "seed.iso", *agent_seed_name = "seed.iso.agent",
+                     *lxd_agent_seed_name = "seed.iso.lxd-agent";
 
 constexpr const char* qemu_agent_name = "qemu-agent"; // of the port's socket, and of its end in QEMU
 
@@ -49,6 +52,9 @@ struct machine_command {
 /// The whole machine as data. Opens its drives and makes the variables of its firmware if there are none for this
 /// choice of secure boot. `invalid`, `unsupported`: the plan cannot be had, by the sentence.
 outcome<machine_command> make_command(const boot_plan& plan, const machine_host& host, machine_ends ends);
+
+/// The layout of the state that the VM resumes from, if there is one; else the configured one.
+outcome<hardware_layout> hardware_for(const boot_plan& plan, const machine_layout* state);
 
 /// limits.memory in bytes, by default 1 GiB; limits.cpu as a number of CPUs, by default 1.
 outcome<uint64_t> machine_memory(const config_map& config, const machine_host& host);

@@ -1,5 +1,7 @@
 #include "backends/instance/qemu/machine_folder.hpp"
 
+#include "backends/instance/agent/seed_drive.hpp"
+#include "backends/instance/qemu/helper/start_order.hpp"
 #include "backends/instance/qemu/launch.hpp"
 
 #include <cerrno>
@@ -14,8 +16,8 @@ outcome<void> make_link(const std::string& to, const std::string& path) {
 
 } // namespace
 
-outcome<machine_ends> fill_folder(const boot_plan& plan, const std::string& directory, const parts& with,
-                                  const std::string& agent) {
+outcome<machine_ends> fill_folder(const boot_plan& plan, hardware_layout hardware, const std::string& directory,
+                                  const parts& with, const std::string& agent) {
   machine_ends ends;
   auto qmp = listen_in(directory, "qmp");
   if (!qmp) return tl::unexpected{qmp.error()};
@@ -32,7 +34,13 @@ outcome<machine_ends> fill_folder(const boot_plan& plan, const std::string& dire
   if (!with.write_seed) return ends;
   ends.seed = directory + "/" + seed_name;
   if (auto done = with.write_seed(ends.seed, plan.seed, agent); !done) return tl::unexpected{done.error()};
-  if (auto done = make_link(seed_name, directory + "/" + agent_seed_name); !done) return tl::unexpected{done.error()};
+  auto agent_cd = directory + "/" + agent_seed_name;
+  auto written = hardware == hardware_layout::legacy
+                     ? make_link(seed_name, agent_cd)
+                     : write_agent_media(agent_cd, directory + "/" + agent_share, plan.seed, agent).and_then([&] {
+                         return make_link(agent_seed_name, directory + "/" + lxd_agent_seed_name);
+                       });
+  if (!written) return tl::unexpected{written.error()};
   return ends;
 }
 

@@ -26,7 +26,7 @@ outcome<void> connect_cards(machine& it, const machine_identity& who, bool up) {
 }
 
 /// As the agent reads it: guest/identity.hpp.
-outcome<unique_fd> text_of(const machine_identity& who) {
+outcome<unique_fd> identity_file(const machine_identity& who) {
   std::ostringstream lines;
   lines << "entropy " << who.entropy << "\nname " << who.name << "\nuuid " << who.uuid << '\n';
   auto text = lines.str();
@@ -37,7 +37,7 @@ outcome<unique_fd> text_of(const machine_identity& who) {
 }
 
 outcome<void> adopt(agent_client& agent, const machine_identity& who) {
-  auto text = text_of(who);
+  auto text = identity_file(who);
   if (!text) return tl::unexpected{text.error()};
   exec_plan plan;
   plan.command = {"/proc/self/exe", "--adopt"}; // the agent itself, wherever it lies

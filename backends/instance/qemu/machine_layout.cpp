@@ -78,6 +78,7 @@ outcome<machine_layout> read_layout(qmp_client& of) {
   for (const auto& each : *list) {
     auto name = text_of(each, "name");
     if (name.starts_with(port_prefix)) ++out.ports;
+    if (name == lxd_layout_marker) out.hardware = hardware_layout::lxd;
     if (!name.starts_with(device_prefix)) continue;
     auto place = place_of(of, name);
     if (!place) return tl::unexpected{place.error()};
@@ -104,7 +105,8 @@ std::string to_text(const machine_layout& layout) {
               {"places", layout.places},
               {"processor", layout.processor},
               {"emulated", layout.emulated},
-              {"vhost_ready", layout.vhost_ready}}
+              {"vhost_ready", layout.vhost_ready},
+              {"hardware", layout.hardware == hardware_layout::lxd ? "lxd" : "legacy"}}
       .dump(-1, ' ', false, json::error_handler_t::replace);
 }
 
@@ -138,6 +140,9 @@ outcome<machine_layout> parse_layout(std::string_view text) {
     if (!nic.is_string() || !out.places.contains(nic.get<std::string>())) return no_layout();
     out.vhost_ready.insert(nic.get<std::string>());
   }
+  auto hardware = hardware_layout_named(text_of(*in, "hardware"));
+  if (!hardware) return no_layout();
+  out.hardware = *hardware;
   // Older releases did not record the accelerator. On x86 only KVM provides the kvmclock feature.
   const auto& emulated = member_of(*in, "emulated");
   out.emulated =

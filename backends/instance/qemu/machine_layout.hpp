@@ -1,5 +1,6 @@
 #pragma once
 
+#include "backends/instance/qemu/hardware_layout.hpp"
 #include "backends/instance/qemu/machine_processor.hpp"
 
 #include <map>
@@ -19,6 +20,7 @@ struct machine_layout {
   abilities processor = {};                  // of older daemons: empty, and not judged
   bool emulated = false;                     // it ran without KVM, and resumes without it
   std::set<std::string> vhost_ready = {};    // ids of the NICs that may use vhost-net; see nic_device
+  hardware_layout hardware = hardware_layout::legacy;
 };
 
 outcome<machine_layout> read_layout(qmp_client& of);

@@ -95,11 +95,16 @@ outcome<std::optional<machine_share>> start_share(const share_host& host, const 
   return machine_share{plan, std::move(sockets->ours), std::move(*done)};
 }
 
-json share_device(const mount_plan& plan, std::string_view bus, const std::string& port) {
+std::string share_tag(const std::string& device, hardware_layout hardware) {
+  // No other device has a tag that starts with a dot and is no digest.
+  return part_name(hardware == hardware_layout::lxd && device == agent_share ? "." : "", device);
+}
+
+json share_device(const mount_plan& plan, hardware_layout hardware, std::string_view bus, const std::string& port) {
   json out{{"driver", "vhost-user-fs-" + std::string{bus}},
            {"id", device_id(plan.device)},
            {"chardev", share_backend(plan.device)},
-           {"tag", share_tag(plan.device)}};
+           {"tag", share_tag(plan.device, hardware)}};
   if (!port.empty()) out["bus"] = port;
   return out;
 }

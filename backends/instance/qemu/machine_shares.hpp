@@ -1,6 +1,7 @@
 #pragma once
 
 #include "backends/instance/instance_driver.hpp"
+#include "backends/instance/qemu/hardware_layout.hpp"
 #include "backends/instance/qemu/machine_devices.hpp"
 
 #include <optional>
@@ -34,10 +35,10 @@ outcome<unique_fd> start_server(const share_host& host, const std::vector<std::s
 /// `ids`: whose range the guest's ids are on the host. nullopt: there is no such folder, and there need not be.
 outcome<std::optional<machine_share>> start_share(const share_host& host, const mount_plan& plan, const id_range& ids);
 
-/// By which the guest mounts it.
-inline std::string share_tag(const std::string& device) { return part_name("", device); }
+/// The tag by which the guest mounts it: the device's name, unless the agent's share has that tag.
+std::string share_tag(const std::string& device, hardware_layout hardware);
 inline std::string share_backend(const std::string& device) { return part_name("share-", device); }
 /// `bus`: as in the table of architectures.
-json share_device(const mount_plan& plan, std::string_view bus, const std::string& port);
+json share_device(const mount_plan& plan, hardware_layout hardware, std::string_view bus, const std::string& port);
 
 } // namespace troupe::qemu

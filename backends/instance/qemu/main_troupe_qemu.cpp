@@ -83,7 +83,7 @@ outcome<void> note_process(pid_t pid) {
 error become_program(const start_order& order, pid_t own_pid, const shared_folder& folder) {
   for (int fd : {directory_descriptor, output_descriptor}) ::fcntl(fd, F_SETFD, FD_CLOEXEC);
   auto confined = enter_sandbox({order.command[0], order.kvm, order.boot, first_identity + static_cast<uid_t>(own_pid),
-                                 folder.mount.get(), folder.users.get()});
+                                 folder.mount.get(), folder.users.get(), folder.mount ? -1 : directory_descriptor});
   if (!confined) return confined.error();
   if (::dup2(output_descriptor, 1) < 0 || ::dup2(output_descriptor, 2) < 0)
     return fail_errno(errno, "Cannot set the program's output").value();

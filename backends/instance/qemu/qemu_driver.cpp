@@ -285,7 +285,9 @@ outcome<std::shared_ptr<machine>> driver::boot(const boot_plan& plan, const std:
   std::error_code problem;
   fs::create_directories(directory, problem);
   if (problem) return fail(fault::backend_failed, "Cannot make " + directory + ": " + problem.message());
-  auto ends = fill_folder(plan, directory, parts_, place_.agent);
+  auto ends = hardware_for(plan, from ? &from->layout : nullptr).and_then([&](hardware_layout hardware) {
+    return fill_folder(plan, hardware, directory, parts_, place_.agent);
+  });
   if (!ends) return tl::unexpected{ends.error()};
   auto host = host_.offer(plan, from ? &from->layout : nullptr);
   if (!host) return tl::unexpected{host.error()};

@@ -167,6 +167,7 @@ outcome<void> take_identity(int input) {
   if (!words) return tl::unexpected{words.error()};
   auto &name = (*words)["name"], &uuid = (*words)["uuid"];
   add_entropy((*words)["entropy"]);
+  ::mkdir(own_folder, 0755); // the loaders of public images run the agent from another directory
   cards away;
   if (!name.empty()) {
     static_cast<void>(::sethostname(name.data(), name.size()));

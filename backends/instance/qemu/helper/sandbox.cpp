@@ -84,8 +84,8 @@ outcome<unique_fd> new_proc() {
   return tree;
 }
 
-outcome<unique_fd> read_only_copy(const std::string& path) {
-  unique_fd tree{open_tree(AT_FDCWD, path.c_str(), OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC)};
+outcome<unique_fd> read_only_copy(const std::string& path, int from = AT_FDCWD) {
+  unique_fd tree{open_tree(from, path.c_str(), OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC)};
   if (!tree) return refused("open_tree " + path);
   mount_attr wanted{};
   wanted.attr_set = MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV;
@@ -131,6 +131,11 @@ outcome<std::vector<part>> system_parts(const sandbox_plan& plan, int root) {
     auto boot = read_only_copy(plan.boot);
     if (!boot) return tl::unexpected{boot.error()};
     parts.push_back({"boot", std::move(*boot)});
+  }
+  if (plan.run_directory >= 0 && faccessat(plan.run_directory, agent_share, F_OK, 0) == 0) {
+    auto share = read_only_copy(agent_share, plan.run_directory);
+    if (!share) return tl::unexpected{share.error()};
+    parts.push_back({agent_share, std::move(*share)});
   }
   if (auto done = add_own(parts, plan, "run", tmpfs_use::files); !done) return tl::unexpected{done.error()};
   if (plan.shared < 0) {

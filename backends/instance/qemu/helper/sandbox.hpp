@@ -15,6 +15,8 @@ struct sandbox_plan {
   // Of who serves a folder to a machine:
   int shared = -1; // a detached mount, which is /shared in there; /proc is there as well
   int users = -1;  // a user namespace, whose root it is
+  // Of QEMU:
+  int run_directory = -1; // the VM's; see `agent_share`
 };
 
 /// Leaves this process nothing but the descriptors it has: in own mount, network, IPC, UTS and cgroup namespaces the

@@ -29,6 +29,9 @@ constexpr int first_descriptor = 5;
 /// Where QEMU makes the file that is the machine's memory: whoever serves it a folder gets that as well.
 constexpr const char* memory_folder = "/memory";
 
+/// If the VM's run directory has a directory of this name, QEMU sees it read-only under the same name in its root.
+constexpr const char* agent_share = "config";
+
 /// "PID START BOOT": a process, when it began (field 22 of its stat) and in which life of the host.
 constexpr const char* pid_file = "pid";
 
