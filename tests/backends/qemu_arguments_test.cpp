@@ -208,6 +208,17 @@ TEST_CASE("the hardware layout decides where NICs are and what offers the agent"
   CHECK(lxd_devices(resumed->words) == 0);
 }
 
+TEST_CASE("the micro profile's ports are in the order in which its firmware numbers them", "[qemu]") {
+  qemu_world world{"order"};
+  std::filesystem::create_directories(world.place / "vm1/boot");
+  qemu_world::put(world.place / "vm1/boot/kernel", "code");
+  auto plan = world.plan();
+  plan.config["boot.profile"] = "micro";
+  CHECK(devices_with(command_of(world, plan)->words, "addr", "16.0").at(0)["id"] == "port0");
+  plan.config["image.vm_layout"] = "lxd";
+  CHECK(devices_with(command_of(world, plan)->words, "addr", "16.0").at(0)["id"] == "port4");
+}
+
 TEST_CASE("NICs take consecutive ports from the fifth, and other devices keep away from them", "[qemu]") {
   CHECK(port_order(hardware_layout::lxd, port_use::nic, 7) == std::vector{4, 5, 6, 3, 2, 1, 0});
   CHECK(port_order(hardware_layout::lxd, port_use::other, 7) == std::vector{0, 1, 2, 3, 6, 5, 4});

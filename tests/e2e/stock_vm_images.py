@@ -60,7 +60,12 @@ mount -t devtmpfs dev /dev
 mkdir /dev/pts
 mount -t devpts devpts /dev/pts
 mount -t tmpfs run /run
-for module in /lib/*.ko; do insmod $module; done
+for module in /lib/*.ko; do
+  case $module in
+  *scsi_mod.ko) insmod $module 'dev_flags="QEMU:QEMU CD-ROM:0"';;  # shows the identity of CDs in sysfs; udev asks the drive itself
+  *) insmod $module;;
+  esac
+done
 ip link set lo up
 exec /bin/init
 """
@@ -135,7 +140,7 @@ def _modules(work, version, names):
 
 
 def _cpio(files):
-    directories = ["bin", "dev", "etc", "etc/acpi", "etc/acpi/PWRF", "lib", "mnt", "proc", "root", "run", "sys", "tmp"]
+    directories = ["bin", "dev", "etc", "etc/acpi", "etc/acpi/PWRF", "lib", "mnt", "proc", "root", "run", "sys", "tmp", "var", "var/log", "var/run"]
     entries = [(name, stat.S_IFDIR | 0o755, b"") for name in directories]
     entries += [(name, stat.S_IFREG | 0o755, content) for name, content in files.items()]
     out = bytearray()

@@ -203,11 +203,13 @@ outcome<void> add_machine(command_line& to, const boot_plan& plan, const machine
 }
 
 /// Ports come in eights, the functions of one slot; each but the first devices' is free.
-void add_ports(command_line& to, int count) {
+void add_ports(command_line& to, int count, bool micro) {
+  // Port N must get bus N + 1, and the micro profile's firmware numbers the buses from the last address to the first.
+  const bool reversed = micro && to.hardware == hardware_layout::lxd;
   for (int i = 0; to.arch().ports && i < count; ++i) {
     auto slot = first_port_slot + i / ports_on_slot;
     json port{{"driver", "pcie-root-port"},
-              {"id", port_name(i)},
+              {"id", port_name(reversed ? count - 1 - i : i)},
               {"bus", to.arch().root},
               {"chassis", i + 1},
               {"io-reserve", 0},
@@ -353,7 +355,7 @@ outcome<void> add_changing_devices(command_line& to, const boot_plan& plan, bool
       ends.shares.size() + static_cast<size_t>(std::count_if(plan.drives.begin(), plan.drives.end(), needs_port));
   auto spare = is_micro(plan.config) ? micro_spare_ports : spare_ports;
   auto ports = port_count(to.hardware, static_cast<int>(plan.nics.size()), static_cast<int>(others) + spare);
-  add_ports(to, to.layout() ? to.layout()->ports : ports);
+  add_ports(to, to.layout() ? to.layout()->ports : ports, is_micro(plan.config));
   int boot_index = is_micro(plan.config) ? 1 : 0; // there the kernel is the first
   for (auto* drive : boot_order(plan.drives))
     if (auto done = add_drive(to, *drive, boot_index++); !done) return done;
