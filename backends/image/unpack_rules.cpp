@@ -30,7 +30,8 @@ area area_of(std::string_view path) {
 outcome<std::string> unpack_rules::normalise(archive_form form, std::string_view path) const {
   if (path.empty()) return fail(fault::invalid, the_ + " has an entry without a name");
   if (path.size() > limits_.path_max)
-    return fail(fault::too_large, the_ + " has a path that is too long, " + shown(path));
+    return fail(fault::too_large, the_ + " has a path that is too long (more than " + std::to_string(limits_.path_max) +
+                                      " bytes), " + shown(path));
   if (path.find('\0') != path.npos) return fail(fault::invalid, the_ + " has a zero byte in the name " + shown(path));
   std::string out = form == archive_form::rootfs ? "rootfs" : "";
   size_t depth = 0;
@@ -40,7 +41,9 @@ outcome<std::string> unpack_rules::normalise(archive_form form, std::string_view
     if (part.empty() || part == ".") continue;
     if (part == "..") return fail(fault::invalid, the_ + " has a path that leaves it, " + shown(out + "/.."));
     if (part.size() > 255) return fail(fault::invalid, the_ + " has a name longer than 255 bytes, " + shown(part));
-    if (++depth > limits_.depth_max) return fail(fault::too_large, the_ + " nests directories too deep, " + shown(out));
+    if (++depth > limits_.depth_max)
+      return fail(fault::too_large, the_ + " nests directories too deep (more than " +
+                                        std::to_string(limits_.depth_max) + " levels), " + shown(out));
     if (!out.empty()) out += '/';
     out += part;
   }

@@ -14,16 +14,20 @@ namespace troupe {
 /// Nothing there is success; so is somebody else removing the same tree at the same time.
 outcome<void> remove_tree(int parent, const std::string& name);
 
+/// What becomes of the btrfs subvolumes inside a copied tree. A target on another file system always gets directories.
+enum class nested_subvolumes : uint8_t { flatten, keep };
+
 /// Copies the directory `source` to the path `target`, where nothing or an empty directory is; their parents are ours,
 /// not a guest's. Keeps owner, mode, times, extended attributes, hard links, holes and device nodes; shares extents
 /// where the file system can. What is written in place stays so, and a root.img in `source` becomes so. What is mounted
-/// inside is left out. `too_large` where the tree is deeper than 256 directories.
-outcome<void> copy_tree(const std::string& source, const std::string& target);
+/// inside is left out. Kept subvolumes stay read-only if they were. The limit on depth is that of `walk_tree`.
+outcome<void> copy_tree(const std::string& source, const std::string& target,
+                        nested_subvolumes subvolumes = nested_subvolumes::flatten);
 
 /// What a regular file holds, holes as holes; extents are shared where the file system can.
 outcome<void> copy_content(int source, int target);
 
-/// Bytes on disk of everything below `directory`, hard links counted once. What is deeper than 256 directories is not.
+/// Bytes on disk of everything below `directory`, hard links counted once.
 outcome<uint64_t> tree_usage(int directory);
 
 /// Opens the directory `name` itself, never a link and never what is mounted on it; errno on -1.

@@ -79,7 +79,7 @@ private:
       int error = unlink_stubborn(here, entry.d_name, 0);
       if (error != EISDIR) return error == 0 ? (++removed_, 0) : error;
     }
-    return levels_.size() < levels_max ? enter(entry.d_name) : hoist(here, entry.d_name);
+    return enter(entry.d_name);
   }
 
   int enter(const char* name) {
@@ -89,6 +89,8 @@ private:
     bool subvolume = is_subvolume(fd.get());
     if (subvolume && delete_subvolume(parent, name, fd.get())) return ++removed_, 0;
     if (subvolume) set_read_only(fd.get(), false); // or nothing in it can be removed one by one
+    // Subvolumes are emptied just below the top, so that the directories in them can always be moved up.
+    if (levels_.size() >= levels_max || (subvolume && levels_.size() > 1)) return hoist(parent, name);
     size_t base = levels_.empty() || subvolume ? levels_.size() : levels_.back().base;
     DIR* stream = fdopendir(fd.get());
     if (!stream) return errno;
@@ -99,6 +101,8 @@ private:
 
   // The top first; a plain directory of a nested subvolume can only go to the root of that.
   int hoist(int here, const char* name) {
+    // Also removes the placeholder that a btrfs snapshot has for a nested subvolume, which cannot be renamed.
+    if (unlinkat(here, name, AT_REMOVEDIR) == 0) return ++removed_, 0;
     auto unique = random_uuid();
     int error = 0;
     for (size_t to : {size_t{0}, size_t{0}, levels_.back().base}) {

@@ -52,7 +52,7 @@ outcome<void> copy_between(storage_driver& from, const volume_id& source, storag
   return to.fill_volume(target, [&](const std::string& directory) -> outcome<void> {
     auto tree = open_volume_tree(*root);
     if (!tree) return tl::unexpected{tree.error()};
-    return copy_tree(through(*tree) + "/.", directory);
+    return copy_tree(through(*tree) + "/.", directory, nested_subvolumes::keep);
   });
 }
 

@@ -1,12 +1,12 @@
 #include "backends/image/helper/tree_reader.hpp"
 
+#include "backends/storage/tree_walk.hpp"
+
 #include <cerrno>
 #include <climits>
 #include <cstring>
-#include <dirent.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
-#include <memory>
 #include <sys/syscall.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -61,6 +61,12 @@ entry_kind kind_of(const struct stat& facts) {
 
 bool may_be_linked(const struct stat& facts) { return facts.st_nlink > 1 && kind_of(facts) != entry_kind::skipped; }
 
+std::pair<time_t, long> change_time(int directory) {
+  struct stat facts {};
+  fstat(directory, &facts);
+  return {facts.st_ctim.tv_sec, facts.st_ctim.tv_nsec};
+}
+
 } // namespace
 
 outcome<void> tree_reader::run() {
@@ -69,8 +75,13 @@ outcome<void> tree_reader::run() {
     if (fstat(root_.get(), &top.facts) != 0) return stuck(prefix_);
     if (auto ok = to_.add(top, -1); !ok) return ok;
   }
-  for (auto name : parts)
-    if (auto ok = take({root_.get(), name, name}); !ok) return ok;
+  for (auto name : parts) {
+    if (struct stat facts; fstatat(root_.get(), name, &facts, AT_SYMLINK_NOFOLLOW) != 0 && errno == ENOENT) continue;
+    auto below = take({root_.get(), name, name});
+    if (!below) return tl::unexpected{below.error()};
+    if (!*below) continue;
+    if (auto ok = children(std::move(*below), name); !ok) return ok;
+  }
   return {};
 }
 
@@ -80,17 +91,21 @@ outcome<void> tree_reader::run_whole() {
   if (fstat(root_.get(), &top.facts) != 0) return stuck(prefix_);
   if (auto ok = read_xattrs(root_.get(), top); !ok) return ok;
   if (auto ok = to_.add(top, -1); !ok) return ok;
-  return children(root_, "");
+  auto listed = open_name(root_.get(), ".", O_DIRECTORY);
+  return listed ? children(std::move(listed), "") : stuck(prefix_);
 }
 
-outcome<void> tree_reader::take(const node& n) {
-  if (taken_.contains(in_archive(n.path))) return {};
+outcome<unique_fd> tree_reader::take(const node& n) {
+  if (taken_.contains(in_archive(n.path))) return unique_fd{};
   packed_entry entry{in_archive(n.path)};
-  if (fstatat(n.parent, n.name, &entry.facts, AT_SYMLINK_NOFOLLOW) != 0)
-    return errno == ENOENT ? outcome<void>{} : stuck(n.path);
+  if (fstatat(n.parent, n.name, &entry.facts, AT_SYMLINK_NOFOLLOW) != 0) return stuck(n.path);
+  if (S_ISDIR(entry.facts.st_mode)) return directory(n, std::move(entry));
+  return leaf(n, std::move(entry)).map([] { return unique_fd{}; });
+}
+
+outcome<void> tree_reader::leaf(const node& n, packed_entry entry) {
   auto& facts = entry.facts;
   if (S_ISSOCK(facts.st_mode)) return {};
-  if (S_ISDIR(facts.st_mode)) return directory(n, std::move(entry));
   if (may_be_linked(facts)) {
     auto [at, first] = linked_.try_emplace({facts.st_dev, facts.st_ino}, entry.path);
     if (!first) {
@@ -112,28 +127,37 @@ outcome<bool> tree_reader::admits(const node& n, const packed_entry& entry) {
   return where->has_value();
 }
 
-outcome<void> tree_reader::directory(const node& n, packed_entry entry) {
+outcome<unique_fd> tree_reader::directory(const node& n, packed_entry entry) {
   unique_fd fd{open_name(n.parent, n.name, O_DIRECTORY)};
-  if (!fd) return errno == EXDEV ? outcome<void>{} : stuck(n.path); // mounted on it: not of this volume
+  if (!fd) return errno == EXDEV ? outcome<unique_fd>{} : stuck(n.path); // mounted on it: not of this volume
   auto good = admits(n, entry);
   if (!good) return tl::unexpected{good.error()};
-  if (auto ok = read_xattrs(fd.get(), entry); !ok) return ok;
-  if (auto ok = to_.add(entry, -1); !ok) return ok;
-  return children(fd, n.path);
+  auto added = read_xattrs(fd.get(), entry).and_then([&] { return to_.add(entry, -1); });
+  if (!added) return tl::unexpected{added.error()};
+  return fd;
 }
 
-outcome<void> tree_reader::children(const unique_fd& of, const std::string& path) {
-  const auto above = path.empty() ? path : path + '/';
-  unique_fd listed{open_name(of.get(), ".", O_DIRECTORY)};
-  std::unique_ptr<DIR, int (*)(DIR*)> stream{listed ? fdopendir(listed.get()) : nullptr, closedir};
-  if (!stream) return stuck(path);
-  listed.release();
-  for (errno = 0; auto* entry = readdir(stream.get()); errno = 0) {
-    std::string_view name{entry->d_name};
-    if (name == "." || name == "..") continue;
-    if (auto ok = take({of.get(), entry->d_name, above + entry->d_name}); !ok) return ok;
-  }
-  return errno == 0 ? outcome<void>{} : stuck(path);
+outcome<void> tree_reader::children(unique_fd of, std::string path) {
+  std::vector entered_at{change_time(of.get())};
+  auto visit = [&](const tree_entry& entry) {
+    node n{entry.parent, entry.name, path.empty() ? entry.name : path + '/' + entry.name};
+    auto below = take(n);
+    if (below && *below) {
+      entered_at.push_back(change_time(below->get()));
+      path = n.path;
+    }
+    return below;
+  };
+  // An entry that was deleted before it was listed leaves no trace but the directory's change time.
+  auto leave = [&](const tree_entry&, int directory) -> outcome<void> {
+    if (change_time(directory) != entered_at.back())
+      return fail(fault::busy, "The directory \"" + path.substr(0, 200) + "\" changed while it was packed");
+    entered_at.pop_back();
+    auto slash = path.rfind('/');
+    path.resize(slash == path.npos ? 0 : slash);
+    return {};
+  };
+  return walk_tree(std::move(of), visit, leave);
 }
 
 outcome<void> tree_reader::file(const node& n, packed_entry entry) {

@@ -12,7 +12,8 @@ namespace troupe::unpack {
 
 /// Packs what a volume holds: metadata.yaml, templates/ and rootfs/. What the rules would not let be unpacked again is
 /// refused here already. Links are never followed, mounts never entered; sockets are left out, of extended attributes
-/// all but the container's own.
+/// all but the container's own. The tree must be a snapshot or a private copy: an entry that vanishes, or a directory
+/// that changes while it is read, is an error.
 class tree_reader {
 public:
   /// `prefix`: before each name, "" or "backup/container". `taken`: names that are in the archive already.
@@ -30,9 +31,11 @@ private:
     const char* name;
     std::string path; // in the tree: "rootfs/etc"
   };
-  outcome<void> take(const node& n);
-  outcome<void> directory(const node& n, packed_entry entry);
-  outcome<void> children(const unique_fd& of, const std::string& path);
+  /// Adds one entry to the archive. Returns a directory's descriptor if its contents are to follow.
+  outcome<unique_fd> take(const node& n);
+  outcome<unique_fd> directory(const node& n, packed_entry entry);
+  outcome<void> children(unique_fd of, std::string path);
+  outcome<void> leaf(const node& n, packed_entry entry);
   outcome<void> file(const node& n, packed_entry entry);
   outcome<void> symlink(const node& n, packed_entry entry);
   outcome<bool> admits(const node& n, const packed_entry& entry);

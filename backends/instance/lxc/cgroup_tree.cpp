@@ -2,16 +2,13 @@
 
 #include "backends/instance/lxc/cgroup_names.hpp"
 #include "backends/instance/lxc/proc_facts.hpp"
-#include "messages/unique_fd.hpp"
+#include "backends/storage/tree_walk.hpp"
 
 #include <algorithm>
 #include <cerrno>
 #include <cstdlib>
-#include <cstring>
-#include <dirent.h>
 #include <fcntl.h>
 #include <filesystem>
-#include <memory>
 #include <set>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -19,29 +16,40 @@
 namespace troupe::lxc {
 namespace {
 
-struct close_directory {
-  void operator()(DIR* d) const noexcept { ::closedir(d); }
-};
+// A guest can nest cgroups until their paths exceed PATH_MAX, so they are reached through descriptors.
+unique_fd open_cgroup(int parent, const char* name) {
+  return unique_fd{::openat(parent, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+}
+
+/// Calls `each(entry, descriptor)` for the cgroup and all below it, children first.
+template <class Each>
+void each_cgroup(const std::string& path, Each each) {
+  auto top = open_cgroup(AT_FDCWD, path.c_str());
+  if (!top) return;
+  auto open_child = [](const tree_entry& entry) -> outcome<unique_fd> {
+    return entry.type == DT_DIR ? open_cgroup(entry.parent, entry.name) : unique_fd{};
+  };
+  static_cast<void>(walk_tree(std::move(top), open_child, [&](const tree_entry& entry, int group) {
+    each(entry, group);
+    return outcome<void>{};
+  }));
+}
 
 /// Removes a group and all below it, as far as they are empty of processes.
 void prune(const std::string& path) {
   if (::rmdir(path.c_str()) == 0 || errno == ENOENT) return;
-  std::unique_ptr<DIR, close_directory> directory{::opendir(path.c_str())};
-  if (!directory) return;
-  while (auto* entry = ::readdir(directory.get()))
-    if (entry->d_type == DT_DIR && std::strcmp(entry->d_name, ".") != 0 && std::strcmp(entry->d_name, "..") != 0)
-      prune(path + "/" + entry->d_name);
+  each_cgroup(path, [](const tree_entry& entry, int) {
+    if (entry.parent >= 0) ::unlinkat(entry.parent, entry.name, AT_REMOVEDIR);
+  });
   ::rmdir(path.c_str());
 }
 
-void add_processes(const std::string& group, std::set<pid_t>& to) {
-  auto text = read_small(group + "/cgroup.procs");
-  for (size_t at = 0; at < text.size(); at = std::min(text.find('\n', at), text.size() - 1) + 1)
-    if (auto pid = static_cast<pid_t>(std::strtol(text.c_str() + at, nullptr, 10)); pid > 0) to.insert(pid);
-  std::unique_ptr<DIR, close_directory> directory{::opendir(group.c_str())};
-  while (auto* entry = directory ? ::readdir(directory.get()) : nullptr)
-    if (entry->d_type == DT_DIR && std::strcmp(entry->d_name, ".") != 0 && std::strcmp(entry->d_name, "..") != 0)
-      add_processes(group + "/" + entry->d_name, to);
+void add_processes(const std::string& path, std::set<pid_t>& to) {
+  each_cgroup(path, [&](const tree_entry&, int group) {
+    auto text = read_small("/proc/self/fd/" + std::to_string(group) + "/cgroup.procs");
+    for (size_t at = 0; at < text.size(); at = std::min(text.find('\n', at), text.size() - 1) + 1)
+      if (auto pid = static_cast<pid_t>(std::strtol(text.c_str() + at, nullptr, 10)); pid > 0) to.insert(pid);
+  });
 }
 
 bool has_controller(const cgroup_place& hierarchy, std::string_view controller) {

@@ -31,9 +31,15 @@ outcome<void> failed(btrfs_util_error code, int number, const std::string& what)
   return fail(fault::backend_failed, what + ": " + btrfs_util_strerror(code));
 }
 
+tl::unexpected<error> path_too_long() {
+  return fail(fault::too_large, "Cannot snapshot a nested btrfs subvolume whose path is longer than about " +
+                                    std::to_string(BTRFS_INO_LOOKUP_PATH_MAX) + " bytes");
+}
+
 // A snapshot holds an empty directory in the place of each nested subvolume. The paths were the guest's a moment ago.
 // Those that are to be read-only go into `sealed`.
 outcome<void> snapshot_nested(int source, int target, const std::string& path, std::vector<std::string>& sealed) {
+  if (path.size() >= BTRFS_INO_LOOKUP_PATH_MAX) return path_too_long();
   unique_fd from{open_below(source, path.c_str(), O_RDONLY)};
   auto slash = path.rfind('/');
   auto name = slash == path.npos ? path : path.substr(slash + 1);
@@ -57,11 +63,15 @@ outcome<void> seal(int target, const std::vector<std::string>& nested) {
 
 } // namespace
 
+bool is_on_btrfs(int file) noexcept {
+  struct statfs fs;
+  return fstatfs(file, &fs) == 0 && fs.f_type == BTRFS_SUPER_MAGIC;
+}
+
 bool is_subvolume(int directory) noexcept {
   struct stat found;
-  struct statfs fs;
   return fstat(directory, &found) == 0 && found.st_ino == BTRFS_FIRST_FREE_OBJECTID && S_ISDIR(found.st_mode) &&
-         fstatfs(directory, &fs) == 0 && fs.f_type == BTRFS_SUPER_MAGIC;
+         is_on_btrfs(directory);
 }
 
 bool is_read_only(int subvolume) noexcept {
@@ -80,6 +90,13 @@ outcome<void> make_subvolume(const std::string& path) {
   return code == BTRFS_UTIL_OK ? outcome<void>{} : failed(code, errno, "Cannot make the subvolume " + path);
 }
 
+outcome<void> make_subvolume(int parent, const char* name) {
+  errno = 0;
+  auto code = btrfs_util_create_subvolume_fd(parent, name, 0, nullptr, nullptr);
+  return code == BTRFS_UTIL_OK ? outcome<void>{}
+                               : failed(code, errno, std::string{"Cannot create the nested subvolume "} + name);
+}
+
 outcome<void> make_snapshot(int source, const std::string& target) {
   errno = 0;
   auto code = btrfs_util_create_snapshot_fd(source, target.c_str(), 0, nullptr, nullptr);
@@ -92,6 +109,7 @@ outcome<void> make_snapshot(int source, const std::string& target) {
     char* path = nullptr;
     code = btrfs_util_subvolume_iterator_next(all.get(), &path, nullptr);
     if (code == BTRFS_UTIL_ERROR_STOP_ITERATION) return seal(made.get(), sealed);
+    if (code == BTRFS_UTIL_ERROR_INO_LOOKUP_FAILED && errno == ENAMETOOLONG) return path_too_long();
     if (code != BTRFS_UTIL_OK) return failed(code, 0, "Cannot list the subvolumes nested in the source of " + target);
     std::unique_ptr<char, void (*)(void*)> owned{path, std::free};
     if (auto done = snapshot_nested(source, made.get(), path, sealed); !done) return done;
@@ -100,7 +118,7 @@ outcome<void> make_snapshot(int source, const std::string& target) {
 
 bool has_nested_subvolumes(int subvolume) noexcept {
   auto all = nested(subvolume, 0);
-  return all && btrfs_util_subvolume_iterator_next(all.get(), nullptr, nullptr) == BTRFS_UTIL_OK;
+  return !all || btrfs_util_subvolume_iterator_next(all.get(), nullptr, nullptr) != BTRFS_UTIL_ERROR_STOP_ITERATION;
 }
 
 bool delete_subvolume(int parent, const char* name, int subvolume) noexcept {

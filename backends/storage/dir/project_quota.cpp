@@ -1,16 +1,13 @@
 #include "backends/storage/dir/project_quota.hpp"
 
 #include "backends/storage/tree.hpp"
-#include "messages/unique_fd.hpp"
+#include "backends/storage/tree_walk.hpp"
 
 #include <cerrno>
-#include <dirent.h>
 #include <fcntl.h>
 #include <linux/dqblk_xfs.h>
 #include <linux/fs.h>
 #include <linux/quota.h>
-#include <memory>
-#include <string_view>
 #include <sys/ioctl.h>
 #include <sys/random.h>
 #include <sys/syscall.h>
@@ -19,7 +16,6 @@
 namespace troupe {
 namespace {
 
-constexpr unsigned depth_max = 256;
 constexpr uint64_t block = 1024; // of limits, whatever the file system's is
 
 long control(int directory, int command, uint32_t project, void* data) noexcept {
@@ -55,24 +51,17 @@ outcome<uint32_t> free_project(int directory) {
   return fail(fault::backend_failed, "No free project could be found for the volume");
 }
 
-outcome<void> bring_along(unique_fd directory, uint32_t project, unsigned depth) {
-  int here = directory.get();
-  std::unique_ptr<DIR, int (*)(DIR*)> stream{fdopendir(here), closedir};
-  if (!stream) return fail_errno(errno, "Cannot read a directory of the volume");
-  directory.release();
-  while (auto* entry = readdir(stream.get())) {
-    std::string_view name{entry->d_name};
-    if (name == "." || name == ".." || (entry->d_type != DT_DIR && entry->d_type != DT_REG)) continue;
-    bool file = entry->d_type == DT_REG;
-    unique_fd below{file ? openat(here, entry->d_name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
-                         : open_below(here, entry->d_name, O_RDONLY)};
-    if (!below) continue; // a mount, or gone
+outcome<void> bring_along(unique_fd directory, uint32_t project) {
+  return walk_tree(std::move(directory), [project](const tree_entry& entry) -> outcome<unique_fd> {
+    if (entry.type != DT_DIR && entry.type != DT_REG) return unique_fd{};
+    bool file = entry.type == DT_REG;
+    unique_fd below{file ? openat(entry.parent, entry.name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
+                         : open_below(entry.parent, entry.name, O_RDONLY)};
+    if (!below) return unique_fd{}; // a mount, or gone
     if (!join_project(below.get(), project, !file))
       return fail_errno(errno, "Cannot make a file part of the volume's project");
-    if (file || depth == depth_max) continue;
-    if (auto done = bring_along(std::move(below), project, depth + 1); !done) return done;
-  }
-  return {};
+    return file ? unique_fd{} : std::move(below);
+  });
 }
 
 } // namespace
@@ -88,7 +77,7 @@ outcome<void> make_project(int directory) {
   if (!project) return tl::unexpected{project.error()};
   unique_fd top{openat(directory, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
   if (!top) return fail_errno(errno, "Cannot read the directory of the volume");
-  if (auto done = bring_along(std::move(top), *project, 0); !done) return done;
+  if (auto done = bring_along(std::move(top), *project); !done) return done;
   // The top last: it tells that all the others are.
   return join_project(directory, *project) ? outcome<void>{}
                                            : fail_errno(errno, "Cannot make the volume a project of its own");
