@@ -9,6 +9,7 @@
 #include "backends/storage/root_disk.hpp"
 #include "backends/storage/tree.hpp"
 #include "backends/storage/volume_labels.hpp"
+#include "backends/storage/volume_tree.hpp"
 
 #include <cerrno>
 #include <fcntl.h>
@@ -83,7 +84,7 @@ outcome<void> dir_driver::bring_up() {
 // A trash entry: removed here and now, or with the trash if we die.
 void dir_driver::probe() {
   auto name = random_uuid();
-  auto works = shared_ ? std::optional{false} : can_overlay_idmapped(layout_.trash() + '/' + name);
+  auto works = can_overlay_idmapped(layout_.trash() + '/' + name);
   probed_ = works.has_value();
   overlays_ = works.value_or(false);
   auto trash = open_directory(layout_.trash());
@@ -209,6 +210,7 @@ outcome<void> dir_driver::fill_overlay(const std::string& directory, const std::
 }
 
 outcome<void> dir_driver::copy_volume(const volume_id& source, const volume_id& target) const {
+  auto in_use = source.kind == "containers" ? users_->use(source.name) : nullptr;
   auto lower = lower_of(source);
   if (!lower.empty() && !may_overlay(target))
     return fail(fault::unsupported, "A container on an overlay can only be copied to a container or a snapshot");
@@ -216,9 +218,10 @@ outcome<void> dir_driver::copy_volume(const volume_id& source, const volume_id& 
   if (!staged) return tl::unexpected{staged.error()};
   if (auto made = make_directory(staged->path, target); !made) return made;
   auto from = layout_.path(source);
-  auto done = lower.empty() ? copy_tree(from, staged->path) : fill_overlay(staged->path, lower).and_then([&] {
-    return copy_tree(from + "/upper", staged->path + "/upper");
-  });
+  auto done = lower.empty() ? copy_tree(from, staged->path, nested_subvolumes::keep)
+                            : fill_overlay(staged->path, lower).and_then([&] {
+                                return copy_tree(from + "/upper", staged->path + "/upper");
+                              });
   if (!done) return done;
   if (auto synced = sync_volume(staged->path, target); !synced) return synced;
   return publish(std::move(*staged), target);
@@ -236,7 +239,7 @@ outcome<void> dir_driver::clone_volume(const volume_id& source, const volume_id&
   if (!claim) return tl::unexpected{claim.error()};
   if (image && !is_sealed(source))
     return fail(fault::wrong_state, "The image volume " + layout_.path(source) + " is not complete");
-  if (!image || target.kind != "containers" || !has_overlays()) return copy_volume(source, target);
+  if (!image || target.kind != "containers" || shared_ || !has_overlays()) return copy_volume(source, target);
   auto staged = layout_.stage();
   if (!staged) return tl::unexpected{staged.error()};
   if (auto made = make_directory(staged->path, target); !made) return made;
@@ -295,6 +298,15 @@ outcome<void> dir_driver::empty_trash() {
 std::string dir_driver::maker_of(const volume_id& id) const { return layout_.maker_of(id); }
 
 outcome<root_mount> dir_driver::use(const volume_id& id) {
+  if (id.kind != "containers") return locate(id);
+  auto in_use = users_->try_use(id.name); // first, or the layers could go between the two calls
+  if (!in_use) return fail(fault::busy, "The root disk is being prepared for security.nesting; try again");
+  auto found = locate(id);
+  if (found && !found->lower.empty()) found->loan = std::move(in_use);
+  return found;
+}
+
+outcome<root_mount> dir_driver::locate(const volume_id& id) {
   auto found = lend_directory(layout_, id);
   volume_id lower{"images", lower_of(id)};
   if (!found || lower.name.empty()) return found;
@@ -306,6 +318,57 @@ outcome<root_mount> dir_driver::use(const volume_id& id) {
   found->work = found->folder + "/work";
   return found;
 }
+
+namespace {
+
+constexpr std::chrono::seconds other_users_timeout{30};
+constexpr const char* flat_copy = "flat"; // inside the volume, because a rename cannot change the quota project
+
+// `rootfs` is renamed last: its presence makes the volume a plain one.
+outcome<void> copy_layers_into_volume(const root_mount& root, int volume) {
+  auto merged = open_volume_tree(root);
+  if (!merged) return tl::unexpected{merged.error()};
+  if (auto removed = remove_tree(volume, flat_copy); !removed) return removed;
+  auto source = "/proc/self/fd/" + std::to_string(merged->get()) + "/.";
+  if (auto copied = copy_tree(source, root.folder + '/' + flat_copy); !copied) return copied;
+  auto publish = [&](const std::string& name) -> outcome<void> {
+    if (auto removed = remove_tree(volume, name); !removed) return removed; // from an interrupted attempt
+    if (renameat(volume, (flat_copy + ('/' + name)).c_str(), volume, name.c_str()) == 0) return {};
+    return errno == ENOENT && name != "rootfs" ? outcome<void>{} : fail_errno(errno, "Cannot move " + name);
+  };
+  for (const char* name : {"metadata.yaml", "templates"})
+    if (auto moved = publish(name); !moved) return moved;
+  if (syncfs(volume) != 0) return fail_errno(errno, "Cannot write the volume " + root.folder + " to the disk");
+  return publish("rootfs");
+}
+
+outcome<void> remove_layers(const root_mount& root, int volume) {
+  if (auto synced = sync_folder(volume, root.folder); !synced) return synced; // `rootfs` must outlast a power cut
+  for (const char* name : {flat_copy, "upper", "work", "merged", "lower"})
+    if (auto removed = remove_tree(volume, name); !removed) return removed;
+  return {};
+}
+
+} // namespace
+
+outcome<root_mount> dir_driver::flatten(const volume_id& id) {
+  auto root = locate(id);
+  if (!root) return root;
+  auto volume = open_directory(root->folder);
+  if (!volume) return tl::unexpected{volume.error()};
+  // A plain volume still has this link if a crash interrupted `remove_layers`.
+  if (faccessat(volume->get(), "lower", F_OK, AT_SYMLINK_NOFOLLOW) != 0) return root;
+  auto locked = users_->lock_as_only_user(id.name, other_users_timeout);
+  if (!locked) return fail(fault::busy, "A copy or a file transfer is using the volume; try again");
+  if (auto copied = root->lower.empty() ? outcome<void>{} : copy_layers_into_volume(*root, volume->get()); !copied) {
+    static_cast<void>(remove_tree(volume->get(), flat_copy));
+    return tl::unexpected{copied.error()};
+  }
+  return remove_layers(*root, volume->get()).and_then([&] { return locate(id); });
+}
+
+// A container's own overlay has idmapped layers too, so the same probe answers this.
+bool dir_driver::supports_nested_overlays() { return has_overlays(); }
 
 outcome<void> dir_driver::limit_volume(const volume_id& id, uint64_t bytes) {
   if (auto good = layout_.check(id); !good) return good;

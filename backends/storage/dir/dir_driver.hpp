@@ -1,6 +1,8 @@
 #pragma once
 
+#include "backends/storage/dir/overlay_users.hpp"
 #include "backends/storage/dir/shared_folder.hpp"
+#include "backends/storage/overlay_volumes.hpp"
 #include "backends/storage/pool_layout.hpp"
 #include "backends/storage/storage_driver.hpp"
 
@@ -16,7 +18,7 @@ inline std::string dir_version() { return "1"; }
 /// containers/NAME/{upper,work,merged} and `lower`, a link whose text names the image. Where overlays of idmapped
 /// layers do not work it is a copy. Where the file system has project quotas every volume is a project, and can have a
 /// limit. A pool in a shared folder has copies only, so that each volume is whole by itself.
-class dir_driver final : public storage_driver {
+class dir_driver final : public storage_driver, public overlay_volumes {
 public:
   dir_driver(pool_place place, config_map config);
   storage_traits traits() const noexcept override { return dir_traits; }
@@ -45,6 +47,8 @@ public:
   const shared_volumes* shared() const override { return shared_ ? &*shared_ : nullptr; }
   volume_labels labels() const override;
   outcome<config_map> judge_change(const config_map& now, config_map wanted) const override;
+  outcome<root_mount> flatten(const volume_id& id) override;
+  bool supports_nested_overlays() override;
 
 private:
   config_map take_config(config_map config);
@@ -57,12 +61,14 @@ private:
   outcome<void> fill_overlay(const std::string& directory, const std::string& image) const;
   outcome<void> publish(staged_volume staged, const volume_id& id) const;
   outcome<void> copy_volume(const volume_id& source, const volume_id& target) const;
+  outcome<root_mount> locate(const volume_id& id);
   outcome<void> destroy_image(const volume_id& id) const;
 
   const pool_place place_;
   config_map config_;
   std::optional<shared_folder> shared_;
   const pool_layout layout_;
+  const std::shared_ptr<overlay_users> users_ = std::make_shared<overlay_users>();
   std::atomic<bool> overlays_{false}, quotas_{false};
   std::atomic<bool> probed_{true}; // false: the disk was too full to find out whether there are overlays
   std::mutex pool_;                // create, open, close, destroy
