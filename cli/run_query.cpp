@@ -1,6 +1,7 @@
 #include "cli/chosen_server.hpp"
 #include "cli/runs.hpp"
 #include "cli/server.hpp"
+#include "messages/json_read.hpp"
 
 #include <cctype>
 #include <iostream>
@@ -28,7 +29,7 @@ outcome<void> run_query(const invocation& call) {
   auto& daemon = there->at;
   auto reply = daemon.http().send(request);
   if (!reply) return tl::unexpected{reply.error()};
-  auto envelope = json::parse(reply->body, nullptr, false);
+  auto envelope = parse_json_text(reply->body).value_or(json{});
   bool enveloped = envelope.is_object() && envelope.contains("type") && envelope.contains("metadata");
   if (!enveloped || call.flag("--raw")) {
     std::cout << reply->body;

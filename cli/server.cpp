@@ -1,5 +1,7 @@
 #include "cli/server.hpp"
 
+#include "messages/json_read.hpp"
+
 #include <nlohmann/json.hpp>
 
 namespace troupe {
@@ -17,7 +19,7 @@ std::string text_of(const json& object, const char* key) {
 
 /// The envelope of a reply; an error envelope, and what is none, as an error.
 outcome<json> open_envelope(const http_call& call, const http_reply& reply) {
-  auto envelope = json::parse(reply.body, nullptr, false);
+  auto envelope = parse_json_text(reply.body).value_or(json{});
   if (!envelope.is_object() || !envelope.contains("type"))
     return fail(fault_of_status(reply.status), call.method + " " + call.target + " was answered with status " +
                                                    std::to_string(reply.status) + " and no JSON envelope");
@@ -52,7 +54,7 @@ error server::explain(error refused) const {
   auto& where = http_.where();
   if (refused.code != fault::forbidden || !where.socket.empty()) return refused;
   auto about = http_.send({.target = "/1.0"});
-  auto envelope = about ? json::parse(about->body, nullptr, false) : json{};
+  auto envelope = about ? parse_json_text(about->body).value_or(json{}) : json{};
   if (!envelope.is_object() || envelope.value("/metadata/auth"_json_pointer, "") != "untrusted") return refused;
   auto name = where.remote.empty() ? "NAME" : where.remote;
   refused.message = "We are not trusted by the remote \"" + name + "\" at " + where.text() +

@@ -4,6 +4,7 @@
 #include "cli/interrupt.hpp"
 #include "cli/operation_text.hpp"
 #include "cli/progress.hpp"
+#include "messages/json_read.hpp"
 
 #include <unistd.h>
 
@@ -74,7 +75,7 @@ outcome<void> task::watch() {
   };
   return read_messages(here.http(), "/1.0/events?type=operation&project=" + url_encode(on_.project), look,
                        [&](const std::string& text) {
-                         auto event = json::parse(text, nullptr, false);
+                         auto event = parse_json_text(text).value_or(json{});
                          return event.is_discarded() || event.value("/metadata/id"_json_pointer, "") != id || look();
                        });
 }
@@ -87,7 +88,7 @@ tl::unexpected<error> task::give_up() {
   if (!looked)
     return fail(fault::cancelled, "Interrupted. Whether it goes on at the server is not known (" +
                                       looked.error().message + "): " + follow);
-  auto envelope = json::parse(looked->body, nullptr, false);
+  auto envelope = parse_json_text(looked->body).value_or(json{});
   auto before = envelope.is_object() && envelope["metadata"].is_object() ? envelope["metadata"] : json::object();
   if (looked->status == 404 || has_ended(before))
     return fail(fault::cancelled, "Interrupted, but it had ended already");

@@ -105,7 +105,7 @@ outcome<void> read_field(const json& from, DynamicStruct::Builder into, const fi
   if (plan.time) {
     if (!from.is_string()) return wrong(path, "a time");
     auto when = from_rfc3339(from.get_ref<const std::string&>());
-    if (!when) return wrong(path, "a time like 2026-01-31T12:00:00Z");
+    if (!when) return wrong(path, "a time like 2026-01-31T12:00:00Z, in the years 1678 to 9999");
     into.set(plan.field, *when);
     return {};
   }
@@ -163,6 +163,26 @@ outcome<void> read_struct(const json& from, DynamicStruct::Builder into, const s
   return {};
 }
 
+// The library parses without recursion, but it copies, compares and prints values recursively.
+constexpr int json_nesting_max = 200;
+
+bool is_nested_too_deep(std::string_view text) {
+  int depth = 0;
+  bool in_string = false;
+  for (size_t at = 0; at < text.size(); ++at) {
+    char c = text[at];
+    if (c == '"')
+      in_string = !in_string;
+    else if (in_string)
+      at += c == '\\' ? 1 : 0;
+    else if (c == ']' || c == '}')
+      --depth;
+    else if ((c == '[' || c == '{') && ++depth > json_nesting_max)
+      return true;
+  }
+  return false;
+}
+
 } // namespace
 
 void pass_over_unknown_fields(void (*told)(const std::string& path)) { passed_over = told; }
@@ -170,10 +190,14 @@ void pass_over_unknown_fields(void (*told)(const std::string& path)) { passed_ov
 outcome<void> read_json(const json& from, DynamicStruct::Builder into) { return read_struct(from, into, ""); }
 
 outcome<json> parse_json_text(std::string_view text) {
+  if (is_nested_too_deep(text))
+    return fail(fault::invalid, "The JSON is nested deeper than " + std::to_string(json_nesting_max) + " levels");
   try {
     return json::parse(text);
   } catch (const json::parse_error& bad) {
     return fail(fault::invalid, "The request body is not valid JSON (byte " + std::to_string(bad.byte) + ")");
+  } catch (const json::out_of_range&) {
+    return fail(fault::invalid, "The JSON has a number that is out of range");
   }
 }
 

@@ -1,5 +1,7 @@
 #include "cli/files/place.hpp"
 
+#include "messages/json_read.hpp"
+
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
@@ -74,7 +76,7 @@ outcome<small_file> fetch_small(const place& at, const std::string& path) {
   if (!got) return tl::unexpected{got.error()};
   out.facts = *got;
   if (out.facts.type != "directory") return out;
-  auto envelope = json::parse(out.content, nullptr, false);
+  auto envelope = parse_json_text(out.content).value_or(json{});
   auto names = envelope.is_object() ? envelope.value("metadata", json::array()) : json::array();
   for (auto& name : names) { // nothing that leads elsewhere
     auto text = name.is_string() ? name.get<std::string>() : "";

@@ -3,6 +3,7 @@
 #include "cli/editor.hpp"
 #include "cli/list/text.hpp"
 #include "cli/output.hpp"
+#include "messages/json_read.hpp"
 
 #include <algorithm>
 #include <iostream>
@@ -37,7 +38,7 @@ outcome<version> read_version(const thing& one) {
   http_call call{.target = one.url()};
   auto reply = one.on.at.http().send(call);
   if (!reply) return tl::unexpected{reply.error()};
-  auto envelope = json::parse(reply->body, nullptr, false);
+  auto envelope = parse_json_text(reply->body).value_or(json{});
   if (reply->status != 200 || !envelope.is_object() || !envelope.contains("metadata")) {
     auto again = one.on.at.request(call); // which knows what to say of it
     if (!again) return tl::unexpected{with_name(one, again.error())};

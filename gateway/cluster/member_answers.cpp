@@ -6,6 +6,7 @@
 #include "gateway/http/http_parser.hpp"
 #include "gateway/http/http_spool.hpp"
 #include "gateway/http/stream_relay.hpp"
+#include "messages/json_read.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -47,7 +48,7 @@ private:
   void on_failed(const error& why) override { then_(tl::unexpected{why}); }
 
   outcome<std::string> read() const {
-    auto json = nlohmann::json::parse(body_, nullptr, false);
+    auto json = parse_json_text(body_).value_or(nlohmann::json{});
     if (!json.is_object() || !json["error"].is_string())
       return fail(fault::backend_failed, "The answer of the other server does not parse");
     if (head_.status >= 400) return fail(fault_of_status(head_.status), json["error"].get<std::string>());

@@ -7,6 +7,7 @@
 #include "actors/records/project_homes.hpp"
 #include "gateway/trust/door.hpp"
 #include "gateway/views/image_export.hpp"
+#include "messages/json_read.hpp"
 
 #include <algorithm>
 #include <fcntl.h>
@@ -52,7 +53,7 @@ void get_self(const request_ptr& from) {
 }
 
 void patch_self(const request_ptr& from) {
-  auto body = json::parse(from->http.body, nullptr, false);
+  auto body = parse_json_text(from->http.body).value_or(json{});
   auto state = body.is_object() ? body.value("state", json{}) : json{};
   if (state != "Ready" && state != "Started") return refuse(from, 400, "Invalid state");
   ask_through<void>(

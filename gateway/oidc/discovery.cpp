@@ -1,5 +1,6 @@
 #include "gateway/oidc/discovery.hpp"
 
+#include "messages/json_read.hpp"
 #include "messages/percent.hpp"
 
 #include <algorithm>
@@ -35,7 +36,7 @@ outcome<json> fetch_object(const web_call& call, const cancel_token& stop) {
   if (answer->status != 200)
     return fail(refused ? fault::forbidden : fault::backend_failed,
                 call.url + " answered with status " + std::to_string(answer->status));
-  auto out = json::parse(answer->body, nullptr, false);
+  auto out = parse_json_text(answer->body).value_or(json{});
   if (!out.is_object()) return fail(fault::backend_failed, call.url + " did not answer with a JSON object");
   return out;
 }

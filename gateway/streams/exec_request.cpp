@@ -3,6 +3,7 @@
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/instance_lifecycle.hpp"
 #include "gateway/views/visible_operation.hpp"
+#include "messages/json_read.hpp"
 
 #include <algorithm>
 #include <fcntl.h>
@@ -153,7 +154,7 @@ void outlive(exec_plan& plan, const exec_facts& what, const std::array<int, 3>& 
 }
 
 std::optional<std::pair<uint16_t, uint16_t>> window_size_in(std::string_view control) {
-  auto json = nlohmann::json::parse(control, nullptr, false);
+  auto json = parse_json_text(control).value_or(nlohmann::json{});
   if (!json.is_object() || json.value("command", nlohmann::json{}) != "window-resize") return std::nullopt;
   auto args = json.find("args");
   if (args == json.end() || !args->is_object()) return std::nullopt;
