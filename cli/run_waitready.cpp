@@ -1,5 +1,6 @@
 #include "cli/runs.hpp"
 #include "cli/server.hpp"
+#include "messages/far_time.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -53,7 +54,8 @@ outcome<void> run_waitready(const invocation& call) {
   auto start = steady_clock::now();
   auto left = [&]() -> milliseconds {
     if (*seconds_max < 0) return milliseconds::max();
-    return std::max(milliseconds{0}, duration_cast<milliseconds>(start + seconds{*seconds_max} - steady_clock::now()));
+    return std::max(milliseconds{0},
+                    duration_cast<milliseconds>(start + bounded_wait(*seconds_max) - steady_clock::now()));
   };
   server daemon{call.dir};
   arrival change{call.dir};

@@ -1,5 +1,7 @@
 #include "messages/time.hpp"
 
+#include "messages/far_time.hpp"
+
 #include <array>
 #include <charconv>
 #include <chrono>
@@ -60,11 +62,17 @@ minutes read_offset(reader& in) {
   return west ? -offset : offset;
 }
 
+/// The nanoseconds after `seconds_of_time`.
+int64_t fraction_of_time(int64_t time) {
+  if (time < far_start_seconds * second_ns) return (time % second_ns + second_ns) % second_ns;
+  return std::min<int64_t>(time - time_of_seconds(seconds_of_time(time)), 999) * 1'000'000;
+}
+
 } // namespace
 
 std::string to_rfc3339(int64_t ns) {
   if (ns == 0) return std::string{never};
-  sys_time<nanoseconds> at{nanoseconds{ns}};
+  sys_seconds at{seconds{seconds_of_time(ns)}};
   auto day = floor<days>(at);
   year_month_day date{day};
   hh_mm_ss clock{at - day};
@@ -73,7 +81,7 @@ std::string to_rfc3339(int64_t ns) {
                              unsigned(date.month()), unsigned(date.day()), int(clock.hours().count()),
                              int(clock.minutes().count()), int(clock.seconds().count()));
   std::string made{text.data(), static_cast<size_t>(length)};
-  if (auto fraction = clock.subseconds().count()) {
+  if (auto fraction = fraction_of_time(ns)) {
     length = std::snprintf(text.data(), text.size(), ".%09d", int(fraction));
     made.append(text.data(), static_cast<size_t>(length));
     made.erase(made.find_last_not_of('0') + 1);
@@ -83,24 +91,26 @@ std::string to_rfc3339(int64_t ns) {
 
 outcome<int64_t> from_rfc3339(std::string_view text) {
   if (text == never) return 0;
-  auto refuse = [] { return fail(fault::invalid, "A time must look like 2006-01-02T15:04:05Z"); };
+  auto refuse = [] {
+    return fail(fault::invalid, "A time must look like 2006-01-02T15:04:05Z, in the years 1678 to 9999");
+  };
   reader in{text};
-  auto y = year{in.number(4, 1678, 2261)};
+  auto y = year{in.number(4, 1678, 9999)};
   in.need('-');
   auto m = month{static_cast<unsigned>(in.number(2, 1, 12))};
   in.need('-');
   auto d = day{static_cast<unsigned>(in.number(2, 1, 31))};
   in.need('T');
-  nanoseconds clock = hours{in.number(2, 0, 23)};
+  seconds clock = hours{in.number(2, 0, 23)};
   in.need(':');
   clock += minutes{in.number(2, 0, 59)};
   in.need(':');
   clock += seconds{in.number(2, 0, 59)};
-  clock += read_fraction(in);
+  auto fraction = read_fraction(in);
   auto offset = read_offset(in);
   year_month_day date{y, m, d};
   if (!in.ok || !in.rest.empty() || !date.ok()) return refuse();
-  return (sys_time<nanoseconds>{sys_days{date}} + clock - offset).time_since_epoch().count();
+  return time_of_seconds((sys_days{date} + clock - offset).time_since_epoch().count(), fraction.count());
 }
 
 } // namespace troupe

@@ -7,6 +7,7 @@
 #include "actors/messaging/commit.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/security_event.hpp"
+#include "messages/far_time.hpp"
 #include "messages/json.hpp"
 #include "messages/time.hpp"
 #include "runtime/uuid.hpp"
@@ -84,7 +85,7 @@ std::string token_metadata(const issue_token& request, int64_t expires_at) {
                              {"fingerprint", request.server_fingerprint},
                              {"addresses", request.addresses},
                              {"request", nlohmann::json::parse(to_json(asked_for(request.request)))}};
-  if (expires_at) json["expiresAt"] = to_rfc3339(expires_at * second_ns);
+  if (expires_at) json["expiresAt"] = to_rfc3339(time_of_seconds(expires_at));
   return json.dump();
 }
 
@@ -126,7 +127,7 @@ answers<issued_token> issue(const trust_ptr& me, const issue_token& request) {
     if (!record) return promise.deliver(record.error());
     auto id = id_of(*record);
     me->tokens.insert_or_assign(hash_of(secret), token{id, asked_for(request.request)});
-    if (expires) send_later(me->self, std::chrono::nanoseconds{expires * second_ns - now_ns()}, token_expired{id});
+    if (expires) send_later(me->self, std::chrono::nanoseconds{time_of_seconds(expires) - now_ns()}, token_expired{id});
     promise.deliver(issued_token{*record, secret});
   };
   ask<operation_record>(me->self, me->with.find(role::operations), token_operation(me, request, *expires_at), begun);

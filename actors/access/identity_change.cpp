@@ -1,6 +1,7 @@
 #include "actors/access/access_change.hpp"
 
 #include "actors/records/names.hpp"
+#include "messages/far_time.hpp"
 #include "runtime/certificate.hpp"
 
 #include <algorithm>
@@ -181,7 +182,7 @@ bool is_token_of_identity(const snapshot& records, const std::string& secret) {
 outcome<plan_ptr> plan_join(const snapshot& records, const join_by_token& request) {
   auto pending = pending_with(records, request.secret);
   auto expires = pending ? pending->read([](auto i) { return i.getTokenExpiresAt(); }) : 0;
-  if (!pending || (expires > 0 && expires * 1'000'000'000 < now_ns())) return fail(fault::forbidden, "not authorized");
+  if (!pending || (expires > 0 && time_of_seconds(expires) < now_ns())) return fail(fault::forbidden, "not authorized");
   auto shown = new_certificate(records, request.certificate);
   if (!shown) return tl::unexpected{shown.error()};
   auto was = key_of(*pending);

@@ -6,6 +6,7 @@
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
+#include "messages/far_time.hpp"
 #include "runtime/certificate.hpp"
 
 #include <nlohmann/json.hpp>
@@ -73,7 +74,7 @@ outcome<void> add_member_config(batch& into, const snapshot& records, member_id 
 
 int64_t token_expiry(const snapshot& records) {
   auto now = now_seconds(), end = later_by(now, server_text(records, "cluster.join_token_expiry")).value_or(now);
-  return end == now || end > INT64_MAX / second_ns ? 0 : end * second_ns;
+  return end == now ? 0 : time_of_seconds(end);
 }
 
 begin_live join_token_operation(const snapshot& records, const invite_member& request, int64_t expires_at) {

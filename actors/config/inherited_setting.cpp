@@ -15,7 +15,8 @@ std::string inherited_setting(const snapshot& records, std::string_view project,
 
 int64_t inherited_number(const snapshot& records, std::string_view project, std::string_view key) {
   auto value = inherited_setting(records, project, key);
-  return std::strtoll(value.c_str(), nullptr, 10); // both were checked when they were set
+  // Validated when it was set. These are hours or days, and a million hours still fit into nanoseconds.
+  return std::min(std::strtoll(value.c_str(), nullptr, 10), 1'000'000LL);
 }
 
 } // namespace troupe

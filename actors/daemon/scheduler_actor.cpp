@@ -11,6 +11,7 @@
 #include "actors/records/location.hpp"
 #include "actors/storage/volume_backup.hpp"
 #include "actors/storage/volume_snapshots.hpp"
+#include "messages/far_time.hpp"
 #include "messages/time.hpp"
 
 #include <algorithm>
@@ -74,7 +75,7 @@ std::vector<int64_t> ends_of(const snapshot& records, const volume_place& of) {
 std::optional<int64_t> earliest(std::optional<int64_t> first, const std::vector<int64_t>& ends) {
   for (auto expires : ends) {
     if (expires <= 0) continue;
-    auto when = (expires + second_ns - 1) / second_ns;
+    auto when = seconds_of_time(expires - 1) + 1; // rounded up
     if (!first || when < *first) first = when;
   }
   return first;

@@ -9,6 +9,7 @@
 #include "actors/records/names.hpp"
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/pools.hpp"
+#include "messages/far_time.hpp"
 #include "messages/time.hpp"
 #include "runtime/uuid.hpp"
 
@@ -64,7 +65,7 @@ outcome<int64_t> expiry_of(int64_t given, const config_map& config) {
   auto span = get(config, "snapshots.expiry");
   if (span.empty()) return 0;
   auto when = later_by(now_seconds(), span);
-  return when ? outcome<int64_t>{*when * second_ns} : tl::unexpected{when.error()};
+  return when ? outcome<int64_t>{time_of_seconds(*when)} : tl::unexpected{when.error()};
 }
 
 // Its processes would keep what the volume was, and find its files gone.

@@ -3,6 +3,7 @@
 #include "cli/event_stream.hpp"
 #include "cli/interrupt.hpp"
 #include "cli/task.hpp"
+#include "messages/far_time.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -62,7 +63,7 @@ outcome<void> wait_for_state(const remote& on, const interrupt& stop, const std:
     return source != path || look();
   };
   auto heard = read_messages(here.at.http(), "/1.0/events?type=lifecycle&project=" + url_encode(on.project), look, take,
-                             timeout_s < 0 ? -1 : timeout_s * 1000);
+                             timeout_s < 0 ? -1 : bounded_wait(timeout_s).count() * 1000);
   if (!there) return tl::unexpected{about(instance, there.error())};
   if (*there) return {};
   if (heard) return fail(fault::internal, "The events ended");

@@ -3,6 +3,7 @@
 #include "gateway/bus/methods.hpp"
 
 #include "actors/records/records.hpp"
+#include "messages/far_time.hpp"
 
 #include <algorithm>
 #include <capnp/membrane.h>
@@ -138,8 +139,9 @@ kj::Promise<void> restrict_handle(const call_ptr& c) {
   auto params = c->params<bus::Rules>();
   int64_t delay = -1;
   if (params.getExpiresAt() != 0) {
-    delay = params.getExpiresAt() - now_ns();
-    if (delay <= 0) refuse(fault::invalid, "The expiry is in the past");
+    auto now = now_ns();
+    if (params.getExpiresAt() <= now) refuse(fault::invalid, "The expiry is in the past");
+    delay = std::min(params.getExpiresAt() - now, longest_wait.count() * second_ns);
   }
   auto policy = kj::refcounted<fence>(rules_from(params), c->at.of->io.provider->getTimer(), delay);
   auto results = c->context.getResults();

@@ -2,6 +2,7 @@
 
 #include "actors/config/server_keys.hpp"
 #include "gateway/trust/tls_listeners.hpp"
+#include "messages/far_time.hpp"
 #include "messages/time.hpp"
 #include "runtime/certificate.hpp"
 #include "runtime/uuid.hpp"
@@ -89,7 +90,7 @@ outcome<pending_identity> make_pending_identity(const snapshot& records, tls_lis
                        {"fingerprint", (*own)->own().fingerprint},
                        {"addresses", reachable_at(listeners.present().https)},
                        {"secret", secret},
-                       {"expires_at", *ends ? to_rfc3339(*ends * 1'000'000'000) : "0001-01-01T00:00:00Z"},
+                       {"expires_at", *ends ? to_rfc3339(time_of_seconds(*ends)) : "0001-01-01T00:00:00Z"},
                        {"type", tls_type}};
   return pending_identity{std::move(record), std::move(id), std::move(token)};
 }

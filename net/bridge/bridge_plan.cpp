@@ -79,13 +79,22 @@ std::string planned_ranges(std::string_view value, int family) {
   return out;
 }
 
+// dnsmasq multiplies in 32 bits, where a very long lease wraps around to an arbitrary one.
+std::string planned_expiry(std::string_view value) {
+  constexpr std::pair<char, int64_t> units[] = {{'m', 60}, {'h', 3600}, {'d', 86'400}, {'w', 604'800}};
+  std::string text{value};
+  for (auto [letter, seconds] : units)
+    if (text.ends_with(letter) && std::strtoll(text.c_str(), nullptr, 10) > INT32_MAX / seconds) return "infinite";
+  return text;
+}
+
 void plan_v4(bridge_plan& plan, const config_map& config) {
   plan.ipv4_nat = bridge_flag(config, "ipv4.nat");
   plan.ipv4_dhcp = bridge_flag(config, "ipv4.dhcp");
   plan.ipv4_routing = bridge_flag(config, "ipv4.routing");
   plan.ipv4_firewall = bridge_flag(config, "ipv4.firewall");
   plan.ipv4_ranges = planned_ranges(bridge_value(config, "ipv4.dhcp.ranges"), AF_INET);
-  plan.ipv4_expiry = bridge_value(config, "ipv4.dhcp.expiry");
+  plan.ipv4_expiry = planned_expiry(bridge_value(config, "ipv4.dhcp.expiry"));
   plan.ipv4_gateway = bridge_value(config, "ipv4.dhcp.gateway");
 }
 
@@ -96,7 +105,7 @@ void plan_v6(bridge_plan& plan, const config_map& config) {
   plan.ipv6_routing = bridge_flag(config, "ipv6.routing");
   plan.ipv6_firewall = bridge_flag(config, "ipv6.firewall");
   plan.ipv6_ranges = planned_ranges(bridge_value(config, "ipv6.dhcp.ranges"), AF_INET6);
-  plan.ipv6_expiry = bridge_value(config, "ipv6.dhcp.expiry");
+  plan.ipv6_expiry = planned_expiry(bridge_value(config, "ipv6.dhcp.expiry"));
 }
 
 void plan_rest(bridge_plan& plan, const config_map& config) {

@@ -1,4 +1,4 @@
-#include "messages/time.hpp"
+#include "messages/far_time.hpp"
 #include "tests/support/catch.hpp"
 
 #include <random>
@@ -33,6 +33,30 @@ TEST_CASE("every time survives being shown and read") {
   }
 }
 
+TEST_CASE("far dates keep their order and are shown as given") {
+  int64_t before = 0;
+  for (auto text : {"2261-12-31T23:59:59.999999999Z", "2262-01-01T23:59:59.999999999Z", "2262-01-02T00:00:00Z",
+                    "2262-01-02T00:00:00.001Z", "2262-04-12T00:00:00Z", "3000-02-28T12:34:56.5Z",
+                    "9999-12-31T23:59:59Z", "9999-12-31T23:59:59.999Z"}) {
+    auto time = from_rfc3339(text).value();
+    CHECK(time > before);
+    CHECK(to_rfc3339(time) == text);
+    before = time;
+  }
+  CHECK(from_rfc3339("2261-12-31T23:59:59-23:59") == 9'214'732'739'000'000'000); // as earlier releases stored it
+  CHECK(to_rfc3339(from_rfc3339("9999-12-31T23:59:59-05:00").value()) == "9999-12-31T23:59:59Z");
+  CHECK(to_rfc3339(INT64_MAX) == "9999-12-31T23:59:59.999Z");
+  CHECK(to_rfc3339(INT64_MIN) == "1677-09-21T00:12:43.145224192Z");
+}
+
+TEST_CASE("seconds convert to stored times without overflow") {
+  using troupe::time_of_seconds;
+  CHECK(to_rfc3339(time_of_seconds(32'503'680'000)) == "3000-01-01T00:00:00Z");
+  CHECK(troupe::seconds_of_time(time_of_seconds(32'503'680'000)) == 32'503'680'000);
+  CHECK(to_rfc3339(time_of_seconds(INT64_MAX)) == "9999-12-31T23:59:59Z");
+  CHECK(std::chrono::nanoseconds{troupe::bounded_wait(INT64_MAX)} == std::chrono::years{100});
+}
+
 TEST_CASE("what is not a time is refused") {
   for (auto text : {"",
                     "now",
@@ -56,8 +80,7 @@ TEST_CASE("what is not a time is refused") {
                     "0000-01-01T00:00:00Z",
                     "0001-01-01T00:00:01Z",
                     "1677-01-01T00:00:00Z",
-                    "2262-12-31T00:00:00Z",
-                    "9999-12-31T23:59:59Z"}) {
+                    "10000-01-01T00:00:00Z"}) {
     INFO(text);
     auto got = from_rfc3339(text);
     REQUIRE_FALSE(got);
