@@ -1,0 +1,56 @@
+#include "backends/image/bounded_yaml.hpp"
+#include "backends/image/qcow2_header.hpp"
+#include "backends/image/remote/image_catalog.hpp"
+#include "backends/image/remote/simplestreams.hpp"
+#include "backends/image/template_engine.hpp"
+#include "tests/fuzz/target.hpp"
+
+#include <nlohmann/json.hpp>
+
+namespace troupe::fuzz {
+namespace {
+
+bool simplestreams(std::string_view input) {
+  auto lists = product_lists(input);
+  bool found = lists && !lists->empty();
+  for (const wanted_image& wanted : {wanted_image{"debian/12", "", "x86_64"}, wanted_image{"aa", "", "x86_64"},
+                                     wanted_image{"12/amd64", "virtual-machine", "aarch64", "debian/"}}) {
+    auto image = find_product(input, wanted);
+    found = found || (image && *image);
+  }
+  auto listed = list_products(input, {"", "", "x86_64"});
+  return found || (listed && !listed->empty());
+}
+
+bool image_template(std::string_view input) {
+  static const template_context context{.trigger = "create",
+                                        .path = "/etc/hostname",
+                                        .instance = {{"name", "c1"}, {"type", "container"}},
+                                        .config = {{"user.a", "one\n"}, {"user.b", ""}},
+                                        .devices = {{"eth0", {{"type", "nic"}, {"name", "eth0"}}}},
+                                        .properties = {{"default", "x"}}};
+  auto rendered = render_template(input, context);
+  require(!rendered || rendered->size() <= 1 << 20, "the output stays within the limit");
+  return rendered.has_value();
+}
+
+bool qcow2(std::string_view input) {
+  constexpr uint64_t file_size = 1 << 20, size_max = uint64_t{128} << 30;
+  auto disk = judge_disk(input.substr(0, qcow2_head_size), file_size, size_max);
+  require(!disk || (disk->size > 0 && disk->size <= size_max), "the disk's size stays within the limit");
+  if (!disk || !disk->qcow2) return false;
+  require(input.substr(8, 8) == std::string(8, '\0'), "an accepted disk has no backing file");
+  return true;
+}
+
+bool yaml(std::string_view input) {
+  auto document = json_of_yaml(input, "The input");
+  if (document) yaml_of_json(*document);
+  return document.has_value();
+}
+
+const registration image_targets[] = {
+    {"simplestreams", simplestreams}, {"template", image_template}, {"qcow2", qcow2}, {"yaml", yaml}};
+
+} // namespace
+} // namespace troupe::fuzz
