@@ -26,6 +26,9 @@ namespace {
 constexpr size_t tokens_max = 1000;
 constexpr size_t checks_max = 4; // passwords looked at at the same time, and waiting
 constexpr size_t secret_bytes = 32;
+// Listed tokens have this in place of their secret. lxc builds a token from every entry that it can revoke, and takes
+// one with an empty secret for a host name. With this value it contacts the server, which explains the mistake.
+constexpr const char* listed_secret = "not-stored";
 
 struct token {
   std::string operation;
@@ -81,7 +84,7 @@ message<schema::CertificatePut> asked_for(const message<schema::CertificatesPost
 
 // As LXD's clients read it. The secret is put in for the one who asked, and nobody else.
 std::string token_metadata(const issue_token& request, int64_t expires_at) {
-  auto json = nlohmann::json{{"secret", ""},
+  auto json = nlohmann::json{{"secret", listed_secret},
                              {"fingerprint", request.server_fingerprint},
                              {"addresses", request.addresses},
                              {"request", nlohmann::json::parse(to_json(asked_for(request.request)))}};
@@ -171,6 +174,9 @@ void refuse(const trust_ptr& me, const join_by_secret& request, record_promise p
 }
 
 answers<operation_record> join(const trust_ptr& me, const join_by_secret& request) {
+  if (request.secret == listed_secret)
+    return error{fault::forbidden, "This token comes from list-tokens and has no secret. A token is shown only once; "
+                                   "create a new one with \"config trust add\""};
   if (auto hash = hash_of(request.secret); me->tokens.contains(hash)) {
     auto promise = promise_of(me->self);
     join_by_token(me, request, hash, promise);
