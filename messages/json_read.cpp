@@ -117,7 +117,9 @@ outcome<void> read_field(const json& from, DynamicStruct::Builder into, const fi
   if (type.isStruct()) return read_struct(from, into.init(plan.field).as<DynamicStruct>(), path);
   if (type.isList()) {
     if (plan.map ? !from.is_object() : !from.is_array()) return wrong(path, plan.map ? "an object" : "a list");
-    if (from.size() > list_max) return wrong(path, "shorter");
+    if (from.size() > list_max)
+      return wrong(path,
+                   "at most " + std::to_string(list_max) + " entries long, but has " + std::to_string(from.size()));
     // An enum sent as "" means its default, as Go's zero values do.
     auto list = into.init(plan.field, static_cast<unsigned>(from.size())).as<DynamicList>();
     if (plan.map) return read_map(from, list, path);

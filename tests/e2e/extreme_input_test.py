@@ -76,6 +76,11 @@ class ExtremeInput(DaemonTest):
                                input=f'{{"state":{deep}}}', text=True, capture_output=True, timeout=60)
         self.assertEqual(guest.stdout.strip(), "HTTP/1.1 400", guest.stderr)
 
+    def test_a_huge_config_is_refused_with_the_limit(self):
+        status, text = self.daemon.outcome("POST", "/1.0/profiles", {"name": "p", "config": {str(n): "" for n in range(65537)}})
+        self.assertEqual(status, 400)
+        self.assertIn("at most 65536 entries long, but has 65537", text)
+
     def test_long_expiries_end_in_the_right_year(self):
         name, volume = self.launch("expiry"), "/1.0/storage-pools/default/volumes/custom/v"
         self.daemon.lxc("storage", "volume", "create", "default", "v")
