@@ -1,8 +1,8 @@
 #include "backends/instance/lxc/cgroup_tree.hpp"
 
 #include "backends/instance/lxc/cgroup_names.hpp"
+#include "backends/instance/lxc/cgroup_walk.hpp"
 #include "backends/instance/lxc/proc_facts.hpp"
-#include "backends/storage/tree_walk.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -16,37 +16,18 @@
 namespace troupe::lxc {
 namespace {
 
-// A guest can nest cgroups until their paths exceed PATH_MAX, so they are reached through descriptors.
-unique_fd open_cgroup(int parent, const char* name) {
-  return unique_fd{::openat(parent, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
-}
-
-/// Calls `each(entry, descriptor)` for the cgroup and all below it, children first.
-template <class Each>
-void each_cgroup(const std::string& path, Each each) {
-  auto top = open_cgroup(AT_FDCWD, path.c_str());
-  if (!top) return;
-  auto open_child = [](const tree_entry& entry) -> outcome<unique_fd> {
-    return entry.type == DT_DIR ? open_cgroup(entry.parent, entry.name) : unique_fd{};
-  };
-  static_cast<void>(walk_tree(std::move(top), open_child, [&](const tree_entry& entry, int group) {
-    each(entry, group);
-    return outcome<void>{};
-  }));
-}
-
 /// Removes a group and all below it, as far as they are empty of processes.
 void prune(const std::string& path) {
   if (::rmdir(path.c_str()) == 0 || errno == ENOENT) return;
-  each_cgroup(path, [](const tree_entry& entry, int) {
+  each_cgroup(path, [](const tree_entry& entry, const std::string&) {
     if (entry.parent >= 0) ::unlinkat(entry.parent, entry.name, AT_REMOVEDIR);
   });
   ::rmdir(path.c_str());
 }
 
 void add_processes(const std::string& path, std::set<pid_t>& to) {
-  each_cgroup(path, [&](const tree_entry&, int group) {
-    auto text = read_small("/proc/self/fd/" + std::to_string(group) + "/cgroup.procs");
+  each_cgroup(path, [&](const tree_entry&, const std::string& group) {
+    auto text = read_small(group + "/cgroup.procs");
     for (size_t at = 0; at < text.size(); at = std::min(text.find('\n', at), text.size() - 1) + 1)
       if (auto pid = static_cast<pid_t>(std::strtol(text.c_str() + at, nullptr, 10)); pid > 0) to.insert(pid);
   });

@@ -1,4 +1,5 @@
 #include "backends/instance/lxc/cgroup_names.hpp"
+#include "backends/instance/lxc/cgroup_walk.hpp"
 #include "backends/instance/lxc/lxc_limits.hpp"
 #include "backends/instance/lxc/proc_facts.hpp"
 
@@ -28,11 +29,12 @@ bool put(const std::string& path, const std::string& value) {
 }
 
 /// Groups below must be within a CPU set before it shrinks.
-bool put_below(const fs::path& group, const std::string& file, const std::string& value) {
-  std::error_code none;
-  for (auto& entry : fs::directory_iterator{group, none})
-    if (entry.is_directory(none)) put_below(entry.path(), file, value);
-  return put(group / file, value);
+bool put_below(const std::string& group, const std::string& file, const std::string& value) {
+  bool written = false;
+  each_cgroup(group, [&](const tree_entry& entry, const std::string& each) {
+    written = put(each + '/' + file, value) && entry.parent < 0;
+  });
+  return written;
 }
 
 std::string wanted_of(const cgroup_value& limit, const std::string& group) {
