@@ -25,7 +25,7 @@ std::string with_checksums(std::string stream) {
     std::memset(&stream[at + checksum_at], 0, sizeof sum);
     for (size_t i = at; i < end; ++i) {
       sum ^= static_cast<unsigned char>(stream[i]);
-      for (int bit = 0; bit < 8; ++bit) sum = sum >> 1 ^ (sum & 1) * 0x82f63b78;
+      for (int bit = 0; bit < 8; ++bit) sum = (sum >> 1) ^ ((sum & 1) * 0x82f63b78);
     }
     sum = htole32(sum);
     std::memcpy(&stream[at + checksum_at], &sum, sizeof sum);
