@@ -7,6 +7,7 @@
 #include "actors/messaging/commit.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/security_event.hpp"
+#include "messages/far_time.hpp"
 #include "messages/json.hpp"
 #include "messages/time.hpp"
 #include "runtime/uuid.hpp"
@@ -25,6 +26,9 @@ namespace {
 constexpr size_t tokens_max = 1000;
 constexpr size_t checks_max = 4; // passwords looked at at the same time, and waiting
 constexpr size_t secret_bytes = 32;
+// Listed tokens have this in place of their secret. lxc builds a token from every entry that it can revoke, and takes
+// one with an empty secret for a host name. With this value it contacts the server, which explains the mistake.
+constexpr const char* listed_secret = "not-stored";
 
 struct token {
   std::string operation;
@@ -80,11 +84,11 @@ message<schema::CertificatePut> asked_for(const message<schema::CertificatesPost
 
 // As LXD's clients read it. The secret is put in for the one who asked, and nobody else.
 std::string token_metadata(const issue_token& request, int64_t expires_at) {
-  auto json = nlohmann::json{{"secret", ""},
+  auto json = nlohmann::json{{"secret", listed_secret},
                              {"fingerprint", request.server_fingerprint},
                              {"addresses", request.addresses},
                              {"request", nlohmann::json::parse(to_json(asked_for(request.request)))}};
-  if (expires_at) json["expiresAt"] = to_rfc3339(expires_at * second_ns);
+  if (expires_at) json["expiresAt"] = to_rfc3339(time_of_seconds(expires_at));
   return json.dump();
 }
 
@@ -126,7 +130,7 @@ answers<issued_token> issue(const trust_ptr& me, const issue_token& request) {
     if (!record) return promise.deliver(record.error());
     auto id = id_of(*record);
     me->tokens.insert_or_assign(hash_of(secret), token{id, asked_for(request.request)});
-    if (expires) send_later(me->self, std::chrono::nanoseconds{expires * second_ns - now_ns()}, token_expired{id});
+    if (expires) send_later(me->self, std::chrono::nanoseconds{time_of_seconds(expires) - now_ns()}, token_expired{id});
     promise.deliver(issued_token{*record, secret});
   };
   ask<operation_record>(me->self, me->with.find(role::operations), token_operation(me, request, *expires_at), begun);
@@ -170,6 +174,9 @@ void refuse(const trust_ptr& me, const join_by_secret& request, record_promise p
 }
 
 answers<operation_record> join(const trust_ptr& me, const join_by_secret& request) {
+  if (request.secret == listed_secret)
+    return error{fault::forbidden, "This token comes from list-tokens and has no secret. A token is shown only once; "
+                                   "create a new one with \"config trust add\""};
   if (auto hash = hash_of(request.secret); me->tokens.contains(hash)) {
     auto promise = promise_of(me->self);
     join_by_token(me, request, hash, promise);
