@@ -4,6 +4,7 @@ That Debian is a privileged container. The cases share it, and each goes on wher
 """
 
 import concurrent.futures
+import gzip
 import pathlib
 import re
 import threading
@@ -77,7 +78,8 @@ class PackageTest(unittest.TestCase):
                      "apt-get -q -o Acquire::Languages=none update")
         made = cls.outer.home / "packages"
         run(ROOT / "packaging/build", BIN.parent, made, timeout=INSTALL_SECONDS)
-        for package in made.glob("troupe*.deb"):
+        cls.packages = {package.name.split("_")[0]: package for package in made.glob("*.deb")}
+        for package in cls.packages.values():
             cls.outer.lxc("file", "push", "-q", package, f"{cls.host.name}/root/")
         cls.installing = cls.host.run("DEBIAN_FRONTEND=noninteractive apt-get -q -y install /root/troupe*.deb")
 
@@ -110,6 +112,48 @@ class PackageTest(unittest.TestCase):
         tables = run("nsenter", "-n", "-t", self.host.pid(), "nft", "list", "tables").stdout
         return tables + self.host.run(f"pgrep -a 'troupe|dnsmasq'; ls /sys/class/net | grep -v -x -e lo -e eth0; grep ' {STATE}/' /proc/self/mountinfo;"
                                       f"find /sys/fs/cgroup -name 'troupe-*'; losetup -l -n -O BACK-FILE | grep '^{STATE}/'", check=False)
+
+    def unpacked(self, name):
+        """The files of a package. The host does not install documentation."""
+        root = self.outer.home / "unpacked" / name
+        root.mkdir(parents=True, exist_ok=True)
+        run("dpkg-deb", "-x", self.packages[name], root)
+        return root
+
+    def test_0_required_programs_are_dependencies(self):
+        required = {"troupe": {"rsync", "ca-certificates", "dnsmasq-base", "kmod", "libnftables1"}, "troupe-client": {"ca-certificates"}}
+        for name, wanted in required.items():
+            depends = {each.split()[0] for each in run("dpkg-deb", "-f", self.packages[name], "Depends").stdout.split(",")}
+            self.assertLessEqual(wanted, depends)
+        self.assertIn("protocol version", self.host.run("rsync --version"))
+
+    def test_0_the_service_waits_for_network_mounts_and_reloads(self):
+        self.assertLessEqual({"remote-fs.target", "network-online.target"}, set(self.host.run("systemctl show -P After troupe").split()))
+        before = self.host.run("systemctl show -P MainPID troupe")
+        self.assertEqual(self.host.run("systemctl reload troupe && systemctl show -P MainPID troupe"), before)
+
+    def test_0_the_manual_is_shipped_and_its_links_work(self):
+        doc = self.unpacked("troupe") / "usr/share/doc/troupe"
+        pages = [doc / "README.md", *(doc / "docs" / page.name for page in (ROOT / "docs").glob("*.md"))]
+        links = [page.parent / target for page in pages for target in re.findall(r"\]\((?!\w+:)([^)#]+)[^)]*\)", page.read_text())]
+        self.assertGreater(len(links), 100)
+        self.assertEqual([link for link in links if not link.exists()], [])
+        man = self.unpacked("troupe-client") / "usr/share/man/man1"
+        self.assertIn(rb"\-\-ephemeral", gzip.decompress((man / "troupe-launch.1.gz").read_bytes()))
+
+    def test_0_the_library_has_examples_that_configure_against_it(self):
+        root = self.unpacked("libtroupe-dev")  # install_test.py compiles them
+        run("cmake", "-G", "Ninja", "-S", root / "usr/share/doc/libtroupe-dev/examples", "-B", root / "build", f"-DCMAKE_PREFIX_PATH={root}/usr")
+        self.assertIn("example_subscribe", run("ninja", "-C", root / "build", "-t", "targets", "all").stdout)
+
+    def test_0_the_python_package_reaches_the_daemon(self):
+        self.host.run("DEBIAN_FRONTEND=noninteractive apt-get -q -y install --no-install-recommends /root/python3-troupe_*.deb")
+        program = "import asyncio, importlib.metadata as m, troupe; print(m.metadata('troupe')['Name'], bool(asyncio.run(troupe.Client().now())))"
+        self.assertEqual(self.host.run(f'python3 -c "{program}"'), "troupe True\n")
+        example = (self.unpacked("python3-troupe") / "usr/share/doc/python3-troupe/examples/subscribe.py").read_bytes()
+        self.outer.request("POST", f"/1.0/instances/{self.host.name}/files?path=/root/subscribe.py", example)
+        self.assertIn("--durable", self.host.run("python3 /root/subscribe.py --help"))
+        self.host.run("apt-get -q -y purge python3-troupe && test ! -e /usr/lib/python3/dist-packages/troupe")
 
     def test_1_a_member_of_the_group_has_a_container(self):
         self.assertIn('"troupe init"', self.installing)
