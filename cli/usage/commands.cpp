@@ -17,7 +17,7 @@ constexpr command table[] = {
      "    troupe completion bash >/etc/bash_completion.d/troupe\n"
      "    troupe completion zsh >\"${fpath[1]}/_troupe\"\n"
      "    troupe completion fish >~/.config/fish/completions/troupe.fish\n"},
-    {"manual", "Write the man pages into a folder: troupe.1 and one for each group", manual_arguments, run_manual},
+    {"manual", "Write the man pages into a directory: one for each command and group", manual_arguments, run_manual},
     {"_complete", "What may come next on a command line; for the scripts of `completion`", complete_arguments,
      run_complete},
 };

@@ -66,12 +66,7 @@ std::string help_of_command(const command& row) {
       options.push_back(option_row(each));
     else
       places.emplace_back(each.name, each.help);
-  auto own = [&](const argument& common) {
-    return std::any_of(row.arguments.begin(), row.arguments.end(),
-                       [&](const argument& each) { return long_name(each) == long_name(common); });
-  };
-  for (auto& each : common_options())
-    if (!own(each)) options.push_back(option_row(each));
+  for (auto& each : common_options_of(row)) options.push_back(option_row(each));
   if (!places.empty()) out += "\n" + columns(places);
   out += "\nOptions:\n" + columns(options);
   if (*row.more) out += "\n" + std::string{row.more};

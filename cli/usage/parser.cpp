@@ -205,6 +205,15 @@ parsed_line parse_line(const std::vector<std::string>& words) { return reader{wo
 
 std::span<const argument> common_options() { return common; }
 
+std::vector<argument> common_options_of(const command& row) {
+  std::vector<argument> out;
+  for (auto& option : common)
+    if (std::none_of(row.arguments.begin(), row.arguments.end(),
+                     [&](const argument& own) { return long_name(own) == long_name(option); }))
+      out.push_back(option);
+  return out;
+}
+
 std::string long_name(const argument& option) {
   std::string name = option.name;
   return name.substr(name.rfind(',') + 1); // npos + 1 is 0

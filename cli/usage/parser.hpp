@@ -21,6 +21,8 @@ parsed_line parse_line(const std::vector<std::string>& words);
 
 /// Options that every command takes.
 std::span<const argument> common_options();
+/// The common options that `row` does not declare itself.
+std::vector<argument> common_options_of(const command& row);
 
 /// "-t,--timeout" in its parts: the long name, and the short one or nothing.
 std::string long_name(const argument& option);

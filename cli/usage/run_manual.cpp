@@ -56,10 +56,31 @@ std::string help_of(const argument& each) {
   return *each.fallback ? out + " (default: " + each.fallback + ")" : out;
 }
 
+std::string about_argument(const argument& each) {
+  return paragraph(is_option(each) ? option_term(each) : each.name, help_of(each));
+}
+
 std::string about_command(const command& row) {
   auto out = ".SS " + escaped(row.name) + "\n" + escaped(row.summary) + ".\n.PP\n.B " + escaped(usage_line(row)) + "\n";
-  for (auto& each : row.arguments) out += paragraph(is_option(each) ? option_term(each) : each.name, help_of(each));
+  for (auto& each : row.arguments) out += about_argument(each);
   return *row.more ? out + ".PP\n" + body(row.more) : out;
+}
+
+/// "troupe-image-list" for the command "image list", and "troupe" for the empty path.
+std::string page_name(std::string path) {
+  std::replace(path.begin(), path.end(), ' ', '-');
+  return path.empty() ? "troupe" : "troupe-" + path;
+}
+
+/// References to the pages of the groups that contain `path`, the nearest first.
+std::string see_also(std::string path) {
+  std::string out = ".SH SEE ALSO\n";
+  while (!path.empty()) {
+    auto space = path.rfind(' ');
+    path.resize(space == std::string::npos ? 0 : space);
+    out += ".BR " + escaped(page_name(path)) + (path.empty() ? " (1)\n" : " (1),\n");
+  }
+  return out;
 }
 
 std::string head_of(const std::string& name, const std::string& summary) {
@@ -69,12 +90,33 @@ std::string head_of(const std::string& name, const std::string& summary) {
          escaped(name) + " \\- " + escaped(summary) + "\n";
 }
 
+std::string command_page(const command& row) {
+  auto out = head_of(page_name(row.name), row.summary) + ".SH SYNOPSIS\n.B " + escaped(usage_line(row)) +
+             "\n.SH DESCRIPTION\n" + escaped(row.summary) + ".\n";
+  if (*row.more) out += ".PP\n" + body(row.more);
+  out += ".SH OPTIONS\n";
+  for (auto& each : row.arguments) out += about_argument(each);
+  for (auto& each : common_options_of(row)) out += about_argument(each);
+  return out + see_also(row.name);
+}
+
 std::string group_page(const std::string& group) {
-  auto out = head_of("troupe-" + group, group_summary(group)) + ".SH SYNOPSIS\n.B troupe " + escaped(group) +
+  auto out = head_of(page_name(group), group_summary(group)) + ".SH SYNOPSIS\n.B troupe " + escaped(group) +
              "\n.I COMMAND\n.SH COMMANDS\n";
   for (auto& row : commands())
     if (std::string_view name = row.name; name == group || name.starts_with(group + " ")) out += about_command(row);
-  return out + ".SH SEE ALSO\n.BR troupe (1)\n";
+  return out + see_also(group);
+}
+
+/// Writes a page for each command and group below `path`. A command that is also a group gets the group's page.
+outcome<void> write_pages_below(const std::string& directory, const std::string& path) {
+  for (auto& each : words_below(path)) {
+    auto name = path.empty() ? each.word : path + " " + each.word;
+    auto page = each.row && words_below(name).empty() ? command_page(*each.row) : group_page(name);
+    if (auto done = replace_file(directory, page_name(name) + ".1", page); !done) return done;
+    if (auto done = write_pages_below(directory, name); !done) return done;
+  }
+  return {};
 }
 
 constexpr const char* tail = R"(.SH ENVIRONMENT
@@ -92,6 +134,9 @@ The editor of commands that let you change something.
 .B ~/.config/lxc/config.yml
 Remotes, shared with the client of LXD. Beside it lie our certificate (client.crt, client.key) and those that were accepted
 (servercerts/REMOTE.crt).
+.TP
+.B /usr/share/doc/troupe/README.md
+The first page of the manual, in the package troupe.
 .SH EXIT STATUS
 .TP
 .B 0
@@ -109,7 +154,7 @@ and
 end as the command inside did.
 )";
 
-std::string main_page(std::vector<std::string>& groups) {
+std::string main_page() {
   auto out = head_of("troupe", "system containers and virtual machines") +
              ".SH SYNOPSIS\n.B troupe\n.I COMMAND\n[\\fIOPTIONS\\fR] [\\fIARGUMENTS\\fR]\n.SH DESCRIPTION\n"
              "The client of the Troupe daemon. It also speaks to LXD.\n.SH COMMANDS\n";
@@ -122,7 +167,6 @@ std::string main_page(std::vector<std::string>& groups) {
     out += ".SS " + escaped(each.word) + "\n" + escaped(each.summary) + ": see\n.BR troupe\\-" + escaped(each.word) +
            " (1).\n";
     see += (see.empty() ? "" : " ,\n") + (".BR troupe\\-" + escaped(each.word)) + " (1)";
-    groups.push_back(each.word);
   }
   out += ".SH OPTIONS\n";
   for (auto& each : common_options()) out += paragraph(option_term(each), help_of(each));
@@ -136,11 +180,8 @@ outcome<void> run_manual(const invocation& call) {
   std::error_code problem;
   std::filesystem::create_directories(folder, problem);
   if (problem) return fail(fault::invalid, "Cannot make the folder " + folder + ": " + problem.message());
-  std::vector<std::string> groups;
-  if (auto done = replace_file(folder, "troupe.1", main_page(groups)); !done) return done;
-  for (auto& group : groups)
-    if (auto done = replace_file(folder, "troupe-" + group + ".1", group_page(group)); !done) return done;
-  return {};
+  if (auto done = replace_file(folder, "troupe.1", main_page()); !done) return done;
+  return write_pages_below(folder, "");
 }
 
 } // namespace troupe

@@ -7,6 +7,7 @@
 #include "whole_program.hpp"
 
 #include <algorithm>
+#include <fstream>
 #include <iostream>
 #include <sstream>
 
@@ -123,9 +124,18 @@ TEST_CASE("completion offers commands, options and names", "[cli][usage]") {
   CHECK(complete({"remote", "add", ""}).find("launch") == std::string::npos);
 }
 
-TEST_CASE("man pages are written of all groups", "[cli][usage]") {
+TEST_CASE("each command and group has a man page", "[cli][usage]") {
   scratch folder;
   REQUIRE(run_troupe({"manual", folder.path}).code == 0);
-  for (auto* page : {"troupe.1", "troupe-image.1", "troupe-config.1", "troupe-file.1"})
+  for (auto& row : commands()) {
+    std::string name = row.name;
+    if (name.starts_with('_')) continue;
+    std::replace(name.begin(), name.end(), ' ', '-');
+    std::ifstream file{folder / ("troupe-" + name + ".1")};
+    std::string page{std::istreambuf_iterator<char>{file}, {}};
+    std::erase(page, '\\'); // troff escapes hyphens
+    CHECK_THAT(page, has_text("\ntroupe-" + name + " - ") && has_text(usage_line(row)));
+  }
+  for (auto* page : {"troupe.1", "troupe-image.1", "troupe-config-device.1", "troupe-file.1"})
     CHECK(std::filesystem::file_size(folder / page) > 500);
 }
