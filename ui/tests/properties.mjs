@@ -89,6 +89,20 @@ scene("YAML as people write it", () => {
   assert.throws(() => ui.fromYaml("config:\n  a: 1\n  a: 2", model), /unique/);
 });
 
+scene("YAML with merge keys", () => {
+  const anchors = "config:\n  a: &a {x: a, y: a}\n  b: &b {y: b, z: 0755}\n";
+  const merged = (text) => ui.fromYaml(`${anchors}  m: ${text}`, { config: {} }).config.m;
+  assert.deepEqual(merged("{<<: *a, y: own}"), { x: "a", y: "own" });
+  assert.deepEqual(merged("{y: own, <<: *a}"), { x: "a", y: "own" });
+  assert.deepEqual(merged("{<<: [*a, *b]}"), { x: "a", y: "a", z: "0755" });
+  assert.deepEqual(merged("{<<: *a, <<: *b}"), { x: "a", y: "b", z: "0755" });
+  assert.throws(() => merged("{<<: text}"), /Merge sources must be maps/);
+  const literal = { config: { "<<": "text" } };
+  assert.deepEqual(ui.fromYaml(ui.toYaml(literal), literal), literal);
+  assert.throws(() => ui.fromYaml("config:\n\u00a0\u00a0a: b", literal), /no-break space \(U\+00A0\)/);
+  assert.throws(() => ui.fromYaml("config:\n\ta: b", literal), /Tabs/);
+});
+
 scene("sizes, names and SSH keys as people type them", () => {
   const sizes = {
     2: "2GiB",

@@ -1,9 +1,9 @@
-import { parse, stringify } from "yaml";
+import { isScalar, parse, parseDocument, stringify, visit, type YAMLMap } from "yaml";
 
-/** Text of several lines is written as a block, unless the block would lose a blank of it. */
+/** Text of several lines is written as a block, unless the block would lose a blank of it. A key `<<` is quoted. */
 export function toYaml(thing: unknown): string {
   const withBlocks = stringify(thing, { lineWidth: 0 });
-  const isTrue = JSON.stringify(parse(withBlocks)) === JSON.stringify(thing);
+  const isTrue = !withBlocks.includes("<<:") && JSON.stringify(parse(withBlocks)) === JSON.stringify(thing);
   return isTrue
     ? withBlocks
     : stringify(thing, {
@@ -34,13 +34,37 @@ function shaped(value: unknown, model: unknown, name: string): unknown {
   throw new Error(`"${name}" must be a ${list ? "list" : "map"}`);
 }
 
+const plainKey = (key: unknown) => (isScalar(key) && key.type === "PLAIN" ? (key.source ?? "") : "");
+
+/** The parser takes a no-break space for a part of the key, and so puts the key at the wrong level without an error. */
+function checkIndentation(key: string) {
+  if (!/^[\s\u200b]/.test(key)) return;
+  const code = key.charCodeAt(0).toString(16).toUpperCase().padStart(4, "0");
+  const name = code === "00A0" ? "a no-break space" : "an unusual space";
+  throw new Error(`"${key.trim()}" is indented with ${name} (U+${code}): use ordinary spaces`);
+}
+
+/** As in LXD, a later merge key of one map overrides an earlier one. The parser lets the first win. */
+function reverseMerges(map: YAMLMap) {
+  const merges = map.items.filter(({ key }) => plainKey(key) === "<<");
+  map.items = map.items.map((pair) => (plainKey(pair.key) === "<<" && merges.pop()) || pair);
+}
+
+/** All values are text, and merge keys (`<<: *anchor`) are resolved. */
+function parseTyped(text: string): unknown {
+  const document = parseDocument(text, { schema: "failsafe", merge: true });
+  visit(document, { Map: (_, map) => reverseMerges(map), Pair: (_, { key }) => checkIndentation(plainKey(key)) });
+  if (document.errors[0]) throw document.errors[0];
+  return document.toJS();
+}
+
 /**
  * Reads what somebody has typed into the shape of `model`. Values stay text as they are written, so that
  * `limits.cpu: 2` needs no quotes and `0755` keeps its zero. Fields that the model lacks are passed over: `lxc … show`
  * prints such. Throws an error that says what is wrong.
  */
 export function fromYaml<T extends object>(text: string, model: T): T {
-  const found = parse(text, { schema: "failsafe" });
+  const found = parseTyped(text);
   if (!isMap(found)) throw new Error("The text must be a map, such as config: {}");
   return Object.fromEntries(Object.entries(model).map(([name, like]) => [name, shaped(found[name], like, name)])) as T;
 }
