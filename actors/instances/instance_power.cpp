@@ -9,6 +9,7 @@
 #include "actors/instances/instance_tpms.hpp"
 #include "actors/instances/lxcfs.hpp"
 #include "actors/messaging/ask.hpp"
+#include "actors/messaging/warnings.hpp"
 #include "actors/projects/device_conflicts.hpp"
 #include "actors/records/location.hpp"
 #include "actors/storage/pools.hpp"
@@ -103,6 +104,7 @@ void boot_done(const instance_ptr& me, const boot_request& request, boot_outcome
   }
   request.promise.deliver(step_result_ptr{result});
   if (request.arriving) return;
+  resolve_warning(me->with, warnings::autostart_failed, me->project, me->url());
   follow_record(me, [] {});                       // a profile may have changed while it started
   renew_lxcfs(me);                                // which may have begun anew meanwhile
   if (me->is_machine()) refresh_disks(me, [] {}); // who is inside may have begun before we had its start on record
