@@ -13,6 +13,7 @@
 #include "backends/image/bounded_yaml.hpp"
 #include "backends/image/image_files.hpp"
 #include "backends/image/volume_metadata.hpp"
+#include "messages/far_time.hpp"
 #include "messages/may_read.hpp"
 #include "messages/time.hpp"
 #include "runtime/uuid.hpp"
@@ -90,7 +91,7 @@ outcome<std::string> metadata_of(const root_mount& volume, const publish_image& 
       out["templates"] = templates_of(from);
     });
   if (request.properties) out["properties"] = *request.properties;
-  if (request.expires_at > 0) out["expiry_date"] = request.expires_at / second_ns;
+  if (request.expires_at > 0) out["expiry_date"] = seconds_of_time(request.expires_at);
   return yaml_of_json(out);
 }
 

@@ -18,6 +18,7 @@
 #include "backends/image/disk_repack.hpp"
 #include "backends/image/remote/list_cache.hpp"
 #include "messages/architecture_table.hpp"
+#include "messages/far_time.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
@@ -139,8 +140,8 @@ message<schema::ImageSpec> make_spec(const import_image& request, const image_fa
       for (auto& [key, value] : request.properties) properties.insert_or_assign(key, value);
       fill(image.initProperties(static_cast<unsigned>(properties.size())), properties);
       image.setArchitecture(std::string{canonical_architecture(view(meta.getArchitecture()))});
-      image.setCreatedAt(meta.getCreationDate() * 1'000'000'000);
-      image.setExpiresAt(meta.getExpiryDate() * 1'000'000'000);
+      image.setCreatedAt(time_of_seconds(meta.getCreationDate()));
+      image.setExpiresAt(time_of_seconds(meta.getExpiryDate()));
     });
     image.setFingerprint(facts.fingerprint);
     image.setFilename(request.upload->filename);

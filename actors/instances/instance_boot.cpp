@@ -2,6 +2,7 @@
 #include "actors/config/instance_nics.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/instances/instance_devices.hpp"
+#include "actors/instances/nesting_root.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/records/project_homes.hpp"
@@ -151,6 +152,8 @@ outcome<planned_boot> make_boot_plan(services& with, const spec_record& spec, ro
     if (auto met = machine ? outcome<void>{} : check_container_requirements(effective.config, host_has_cgroup_v1());
         !met)
       return tl::unexpected{met.error()};
+    if (auto ready = prepare_nesting_root(with, s, effective.config, root); !ready)
+      return tl::unexpected{ready.error()};
     auto told = told_expansion(with, s, effective);
     auto files = render_templates(s, told, root);
     if (!files) return tl::unexpected{files.error()};

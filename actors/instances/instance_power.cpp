@@ -13,6 +13,7 @@
 #include "actors/projects/device_conflicts.hpp"
 #include "actors/records/location.hpp"
 #include "actors/storage/pools.hpp"
+#include "messages/far_time.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <poll.h>
@@ -335,7 +336,7 @@ void halt(const instance_ptr& me, const step_act& step, sure_promise promise) {
   me->halt_forced = force;
   auto timeout = std::strtoll(argument(step.step, "timeout").c_str(), nullptr, 10);
   if (force) timeout = force_patience;
-  if (timeout >= 0) send_later(me->self, std::chrono::seconds{timeout}, halt_timeout{me->life, force});
+  if (timeout >= 0) send_later(me->self, bounded_wait(timeout), halt_timeout{me->life, force});
   force ? kill(me) : ask_to_stop(me, true);
 }
 

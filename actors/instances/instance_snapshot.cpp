@@ -8,6 +8,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
+#include "messages/far_time.hpp"
 #include "messages/time.hpp"
 #include "runtime/uuid.hpp"
 
@@ -40,7 +41,7 @@ outcome<int64_t> expiry_of(schema::SnapshotsPost::Reader post, const expansion& 
   if (span.empty()) return 0;
   auto when = later_by(now_seconds(), span);
   if (!when) return tl::unexpected{when.error()};
-  return *when * second_ns;
+  return time_of_seconds(*when);
 }
 
 outcome<std::string> name_of(schema::SnapshotsPost::Reader post, const snapshot& records, const instance_data& me,

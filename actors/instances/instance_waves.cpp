@@ -3,6 +3,7 @@
 #include "actors/config/config_keys.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/location.hpp"
+#include "messages/far_time.hpp"
 
 #include <fstream>
 #include <functional>
@@ -50,7 +51,7 @@ std::vector<wave> waves_to_start(const snapshot& records, const std::set<std::st
     if (is_true(get(config, "security.protection.start"))) return;
     auto& mine = all[number(config, "boot.autostart.priority", 0)];
     mine.members.emplace_back(key, 0);
-    mine.pause = std::max(mine.pause, std::chrono::seconds{number(config, "boot.autostart.delay", 0)});
+    mine.pause = std::max(mine.pause, bounded_wait(number(config, "boot.autostart.delay", 0)));
   });
   return in_order(std::move(all));
 }

@@ -2,6 +2,7 @@
 #include "backends/image/image_store.hpp"
 #include "backends/image/unpack_rules.hpp"
 #include "messages/boolean.hpp"
+#include "messages/far_time.hpp"
 #include "messages/time.hpp"
 
 #include <algorithm>
@@ -46,8 +47,7 @@ int64_t seconds(const json& node, const std::string& name) {
   auto text = scalar(node, name);
   int64_t out = 0;
   auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), out);
-  constexpr int64_t last = INT64_MAX / second_ns;
-  if (text.empty() || problem != std::errc{} || end != text.data() + text.size() || out < 0 || out > last)
+  if (text.empty() || problem != std::errc{} || end != text.data() + text.size() || out < 0 || out > last_second)
     refuse("\"" + name + "\" in the image's metadata.yaml must be a time in seconds since 1970, not \"" +
            text.substr(0, 100) + '"');
   return out;

@@ -1,5 +1,6 @@
 #include "gateway/migration/wire.hpp"
 
+#include "messages/far_time.hpp"
 #include "messages/time.hpp"
 #include "migration.pb.h"
 
@@ -8,12 +9,11 @@
 namespace troupe {
 namespace {
 
-constexpr int64_t seconds_max = 253'402'300'799; // the year 9999
 constexpr size_t complaint_max = 500;
 constexpr std::string_view btrfs = "btrfs";        // the only streams that both sides know so far
 constexpr int no_processes = 2, machine_state = 3; // what comes along of what runs
 
-int64_t ns_of(int64_t seconds) { return seconds <= 0 || seconds > seconds_max ? 0 : seconds * second_ns; }
+int64_t ns_of(int64_t seconds) { return seconds <= 0 || seconds > last_second ? 0 : time_of_seconds(seconds); }
 
 template <class List>
 config_map map_of(const List& pairs) {
@@ -43,9 +43,9 @@ void fill_offer(wire::SnapshotOffer& into, const offered_snapshot& from) {
   }
   into.set_architecture(from.architecture);
   into.set_stateful(from.stateful);
-  into.set_created(from.created_at / second_ns);
-  into.set_last_used(from.last_used_at / second_ns);
-  if (from.expires_at > 0) into.set_expires(from.expires_at / second_ns);
+  into.set_created(seconds_of_time(from.created_at));
+  into.set_last_used(seconds_of_time(from.last_used_at));
+  if (from.expires_at > 0) into.set_expires(seconds_of_time(from.expires_at));
 }
 
 offered_snapshot read_offer(const wire::SnapshotOffer& from) {

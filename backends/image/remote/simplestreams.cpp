@@ -5,6 +5,7 @@
 #include "backends/image/remote/image_catalog.hpp"
 #include "messages/architecture_table.hpp"
 #include "messages/config_map.hpp"
+#include "messages/far_time.hpp"
 #include "messages/json_read.hpp"
 #include "messages/time.hpp"
 
@@ -53,9 +54,8 @@ int64_t day_of(std::string text) {
   parts.tm_year = std::stoi(text.substr(0, 4)) - 1900;
   parts.tm_mon = std::stoi(text.substr(4, 2)) - 1;
   parts.tm_mday = std::stoi(text.substr(6, 2));
-  constexpr int64_t last = INT64_MAX / second_ns;
   auto seconds = timegm(&parts);
-  return seconds > 0 && seconds < last ? seconds * second_ns : 0;
+  return seconds > 0 ? time_of_seconds(seconds) : 0;
 }
 
 // ---- the files of a version
