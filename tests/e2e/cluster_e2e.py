@@ -11,7 +11,7 @@ import sys
 import unittest
 
 from event_stream import EventStream
-from troupe_e2e import Daemon, eventually, has_failed, run
+from troupe_e2e import Daemon, eventually, has_failed, require_root, run
 
 SUBNET = "10.77.0"  # seen by these hosts only
 
@@ -226,8 +226,7 @@ class ClusterTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        if os.geteuid() != 0:
-            raise unittest.SkipTest("needs root")
+        require_root()
         cls.cluster = Cluster(cls.count, cls.driver)
         try:
             if not cls.bare:

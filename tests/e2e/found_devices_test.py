@@ -3,14 +3,13 @@
 messages are real: whoever may administer the host can have it send them.
 """
 
-import os
 import pathlib
 import shutil
 import socket
 import struct
 import unittest
 
-from troupe_e2e import BIN, Daemon, DaemonTest, eventually
+from troupe_e2e import BIN, Daemon, DaemonTest, eventually, require_root
 
 
 class Bus:
@@ -65,8 +64,7 @@ class Bus:
 class FoundDevicesTest(DaemonTest):
     @classmethod
     def setUpClass(cls):
-        if os.geteuid() != 0:
-            raise unittest.SkipTest("needs root")
+        require_root()
         cls.daemon = Daemon("dir")  # without mounts of its own, which a new namespace would not have
         cls.bus = Bus(cls.daemon.home / "bus")
         wrapper = cls.daemon.home / "trouped"

@@ -1,6 +1,5 @@
 """Migrations by rsync: from a pool without streams, and what the rsync of the other side can reach."""
 
-import os
 import pathlib
 import tempfile
 import threading
@@ -9,7 +8,7 @@ import unittest
 from foreign_source import relay, start_rsync
 from migration_cases import Copies
 from pair_e2e import Pair
-from troupe_e2e import COMMAND_SECONDS, eventually, run
+from troupe_e2e import COMMAND_SECONDS, eventually, require_root, run
 
 
 class DirToBtrfs(Copies, Pair):
@@ -20,8 +19,7 @@ class Confinement(unittest.TestCase):
     """rsync sees one tree, whatever the other side sends."""
 
     def setUp(self):
-        if os.geteuid() != 0:
-            self.skipTest("needs root")
+        require_root()
         self.home = pathlib.Path(tempfile.mkdtemp(dir="/var/tmp", prefix="troupe-confined-"))
         self.addCleanup(run, "rm", "-rf", self.home)
         self.here, self.there = self.home / "source", self.home / "pool" / "volume"

@@ -1,13 +1,12 @@
 """Two daemons over HTTPS, and the stock client that copies and moves between them."""
 
-import os
 import pathlib
 import tempfile
 import unittest
 
 from https_e2e import Client
 from identities import free_port
-from troupe_e2e import Daemon, eventually, has_failed
+from troupe_e2e import Daemon, eventually, has_failed, require_root
 
 
 class Pair(unittest.TestCase):
@@ -18,8 +17,7 @@ class Pair(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        if os.geteuid() != 0:
-            raise unittest.SkipTest("needs root")
+        require_root()
         cls.daemons = []
         try:
             for driver in cls.drivers:

@@ -1,11 +1,10 @@
 """State folders that released versions wrote (tests/data) open in this build, with everything that was in them."""
 
 import json
-import os
 import unittest
 
 from released_state import DATA, released_daemon, shown
-from troupe_e2e import eventually, run
+from troupe_e2e import eventually, require_root, run
 
 
 def missing(before, now, where=""):
@@ -19,8 +18,7 @@ def missing(before, now, where=""):
 
 class ReleasedTest(unittest.TestCase):
     def setUp(self):
-        if os.geteuid() != 0:
-            self.skipTest("needs root")
+        require_root()
 
     def test_what_a_release_wrote_is_there_and_works(self):
         archives = sorted(DATA.glob("*.tar.zst"))

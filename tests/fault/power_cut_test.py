@@ -3,7 +3,6 @@ there. The disk is a file on a btrfs, which copies it whole in one moment; on th
 pool in a loop file.
 """
 
-import os
 import pathlib
 import signal
 import sys
@@ -11,7 +10,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 
-from troupe_e2e import Daemon, eventually, run  # noqa: E402
+from troupe_e2e import Daemon, eventually, require_root, run  # noqa: E402
 
 INSTANCES = "/1.0/instances"
 
@@ -26,8 +25,7 @@ def root(pool):
 
 class PowerCutTest(unittest.TestCase):
     def setUp(self):
-        if os.geteuid() != 0:
-            self.skipTest("needs root")
+        require_root()
         self.daemon = Daemon("dir")
         self.addCleanup(self.daemon.close)  # tells nothing here: whoever makes a mount namespace meanwhile keeps the disk for a while
         copies = self.daemon.home / "copies"

@@ -1,6 +1,7 @@
 #include "runtime/config.hpp"
 #include "runtime/limits.hpp"
 #include "tests/support/catch.hpp"
+#include "tests/support/provided.hpp"
 
 #include <cstdlib>
 #include <filesystem>
@@ -130,7 +131,7 @@ TEST_CASE("a state directory that cannot be is refused with its reason") {
   std::ofstream{s.dir / "file"} << "x";
   CHECK(prepare_state_dir(s.dir / "file").error().code == fault::backend_failed);
   CHECK(prepare_state_dir(s.dir / "file" / "below").error().code == fault::backend_failed);
-  if (::geteuid() != 0) return;
+  if (!test::is_root()) return;
   fs::create_directory(s.dir / "foreign");
   REQUIRE(::chown((s.dir / "foreign").c_str(), 12345, 12345) == 0);
   CHECK(prepare_state_dir(s.dir / "foreign").error().code == fault::forbidden);
