@@ -170,8 +170,6 @@ outcome<void> check_nic_routes(const snapshot& records, const nic_facts& nic, co
   for (auto& word : words_of(routes)) {
     auto route = parse_cidr(word);
     if (!route) continue;
-    if (route->prefix == 0)
-      return bad(fault::invalid, nic.device, "the host's default route cannot lead to an instance");
     for (auto& network : networks) {
       auto subnet = parse_cidr(get(network.config, of.address));
       bool own = nic.kind == nic_kind::bridged && nic.bridge == network.name;

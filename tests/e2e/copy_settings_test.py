@@ -94,7 +94,7 @@ class Conflicts(CopyTest):
         self.assertEqual(self.copy("web/monday", "older"), (200, ""))
         for name in ("imported", "twin", "older"):
             self.assertEqual(self.settings(name)["devices"], self.nic(77))
-            self.assertIn("in use", self.start(name))
+            self.assertRegex(self.start(name), "address .* another instance")
         self.must("PATCH", "/1.0/instances/twin", {"devices": self.nic(78)})
         self.assertEqual(self.start("twin"), "")
         self.assertEqual(self.daemon.address("twin"), f"{self.daemon.subnet}.78")
@@ -122,8 +122,9 @@ class Conflicts(CopyTest):
         self.must("PATCH", "/1.0/instances/web", {"devices": self.nic(78)})
         self.create("successor", devices=self.nic(77))
         self.daemon.turn("restart", "web", force=True)
+        self.assertEqual(self.daemon.address("web"), f"{self.daemon.subnet}.78")  # the old lease has ended
         self.assertEqual(self.start("successor"), "")
-        self.assertIn("in use", self.daemon.outcome("PUT", "/1.0/instances/web", {"restore": "monday"})[1])  # the restart
+        self.assertRegex(self.daemon.outcome("PUT", "/1.0/instances/web", {"restore": "monday"})[1], "address .* another instance")  # the restart
         self.assertEqual((self.daemon.status("web"), self.settings("web")["devices"]), ("Stopped", self.nic(77)))
         self.must("PATCH", "/1.0/instances/web", {"devices": self.nic(79)})
         self.assertEqual(self.start("web"), "")

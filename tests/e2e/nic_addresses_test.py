@@ -91,7 +91,6 @@ class Bridged(NicTest):
         self.daemon.turn("stop", name, force=True)
         self.assertIn("overlaps", self.change(name, self.nic({"ipv4.routes": f"{net}.0/24"})))
         self.assertIn("overlaps", self.change(name, {"type": "nic", "nictype": "p2p", "ipv4.routes": f"{net}.241/32"}))
-        self.assertIn("default route", self.change(name, self.nic({"ipv4.routes": "0.0.0.0/0"})))
 
     def test_ipv6_is_disabled_on_a_bridge_without_it_unless_a_nic_has_routes(self):
         disabled = lambda: pathlib.Path(f"/proc/sys/net/ipv6/conf/{self.daemon.bridge}/disable_ipv6").read_text() == "1\n"
