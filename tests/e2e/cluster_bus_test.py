@@ -55,8 +55,9 @@ class OverTheBus(ClusterTest):
         first = self.cluster[0]
         self.assertEqual(self.call("on(m2).server")["server"]["environment"]["server_name"], "m2")
         for name in "ab":
-            self.call("on(m2).instances.create", {"name": name, "source": {"type": "none"}}, wait=True)
+            self.call("on(m2).instances.create", {"name": name, "source": {"type": "none"}, "config": {"user.of": name}}, wait=True)
         self.call("project(default).on(m3).instances.create", {"name": "c", "source": {"type": "copy", "source": "a"}}, wait=True)
+        self.assertEqual(first.get("/1.0/instances/c")["config"]["user.of"], "a")
         self.call("instances.get(b).move", {"target": "m1"}, wait=True)
         self.assertEqual(first.locations(), before := {"a": "m2", "b": "m1", "c": "m3"})
         self.assertRefused("still has instance", "cluster.member(m2).remove")
