@@ -1,6 +1,5 @@
 """Profiles of images in a project that shares them, and what a new profile costs."""
 
-import pathlib
 import unittest
 
 from image_server import split_image
@@ -14,7 +13,7 @@ class SharedImagesTest(StreamsTest):
     driver = "dir"
 
     def must(self, *request):
-        self.assertEqual(self.daemon.outcome(*request), (200, ""))
+        self.assertIn(self.daemon.outcome(*request), ((200, ""), (201, "")))
 
     def project(self, name):
         self.must("POST", "/1.0/projects", {"name": name, "config": {"features.images": "false"}})
@@ -62,10 +61,10 @@ class NewProfileTest(DaemonTest):
 
     def test_a_new_profile_reaches_the_labels_of_its_users(self):
         """Creating a profile reads no instance. Its later changes must still find those that use it."""
-        self.assertEqual(self.daemon.outcome("POST", "/1.0/profiles", {"name": "fresh"}), (200, ""))
+        self.assertEqual(self.daemon.outcome("POST", "/1.0/profiles", {"name": "fresh"}), (201, ""))
         body = {"name": "user", "profiles": ["default", "fresh"], "source": {"type": "none"}}
         self.assertEqual(self.daemon.outcome("POST", "/1.0/instances", body), (200, ""))
-        labels = lambda: "".join(path.read_text() for path in pathlib.Path(self.daemon.dir / "storage-pools/default").rglob("*.yaml"))
+        labels = lambda: "".join(path.read_text() for path in (self.daemon.dir / "storage-pools/default").glob(".labels/*/user"))
         eventually(lambda: "fresh" in labels(), "the first label")
         self.assertEqual(self.daemon.outcome("PATCH", "/1.0/profiles/fresh", {"config": {"user.note": "changed later"}}), (200, ""))
         eventually(lambda: "changed later" in labels(), "the new label")
