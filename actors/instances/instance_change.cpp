@@ -1,4 +1,5 @@
 #include "actors/config/config_keys.hpp"
+#include "actors/config/id_exceptions.hpp"
 #include "actors/config/instance_nics.hpp"
 #include "actors/config/volatile_keys.hpp"
 #include "actors/images/instance_image.hpp"
@@ -187,6 +188,7 @@ outcome<std::shared_ptr<saga>> plan_change(const instance_data& me, const envelo
       auto to = read_change(me, is, put);
       if (auto good = check_architecture(is, to.architecture, restores); !good) return tl::unexpected{good.error()};
       if (auto good = check_text("description", to.description); !good) return tl::unexpected{good.error()};
+      to.wanted.carried_over = restores;
       auto it = admit(records, request.head->who, std::move(to.wanted));
       if (!it) return tl::unexpected{it.error()};
       auto& before = *it->before;
@@ -199,12 +201,19 @@ outcome<std::shared_ptr<saga>> plan_change(const instance_data& me, const envelo
       auto after = with_volatile(it->effective, config);
       auto ids = ids_of(me, records, is, before.config, after.config);
       if (ids.size == 0) return fail(fault::too_large, "No range of host ids is free");
+      bool remaps = get(before.config, "raw.idmap") != get(after.config, "raw.idmap") ||
+                    ids.host != is.getIdmapBase() || ids.size != is.getIdmapSize();
+      if (remaps && !restores)
+        if (auto good = check_raw_idmap(me.type, ids, after.config); !good) return tl::unexpected{good.error()};
 
       auto plan = instance_saga(me, request.head, "instance.update", "Updating instance");
       auto had = get(*root_disk(before.devices), "size"), size = get(*root_disk(after.devices), "size");
       if (had != size) plan->before.push_back({"volume.limit", limit_arguments(me, is, size, had)});
       if (!down) {
         plan->at_restart = changes_at_restart(before, after);
+        if (me.is_machine() && !is_true(get(before.config, "security.devlxd", "true")) &&
+            is_true(get(after.config, "security.devlxd", "true")))
+          plan->at_restart.emplace_back("security.devlxd");
         auto runs = live_part(with_ports(records, before)), wanted = live_part(with_ports(records, after));
         if (runs.devices != wanted.devices || runs.config != wanted.config)
           plan->before.push_back(step_of(me, "instance.adapt", to_arguments(wanted)));

@@ -165,6 +165,8 @@ outcome<plan_ptr> plan_update(const snapshot& records, const change_project& req
   plan->admit = [request, before, put_](const snapshot& now) -> outcome<batch> {
     if (auto good = check_features(now, request, before, put_); !good) return tl::unexpected{good.error()};
     if (auto good = check_contents(now, {request.name, put_}); !good) return tl::unexpected{good.error()};
+    if (auto good = check_profiles_stay_allowed(now, {request.name, before}, {request.name, put_}); !good)
+      return tl::unexpected{good.error()};
     if (auto good = check_network_limit(now, request.name, put_); !good) return tl::unexpected{good.error()};
     return changed_rules(now, request.name);
   };
