@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <ctime>
+#include <span>
 #include <string>
 
 namespace troupe {

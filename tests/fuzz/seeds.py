@@ -92,7 +92,7 @@ SEEDS: dict[str, dict[str, bytes]] = {
     "simplestreams": {
         "valid-index": compact({"index": {"images": {"datatype": "image-downloads", "path": "streams/v1/images.json", "products": ["p"]}}}),
         "valid-products": product_list(),
-        "valid-deep": product_list().replace(b'"daily"', b"[" * DEEP + b"]" * DEEP),
+        "deep": product_list().replace(b'"daily"', b"[" * DEEP + b"]" * DEEP),
     },
     "template": {
         "valid-values": b'{{ instance.name|upper }} {{ config_get("user.a", properties.default)|default:"x"|lower }} {# note #}',
