@@ -1,6 +1,7 @@
 #include "cli/http_client.hpp"
 
 #include "cli/interrupt.hpp"
+#include "messages/http_feeder.hpp"
 
 #include <algorithm>
 #include <array>
@@ -146,7 +147,7 @@ private:
   outcome<void> parse() {
     while (input_.size() > 0 && !parser_.is_done()) {
       boost::beast::error_code problem;
-      size_t used = parser_.put(input_.data(), problem); // the head, then the body
+      size_t used = feeder_.put(parser_, input_.data(), problem); // the head, then the body
       input_.consume(used);
       if (parser_.is_header_done()) status_ = parser_.get().result_int();
       if (call_.taker && parser_.is_header_done())
@@ -216,6 +217,7 @@ private:
   bool answered_ = false;
   int status_ = 0;
   reply_parser parser_;
+  http_feeder feeder_;
   boost::beast::flat_buffer input_;
 };
 

@@ -1,5 +1,7 @@
 #include "cli/ui/message_scanner.hpp"
 
+#include "messages/http_feeder.hpp"
+
 #include <algorithm>
 #include <boost/beast/http/parser.hpp>
 #include <cctype>
@@ -38,7 +40,7 @@ public:
     if (bytes.empty()) return 0;
     bool in_head = !has_head();
     boost::beast::error_code problem;
-    size_t used = parser_.put(boost::asio::buffer(bytes.data(), bytes.size()), problem);
+    size_t used = feeder_.put(parser_, boost::asio::buffer(bytes.data(), bytes.size()), problem);
     // Beast's limit is for one call, and it has none for the line that begins a chunk.
     head_bytes_ += in_head ? used : 0;
     size_t unfinished = problem == http::error::need_more ? bytes.size() - used : 0;
@@ -70,6 +72,7 @@ public:
 
 private:
   http::parser<IsRequest, passing_body> parser_;
+  http_feeder feeder_;
   size_t head_bytes_ = 0;
 };
 

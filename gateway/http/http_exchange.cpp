@@ -5,6 +5,7 @@
 #include "gateway/http/http_parser.hpp"
 #include "gateway/http/http_sender.hpp"
 #include "gateway/http/websocket_connection.hpp"
+#include "messages/http_feeder.hpp"
 
 #include <array>
 #include <boost/beast/http/buffer_body.hpp>
@@ -87,7 +88,7 @@ private:
     body.size = piece.size();
     bool had_head = parser_.is_header_done();
     boost::system::error_code why;
-    auto used = parser_.put(boost::asio::buffer(bytes.data(), bytes.size()), why);
+    auto used = feeder_.put(parser_, boost::asio::buffer(bytes.data(), bytes.size()), why);
     if (why && why != boost::beast::http::error::need_more && why != boost::beast::http::error::need_buffer)
       cancel();
     else if (!had_head && parser_.is_header_done())
@@ -123,6 +124,7 @@ private:
   std::shared_ptr<listener> hears_;
   std::shared_ptr<http_sender> sender_;
   boost::beast::http::response_parser<boost::beast::http::buffer_body> parser_;
+  http_feeder feeder_;
   std::string unread_;
   bool sent_ = false;
 };

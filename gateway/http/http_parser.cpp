@@ -5,6 +5,8 @@
 #pragma GCC diagnostic ignored "-Wmaybe-uninitialized"
 #endif
 
+#include "messages/http_feeder.hpp"
+
 #include <boost/asio/buffer.hpp>
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
@@ -28,6 +30,7 @@ struct http_parser::machine final : http::basic_parser<true> {
   }
 
   http_request& request;
+  http_feeder feeder;
   size_t header_bytes_max;
   size_t header_bytes = 0;
   sink* body = nullptr;
@@ -97,7 +100,7 @@ struct http_parser::machine final : http::basic_parser<true> {
     while (made.used < bytes.size()) {
       auto rest = bytes.substr(made.used);
       beast_error e;
-      auto used = put({rest.data(), rest.size()}, e);
+      auto used = feeder.put(*this, {rest.data(), rest.size()}, e);
       made.used += used;
       bool done = is_header_done();
       if (!head_told) header_bytes += used;

@@ -4,6 +4,8 @@ import base64
 import datetime
 import json
 import os
+import select
+import socket
 import subprocess
 import unittest
 from pathlib import Path
@@ -75,6 +77,16 @@ class ExtremeInput(DaemonTest):
         guest = subprocess.run(["/usr/bin/python3", "-c", script], cwd=f"/proc/{pid}/root/dev/lxd", user=root, group=root,
                                input=f'{{"state":{deep}}}', text=True, capture_output=True, timeout=60)
         self.assertEqual(guest.stdout.strip(), "HTTP/1.1 400", guest.stderr)
+
+    def test_an_empty_chunked_body_may_arrive_byte_by_byte(self):
+        with socket.socket(socket.AF_UNIX) as connection:
+            connection.settimeout(60)
+            connection.connect(str(self.daemon.dir / "unix.socket"))
+            connection.sendall(b"GET /1.0 HTTP/1.1\r\nHost: t\r\nTransfer-Encoding: chunked\r\n\r\n")
+            for byte in b"0\r\n\r\n":
+                self.assertEqual(select.select([connection], [], [], 0.1)[0], [])  # also lets the daemon read each byte alone
+                connection.sendall(bytes([byte]))
+            self.assertEqual(connection.recv(12), b"HTTP/1.1 200")
 
     def test_a_huge_config_is_refused_with_the_limit(self):
         status, text = self.daemon.outcome("POST", "/1.0/profiles", {"name": "p", "config": {str(n): "" for n in range(65537)}})

@@ -11,13 +11,15 @@ from seeds import SEEDS
 
 ROOT = Path(__file__).resolve().parents[2]
 BUILD = ROOT / "build/fuzz"
+INPUT_MAX = 4096  # larger seeds are only replayed: they would slow the fuzzer down
 
 
-def write_seeds(into: Path) -> None:
+def write_seeds(into: Path, size_max: int = sys.maxsize) -> None:
     for target, seeds in SEEDS.items():
         (into / target).mkdir(parents=True, exist_ok=True)
         for name, data in seeds.items():
-            (into / target / name).write_bytes(data)
+            if len(data) <= size_max:
+                (into / target / name).write_bytes(data)
 
 
 def replay(program: str) -> int:
@@ -39,7 +41,7 @@ def fuzz(target: str, seconds: int) -> bool:
     for directory in (log.parent, BUILD / "findings"):
         directory.mkdir(exist_ok=True)
     with log.open("wb") as output:
-        status = subprocess.run([BUILD / "bin/troupe-fuzz", f"--target={target}", f"-max_total_time={seconds}", "-max_len=8192",
+        status = subprocess.run([BUILD / "bin/troupe-fuzz", f"--target={target}", f"-max_total_time={seconds}", f"-max_len={INPUT_MAX}",
                                  "-timeout=25", f"-artifact_prefix={BUILD}/findings/{target}-", BUILD / "corpus" / target],
                                 stdout=output, stderr=output).returncode
     totals = re.search(r"^#(\d+)\s+DONE\s+cov: (\d+)", log.read_text(errors="replace"), re.M)
@@ -64,7 +66,7 @@ def main() -> int:
         return replay(options.replay)
     if not options.no_build:
         build(options.jobs)
-    write_seeds(BUILD / "corpus")
+    write_seeds(BUILD / "corpus", INPUT_MAX)
     results = [fuzz(target, options.seconds) for target in options.targets or SEEDS if options.seconds > 0]
     return 0 if all(results) else 1
 

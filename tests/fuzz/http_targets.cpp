@@ -31,7 +31,7 @@ struct parsed_request final : http_parser::sink {
 
 // Two readings of the same bytes that disagree about a request's end would allow request smuggling.
 bool http(std::string_view input) {
-  parsed_request whole{input, input.size()}, split{input, 1 + input.size() % 13};
+  parsed_request whole{input, input.size()}, split{input, input.size() < 128 ? 1 : 1 + input.size() % 13};
   if (whole.complete && split.complete)
     require(whole.used == split.used && whole.body == split.body && whole.request.target == split.request.target &&
                 whole.request.headers == split.request.headers,

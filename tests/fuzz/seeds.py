@@ -78,6 +78,7 @@ SEEDS: dict[str, dict[str, bytes]] = {
         "valid-get": b"GET /1.0/instances/a%2Fb?recursion=1&filter=name+eq+c1 HTTP/1.1\r\nHost: t\r\nConnection: close\r\n\r\n",
         "valid-length": b"POST /1.0 HTTP/1.1\r\nHost: t\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n{}GET / HTTP/1.0\r\n\r\n",
         "valid-chunked": b"PUT /1.0 HTTP/1.1\r\nHost: t\r\nTransfer-Encoding: chunked\r\n\r\n3;a=b\r\nabc\r\n0\r\nX: y\r\n\r\n",
+        "valid-only-last-chunk": b"PUT / HTTP/1.1\r\nHost: t\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
         "both-lengths": b"PUT / HTTP/1.1\r\nHost: t\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
     },
     "websocket": {
