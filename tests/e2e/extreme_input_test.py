@@ -105,7 +105,9 @@ class ExtremeInput(DaemonTest):
                     self.assert_years_ahead(self.daemon.get(f"{url}/snapshots/y{years}")["expires_at"], years)
 
     def test_a_token_with_a_long_expiry_stays(self):
-        self.daemon.lxc("config", "set", "core.remote_token_expiry=550y", "core.https_address=127.0.0.1:0")
+        with socket.create_server(("127.0.0.1", 0)) as probe:
+            port = probe.getsockname()[1]
+        self.daemon.lxc("config", "set", "core.remote_token_expiry=550y", f"core.https_address=127.0.0.1:{port}")
         self.addCleanup(self.daemon.lxc, "config", "set", "core.remote_token_expiry=", "core.https_address=")
         token = self.daemon.lxc_out("config", "trust", "add", "--name", "far").split()[-1]
         self.assert_years_ahead(json.loads(base64.b64decode(token))["expires_at"], 550)
