@@ -4,6 +4,8 @@ import base64
 import datetime
 import json
 import os
+import select
+import socket
 import subprocess
 import unittest
 from pathlib import Path
@@ -76,6 +78,16 @@ class ExtremeInput(DaemonTest):
                                input=f'{{"state":{deep}}}', text=True, capture_output=True, timeout=60)
         self.assertEqual(guest.stdout.strip(), "HTTP/1.1 400", guest.stderr)
 
+    def test_an_empty_chunked_body_may_arrive_byte_by_byte(self):
+        with socket.socket(socket.AF_UNIX) as connection:
+            connection.settimeout(60)
+            connection.connect(str(self.daemon.dir / "unix.socket"))
+            connection.sendall(b"GET /1.0 HTTP/1.1\r\nHost: t\r\nTransfer-Encoding: chunked\r\n\r\n")
+            for byte in b"0\r\n\r\n":
+                self.assertEqual(select.select([connection], [], [], 0.1)[0], [])  # also lets the daemon read each byte alone
+                connection.sendall(bytes([byte]))
+            self.assertEqual(connection.recv(12), b"HTTP/1.1 200")
+
     def test_a_huge_config_is_refused_with_the_limit(self):
         status, text = self.daemon.outcome("POST", "/1.0/profiles", {"name": "p", "config": {str(n): "" for n in range(65537)}})
         self.assertEqual(status, 400)
@@ -93,7 +105,9 @@ class ExtremeInput(DaemonTest):
                     self.assert_years_ahead(self.daemon.get(f"{url}/snapshots/y{years}")["expires_at"], years)
 
     def test_a_token_with_a_long_expiry_stays(self):
-        self.daemon.lxc("config", "set", "core.remote_token_expiry=550y", "core.https_address=127.0.0.1:0")
+        with socket.create_server(("127.0.0.1", 0)) as probe:
+            port = probe.getsockname()[1]
+        self.daemon.lxc("config", "set", "core.remote_token_expiry=550y", f"core.https_address=127.0.0.1:{port}")
         self.addCleanup(self.daemon.lxc, "config", "set", "core.remote_token_expiry=", "core.https_address=")
         token = self.daemon.lxc_out("config", "trust", "add", "--name", "far").split()[-1]
         self.assert_years_ahead(json.loads(base64.b64decode(token))["expires_at"], 550)

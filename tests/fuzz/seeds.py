@@ -78,6 +78,7 @@ SEEDS: dict[str, dict[str, bytes]] = {
         "valid-get": b"GET /1.0/instances/a%2Fb?recursion=1&filter=name+eq+c1 HTTP/1.1\r\nHost: t\r\nConnection: close\r\n\r\n",
         "valid-length": b"POST /1.0 HTTP/1.1\r\nHost: t\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n{}GET / HTTP/1.0\r\n\r\n",
         "valid-chunked": b"PUT /1.0 HTTP/1.1\r\nHost: t\r\nTransfer-Encoding: chunked\r\n\r\n3;a=b\r\nabc\r\n0\r\nX: y\r\n\r\n",
+        "valid-only-last-chunk": b"PUT / HTTP/1.1\r\nHost: t\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
         "both-lengths": b"PUT / HTTP/1.1\r\nHost: t\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
     },
     "websocket": {
@@ -92,7 +93,7 @@ SEEDS: dict[str, dict[str, bytes]] = {
     "simplestreams": {
         "valid-index": compact({"index": {"images": {"datatype": "image-downloads", "path": "streams/v1/images.json", "products": ["p"]}}}),
         "valid-products": product_list(),
-        "valid-deep": product_list().replace(b'"daily"', b"[" * DEEP + b"]" * DEEP),
+        "deep": product_list().replace(b'"daily"', b"[" * DEEP + b"]" * DEEP),
     },
     "template": {
         "valid-values": b'{{ instance.name|upper }} {{ config_get("user.a", properties.default)|default:"x"|lower }} {# note #}',
