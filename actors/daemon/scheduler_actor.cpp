@@ -9,6 +9,7 @@
 #include "actors/messaging/ask.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/missing_profiles.hpp"
 #include "actors/storage/volume_backup.hpp"
 #include "actors/storage/volume_snapshots.hpp"
 #include "messages/far_time.hpp"
@@ -315,7 +316,7 @@ void subscribe(const agenda_ptr& me) {
     if (auto to = caf::actor_cast<caf::actor>(self)) post(to, std::move(what));
   };
   using concerns = agenda_changed::what;
-  wanted.deliver = [tell, reader = ++me->reader](const delivery& what) {
+  wanted.deliver = [tell, &db = me->with.db, reader = ++me->reader](const delivery& what) {
     if (what.what == delivery::kind::gap) return tell(agenda_changed{reader, concerns::all});
     if (what.what != delivery::kind::event) return tell(agenda_changed{reader});
     what.event.read([&](schema::Event::Reader event) {
@@ -324,6 +325,10 @@ void subscribe(const agenda_ptr& me) {
       if (view(event.getKind()) == "image")
         return tell(
             agenda_changed{reader, concerns::instance, image_key(view(event.getProject()), view(event.getEntity()))});
+      // A profile or a project that is created, renamed or deleted has no users, so no schedule changes.
+      if ((view(event.getKind()) == "profile" || view(event.getKind()) == "project") &&
+          !view(event.getAction()).ends_with("-updated") && !profiles_may_be_missing(db.read()))
+        return tell(agenda_changed{reader});
       if (view(event.getKind()) != "instance") return tell(agenda_changed{reader, concerns::all});
       auto instance = in_project(view(event.getProject()), view(event.getEntity()));
       auto action = view(event.getAction());

@@ -8,7 +8,6 @@
 #include "actors/instances/instance_receive.hpp"
 #include "actors/instances/instances.hpp"
 #include "actors/projects/instance_admission.hpp"
-#include "actors/records/architecture.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
@@ -25,6 +24,7 @@ namespace {
 /// What the new volume begins as: an image, another instance, or what another server sends; none of them: empty.
 struct beginning {
   chosen_image image;
+  std::string architecture;
   std::optional<original> from;               // what it is a copy of
   std::string base_image;                     // that it was made from at first
   bool comes = false, with_snapshots = false; // from another server
@@ -70,10 +70,6 @@ outcome<void> check_request(schema::CreateInstance::Reader post, const snapshot&
   auto type = view(post.getSource().getType());
   if ((post.getStateful() && type != "copy" && type != "migration") || post.getRestore().size())
     return fail(fault::invalid, "A new instance has no saved state to begin with");
-  auto architecture = text(post.getArchitecture());
-  if (names_architecture(architecture) && architecture != host_architecture())
-    return fail(fault::invalid,
-                "Architecture \"" + architecture + "\" does not run on this host (" + host_architecture() + ")");
   if (auto good = check_text("description", view(post.getDescription())); !good) return good;
   if (auto good = check_source(post); !good) return good;
   if (records.get(table::instances, in_project(wanted.project, wanted.name)))
@@ -120,6 +116,9 @@ outcome<beginning> find_beginning(const snapshot& records, const header& head, s
     out.base_image = sent_base_image(source);
     out.live = comes_running(post);
   }
+  auto architecture = choose_architecture(records, head.project, post, wanted.type, out.image);
+  if (!architecture) return tl::unexpected{architecture.error()};
+  out.architecture = std::move(*architecture);
   bool has_state = out.from ? out.from->stateful : out.comes && !out.live;
   out.stateful = has_state && post.getStateful() && wanted.type == schema::InstanceType::VIRTUAL_MACHINE;
   return out;
@@ -156,7 +155,7 @@ spec_record make_spec(schema::CreateInstance::Reader post, const admitted_instan
     s.setProject(it.project.name);
     s.setDescription(from.from && !post.hasDescription() ? from.from->description : text(post.getDescription()));
     s.setType(it.type);
-    s.setArchitecture(host_architecture());
+    s.setArchitecture(from.architecture);
     s.setEphemeral(post.getEphemeral());
     s.setStateful(from.stateful);
     s.setCreatedAt(now_ns());

@@ -8,7 +8,9 @@
 #include "actors/projects/policy.hpp"
 #include "actors/projects/project_limits.hpp"
 #include "actors/records/expander.hpp"
+#include "actors/records/image_records.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/missing_profiles.hpp"
 #include "actors/records/names.hpp"
 
 #include <algorithm>
@@ -157,6 +159,7 @@ std::shared_ptr<saga> new_saga(const change_profile& request, std::string kind, 
 // Images that name the profile follow it; of one that is gone (`to` empty) they forget the name.
 void follow_in_images(batch& commit, const snapshot& records, const std::string& project, const std::string& from,
                       const std::string& to) {
+  follow_profile_change(commit, records, project, from, to);
   records.scan(table::images, "", [&](std::string_view key, std::string_view bytes) {
     if (home_of(records, key.substr(0, key.find('/')), feature::profiles) != project) return true;
     auto image = message<schema::ImageSpec>::from_bytes(bytes);
@@ -184,7 +187,7 @@ outcome<void> judge_newcomer(saga& plan, const snapshot& records, const std::str
   if (records.get(table::profiles, key)) return fail(fault::already_exists, "The profile already exists");
   plan.commit.conditions.push_back(absent(table::profiles, key));
   plan.commit.writes.push_back(put(table::profiles, key, record));
-  if (users_of_profile(records, project, name).empty()) return {};
+  if (!find_missing_profiles(plan.commit, records) || users_of_profile(records, project, name).empty()) return {};
   plan.admit = [project, name, record, first = plan.admit](const snapshot& now) -> outcome<batch> {
     if (auto good = first ? first(now) : outcome<batch>{}; !good) return good;
     return admit_profile(now, project, name, record);

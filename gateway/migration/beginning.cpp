@@ -6,10 +6,9 @@
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/instance_records.hpp"
 #include "gateway/streams/live_streams.hpp"
+#include "messages/architecture_table.hpp"
 #include "messages/may_read.hpp"
 #include "runtime/uuid.hpp"
-
-#include <sys/utsname.h>
 
 namespace troupe {
 namespace {
@@ -30,17 +29,14 @@ outcome<transfer_link::remote> remote_of(std::string_view operation, std::string
   return out;
 }
 
-// LXD's number of this host's architecture.
-int architecture_number() {
-  utsname host{};
-  uname(&host);
-  std::string_view name{host.machine};
-  return name == "x86_64" ? 2 : name == "aarch64" ? 4 : 0;
+int architecture_number(schema::SnapshotSpec::Reader of) {
+  auto* row = architecture_named(view(of.getArchitecture()));
+  return row ? row->number : 0;
 }
 
 offered_snapshot offer_of(schema::SnapshotSpec::Reader is) {
   return {text(is.getName()), to_map(is.getConfig()), to_map(is.getDevices()), to_vector(is.getProfiles()),
-          is.getEphemeral(),  is.getStateful(),       architecture_number(),   is.getCreatedAt(),
+          is.getEphemeral(),  is.getStateful(),       architecture_number(is), is.getCreatedAt(),
           is.getLastUsedAt(), is.getExpiresAt()};
 }
 
