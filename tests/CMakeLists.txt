@@ -107,3 +107,5 @@ add_executable(isolation_probe e2e/isolation_probe.cpp) # runs inside containers
 target_link_options(isolation_probe PRIVATE -static)
 add_executable(bench_bus bench/bus_bench.cpp)
 target_link_libraries(bench_bus PRIVATE troupe_client)
+
+add_subdirectory(fuzz)

@@ -1,5 +1,6 @@
 #include "tests/backends/qemu_fixture.hpp"
 #include "tests/support/catch.hpp"
+#include "tests/support/provided.hpp"
 
 #include "backends/instance/lxc/proc_facts.hpp"
 #include "backends/instance/qemu/qemu_host.hpp"
@@ -17,8 +18,6 @@ using namespace troupe::test;
 namespace fs = std::filesystem;
 
 namespace {
-
-bool has_qemu() { return ::access("/usr/bin/qemu-system-x86_64", X_OK) == 0; }
 
 boot_result boot(qemu_world& world, const boot_plan& plan) {
   auto started = world.driver->start(plan);
@@ -198,7 +197,7 @@ TEST_CASE("disks come and go while a virtual machine runs, and their limits chan
 }
 
 TEST_CASE("cards are taps by their descriptors, from the start and later", "[qemu]") {
-  if (!has_qemu() || ::access("/dev/net/tun", R_OK | W_OK) != 0) return;
+  if (!has_qemu() || !has_tun()) return;
   qemu_world world{"cards"};
   auto plan = world.plan();
   nic_plan first, second;

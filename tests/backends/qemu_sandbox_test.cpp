@@ -1,5 +1,6 @@
 #include "tests/backends/qemu_fixture.hpp"
 #include "tests/support/catch.hpp"
+#include "tests/support/provided.hpp"
 
 #include "backends/instance/lxc/proc_facts.hpp"
 #include "backends/instance/qemu/helper/start_order.hpp"
@@ -96,7 +97,7 @@ struct server_stand_in {
 } // namespace
 
 TEST_CASE("what stands in QEMU's place has its descriptors and nothing else", "[qemu]") {
-  if (::access("/bin/busybox", X_OK) != 0) return;
+  if (!test::has_busybox()) return;
   stand_in qemu{"b=/bin/busybox; exec <&5 >&5 2>&1; echo root: $($b ls /) ; echo pid $$;"
                 "$b cat /etc/passwd && echo BAD; $b ls /root /home /tmp /proc /sys && echo BAD;"
                 "echo devices: $($b ls /dev); echo nothing >/dev/null || echo BAD;"
@@ -123,7 +124,7 @@ TEST_CASE("what stands in QEMU's place has its descriptors and nothing else", "[
 }
 
 TEST_CASE("what stands in the place of who serves a folder opens nothing outside of it", "[qemu]") {
-  if (::access("/bin/busybox", X_OK) != 0) return;
+  if (!test::has_busybox()) return;
   server_stand_in server{
       "b=/bin/busybox; exec <&5 >&5 2>&1; $b cat /shared/word; $b touch /shared/made && echo made;"
       "for path in /shared/absolute /shared/relative /shared/../secret $me/secret /proc/1/root$me/secret"
@@ -156,7 +157,7 @@ TEST_CASE("what stands in the place of who serves a folder opens nothing outside
 }
 
 TEST_CASE("what QEMU prints is kept up to a bound", "[qemu]") {
-  if (::access("/bin/busybox", X_OK) != 0) return;
+  if (!test::has_busybox()) return;
   stand_in qemu{"echo first; i=0; while [ $i -lt 9000 ]; do echo 0123456789; i=$((i+1)); done; echo done >&5; "
                 "/bin/busybox cat <&5"};
   read_until(qemu.ours.get(), "done\n");

@@ -1,5 +1,6 @@
 #include "tests/backends/qemu_fixture.hpp"
 #include "tests/support/catch.hpp"
+#include "tests/support/provided.hpp"
 
 #include "backends/instance/machine_states.hpp"
 #include "backends/instance/qemu/job_watch.hpp"
@@ -14,8 +15,6 @@ using namespace troupe::test;
 using std::chrono::milliseconds;
 
 namespace {
-
-bool has_qemu() { return ::access("/usr/bin/qemu-system-x86_64", X_OK) == 0; }
 
 machine_states& states_of(qemu_world& world) {
   auto* states = machine_states::of(*world.driver);
