@@ -14,18 +14,19 @@ from host_image import make_disk
 from troupe_e2e import eventually
 
 BOOT_SECONDS, COMMAND_SECONDS = 400, 600
-KERNEL_OPTIONS = "root=/dev/vda rw console=ttyS0 mitigations=off quiet loglevel=4 random.trust_cpu=on cryptomgr.notests tsc=reliable no_timer_check"
+CPU = "max,la57=off,erms=off"  # five-level paging and string instructions are slow to emulate
+KERNEL_OPTIONS = "root=/dev/vda rw console=ttyS0 mitigations=off init_on_alloc=0 quiet loglevel=4 random.trust_cpu=on cryptomgr.notests tsc=reliable no_timer_check"
 
 
 class EmulatedHost:
     """`payload`: a directory that the host sees at /mnt. `work`: an empty directory."""
 
-    def __init__(self, image, payload, work):
+    def __init__(self, image, payload, work, cpus):
         self.work, self.numbers = work, itertools.count(1)
         make_disk(work / "payload.img", "4G", payload)
         drives = [word for file in (image / "root.img", work / "payload.img") for word in ("-drive", f"file={file},if=virtio,format=raw,cache=unsafe,snapshot=on")]
-        # Both CPUs share one thread: boots with a thread for each have hung now and then.
-        command = ["qemu-system-x86_64", "-accel", "tcg,thread=single,tb-size=1024", "-cpu", "max", "-M", "q35", "-smp", "2", "-m", "4096", "-nodefaults",
+        # All CPUs share one thread: boots with a thread for each have hung now and then.
+        command = ["qemu-system-x86_64", "-accel", "tcg,thread=single,tb-size=1024", "-cpu", CPU, "-M", "q35", "-smp", str(cpus), "-m", "4096", "-nodefaults",
                    "-display", "none", "-kernel", image / "vmlinuz", "-initrd", image / "initrd.img", "-append", KERNEL_OPTIONS, *drives,
                    "-device", "virtio-rng-pci", "-serial", f"file:{work / 'console.log'}", "-device", "virtio-serial-pci",
                    "-chardev", "socket,id=agent,fd=0", "-device", "virtserialport,chardev=agent,name=org.qemu.guest_agent.0"]
@@ -84,7 +85,7 @@ class EmulatedHost:
         deadline = time.monotonic() + seconds
         while not (status := self._ask("guest-exec-status", pid=pid))["exited"]:
             assert time.monotonic() < deadline, f"still running after {seconds} s: {script}\n{self.console()}"
-            time.sleep(0.5)  # the agent reports no end by itself, and each question takes emulated CPU time
+            time.sleep(1)  # the agent reports no end by itself, and each question takes emulated CPU time
         printed = base64.b64decode(status.get("out-data", "")).decode(errors="replace").strip()
         assert not check or status.get("exitcode") == 0, f"{script}\n  exit code {status.get('exitcode')}\n{printed}"
         return printed

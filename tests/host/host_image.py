@@ -20,7 +20,7 @@ FILES = {
     "etc/initramfs-tools/conf.d/small": "MODULES=list\nBUSYBOX=n\nRESUME=none\n",
     "etc/dpkg/dpkg.cfg.d/quick": "force-unsafe-io\npath-exclude=/usr/share/locale/*\n",
 }
-# Run in the finished tree. Periodic jobs would take the emulated CPU from the tests.
+# Run in the finished tree. Periodic jobs, and compiling the AppArmor profiles of LXC's own tools, would take the emulated CPU from the tests.
 FINISH = """
 printf '%s\\n' virtio_pci virtio_blk ext4 crc32c >/etc/initramfs-tools/modules
 update-initramfs -c -k "$(ls /lib/modules)"
@@ -28,7 +28,8 @@ echo real-host >/etc/hostname
 printf '127.0.0.1 localhost real-host\\n' >/etc/hosts
 printf '/dev/vda / ext4 defaults 0 0\\n/dev/vdb /mnt ext4 defaults 0 0\\n' >/etc/fstab
 : >/etc/resolv.conf
-systemctl mask apt-daily.timer apt-daily-upgrade.timer e2scrub_all.timer e2scrub_reap.service fstrim.timer dpkg-db-backup.timer serial-getty@ttyS0.service
+ln -s ../lxc-containers ../usr.bin.lxc-start /etc/apparmor.d/disable
+systemctl mask apt-daily.timer apt-daily-upgrade.timer e2scrub_all.timer e2scrub_reap.service fstrim.timer dpkg-db-backup.timer serial-getty@ttyS0.service modprobe@drm.service
 """
 
 

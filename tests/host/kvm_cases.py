@@ -3,12 +3,15 @@
 import pathlib
 import unittest
 
-from kept_images import take_image
 from machine_e2e import await_agent
 from pair_e2e import Pair
+from stock_vm_images import add_stock_vm
 from troupe_e2e import eventually
 
 BOOT_SECONDS = 900
+# The emulator of this host aborts when a nested guest writes CR8 while an interrupt is pending, which OVMF does. KVM intercepts
+# every such write if the interrupt controller is QEMU's.
+NO_CR8_WRITES = "raw.qemu=-machine kernel-irqchip=off"
 
 
 class UnderKvm(Pair):
@@ -35,10 +38,11 @@ class UnderKvm(Pair):
         self.assertIn("\0-accel\0kvm", pathlib.Path(f"/proc/{state['pid']}/cmdline").read_text())
 
     def test_1_uefi_with_secure_boot(self):
-        take_image(self.near, "busybox", "--vm")
-        self.near.lxc("launch", "busybox-vm", self.vm, "--vm", "-c", "limits.memory=384MiB", "-c", "migration.stateful=true")
+        add_stock_vm(self.near, "ubuntu", "ubuntu")
+        self.near.lxc("launch", "ubuntu", self.vm, "--vm", "-c", "limits.memory=384MiB", "-c", "migration.stateful=true", "-c", NO_CR8_WRITES)
         self.assert_runs_under_kvm(self.near)
         self.assertIn("Secure boot enabled", self.inside("dmesg"))
+        self.near.address(self.vm, BOOT_SECONDS, "enp5s0")
         self.inside("echo in-memory >/run/mark")
 
     def test_2_hot_plug(self):

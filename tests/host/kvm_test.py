@@ -1,16 +1,17 @@
 """Runs kvm_cases.py in the emulated host, whose KVM works."""
 
+import shutil
 import unittest
 
 from real_host import RealHostTest
-from kept_images import take_image
+from stock_vm_images import build_stock_vm
 
 
 class KvmTest(RealHostTest):
     @classmethod
     def prepare(cls, daemon, work, payload):
         daemon.add_busybox()
-        take_image(daemon, "busybox", "--vm")
+        shutil.copytree((built := build_stock_vm("ubuntu")[0].parent), payload / "build/test-images" / built.name)
 
     def test_vms_under_kvm(self):
         self.run_inside("host/kvm_cases.py", seconds=3000)

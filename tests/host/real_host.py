@@ -21,7 +21,7 @@ PACKAGES = ("troupe", "troupe-client")
 # The layout that the end-to-end tests expect of a build directory. A kept image is named by the client's modification time.
 LINK_PROGRAMS = """
 ln -s /usr/lib/troupe/trouped /usr/lib/troupe/troupe-* /usr/bin/troupe /mnt/build/bin
-for file in /mnt/build/test-images/*@@*; do [ ! -e "$file" ] || mv "$file" "${file%@@*}@$(stat -c %Y /usr/bin/troupe)000000000${file#*@@}"; done
+[ ! -e /mnt/build/test-images/busybox ] || mv /mnt/build/test-images/busybox "/mnt/build/test-images/busybox@$(stat -c %Y /usr/bin/troupe)000000000"
 """
 
 
@@ -41,6 +41,8 @@ def timed(what):
 class RealHostTest(unittest.TestCase):
     """The cases of a class share `host`."""
 
+    cpus = 2
+
     @classmethod
     def prepare(cls, daemon, work, payload):
         """Adds to what the host sees at /mnt. `daemon` runs outside, to build images."""
@@ -59,7 +61,7 @@ class RealHostTest(unittest.TestCase):
         with timed("the host's disk"):
             image = host_image(set().union(*map(dependencies, packages)))
         with timed("boot"):
-            cls.host = EmulatedHost(image, payload, work)
+            cls.host = EmulatedHost(image, payload, work, cls.cpus)
             cls.addClassCleanup(cls.host.close)
             cls.host.await_boot()
         with timed("installation"):
@@ -75,11 +77,10 @@ class RealHostTest(unittest.TestCase):
         for directory in ("tests/e2e", "tests/host", "docs"):
             shutil.copytree(ROOT / directory, payload / directory, ignore=shutil.ignore_patterns("node_modules", "__pycache__", "pictures"))
         for directory in ("bin", "test-images"):
-            (payload / "build" / directory).mkdir(parents=True)
+            (payload / "build" / directory).mkdir(parents=True, exist_ok=True)
         shutil.copy(BIN / "isolation_probe", payload / "build/bin")
-        stamp = f"@{(BIN / 'troupe').stat().st_mtime_ns}"
-        for image in KEPT.glob(f"busybox*{stamp}*"):
-            shutil.copy(image, payload / "build/test-images" / image.name.replace(stamp, "@@"))
+        for image in KEPT.glob(f"busybox@{(BIN / 'troupe').stat().st_mtime_ns}"):
+            shutil.copy(image, payload / "build/test-images/busybox")
 
     def setUp(self):
         self.enterContext(timed(self._testMethodName))
