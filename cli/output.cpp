@@ -47,7 +47,7 @@ void emit(YAML::Emitter& out, const json& value) {
     out << YAML::BeginMap;
     for (auto& [key, member] : value.items()) {
       out << YAML::Key;
-      printable(key) == key ? void(out << key) : void(out << YAML::DoubleQuoted << key);
+      printable(key) == key&& key != "<<" ? void(out << key) : void(out << YAML::DoubleQuoted << key);
       out << YAML::Value;
       emit(out, member);
     }

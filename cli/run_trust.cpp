@@ -7,6 +7,7 @@
 #include "cli/remote/join_token.hpp"
 #include "cli/runs.hpp"
 #include "cli/server.hpp"
+#include "cli/typed_yaml.hpp"
 
 #include <iostream>
 #include <nlohmann/json.hpp>
@@ -64,22 +65,26 @@ outcome<std::vector<json>> tokens_of(const server& daemon) {
   return out;
 }
 
-/// What `edit` may change.
+/// What `edit` may change. Other keys, such as the fingerprint that `show` prints, are ignored.
+constexpr yaml_field certificate_fields[] = {{"name", yaml_shape::text},
+                                             {"type", yaml_shape::text},
+                                             {"certificate", yaml_shape::text},
+                                             {"restricted", yaml_shape::flag},
+                                             {"projects", yaml_shape::list}};
+
 outcome<json> read_certificate_yaml(const std::string& text) {
-  try {
-    auto node = YAML::Load(text);
-    auto word = [&](const char* key) { return node[key] ? node[key].as<std::string>() : std::string{}; };
-    json out{{"name", word("name")},
-             {"type", word("type")},
-             {"certificate", word("certificate")},
-             {"restricted", node["restricted"] && node["restricted"].as<bool>()},
-             {"projects", json::array()}};
-    if (node["projects"])
-      for (auto project : node["projects"]) out["projects"].push_back(project.as<std::string>());
-    return out;
-  } catch (const YAML::Exception& why) {
-    return fail(fault::invalid, std::string{"This is not the YAML of a certificate: "} + why.what());
-  }
+  constexpr typed_yaml yaml{"This is not the YAML of a certificate: line "};
+  auto root = yaml.document(text);
+  if (!root) return tl::unexpected{root.error()};
+  json out{{"name", ""}, {"type", ""}, {"certificate", ""}, {"restricted", false}, {"projects", json::array()}};
+  auto done = yaml.members(*root, "the text", [&](const std::string& key, const YAML::Node& value) -> outcome<void> {
+    for (auto& field : certificate_fields)
+      if (key == field.name)
+        return yaml.value(value, field.form, key).map([&](json read) { out[key] = std::move(read); });
+    return {};
+  });
+  if (!done) return tl::unexpected{done.error()};
+  return out;
 }
 
 std::string name_of(const json& token) { return token["metadata"]["request"].value("name", ""); }

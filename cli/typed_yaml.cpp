@@ -1,5 +1,7 @@
 #include "cli/typed_yaml.hpp"
 
+#include "cli/text/words.hpp"
+#include "cli/yaml/syntax.hpp"
 #include "messages/config_map.hpp"
 
 #include <algorithm>
@@ -16,27 +18,25 @@ namespace {
 
 constexpr std::string_view untrue[] = {"false", "no", "off", "0", "n", ""};
 
-std::string in_lower_case(std::string text) {
-  std::transform(text.begin(), text.end(), text.begin(), [](unsigned char c) { return std::tolower(c); });
-  return text;
+tl::unexpected<error> syntax_error(const char* place, const YAML::Exception& problem) {
+  return fail(fault::invalid, place + std::to_string(problem.mark.line + 1) + ": " + problem.msg);
 }
 
 } // namespace
 
 tl::unexpected<error> typed_yaml::wrong(const YAML::Node& node, const std::string& sentence) const {
-  return fail(fault::invalid, place_ + std::to_string(node.Mark().line + 1) + ": " + sentence);
+  return fail(fault::invalid, place_ + std::to_string(node.Mark().line + 1) + ": " + sentence +
+                                  (node.IsScalar() ? whitespace_hint(node.Scalar()) : ""));
 }
 
 outcome<YAML::Node> typed_yaml::document(const std::string& typed) const {
-  auto text = typed;
-  if (text.find('\n') == text.npos) std::replace(text.begin(), text.end(), '\r', '\n'); // as old Macs save it
   try {
-    auto all = YAML::LoadAll(text);
+    auto all = load_yaml(typed);
     all.erase(std::remove_if(all.begin(), all.end(), [](auto& one) { return one.IsNull(); }), all.end());
     if (all.size() > 1) return wrong(all[1], "A second document begins, but there can be only one");
     return all.empty() ? YAML::Node{} : all[0];
   } catch (const YAML::Exception& problem) {
-    return fail(fault::invalid, place_ + std::to_string(problem.mark.line + 1) + ": " + problem.msg);
+    return syntax_error(place_, problem);
   }
 }
 
@@ -53,7 +53,13 @@ outcome<void> typed_yaml::members(const YAML::Node& node, const std::string& wha
   if (node.IsNull()) return {};
   if (!node.IsMap()) return wrong(node, what + " must be a map");
   std::set<std::string> seen;
-  for (auto member : node) {
+  std::vector<yaml_member> all;
+  try {
+    all = yaml_members(node);
+  } catch (const YAML::Exception& problem) {
+    return syntax_error(place_, problem);
+  }
+  for (auto& member : all) {
     if (!member.first.IsScalar()) return wrong(member.first, "A key in " + what + " must be text");
     auto key = text(member.first, what);
     if (!key) return tl::unexpected{key.error()};
@@ -92,7 +98,7 @@ outcome<json> typed_yaml::value(const YAML::Node& node, yaml_shape form, const s
   if (!typed) return tl::unexpected{typed.error()};
   if (form == yaml_shape::text) return json(*typed);
   bool yes = is_true(*typed);
-  if (!yes && std::find(std::begin(untrue), std::end(untrue), in_lower_case(*typed)) == std::end(untrue))
+  if (!yes && std::find(std::begin(untrue), std::end(untrue), to_lower(*typed)) == std::end(untrue))
     return wrong(node, "The value of " + what + " must be true or false");
   return json(yes);
 }

@@ -1,7 +1,8 @@
 #include "cli/remote/yaml_reader.hpp"
 
+#include "cli/yaml/syntax.hpp"
+
 #include <nlohmann/json.hpp>
-#include <yaml-cpp/yaml.h>
 
 namespace troupe {
 
@@ -15,7 +16,7 @@ json to_json(const YAML::Node& node, int depth) {
   if (depth > depth_max) throw YAML::ParserException{node.Mark(), "this is nested too deeply"};
   if (node.IsMap()) {
     auto out = json::object();
-    for (auto member : node) out[member.first.Scalar()] = to_json(member.second, depth + 1);
+    for (auto& [key, value] : yaml_members(node)) out[key.Scalar()] = to_json(value, depth + 1);
     return out;
   }
   if (node.IsSequence()) {
@@ -37,7 +38,7 @@ json to_json(const YAML::Node& node, int depth) {
 
 outcome<json> yaml_to_json(const std::string& text, const std::string& what) {
   try {
-    return to_json(YAML::Load(text), 0);
+    return to_json(load_first_yaml(text), 0);
   } catch (const YAML::Exception& why) {
     return fail(fault::invalid, what + ", line " + std::to_string(why.mark.line + 1) + ": " + why.msg);
   }
