@@ -3,6 +3,7 @@
 #include "cli/arriving_file.hpp"
 #include "cli/output.hpp"
 #include "cli/remote/yaml_reader.hpp"
+#include "cli/yaml/syntax.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -22,6 +23,9 @@ const remote_entry built_in[] = {
     {"local", "unix://", "lxd", "default", "", false, true},
     {"ubuntu", "https://cloud-images.ubuntu.com/releases", "simplestreams", "default", "", true, true},
     {"ubuntu-daily", "https://cloud-images.ubuntu.com/daily", "simplestreams", "default", "", true, true},
+    {"ubuntu-minimal", "https://cloud-images.ubuntu.com/minimal/releases", "simplestreams", "default", "", true, true},
+    {"ubuntu-minimal-daily", "https://cloud-images.ubuntu.com/minimal/daily", "simplestreams", "default", "", true,
+     true},
 };
 
 std::string environment(const char* name) {
@@ -82,7 +86,8 @@ remote_entry entry_of(const std::string& name, const json& of) {
 outcome<void> want_map(json& member, const std::string& what) {
   if (member.is_null()) member = json::object();
   if (member.is_object()) return {};
-  return fail(fault::invalid, what + " must be a map");
+  return fail(fault::invalid,
+              what + " must be a map" + (member.is_string() ? whitespace_hint(member.get<std::string>()) : ""));
 }
 
 } // namespace

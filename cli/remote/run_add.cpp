@@ -170,6 +170,12 @@ tl::unexpected<error> already_there(const remote_entry& entry) {
                                          ". To replace it: troupe remote remove " + entry.name);
 }
 
+/// Scripts for older clients add image servers such as "ubuntu-minimal" that are built in now.
+bool repeats_built_in(const addition& wish, const remote_entry& there) {
+  return there.is_built_in && there.protocol == "simplestreams" && wish.entry.protocol == there.protocol &&
+         full_address(wish.addresses.front()) == there.address;
+}
+
 } // namespace
 
 outcome<void> run_remote_add(const invocation& call) {
@@ -178,7 +184,7 @@ outcome<void> run_remote_add(const invocation& call) {
   auto known = client_configuration::load();
   if (!known) return tl::unexpected{known.error()};
   auto& entry = wish->entry;
-  if (auto there = known->find(entry.name)) return already_there(*there);
+  if (auto there = known->find(entry.name); there && !repeats_built_in(*wish, *there)) return already_there(*there);
   outcome<void> done;
   if (entry.protocol != "simplestreams") {
     if (!entry.is_public)
@@ -194,7 +200,8 @@ outcome<void> run_remote_add(const invocation& call) {
   if (!done) return done;
   if (entry.protocol == "lxd" && !entry.is_public && entry.address.starts_with("https://")) entry.auth_type = "tls";
   return client_configuration::update([&](client_configuration& now) -> outcome<void> {
-    if (auto there = now.find(entry.name)) return already_there(*there); // meanwhile
+    if (auto there = now.find(entry.name); there && !repeats_built_in(*wish, *there))
+      return already_there(*there); // meanwhile
     now.put(entry);
     return {};
   });

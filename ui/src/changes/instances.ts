@@ -70,6 +70,12 @@ export const imageServers = [
   { remote: "images", url: "https://images.lxd.canonical.com", title: "Linux distributions" },
   { remote: "ubuntu", url: "https://cloud-images.ubuntu.com/releases", title: "Ubuntu" },
   { remote: "ubuntu-daily", url: "https://cloud-images.ubuntu.com/daily", title: "Ubuntu, daily builds" },
+  { remote: "ubuntu-minimal", url: "https://cloud-images.ubuntu.com/minimal/releases", title: "Ubuntu Minimal" },
+  {
+    remote: "ubuntu-minimal-daily",
+    url: "https://cloud-images.ubuntu.com/minimal/daily",
+    title: "Ubuntu Minimal, daily builds",
+  },
 ];
 
 /** As `lxc` names the image; nothing if it knows no remote for its server. */
