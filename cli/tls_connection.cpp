@@ -1,6 +1,7 @@
 #include "cli/tls_connection.hpp"
 
 #include "cli/interrupt.hpp"
+#include "cli/proxy/tunnel.hpp"
 
 #include <arpa/inet.h>
 #include <array>
@@ -184,10 +185,47 @@ outcome<void> judge(SSL* tls, const endpoint& where) {
                                     X509_verify_cert_error_string(verdict) + "). To accept its certificate: " + again);
 }
 
+/// Resolves the host and tries its addresses in turn. An error's message is only the reason.
+outcome<unique_fd> connect_host(const std::string& host, const std::string& port, const interrupt* stop) {
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* found = nullptr;
+  if (int problem = getaddrinfo(host.c_str(), port.c_str(), &hints, &found))
+    return fail(fault::not_found, gai_strerror(problem));
+  std::unique_ptr<addrinfo, tls_releaser<freeaddrinfo>> all{found};
+  error last{fault::not_found, "no address"};
+  for (auto* at = found; at; at = at->ai_next) {
+    auto socket = connect_address(*at, stop);
+    if (socket) return socket;
+    last = socket.error();
+    if (last.code == fault::cancelled) return tl::unexpected{last};
+  }
+  auto colon = last.message.rfind(": ");
+  return fail(fault::wrong_state, last.message.substr(colon == std::string::npos ? 0 : colon + 2));
+}
+
+error unreachable(const std::string& what, error why) {
+  if (why.code != fault::cancelled) why.message = "Cannot reach " + what + ": " + why.message;
+  return why;
+}
+
+/// Connects directly, or through the proxy that the environment names.
+outcome<unique_fd> connect_as_configured(const endpoint& where, const interrupt* stop) {
+  auto proxy = proxy_for(where);
+  if (!proxy) return tl::unexpected{proxy.error()};
+  if (!*proxy) return connect_tcp(where, stop);
+  auto& via = **proxy;
+  auto socket = connect_host(via.host, via.port, stop);
+  auto done = socket ? open_tunnel(socket->get(), via, where, stop) : tl::unexpected{socket.error()};
+  if (done) return socket;
+  return tl::unexpected{unreachable(
+      subject(where) + " through the proxy " + via.text() + " (HTTPS_PROXY; NO_PROXY lists exceptions)", done.error())};
+}
+
 outcome<std::unique_ptr<tls_connection>> open(const endpoint& where, const interrupt* stop) {
   auto context = make_context(where);
   if (!context) return tl::unexpected{context.error()};
-  auto socket = connect_tcp(where, stop);
+  auto socket = connect_as_configured(where, stop);
   if (!socket) return tl::unexpected{socket.error()};
   ssl_ptr tls{SSL_new(context->get())};
   if (!tls || SSL_set_fd(tls.get(), socket->get()) != 1) return fail(fault::internal, "Cannot set up TLS: " + reason());
@@ -205,21 +243,9 @@ outcome<std::unique_ptr<tls_connection>> open(const endpoint& where, const inter
 } // namespace
 
 outcome<unique_fd> connect_tcp(const endpoint& where, const interrupt* stop) {
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  if (int problem = getaddrinfo(where.host.c_str(), where.port.c_str(), &hints, &found))
-    return fail(fault::not_found, "Cannot reach " + subject(where) + ": " + gai_strerror(problem));
-  std::unique_ptr<addrinfo, tls_releaser<freeaddrinfo>> all{found};
-  error last{fault::not_found, "no address"};
-  for (auto* at = found; at; at = at->ai_next) {
-    auto socket = connect_address(*at, stop);
-    if (socket) return socket;
-    last = socket.error();
-    if (last.code == fault::cancelled) return tl::unexpected{last};
-  }
-  auto why = last.message.substr(last.message.rfind(": ") == std::string::npos ? 0 : last.message.rfind(": ") + 2);
-  return fail(fault::wrong_state, "Cannot reach " + subject(where) + ": " + why);
+  return connect_host(where.host, where.port, stop).map_error([&](error why) {
+    return unreachable(subject(where), std::move(why));
+  });
 }
 
 outcome<std::unique_ptr<connection>> connect_by_tls(const endpoint& where, const interrupt* stop) {
