@@ -1,9 +1,13 @@
 #include "cli/instances/filter.hpp"
 
 #include "cli/instances/columns.hpp"
+#include "cli/text/pattern.hpp"
+#include "cli/text/subnet.hpp"
+#include "cli/text/words.hpp"
+#include "messages/architectures.hpp"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
-#include <regex.h>
 
 namespace troupe {
 
@@ -11,46 +15,96 @@ using nlohmann::json;
 
 namespace {
 
-outcome<bool> matches(const std::string& text, const std::string& pattern, const char* what) {
-  regex_t compiled{};
-  auto whole = "^(" + pattern + ")$";
-  if (regcomp(&compiled, whole.c_str(), REG_EXTENDED | REG_NOSUB | REG_ICASE) != 0)
-    return fail(fault::invalid, std::string{what} + " \"" + pattern + "\" is no regular expression");
-  bool found = regexec(&compiled, text.c_str(), 0, nullptr, 0) == 0;
-  regfree(&compiled);
-  return found;
+using instance_test = instance_filter::test;
+
+constexpr std::string_view filter_fields[] = {"architecture", "description", "ephemeral", "location", "name",
+                                              "project",      "stateful",    "status",    "type"};
+
+instance_test any_test_of(std::vector<instance_test> tests) {
+  return [tests = std::move(tests)](const json& instance) {
+    return std::ranges::any_of(tests, [&](auto& test) { return test(instance); });
+  };
 }
 
-std::string fact(const json& instance, const std::string& key) {
-  if (key == "ipv4" || key == "ipv6") return addresses_of(instance, key == "ipv4" ? "inet" : "inet6");
-  for (auto* known : {"status", "type", "architecture", "location", "name", "description"})
-    if (key == known) return instance.value(key, "");
-  for (auto* map : {"expanded_config", "config"})
-    if (auto at = instance.find(map); at != instance.end() && at->is_object() && at->contains(key))
-      return at->value(key, "");
-  return {};
-}
-
-outcome<bool> holds(const json& instance, const std::string& word) {
-  auto equals = word.find('=');
-  if (equals == std::string::npos) {
+outcome<instance_test> name_test(const std::string& word) {
+  pattern wanted{word};
+  if (!wanted.is_expression()) return fail(fault::invalid, "The filter \"" + word + "\" is not a regular expression");
+  return [word, wanted](const json& instance) {
     auto name = instance.value("name", "");
-    return name.starts_with(word) ? outcome<bool>{true} : matches(name, word, "The name");
+    return name.starts_with(word) || wanted.matches(name);
+  };
+}
+
+instance_test field_test(const std::string& field, const std::string& value) {
+  std::vector<pattern> wanted{pattern{value}};
+  for (auto& each : comma_list(value))
+    wanted.emplace_back(field == "architecture" ? std::string{kernel_architecture(each)} : each);
+  return [field, wanted](const json& instance) {
+    auto found = instance.value(field, json(""));
+    auto text = found.is_string() ? found.get<std::string>() : found.dump();
+    return std::ranges::any_of(wanted, [&](auto& each) { return each.matches(text); });
+  };
+}
+
+bool has_address_in(const json& instance, const subnet& range, std::string_view family) {
+  for (auto& nic : instance.value("/state/network"_json_pointer, json::object()))
+    for (auto& address : nic.value("addresses", json::array()))
+      if (address.value("family", "") == family && range.contains(address.value("address", ""))) return true;
+  return false;
+}
+
+/// A value that is neither an address nor a subnet is searched in the text of the column: "10.0.", "eth1".
+outcome<instance_test> address_test(const std::string& key, const std::string& value) {
+  std::string_view family = key == "ipv4" ? "inet" : "inet6";
+  std::vector<instance_test> tests;
+  for (auto& each : comma_list(value)) {
+    if (auto range = subnet::parse(each))
+      tests.emplace_back([range = *range, family](const json& one) { return has_address_in(one, range, family); });
+    else if (each.find('/') == each.npos)
+      tests.emplace_back([each, family](const json& one) { return addresses_of(one, family).find(each) != each.npos; });
+    else
+      return fail(fault::invalid, "The filter \"" + each + "\" is not a subnet like 10.0.0.0/24 or fd00::/64");
   }
-  auto key = word.substr(0, equals), value = word.substr(equals + 1);
-  auto text = fact(instance, key);
-  if (key == "ipv4" || key == "ipv6") return !value.empty() && text.find(value) != std::string::npos;
-  return text == value ? outcome<bool>{true} : matches(text, value, "The value");
+  return any_test_of(std::move(tests));
+}
+
+/// "KEY=" also matches instances that do not have the key.
+instance_test config_test(const std::string& key, const std::string& value) {
+  return [key, wanted = pattern{value}, empty = value.empty()](const json& instance) {
+    auto config = instance.find(instance.contains("expanded_config") ? "expanded_config" : "config");
+    if (config == instance.end()) return empty;
+    for (auto& [name, text] : config->items())
+      if (abbreviates_key(key, name) && wanted.matches(text.get<std::string>())) return true;
+    return empty && !config->contains(key);
+  };
+}
+
+bool is_address_key(const std::string& key) { return key == "ipv4" || key == "ipv6"; }
+
+outcome<instance_test> parse_test(const std::string& word) {
+  auto equals = word.find('=');
+  if (equals == word.npos) return name_test(word);
+  auto key = word.substr(0, equals), field = to_lower(key), value = word.substr(equals + 1);
+  if (is_address_key(field)) return address_test(field, value);
+  if (std::ranges::find(filter_fields, field) != std::end(filter_fields)) return field_test(field, value);
+  return config_test(key, value);
 }
 
 } // namespace
 
-outcome<bool> is_meant(const json& instance, const std::vector<std::string>& words) {
+outcome<instance_filter> instance_filter::parse(const std::vector<std::string>& words) {
+  instance_filter out;
   for (auto& word : words) {
-    auto held = holds(instance, word);
-    if (!held || !*held) return held;
+    auto parsed = parse_test(word);
+    if (!parsed) return tl::unexpected{parsed.error()};
+    out.tests_.push_back(std::move(*parsed));
+    out.needs_state_ = out.needs_state_ || is_address_key(to_lower(word.substr(0, word.find('='))));
   }
-  return true;
+  return out;
+}
+
+bool instance_filter::matches(const json& instance) const {
+  return std::ranges::all_of(tests_, [&](auto& each) { return each(instance); });
 }
 
 } // namespace troupe

@@ -4,7 +4,6 @@
 #include "cli/list/location.hpp"
 #include "cli/remote/remote.hpp"
 
-#include <algorithm>
 #include <nlohmann/json.hpp>
 
 namespace troupe {
@@ -39,25 +38,22 @@ outcome<void> run_list(const invocation& call) {
   auto words = call.words;
   auto on = take_remote(call, words);
   if (!on) return tl::unexpected{on.error()};
+  auto filter = instance_filter::parse(words);
+  if (!filter) return tl::unexpected{filter.error()};
   auto with_columns = call;
   auto& letters = with_columns.values["--columns"];
   bool everywhere = call.flag("--all-projects");
   if (letters.empty()) letters = std::string{everywhere ? "e" : ""} + (call.flag("--fast") ? "nsacPt" : usual);
   auto& format = call.text("--format");
-  bool whole = format == "json" || format == "yaml" || wants_state(letters);
-  auto by_address = [](auto& word) { return word.starts_with("ipv"); };
-  whole = whole || std::any_of(words.begin(), words.end(), by_address);
+  bool whole = format == "json" || format == "yaml" || wants_state(letters) || filter->needs_state();
   auto recursion = std::string{"recursion="} + (whole ? "2" : "1");
   auto all =
       on->at.get(everywhere ? "/1.0/instances?all-projects=true&" + recursion : on->url("/1.0/instances", recursion));
   if (!all) return tl::unexpected{all.error()};
   if (call.text("--columns").empty() && comes_from_cluster(*on, *all)) letters += 'L';
   auto shown = json::array();
-  for (auto& instance : *all) {
-    auto meant = is_meant(instance, words);
-    if (!meant) return tl::unexpected{meant.error()};
-    if (*meant) shown.push_back(std::move(instance));
-  }
+  for (auto& instance : *all)
+    if (filter->matches(instance)) shown.push_back(std::move(instance));
   auto printed = print_list(with_columns, instance_columns(), shown);
   call.exit_code = with_columns.exit_code;
   return printed;
