@@ -139,9 +139,12 @@ constexpr argument volume_restore_arguments[] = {
     arg::pool, arg::volume, {"SNAPSHOT", kind::required_positional, "the snapshot's name"}, arg::member};
 
 constexpr argument image_arguments[] = {arg::image};
+constexpr argument vm_image{"--vm", kind::flag, "on an image server: the VM image of that alias"};
+constexpr argument image_show_arguments[] = {arg::image, vm_image};
+constexpr argument image_property_arguments[] = {arg::image, arg::key, vm_image};
 constexpr argument images_arguments[] = {arg::several(arg::image)};
 constexpr argument image_list_arguments[] = {
-    {"FILTERS", kind::words, "REMOTE:, how an alias or fingerprint begins, KEY=VALUE like type=container or os=Debian"},
+    {"FILTERS", kind::words, "REMOTE:, a part of an alias or fingerprint, KEY=VALUE like type=container or os=Debian"},
     list_format,
     list_columns,
     {"--all-projects", kind::flag, "those of all projects"}};
@@ -155,7 +158,7 @@ constexpr argument image_copy_arguments[] = {
     arg::image,
     {"TARGET", kind::required_positional, "the server, with a colon: office:"},
     {"--alias", kind::text, "its name there"},
-    {"--copy-aliases", kind::flag, "with the names that it has here"},
+    {"--copy-aliases", kind::flag, "also create the aliases that it has at the source"},
     {"--public", kind::flag, "for everybody there"},
     {"--auto-update", kind::flag, "keep it up to date, from images: and the like"},
     {"--vm", kind::flag, "of images: and the like, that for virtual machines"},
@@ -236,12 +239,14 @@ constexpr command table[] = {
 
     {"image list", "List images", image_list_arguments, run_image_list,
      "    troupe image list images: debian                    what a server of images offers\n"
+     "    troupe image list images:debian/12 amd64\n"
      "    troupe image list type=virtual-machine -c lsu\n"},
-    {"image show", "Show all of an image's facts", image_arguments, of_image<show_thing>},
-    {"image info", "Show an image in brief", image_arguments, run_image_info},
+    {"image show", "Show all of an image's facts", image_show_arguments, run_image_show},
+    {"image info", "Show an image in brief", image_show_arguments, run_image_info,
+     "    troupe image info images:debian/12\n    troupe image info ubuntu:24.04 --vm\n"},
     {"image edit", "Change an image's properties in an editor, or by YAML on stdin", image_arguments,
      of_image<edit_thing>},
-    {"image get-property", "Print a property of an image", image_get_arguments, of_image<get_key>},
+    {"image get-property", "Print a property of an image", image_property_arguments, run_image_get_property},
     {"image set-property", "Set properties of an image", image_set_arguments, of_image<set_keys>},
     {"image unset-property", "Remove a property of an image", image_get_arguments, of_image<unset_key>},
     {"image export", "Write an image into files", image_export_arguments, run_image_export},

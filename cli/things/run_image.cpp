@@ -1,10 +1,14 @@
+#include "cli/image/recipe.hpp"
 #include "cli/image/send.hpp"
 #include "cli/list/list.hpp"
 #include "cli/list/local_time.hpp"
+#include "cli/list/terminal.hpp"
+#include "cli/list/text.hpp"
 #include "cli/output.hpp"
 #include "cli/progress.hpp"
 #include "cli/remote/configuration.hpp"
 #include "cli/things/image.hpp"
+#include "cli/things/image_filter.hpp"
 #include "cli/things/kinds.hpp"
 #include "cli/things/runs.hpp"
 #include "cli/things/stream_images.hpp"
@@ -13,7 +17,6 @@
 #include <algorithm>
 #include <iostream>
 #include <nlohmann/json.hpp>
-#include <optional>
 
 namespace troupe {
 
@@ -74,21 +77,8 @@ constexpr column alias_columns[] = {
     {'d', "DESCRIPTION", [](const json& one) { return text_of(one, "description"); }},
 };
 
-/// "type=container", "os=debian", or how an alias or fingerprint begins.
-bool matches(const json& image, const std::string& filter) {
-  auto equals = filter.find('=');
-  if (equals != filter.npos) {
-    auto key = filter.substr(0, equals), wanted = filter.substr(equals + 1);
-    auto has = image.contains(key) && !image[key].is_string() ? image[key].dump() : text_of(image, key.c_str());
-    return has == wanted || property_of(image, key.c_str()) == wanted;
-  }
-  if (text_of(image, "fingerprint").starts_with(filter)) return true;
-  auto aliases = image.value("aliases", json::array());
-  return std::any_of(aliases.begin(), aliases.end(),
-                     [&](auto& alias) { return text_of(alias, "name").starts_with(filter); });
-}
-
-/// Lists take a remote and filters in any number: the remote is the word that ends with a colon.
+/// Lists take a remote and any number of filters. The remote is a word that ends with a colon, or stands before the
+/// first filter: "images:debian/12".
 struct list_words {
   std::string remote;
   std::vector<std::string> filters;
@@ -97,22 +87,13 @@ struct list_words {
 list_words split_words(const invocation& call) {
   list_words out;
   for (auto& word : call.words) word.ends_with(':') ? void(out.remote = word) : out.filters.push_back(word);
+  if (!out.remote.empty() || out.filters.empty()) return out;
+  auto& first = out.filters.front();
+  auto name = split_name(first.substr(0, first.find('=')));
+  if (!name.has_remote) return out;
+  out.remote = name.remote + ":";
+  first.erase(0, out.remote.size());
   return out;
-}
-
-/// What a server that has nothing but images offers; nothing if `typed` names another kind of server.
-outcome<std::optional<json>> read_streams(const invocation& call, const std::string& typed) {
-  auto known = client_configuration::load();
-  if (!known) return tl::unexpected{known.error()};
-  auto entry = known->find(split_name(typed).remote);
-  if (!entry || entry->protocol != "simplestreams") return std::nullopt;
-  entry->protocol = "lxd"; // the way to it is the same
-  auto at = endpoint_of(*known, *entry, call.dir);
-  if (!at) return tl::unexpected{at.error()};
-  auto host = entry->address.find("//") + 2, folder = entry->address.find('/', host);
-  auto path = folder == entry->address.npos ? "" : entry->address.substr(folder);
-  while (path.ends_with('/')) path.pop_back();
-  return read_stream_images(http_client{*at}, path).map([](json all) { return std::optional{std::move(all)}; });
 }
 
 /// As the API lists them by themselves.
@@ -123,14 +104,16 @@ json aliases_in(const json& images) {
       out.push_back({{"name", alias["name"]},
                      {"target", image["fingerprint"]},
                      {"type", image["type"]},
+                     {"architectures", json::array({image["architecture"]})},
                      {"description", property_of(image, "description")}});
   return out;
 }
 
 outcome<json> read_images(const invocation& call, const std::string& typed, const char* collection) {
-  auto streams = read_streams(call, typed);
-  if (!streams) return tl::unexpected{streams.error()};
-  if (*streams) return std::string_view{collection}.ends_with("aliases") ? aliases_in(**streams) : std::move(**streams);
+  if (is_stream_remote(typed)) {
+    auto images = read_stream_images(typed);
+    return std::string_view{collection}.ends_with("aliases") ? images.map(aliases_in) : std::move(images);
+  }
   auto found = find_remote(call, typed);
   if (!found) return tl::unexpected{found.error()};
   return found->on.at.get(
@@ -138,20 +121,35 @@ outcome<json> read_images(const invocation& call, const std::string& typed, cons
 }
 
 outcome<json> read_filtered(const invocation& call, const char* collection,
-                            const std::function<bool(const json&, const std::string&)>& fits) {
+                            image_test (*filter)(const std::string& word, bool from_streams)) {
   auto typed = split_words(call);
   auto all = read_images(call, typed.remote, collection);
   if (!all) return all;
+  std::vector<image_test> tests;
+  tests.reserve(typed.filters.size());
+  for (auto& each : typed.filters) tests.push_back(filter(each, is_stream_remote(typed.remote)));
   auto out = json::array();
   for (auto& one : *all)
-    if (std::all_of(typed.filters.begin(), typed.filters.end(), [&](auto& filter) { return fits(one, filter); }))
-      out.push_back(std::move(one));
+    if (std::ranges::all_of(tests, [&](auto& test) { return test(one); })) out.push_back(std::move(one));
   return out;
+}
+
+/// The image that IMAGE names, as the API describes it, also if it is on a simplestreams server.
+outcome<json> read_named_image(const invocation& call) {
+  auto& typed = call.text("IMAGE");
+  if (!is_stream_remote(typed)) return find_named_image(call).and_then(read_thing);
+  return read_stream_images(typed).and_then([&](const json& images) {
+    return find_stream_image(images, split_name(typed).name, machine_architecture(), call.flag("--vm"));
+  });
 }
 
 } // namespace
 
 outcome<thing> find_image(const invocation& call, const std::string& typed) {
+  if (is_stream_remote(typed))
+    return fail(fault::unsupported,
+                "This command does not work on an image server. Copy the image first: troupe image copy " + typed +
+                    " local:");
   auto found = find_remote(call, typed);
   if (!found) return tl::unexpected{found.error()};
   if (found->name.empty()) return fail(fault::invalid, "The alias or fingerprint of the image is missing");
@@ -177,7 +175,7 @@ outcome<thing> find_named_alias(const invocation& call) {
 }
 
 outcome<void> run_image_list(const invocation& call) {
-  auto all = read_filtered(call, "/1.0/images", matches);
+  auto all = read_filtered(call, "/1.0/images", image_filter);
   if (!all) return tl::unexpected{all.error()};
   std::vector<column> columns{std::begin(image_columns), std::end(image_columns)};
   columns.back().usual = call.flag("--all-projects");
@@ -185,9 +183,7 @@ outcome<void> run_image_list(const invocation& call) {
 }
 
 outcome<void> run_alias_list(const invocation& call) {
-  auto all = read_filtered(call, "/1.0/images/aliases", [](const json& one, const std::string& filter) {
-    return text_of(one, "name").find(filter) != std::string::npos;
-  });
+  auto all = read_filtered(call, "/1.0/images/aliases", alias_filter);
   return all ? print_list(call, alias_columns, *all) : tl::unexpected{all.error()};
 }
 
@@ -201,13 +197,21 @@ outcome<void> run_alias_create(const invocation& call) {
                       {{"name", alias->name}, {"target", image->name}, {"description", call.text("--description")}});
 }
 
+outcome<void> run_image_show(const invocation& call) {
+  return read_named_image(call).map([](const json& image) { std::cout << to_yaml(image); });
+}
+
+outcome<void> run_image_get_property(const invocation& call) {
+  return read_named_image(call).map(
+      [&](const json& image) { std::cout << for_reader(property_of(image, call.text("KEY").c_str())) << '\n'; });
+}
+
 outcome<void> run_image_info(const invocation& call) {
-  auto one = find_named_image(call);
-  if (!one) return tl::unexpected{one.error()};
-  auto image = read_thing(*one);
+  auto image = read_named_image(call);
   if (!image) return tl::unexpected{image.error()};
-  std::cout << "Fingerprint: " << one->name << "\nSize: " << human_size(image->value("size", uint64_t{0}))
-            << "\nArchitecture: " << text_of(*image, "architecture") << "\nType: " << text_of(*image, "type")
+  std::cout << "Fingerprint: " << printable(text_of(*image, "fingerprint"))
+            << "\nSize: " << human_size(image->value("size", uint64_t{0}))
+            << "\nArchitecture: " << printable(text_of(*image, "architecture")) << "\nType: " << text_of(*image, "type")
             << "\nPublic: " << (image->value("public", false) ? "yes" : "no")
             << "\nCreated: " << time_of(*image, "created_at") << "\nUploaded: " << time_of(*image, "uploaded_at")
             << "\nExpires: " << time_of(*image, "expires_at") << "\nLast used: " << time_of(*image, "last_used_at")
@@ -215,8 +219,9 @@ outcome<void> run_image_info(const invocation& call) {
             << "\nAuto update: " << (image->value("auto_update", false) ? "enabled" : "disabled") << '\n';
   auto names = json::array();
   for (auto& alias : (*image)["aliases"]) names.push_back(text_of(alias, "name"));
-  std::cout << to_yaml(
-      {{"Aliases", names}, {"Profiles", (*image)["profiles"]}, {"Properties", (*image)["properties"]}});
+  std::cout << to_yaml({{"Aliases", names},
+                        {"Profiles", image->value("profiles", json::array())},
+                        {"Properties", (*image)["properties"]}});
   return {};
 }
 

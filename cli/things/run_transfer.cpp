@@ -1,6 +1,8 @@
 #include "cli/image/arriving_image.hpp"
+#include "cli/image/recipe.hpp"
 #include "cli/image/send.hpp"
 #include "cli/interrupt.hpp"
+#include "cli/list/text.hpp"
 #include "cli/progress.hpp"
 #include "cli/remote/configuration.hpp"
 #include "cli/remote/image_source.hpp"
@@ -8,6 +10,7 @@
 #include "cli/task.hpp"
 #include "cli/things/image.hpp"
 #include "cli/things/runs.hpp"
+#include "cli/things/stream_images.hpp"
 
 #include <filesystem>
 #include <iostream>
@@ -50,7 +53,36 @@ outcome<std::vector<std::string>> fetch_files(const thing& image, const std::str
   return out;
 }
 
-/// From a server that has nothing but images: the other one fetches it itself.
+/// The aliases that the image of a simplestreams server has for the architecture of `to`.
+outcome<std::vector<std::string>> source_aliases(const invocation& call, const remote& to, const interrupt& stop) {
+  auto about = to.at.get("/1.0");
+  if (!about) return tl::unexpected{about.error()};
+  auto& typed = call.text("IMAGE");
+  auto image = read_stream_images(typed, &stop).and_then([&](const json& images) {
+    auto architecture = about->value("/environment/kernel_architecture"_json_pointer, machine_architecture());
+    return find_stream_image(images, split_name(typed).name, architecture, call.flag("--vm"));
+  });
+  if (!image) return tl::unexpected{image.error()};
+  std::vector<std::string> out;
+  for (auto& alias : (*image)["aliases"]) out.push_back(alias.value("name", ""));
+  return out;
+}
+
+/// The target may reach an image server that this client cannot. The image then gets the alias that was typed.
+outcome<void> copy_aliases(const invocation& call, const remote& to, const interrupt& stop, const std::string& typed,
+                           const std::string& fingerprint) {
+  auto names = source_aliases(call, to, stop);
+  if (!names && names.error().code == fault::cancelled) return tl::unexpected{names.error()};
+  if (!names) {
+    std::cerr << "Warning: Only the alias \"" << typed << "\" is copied. " << printable(names.error().message) << '\n';
+    names = std::vector{typed};
+  }
+  for (auto& name : *names)
+    if (auto done = point_alias(to, name, fingerprint); !done) return done;
+  return {};
+}
+
+/// From a simplestreams server: the target fetches the image itself.
 outcome<void> copy_from_streams(const invocation& call, const remote& to, const interrupt& stop) {
   auto& typed = call.text("IMAGE");
   auto source = image_source(call, typed, to);
@@ -58,19 +90,15 @@ outcome<void> copy_from_streams(const invocation& call, const remote& to, const 
   if (call.flag("--vm")) (*source)["image_type"] = "virtual-machine";
   auto aliases = json::array();
   if (auto& alias = call.text("--alias"); !alias.empty()) aliases.push_back({{"name", alias}, {"description", ""}});
-  if (call.flag("--copy-aliases")) aliases.push_back({{"name", source->value("alias", "")}, {"description", ""}});
   json body{{"source", *source},
             {"aliases", aliases},
             {"public", call.flag("--public")},
             {"auto_update", call.flag("--auto-update")}};
   auto done = do_task(to, stop, "Copying " + typed, "POST", to.url("/1.0/images"), body);
-  return done ? outcome<void>{} : tl::unexpected{done.error()};
-}
-
-bool has_only_images(const std::string& typed) {
-  auto known = client_configuration::load();
-  auto entry = known ? known->find(split_name(typed).remote) : tl::unexpected{known.error()};
-  return entry && entry->protocol == "simplestreams";
+  if (!done) return tl::unexpected{done.error()};
+  if (!call.flag("--copy-aliases")) return {};
+  return copy_aliases(call, to, stop, source->value("alias", ""),
+                      done->value("/metadata/fingerprint"_json_pointer, ""));
 }
 
 /// Neither server has to reach the other.
@@ -129,7 +157,7 @@ outcome<void> run_image_copy(const invocation& call) {
   if (auto& project = call.text("--target-project"); !project.empty()) to->on.project = project;
   interrupt stop;
   auto there = to->on.until(stop);
-  if (has_only_images(call.text("IMAGE"))) return copy_from_streams(call, there, stop);
+  if (is_stream_remote(call.text("IMAGE"))) return copy_from_streams(call, there, stop);
   auto image = find_named_image(call);
   if (!image) return tl::unexpected{image.error()};
   image->on = image->on.until(stop);

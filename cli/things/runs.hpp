@@ -47,6 +47,8 @@ outcome<void> run_volume_snapshot(const invocation& call);
 outcome<void> run_volume_restore(const invocation& call);
 
 outcome<void> run_image_list(const invocation& call);
+outcome<void> run_image_show(const invocation& call);
+outcome<void> run_image_get_property(const invocation& call);
 outcome<void> run_image_info(const invocation& call);
 outcome<void> run_image_export(const invocation& call);
 outcome<void> run_image_copy(const invocation& call);

@@ -23,7 +23,7 @@ std::string first_of(std::initializer_list<std::string> texts) {
 }
 
 std::string architecture_of(const json& image) {
-  return std::string{debian_architecture(image.value("architecture", ""))};
+  return std::string{debian_architecture(kernel_architecture(image.value("architecture", "")))};
 }
 
 // ---- aliases
@@ -41,7 +41,7 @@ alias_owners owners_of_aliases(const std::vector<tree_image>& images) {
 /// server is "debian/12" among the images for arm64, unless another of these has that name.
 std::string short_alias(const std::string& alias, const json& image, const alias_owners& owners) {
   auto architecture = architecture_of(image);
-  for (auto& end : {'/' + architecture, '/' + image.value("architecture", "")}) {
+  for (auto& end : {'/' + architecture, '/' + std::string{kernel_architecture(architecture)}}) {
     if (!alias.ends_with(end) || alias.size() == end.size()) continue;
     auto bare = alias.substr(0, alias.size() - end.size());
     auto owner = owners.find(bare);
