@@ -32,7 +32,10 @@ outcome<void> open_console(const remote& on, const std::string& instance) {
   std::cerr << "To leave the console, press Ctrl-a q.\n";
   auto tied = tie_streams(on, *begun, {true, true, true});
   std::cerr << '\n';
-  return tied.map([](bool) {});
+  if (!tied) return tl::unexpected{tied.error()};
+  if (*tied != streams_end::closed_by_server) return {};
+  // The server accepts the streams before it attaches them, so only the operation says that it refused.
+  return on.at.finish(*begun).map([](auto&&) {});
 }
 
 outcome<void> run_console(const invocation& call) {

@@ -47,6 +47,12 @@ outcome<json> request_of(const invocation& call, const std::vector<std::string>&
   return body;
 }
 
+/// The server infers these errors from the exit status 126 or 127, which a shell also passes on from its commands.
+std::string with_command(const std::string& why, const std::string& program) {
+  if (why != "Command not found" && why != "Command not executable") return why;
+  return why + ": \"" + program + "\", or a command that it runs";
+}
+
 outcome<void> run_inside(const invocation& call, const std::vector<std::string>& command) {
   auto interactive = is_interactive(call);
   if (!interactive) return tl::unexpected{interactive.error()};
@@ -62,7 +68,7 @@ outcome<void> run_inside(const invocation& call, const std::vector<std::string>&
   if (!begun) return tl::unexpected{about(found->name, begun.error())};
   auto tied = tie_streams(on, *begun, {*interactive, !call.flag("--disable-stdin"), false});
   if (!tied) return tl::unexpected{tied.error()};
-  if (!*tied) {
+  if (*tied == streams_end::output_unread) {
     call.exit_code = exit_of_broken_pipe;
     return {};
   }
@@ -77,7 +83,7 @@ outcome<void> run_inside(const invocation& call, const std::vector<std::string>&
   auto code = ended->value("/metadata/return"_json_pointer, -1);
   auto why = ended->value("err", "");
   if (code < 0) return fail(fault::backend_failed, why.empty() ? "The command was not run" : why);
-  if (!why.empty()) std::cerr << "Error: " << printable(why) << '\n';
+  if (!why.empty()) std::cerr << "Error: " << printable(with_command(why, command.front())) << '\n';
   call.exit_code = code;
   return {};
 }

@@ -84,7 +84,7 @@ public:
   }
 
   /// Ends with the streams from there.
-  outcome<bool> run() {
+  outcome<streams_end> run() {
     std::optional<raw_terminal> raw;
     if (wish_.interactive && isatty(STDIN_FILENO)) raw.emplace(STDIN_FILENO);
     if (!wish_.stdin_too) end_input();
@@ -94,7 +94,7 @@ public:
       stream->close();
       stream->work();
     }
-    return !deaf_;
+    return deaf_ ? streams_end::output_unread : left_ ? streams_end::left_by_user : streams_end::closed_by_server;
   }
 
 private:
@@ -107,7 +107,10 @@ private:
     }
     if (::poll(watched.data(), watched.size(), busy ? 0 : -1) < 0 && errno != EINTR)
       return fail_errno(errno, "Cannot wait for the command");
-    while (int signal = signals_.next()) pass_on(signal);
+    while (int signal = signals_.next()) {
+      if (wish_.with_leave_key && signal != SIGWINCH) return fail(fault::cancelled, "Interrupted");
+      pass_on(signal);
+    }
     if (watched[1].revents) read_input();
     size_t at = 2;
     for (auto each = open_.begin(); each != open_.end(); ++at) {
@@ -199,7 +202,7 @@ terminal_size size_of_terminal() {
   return {};
 }
 
-outcome<bool> tie_streams(const remote& on, const json& begun, const streams_wish& wish) {
+outcome<streams_end> tie_streams(const remote& on, const json& begun, const streams_wish& wish) {
   auto operation = begun.value("operation", "");
   operation.resize(std::min(operation.size(), operation.find('?')));
   auto secrets = begun.value("/metadata/metadata/fds"_json_pointer, json::object());

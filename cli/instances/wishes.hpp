@@ -12,7 +12,7 @@ outcome<nlohmann::json> read_wishes(const invocation& call, const remote& on);
 /// "limits.cpu=2", … as an object.
 outcome<nlohmann::json> read_pairs(const invocation& call, const std::string& option);
 
-/// What came by `< config.yaml`, with all values as text; an empty object if nothing did.
-outcome<nlohmann::json> read_stdin_config();
+/// What came by `< config.yaml`, with all values as text; an empty object if nothing did. `stop` ends the wait.
+outcome<nlohmann::json> read_stdin_config(const interrupt* stop);
 
 } // namespace troupe
