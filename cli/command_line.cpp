@@ -1,7 +1,9 @@
 #include "cli/command_line.hpp"
 
 #include "cli/list/text.hpp"
+#include "cli/quiet.hpp"
 #include "cli/usage/help_text.hpp"
+#include "cli/usage/hints.hpp"
 #include "cli/usage/parser.hpp"
 
 #include <cerrno>
@@ -57,8 +59,14 @@ outcome<void> run(const command& what, invocation& call) {
   }
 }
 
-int misused(const std::string& why, const std::string& path) {
-  std::cerr << "Error: " << printable(why) << "\nHelp: troupe help" << (path.empty() ? "" : " " + path) << '\n';
+void print_error(const std::string& why, const std::string& hint) {
+  std::cerr << "Error: " << printable(why) << '\n';
+  if (!hint.empty()) std::cerr << "Hint: " << printable(hint) << '\n';
+}
+
+int misused(const std::string& why, const std::string& path, const std::string& hint = "") {
+  print_error(why, hint);
+  std::cerr << "Help: troupe help" << (path.empty() ? "" : " " + path) << '\n';
   return exit_usage;
 }
 
@@ -67,7 +75,8 @@ int misused(const std::string& why, const std::string& path) {
 int run_command_line(int argc, char** argv) {
   std::signal(SIGPIPE, SIG_IGN); // a daemon that hangs up is an error to report, not a reason to die
   auto line = parse_line({argv + std::min(argc, 1), argv + argc});
-  if (!line.problem.empty()) return misused(line.problem, line.at.path);
+  if (!line.problem.empty())
+    return misused(line.problem, line.at.path, hint_for_misuse(line.at.path, line.unknown_command));
   if (line.wants_version) {
     std::cout << TROUPE_VERSION "\n";
     return 0;
@@ -81,6 +90,7 @@ int run_command_line(int argc, char** argv) {
     return exit_usage;
   }
   find_dir(line.call);
+  quiet_mode = line.call.flag("--quiet");
   auto done = run(*line.at.row, line.call);
   if (!std::cout.flush() && done) {
     if (errno == EPIPE) return exit_broken_pipe;
@@ -88,7 +98,7 @@ int run_command_line(int argc, char** argv) {
   }
   if (done) return line.call.exit_code;
   if (line.call.exit_code == exit_usage) return misused(done.error().message, line.at.path);
-  std::cerr << "Error: " << printable(done.error().message) << '\n';
+  print_error(done.error().message, hint_for_error(line.at.path, done.error().message));
   return exit_failed;
 }
 

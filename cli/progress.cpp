@@ -1,5 +1,7 @@
 #include "cli/progress.hpp"
 
+#include "cli/quiet.hpp"
+
 #include <cstdio>
 #include <iostream>
 #include <sys/ioctl.h>
@@ -25,7 +27,8 @@ std::string printable(std::string text) {
 
 } // namespace
 
-progress::progress(std::string subject) : subject_{std::move(subject)}, live_{isatty(STDERR_FILENO) == 1} {}
+progress::progress(std::string subject)
+    : subject_{std::move(subject)}, live_{!quiet_mode && isatty(STDERR_FILENO) == 1} {}
 
 progress::~progress() {
   if (drawn_) std::cerr << "\r\033[K" << std::flush;
@@ -36,7 +39,7 @@ void progress::step(const std::string& what) {
   next_draw_ = {};
   if (live_)
     draw(step_);
-  else
+  else if (!quiet_mode)
     std::cerr << subject_ << ": " << step_ << std::endl;
 }
 

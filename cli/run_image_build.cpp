@@ -45,7 +45,7 @@ outcome<void> run_image_build(const invocation& call) {
     if (!sent) return tl::unexpected{sent.error()};
     fingerprint = std::move(*sent);
   }
-  std::cout << "Image " << alias << " is ready, fingerprint " << fingerprint << '\n';
+  if (!call.flag("--quiet")) std::cout << "Image " << alias << " is ready, fingerprint " << fingerprint << '\n';
   return {};
 }
 

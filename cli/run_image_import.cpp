@@ -5,6 +5,7 @@
 #include "cli/scratch_dir.hpp"
 #include "cli/tar_file.hpp"
 #include "cli/things/thing.hpp"
+#include "messages/architectures.hpp"
 
 #include <cerrno>
 #include <filesystem>
@@ -32,7 +33,7 @@ outcome<std::string> format_of(const invocation& call, const std::string& extens
 /// JSON is YAML, too.
 outcome<void> write_metadata(const std::string& path, const std::string& architecture, const std::string& name,
                              int64_t made) {
-  nlohmann::json text{{"architecture", architecture},
+  nlohmann::json text{{"architecture", kernel_architecture(architecture)},
                       {"creation_date", made},
                       {"properties", {{"architecture", architecture}, {"description", name}, {"name", name}}}};
   auto tar = tar_file::create(path, tar_file::compression::gzip, made);
@@ -122,7 +123,7 @@ outcome<void> run_image_import(const invocation& call) {
   }
   if (!fingerprint) return tl::unexpected{fingerprint.error()};
   if (auto done = set_wishes(call, there, *fingerprint, *wanted); !done) return done;
-  std::cout << "Image " << title << " is ready, fingerprint " << *fingerprint << '\n';
+  if (!call.flag("--quiet")) std::cout << "Image " << title << " is ready, fingerprint " << *fingerprint << '\n';
   return {};
 }
 

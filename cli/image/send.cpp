@@ -1,6 +1,7 @@
 #include "cli/image/send.hpp"
 
 #include "cli/progress.hpp"
+#include "cli/quiet.hpp"
 #include "cli/remote/remote.hpp"
 #include "cli/sha256.hpp"
 
@@ -87,7 +88,7 @@ http_call upload_call(const remote& to, const std::vector<part>& parts, const st
 outcome<std::string> upload(const remote& to, const std::vector<part>& parts, const std::string& fingerprint,
                             const std::string& disk_format, progress& shown) {
   if (to.at.get(to.url("/1.0/images/" + fingerprint))) {
-    shown.say("the server has this image already");
+    if (!quiet_mode) shown.say("the server has this image already");
     return fingerprint;
   }
   shown.step("sending");

@@ -11,7 +11,6 @@ constexpr argument instance_arg{"INSTANCE", kind::required_positional, "its name
 constexpr argument instances_arg{"INSTANCE", kind::words, "their names; REMOTE:NAME on another server"};
 constexpr argument all_arg{"--all", kind::flag,
                            "all instances of the project instead, or of the remotes that are named"};
-constexpr argument quiet_arg{"-q,--quiet", kind::flag, "say nothing but errors"};
 
 constexpr argument config_arg{"-c,--config", kind::texts, "a configuration key: KEY=VALUE"};
 constexpr argument device_arg{"-d,--device", kind::texts, "a device's key: DEVICE,KEY=VALUE"};
@@ -33,13 +32,12 @@ constexpr argument instance_only_arg{"--instance-only", kind::flag, "without its
 constexpr argument target_project_arg{"--target-project", kind::text, "the project it goes to"};
 constexpr argument member_arg{"--target", kind::text, "in a cluster: the member it goes to, or @GROUP"};
 
-constexpr argument launch_arguments[] = {image_arg,     name_arg,    profile_arg, no_profiles_arg, config_arg,
-                                         device_arg,    storage_arg, network_arg, size_arg,        vm_arg,
-                                         ephemeral_arg, empty_arg,   console_arg, wait_arg,        wait_timeout_arg,
-                                         member_arg,    quiet_arg};
+constexpr argument launch_arguments[] = {
+    image_arg, name_arg, profile_arg,   no_profiles_arg, config_arg,  device_arg, storage_arg,      network_arg,
+    size_arg,  vm_arg,   ephemeral_arg, empty_arg,       console_arg, wait_arg,   wait_timeout_arg, member_arg};
 constexpr argument create_arguments[] = {image_arg,     name_arg,    profile_arg, no_profiles_arg, config_arg,
                                          device_arg,    storage_arg, network_arg, size_arg,        vm_arg,
-                                         ephemeral_arg, empty_arg,   member_arg,  quiet_arg};
+                                         ephemeral_arg, empty_arg,   member_arg};
 
 constexpr argument list_arguments[] = {
     {"FILTER", kind::words, "REMOTE:, how names begin, an expression for whole names, or KEY=VALUE"},
@@ -58,22 +56,18 @@ constexpr argument info_arguments[] = {
 
 constexpr argument start_arguments[] = {
     instances_arg, all_arg,  {"--stateless", kind::flag, "boot anew, also if its state was kept"},
-    console_arg,   wait_arg, wait_timeout_arg,
-    quiet_arg};
+    console_arg,   wait_arg, wait_timeout_arg};
 constexpr argument stop_timeout_arg{"--timeout", kind::number, "seconds that it gets (default: as long as it takes)"};
 constexpr argument force_arg{"-f,--force", kind::flag, "without asking those inside"};
 constexpr argument stop_arguments[] = {instances_arg,
                                        all_arg,
                                        force_arg,
                                        stop_timeout_arg,
-                                       {"--stateful", kind::flag, "keep what is in memory for the next start"},
-                                       quiet_arg};
-constexpr argument restart_arguments[] = {instances_arg, all_arg,  force_arg, stop_timeout_arg,
-                                          console_arg,   wait_arg, quiet_arg};
-constexpr argument pause_arguments[] = {instances_arg, all_arg, quiet_arg};
+                                       {"--stateful", kind::flag, "keep what is in memory for the next start"}};
+constexpr argument restart_arguments[] = {instances_arg, all_arg, force_arg, stop_timeout_arg, console_arg, wait_arg};
+constexpr argument pause_arguments[] = {instances_arg, all_arg};
 constexpr argument delete_arguments[] = {{"INSTANCE", kind::required_words, "their names; NAME/SNAPSHOT is a snapshot"},
-                                         {"-f,--force", kind::flag, "stop those that run"},
-                                         quiet_arg};
+                                         {"-f,--force", kind::flag, "stop those that run"}};
 constexpr argument wait_arguments[] = {
     instance_arg,
     {"STATE", kind::required_positional, "running, stopped, paused, ready, agent or deleted", "", states_to_wait_for},
@@ -164,6 +158,8 @@ constexpr argument rename_arguments[] = {source_arg, {"TARGET", kind::required_p
 constexpr const char* about_filters =
     "    troupe list web                       names that begin with it\n"
     "    troupe list status=running type=virtual-machine\n"
+    "    troupe list ipv4=10.0.0.0/24 status=running,frozen\n"
+    "    troupe list u.role=web                a configuration key, abbreviated\n"
     "    troupe list office: -c ns4m -f csv    another server, other columns\n"
     "    troupe list -c n,limits.memory,user.owner\n"
     "\n"

@@ -14,6 +14,7 @@ constexpr argument common[] = {
     {"--dir", kind::text,
      "the state folder of the daemon on this host (or TROUPE_DIR); it goes before the default remote"},
     {"--project", kind::text, "the project (default: the remote's)"},
+    {"-q,--quiet", kind::flag, "show no progress or status messages"},
     {"-h,--help", kind::flag, "show this help"},
 };
 constexpr argument version_option{"--version", kind::flag, "print the client's version"};
@@ -59,6 +60,7 @@ private:
   }
 
   void refuse_word(const std::string& word) {
+    out_.unknown_command = word;
     std::vector<std::string> known;
     for (auto& each : words_below(out_.at.path)) known.push_back(each.word);
     out_.problem =

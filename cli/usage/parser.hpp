@@ -9,7 +9,8 @@ struct parsed_line {
   tree_place at;        // its path is also there if the line makes no sense
   invocation call = {}; // of at.row
   bool wants_help = false, wants_version = false;
-  std::string problem = {}; // one sentence: the line makes no sense
+  std::string problem = {};         // one sentence: the line makes no sense
+  std::string unknown_command = {}; // the word, if the problem is that it names no command
 
   // For completion: what one more word would be.
   const argument* next = nullptr;       // the positional; null: none is left

@@ -1,0 +1,87 @@
+#include "cli/usage/hints.hpp"
+
+#include <algorithm>
+#include <grp.h>
+#include <pwd.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+namespace troupe {
+namespace {
+
+struct error_hint {
+  std::string_view command, message, hint;
+};
+constexpr std::string_view no_root_disk =
+    "On a new server, run \"troupe init\" first. Otherwise choose a storage pool with --storage POOL, or add a root "
+    "disk to the profile.";
+constexpr error_hint error_hints[] = {
+    {"launch", "No root device could be found", no_root_disk},
+    {"create", "No root device could be found", no_root_disk},
+    {"delete", "Instance is running", "Stop the instance first, or use \"troupe delete -f\" to stop and delete it."},
+};
+
+/// Commands of `lxc` that this client lacks, and that work with the daemon.
+constexpr std::string_view lxc_commands[] = {
+    "alias",
+    "config metadata",
+    "config template",
+    "export",
+    "file mount",
+    "import",
+    "publish",
+    "rebuild",
+    "warning",
+    "storage volume export",
+    "storage volume import",
+    "storage volume info",
+};
+
+struct renamed_command {
+  std::string_view typed, ours;
+};
+constexpr renamed_command renamed_commands[] = {
+    {"operation delete", "operation cancel"}, {"manpage", "manual"}, {"admin", "init"}};
+
+/// The name of the group that may use the socket; empty if only its owner may.
+std::string socket_group(const std::string& path) {
+  struct stat info {};
+  if (::stat(path.c_str(), &info) != 0) return "troupe"; // the directory is closed too: assume the package's group
+  const group* found = info.st_gid == 0 ? nullptr : ::getgrgid(info.st_gid);
+  return found ? found->gr_name : "";
+}
+
+std::string socket_access_hint(const std::string& path) {
+  auto name = socket_group(path);
+  if (name.empty()) return "Run the command as root, or start the daemon with --group GROUP and join that group.";
+  const passwd* user = ::getpwuid(::getuid());
+  return "Only root and members of the group \"" + name + "\" may use the daemon. As root, run \"adduser " +
+         (user ? user->pw_name : "NAME") + " " + name + "\"; then log in again.";
+}
+
+} // namespace
+
+std::string hint_for_error(std::string_view command, const std::string& message) {
+  constexpr std::string_view denied = ": Permission denied";
+  for (std::string_view start : {"Cannot connect to /", "No daemon answers at /"})
+    if (auto at = message.find(start); at != message.npos && message.ends_with(denied)) {
+      auto path = message.substr(at + start.size() - 1);
+      return socket_access_hint(path.substr(0, path.size() - denied.size()));
+    }
+  for (auto& each : error_hints)
+    if (each.command == command && message.find(each.message) != message.npos) return std::string{each.hint};
+  return {};
+}
+
+std::string hint_for_misuse(const std::string& command, const std::string& unknown) {
+  if (command == "init")
+    return "\"troupe init\" sets up the server. To create an instance, as \"lxc init\" does, use \"troupe create\".";
+  auto typed = command.empty() ? unknown : command + " " + unknown;
+  if (std::ranges::find(lxc_commands, typed) != std::end(lxc_commands))
+    return "Use \"lxc " + typed + "\". To point lxc at this host's daemon, set LXD_DIR=/var/lib/troupe.";
+  for (auto& each : renamed_commands)
+    if (each.typed == typed) return "Use \"troupe " + std::string{each.ours} + "\".";
+  return {};
+}
+
+} // namespace troupe
