@@ -9,12 +9,13 @@ namespace {
 // What may follow is asked of `troupe _complete`, so that the scripts know nothing of the commands. A line is a word
 // and, after a tab, what it is; ":files" means files of this host.
 
-// Bash takes a colon for the end of a word, so what stands before the last one must not come again.
+// Bash takes a colon for the end of a word, so what stands before the last one must not come again. It inserts
+// words as they are, so they are quoted: a guest chooses the names of its files.
 constexpr std::string_view bash = R"(# bash completion for troupe
 _troupe() {
   local line=${COMP_LINE:0:COMP_POINT} words word kept=''
-  IFS=$' \t' read -ra words <<<"$line"
-  [[ $line == *[[:blank:]] ]] && words+=('')
+  IFS=$' \t' read -a words <<<"$line"
+  [[ $line == *[!\\][[:blank:]] ]] && words+=('')
   [[ $COMP_WORDBREAKS == *:* ]] && kept=${words[-1]%"${words[-1]##*[:=]}"}
   COMPREPLY=()
   while IFS=$'\t' read -r word _; do
@@ -22,8 +23,10 @@ _troupe() {
       compopt -o default
       return
     fi
-    [[ $word == *[:/=] ]] && compopt -o nospace
-    COMPREPLY+=("${word#"$kept"}")
+    [[ $word == *[:/=.] ]] && compopt -o nospace
+    word=${word#"$kept"}
+    [[ $word ]] && printf -v word %q "$word"
+    COMPREPLY+=("$word")
   done < <("${words[0]}" _complete -- "${words[@]:1}" 2>/dev/null)
 }
 complete -F _troupe troupe
@@ -31,16 +34,20 @@ complete -F _troupe troupe
 
 constexpr std::string_view zsh = R"(#compdef troupe
 _troupe() {
-  local -a found
+  local -a found unfinished
   local word text
   while IFS=$'\t' read -r word text; do
     if [[ $word == :files ]]; then
       _files
       return
     fi
-    found+=("${word//:/\\:}${text:+:$text}")
+    if [[ $word == *[:/=.] ]]; then
+      unfinished+=("${word//:/\\:}${text:+:$text}")
+    else
+      found+=("${word//:/\\:}${text:+:$text}")
+    fi
   done < <("${words[1]}" _complete -- "${(@)words[2,CURRENT]}" 2>/dev/null)
-  _describe troupe found
+  _describe troupe found -- unfinished -S ''
 }
 if [[ $funcstack[1] == _troupe ]]; then
   _troupe
