@@ -149,7 +149,11 @@ constexpr argument bus_call_arguments[] = {
 };
 
 constexpr argument bus_describe_arguments[] = {
-    {"INTERFACE", positional, "only this one"}, bus_server, bus_server_cert, bus_cert, bus_key};
+    {"INTERFACE", positional, "only this one; or a structure or enum, like Power"},
+    bus_server,
+    bus_server_cert,
+    bus_cert,
+    bus_key};
 
 constexpr argument sink_arguments[] = {{"NAME", required_positional, "the sink's name"}};
 
@@ -262,7 +266,8 @@ constexpr command table[] = {
     {"subscription delete", "Delete a durable subscription; its reader is ended", subscription_arguments,
      run_subscription_delete, "", here},
     {"bus call", "Call any method of the message bus", bus_call_arguments, run_bus_call, "", here},
-    {"bus describe", "Show the interfaces of the message bus", bus_describe_arguments, run_bus_describe, "", here},
+    {"bus describe", "Show the interfaces, structures and enums of the message bus", bus_describe_arguments,
+     run_bus_describe, "", here},
     {"config trust list", "List the clients that the server trusts", list_arguments, run_trust_list, "", here},
     {"config trust add", "Trust a client: by its certificate, or by a token that it brings", trust_add_arguments,
      run_trust_add, "", here},

@@ -1,5 +1,7 @@
 #include "cli/operation_text.hpp"
 
+#include "cli/list/local_time.hpp"
+#include "cli/list/terminal.hpp"
 #include "cli/output.hpp"
 #include "cli/progress.hpp"
 
@@ -48,7 +50,9 @@ std::string progress_of(const json& step) {
 
 std::string moment(const json& object, const char* field) {
   auto time = object.value(field, "");
-  return time.starts_with("0001") ? "" : time.substr(0, 19) + time.substr(std::min<size_t>(19, time.size()), 4);
+  if (time.empty() || time.starts_with("0001")) return {};
+  if (is_terminal()) return local_time(time, time_detail::seconds);
+  return time.substr(0, std::min<size_t>(23, time.find('Z'))) + 'Z'; // to the millisecond
 }
 
 std::vector<std::string> step_cells(const json& step) {
@@ -64,7 +68,8 @@ std::vector<std::string> step_cells(const json& step) {
 std::string table_of(const json& steps) {
   std::vector<std::vector<std::string>> rows;
   for (auto& step : steps) rows.push_back(step_cells(step));
-  return to_table({"STEP", "WAY", "STATE", "TRIES", "STARTED", "ENDED", "PROGRESS"}, rows);
+  text_table shown{{"STEP", "WAY", "STATE", "TRIES", "STARTED", "ENDED", "PROGRESS"}, std::move(rows)};
+  return to_text(shown, {.form = is_terminal() ? table_form::boxed : table_form::ruled});
 }
 
 } // namespace

@@ -4,6 +4,7 @@
 #include "cli/list/terminal.hpp"
 #include "cli/list/text.hpp"
 #include "cli/runs.hpp"
+#include "cli/usage/help_text.hpp"
 
 #include <algorithm>
 #include <iostream>
@@ -58,7 +59,9 @@ constexpr column finding_columns[] = {
 
 /// For a person: a paragraph a check, with what it found where, if that is not much.
 void print_summary(const json& findings) {
-  constexpr size_t named_max = 4;
+  constexpr size_t named_max = 4, indent = 8, usual_width = 80;
+  auto width = terminal_look(table_form::boxed).width_max;
+  if (width == 0) width = usual_width;
   if (findings.empty()) std::cout << "Nothing was found\n";
   for (size_t i = 0; i < findings.size();) {
     auto check = findings[i]["check"];
@@ -69,9 +72,10 @@ void print_summary(const json& findings) {
     if (count > named_max) subjects += " and " + std::to_string(count - named_max) + " more";
     auto& last = findings[i - 1];
     std::string how = last.value("severity", "");
-    how.resize(8, ' ');
-    std::cout << how << check.get<std::string>() << (count > 1 ? " (" + std::to_string(count) + ")" : "") << ": "
-              << printable(subjects) << "\n        " << printable(remedy_cell(last)) << '\n';
+    how.resize(indent, ' ');
+    auto headline = check.get<std::string>() + (count > 1 ? " (" + std::to_string(count) + ")" : "") + ": " + subjects;
+    std::cout << how << wrap(printable(headline), indent, width) << '\n'
+              << std::string(indent, ' ') << wrap(printable(remedy_cell(last)), indent, width) << '\n';
   }
   if (!findings.empty()) std::cout << "Each finding by itself: troupe audit --each\n";
 }

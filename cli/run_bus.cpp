@@ -1,7 +1,9 @@
 #include "cli/bus_path.hpp"
+#include "cli/list/list.hpp"
 #include "cli/output.hpp"
 #include "cli/runs.hpp"
 #include "messages/json.hpp"
+#include "messages/json_plan.hpp"
 #include "messages/json_read.hpp"
 #include <troupe/client.hpp>
 
@@ -144,6 +146,67 @@ outcome<std::unique_ptr<bus_client>> connect(const invocation& call) {
   return std::make_unique<bus_client>(to);
 }
 
+struct scalar_name {
+  capnp::schema::Type::Which which;
+  const char* name;
+};
+using type_kind = capnp::schema::Type;
+constexpr scalar_name scalar_names[] = {
+    {type_kind::VOID, "Void"},     {type_kind::BOOL, "Bool"},       {type_kind::INT8, "Int8"},
+    {type_kind::INT16, "Int16"},   {type_kind::INT32, "Int32"},     {type_kind::INT64, "Int64"},
+    {type_kind::UINT8, "UInt8"},   {type_kind::UINT16, "UInt16"},   {type_kind::UINT32, "UInt32"},
+    {type_kind::UINT64, "UInt64"}, {type_kind::FLOAT32, "Float32"}, {type_kind::FLOAT64, "Float64"},
+    {type_kind::TEXT, "Text"},     {type_kind::DATA, "Data"},
+};
+
+/// The name as the schema writes it: "List(Operation)".
+std::string type_name(capnp::Type type) {
+  if (type.isList()) return "List(" + type_name(type.asList().getElementType()) + ")";
+  if (type.isStruct()) return name_of(type.asStruct());
+  if (type.isEnum()) return name_of(type.asEnum());
+  if (type.isInterface()) return name_of(type.asInterface());
+  for (auto& each : scalar_names)
+    if (each.which == type.which()) return each.name;
+  return "AnyPointer";
+}
+
+/// The type of a field as `bus call` reads and prints it in JSON.
+std::string json_type_name(const json_detail::field_plan& plan) {
+  if (plan.time) return "Time";
+  if (plan.raw) return "JSON";
+  auto type = plan.field.getType();
+  if (!plan.map) return type_name(type);
+  return "Map(" + json_type_name(json_detail::plan_of(type.asList().getElementType().asStruct()).at(1)) + ")";
+}
+
+/// The name without its file: "Instances.get$Params".
+std::string scoped_name(capnp::Schema type) {
+  std::string name = type.getProto().getDisplayName().cStr();
+  return name.substr(name.find(':') + 1);
+}
+
+/// Prints the fields of the structures, and the values of the enums, that are called `wanted`.
+outcome<void> describe_type(bus_client& client, const std::string& wanted) {
+  remote_schema schema{client};
+  std::vector<std::vector<std::string>> fields, values;
+  bool found = false;
+  for (auto type : schema.loader.getAllLoaded()) {
+    auto name = scoped_name(type);
+    auto node = type.getProto();
+    if ((name != wanted && name_of(type) != wanted) || (!node.isStruct() && !node.isEnum())) continue;
+    found = true;
+    if (node.isEnum())
+      for (auto each : type.asEnum().getEnumerants()) values.push_back({name, json_detail::name_of(each)});
+    else
+      for (auto& plan : json_detail::plan_of(type.asStruct()))
+        fields.push_back({name, plan.name, json_type_name(plan)});
+  }
+  if (!found) return fail(fault::not_found, "There is no interface, structure or enum \"" + wanted + "\"");
+  if (!values.empty()) print_table({"ENUM", "VALUE"}, values);
+  if (values.empty() || !fields.empty()) print_table({"STRUCTURE", "FIELD", "TYPE"}, fields);
+  return {};
+}
+
 // What `act` throws, as an error.
 template <class Act>
 outcome<void> guarded(Act act) {
@@ -187,7 +250,7 @@ outcome<void> run_bus_describe(const invocation& call) {
         for (auto method : type.getMethods())
           rows.push_back({type.getName().cStr(), method.getName().cStr(), method.getParams().cStr(),
                           method.getResults().cStr(), method.getReads() ? "YES" : "NO"});
-    if (rows.empty()) return fail(fault::not_found, "There is no interface \"" + wanted + "\"");
+    if (rows.empty()) return describe_type(**client, wanted);
     std::cout << to_table({"INTERFACE", "METHOD", "PARAMETERS", "RESULTS", "ONLY READS"}, rows);
     return {};
   });

@@ -64,6 +64,17 @@ chosen_column chosen(const column& each, bool for_people) {
   return {each.title, each.old_cell && !for_people ? each.old_cell : each.cell};
 }
 
+/// Columns whose form for programs is a time in UTC without a zone.
+constexpr std::string_view utc_columns[] = {"TIME", "CREATED"};
+
+/// People also read tables in files and pipes, and would take these times for local ones.
+void mark_utc(text_table& shown) {
+  for (size_t i = 0; i < shown.head.size(); ++i)
+    if (std::ranges::find(utc_columns, shown.head[i]) != std::end(utc_columns))
+      for (auto& row : shown.rows)
+        if (!row[i].empty() && !row[i].ends_with('Z')) row[i] += 'Z';
+}
+
 outcome<chosen_column> column_of_letter(std::span<const column> columns, char letter) {
   std::string known;
   for (auto& each : columns) {
@@ -149,6 +160,7 @@ outcome<void> print(const invocation& call, std::span<const column> columns, con
     auto& cells = shown.rows.emplace_back();
     for (auto& each : *chosen) cells.push_back(each.cell(object));
   }
+  if (how.old && !is_terminal() && format != "csv") mark_utc(shown);
   if (how.sorted) std::stable_sort(shown.rows.begin(), shown.rows.end(), rows_less);
   std::cout << to_text(shown, look);
   return {};

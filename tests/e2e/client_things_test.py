@@ -228,8 +228,7 @@ class ClientThingsTest(DaemonTest):
             lines, code = self.on_terminal(*command, NO_COLOR="1")
             with self.subTest(command):
                 self.assertEqual(code, 0, lines)
-                if command != ("audit",):
-                    self.assertLessEqual(max(map(len, lines)), 80, "\n".join(lines))
+                self.assertLessEqual(max(map(len, lines)), 80, "\n".join(lines))
                 self.assertNotIn("\x1b", "".join(lines))
         self.refused("config", "device", "add", self.c1, "bad", "disk", "source=/nonexistent", "path=/x")
         lines = self.on_terminal("operation", "list", "--all")[0]
