@@ -2,7 +2,6 @@
 #include "tests/support/catch.hpp"
 
 using namespace troupe;
-using namespace troupe::test;
 
 TEST_CASE("a proxy's URL is read in its usual spellings", "[cli][proxy]") {
   auto [typed, meant] = GENERATE(table<std::string, std::string>({

@@ -10,7 +10,6 @@
 #include <yaml-cpp/yaml.h>
 
 using namespace troupe;
-using namespace troupe::test;
 using nlohmann::json;
 
 namespace {
