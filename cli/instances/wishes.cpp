@@ -119,7 +119,7 @@ outcome<json> read_stdin_config(const interrupt* stop) {
   if (!read) return read;
   if (read->is_null()) return json::object();
   if (!read->is_object())
-    return fail(fault::invalid, "The standard input is not the YAML of an instance (if it is not meant for this "
+    return fail(fault::invalid, "The standard input holds no configuration of an instance (if it is not meant for this "
                                 "command, add </dev/null)" +
                                     whitespace_hint(*text));
   for (std::string key : {"config", "devices"}) {
