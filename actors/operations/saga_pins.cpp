@@ -38,8 +38,8 @@ public:
     if (step.kind == "volume.copy") add_source(step, number);
     if (step.kind == "backup.pack" || step.kind == "volume.pack") add(entity_, pin_kind::read, commit);
     if (step.kind == "instance.boot") add(instance_of(step), pin_kind::write, saga_end);
-    if (step.kind == "volume.replace")
-      add(volume_pin(get(step.args, "pool"), get(step.args, "volume")), pin_kind::write, saga_end);
+    if (step.kind == "volume.replace") add_change(step, "volume", pin_kind::write);
+    if (step.kind == "volume.rename") add_change(step, "from", pin_kind::freeze); // writers are known by the old name
     for (auto [kind, argument] : removing_steps)
       if (step.kind == kind)
         for (auto& volume : words_of(get(step.args, argument))) add_removal(volume_pin(get(step.args, "pool"), volume));
@@ -56,8 +56,8 @@ public:
     return out;
   }
 
-  /// The keys of the instances that are copied file by file, not in one instant.
-  const std::vector<std::string>& copied_slowly() const { return copied_slowly_; }
+  /// The keys of the instances whose SFTP sessions must end: their volume is replaced, renamed, or copied file by file.
+  const std::vector<std::string>& without_sessions() const { return without_sessions_; }
 
 private:
   static std::string instance_of(const saga_step& step) {
@@ -80,7 +80,13 @@ private:
     if (instance.empty() || !is_at_rest(with_.db.read(), instance)) return;
     add(source, pin_kind::freeze, number);
     auto driver = with_.pools->find(pool);
-    if (pool != to_pool || !driver || !driver->traits().snapshots) copied_slowly_.push_back(std::move(instance));
+    if (pool != to_pool || !driver || !driver->traits().snapshots) without_sessions_.push_back(std::move(instance));
+  }
+
+  void add_change(const saga_step& step, std::string_view argument, pin_kind kind) {
+    auto volume = volume_pin(get(step.args, "pool"), get(step.args, argument));
+    if (auto instance = pinned_instance(volume); !instance.empty()) without_sessions_.push_back(std::move(instance));
+    add(volume, kind, saga_end);
   }
 
   void add_removal(const std::string& volume) {
@@ -94,7 +100,7 @@ private:
   const std::string entity_;
   std::map<std::pair<std::string, pin_kind>, size_t> pins_; // with the last step that needs each
   std::set<std::string> created_;                           // by the saga itself: no other one knows these volumes
-  std::vector<std::string> copied_slowly_;
+  std::vector<std::string> without_sessions_;
 };
 
 /// The scheduler tries again later, and must not hold up the instance's other changes meanwhile.
@@ -131,7 +137,7 @@ void saga_pins::take(caf::event_based_actor* self, services& with, const saga& w
   if (request.pins.empty()) return then({});
   if (is_expiry(what)) request.patience = {};
   // SFTP sessions hold no pin, because they last for as long as a client keeps a mount. A snapshot leaves them open.
-  auto sessions = what.kind == "snapshot.create" ? std::vector<std::string>{} : found.copied_slowly();
+  auto sessions = what.kind == "snapshot.create" ? std::vector<std::string>{} : found.without_sessions();
   auto granted = [this, self, &with, sessions, then = std::move(then)](const outcome<pins_ptr>& pins) mutable {
     if (!pins) return then(tl::unexpected{pins.error()});
     keep(self, *pins);

@@ -158,15 +158,23 @@ class Pins(Pulls, Pair):
         self.assertEqual(self.near.request("POST", f"/1.0/instances/{name}", {"migration": True})[0], 202)
         self.assertEqual(self.near.outcome("DELETE", f"/1.0/instances/{name}"), (200, ""))
 
-    def test_a_migration_ends_sftp_sessions(self):
-        name = self.small("sftp")
+    @contextlib.contextmanager
+    def sftp_session(self, name):
         with socket.socket(socket.AF_UNIX) as session:
             session.settimeout(60)
             session.connect(str(self.near.dir / "unix.socket"))
             session.sendall(f"GET /1.0/instances/{name}/sftp HTTP/1.1\r\nHost: x\r\nUpgrade: sftp\r\nConnection: Upgrade\r\n\r\n".encode())
             self.assertIn(b" 101 ", session.recv(4096))
-            with self.migrating(name):
-                self.assertEqual(session.recv(4096), b"")
+            yield session
+
+    def test_no_sftp_session_writes_to_a_volume_that_is_sent_or_replaced(self):
+        name = self.small("sftp")
+        with self.sftp_session(name) as session, self.migrating(name):
+            self.assertEqual(session.recv(4096), b"")
+        for request in (("PUT", {"restore": "one"}), ("POST", {"name": self.name("renamed")})):
+            with self.sftp_session(name) as session:
+                self.assertEqual(self.near.outcome(request[0], f"/1.0/instances/{name}", request[1]), (200, ""))
+                self.assertEqual(session.recv(4096), b"", request)
 
     def test_an_ephemeral_instance_is_deleted_after_the_transfer(self):
         name = self.name("ephemeral")
