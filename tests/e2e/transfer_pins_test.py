@@ -221,6 +221,20 @@ class Pins(Pulls, Pair):
             self.assertEqual(moving.returncode, 0, moving.communicate()[0])
             self.assertEqual(len(self.read(target, "root/log", daemon)), count * 50_000, to)
 
+    def test_files_of_a_running_container_may_vanish_only_if_that_is_allowed(self):
+        self.far.add_busybox()
+        churn = "cd /root; mkdir d; (i=0; while :; do i=$((i + 1)); echo x >d/$i; rm -f d/$((i - 5)); done) >/dev/null 2>&1 &"
+        for source, target, daemon in (("far", "near", self.far), ("near", "far", self.near)):
+            name = self.name(f"busy-{source}")
+            daemon.lxc("launch", "busybox", name)
+            daemon.exec(name, "sh", "-c", churn)
+            copy = lambda *options: self.lxc("copy", f"{source}:{name}", f"{target}:{name}", "--stateless", "--refresh", *options, check=False)
+            if daemon.driver == "dir":  # btrfs sends a snapshot
+                self.assertIn("--allow-inconsistent", eventually(lambda: copy().stderr, "a copy that misses a file"))
+            done = copy(*(["--allow-inconsistent"] if daemon.driver == "dir" else []))
+            self.assertEqual(done.returncode, 0, done.stderr)
+            daemon.delete(name)
+
     def test_content_and_attributes_arrive_whatever_size_and_time_say(self):
         name = self.small("same", self.far, snapshots=())
         with root_of(self.far, name, writable=True) as root:
