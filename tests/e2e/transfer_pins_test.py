@@ -158,15 +158,23 @@ class Pins(Pulls, Pair):
         self.assertEqual(self.near.request("POST", f"/1.0/instances/{name}", {"migration": True})[0], 202)
         self.assertEqual(self.near.outcome("DELETE", f"/1.0/instances/{name}"), (200, ""))
 
-    def test_a_migration_ends_sftp_sessions(self):
-        name = self.small("sftp")
+    @contextlib.contextmanager
+    def sftp_session(self, name):
         with socket.socket(socket.AF_UNIX) as session:
             session.settimeout(60)
             session.connect(str(self.near.dir / "unix.socket"))
             session.sendall(f"GET /1.0/instances/{name}/sftp HTTP/1.1\r\nHost: x\r\nUpgrade: sftp\r\nConnection: Upgrade\r\n\r\n".encode())
             self.assertIn(b" 101 ", session.recv(4096))
-            with self.migrating(name):
-                self.assertEqual(session.recv(4096), b"")
+            yield session
+
+    def test_no_sftp_session_writes_to_a_volume_that_is_sent_or_replaced(self):
+        name = self.small("sftp")
+        with self.sftp_session(name) as session, self.migrating(name):
+            self.assertEqual(session.recv(4096), b"")
+        for request in (("PUT", {"restore": "one"}), ("POST", {"name": self.name("renamed")})):
+            with self.sftp_session(name) as session:
+                self.assertEqual(self.near.outcome(request[0], f"/1.0/instances/{name}", request[1]), (200, ""))
+                self.assertEqual(session.recv(4096), b"", request)
 
     def test_an_ephemeral_instance_is_deleted_after_the_transfer(self):
         name = self.name("ephemeral")
@@ -212,6 +220,20 @@ class Pins(Pulls, Pair):
                 time.sleep(0.005)
             self.assertEqual(moving.returncode, 0, moving.communicate()[0])
             self.assertEqual(len(self.read(target, "root/log", daemon)), count * 50_000, to)
+
+    def test_files_of_a_running_container_may_vanish_only_if_that_is_allowed(self):
+        self.far.add_busybox()
+        churn = "cd /root; mkdir d; (i=0; while :; do i=$((i + 1)); echo x >d/$i; rm -f d/$((i - 5)); done) >/dev/null 2>&1 &"
+        for source, target, daemon in (("far", "near", self.far), ("near", "far", self.near)):
+            name = self.name(f"busy-{source}")
+            daemon.lxc("launch", "busybox", name)
+            daemon.exec(name, "sh", "-c", churn)
+            copy = lambda *options: self.lxc("copy", f"{source}:{name}", f"{target}:{name}", "--stateless", "--refresh", *options, check=False)
+            if daemon.driver == "dir":  # btrfs sends a snapshot
+                self.assertIn("--allow-inconsistent", eventually(lambda: copy().stderr, "a copy that misses a file"))
+            done = copy(*(["--allow-inconsistent"] if daemon.driver == "dir" else []))
+            self.assertEqual(done.returncode, 0, done.stderr)
+            daemon.delete(name)
 
     def test_content_and_attributes_arrive_whatever_size_and_time_say(self):
         name = self.small("same", self.far, snapshots=())
