@@ -63,7 +63,10 @@ bool has(const option_list& options, std::string_view option) { return std::rang
 
 int exit_code(const outcome<void>& done) { return done ? 0 : refuse(done.error()); }
 
-int run_rsync(bool receives, const option_list& options) {
+int run_rsync(bool receives, option_list options) {
+  // With --acls, rsync fails where a hard link replaces a directory of the base. Both sides have --checksum or neither
+  // has, and given an attribute filter --xattrs carries the ACLs too.
+  if (has(options, "--checksum") && has(options, "--xattrs")) std::erase(options, "--acls");
   std::vector<std::string> words{program};
   if (receives) {
     if (auto split = has(options, "--checksum") ? transfer::remove_extra_links() : outcome<void>{}; !split)

@@ -6,6 +6,7 @@ import os
 import pathlib
 import signal
 import socket
+import struct
 import threading
 import time
 import unittest
@@ -19,6 +20,8 @@ from troupe_e2e import eventually
 from volume_tree import add_small_image, differences, root_of, tree_of
 
 IN_USE = "in use by another operation"
+# user::rw-, user:7:r--, group::r--, mask::r--, other::---
+ACL = struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in ((1, 6, -1), (2, 4, 7), (4, 4, -1), (16, 4, -1), (32, 0, -1)))
 PAST = {"expires_at": "2020-01-01T00:00:00Z"}
 
 
@@ -239,7 +242,10 @@ class Pins(Pulls, Pair):
         name = self.small("same", self.far, snapshots=())
         with root_of(self.far, name, writable=True) as root:
             os.link(root / "etc/a", root / "etc/linked")
-            (root / "root/layer").mkdir()
+            (root / "root/kept").touch()
+            for directory in ("root/layer", "root/replaced", "root/inherits"):
+                (root / directory).mkdir()
+            os.setxattr(root / "root/inherits", "system.posix_acl_access", ACL)
             os.setxattr(root / "root", "trusted.gone", b"later")
         self.far.lxc("snapshot", name, "one")
         self.lxc("copy", f"far:{name}", f"near:{name}")
@@ -249,6 +255,13 @@ class Pins(Pulls, Pair):
             (root / "etc/b").rename(root / "etc/c")
             (root / "etc/b").write_bytes(b"of the IMAGE")
             os.utime(root / "etc/b", (0, 0))
+            (root / "root/replaced").rmdir()
+            os.link(root / "root/kept", root / "root/replaced")
+            (root / "root/inherits/plain").write_text("has no ACL")
+            os.removexattr(root / "root/inherits", "system.posix_acl_access")
+            os.setxattr(root / "root/inherits", "system.posix_acl_default", ACL)
+            for path in ("etc/a", "etc/b"):
+                os.setxattr(root / path, "system.posix_acl_access", ACL)
             os.removexattr(root / "root", "trusted.gone")
             os.setxattr(root / "root/layer", "trusted.note", b"y")
         self.lxc("copy", f"far:{name}", f"near:{name}", "--refresh")
