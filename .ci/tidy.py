@@ -3,7 +3,6 @@
 
 A pass is cached under a hash of the source, the project's headers that it includes, its flags, and clang-tidy's version and configuration."""
 
-import collections
 import concurrent.futures
 import functools
 import hashlib
@@ -19,7 +18,7 @@ from collections.abc import Iterable
 
 BUILD = pathlib.Path("build/lint")
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME", pathlib.Path.home() / ".cache")) / "troupe" / "clang-tidy"
-BATCH_FILES = 8
+BATCH_FILES = 12
 Flags = tuple[str, ...]
 
 
@@ -84,28 +83,53 @@ def cache_entry(source: str, flags: Flags) -> pathlib.Path:
 
 
 def findings(source: str, flags: Flags) -> str:
-    done = subprocess.run(["nice", "clang-tidy", "-quiet", "--config-file=.clang-tidy", source, "--", *flags], capture_output=True, text=True, check=False)
+    command = ["clang-tidy", "-quiet", "--config-file=.clang-tidy", source, "--", *flags, "-ferror-limit=0", "-fno-caret-diagnostics"]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
     return "" if done.returncode == 0 else done.stdout or f"{source}: clang-tidy ended with status {done.returncode}\n{done.stderr}"
 
 
-def passes_together(sources: list[str], flags: Flags) -> bool:
-    """Most of the time goes into the libraries' headers, which are read once this way."""
+def findings_together(sources: list[str], flags: Flags) -> str:
+    """Checks the sources as one file, which reads the libraries' headers once. The findings name the original places."""
+    texts = {source: pathlib.Path(source).read_text().splitlines() for source in sources}
+    places = [f"{source}:{line + 1}" for source, lines in texts.items() for line in range(len(lines))]
     with tempfile.NamedTemporaryFile("w", suffix=".cpp", dir=BUILD) as joined:
-        joined.write("\n".join(pathlib.Path(source).read_text() for source in sources))
+        joined.writelines(line + "\n" for lines in texts.values() for line in lines)
         joined.flush()
-        return not findings(joined.name, flags)
+        return re.sub(rf"^\S*{re.escape(os.path.basename(joined.name))}:(\d+)", lambda at: places[int(at[1]) - 1], findings(joined.name, flags), flags=re.MULTILINE)
 
 
 def check(sources: list[str], flags: Flags) -> bool:
-    """Files that fail together, perhaps only because their private names collide, are checked one by one."""
+    """Sources that do not compile together, because their private names collide, are checked in two parts."""
     entries = {source: cache_entry(source, flags) for source in sources}
-    together = len(sources) > 1 and passes_together(sources, flags)
+    found = findings_together(sources, flags)
+    faulty = {os.path.relpath(file) for file in re.findall(r"^(\S+?):\d+:\d+: error: ", found, re.MULTILINE)}
+    if "[clang-diagnostic-error]" in found and len(sources) > 1:
+        first = [source for source in sources[1:] if source in faulty] or sources[len(sources) // 2:]
+        return all([check(part, flags) for part in (first, [source for source in sources if source not in first])])
+    print(found, end="", flush=True)
     for source, entry in entries.items():
-        if found := "" if together else findings(source, flags):
-            print(found, end="", flush=True)
-        else:
+        if not found or faulty and faulty.isdisjoint(inputs(source)):
             entry.touch()
-    return all(entry.exists() for entry in entries.values())
+    return not found
+
+
+def private_names(source: str) -> set[str]:
+    """Roughly, what the source declares in unnamed namespaces."""
+    blocks = re.findall(r"^namespace \{$(.*?)^\} // namespace$", pathlib.Path(source).read_text(), re.MULTILINE | re.DOTALL)
+    return {name for block in blocks for name in re.findall(r"^[a-z][^\n(={]*?\b(\w+)(?:\(|\[| =| ?\{| :| final)", block, re.MULTILINE)}
+
+
+def batches(sources: list[str], flags: dict[str, Flags]) -> list[list[str]]:
+    """Groups of sources with the same flags and different private names, the largest first."""
+    groups: list[tuple[list[str], set[str]]] = []
+    for source in sources:
+        names = private_names(source)
+        fitting = (group for group in groups if len(group[0]) < BATCH_FILES and flags[group[0][0]] == flags[source] and names.isdisjoint(group[1]))
+        if (group := next(fitting, None)) is None:
+            groups.append(group := ([], set()))
+        group[0].append(source)
+        group[1].update(names)
+    return sorted((members for members, _ in groups), key=len, reverse=True)
 
 
 def main() -> int:
@@ -113,13 +137,9 @@ def main() -> int:
     chosen = list(flags) if "--all" in sys.argv else new_sources(flags)
     left = sorted(source for source in chosen if not cache_entry(source, flags[source]).exists())
     print(f"clang-tidy: {len(chosen)} files, of which {len(chosen) - len(left)} have passed before", flush=True)
-    alike = collections.defaultdict(list)
-    for source in left:
-        alike[os.path.dirname(source), flags[source]].append(source)
-    batches = [(sources[at:at + BATCH_FILES], same) for (_, same), sources in alike.items() for at in range(0, len(sources), BATCH_FILES)]
     CACHE.mkdir(parents=True, exist_ok=True)
     with concurrent.futures.ThreadPoolExecutor(int(os.environ.get("TROUPE_JOBS", len(os.sched_getaffinity(0))))) as pool:
-        return 0 if all(list(pool.map(lambda batch: check(*batch), batches))) else 1
+        return 0 if all(list(pool.map(lambda batch: check(batch, flags[batch[0]]), batches(left, flags)))) else 1
 
 
 if __name__ == "__main__":

@@ -15,7 +15,7 @@ from troupe_e2e import eventually
 
 BOOT_SECONDS, COMMAND_SECONDS = 400, 600
 CPU = "max,la57=off,erms=off"  # five-level paging and string instructions are slow to emulate
-KERNEL_OPTIONS = "root=/dev/vda rw console=ttyS0 mitigations=off init_on_alloc=0 quiet loglevel=4 random.trust_cpu=on cryptomgr.notests tsc=reliable no_timer_check"
+KERNEL_OPTIONS = "root=/dev/vda rw console=ttyS0 mitigations=off init_on_alloc=0 quiet loglevel=4 random.trust_cpu=on cryptomgr.notests tsc=reliable no_timer_check systemd.default_timeout_start_sec=900"
 
 
 class EmulatedHost:
@@ -72,7 +72,7 @@ class EmulatedHost:
             self.boot_id = eventually(lambda: (found := self._boot_id()) != after and found, "the host's boot", BOOT_SECONDS)
         except AssertionError as late:
             raise AssertionError(f"{late}\n{self.console()}") from None
-        self.run("systemctl is-system-running --wait", check=False)
+        self.run("systemctl is-system-running --wait || true; mount /dev/vdb /mnt")  # from fstab it would time out on a busy machine
 
     def reboot(self):
         self.run("systemd-run --on-active=1 --timer-property=AccuracySec=1ms systemctl reboot")

@@ -26,7 +26,6 @@ printf '%s\\n' virtio_pci virtio_blk ext4 crc32c >/etc/initramfs-tools/modules
 update-initramfs -c -k "$(ls /lib/modules)"
 echo real-host >/etc/hostname
 printf '127.0.0.1 localhost real-host\\n' >/etc/hosts
-printf '/dev/vda / ext4 defaults 0 0\\n/dev/vdb /mnt ext4 defaults 0 0\\n' >/etc/fstab
 : >/etc/resolv.conf
 ln -s ../lxc-containers ../usr.bin.lxc-start /etc/apparmor.d/disable
 systemctl mask apt-daily.timer apt-daily-upgrade.timer e2scrub_all.timer e2scrub_reap.service fstrim.timer dpkg-db-backup.timer serial-getty@ttyS0.service modprobe@drm.service
