@@ -82,6 +82,9 @@ struct fake_network final : network_driver, network_service {
   outcome<void> check_free(const managed_network&) const override { return plainly("check_free"); }
   std::string_view reason(int exit_code) const noexcept override { return exit_code == 1 ? "a bad mood" : ""; }
   outcome<std::vector<dhcp_host>> hosts(const managed_network&) const override { return std::vector<dhcp_host>{}; }
+  outcome<std::string> choose_address(const managed_network&, const address_request&) const override {
+    return fail(fault::unsupported, "This network allocates no addresses");
+  }
   outcome<dhcp_notice> change_hosts(const managed_network& of, const std::vector<std::string>& remove,
                                     const std::vector<dhcp_host>& enter) const override {
     std::lock_guard lock{mutex};
