@@ -1,4 +1,4 @@
-"""The AppArmor profile of each container, where the kernel has AppArmor (full_kernel_test.py); elsewhere, that nothing claims to have one."""
+"""The AppArmor profile of each container, where the kernel has AppArmor (tests/host/kernel_features_test.py); elsewhere, that nothing claims to have one."""
 
 import pathlib
 import signal

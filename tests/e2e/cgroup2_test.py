@@ -1,5 +1,5 @@
 """What hosts with cgroup v2 alone do otherwise: limits, device rules, freezing and figures, by their effect on a real container.
-keys_test.py and devices_test.py show the same for v1; here for the kernel of full_kernel_test.py."""
+keys_test.py and devices_test.py show the same for v1; here for the kernel of tests/host/kernel_features_test.py."""
 
 import glob
 import pathlib

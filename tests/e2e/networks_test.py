@@ -142,7 +142,7 @@ class ParentNetworksTest(DaemonTest):
         self.assertIn("not supported", self.refused("network", "create", "new", "--type=ovn"))
 
     def test_networks_on_a_vlan(self):
-        """In full_kernel_test.py; where the kernel knows no VLANs a network says so when it is made."""
+        """In tests/host/kernel_features_test.py; where the kernel knows no VLANs a network says so when it is made."""
         daemon, parent = self.daemon, self.links[0]
         create = ("network", "create", "v5", "--type=macvlan", f"parent={parent}", "vlan=5", "gvrp=true")
         probe = run("ip", "link", "add", "link", parent, "name", f"{parent}.9", "type", "vlan", "id", "9", check=False)
