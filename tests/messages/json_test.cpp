@@ -145,7 +145,8 @@ TEST_CASE("Requests about instances have LXD's fields") {
 TEST_CASE("The state of an instance has LXD's fields at every level") {
   using state = schema::InstanceState;
   // "accelerator" is Troupe's own.
-  check_names<state>({"status", "status_code", "disk", "memory", "network", "pid", "processes", "cpu", "accelerator"});
+  check_names<state>({"status", "status_code", "disk", "memory", "network", "pid", "processes", "cpu"},
+                     {"accelerator"});
   check_names<state::Disk::Usage>({"usage"});
   check_names<state::Memory>({"usage", "usage_peak", "swap_usage", "swap_usage_peak"});
   check_names<state::Cpu>({"usage"});
@@ -444,10 +445,11 @@ TEST_CASE("Text that is not JSON is refused with the place") {
 TEST_CASE("Deep nesting does no harm") {
   constexpr size_t depth = 100'000;
   std::string text = "{\"name\":" + std::string(depth, '[') + std::string(depth, ']') + "}";
-  CHECK(refusal<schema::CreateInstance>(text) == "Field \"name\" must be a string");
+  CHECK(refusal<schema::CreateInstance>(text) == "The JSON is nested deeper than 200 levels");
   std::string objects = "{\"new\":";
   for (size_t i = 0; i < depth; ++i) objects += "{\"a\":";
-  CHECK(refusal<schema::CreateInstance>(objects + "1" + std::string(depth, '}') + "}") == "Unknown field \"new\"");
+  CHECK(refusal<schema::CreateInstance>(objects + "1" + std::string(depth, '}') + "}") ==
+        "The JSON is nested deeper than 200 levels");
 }
 
 TEST_CASE("A list that is far too long is refused") {
