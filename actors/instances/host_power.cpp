@@ -81,8 +81,9 @@ struct host_power {
   /// `then` runs after the last attempt.
   void start(const std::string& key, const std::function<void()>& then, int attempt = 1) const {
     if (status_of(key).read([](auto s) { return s.getMonitor() > 0; })) return then();
-    auto ended = [host = *this, key, then, attempt, last_boot = booted_at(key)](const outcome<void>& done) {
-      if (done || !host.is_still_due(key, last_boot)) return then();
+    auto ended = [host = *this, key, then, attempt](const outcome<void>& done) {
+      auto last_boot = host.booted_at(key); // an attempt that was undone may have booted it
+      if (done || runs_now(host.with.db.read(), key) || !host.is_still_due(key, last_boot)) return then();
       if (done.error().code == fault::unavailable)
         host.start_when_able(key, last_boot);
       else if (attempt < autostart_attempts)
@@ -98,7 +99,8 @@ struct host_power {
   void retry(const std::string& key, int64_t last_boot, const std::function<void()>& then, int attempt) const {
     send_later(self, autostart_pause, resume{[host = *this, key, last_boot, then, attempt] {
                  bool going_down = host.with.db.read().get(table::meta, gone_down_key).has_value();
-                 !going_down&& host.is_still_due(key, last_boot) ? host.start(key, then, attempt) : then();
+                 if (going_down || !host.is_still_due(key, last_boot)) return then();
+                 host.start(key, then, attempt);
                }});
   }
 
