@@ -149,7 +149,7 @@ private:
       boost::beast::error_code problem;
       size_t used = feeder_.put(parser_, input_.data(), problem); // the head, then the body
       input_.consume(used);
-      if (parser_.is_header_done()) status_ = parser_.get().result_int();
+      if (parser_.is_header_done()) status_ = static_cast<int>(parser_.get().result_int());
       if (call_.taker && parser_.is_header_done())
         if (auto taken = offer_body(); !taken) return taken;
       if (problem == http::error::need_more) return {};

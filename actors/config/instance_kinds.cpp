@@ -9,7 +9,7 @@
 namespace troupe {
 namespace {
 
-using enum schema::InstanceType;
+using enum capnp::schemas::InstanceType_b5075424d40110a9; // schema::InstanceType; clang 14 takes no typedef here
 
 // Keys that one kind of instance has; a trailing '*' stands for any suffix. All others both have.
 constexpr std::string_view containers_keys[] = {

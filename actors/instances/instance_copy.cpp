@@ -144,8 +144,7 @@ outcome<refreshing> begin_refresh(const instance_data& me, const std::shared_ptr
                                        fill(b.initConfig(static_cast<unsigned>(config.size())), config);
                                        b.setStateful(false);
                                      })));
-  commit.events.push_back(
-      lifecycle_event(*head, "instance", me.name, "instance-updated", me.url(), std::move(context)));
+  commit.events.push_back(lifecycle_event(*head, "instance", me.name, "instance-updated", me.url(), context));
   out.plan->after.push_back({"volume.replace", {{"pool", out.pool}, {"volume", me.volume()}, {"by", out.volume}}});
   return out;
 }

@@ -71,7 +71,7 @@ void on_machine_news(const instance_ptr& me, const machine_news& told) {
   if (row->action.empty()) return;
   config_map context;
   if (!told.detail.empty()) context.emplace("reason", told.detail);
-  record_unasked(me, row->action, std::move(context));
+  record_unasked(me, row->action, context);
 }
 
 } // namespace troupe

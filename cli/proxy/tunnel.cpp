@@ -11,8 +11,6 @@
 namespace troupe {
 namespace {
 
-using std::string_literals::operator""s;
-
 /// The handshake with a proxy. It reads no more than it is asked for, because the server's bytes follow.
 class proxy_socket {
 public:
@@ -86,7 +84,7 @@ std::string with_length(const std::string& text) { return static_cast<char>(text
 /// RFC 1928, section 3, and RFC 1929.
 outcome<void> socks_login(const proxy_socket& with, const proxy_server& proxy) {
   constexpr char no_login = 0, by_password = 2;
-  auto chosen = with.ask(proxy.user.empty() ? "\5\1\0"s : "\5\2\0\2"s, 2);
+  auto chosen = with.ask(proxy.user.empty() ? std::string{5, 1, 0} : std::string{5, 2, 0, 2}, 2);
   if (!chosen) return tl::unexpected{chosen.error()};
   if ((*chosen)[0] != 5) return fail(fault::backend_failed, "its answer is not SOCKS5");
   if ((*chosen)[1] == no_login) return {};
@@ -103,7 +101,8 @@ outcome<void> socks_tunnel(const proxy_socket& with, const proxy_server& proxy, 
     return fail(fault::invalid, "SOCKS5 allows at most 255 bytes for the host, the user name and the password");
   if (auto done = socks_login(with, proxy); !done) return done;
   auto port = std::strtoul(to.port.c_str(), nullptr, 10);
-  auto request = "\5\1\0\3"s + with_length(to.host) + static_cast<char>(port >> 8) + static_cast<char>(port & 255);
+  auto request =
+      std::string{5, 1, 0, 3} + with_length(to.host) + static_cast<char>(port >> 8) + static_cast<char>(port & 255);
   auto reply = with.ask(request, 5); // with the first byte of the address that the proxy has bound
   if (!reply) return tl::unexpected{reply.error()};
   if (auto code = static_cast<unsigned char>((*reply)[1]); code != 0)

@@ -286,7 +286,7 @@ TEST_CASE("a card has a queue for each descriptor of its tap", "[qemu]") {
   CHECK(both == std::to_string(last - 1) + ":" + std::to_string(last));
   auto device = devices_with(made->words, "id", "dev-uplink")[0];
   CHECK(device["mq"] == true);
-  CHECK(device["romfile"] == "");
+  CHECK(device["romfile"].get<std::string>().empty());
   CHECK(device["vectors"] == 6);
   plan.nics[0].queues.clear();
   CHECK(command_of(world, plan).error().code == fault::unsupported);
@@ -444,7 +444,7 @@ TEST_CASE("devices of raw.qemu come after ours", "[qemu]") {
 }
 
 TEST_CASE("raw.qemu is split as a shell would, and nothing in it is run", "[qemu]") {
-  CHECK(*split_words("") == words{});
+  CHECK(split_words("")->empty());
   CHECK(*split_words(" -a  b\n-c\t'd e' ") == words{"-a", "b", "-c", "d e"});
   CHECK(*split_words(R"(x"y z"'' "" \ \" $(id) `id`)") == words{"xy z", "", " \"", "$(id)", "`id`"});
   CHECK_FALSE(split_words("\"open"));

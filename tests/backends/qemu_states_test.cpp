@@ -210,14 +210,16 @@ TEST_CASE("a virtual machine whose move fails goes on where it was, and nothing 
     receiving there{world, {description, {}}};
     auto [disk, memory] = there.streams();
     disk.reset();
-    CHECK_FALSE(states.send("vm1", open_at("/dev/null", O_RDWR), std::move(memory), {}));
+    auto sent = states.send("vm1", open_at("/dev/null", O_RDWR), std::move(memory), {});
+    CHECK_FALSE(sent);
     there.join();
     CHECK_FALSE(there.result);
   }
   SECTION("the memory's stream breaks") {
     receiving there{world, {description, {}}};
     auto [disk, memory] = there.streams();
-    CHECK_FALSE(states.send("vm1", std::move(disk), open_at("/dev/full", O_RDWR), [](uint64_t) {}));
+    auto sent = states.send("vm1", std::move(disk), open_at("/dev/full", O_RDWR), [](uint64_t) {});
+    CHECK_FALSE(sent);
     memory.reset();
     there.join();
     CHECK_FALSE(there.result);
@@ -232,7 +234,7 @@ TEST_CASE("a virtual machine whose move fails goes on where it was, and nothing 
 TEST_CASE("what is no saved state starts nothing", "[qemu]") {
   if (!has_qemu()) return;
   qemu_world world{"nostate"};
-  for (std::string content :
+  for (const std::string& content :
        {std::string{}, std::string(100'000, 'x'), good_layout + "\n" + std::string(100'000, 'x')}) {
     world.put(world.place / "state", content);
     auto started = states_of(world).start_from(world.plan(), open_at(world.place / "state", O_RDONLY));
@@ -301,11 +303,11 @@ TEST_CASE("a machine fits its state with the same devices in the same kind of pl
 
 TEST_CASE("a machine keeps its processor, or does not go on", "[qemu]") {
   const abilities had{"avx2", "sse4.1", "vendor=GenuineIntel"};
-  CHECK(*same_processor(had, had) == "");
+  CHECK(same_processor(had, had)->empty());
   CHECK(*same_processor(had, {"avx2", "avx512f", "sha-ni", "sse4.1", "vendor=GenuineIntel"}) ==
         ",avx512f=off,sha-ni=off");
-  CHECK(*same_processor({}, had) == ""); // a state of an older daemon
-  CHECK(*same_processor(had, {}) == ""); // an architecture of which QEMU does not tell
+  CHECK(same_processor({}, had)->empty()); // a state of an older daemon
+  CHECK(same_processor(had, {})->empty()); // an architecture of which QEMU does not tell
   auto older = same_processor(had, {"sse4.1", "vendor=GenuineIntel"});
   REQUIRE_FALSE(older);
   CHECK(older.error().code == fault::unsupported);

@@ -277,6 +277,7 @@ void add_lxd_devices(command_line& to, const machine_ends& ends) {
 /// The highest priority boots first; the root disk before others of its own. Without any all are tried like that.
 std::vector<const drive_plan*> boot_order(const std::vector<drive_plan>& drives) {
   std::vector<const drive_plan*> order;
+  order.reserve(drives.size());
   for (const auto& drive : drives) order.push_back(&drive);
   std::stable_sort(order.begin(), order.end(), [](auto* a, auto* b) {
     if (a->boot_priority != b->boot_priority) return a->boot_priority > b->boot_priority;

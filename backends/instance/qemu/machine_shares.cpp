@@ -34,9 +34,9 @@ outcome<meeting> make_meeting(const std::string& directory) {
 
 std::string flags_of(const mount_plan& plan) {
   std::string out{'-'};
-  if (plan.readonly) out += is_readonly;
-  if (plan.recursive) out += is_recursive;
-  if (plan.shift) out += is_shifted;
+  if (plan.readonly) out.push_back(is_readonly);
+  if (plan.recursive) out.push_back(is_recursive);
+  if (plan.shift) out.push_back(is_shifted);
   return out;
 }
 
