@@ -92,6 +92,7 @@ def findings_together(sources: list[str], flags: Flags) -> str:
     """Checks the sources as one file, which reads the libraries' headers once. The findings name the original places."""
     texts = {source: pathlib.Path(source).read_text().splitlines() for source in sources}
     places = [f"{source}:{line + 1}" for source, lines in texts.items() for line in range(len(lines))]
+    flags += tuple(f"-iquote{os.path.abspath(os.path.dirname(source))}" for source in sources)
     with tempfile.NamedTemporaryFile("w", suffix=".cpp", dir=BUILD) as joined:
         joined.writelines(line + "\n" for lines in texts.values() for line in lines)
         joined.flush()

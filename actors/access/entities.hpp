@@ -13,7 +13,7 @@ namespace troupe {
 struct record_place {
   table where;
   std::string key;
-  auto operator<=>(const record_place&) const = default;
+  auto operator<=>(const record_place&) const = default; // NOLINT(modernize-use-nullptr): the compiler writes the 0
 };
 /// Where the record of a thing lies, be it there or not; a root volume's is that of what it belongs to. Nothing: the
 /// server has none, and there are no such things.

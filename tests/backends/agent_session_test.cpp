@@ -231,7 +231,7 @@ TEST_CASE("a config drive holds its files, the agent and what starts it", "[agen
   while (archive_read_next_header(a, &entry) == ARCHIVE_OK) {
     std::string path = archive_entry_pathname(entry), bytes(static_cast<size_t>(archive_entry_size(entry)), '\0');
     if (archive_read_data(a, bytes.data(), bytes.size()) >= 0) found[path] = bytes;
-    modes[path] = archive_entry_perm(entry);
+    modes[path] = static_cast<int>(archive_entry_perm(entry));
   }
   archive_read_free(a);
   CHECK(found["user-data"] == "#cloud-config\n");

@@ -46,7 +46,9 @@ bool is_place(const std::string& place, int ports) {
 }
 
 bool is_word(std::string_view word, std::string_view marks) {
-  auto good = [marks](unsigned char c) { return std::isalnum(c) || marks.find(c) != std::string_view::npos; };
+  auto good = [marks](unsigned char c) {
+    return std::isalnum(c) || marks.find(static_cast<char>(c)) != std::string_view::npos;
+  };
   return !word.empty() && word.size() <= 64 && std::all_of(word.begin(), word.end(), good);
 }
 bool is_type(std::string_view type) { return is_word(type, "-._"); }
