@@ -35,7 +35,7 @@ const field_plan* find(const std::vector<field_plan>& plan, const std::string& n
 
 bool is_zero(const json& value) {
   return value.is_null() || value == false || (value.is_number() && value == 0) ||
-         ((value.is_string() || value.is_structured()) && (value.empty() || value == ""));
+         (value.is_structured() && value.empty()) || (value.is_string() && value.get_ref<const std::string&>().empty());
 }
 
 outcome<void> read_struct(const json& from, DynamicStruct::Builder into, const std::string& path);

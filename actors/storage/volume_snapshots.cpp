@@ -43,8 +43,8 @@ plan_ptr snapshot_saga(const volume_place& of, const std::shared_ptr<const heade
 void tell_of_snapshot(saga& plan, const volume_place& of, const std::string& name, const char* action,
                       config_map context = {}) {
   context.emplace("type", "custom");
-  plan.commit.events.push_back(lifecycle_event(*plan.head, "storage-volume", of.pool + "/custom/" + of.name, action,
-                                               url_of(of, name), std::move(context)));
+  plan.commit.events.push_back(
+      lifecycle_event(*plan.head, "storage-volume", of.pool + "/custom/" + of.name, action, url_of(of, name), context));
 }
 
 outcome<std::string> new_name(const snapshot& records, const volume_place& of, std::string_view wanted,

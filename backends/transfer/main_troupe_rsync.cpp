@@ -48,6 +48,7 @@ bool is_option(std::string_view word) {
 
 [[noreturn]] void execute(std::vector<std::string> words) {
   std::vector<char*> argv;
+  argv.reserve(words.size() + 1);
   for (auto& word : words) argv.push_back(word.data());
   argv.push_back(nullptr);
   char locale[] = "LC_ALL=C", path[] = "PATH=/usr/bin:/bin";

@@ -72,6 +72,7 @@ std::string help_of_command(const command& row) {
   if (*row.more) out += "\n" + std::string{row.more};
   if (auto more = words_below(row.name); !more.empty()) {
     std::vector<std::pair<std::string, std::string>> rows;
+    rows.reserve(more.size());
     for (auto& each : more) rows.emplace_back(row.name + (" " + each.word), each.summary);
     out += "\nMore commands:\n" + columns(rows);
   }

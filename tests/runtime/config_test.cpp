@@ -101,7 +101,7 @@ TEST_CASE("a second daemon on the same directory is refused, under whatever name
   auto first = prepare_state_dir(s.dir / "state");
   REQUIRE(first);
   fs::create_directory_symlink(s.dir / "state", s.dir / "link");
-  for (auto name : {s.dir / "state", s.dir / "link", s.dir / "state/../state/"}) {
+  for (const auto& name : {s.dir / "state", s.dir / "link", s.dir / "state/../state/"}) {
     auto second = prepare_state_dir(name);
     REQUIRE_FALSE(second);
     CHECK(second.error().code == fault::busy);
