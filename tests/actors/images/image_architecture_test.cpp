@@ -17,7 +17,8 @@ TEST_CASE("an image that was stored with an alias of its architecture is shown a
   });
   batch change;
   change.writes.push_back(put(table::images, in_project("default", fingerprint), image));
-  REQUIRE(db->commit(std::array{std::move(change)}).front().has_value());
+  auto committed = db->commit(std::array{std::move(change)});
+  REQUIRE(committed.front().has_value());
 
   auto source = message<schema::InstanceSource>::make([&](auto s) { s.setFingerprint(fingerprint); });
   auto chosen =
