@@ -40,7 +40,7 @@ def compile_flags() -> dict[str, Flags]:
 @functools.cache
 def included(file: str) -> list[str]:
     names = re.findall(r'^\s*#\s*include "([^"]+)"', pathlib.Path(file).read_text(), re.MULTILINE)
-    places = (os.path.normpath(os.path.join(directory, name)) for name in names for directory in (".", BUILD, os.path.dirname(file)))
+    places = (os.path.normpath(os.path.join(directory, name)) for name in names for directory in (".", str(BUILD), os.path.dirname(file)))
     return [place for place in places if os.path.isfile(place)]
 
 
@@ -127,9 +127,10 @@ def batches(sources: list[str], flags: dict[str, Flags]) -> list[list[str]]:
         names = private_names(source)
         fitting = (group for group in groups if len(group[0]) < BATCH_FILES and flags[group[0][0]] == flags[source] and names.isdisjoint(group[1]))
         if (group := next(fitting, None)) is None:
-            groups.append(group := ([], set()))
-        group[0].append(source)
-        group[1].update(names)
+            groups.append(([source], names))
+        else:
+            group[0].append(source)
+            group[1].update(names)
     return sorted((members for members, _ in groups), key=len, reverse=True)
 
 
