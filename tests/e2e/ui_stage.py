@@ -14,6 +14,7 @@ from image_server import Authority, ImageServer, split_image, throttled
 from troupe_e2e import BIN
 
 SCENES = pathlib.Path(__file__).resolve().parents[2] / "ui/tests"
+CHROMIUM = pathlib.Path(__file__).resolve().with_name("chromium_without_netlink.py")
 ISO_BYTES = 4 << 20
 
 
@@ -29,7 +30,7 @@ def play(file, daemon=None, orders=None, stdout=None, **facts):
         orders |= {"kill": lambda: daemon.stop(signal.SIGKILL), "start": daemon.start}
         facts |= {"dir": str(daemon.dir), "home": str(daemon.home), "tag": daemon.tag, "bridge": daemon.bridge}
     ours, theirs = socket.socketpair()
-    stage = {**facts, "bin": str(BIN), "orders": theirs.fileno()}
+    stage = {**facts, "bin": str(BIN), "chromium": str(CHROMIUM), "orders": theirs.fileno()}
     env = {**(daemon.env if daemon else os.environ), "STAGE": json.dumps(stage), "PATH": f"{BIN}:{os.environ['PATH']}"}
     with ours, subprocess.Popen(["node", SCENES / file], env=env, stdin=subprocess.DEVNULL, stdout=stdout, pass_fds=[theirs.fileno()]) as node:
         theirs.close()

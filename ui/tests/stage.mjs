@@ -1,6 +1,6 @@
 // What the scenes stand on: the daemon that tests/e2e/ui_stage.py has made, `troupe ui`, and Chromium.
 import assert from "node:assert/strict";
-import { execFile, execFileSync, spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { request } from "node:http";
 import { Socket } from "node:net";
@@ -82,7 +82,7 @@ export const afterwards = (undo) => undoings.unshift(undo);
 /** A browser that nobody has used yet. Whatever its page throws, or its content security policy refuses, fails the scene. */
 export async function newPage(options = {}) {
   browser ??= await chromium.launch({
-    executablePath: execFileSync("sh", ["-c", "command -v chromium"]).toString().trim(),
+    executablePath: stage.chromium,
     args: ["--disable-background-networking", "--disable-component-update", "--disable-quic"],
   });
   const context = await browser.newContext({
