@@ -30,6 +30,11 @@ class FileFailures(DaemonTest):
                 continue
         return found
 
+    def test_a_link_can_be_pushed_again_unless_its_target_differs(self):
+        push = lambda target: self.daemon.outcome("POST", f"/1.0/instances/{self.name}/files?path=/root/link", target, {"X-LXD-type": "symlink"})[0]
+        self.assertEqual([push(target) for target in (b"there", b"there", b"the", b"therefore")], [200, 200, 409, 409])
+        self.assertEqual(self.daemon.exec(self.name, "readlink", "/root/link").stdout, "there\n")
+
     def test_a_file_that_cannot_be_read_is_an_error(self):
         """Its first read fails with EIO. The job may die before or after the daemon has begun the stream."""
         for _ in range(100):

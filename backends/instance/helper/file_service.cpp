@@ -193,6 +193,12 @@ outcome<unique_fd> write_regular(const opened_root& root, const std::string& pat
   return fd;
 }
 
+bool is_link_to(int directory, const char* name, std::string_view target) {
+  std::string found(target.size() + 1, '\0');
+  auto size = ::readlinkat(directory, name, found.data(), found.size());
+  return size >= 0 && std::string_view{found.data(), static_cast<size_t>(size)} == target;
+}
+
 outcome<void> make_other(const opened_root& root, const std::string& path, schema::FileJob::Write::Reader how) {
   if (how.getType() == 'd' && path.find_first_not_of('/') == std::string::npos) return {};
   auto parts = split(path);
@@ -203,7 +209,9 @@ outcome<void> make_other(const opened_root& root, const std::string& path, schem
   int made = how.getType() == 'd' ? ::mkdirat(parent.get(), name, 0755)
                                   : ::symlinkat(text(how.getTarget()).c_str(), parent.get(), name);
   if (made < 0 && errno == EEXIST) {
-    if (how.getType() == 'd' && open_confined(root.directory.get(), path, O_PATH | O_DIRECTORY)) return {};
+    if (how.getType() == 'd' ? static_cast<bool>(open_confined(root.directory.get(), path, O_PATH | O_DIRECTORY))
+                             : is_link_to(parent.get(), name, view(how.getTarget())))
+      return {};
     return fail(fault::already_exists, "There is already something else at " + path);
   }
   if (made < 0) return fail_errno(errno, "Cannot create " + path);
