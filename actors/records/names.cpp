@@ -85,7 +85,7 @@ outcome<void> check_plain_name(std::string_view noun, std::string_view name) {
 outcome<void> check_alias_name(std::string_view name) {
   bool good = !name.empty() && name.size() <= 255 && name.front() != ' ' && name.back() != ' ' &&
               std::none_of(name.begin(), name.end(), is_control);
-  for (size_t at = 0; good && at <= name.size();) {
+  for (size_t at = 0; good && at < name.size();) {
     auto part = name.substr(at, name.find('/', at) - at);
     good = !part.empty() && part != "." && part != "..";
     at += part.size() + 1;

@@ -15,8 +15,8 @@ outcome<void> check_instance_name(std::string_view name);
 /// LXD ("my data", "Büro"); a "Snapshot": the same without spaces. All else (pools, networks, projects, devices): 1-63
 /// letters, digits and `-_.:`, with no leading dash or dot.
 outcome<void> check_plain_name(std::string_view noun, std::string_view name);
-/// Image aliases: any printable text without spaces at the ends; '/' is allowed, empty parts, "." and ".." between them
-/// are not.
+/// Image aliases: any printable text without spaces at the ends; '/' is allowed, also at the end. Empty parts, "." and
+/// ".." are not.
 outcome<void> check_alias_name(std::string_view name);
 /// No profile twice.
 outcome<void> check_distinct(std::string_view noun, const std::vector<std::string>& names);

@@ -95,8 +95,18 @@ outcome<unique_fd> lock_volume(int dir) {
   return held;
 }
 
-outcome<std::string> to_yaml(schema::ImageMetadata::Reader from) {
-  static const std::set<std::string_view> triggers{"create", "copy", "rename", "start"};
+/// Those that we know, and those that the image came with: a client sends back what it has read.
+std::set<std::string> accepted_triggers(const outcome<message<schema::ImageMetadata>>& stored) {
+  std::set<std::string> out{"create", "copy", "rename", "start"};
+  if (!stored) return out;
+  stored->read([&](schema::ImageMetadata::Reader now) {
+    for (auto entry : now.getTemplates())
+      for (auto when : entry.getTemplate().getWhen()) out.insert(text(when));
+  });
+  return out;
+}
+
+outcome<std::string> to_yaml(schema::ImageMetadata::Reader from, const std::set<std::string>& triggers) {
   nlohmann::json out{{"architecture", text(from.getArchitecture())},
                      {"creation_date", from.getCreationDate()},
                      {"properties", to_map(from.getProperties())},
@@ -105,7 +115,7 @@ outcome<std::string> to_yaml(schema::ImageMetadata::Reader from) {
   for (auto entry : from.getTemplates()) {
     auto row = entry.getTemplate();
     for (auto when : row.getWhen())
-      if (!triggers.contains(view(when)))
+      if (!triggers.contains(text(when)))
         return fail(fault::invalid,
                     "Unknown trigger \"" + text(when) + "\" of the template of " + text(entry.getPath()));
     out["templates"][text(entry.getPath())] = {{"when", to_vector(row.getWhen())},
@@ -149,13 +159,13 @@ outcome<volume_metadata::metadata> volume_metadata::read() const {
 outcome<void> volume_metadata::replace(const metadata& with, const metadata* expected) {
   auto held = lock_volume(top());
   if (!held) return tl::unexpected{held.error()};
+  auto now = read();
   if (expected) {
-    auto now = read();
     if (!now) return tl::unexpected{now.error()};
     if (now->bytes() != expected->bytes())
       return fail(fault::precondition, "The metadata was changed in the meantime (ETag does not match)");
   }
-  auto yaml = with.read([](auto from) { return to_yaml(from); });
+  auto yaml = with.read([&](auto from) { return to_yaml(from, accepted_triggers(now)); });
   if (!yaml) return tl::unexpected{yaml.error()};
   if (auto good = parse_metadata(*yaml); !good) return tl::unexpected{good.error()};
   return replace_file(top(), yaml_name, *yaml);

@@ -61,6 +61,17 @@ TEST_CASE("metadata is read, replaced whole, and keeps what YAML would take for 
   }
 }
 
+TEST_CASE("an unknown trigger is accepted only if the stored metadata has it") {
+  const std::string odd = "architecture: x86_64\ncreation_date: 1\ntemplates: {/a: {when: [''], template: a.tpl}}\n";
+  volume with_it{false}, without_it{false};
+  with_it.write("lower/metadata.yaml", odd);
+  auto shown = with_it.open().read().value();
+  REQUIRE(with_it.open().replace(shown, &shown));
+  CHECK(with_it.open().read().value().read([](auto m) { return m.getTemplates()[0].getTemplate().getWhen().size(); }) ==
+        1);
+  CHECK(without_it.open().replace(shown, nullptr).error().code == fault::invalid);
+}
+
 TEST_CASE("templates of both layers are seen, and one that was removed is gone") {
   using names = std::vector<std::string>;
   for (bool layered : {false, true}) {

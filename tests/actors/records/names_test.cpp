@@ -58,9 +58,9 @@ TEST_CASE("Profiles and volumes are called as people like, snapshots without spa
 
 TEST_CASE("Aliases may have slashes and spaces but no path tricks") {
   for (auto& name : {std::string{"debian/12"}, std::string{"a.b/c-d/e_f"}, std::string{"ü"}, std::string(255, 'x'),
-                     std::string{"debian 12"}, std::string{"a\\b"}, std::string{"1..2"}})
+                     std::string{"debian 12"}, std::string{"a\\b"}, std::string{"1..2"}, std::string{"a/b/"}})
     CHECK(check_alias_name(name));
-  for (auto& name : {std::string{}, std::string{"/a"}, std::string{"a/"}, std::string{"a//b"}, std::string{"../a"},
+  for (auto& name : {std::string{}, std::string{"/a"}, std::string{"/"}, std::string{"a//b"}, std::string{"../a"},
                      std::string{"a/../b"}, std::string{"a/."}, std::string{" a"}, std::string{"a "},
                      std::string{"a\tb"}, std::string{"a\x7f"}, nul, std::string(256, 'x')}) {
     INFO(name);
