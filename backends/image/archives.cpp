@@ -103,6 +103,7 @@ outcome<std::string> run(helper_call::order what, const progress_sink& progress,
 
 outcome<std::vector<archive_part>> backup_parts(backup_kind kind, const std::string& name, root_mount volume) {
   const std::pair<std::string, std::string> files[] = {{volume.path + "/nvram", name + "/qemu.nvram"},
+                                                       {volume.path + "/state", name + "/troupe.state"},
                                                        {volume.disk, name + ".img"}};
   std::vector<archive_part> out;
   for (auto& [from, to] : files) {

@@ -129,7 +129,7 @@ outcome<void> take_image(const order& what, std::vector<unique_fd> roots) {
   limits.bytes_max = what.bytes_max;
   unpack_rules rules{limits};
   if (what.to_disk) {
-    disk_sink sink{std::move(roots.front()), false};
+    disk_sink sink{std::move(roots.front()), true};
     return walk_image(what, sink, rules);
   }
   check_sink sink;
@@ -150,10 +150,11 @@ outcome<void> take_backup(const order& what, std::vector<unique_fd> roots) {
   report to{file->size};
   unpack_limits limits;
   limits.bytes_max = what.bytes_max;
+  limits.keeps_devices = true;
   std::deque<disk_sink> sinks;
   std::vector<tree_sink*> all;
   all.reserve(roots.size());
-  for (auto& root : roots) all.push_back(&sinks.emplace_back(std::move(root), true));
+  for (auto& root : roots) all.push_back(&sinks.emplace_back(std::move(root), false));
   auto judge = what.backup ? backup_judge{*what.backup, what.trees, all, limits} : backup_judge{};
   if (auto ok = walk_backup(judge, to, *file); !ok) return ok;
   for (auto& sink : sinks)

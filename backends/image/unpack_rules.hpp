@@ -10,11 +10,11 @@
 
 namespace troupe {
 
-enum class entry_kind : uint8_t { directory, file, symlink, hardlink, fifo, skipped };
+enum class entry_kind : uint8_t { directory, file, symlink, hardlink, fifo, whiteout, device, skipped };
 
 /// One entry of an archive as the archive tells it.
 struct archive_entry_facts {
-  entry_kind kind = entry_kind::skipped; // skipped: device nodes, sockets and what we do not know
+  entry_kind kind = entry_kind::skipped; // skipped: sockets and what we do not know
   std::string_view path;
   std::string_view link; // target of a symlink or hardlink
   uint64_t size = 0;     // of a file, logical
@@ -35,6 +35,7 @@ struct unpack_limits {
   size_t path_max = 4000;                  // bytes; leaves room below PATH_MAX
   size_t depth_max = 200;                  // components
   uint64_t disk_max = uint64_t{128} << 30; // bytes that a virtual machine sees
+  bool keeps_devices = false;              // else device nodes are left out, except overlayfs's whiteouts
 };
 
 inline constexpr uint64_t metadata_size_max = 1 << 20;

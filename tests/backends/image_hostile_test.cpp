@@ -269,8 +269,8 @@ TEST_CASE("the unpacker has given up its rights before it reads the first byte")
     CHECK_THAT(status, has_text("Name:\ttroupe-unpack"));
     CHECK_THAT(status, has_text("Uid:\t4294967040\t4294967040\t4294967040\t4294967040"));
     CHECK_THAT(status, has_text("Gid:\t4294967040\t4294967040\t4294967040\t4294967040"));
-    CHECK_THAT(status, has_text("CapEff:\t000000008000001b"));
-    CHECK_THAT(status, has_text("CapPrm:\t000000008000001b"));
+    CHECK_THAT(status, has_text("CapEff:\t000000008020001b"));
+    CHECK_THAT(status, has_text("CapPrm:\t000000008020001b"));
     CHECK_THAT(status, has_text("CapBnd:\t0000000000000000"));
     CHECK_THAT(status, has_text("CapInh:\t0000000000000000"));
     CHECK_THAT(status, has_text("NoNewPrivs:\t1"));

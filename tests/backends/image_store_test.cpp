@@ -29,7 +29,7 @@ std::string net_raw_capability() {
 
 std::vector<item> small_system() {
   item ping{"rootfs/bin/ping", AE_IFREG, "ping", 0755};
-  ping.xattrs = {{"security.capability", net_raw_capability()}, {"user.note", "kept"}, {"trusted.x", "dropped"}};
+  ping.xattrs = {{"security.capability", net_raw_capability()}, {"user.note", "kept"}, {"trusted.x", "y"}};
   return with_root({
       directory("rootfs/bin"),
       {"rootfs/bin/su", AE_IFREG, "suid", 04755},
@@ -81,7 +81,8 @@ void check_small_system(const stage& s) {
   CHECK(std::string(value, 20) == net_raw_capability());
   REQUIRE(getxattr(ping.c_str(), "user.note", value, sizeof value) == 4);
   CHECK(std::string(value, 4) == "kept");
-  CHECK(getxattr(ping.c_str(), "trusted.x", value, sizeof value) < 0);
+  CHECK(getxattr(ping.c_str(), "trusted.x", value, sizeof value) == 1);
+  CHECK_FALSE(s.there("no-layer"));
 }
 
 } // namespace

@@ -54,6 +54,16 @@ class MachineStates(Counting):
         self.assert_it_goes_on(before)
         self.assertFalse((self.volume() / "state").exists())
 
+    def test_a_backup_brings_the_saved_state(self):
+        before, file = self.count(), self.daemon.home / "stateful.tar"
+        self.daemon.lxc("stop", self.vm, "--stateful")
+        self.daemon.lxc("export", self.vm, file, "--compression=none", "--instance-only")
+        self.daemon.delete(self.vm)
+        self.daemon.lxc("import", file)
+        self.assertTrue(self.instance()["stateful"])
+        self.daemon.turn("start", self.vm)
+        self.assert_it_goes_on(before)
+
     def test_a_state_can_be_thrown_away(self):
         self.daemon.exec(self.vm, "sh", "-c", "echo kept >/boot/word; sync; echo lost >/run/word")
         self.daemon.lxc("stop", self.vm, "--stateful")

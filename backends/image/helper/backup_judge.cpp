@@ -8,7 +8,9 @@ namespace {
 constexpr std::string_view index_path = "backup/index.yaml", description = "backup.yaml", noun = "backup";
 constexpr std::string_view disk_suffix = ".img";
 constexpr std::string_view stored_variables = "qemu.nvram", variables = "nvram"; // as LXD calls them, and as we do
-constexpr uint64_t variables_max = 4 << 20;                                      // bytes
+// The saved state of a VM. LXD's own, "state", is of another virtual hardware and is left out.
+constexpr std::string_view stored_state = "troupe.state", saved_state = "state";
+constexpr uint64_t variables_max = 4 << 20; // bytes
 
 // Holes of disks count here, too.
 unpack_limits whole_limits(bool disks) {
@@ -153,6 +155,11 @@ outcome<std::optional<entry_judge::verdict>> backup_judge::into(tree& to, std::s
     if (entry.kind != entry_kind::file) return std::nullopt;
     if (entry.size > variables_max) return fail(fault::too_large, "The firmware's variables are larger than 4 MiB");
     return verdict{{std::string{variables}, {}, std::exchange(to.has_variables, true)}, to.sink};
+  }
+  if (layout_->kind == backup_kind::machine && rest == stored_state) {
+    if (entry.kind != entry_kind::file) return fail(fault::invalid, "The saved state of the VM is no regular file");
+    if (auto fits = to.rules.count(entry); !fits) return tl::unexpected{fits.error()};
+    return verdict{{std::string{saved_state}, {}, std::exchange(to.has_state, true)}, to.sink};
   }
   if (layout_->has_disk && !is_below(rest, "templates") && rest != "metadata.yaml") return std::nullopt;
   auto where = place(to, archive_form::unified, rest, entry);

@@ -28,7 +28,7 @@ private:
     std::string path; // "backup/container"
     tree_sink* sink;
     unpack_rules rules;
-    bool seen = false, has_disk = false, has_variables = false;
+    bool seen = false, has_disk = false, has_variables = false, has_state = false;
   };
   outcome<std::optional<verdict>> take_text(std::string path, const archive_entry_facts& entry);
   outcome<std::optional<verdict>> into(tree& to, std::string_view rest, const archive_entry_facts& entry);

@@ -94,10 +94,9 @@ outcome<void> drop_rights_for(tree_access how) {
     case tree_access::read:
       return drop_rights(nobody_else, nobody_else, {CAP_DAC_READ_SEARCH, CAP_SYS_ADMIN});
     case tree_access::write:
-      return drop_rights(nobody_else, nobody_else, {CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER, CAP_FSETID, CAP_SETFCAP});
-    case tree_access::restore:
       return drop_rights(nobody_else, nobody_else,
                          {CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER, CAP_FSETID, CAP_SETFCAP, CAP_SYS_ADMIN});
+    case tree_access::restore:
     case tree_access::receive:
       break;
   }

@@ -13,7 +13,7 @@ namespace troupe::unpack {
 outcome<void> die_with(pid_t parent);
 
 /// What a helper may do with the trees it sees.
-/// restore: writes, trusted.* attributes too. receive: the same by commands of a foreign system, which rename, remove
+/// restore: writes, device nodes too. receive: the same by commands of a foreign system, which rename, remove
 /// and clone, too.
 enum class tree_access : uint8_t { read, write, restore, receive };
 

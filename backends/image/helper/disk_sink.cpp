@@ -1,5 +1,7 @@
 #include "backends/image/helper/disk_sink.hpp"
 
+#include "backends/storage/overlay_marks.hpp"
+
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
@@ -35,22 +37,41 @@ tl::unexpected<error> failed(const char* what, const std::string& path) {
   return fail(fault::backend_failed, out.value().message);
 }
 
-outcome<void> set_xattrs(int fd, const std::string& path, const attributes& attrs, bool keeps_trusted) {
-  for (const auto& [key, value] : attrs.xattrs)
-    if ((keeps_trusted || !key.starts_with("trusted.")) &&
-        fsetxattr(fd, key.c_str(), value.data(), value.size(), 0) != 0)
-      return failed("set an extended attribute of", path);
+} // namespace
+
+outcome<void> disk_sink::mark_no_layer() {
+  if (!is_image_ || mknodat(root_.get(), no_layer_name, S_IFREG | 0600, 0) == 0 || errno == EEXIST) return {};
+  return failed("create", no_layer_name);
+}
+
+outcome<void> disk_sink::set_xattrs(const std::string& path, const attributes& attrs, const xattr_setter& set) {
+  for (const auto& [name, value] : attrs.xattrs) {
+    if (is_overlay_attribute(name))
+      if (auto marked = mark_no_layer(); !marked) return marked;
+    if (set(name, value) == 0) continue;
+    // A host that cannot store these cannot have containers that use them, and must still be able to launch the image.
+    if (is_image_ && name.starts_with("trusted.") && (errno == EPERM || errno == ENOTSUP)) continue;
+    return failed("set an extended attribute of", path);
+  }
   return {};
 }
 
-// Order matters: a new owner clears setuid bits and file capabilities, so those come after it.
-outcome<void> settle(int fd, const std::string& path, const attributes& attrs, bool keeps_trusted) {
-  if (fchown(fd, attrs.uid, attrs.gid) != 0) return failed("set the owner of", path);
-  if (fchmod(fd, attrs.mode) != 0) return failed("set the mode of", path);
-  return set_xattrs(fd, path, attrs, keeps_trusted);
+// For the entries that cannot be opened. The kernel refuses user.* attributes on them, and ACLs on symbolic links.
+outcome<void> disk_sink::set_xattrs_in(int parent, const std::string& path, const attributes& attrs) {
+  return set_xattrs(path, attrs, [&](const std::string& name, const std::string& value) {
+    if (name.starts_with("user.") || (attrs.type == S_IFLNK && name.starts_with("system."))) return 0;
+    return fchdir(parent) == 0 ? lsetxattr(name_of(path).data(), name.c_str(), value.data(), value.size(), 0) : -1;
+  });
 }
 
-} // namespace
+// Order matters: a new owner clears setuid bits and file capabilities, so those come after it.
+outcome<void> disk_sink::settle(int fd, const std::string& path, const attributes& attrs) {
+  if (fchown(fd, attrs.uid, attrs.gid) != 0) return failed("set the owner of", path);
+  if (fchmod(fd, attrs.mode) != 0) return failed("set the mode of", path);
+  return set_xattrs(path, attrs, [fd](const std::string& name, const std::string& value) {
+    return fsetxattr(fd, name.c_str(), value.data(), value.size(), 0);
+  });
+}
 
 outcome<unique_fd> disk_sink::open_beneath(const std::string& path) {
   open_how how{};
@@ -96,7 +117,7 @@ outcome<void> disk_sink::directory(const placement& at, const attributes& attrs)
     return failed("create the directory", at.path);
   unique_fd fd{openat(*parent, name_of(at.path).data(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
   if (!fd) return failed("open the directory", at.path);
-  if (auto ok = settle(fd.get(), at.path, attrs, keeps_trusted_); !ok) return ok;
+  if (auto ok = settle(fd.get(), at.path, attrs); !ok) return ok;
   times_.emplace_back(at.path, attrs.modified);
   parent_ = std::move(fd);
   parent_path_ = at.path;
@@ -112,7 +133,7 @@ outcome<void> disk_sink::symlink(const placement& at, const attributes& attrs) {
       fchownat(*parent, name, attrs.uid, attrs.gid, AT_SYMLINK_NOFOLLOW) != 0 ||
       utimensat(*parent, name, times, AT_SYMLINK_NOFOLLOW) != 0)
     return failed("create the symbolic link", at.path);
-  return {};
+  return set_xattrs_in(*parent, at.path, attrs);
 }
 
 outcome<void> disk_sink::hardlink(const placement& at) {
@@ -125,16 +146,19 @@ outcome<void> disk_sink::hardlink(const placement& at) {
   return {};
 }
 
-outcome<void> disk_sink::fifo(const placement& at, const attributes& attrs) {
+outcome<void> disk_sink::node(const placement& at, const attributes& attrs) {
   auto parent = make_way(at);
   if (!parent) return tl::unexpected{parent.error()};
   const char* name = name_of(at.path).data();
   const timespec times[] = {attrs.modified, attrs.modified};
-  if (mknodat(*parent, name, S_IFIFO | 0600, 0) != 0 ||
-      fchownat(*parent, name, attrs.uid, attrs.gid, AT_SYMLINK_NOFOLLOW) != 0 ||
+  if (attrs.type == S_IFCHR && attrs.device == 0)
+    if (auto marked = mark_no_layer(); !marked) return marked;
+  bool made = mknodat(*parent, name, attrs.type | 0600, attrs.device) == 0;
+  if (!made && errno == EPERM && attrs.device != 0) return {}; // in a user namespace, where no device could be used
+  if (!made || fchownat(*parent, name, attrs.uid, attrs.gid, AT_SYMLINK_NOFOLLOW) != 0 ||
       fchmodat(*parent, name, attrs.mode, 0) != 0 || utimensat(*parent, name, times, AT_SYMLINK_NOFOLLOW) != 0)
-    return failed("create the fifo", at.path);
-  return {};
+    return failed("create the node", at.path);
+  return set_xattrs_in(*parent, at.path, attrs);
 }
 
 outcome<void> disk_sink::begin_file(const placement& at, uint64_t size) {
@@ -184,7 +208,7 @@ outcome<void> disk_sink::end_file(const attributes& attrs) {
     return failed("extend", file_path_);
   // The disk may start while we decompress; the final sync then finds little left to do.
   if (file_end_ >= early_write_out) sync_file_range(file_.get(), 0, 0, SYNC_FILE_RANGE_WRITE);
-  if (auto ok = settle(file_.get(), file_path_, attrs, keeps_trusted_); !ok) return ok;
+  if (auto ok = settle(file_.get(), file_path_, attrs); !ok) return ok;
   const timespec times[] = {attrs.modified, attrs.modified};
   if (futimens(file_.get(), times) != 0) return failed("set the times of", file_path_);
   file_.reset();

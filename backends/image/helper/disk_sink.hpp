@@ -3,20 +3,21 @@
 #include "backends/image/helper/tree_sink.hpp"
 #include "messages/unique_fd.hpp"
 
+#include <functional>
+
 namespace troupe::unpack {
 
 /// Writes below one directory. The rules have judged the names already; the kernel judges them again: every parent is
 /// opened beneath the root without following any link, every file is created, never opened.
 class disk_sink final : public tree_sink {
 public:
-  /// Without `keeps_trusted`, trusted.* attributes are dropped. An image must have none: it becomes a layer of the
-  /// host's overlay mounts, which interpret them.
-  disk_sink(unique_fd root, bool keeps_trusted) : root_{std::move(root)}, keeps_trusted_{keeps_trusted} {}
+  /// An image that has whiteouts or overlayfs's attributes gets the file `no_layer_name` (overlay_marks.hpp).
+  disk_sink(unique_fd root, bool is_image) : root_{std::move(root)}, is_image_{is_image} {}
   bool wants_data(std::string_view) const noexcept override { return true; }
   outcome<void> directory(const placement& at, const attributes& attrs) override;
   outcome<void> symlink(const placement& at, const attributes& attrs) override;
   outcome<void> hardlink(const placement& at) override;
-  outcome<void> fifo(const placement& at, const attributes& attrs) override;
+  outcome<void> node(const placement& at, const attributes& attrs) override;
   outcome<void> begin_file(const placement& at, uint64_t size) override;
   outcome<void> write(uint64_t offset, const char* data, size_t size) override;
   outcome<void> end_file(const attributes& attrs) override;
@@ -27,9 +28,14 @@ private:
   outcome<int> parent_of(const std::string& path);
   outcome<void> write_at(uint64_t offset, const char* data, size_t size);
   outcome<int> make_way(const placement& at); // the parent, with an earlier entry of that name removed
+  outcome<void> mark_no_layer();
+  using xattr_setter = std::function<int(const std::string& name, const std::string& value)>;
+  outcome<void> set_xattrs(const std::string& path, const attributes& attrs, const xattr_setter& set);
+  outcome<void> set_xattrs_in(int parent, const std::string& path, const attributes& attrs);
+  outcome<void> settle(int fd, const std::string& path, const attributes& attrs);
 
   unique_fd root_;
-  const bool keeps_trusted_;
+  const bool is_image_;
   unique_fd parent_; // of the last entry: entries come in runs
   std::string parent_path_;
   std::vector<std::pair<std::string, timespec>> times_; // of directories: set at the end, filling them changes them

@@ -37,9 +37,12 @@ constexpr int allowed[] = {
     SYS_clock_gettime, SYS_getrandom, SYS_gettid, SYS_getpid, SYS_tgkill, SYS_rt_sigprocmask, SYS_rt_sigaction,
     SYS_rt_sigreturn, SYS_restart_syscall, SYS_sched_yield, SYS_sysinfo};
 
-constexpr int allowed_to_receivers[] = {SYS_renameat2, SYS_fchdir, SYS_lsetxattr, SYS_lremovexattr};
+constexpr int allowed_to_writers[] = {SYS_fchdir, SYS_lsetxattr};
 
-constexpr int allowed_to_readers[] = {SYS_getdents64, SYS_readlinkat, SYS_flistxattr, SYS_fgetxattr, SYS_fcntl};
+constexpr int allowed_to_receivers[] = {SYS_renameat2, SYS_lremovexattr};
+
+constexpr int allowed_to_readers[] = {SYS_getdents64, SYS_readlinkat, SYS_flistxattr, SYS_fgetxattr,
+                                      SYS_fcntl,      SYS_fchdir,     SYS_llistxattr, SYS_lgetxattr};
 
 constexpr int allowed_to_programs[] = {
     // files
@@ -201,7 +204,7 @@ private:
 outcome<void> allow_file_calls_only(tree_access how) {
   filter calls;
   calls.allow(allowed);
-  if (how == tree_access::read) calls.allow(allowed_to_readers);
+  how == tree_access::read ? calls.allow(allowed_to_readers) : calls.allow(allowed_to_writers);
   if (how == tree_access::write || how == tree_access::restore)
     calls.allow_with(SYS_ioctl, 1, {FS_IOC_GETFLAGS, FS_IOC_SETFLAGS}); // turn_off_cow
   if (how == tree_access::receive) {

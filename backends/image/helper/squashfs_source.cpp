@@ -179,6 +179,10 @@ entry_kind kind_of(const sqfs_inode_generic_t& inode) {
     case SQFS_INODE_FIFO:
     case SQFS_INODE_EXT_FIFO:
       return entry_kind::fifo;
+    case SQFS_INODE_CDEV:
+      return inode.data.dev.devno == 0 ? entry_kind::whiteout : entry_kind::skipped;
+    case SQFS_INODE_EXT_CDEV:
+      return inode.data.dev_ext.devno == 0 ? entry_kind::whiteout : entry_kind::skipped;
     default:
       return entry_kind::skipped;
   }
@@ -248,6 +252,7 @@ outcome<attributes> walker::attributes_of(const sqfs_inode_generic_t& inode) {
   if (out.uid > INT32_MAX || out.gid > INT32_MAX)
     return fail(fault::invalid, "The image has a file whose owner is out of range");
   out.mode = inode.base.mode & 07777;
+  out.type = inode.base.mode & S_IFMT; // the library derives it from the type of the inode
   out.modified.tv_sec = inode.base.mod_time;
   if (auto ok = read_xattrs(inode, out); !ok) return tl::unexpected{ok.error()};
   return out;

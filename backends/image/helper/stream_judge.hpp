@@ -14,7 +14,7 @@ public:
   outcome<void> directory(const placement&, const attributes&) override { return {}; }
   outcome<void> symlink(const placement&, const attributes&) override { return {}; }
   outcome<void> hardlink(const placement&) override { return {}; }
-  outcome<void> fifo(const placement&, const attributes&) override { return {}; }
+  outcome<void> node(const placement&, const attributes&) override { return {}; }
   outcome<void> begin_file(const placement&, uint64_t) override { return {}; }
   outcome<void> write(uint64_t offset, const char* data, size_t size) override;
   outcome<void> end_file(const attributes&) override { return {}; }

@@ -61,6 +61,10 @@ entry_kind kind_of(archive_entry* e) {
       return entry_kind::symlink;
     case AE_IFIFO:
       return entry_kind::fifo;
+    case AE_IFCHR:
+      return archive_entry_rdev(e) == 0 ? entry_kind::whiteout : entry_kind::device;
+    case AE_IFBLK:
+      return entry_kind::device;
     default:
       return entry_kind::skipped;
   }
@@ -88,6 +92,8 @@ outcome<attributes> attributes_of(archive_entry* e) {
   out.uid = static_cast<uint32_t>(uid);
   out.gid = static_cast<uint32_t>(gid);
   out.mode = archive_entry_perm(e) & 07777;
+  out.type = archive_entry_filetype(e);
+  out.device = archive_entry_rdev(e);
   out.modified = {archive_entry_mtime(e), archive_entry_mtime_nsec(e)};
   const char* name;
   const void* value;

@@ -28,15 +28,18 @@ unique_fd open_name(int parent, const char* name, int flags) {
   return unique_fd{static_cast<int>(syscall(SYS_openat2, parent, name, &how, sizeof how))};
 }
 
-outcome<void> read_xattrs(int fd, packed_entry& entry) {
+/// Of `fd` itself, or of the entry `name` in that directory, which cannot be opened: a link, a FIFO or a device node.
+outcome<void> read_xattrs(int fd, packed_entry& entry, const char* name = nullptr) {
+  if (name != nullptr && fchdir(fd) != 0) return stuck(entry.path);
   char names[XATTR_LIST_MAX];
-  auto length = flistxattr(fd, names, sizeof names);
+  auto length = name != nullptr ? llistxattr(name, names, sizeof names) : flistxattr(fd, names, sizeof names);
   if (length < 0) return errno == ENOTSUP ? outcome<void>{} : stuck(entry.path);
   std::string value;
   for (const char* at = names; at < names + length; at += std::strlen(at) + 1) {
     if (!keeps_xattr(at)) continue;
     value.resize(XATTR_SIZE_MAX);
-    auto size = fgetxattr(fd, at, value.data(), value.size());
+    auto size = name != nullptr ? lgetxattr(name, at, value.data(), value.size())
+                                : fgetxattr(fd, at, value.data(), value.size());
     if (size < 0 && (errno == ENODATA || errno == ENOTSUP)) continue;
     if (size < 0) return stuck(entry.path);
     entry.xattrs.emplace_back(at, value.substr(0, static_cast<size_t>(size)));
@@ -114,6 +117,7 @@ outcome<void> tree_reader::leaf(const node& n, packed_entry entry) {
     }
   }
   if (S_ISREG(facts.st_mode)) return file(n, std::move(entry));
+  if (auto read = read_xattrs(n.parent, entry, n.name); !read) return read;
   if (S_ISLNK(facts.st_mode)) return symlink(n, std::move(entry));
   auto good = admits(n, entry);
   return good ? to_.add(entry, -1) : tl::unexpected{good.error()}; // fifos, and device nodes

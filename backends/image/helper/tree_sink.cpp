@@ -16,7 +16,7 @@ bool keeps_xattr(std::string_view name) noexcept {
 void own_by_daemon(std::string_view path, attributes& attrs) {
   if (path.starts_with("rootfs")) return;
   attrs.uid = attrs.gid = 0;
-  attrs.mode = path == root_disk_name ? 0600 : is_boot_file(path) ? 0644 : attrs.mode & 0755;
+  attrs.mode = path == root_disk_name || path == "state" ? 0600 : is_boot_file(path) ? 0644 : attrs.mode & 0755;
   attrs.xattrs.clear();
 }
 
@@ -29,7 +29,9 @@ outcome<void> emit(tree_sink& sink, entry_kind kind, const placement& at, const 
     case entry_kind::hardlink:
       return sink.hardlink(at);
     case entry_kind::fifo:
-      return sink.fifo(at, attrs);
+    case entry_kind::whiteout:
+    case entry_kind::device:
+      return sink.node(at, attrs);
     case entry_kind::file:
       return sink.begin_file(at, size);
     case entry_kind::skipped:

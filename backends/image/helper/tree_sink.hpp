@@ -6,6 +6,7 @@
 #include <ctime>
 #include <optional>
 #include <string>
+#include <sys/stat.h>
 #include <utility>
 #include <vector>
 
@@ -15,6 +16,8 @@ struct attributes {
   uint32_t uid = 0;
   uint32_t gid = 0;
   uint32_t mode = 0; // permission bits
+  mode_t type = 0;   // S_IFIFO, S_IFCHR, S_IFLNK, ...
+  dev_t device = 0;
   timespec modified{};
   std::vector<std::pair<std::string, std::string>> xattrs;
 };
@@ -28,7 +31,8 @@ public:
   virtual outcome<void> directory(const placement& at, const attributes& attrs) = 0;
   virtual outcome<void> symlink(const placement& at, const attributes& attrs) = 0;
   virtual outcome<void> hardlink(const placement& at) = 0;
-  virtual outcome<void> fifo(const placement& at, const attributes& attrs) = 0;
+  /// A FIFO or a device node.
+  virtual outcome<void> node(const placement& at, const attributes& attrs) = 0;
   /// A file: begin, any number of writes at rising offsets (holes between them), end.
   virtual outcome<void> begin_file(const placement& at, uint64_t size) = 0;
   virtual outcome<void> write(uint64_t offset, const char* data, size_t size) = 0;
@@ -54,7 +58,7 @@ public:
   outcome<void> directory(const placement&, const attributes&) override { return {}; }
   outcome<void> symlink(const placement&, const attributes&) override { return {}; }
   outcome<void> hardlink(const placement&) override { return {}; }
-  outcome<void> fifo(const placement&, const attributes&) override { return {}; }
+  outcome<void> node(const placement&, const attributes&) override { return {}; }
   outcome<void> begin_file(const placement& at, uint64_t size) override;
   outcome<void> write(uint64_t offset, const char* data, size_t size) override;
   outcome<void> end_file(const attributes&) override { return {}; }

@@ -4,6 +4,7 @@
 #include "backends/storage/dir/overlay_probe.hpp"
 #include "backends/storage/dir/project_quota.hpp"
 #include "backends/storage/mounts.hpp"
+#include "backends/storage/overlay_marks.hpp"
 #include "backends/storage/pool_config.hpp"
 #include "backends/storage/pool_volumes.hpp"
 #include "backends/storage/root_disk.hpp"
@@ -239,7 +240,8 @@ outcome<void> dir_driver::clone_volume(const volume_id& source, const volume_id&
   if (!claim) return tl::unexpected{claim.error()};
   if (image && !is_sealed(source))
     return fail(fault::wrong_state, "The image volume " + layout_.path(source) + " is not complete");
-  if (!image || target.kind != "containers" || shared_ || !has_overlays()) return copy_volume(source, target);
+  bool is_layer = image && ::access((layout_.path(source) + '/' + no_layer_name).c_str(), F_OK) != 0 && errno == ENOENT;
+  if (!is_layer || target.kind != "containers" || shared_ || !has_overlays()) return copy_volume(source, target);
   auto staged = layout_.stage();
   if (!staged) return tl::unexpected{staged.error()};
   if (auto made = make_directory(staged->path, target); !made) return made;
