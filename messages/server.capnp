@@ -39,6 +39,7 @@ struct Server {
     storage            @21 :Text;
     storageVersion     @22 :Text;
     storageSupportedDrivers @23 :List(StorageDriver);
+    vmAccelerator      @24 :Text $Json.omitEmpty;   # "kvm" or "tcg"; empty: the server cannot run VMs
   }
   struct StorageDriver { name @0 :Text $Json.name("Name"); version @1 :Text $Json.name("Version"); remote @2 :Bool $Json.name("Remote"); }
 }

@@ -294,6 +294,13 @@ void forget_expected(const instances_ptr& all, const step_act& step, sure_promis
   });
 }
 
+// A VM that arrives by live migration starts before its record is committed.
+std::string id_of_arriving_or_recorded(const instances_ptr& all, const std::string& key) {
+  for (auto& [operation, id] : all->creating)
+    if (auto [project, name] = split_key(id); instance_key(project, name) == key) return id;
+  return id_of_key(all->with.db.read(), key);
+}
+
 template <class Step>
 reply to_performer(const instances_ptr& all, const Step& step) {
   auto project = std::string{get(step.step.args, "project")}, name = std::string{get(step.step.args, "name")};
@@ -368,7 +375,7 @@ caf::behavior instances(caf::event_based_actor* self, services& with) {
         for (auto& [name, child] : all->active) send(all->self, child, lxcfs_changed{});
       },
       [all](const machine_news& told) {
-        auto at = all->active.find(id_of_key(all->with.db.read(), told.key));
+        auto at = all->active.find(id_of_arriving_or_recorded(all, told.key));
         if (at != all->active.end()) send(all->self, at->second, told);
       },
       [all](start_waves) { start_with_host(all->self, all->with, all->cut_off); },

@@ -1,7 +1,6 @@
 #include "actors/daemon/server.hpp"
 #include "actors/config/oidc_settings.hpp"
 #include "actors/config/server_keys.hpp"
-#include "backends/instance/vm_accelerators.hpp"
 #include "gateway/rest/access_entitlements.hpp"
 #include "gateway/rest/overviews.hpp"
 #include "gateway/rest/request.hpp"
@@ -35,20 +34,11 @@ std::string caller_fields(const principal& who) {
   return ',' + out;
 }
 
-std::string_view host_accelerator(const services& with) {
-  const auto* vms = vm_accelerators::of(with.machines);
-  return vms ? vms->host_accelerator() : std::string_view{};
-}
-
-/// With our own version and the VM accelerator beside LXD's fields. Quotes in values are escaped: only the field itself
-/// looks like this.
+/// With our own version beside LXD's. Quotes in values are escaped: only the field itself looks like this.
 std::string shown_server(const services& with, const config_map& config, const announcement& announced) {
   constexpr std::string_view environment = "\"environment\":{";
   auto out = server_json(with, config, announced);
-  std::string own = R"("troupe_version":")" TROUPE_VERSION R"(",)";
-  if (auto accelerator = host_accelerator(with); !accelerator.empty())
-    own += R"("vm_accelerator":")" + std::string{accelerator} + R"(",)";
-  return out.insert(out.find(environment) + environment.size(), own);
+  return out.insert(out.find(environment) + environment.size(), R"("troupe_version":")" TROUPE_VERSION R"(",)");
 }
 
 cached_server make_server(const services& with, config_map config, announcement announced) {

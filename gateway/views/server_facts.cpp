@@ -2,6 +2,7 @@
 
 #include "actors/config/oidc_settings.hpp"
 #include "actors/records/members.hpp"
+#include "backends/instance/vm_accelerators.hpp"
 #include "backends/storage/storage_driver.hpp"
 #include "gateway/trust/tls_listeners.hpp"
 #include "messages/architecture_table.hpp"
@@ -314,6 +315,7 @@ config_map kernel_features() {
 }
 
 void fill_environment(schema::Server::Environment::Builder env, const services& with, const announcement& announced) {
+  env.setVmAccelerator(std::string{host_accelerator(with)});
   utsname host{};
   uname(&host);
   auto runnable = container_architectures(host.machine);
@@ -382,6 +384,11 @@ announcement announced_by(const tls_listeners& listeners, const snapshot& record
   bool oidc = oidc_settings_of(records).on();
   if (!now.identity) return {{}, {}, {}, oidc};
   return {reachable_at(now.https), now.identity->pem(), now.identity->own().fingerprint, oidc, own_name(records, {})};
+}
+
+std::string_view host_accelerator(const services& with) {
+  const auto* vms = vm_accelerators::of(with.machines);
+  return vms ? vms->host_accelerator() : std::string_view{};
 }
 
 std::string server_json(const services& with, const config_map& config, const announcement& announced) {

@@ -21,6 +21,9 @@ struct announcement {
 
 announcement announced_by(const tls_listeners& listeners, const snapshot& records);
 
+/// "kvm" or "tcg"; empty while that is not known.
+std::string_view host_accelerator(const services& with);
+
 /// What GET /1.0 says that does not change while the daemon runs: the Server object's text in front of `config`, worked
 /// out once.
 std::string server_json(const services& with, const config_map& config, const announcement& announced);
