@@ -52,6 +52,8 @@ constexpr size_t role_count = 23;
 
 class cluster_view;
 std::shared_ptr<cluster_view> make_cluster_view();
+struct pin_table;
+std::shared_ptr<pin_table> make_pin_table();
 
 /// What the actors share: the outside world behind narrow interfaces. Built by main, outlives every actor.
 /// All members are thread-safe.
@@ -70,6 +72,7 @@ struct services {
   std::shared_ptr<figures> counted = std::make_shared<figures>();
   std::shared_ptr<pool_drivers> pools = std::make_shared<pool_drivers>();
   std::shared_ptr<cluster_view> cluster = make_cluster_view();
+  std::shared_ptr<pin_table> pins = make_pin_table();
   fault_points* faults = nullptr; // only for fault tests
   std::chrono::steady_clock::time_point started = std::chrono::steady_clock::now();
 

@@ -13,6 +13,8 @@ pin_kind excluded_by(pin_kind kind) {
   return opposite[static_cast<size_t>(kind)];
 }
 
+} // namespace
+
 class pin_entry;
 
 /// Holds the pins of granted and of waiting requests alike. A request is granted when no earlier one conflicts with it.
@@ -23,19 +25,11 @@ struct pin_table {
   uint64_t arrivals = 0;
 };
 
-/// One table for each daemon; tests run several daemons in one process.
-std::shared_ptr<pin_table> pin_table_of(const services& with) {
-  static std::mutex lock;
-  static std::map<const services*, std::shared_ptr<pin_table>> tables;
-  std::lock_guard guard{lock};
-  auto& table = tables[&with];
-  if (!table) table = std::make_shared<pin_table>();
-  return table;
-}
+std::shared_ptr<pin_table> make_pin_table() { return std::make_shared<pin_table>(); }
 
 class pin_entry final : public held_pins {
 public:
-  pin_entry(const services& with, pin_request request) : table_{pin_table_of(with)}, request_{std::move(request)} {
+  pin_entry(const services& with, pin_request request) : table_{with.pins}, request_{std::move(request)} {
     std::lock_guard guard{table_->lock};
     number_ = ++table_->arrivals;
     for (auto& each : request_.pins) table_->pins.emplace(std::tuple{each.key, each.kind, number_}, this);
@@ -112,6 +106,8 @@ private:
   uint64_t number_ = 0;
   std::function<void()> granted_;
 };
+
+namespace {
 
 /// Is run once: after the grant or after the timeout, whichever comes first.
 class pin_continuation {
