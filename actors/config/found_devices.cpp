@@ -4,6 +4,8 @@
 #include "backends/host/host_nodes.hpp"
 
 #include <algorithm>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
 
 namespace troupe {
 namespace {
@@ -46,14 +48,60 @@ uint32_t number(const config_map& device, std::string_view option, int base = 10
   return static_cast<uint32_t>(std::strtoul(std::string{option_of(device, option)}.c_str(), nullptr, base));
 }
 
+std::string host_path(const config_map& device) {
+  auto source = get(device, "source");
+  return std::string{source.empty() ? get(device, "path") : source};
+}
+
+bool is_optional_node(const config_map& device) {
+  auto type = get(device, "type");
+  return (type == "unix-char" || type == "unix-block") && get(device, "major").empty() &&
+         !is_true(option_of(device, "required"));
+}
+
 } // namespace
+
+outcome<std::optional<node_plan>> node_of(const std::string& name, const config_map& device) {
+  node_plan plan;
+  plan.device = name;
+  plan.type = get(device, "type") == "unix-block" ? 'b' : 'c';
+  auto own = get(device, "path"), source = get(device, "source");
+  plan.path = own.empty() ? source : own;
+  plan.mode = number(device, "mode", 8);
+  plan.uid = number(device, "uid");
+  plan.gid = number(device, "gid");
+  if (!get(device, "major").empty()) {
+    plan.major = number(device, "major");
+    plan.minor = number(device, "minor");
+    return plan;
+  }
+  struct stat info {};
+  auto node = host_path(device);
+  bool there = stat(node.c_str(), &info) == 0 && (plan.type == 'b' ? S_ISBLK(info.st_mode) : S_ISCHR(info.st_mode));
+  if (!there && !is_true(option_of(device, "required"))) return std::nullopt;
+  if (!there)
+    return fail(fault::invalid, "Device \"" + name + "\": the host has no " +
+                                    (plan.type == 'b' ? "block" : "character") + " device " + node);
+  plan.major = major(info.st_rdev);
+  plan.minor = minor(info.st_rdev);
+  return plan;
+}
+
+std::vector<std::string> optional_node_paths(const device_map& devices) {
+  std::vector<std::string> out;
+  for (auto& [name, device] : devices)
+    if (is_optional_node(device)) out.push_back(host_path(device));
+  return out;
+}
 
 bool is_found(const config_map& device) {
   auto type = get(device, "type");
-  return type == "usb" || type == "unix-hotplug" || type == "gpu";
+  return type == "usb" || type == "unix-hotplug" || type == "gpu" || is_optional_node(device);
 }
 
 outcome<std::vector<node_plan>> find_nodes(const std::string& name, const config_map& device) {
+  if (is_optional_node(device))
+    return node_of(name, device).map([](auto&& node) { return node ? std::vector{*node} : std::vector<node_plan>{}; });
   auto type = get(device, "type");
   std::vector<node_plan> out;
   for (auto& node : nodes_of_kind(type)) {

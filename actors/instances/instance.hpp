@@ -2,6 +2,8 @@
 
 #include "actors/instances/exit_watch.hpp"
 #include "actors/instances/instance_volumes.hpp"
+#include "actors/instances/move_guard.hpp"
+#include "actors/instances/path_watch.hpp"
 #include "actors/operations/operations.hpp"
 #include "actors/operations/saga.hpp"
 #include "actors/records/instance_lifecycle.hpp"
@@ -81,6 +83,7 @@ struct instance_data {
   device_map booted;        // the devices it began with
   instance_volumes volumes; // what it is made of, lent while it runs; dropped with it
   std::map<std::string, std::shared_ptr<child>, std::less<>> forwarding; // proxies, by device
+  std::unique_ptr<path_watch> node_watch; // the host's nodes of devices with required=false
   bool adapting = false;
   std::deque<std::function<void()>> adaptations;
 

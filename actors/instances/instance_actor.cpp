@@ -152,6 +152,7 @@ caf::behavior instance(caf::event_based_actor* self, services& with, std::string
     me->when_files_rest = nullptr;
     me->monitor_watch.reset();
     me->leader_watch.reset();
+    me->node_watch.reset();
   });
   return handlers{
       [me](const envelope<schema::UpdateInstance>& request) {

@@ -7,6 +7,7 @@
 #include "actors/instances/instance_status.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/commit.hpp"
+#include "actors/messaging/warnings.hpp"
 #include "actors/networks/networks.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/location.hpp"
@@ -20,6 +21,7 @@
 namespace troupe {
 namespace {
 
+constexpr warning_kind nodes_not_watched{"Host devices are not watched", schema::Warning::Severity::MODERATE};
 constexpr auto forwarder_pause = std::chrono::seconds{1};
 // In the config of a running instance: its guest API is off; the API was mounted after the container had started.
 constexpr const char *guest_api_key = "security.devlxd", *late_guest_api_key = "volatile.devlxd.hotplugged";
@@ -36,6 +38,14 @@ void next_change(const instance_ptr& me) {
   auto next = std::move(me->adaptations.front());
   me->adaptations.pop_front();
   next();
+}
+
+// For work that starts from the devices as the current change leaves them. It may begin a change of its own.
+void after_change(const instance_ptr& me, const std::function<void()>& work) {
+  me->adaptations.emplace_back([me, work] {
+    work();
+    if (!me->adapting) next_change(me);
+  });
 }
 
 host_change change_of(const instance_ptr& me, expansion to) {
@@ -73,6 +83,7 @@ void change_now(const instance_ptr& me, host_change what, std::function<void(out
           me->live = {std::move(to.config), std::move(done->devices)};
           me->volumes = std::move(done->volumes);
           me->status = with_life(*me, me->status);
+          watch_optional_nodes(me);
         }
         then(done ? outcome<void>{} : outcome<void>{tl::unexpected{done.error()}});
         next_change(me);
@@ -95,10 +106,7 @@ void locate_and_change(const instance_ptr& me, host_change what, std::function<v
 
 void run_forwarder_again(const instance_ptr& me, uint64_t life, const std::string& device) {
   if (me->adapting) // it may have ended because another takes its place
-    return me->adaptations.push_back([me, life, device] {
-      run_forwarder_again(me, life, device);
-      next_change(me);
-    });
+    return after_change(me, [me, life, device] { run_forwarder_again(me, life, device); });
   auto at = me->live.devices.find(device);
   if (life != me->life || !is_up(*me) || at == me->live.devices.end() || !has_forwarder(at->second)) return;
   auto tell = restarts_forwarders(me, life);
@@ -338,7 +346,23 @@ void tell_of_nodes(const instance_ptr& me, const device_map& before) {
 
 } // namespace
 
+void watch_optional_nodes(const instance_ptr& me) {
+  auto paths = is_up(*me) ? optional_node_paths(me->live.devices) : std::vector<std::string>{};
+  if (paths.empty()) return me->node_watch.reset();
+  if (me->node_watch && me->node_watch->paths() == paths) return;
+  auto changed = [actor = handle_of(me->self)] { post(actor, host_changed{}); };
+  auto watch = path_watch::start(me->with.io, std::move(paths), changed);
+  if (!watch)
+    return raise_warning(me->with, nodes_not_watched, me->project, me->url(),
+                         "Devices with required=false are not added or removed by themselves: " +
+                             watch.error().message);
+  me->node_watch = std::move(*watch);
+  changed(); // a node may have appeared before the watch began
+}
+
 void follow_devices(const instance_ptr& me) {
+  if (me->adapting) return after_change(me, [me] { follow_devices(me); });
+  watch_optional_nodes(me);
   auto& devices = me->live.devices;
   bool any = std::any_of(devices.begin(), devices.end(), [](auto& entry) { return is_found(entry.second); });
   if (!any || !is_up(*me)) return;
@@ -351,6 +375,7 @@ void follow_devices(const instance_ptr& me) {
 }
 
 void refresh_disks(const instance_ptr& me, std::function<void()> then) {
+  if (me->adapting) return after_change(me, [me, then] { refresh_disks(me, then); });
   adapt(me, me->live, false, {}, [me, then](const outcome<void>& done) {
     if (!done) log().error("Disks of instance {}: {}", me->id(), done.error().message);
     then();

@@ -34,8 +34,10 @@ void settle_record(const instance_ptr& me, std::function<void(outcome<spec_recor
 void follow_record(const instance_ptr& me, std::function<void()> then);
 /// A virtual machine shows how its disks have grown, and who is inside mounts its folders.
 void refresh_disks(const instance_ptr& me, std::function<void()> then);
-/// Devices of the host have come or gone: usb, unix-hotplug and gpu devices follow.
+/// Devices of the host have come or gone: the devices of found_devices.hpp follow.
 void follow_devices(const instance_ptr& me);
+/// Starts, renews or ends the watch of the host's paths for unix-char and unix-block devices with required=false.
+void watch_optional_nodes(const instance_ptr& me);
 /// After a reboot from inside it has what it was booted with, and after a restart of the daemon nobody looks after its
 /// forwarders.
 void recover_life(const instance_ptr& me, bool rebooted);

@@ -12,7 +12,6 @@
 
 #include <algorithm>
 #include <sys/stat.h>
-#include <sys/sysmacros.h>
 #include <unistd.h>
 
 namespace troupe {
@@ -136,32 +135,6 @@ bool is_missing(const drive_plan& drive, const expansion& effective) {
   auto& device = effective.devices.at(drive.device);
   if (is_built_in_drive(device)) return true; // the driver attaches these drives by itself
   return !is_required(device) && access(drive.file.c_str(), F_OK) != 0;
-}
-
-outcome<std::optional<node_plan>> node_of(const std::string& name, const config_map& device) {
-  node_plan plan;
-  plan.device = name;
-  plan.type = get(device, "type") == "unix-block" ? 'b' : 'c';
-  auto own = get(device, "path"), source = get(device, "source");
-  plan.path = own.empty() ? source : own;
-  plan.mode = number(device, "mode", 8);
-  plan.uid = number(device, "uid");
-  plan.gid = number(device, "gid");
-  if (!get(device, "major").empty()) {
-    plan.major = number(device, "major");
-    plan.minor = number(device, "minor");
-    return plan;
-  }
-  struct stat info {};
-  std::string node{source.empty() ? own : source};
-  bool there = stat(node.c_str(), &info) == 0 && (plan.type == 'b' ? S_ISBLK(info.st_mode) : S_ISCHR(info.st_mode));
-  if (!there && !is_true(option_of(device, "required"))) return std::nullopt;
-  if (!there)
-    return fail(fault::invalid, "Device \"" + name + "\": the host has no " +
-                                    (plan.type == 'b' ? "block" : "character") + " device " + node);
-  plan.major = major(info.st_rdev);
-  plan.minor = minor(info.st_rdev);
-  return plan;
 }
 
 outcome<std::vector<node_plan>> nodes_of(expansion& effective) {

@@ -22,8 +22,6 @@ std::vector<mount_plan> mounts_of(const expansion& effective, const disk_places&
 std::vector<drive_plan> drives_of(const expansion& effective, const disk_places& places);
 /// Whether it need not be there, and is not.
 bool is_missing(const drive_plan& drive, const expansion& effective);
-/// A node that is not required, and not there, is nothing. invalid: it is required.
-outcome<std::optional<node_plan>> node_of(const std::string& name, const config_map& device);
 /// All of them; those that were found on the host are remembered in their devices.
 outcome<std::vector<node_plan>> nodes_of(expansion& effective);
 /// Bounds of a container's disks.

@@ -88,6 +88,7 @@ void boot_done(const instance_ptr& me, const boot_request& request, boot_outcome
   if (request.arriving) enter(me, instance_state::FROZEN); // until its sender knows
   me->live = live;
   me->booted = live.devices;
+  watch_optional_nodes(me);
   me->forwarding = forwarding;
   me->volumes = volumes;
   me->status = with_life(*me, changed(status_now(me, &alive), [&r = ids](schema::InstanceStatus::Builder s) {

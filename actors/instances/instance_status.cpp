@@ -42,6 +42,7 @@ void enter(const instance_ptr& me, instance_state to) {
   me->untold.push_back(lifecycle_event(internal_head(me->project), "instance", me->name, "instance-state-changed",
                                        me->url(), {{"from", std::string{from}}, {"to", std::string{word}}}));
   tell_soon(me);
+  if (to == instance_state::STOPPED) me->node_watch.reset();
 }
 
 bool move(const instance_ptr& me, trigger on) {
