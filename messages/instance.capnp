@@ -25,6 +25,13 @@ struct InstanceSpec {
   pool         @13 :Text $Json.hidden;     # where the root volume is
   idmapBase    @14 :UInt32 $Json.hidden;
   idmapSize    @15 :UInt32 $Json.hidden;
+  volumeNotes  @16 :VolumeNotes $Json.hidden;
+}
+
+struct VolumeNotes {
+  # What users have set on the root volume of an instance or of its snapshot. It has no effect.
+  description @0 :Text;
+  config      @1 :List(Json.KeyValue) $Json.map;   # user.* keys
 }
 
 struct InstanceStatus {
@@ -66,6 +73,7 @@ struct SnapshotSpec {
   pool        @12 :Text $Json.hidden;
   volume      @13 :Text $Json.hidden;       # a name of its own, so that renaming moves nothing on the disk
   scheduled   @14 :Bool $Json.hidden;       # taken by snapshots.schedule: the tiers of snapshots.keep.* decide how long it stays
+  volumeNotes @15 :VolumeNotes $Json.hidden;
 }
 
 # ---- requests as REST clients send them (rest-api: InstancesPost, InstancePut, InstanceStatePut, ...)

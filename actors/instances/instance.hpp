@@ -98,7 +98,9 @@ struct instance_data {
   bool telling_ready = false; // what the guest has said of itself is on its way to the disk
   std::optional<uint64_t> ready_life; // the life that is known to have become ready
 
-  std::set<std::string> still_for; // operations that copy the disk of a virtual machine that stands still meanwhile
+  std::set<std::string> still_for;                  // operations that copy its volume while it is frozen
+  std::vector<std::function<void()>> when_released; // requests that wait for those, or for `freezer_changes`
+  bool freezer_changes = false;                     // it is being frozen or thawed for a copy
 
   std::string last_words; // of a virtual machine, why it is about to end
 
@@ -107,6 +109,7 @@ struct instance_data {
   std::weak_ptr<void> file_visits; // of those who have located its root
   bool files_closed = false;       // while it moves to another member
   std::function<void()> when_files_rest;
+  move_guard moved; // to another server
 
   bool clearing = false; // what the last life left on the host is being removed
   std::vector<std::function<void()>> when_clear;

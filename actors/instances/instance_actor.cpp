@@ -9,6 +9,7 @@
 #include "actors/instances/instance_receive.hpp"
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/instances/instance_snapshot.hpp"
+#include "actors/instances/instance_volume_notes.hpp"
 #include "actors/instances/lxcfs.hpp"
 #include "actors/instances/retention.hpp"
 #include "actors/messaging/ask.hpp"
@@ -55,6 +56,11 @@ void submit(const instance_ptr& me, const std::shared_ptr<saga>& work, const sur
   ask<operation_record>(me->self, me->with.find(role::operations), begin_saga{work}, begun);
 }
 
+// A restore, a rebuild or a refresh.
+bool replaces_files(const saga& work) {
+  return !work.head->plan && std::ranges::any_of(work.after, [](auto& step) { return step.kind == "volume.replace"; });
+}
+
 void begin(const instance_ptr& me, const planner& plan, const sure_promise& promise, bool exclusive) {
   auto work = plan();
   if (!work) {
@@ -62,6 +68,7 @@ void begin(const instance_ptr& me, const planner& plan, const sure_promise& prom
     return serve_next(me);
   }
   if (exclusive) me->busy = true;
+  if (replaces_files(**work)) me->moved.allow_write(false);
   if (!(*work)->claim) return submit(me, *work, promise, exclusive);
   auto whose = (*work)->claimant.empty() ? me->id() : (*work)->claimant;
   auto granted = [me, work = *work, promise, exclusive, whose](const outcome<void>& yes) {
@@ -110,6 +117,19 @@ bool is_forced_stop(const envelope<schema::ChangeInstanceState>& request) {
       [](schema::ChangeInstanceState::Reader put) { return put.getForce() && view(put.getAction()) == "stop"; });
 }
 
+// A container that is frozen for a copy counts as running, so its requests wait instead of being refused.
+template <class Request, class Serve>
+sure_promise after_copies(const instance_ptr& me, const Request& request, Serve serve) {
+  if (me->is_machine() || (me->still_for.empty() && !me->freezer_changes) || is_down(*me)) return serve();
+  auto promise = promise_of(me->self);
+  if (me->when_released.size() >= queue_max)
+    promise.deliver(error{fault::busy, "The instance is being copied, and too many requests wait for it; try again"});
+  else
+    me->when_released.emplace_back(
+        [me, request, promise] { ask_for(promise, me->self, handle_of(me->self), request); });
+  return promise;
+}
+
 sure_promise exec(const instance_ptr& me, const run_exec& request) {
   auto promise = promise_of(me->self);
   if (me->now != instance_state::RUNNING) {
@@ -137,6 +157,15 @@ outcome<std::shared_ptr<saga>> plan_again(const instance_data& me, const envelop
   return comes ? plan_receive_again(me, request) : plan_refresh(me, request);
 }
 
+outcome<std::shared_ptr<saga>> plan_guarded_delete(instance_data& me, const delete_instance& request) {
+  auto plan = plan_delete(me, request);
+  if (!plan || !me.moved.is_active()) return plan;
+  auto guard = me.moved;
+  auto allowed = guard.allow_delete(parts_of_instance(me.with.db.read(), me.project, me.name), me.life);
+  if (!request.head->plan) me.moved = std::move(guard); // a dry run changes nothing
+  return allowed.and_then([&] { return plan; });
+}
+
 } // namespace
 
 caf::behavior instance(caf::event_based_actor* self, services& with, std::string project, std::string name) {
@@ -146,6 +175,7 @@ caf::behavior instance(caf::event_based_actor* self, services& with, std::string
   self->attach_functor([me] { // the actor's state refers to itself: let go
     for (auto left = std::exchange(me->queue, {}); !left.empty() && !me->spec(); left.pop_front()) left.front()();
     me->when_clear.clear();
+    me->when_released.clear();
     me->adaptations.clear();
     me->forwarding.clear();
     me->halting = {};
@@ -168,8 +198,9 @@ caf::behavior instance(caf::event_based_actor* self, services& with, std::string
         return change(me, [me, request] { return plan_again(*me, request); });
       },
       [me](const envelope<schema::ChangeInstanceState>& request) {
-        return change(
-            me, [me, request] { return plan_state_change(*me, request); }, is_forced_stop(request));
+        auto plan = [me, request] { return plan_state_change(*me, request); };
+        if (is_forced_stop(request)) return change(me, plan, true);
+        return after_copies(me, request, [&] { return change(me, plan); });
       },
       [me](const envelope<schema::SnapshotsPost>& request) {
         return change(me, [me, request] { return plan_snapshot(*me, request); });
@@ -184,11 +215,18 @@ caf::behavior instance(caf::event_based_actor* self, services& with, std::string
       [me](const change_backup& request) {
         return aside(me, [me, request] { return plan_backup_change(*me, request); });
       },
-      [me](const delete_instance& request) { return change(me, [me, request] { return plan_delete(*me, request); }); },
+      [me](const change_volume_notes& request) {
+        return change(me, [me, request] { return plan_volume_notes(*me, request); });
+      },
+      [me](const delete_instance& request) {
+        return change(me, [me, request] { return plan_guarded_delete(*me, request); });
+      },
+      [me](const move_began& move) { me->moved.begin(move.sent, me->life); },
+      [me](move_ended move) { me->moved.end(move.succeeded); },
       [me](const depart_instance& request) {
         return change(me, [me, request] { return plan_departure(*me, request); });
       },
-      [me](const run_exec& request) { return exec(me, request); },
+      [me](const run_exec& request) { return after_copies(me, request, [&] { return exec(me, request); }); },
       [me](const locate_root&) { return locate_files(me); },
       [me](locate_root_to_write) { return locate_files_to_write(me); },
       [me](files_at_rest) {

@@ -52,6 +52,7 @@ void read_settings(original& into, Reader from) {
   into.config = to_map(from.getConfig());
   std::erase_if(into.config, [](auto& entry) { return entry.first.starts_with("volatile."); });
   into.devices = to_map(from.getDevices());
+  into.notes = read_notes(from.getVolumeNotes());
 }
 
 } // namespace

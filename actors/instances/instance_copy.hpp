@@ -4,6 +4,7 @@
 #include "actors/projects/instance_admission.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/project_homes.hpp"
+#include "actors/records/root_volumes.hpp"
 
 namespace troupe {
 
@@ -19,6 +20,7 @@ struct original {
   std::vector<std::string> profiles;
   config_map config; // without the volatile keys, which identify the original
   device_map devices;
+  volume_notes notes;
 };
 
 /// What `source` names: "c1" or "c1/snap0", in its own project or the caller's. What the caller may not see is not

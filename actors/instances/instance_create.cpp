@@ -29,6 +29,8 @@ struct beginning {
   std::string base_image;                     // that it was made from at first
   bool comes = false, with_snapshots = false; // from another server
   bool live = false, stateful = false;        // running, or with the state that it was stopped in
+  std::string uuid;                           // of an instance that moves here from another server
+  bool moves = false;                         // the client will delete it there
 };
 
 // `live` is set by the stock client whenever the source runs; a copy on one server never takes processes along.
@@ -83,6 +85,13 @@ std::string sent_base_image(schema::InstanceSource::Reader source) {
   return base.size() == 64 && base.find_first_not_of("0123456789abcdef") == base.npos ? std::string{base} : "";
 }
 
+// A client that moves an instance sends its UUID along. One that copies it does not.
+std::string sent_uuid(schema::CreateInstance::Reader post) {
+  auto config = to_map(post.getConfig());
+  auto sent = get(config, "volatile.uuid");
+  return is_uuid(sent) ? std::string{sent} : "";
+}
+
 // Completes the draft: a copy has its original's type and settings, and a request without profiles gets those of the
 // original or the image.
 outcome<beginning> find_beginning(const snapshot& records, const header& head, schema::CreateInstance::Reader post,
@@ -115,6 +124,8 @@ outcome<beginning> find_beginning(const snapshot& records, const header& head, s
     out.with_snapshots = !source.getInstanceOnly() && !source.getContainerOnly();
     out.base_image = sent_base_image(source);
     out.live = comes_running(post);
+    out.uuid = sent_uuid(post);
+    out.moves = !out.uuid.empty() && !source.getRefresh(); // a refresh keeps the UUID, and the source
   }
   auto architecture = choose_architecture(records, head.project, post, wanted.type, out.image);
   if (!architecture) return tl::unexpected{architecture.error()};
@@ -122,14 +133,6 @@ outcome<beginning> find_beginning(const snapshot& records, const header& head, s
   bool has_state = out.from ? out.from->stateful : out.comes && !out.live;
   out.stateful = has_state && post.getStateful() && wanted.type == schema::InstanceType::VIRTUAL_MACHINE;
   return out;
-}
-
-// Who moves an instance sends along which one it is; a copy is another one.
-std::string uuid_for(schema::CreateInstance::Reader post) {
-  auto config = to_map(post.getConfig());
-  auto sent = get(config, "volatile.uuid");
-  bool moves = view(post.getSource().getType()) == "migration" && is_uuid(sent);
-  return moves ? std::string{sent} : make_uuid_v4();
 }
 
 // What was asked for, and what the server itself keeps of it.
@@ -141,7 +144,7 @@ config_map config_of(schema::CreateInstance::Reader post, const admitted_instanc
   if (it.type == schema::InstanceType::VIRTUAL_MACHINE && ((!from.from && !from.comes) || from_lxd))
     config.emplace("image.vm_layout", "lxd");
   if (!from.base_image.empty()) config["volatile.base_image"] = from.base_image;
-  config["volatile.uuid"] = uuid_for(post);
+  config["volatile.uuid"] = from.uuid.empty() ? make_uuid_v4() : from.uuid;
   if (!from.image.fingerprint.empty()) config["volatile.apply_template"] = "create";
   if (from.from || (from.comes && !from.live)) config["volatile.apply_template"] = "copy";
   settle_volatile(it.wanted().name, config, with_ports(it.records, it.effective));
@@ -164,6 +167,7 @@ spec_record make_spec(schema::CreateInstance::Reader post, const admitted_instan
     s.setPool(it.root("pool"));
     s.setIdmapBase(ids.host);
     s.setIdmapSize(ids.size);
+    if (from.from && !from.from->notes.empty()) write_notes(s.initVolumeNotes(), from.from->notes);
     it.write(s, config_of(post, it, from));
   });
 }
@@ -191,6 +195,7 @@ saga_step volume_step(const admitted_instance& it, const beginning& from, const 
   if (from.from) return copy_step(pool, volume, from.from->pool, from.from->volume, size);
   if (!from.comes) return make_volume_step(it.type, pool, volume, from.image.fingerprint, size);
   auto step = receive_step(whom, pool, volume, size, from.with_snapshots);
+  if (from.moves) step.args.emplace("moves", "true");
   if (overrides) step.args.emplace("profiles", nlohmann::json(it.wanted().profiles).dump());
   return step;
 }
@@ -220,6 +225,7 @@ std::shared_ptr<saga> make_saga(const envelope<schema::CreateInstance>& request,
   plan->may_cancel = !from.image.fingerprint.empty() || from.comes;
   if (from.image.fetch) plan->before.push_back(*from.image.fetch);
   if (from.comes) plan->after.push_back(settle_step(whom, pool, from.live));
+  if (from.comes) plan->input = std::make_shared<const spec_record>(spec); // the sender adds its volume's notes
   auto volume = volume_step(it, from, whom, overrides);
   if (from.live)
     receive_running(*plan, whom, volume, spec);

@@ -80,7 +80,9 @@ sure_promise locate_files_to_write(const instance_ptr& me) {
   auto promise = promise_of(me->self);
   take_pins(me->self, me->with, {{{instance_pin(me->key()), pin_kind::write}}, "Writing a file"},
             [me, promise](const outcome<pins_ptr>& pins) {
-              pins ? locate_pinned(me, promise, *pins) : promise.deliver(pins.error());
+              if (!pins) return promise.deliver(pins.error());
+              if (me->moved.allow_write(me->busy)) return locate_pinned(me, promise, *pins);
+              promise.deliver(error{fault::not_found, "The instance has moved to another server"});
             });
   return promise;
 }

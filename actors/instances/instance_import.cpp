@@ -96,7 +96,6 @@ message<schema::CreateInstance> creation_of(const import_backup& request, const 
       post.setArchitecture(is.getArchitecture());
       post.setDescription(is.getDescription());
       post.setEphemeral(is.getEphemeral());
-      post.setStateful(is.getStateful() && !request.found);
       post.setType(is.getType());
       post.initSource().setType("none");
       fill(post.initProfiles(static_cast<unsigned>(of.profiles.size())), of.profiles);
@@ -160,29 +159,30 @@ bool may_keep_ids(const services& with, const snapshot& records, schema::Instanc
 
 // It is the one that it was: what the host and cloud-init know it by goes on, and if it runs, its ids are in use.
 void keep_self(const services& with, const snapshot& records, schema::InstanceSpec::Builder spec,
-               const found_instance& found, bool stateful, const taken_things& taken) {
+               const found_instance& found, const taken_things& taken) {
   auto own = found.own, config = to_map(spec.asReader().getConfig());
   taken.leave_to_others(own);
   for (auto& [key, value] : own) config.insert_or_assign(key, value);
   fill(spec.initConfig(static_cast<unsigned>(config.size())), config);
-  spec.setStateful(stateful && spec.getType() == schema::InstanceType::VIRTUAL_MACHINE);
   if (found.id > 0 && !taken.instances.contains(found.id)) spec.setId(found.id);
   if (!may_keep_ids(with, records, spec.asReader(), found.ids, taken)) return;
   spec.setIdmapBase(found.ids.host);
   spec.setIdmapSize(found.ids.size);
 }
 
-// It is as old as it was. The new record.
-spec_record keep_age(saga& plan, const services& with, const snapshot& records, const import_backup& request,
-                     const taken_things& taken) {
+// Adds what a request to create an instance cannot say: its age, its saved state and its volume's notes.
+spec_record complete_record(saga& plan, const services& with, const snapshot& records, const import_backup& request,
+                            const taken_things& taken) {
   int64_t made = request.index->what.instance.read([](auto i) { return i.getCreatedAt(); });
   bool stateful = request.index->what.instance.read([](auto i) { return i.getStateful(); });
   auto is_record = [](auto& each) { return each.where == table::instances && each.value; };
   auto at = std::find_if(plan.commit.writes.begin(), plan.commit.writes.end(), is_record);
   auto record = changed(spec_record::from_bytes(*at->value), [&](schema::InstanceSpec::Builder spec) {
     if (made > 0) spec.setCreatedAt(made);
-    if (request.found) keep_self(with, records, spec, *request.found, stateful, taken);
+    spec.setStateful(stateful && spec.getType() == schema::InstanceType::VIRTUAL_MACHINE);
+    if (request.found) keep_self(with, records, spec, *request.found, taken);
   });
+  record = with_notes(record, notes_of(request.index->what.instance));
   at->value = std::string{record.bytes()};
   return record;
 }
@@ -228,7 +228,7 @@ outcome<std::shared_ptr<saga>> plan_import(const services& with, const import_ba
   started_import begun{request, {{backup_tree(request.index->what.kind()), std::string{get(made, "volume")}}}};
   if (auto done = add_snapshots(work, records, in, request, name, pool, begun); !done)
     return tl::unexpected{done.error()};
-  auto record_now = keep_age(work, with, records, request, taken);
+  auto record_now = complete_record(work, with, records, request, taken);
   if (request.found) {
     if (auto done = take_found(work, request, record_now); !done) return tl::unexpected{done.error()};
     return plan;

@@ -162,22 +162,23 @@ void wake_machine(const instance_ptr& me, std::function<void(outcome<void>)> the
 }
 
 outcome<std::optional<copied_machine>> find_copied(const snapshot& records, schema::InstanceSpec::Reader is) {
-  if (is.getType() != schema::InstanceType::VIRTUAL_MACHINE) return std::nullopt;
   copied_machine it{text(is.getProject()), text(is.getName())};
+  it.is_vm = is.getType() == schema::InstanceType::VIRTUAL_MACHINE;
   auto status = load<schema::InstanceStatus>(records, table::statuses, in_project(it.project, it.name));
   auto now = status.value_or(status_record{}).read([](auto s) { return s.getState(); });
   if (now == instance_state::STOPPED || now == instance_state::FROZEN || now == instance_state::ERROR)
     return std::nullopt;
-  if (now != instance_state::RUNNING) return fail(fault::wrong_state, std::string{words_of(now).refusal});
+  if (now != instance_state::RUNNING && it.is_vm) return fail(fault::wrong_state, std::string{words_of(now).refusal});
   auto pool = load<schema::PoolSpec>(records, table::pools, view(is.getPool()));
   it.at_once = pool && traits_of(pool->read([](auto p) { return text(p.getDriver()); })).snapshots;
   return it;
 }
 
 void copy_at_rest(saga& plan, const std::optional<copied_machine>& from, saga_step copy) {
-  if (!from) return plan.before.push_back(std::move(copy));
+  bool still = from && (!from->at_once || copy.args.contains("from_pool"));
+  if (!from || (!from->is_vm && !still)) return plan.before.push_back(std::move(copy));
   config_map whom{{"project", from->project}, {"name", from->name}};
-  if (!from->at_once || copy.args.contains("from_pool")) whom.emplace("still", "true");
+  if (still) whom.emplace("still", "true");
   plan.before.push_back({"instance.hold", whom});
   plan.before.push_back(std::move(copy));
   plan.before.push_back({"instance.release", whom});
@@ -190,9 +191,51 @@ void tell_of_hold(const std::string& id, const char* what, const outcome<void>& 
   if (!done) log().info("Instance {}: its disks were not {}: {}", id, what, done.error().message);
 }
 
+void retry_waiting(const instance_ptr& me) {
+  for (auto& request : std::exchange(me->when_released, {})) request();
+}
+
+void set_container_frozen(const instance_ptr& me, bool frozen, const std::function<void(outcome<void>)>& then) {
+  me->freezer_changes = true;
+  on_blocking_thread(
+      me->self, me->with,
+      [&driver = me->driver(), key = me->key(), frozen] {
+        return frozen ? driver.freeze(key) : let_go_on(driver, key);
+      },
+      [me, then](const outcome<void>& done) {
+        me->freezer_changes = false;
+        then(is_down(*me) ? outcome<void>{} : done); // one that has exited meanwhile is at rest, too
+        retry_waiting(me);
+      });
+}
+
+// The container's state stays Running, so that clients notice nothing but the delay.
+void hold_container(const instance_ptr& me, const std::string& operation, const sure_promise& promise) {
+  if (me->freezer_changes) return me->when_released.push_back([=] { hold_container(me, operation, promise); });
+  auto held = [promise](const outcome<void>& done) {
+    done ? promise.deliver(step_result_ptr{std::make_shared<step_result>()}) : promise.deliver(done.error());
+  };
+  bool first = me->still_for.empty();
+  if (first && me->now != instance_state::RUNNING) return held({});
+  me->still_for.insert(operation);
+  first ? set_container_frozen(me, true, held) : held({});
+}
+
+void release_container(const instance_ptr& me, const std::string& operation,
+                       const std::function<void(outcome<void>)>& then) {
+  if (me->freezer_changes) return me->when_released.push_back([=] { release_container(me, operation, then); });
+  me->still_for.erase(operation);
+  if (!me->still_for.empty()) return then({});
+  set_container_frozen(me, false, [me, then](const outcome<void>& done) {
+    if (done && me->now == instance_state::FROZEN) enter(me, instance_state::RUNNING); // as a new daemon has found it
+    then(done);
+  });
+}
+
 } // namespace
 
 void hold_disks(const instance_ptr& me, const std::string& operation, bool still, sure_promise promise) {
+  if (!me->is_machine()) return hold_container(me, operation, promise);
   bool stops = still && me->now == instance_state::RUNNING;
   if (still && !stops && me->now != instance_state::FROZEN)
     return promise.deliver(error{fault::wrong_state, std::string{words_of(me->now).refusal}});
@@ -213,6 +256,7 @@ void hold_disks(const instance_ptr& me, const std::string& operation, bool still
 
 void release_disks(const instance_ptr& me, const std::string& operation, bool still,
                    std::function<void(outcome<void>)> then) {
+  if (!me->is_machine()) return release_container(me, operation, then);
   me->still_for.erase(operation);
   bool goes_on =
       still && me->still_for.empty() && (me->now == instance_state::FROZEN || me->now == instance_state::FREEZING);

@@ -29,15 +29,17 @@ void save_machine(const instance_ptr& me, sure_promise promise);
 /// actor.
 void wake_machine(const instance_ptr& me, std::function<void(outcome<void>)> then);
 
-/// A running virtual machine whose volume is copied.
+/// A running instance whose volume is copied.
 struct copied_machine {
   std::string project, name;
   bool at_once = false; // its pool takes snapshots in an instant
+  bool is_vm = true;
 };
 /// nullopt: the volume is at rest as it is. wrong_state: it is about to change that.
 outcome<std::optional<copied_machine>> find_copied(const snapshot& records, schema::InstanceSpec::Reader is);
 /// Adds the step that copies the volume. What is copied of a running machine is of one moment: its agent brings to the
 /// disks what was written and holds the rest; where the copy takes its time, the machine stands still meanwhile.
+/// A container is frozen for such a copy, which would otherwise miss the files that are renamed during it.
 void copy_at_rest(saga& plan, const std::optional<copied_machine>& from, saga_step copy);
 
 /// Step "instance.hold", and its end: the step "instance.release", or undoing it. `still`: the machine as a whole.

@@ -122,6 +122,7 @@ snapshot_record make_snapshot(schema::InstanceSpec::Reader from, std::string_vie
     s.setLastUsedAt(last_used_at);
     s.setPool(from.getPool());
     s.setVolume(make_uuid_v4());
+    if (from.hasVolumeNotes()) s.setVolumeNotes(from.getVolumeNotes());
   });
 }
 

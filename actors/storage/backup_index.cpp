@@ -2,6 +2,7 @@
 
 #include "actors/config/config_keys.hpp"
 #include "actors/config/volatile_keys.hpp"
+#include "actors/records/root_volumes.hpp"
 #include "backends/image/bounded_yaml.hpp"
 #include "messages/architecture_table.hpp"
 #include "messages/json.hpp"
@@ -22,11 +23,13 @@ constexpr const char* texts[] = {"name", "description", "architecture", "created
 constexpr const char* flags[] = {"ephemeral", "stateful"};
 constexpr const char* trees[] = {"profiles", "config", "devices"};
 
-// What LXD called them until 4.4, and still takes.
+// What LXD called them until 4.4, and what Incus calls them.
 struct renamed_key {
   std::string_view before, now;
 };
-constexpr renamed_key renamed_keys[] = {{"security.syscalls.blacklist", "security.syscalls.deny"},
+constexpr renamed_key renamed_keys[] = {{"security.guestapi", "security.devlxd"},
+                                        {"security.guestapi.images", "security.devlxd.images"},
+                                        {"security.syscalls.blacklist", "security.syscalls.deny"},
                                         {"security.syscalls.blacklist_compat", "security.syscalls.deny_compat"},
                                         {"security.syscalls.blacklist_default", "security.syscalls.deny_default"},
                                         {"security.syscalls.whitelist", "security.syscalls.allow"}};
@@ -75,7 +78,7 @@ json common_fields(const json& of) {
   if (config == out.end() || !config->is_object()) return out;
   auto kept = json::object();
   for (auto& [key, value] : config->items())
-    if (!is_servers_own(key)) take_key(kept, key, value);
+    if (!is_servers_own(key) || key == "volatile.vsock_id") take_key(kept, key, value); // that marks a VM of LXD
   *config = std::move(kept);
   return out;
 }
@@ -169,11 +172,11 @@ json shown(const snapshot& records, std::string_view project, Reader spec) {
   return out;
 }
 
-json volume_json(const std::string& name, const std::string& created, bool machine) {
+json volume_json(const std::string& name, const std::string& created, bool machine, const volume_notes& notes) {
   return {{"name", name},
-          {"description", ""},
+          {"description", notes.description},
           {"content_type", machine ? "block" : "filesystem"},
-          {"config", json::object()},
+          {"config", notes.config},
           {"created_at", created}};
 }
 
@@ -201,7 +204,8 @@ outcome<backup_description> instance_described(const json& config) {
   if (auto type = word(instance, "type"); !type.empty()) fields["type"] = type;
   auto spec = message_from<schema::InstanceSpec>(fields);
   if (!spec) return tl::unexpected{spec.error()};
-  out.instance = std::move(*spec);
+  out.instance = with_notes(*spec, notes_in(part(config, "volume")));
+  auto notes = notes_by_name(part(config, "volume_snapshots"));
   auto snapshots = part(config, "snapshots");
   if (!snapshots.is_null() && !snapshots.is_array()) return fail(fault::invalid, "The backup's snapshots are no list");
   for (auto& each : snapshots) {
@@ -211,7 +215,7 @@ outcome<backup_description> instance_described(const json& config) {
     if (auto expires = part(each, "expires_at"); !expires.is_null()) own["expires_at"] = expires;
     auto taken = message_from<schema::SnapshotSpec>(own);
     if (!taken) return tl::unexpected{taken.error()};
-    out.snapshots.push_back(std::move(*taken));
+    out.snapshots.push_back(with_notes(*taken, notes[own["name"].get<std::string>()]));
   }
   return out;
 }
@@ -284,14 +288,14 @@ backup_texts describe_backup(const snapshot& records, schema::InstanceSpec::Read
   json config{{"container", container},
               {"pool", pool},
               {"profiles", profiles_json(instance)},
-              {"volume", volume_json(name, container["created_at"], machine)}};
+              {"volume", volume_json(name, container["created_at"], machine, read_notes(instance.getVolumeNotes()))}};
   config["volume"]["type"] = type;
   auto names = json::array();
   for (auto& each : snapshots)
     each.read([&](schema::SnapshotSpec::Reader taken) {
       auto one = shown(records, project, taken);
       names.push_back(text(taken.getName()));
-      auto volume = volume_json(text(taken.getName()), one["created_at"], machine);
+      auto volume = volume_json(text(taken.getName()), one["created_at"], machine, read_notes(taken.getVolumeNotes()));
       volume["expires_at"] = one["expires_at"];
       config["volume_snapshots"].push_back(volume);
       config["snapshots"].push_back(std::move(one));

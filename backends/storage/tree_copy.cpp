@@ -112,7 +112,7 @@ std::pair<std::string, std::string> split(const std::string& path) {
                             : std::pair{path.substr(0, slash + 1), path.substr(slash + 1)};
 }
 
-// The source may belong to a running guest: entries that vanish between listing and opening are skipped.
+// The source may be in use, as a custom volume can be: entries that vanish between listing and opening are skipped.
 class tree_copier {
 public:
   tree_copier(unique_fd target, bool keep_subvolumes) : root_{std::move(target)}, keep_subvolumes_{keep_subvolumes} {}

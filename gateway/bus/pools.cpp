@@ -23,10 +23,8 @@ void fill_view(bus::PoolView::Builder out, const principal& who, const snapshot&
   fill_used_by(out, who, users_of_pool(records, view(pool.getName())));
 }
 
-using found_volume = std::pair<volume_record, std::vector<std::string>>; // and its users
-
-std::vector<found_volume> volumes_of(const call_ptr& c, const snapshot& records, const std::string& type) {
-  std::vector<found_volume> out;
+std::vector<volume_and_users> volumes_of(const call_ptr& c, const snapshot& records, const std::string& type) {
+  std::vector<volume_and_users> out;
   each_volume(records, c->at.name(), c->at.head->project, type,
               [&](const volume_record& volume, const std::vector<std::string>& users) {
                 auto name = volume.read(
@@ -36,18 +34,18 @@ std::vector<found_volume> volumes_of(const call_ptr& c, const snapshot& records,
   return out;
 }
 
-void fill_view(bus::VolumeView::Builder out, const principal& who, const found_volume& volume) {
+void fill_view(bus::VolumeView::Builder out, const principal& who, const volume_and_users& volume) {
   volume.first.read([&](auto v) { copy_shown(v, out.initSpec()); });
   fill_used_by(out, who, volume.second);
 }
 
 // A volume's names: pool, type, name.
-found_volume volume_at(const call_ptr& c, const snapshot& records) {
+volume_and_users volume_at(const call_ptr& c, const snapshot& records) {
   pool_of(c, records);
-  for (auto& volume : volumes_of(c, records, c->at.name(1)))
-    if (volume.first.read([&](schema::VolumeSpec::Reader v) { return view(v.getName()) == c->at.name(2); }))
-      return volume;
-  refuse(fault::not_found, "Storage volume not found");
+  auto found = find_shown_volume(records, c->at.name(), c->at.head->project, c->at.name(1), c->at.name(2));
+  if (!found || !visible_as(c, "storage_volume")(c->at.name() + '/' + c->at.name(1) + '/' + c->at.name(2)))
+    refuse(fault::not_found, "Storage volume not found");
+  return *found;
 }
 
 template <class Measure>

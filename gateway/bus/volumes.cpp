@@ -1,10 +1,11 @@
 #include "actors/storage/volumes.hpp"
 #include "actors/storage/volume_snapshots.hpp"
 
-#include "actors/records/project_homes.hpp"
+#include "actors/instances/instance_volume_notes.hpp"
 #include "gateway/bus/check.hpp"
 #include "gateway/bus/methods.hpp"
 #include "gateway/bus/page.hpp"
+#include "gateway/views/volume_view.hpp"
 
 namespace troupe::on_bus {
 namespace {
@@ -20,6 +21,15 @@ place volume_in(const call_ptr& c, const std::string& pool, const std::string& n
   return where;
 }
 
+template <class Guard>
+kj::Promise<void> update_notes(const call_ptr& c, const message<schema::VolumePut>& put, std::string snapshot,
+                               Guard guard) {
+  change_volume_notes change{{put, c->at.head},   c->at.name(0),         c->at.name(1),
+                             std::move(snapshot), text(guard.getEtag()), guard.getPatch()};
+  return begin(c, std::nullopt, role::instances,
+               letter_to_instance{{c->at.head->project, c->at.name(2)}, std::move(change)});
+}
+
 } // namespace
 
 kj::Promise<void> create_volume_(const call_ptr& c) {
@@ -29,9 +39,11 @@ kj::Promise<void> create_volume_(const call_ptr& c) {
 }
 
 kj::Promise<void> update_volume_(const call_ptr& c) {
-  require_custom(c);
   auto params = c->params<bus::Volume::UpdateParams>();
   auto guard = params.getGuard();
+  if (is_root_volume_type(c->at.name(1)))
+    return update_notes(c, copy_of<schema::VolumePut>(params.getBody()), "", guard);
+  require_custom(c);
   return begin(c, std::nullopt, role::pools,
                update_volume{c->at.name(0),
                              c->at.name(2),
@@ -73,11 +85,8 @@ change_volume_snapshot changing(const call_ptr& c, volume_snapshot_verb what) {
 } // namespace
 
 kj::Promise<void> list_volume_snapshots(const call_ptr& c) {
-  require_custom(c);
-  auto records = c->with().db.read();
-  volume_place of{home_of(records, c->at.head->project, feature::volumes), c->at.name(0), c->at.name(2)};
-  if (!records.get(table::custom_volumes, of.key())) refuse(fault::not_found, "Storage volume not found");
-  auto found = snapshots_of(records, of);
+  auto found =
+      value_of(shown_snapshots(c->with().db.read(), c->at.name(0), c->at.head->project, c->at.name(1), c->at.name(2)));
   auto items = c->results<bus::Volume::SnapshotsResults>().initItems(static_cast<unsigned>(found.size()));
   for (unsigned i = 0; i < found.size(); ++i) {
     found[i].read([&](auto spec) { copy_shown(spec, items[i].initSpec()); });
@@ -109,9 +118,17 @@ kj::Promise<void> rename_volume_snapshot(const call_ptr& c) {
 
 kj::Promise<void> update_volume_snapshot(const call_ptr& c) {
   using params_type = bus::Volume::UpdateSnapshotParams;
-  auto request = changing<params_type>(c, volume_snapshot_verb::update);
   auto body = c->params<params_type>().getBody();
   auto guard = c->params<params_type>().getGuard();
+  if (is_root_volume_type(c->at.name(1))) {
+    auto name = text(c->params<params_type>().getSnapshot());
+    if (name.empty()) refuse(fault::invalid, "The snapshot must be named");
+    auto put = message<schema::VolumePut>::make([&](schema::VolumePut::Builder wish) {
+      if (body.hasDescription()) wish.setDescription(body.getDescription());
+    });
+    return update_notes(c, put, std::move(name), guard);
+  }
+  auto request = changing<params_type>(c, volume_snapshot_verb::update);
   request.etag = text(guard.getEtag());
   bool patch = guard.getPatch();
   if (!patch || body.hasDescription()) request.description = text(body.getDescription());

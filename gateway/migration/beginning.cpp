@@ -107,13 +107,18 @@ outcome<outgoing> gather(const services& with, const sending& what) {
   out.volume = volume_named(volume_word(out.type, instance_key(what.project, what.name)));
   if (what.snapshot.empty()) {
     if (what.with_snapshots)
-      for (auto& each : snapshots_of(records, what.project, what.name))
+      for (auto& each : snapshots_of(records, what.project, what.name)) {
         out.snapshots.emplace_back(each.read(offer_of), volume_named(volume_of(each)));
+        out.notes.snapshots.emplace(out.snapshots.back().first.name, notes_of(each));
+      }
+    out.notes.own = notes_of(*spec);
+    out.parts = parts_of_instance(records, what.project, what.name);
   } else {
     auto taken =
         load<schema::SnapshotSpec>(records, table::snapshots, snapshot_key(what.project, what.name, what.snapshot));
     if (!taken) return fail(fault::not_found, "Snapshot not found");
     out.volume = volume_named(volume_of(*taken));
+    out.notes.own = notes_of(*taken);
     pool = taken->read([](auto s) { return text(s.getPool()); });
   }
   auto driver = driver_of_pool(with, pool);
@@ -155,8 +160,9 @@ migration_secrets send(door_context& context, const principal& who, const operat
   auto secrets = open_streams(context, who, id, link, live, what.to.has_value());
   // A departure to another member holds the pins itself.
   send_order order{what.project, what.name, what.snapshot.empty(), out.departs && what.to.has_value()};
-  order.gather = [what, live](const services& with) {
-    return gather(with, what).and_then([live](outgoing&& now) -> outcome<outgoing> {
+  order.gather = [what, live, parts = out.parts](const services& with) {
+    return gather(with, what).and_then([&](outgoing&& now) -> outcome<outgoing> {
+      now.parts = parts; // the target has the settings that the client read before
       if (now.live() == live) return std::move(now);
       return fail(fault::wrong_state, "The virtual machine has stopped or started in the meantime");
     });

@@ -65,12 +65,23 @@ transfer_header answer_to(const transfer_header& offer, const rsync_features& fe
   return out;
 }
 
-outcome<void> receive_index(message_channel& data, bool refresh) {
-  auto index = data.receive_part(header_time, index_bytes_max);
-  if (!index) return tl::unexpected{index.error()};
-  if (!nlohmann::json::accept(*index)) return fail(fault::invalid, "The other server's index does not parse");
+transfer_notes notes_in_index(const nlohmann::json& index) {
+  transfer_notes out;
+  auto config = index.find("config");
+  if (config == index.end()) return out;
+  if (auto volume = config->find("Volume"); volume != config->end()) out.own = notes_in(*volume);
+  if (auto snapshots = config->find("VolumeSnapshots"); snapshots != config->end())
+    out.snapshots = notes_by_name(*snapshots);
+  return out;
+}
+
+outcome<transfer_notes> receive_index(message_channel& data, bool refresh) {
+  auto sent = data.receive_part(header_time, index_bytes_max);
+  if (!sent) return tl::unexpected{sent.error()};
+  auto index = parse_json_text(*sent);
+  if (!index) return fail(fault::invalid, "The other server's index does not parse");
   auto answer = nlohmann::json{{"StatusCode", 200}, {"Error", ""}, {"Refresh", refresh}}.dump();
-  if (data.send(std::move(answer)) && data.end_part()) return {};
+  if (data.send(std::move(answer)) && data.end_part()) return notes_in_index(*index);
   return fail(fault::backend_failed, "The other server has closed the connection");
 }
 
@@ -224,10 +235,15 @@ outcome<received> receive_instance(transfer_link& from, store& db, storage_drive
   bool by_streams = !offer->streams.empty() && driver.traits().streams == offer->streams && !refresh;
   bool machine = is_machine(step), live = is_live(step);
   if (!by_streams && !offer->by_rsync) return fail(fault::unsupported, "The other server does not speak rsync");
-  if (!from.control().send(encode(answer_to(*offer, features, by_streams, refresh, machine, *taken))))
+  auto answer = answer_to(*offer, features, by_streams, refresh, machine, *taken);
+  answer.moves = is_true(get(step.args, "moves"));
+  if (!from.control().send(encode(answer)))
     return fail(fault::backend_failed, "The other server has closed the connection");
-  if (offer->index_version > 0)
-    if (auto came = receive_index(from.data(), refresh); !came) return tl::unexpected{came.error()};
+  auto notes = offer->index_version > 0 ? receive_index(from.data(), refresh) : transfer_notes{};
+  if (!notes) return tl::unexpected{notes.error()};
+  if (!is_true(get(step.args, "same"))) // within a cluster the records are here already
+    for (auto& each : *taken)
+      each = with_notes(each, notes->snapshots[each.read([](auto s) { return text(s.getName()); })]);
 
   std::string name{get(step.args, "name")};
   if (by_streams)
@@ -256,7 +272,7 @@ outcome<received> receive_instance(transfer_link& from, store& db, storage_drive
   if (!came) return tl::unexpected{came.error()};
   if (!live) // else its disk grows when it begins anew
     if (auto fits = limit(driver, volume, step); !fits) return tl::unexpected{fits.error()};
-  return received{std::move(*taken), std::move(offer->snapshots), std::move(offer->machine)};
+  return received{std::move(*taken), std::move(offer->snapshots), std::move(notes->own), std::move(offer->machine)};
 }
 
 outcome<void> undo_receiving(const store& db, storage_driver& driver, const step_undo& undo) {

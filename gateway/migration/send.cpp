@@ -42,30 +42,23 @@ transfer_header offer_of(const outgoing& what) {
   return out;
 }
 
-/// LXD's table of what comes; ours reads the header only.
+/// LXD's description of the volumes. A Troupe reads only their notes in it.
 std::string index_of(const outgoing& what) {
-  auto type = what.is_machine() ? "virtual-machine" : "container";
-  auto volume = [type](const std::string& name) {
-    return nlohmann::json{{"config", nlohmann::json::object()},
-                          {"description", ""},
-                          {"name", name},
-                          {"type", type},
-                          {"used_by", nullptr},
-                          {"location", ""},
-                          {"content_type", "filesystem"}};
+  auto entry = [](const std::string& name, const volume_notes& notes) {
+    return nlohmann::json{
+        {"config", notes.config}, {"description", notes.description}, {"name", name}, {"content_type", "filesystem"}};
   };
+  auto volume = entry(what.name, what.notes.own);
+  volume.update({{"type", word_of(what.type)}, {"used_by", nullptr}, {"location", ""}});
   auto snapshots = nlohmann::json::array();
   for (auto& [offer, where] : what.snapshots)
-    snapshots.push_back({{"config", nlohmann::json::object()},
-                         {"description", ""},
-                         {"name", offer.name},
-                         {"content_type", "filesystem"}});
+    snapshots.push_back(entry(offer.name, what.notes.snapshots.at(offer.name)));
   return nlohmann::json{{"config",
                          {{"Container", nullptr},
                           {"Snapshots", nullptr},
                           {"Pool", nullptr},
                           {"Profiles", nullptr},
-                          {"Volume", volume(what.name)},
+                          {"Volume", volume},
                           {"VolumeSnapshots", snapshots}}}}
       .dump();
 }
@@ -262,6 +255,7 @@ outcome<void> send_instance(transfer_link& to, const outgoing& what, const std::
   bool by_streams = !offer.streams.empty() && answer->streams == offer.streams && !answer->refresh;
   if (!by_streams && !(what.is_machine() ? answer->by_disk : answer->by_rsync))
     return fail(fault::unsupported, "The other server does not speak rsync");
+  if (answer->moves) report.moves();
   if (answer->index_version > 0)
     if (auto sent = send_index(to.data(), what); !sent) return sent;
   auto sent = by_streams ? send_streams(what, to.data(), report.progress)

@@ -1,6 +1,7 @@
 #pragma once
 
-#include "actors/records/instance_records.hpp"
+#include "actors/instances/move_guard.hpp"
+#include "actors/records/root_volumes.hpp"
 #include "actors/storage/pools.hpp"
 #include "backends/instance/machine_states.hpp"
 #include "gateway/migration/rsync_session.hpp"
@@ -15,6 +16,12 @@ inline constexpr std::chrono::seconds header_time{60};
 /// One part of a transfer as its operation tells of it: "c1: 25.3MB (12.1MB/s)".
 using transfer_progress = std::function<void(const std::string& part, uint64_t bytes)>;
 
+/// Of the instance's volume, and of its snapshots' volumes by their names.
+struct transfer_notes {
+  volume_notes own;
+  std::map<std::string, volume_notes> snapshots;
+};
+
 /// What a source sends, all of it found before the first byte.
 struct outgoing {
   driver_ptr driver;
@@ -23,9 +30,11 @@ struct outgoing {
   instance_driver* runner = nullptr; // of a virtual machine that runs on the way; null: it does not
   volume_id volume;
   std::vector<std::pair<offered_snapshot, volume_id>> snapshots; // oldest first
-  bool runs = false;                                             // the guest may write to `volume` meanwhile
-  bool allow_inconsistent = false;                               // then files may vanish while they are read
-  bool departs = false;                                          // to another member: the records say where it goes on
+  transfer_notes notes;
+  instance_parts parts;            // what the instance had when the client asked for the transfer
+  bool runs = false;               // the guest may write to `volume` meanwhile
+  bool allow_inconsistent = false; // then files may vanish while they are read
+  bool departs = false;            // to another member: the records say where it goes on
   bool is_machine() const { return type == schema::InstanceType::VIRTUAL_MACHINE; }
   bool live() const { return runner != nullptr; }
 };
@@ -33,6 +42,7 @@ struct outgoing {
 /// What a sender reports while it works.
 struct send_report {
   transfer_progress progress;
+  std::function<void()> moves;           // the client will delete the instance afterwards
   std::function<void()> all_read;        // the volumes are not read any more
   std::function<void()> attributes_lost; // the other server cannot receive the trusted.* attributes that the files have
 };
@@ -46,6 +56,7 @@ outcome<void> send_instance(transfer_link& to, const outgoing& what, const std::
 struct received {
   std::vector<snapshot_record> snapshots;
   std::vector<offered_snapshot> offers;
+  volume_notes notes;
   std::string machine; // that is still on its way, as it was described
 };
 /// Receives the volumes of that step (actors/instances/instance_receive.hpp). The sender is not told of the success

@@ -18,8 +18,8 @@ namespace {
 constexpr size_t running_max = 8; // each takes a blocking thread for as long as it lasts
 constexpr std::chrono::seconds offer_time{10}, end_time{60};
 constexpr std::chrono::milliseconds tell_every{500};
-// To the source a move is a copy, after which the client deletes the instance. A write in between would be lost, so
-// writes wait this much longer.
+// After a move the client deletes the instance. Writes wait this much longer, so that they usually come after that.
+// A write that comes earlier makes the deletion fail (move_guard.hpp), if the target has said that this is a move.
 constexpr std::chrono::seconds delete_time{2};
 constexpr warning_kind attributes_lost{"Extended attributes were not migrated", schema::Warning::Severity::MODERATE};
 
@@ -178,8 +178,17 @@ outcome<void> transfers::send_pinned(const std::string& operation, transfer_link
     raise_warning(with_, attributes_lost, what.project, "/1.0/instances/" + what.name,
                   "The target server cannot receive trusted.* attributes, which Docker's overlay storage needs");
   };
-  send_report report{report_to(operation), [&] { pins->release(pin_kind::read); }, warn};
+  auto tell_instance = [&](letter news) {
+    post(with_.find(role::instances), letter_to_instance{{what.project, what.name}, std::move(news)});
+  };
+  bool guarded = false;
+  auto moves = [&] {
+    guarded = !what.parts.empty(); // a snapshot has none
+    if (guarded) tell_instance(move_began{what.parts});
+  };
+  send_report report{report_to(operation), moves, [&] { pins->release(pin_kind::read); }, warn};
   auto sent = send_instance(to, what, rsync_, with_.io, report);
+  if (guarded) tell_instance(move_ended{sent.has_value()});
   if (sent) post(with_.find(role::operations), keep_pins{pins, delete_time});
   return sent;
 }
@@ -247,6 +256,10 @@ outcome<step_result> transfers::receive(const step_act& act, storage_driver& dri
   if (!came->machine.empty()) expect(act, link, std::move(came->machine));
   step_result out;
   out.more = received_snapshots(with_.db.read(), *act.head, act.step, came->snapshots, came->offers);
+  if (auto spec = input_of<spec_record>(act); spec && !came->notes.empty()) {
+    auto key = in_project(get(act.step.args, "project"), get(act.step.args, "name"));
+    out.more.writes.push_back(put(table::instances, key, with_notes(*spec, came->notes)));
+  }
   return out;
 }
 

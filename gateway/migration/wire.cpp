@@ -110,6 +110,7 @@ std::string encode(const transfer_header& header) {
   rsync->set_sparse_disk(header.features.sparse_disk);
   out.set_refresh(header.refresh);
   if (header.confirmed) out.set_confirmed(true);
+  if (header.moves) out.set_moves(true);
   out.set_index_version(header.index_version);
   return out.SerializeAsString();
 }
@@ -138,6 +139,7 @@ outcome<transfer_header> decode_header(std::string_view bytes) {
   for (auto& each : in.snapshots()) out.snapshots.push_back(read_offer(each));
   out.refresh = in.refresh();
   out.confirmed = in.confirmed();
+  out.moves = in.moves();
   out.shifted_ids = in.idmap_size() > 0;
   out.index_version = in.index_version();
   return out;

@@ -26,6 +26,7 @@ struct transfer_header {
   std::vector<offered_snapshot> snapshots;
   bool refresh = false;
   bool confirmed = false;   // the sender confirms what it has sent: see migration.proto
+  bool moves = false;       // in the answer: the client will delete the instance at the source
   bool shifted_ids = false; // files have other ids than the container sees
   unsigned index_version = 0;
 };

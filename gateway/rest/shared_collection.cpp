@@ -1,5 +1,6 @@
 #include "gateway/rest/shared_collection.hpp"
 
+#include "actors/records/root_volumes.hpp"
 #include "actors/storage/disk_room.hpp"
 #include "gateway/views/network_view.hpp"
 
@@ -36,6 +37,8 @@ outcome<void> judge_shared(const principal& who, const std::string& project, con
     return fail(fault::not_found, "Network not found");
   auto* shared = find_shared_collection(row);
   if (!shared) return {};
+  if (shared->what == feature::volumes && names.size() > 2 && is_root_volume_type(names[1]))
+    return {}; // never borrowed
   auto home = home_of(records, project, shared->what);
   if (reads(row) || home == project) return {};
   bool may = who.level == trust::granted ? judge_access(who, home, row, names, records).has_value() : who.may_see(home);

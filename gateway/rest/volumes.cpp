@@ -1,6 +1,8 @@
 #include "actors/storage/volumes.hpp"
+#include "actors/instances/instance_volume_notes.hpp"
 #include "gateway/rest/routes.hpp"
 #include "gateway/rest/volume_lists.hpp"
+#include "gateway/rest/volume_snapshots.hpp"
 #include "gateway/rest/with_driver.hpp"
 #include "gateway/views/backup_file.hpp"
 #include "gateway/views/volume_view.hpp"
@@ -14,21 +16,9 @@ bool has_pool(const rest_request& from) {
   return false;
 }
 
-struct shown_volume {
-  std::string json, etag;
-};
-std::optional<shown_volume> find_volume(const rest_request& from) {
-  auto records = from.with().db.read();
-  std::optional<shown_volume> found;
-  each_volume(records, from.parameter(0), from.head->project, from.parameter(1),
-              [&](const volume_record& volume, const std::vector<std::string>& users) {
-                volume.read([&](schema::VolumeSpec::Reader v) {
-                  if (view(v.getName()) != from.parameter(2)) return;
-                  found.emplace().etag = etag_of(volume.bytes());
-                  write_volume(found->json, from.head->who, v, users);
-                });
-              });
-  return found;
+std::optional<volume_and_users> find_volume(const rest_request& from) {
+  return find_shown_volume(from.with().db.read(), from.parameter(0), from.head->project, from.parameter(1),
+                           from.parameter(2));
 }
 
 // Volumes of other types are their instances' and images' own.
@@ -73,6 +63,7 @@ void post(const rest_request& from) {
 }
 
 void update(const rest_request& from, bool patch) {
+  if (is_root_volume_type(from.parameter(1))) return update_volume_notes(from, "", patch);
   if (!is_changeable(from)) return;
   auto body = body_of<schema::VolumePut>(from);
   if (!body) return reply_error(from, body.error());
@@ -82,6 +73,14 @@ void update(const rest_request& from, bool patch) {
 
 } // namespace
 
+void update_volume_notes(const rest_request& from, std::string snapshot, bool patch) {
+  auto body = body_of<schema::VolumePut>(from);
+  if (!body) return reply_error(from, body.error());
+  change_volume_notes change{{*body, from.head},  from.parameter(0), from.parameter(1),
+                             std::move(snapshot), from.etag(),       patch};
+  ask_sync(from, role::instances, "", letter_to_instance{{from.head->project, from.parameter(2)}, std::move(change)});
+}
+
 void post_volumes(const rest_request& from) { post(from); }
 void post_volumes_of_type(const rest_request& from) {
   if (is_changeable(from)) post(from);
@@ -90,10 +89,10 @@ void post_volumes_of_type(const rest_request& from) {
 void get_volume(const rest_request& from) {
   if (!has_pool(from)) return;
   auto found = find_volume(from);
-  if (found)
-    reply_sync(from, found->json, found->etag);
-  else
-    reply_error(from, {fault::not_found, "Storage volume not found"});
+  if (!found) return reply_error(from, {fault::not_found, "Storage volume not found"});
+  std::string out;
+  found->first.read([&](auto volume) { write_volume(out, from.head->who, volume, found->second); });
+  reply_sync(from, out, etag_of(found->first.bytes()));
 }
 
 void put_volume(const rest_request& from) { update(from, false); }

@@ -1,36 +1,14 @@
 #include "gateway/views/volume_view.hpp"
 
-#include "actors/records/instance_records.hpp"
 #include "actors/records/members.hpp"
 #include "actors/records/project_homes.hpp"
-#include "actors/records/volume_records.hpp"
+#include "actors/records/root_volumes.hpp"
 #include "actors/storage/volume_snapshots.hpp"
 
 namespace troupe {
 namespace {
 
-message<schema::VolumeSpec> root_volume(schema::InstanceSpec::Reader instance) {
-  return message<schema::VolumeSpec>::make([&](schema::VolumeSpec::Builder v) {
-    v.setName(instance.getName());
-    v.setType(std::string{word_of(instance.getType())});
-    v.setContentType(instance.getType() == schema::InstanceType::VIRTUAL_MACHINE ? "block" : "filesystem");
-    v.setProject(instance.getProject());
-    v.setLocation(instance.getLocation());
-    v.setCreatedAt(instance.getCreatedAt());
-    v.setPool(instance.getPool());
-  });
-}
-
-// An instance's snapshot, "c1/snap0", beside its root volume.
-message<schema::VolumeSpec> as_volume(schema::InstanceSpec::Reader instance, const snapshot_record& taken) {
-  return taken.read([&](schema::SnapshotSpec::Reader s) {
-    return changed(root_volume(instance), [&](schema::VolumeSpec::Builder v) {
-      v.setName(text(instance.getName()) + "/" + text(s.getName()));
-      v.setCreatedAt(s.getCreatedAt());
-    });
-  });
-}
-
+// A snapshot, "data/snap0", beside its volume.
 volume_record as_volume(const volume_record& of, const volume_snapshot& taken) {
   return taken.read([&](schema::VolumeSnapshotSpec::Reader s) {
     return changed(of, [&](schema::VolumeSpec::Builder v) {
@@ -50,7 +28,8 @@ void visit_instance(const snapshot& records, const std::string& pool, schema::In
     taken.read([&](schema::SnapshotSpec::Reader s) {
       if (view(s.getPool()) != pool) return;
       auto url = "/1.0/instances/" + text(instance.getName()) + "/snapshots/" + text(s.getName());
-      visit(as_volume(instance, taken), {project == "default" ? url : url + "?project=" + std::string{project}});
+      visit(as_volume(root_volume(instance), root_volume_snapshot(instance.getType(), taken)),
+            {project == "default" ? url : url + "?project=" + std::string{project}});
     });
 }
 
@@ -65,6 +44,12 @@ void each_custom_volume(const snapshot& records, const std::string& pool, const 
     for (auto& taken : snapshots_of(records, place_of(volume))) visit(as_volume(volume, taken), {});
     return true;
   });
+}
+
+std::optional<spec_record> instance_of_volume(const snapshot& records, const std::string& project,
+                                              std::string_view type, std::string_view name) {
+  auto spec = load<schema::InstanceSpec>(records, table::instances, in_project(project, name));
+  return spec && spec->read([&](auto s) { return word_of(s.getType()) == type; }) ? spec : std::nullopt;
 }
 
 } // namespace
@@ -92,6 +77,38 @@ void each_volume(const snapshot& records, const std::string& pool, const std::st
       return true;
     });
   if (type.empty() || type == "custom") each_custom_volume(records, pool, project, visit);
+}
+
+std::optional<volume_and_users> find_shown_volume(const snapshot& records, const std::string& pool,
+                                                  const std::string& project, std::string_view type,
+                                                  std::string_view name) {
+  std::optional<volume_and_users> found;
+  auto keep = [&](const volume_record& volume, const std::vector<std::string>& users) {
+    if (volume.read([&](auto v) { return view(v.getName()) == name; })) found.emplace(volume, users);
+  };
+  if (!is_root_volume_type(type)) {
+    each_volume(records, pool, project, type, keep);
+  } else if (auto instance = instance_of_volume(records, project, type, name.substr(0, name.find('/')))) {
+    instance->read([&](auto spec) { visit_instance(records, pool, spec, keep); });
+    if (found) found->first = as_located(records, found->first);
+  }
+  return found;
+}
+
+outcome<std::vector<volume_snapshot>> shown_snapshots(const snapshot& records, const std::string& pool,
+                                                      const std::string& project, std::string_view type,
+                                                      const std::string& name) {
+  volume_place place{home_of(records, project, feature::volumes), pool, name};
+  if (type == "custom" && records.get(table::custom_volumes, place.key())) return snapshots_of(records, place);
+  if (type != "custom" && !is_root_volume_type(type))
+    return fail(fault::invalid, "Only custom volumes and the volumes of instances have snapshots");
+  auto instance = instance_of_volume(records, project, type, name);
+  if (!instance || instance->read([&](auto spec) { return view(spec.getPool()) != pool; }))
+    return fail(fault::not_found, "Storage volume not found");
+  std::vector<volume_snapshot> out;
+  for (auto& taken : snapshots_of(records, project, name))
+    out.push_back(root_volume_snapshot(instance->read([](auto spec) { return spec.getType(); }), taken));
+  return out;
 }
 
 volume_id volume_of(const snapshot& records, const std::string& project, const std::string& pool,

@@ -2,6 +2,7 @@
 
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/pools.hpp"
+#include "actors/storage/volume_snapshots.hpp"
 #include "backends/storage/storage_driver.hpp"
 
 #include <functional>
@@ -15,6 +16,16 @@ namespace troupe {
 using volume_visitor = std::function<void(const volume_record&, const std::vector<std::string>& users)>;
 void each_volume(const snapshot& records, const std::string& pool, const std::string& project, std::string_view type,
                  const volume_visitor& visit);
+
+/// One of those, with the URLs of what uses it.
+using volume_and_users = std::pair<volume_record, std::vector<std::string>>;
+std::optional<volume_and_users> find_shown_volume(const snapshot& records, const std::string& pool,
+                                                  const std::string& project, std::string_view type,
+                                                  std::string_view name);
+/// The snapshots of a custom volume or of an instance's volume, oldest first.
+outcome<std::vector<volume_snapshot>> shown_snapshots(const snapshot& records, const std::string& pool,
+                                                      const std::string& project, std::string_view type,
+                                                      const std::string& name);
 
 /// The driver's name of a volume.
 volume_id volume_of(const snapshot& records, const std::string& project, const std::string& pool,

@@ -342,7 +342,7 @@ class OnBtrfs(Backups, DaemonTest):
                 "eth1": {"type": "nic", "network": "nowhere", "name": "eth1"}}
         name = self.new_name("older")
         config = {"user.user-data": text, "boot.autostart": "False", "security.syscalls.blacklist": "swapon\nswapoff", "limits.network.priority": "3",
-                  "nvidia.runtime": "false", "migration.incremental.memory": "true"}
+                  "nvidia.runtime": "false", "migration.incremental.memory": "true", "security.guestapi": "false"}
         index = {**description(name, config=config, devices={"root": gone["root"]}),
                  "snapshots": [{"name": "Büro", "architecture": platform.machine(), "profiles": ["default"], "config": {}, "devices": gone}]}
         data = backup(name, index, pool="nowhere", snapshots=["Büro"], more=[("backup/snapshots/Büro/rootfs", None)])
@@ -350,7 +350,7 @@ class OnBtrfs(Backups, DaemonTest):
         here = self.daemon.get(f"/1.0/instances/{name}")
         kept = {key: value for key, value in here["config"].items() if not key.startswith(("volatile.", "image."))}
         self.assertEqual(kept, {"user.user-data": text, "boot.autostart": "False", "security.syscalls.deny": "swapon\nswapoff",
-                                "user.lxd.limits.network.priority": "3", "user.lxd.migration.incremental.memory": "true"})
+                                "user.lxd.limits.network.priority": "3", "user.lxd.migration.incremental.memory": "true", "security.devlxd": "false"})
         self.assertEqual(here["expanded_devices"]["root"]["pool"], "default")
         self.assertEqual(self.daemon.get(f"/1.0/instances/{name}/snapshots/B%C3%BCro")["devices"]["data"], gone["data"])
         refused = self.daemon.lxc("restore", name, "Büro", check=False)

@@ -221,7 +221,11 @@ class Pins(Pulls, Pair):
             while moving.poll() is None:
                 count += append()
                 time.sleep(0.005)
-            self.assertEqual(moving.returncode, 0, moving.communicate()[0])
+            said = moving.communicate()[0]
+            if "has changed since it was copied" in str(said):  # the client's delete came late, and the source stays
+                target, daemon = name, self.near
+            else:
+                self.assertEqual(moving.returncode, 0, said)
             self.assertEqual(len(self.read(target, "root/log", daemon)), count * 50_000, to)
 
     def test_files_of_a_running_container_may_vanish_only_if_that_is_allowed(self):

@@ -55,6 +55,8 @@ def change_files(root, choose):
         if what in ("owner", "attribute"):
             if is_plain(path) or path.is_dir() and not path.is_symlink():
                 change_metadata(path, what, choose)
+            elif os.path.lexists(path):  # a link or a FIFO, which can have no user.* attributes
+                os.setxattr(path, "trusted.note", choose.randbytes(8), follow_symlinks=False)
             continue
         content = path.read_bytes() if what == "split" and is_plain(path) else choose.randbytes(choose.choice((0, 16, 16, 16, 70_000)))
         if os.path.lexists(path):
@@ -78,10 +80,6 @@ def change_metadata(path, what, choose):
         return path.chmod(choose.choice((0o600, 0o755, 0o4751, 0o2770)))
     name = choose.choice(("user.note", "trusted.note", "trusted.other"))
     os.removexattr(path, name) if name in os.listxattr(path) else os.setxattr(path, name, choose.randbytes(choose.choice((0, 1, 200))))
-
-
-def without_trusted(tree):
-    return {path: {**entry, "attributes": {key: value for key, value in entry["attributes"].items() if not key.startswith("trusted.")}} for path, entry in tree.items()}
 
 
 class Round:
@@ -229,6 +227,10 @@ class Round:
     # --- what must hold
 
     def check_failed(self, failure, before):
+        if "has changed since it was copied" in failure:  # a move has kept its source, because a write came before the client's delete
+            assert self.kind == "remote_move" and len(self.states) > 1, f"nothing had changed: {failure}"
+            assert tree_of(self.source.daemon, self.name) == self.states[-1], "the source has lost a write"
+            return self.check_tree(self.states, "the instance")
         assert set(self.disturbances) - {"push", "delete_file"}, f"it failed without a reason: {failure}"
         if not self.test.is_there(self.copy, self.target.daemon):
             assert before is None, "the instance that was to be refreshed is gone"
@@ -246,7 +248,7 @@ class Round:
     def check_arrived(self):
         daemon, url = self.target.daemon, f"/1.0/instances/{self.copy}"
         allowed = [self.snapshots["two"]] if self.kind.endswith("of_snapshot") else self.states[-1:] if self.kind.endswith("move") else self.states
-        tree = self.check_tree([without_trusted(each) for each in allowed] if self.kind == "publish" else allowed, "the instance")
+        tree = self.check_tree(allowed, "the instance")
         if "root/file" in tree and self.kind == "remote_copy" and not self.disturbances:
             assert daemon.lxc_out("file", "pull", f"{self.copy}/root/file", "-") == "third", "the pull differs from the file"
         elif "root/file" in tree:

@@ -173,6 +173,24 @@ class Volumes:
         self.assertEqual(listed[f"{name}/one"]["used_by"], [f"/1.0/instances/{name}/snapshots/one"])
         self.assertIn(f"/1.0/storage-pools/default/volumes/container/{name}/snapshots/one", self.daemon.get("/1.0/storage-pools/default/volumes/container"))
 
+    def test_an_instances_volume_has_a_description_and_user_keys(self):
+        name = self.launch("noted")
+        url = f"/1.0/storage-pools/default/volumes/container/{name}"
+        notes = lambda below="": tuple(self.daemon.get(url + below)[field] for field in ("description", "config"))
+        for key in ("user.a", "user.b"):
+            self.daemon.lxc("storage", "volume", "set", "default", f"container/{name}", key, "1")
+        self.daemon.lxc("snapshot", name, "one")
+        self.assertEqual(self.daemon.outcome("PATCH", url, {"description": "now", "config": {"user.a": ""}}), (200, ""))
+        self.daemon.lxc("storage", "volume", "edit", "default", f"container/{name}/one", stdin="description: then")
+        self.daemon.lxc("config", "set", name, "user.other=x")
+        self.assertEqual((notes(), notes("/snapshots/one")), (("now", {"user.b": "1"}), ("then", {"user.a": "1", "user.b": "1"})))
+        self.assertEqual(self.daemon.get(f"{url}/snapshots"), [f"{url}/snapshots/one"])
+        for status, where, body, headers in ((400, url, {"config": {"size": "1GiB"}}, None), (400, url, {"config": {"snapshots.expiry": "1d"}}, None),
+                                             (400, url, {"restore": "one"}, None), (412, url, {}, {"If-Match": '"stale"'}),
+                                             (404, url.replace("container", "virtual-machine"), {}, None), (404, f"{url}/snapshots/none", {}, None)):
+            self.assertEqual(self.daemon.outcome("PUT", where, body, headers)[0], status, (where, body))
+        self.assertEqual(notes(), ("now", {"user.b": "1"}))
+
     def test_snapshots_by_schedule_pattern_and_end(self):
         volume = self.volume("planned", "snapshots.pattern=at-{{ creation_date|date:'2006' }}-%d", "snapshots.expiry=1y")
         self.daemon.lxc("storage", "volume", "snapshot", "default", volume)

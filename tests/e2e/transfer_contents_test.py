@@ -1,0 +1,135 @@
+"""What a transfer must bring besides plain files, and what a move must not delete."""
+
+import concurrent.futures
+import os
+import stat
+import unittest
+
+from pair_e2e import Pair
+from troupe_e2e import eventually
+from volume_tree import add_small_image, differences, root_of, tree_of
+
+CHANGED = "has changed since it was copied"
+
+
+def add_docker_layer(root):
+    layer = root / "root/layer"
+    (layer / "opaque").mkdir(parents=True)
+    os.setxattr(layer / "opaque", "trusted.overlay.opaque", b"y")
+    os.mknod(layer / "deleted", stat.S_IFCHR, 0)
+    (layer / "link").symlink_to("opaque")
+    os.mkfifo(layer / "fifo")
+    for name in ("link", "fifo", "deleted"):
+        os.setxattr(layer / name, "trusted.overlay.origin", name.encode(), follow_symlinks=False)
+
+
+class Contents(Pair):
+    drivers = ("btrfs", "dir")
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        add_small_image(cls.near)
+        cls.far.add_busybox()
+        cls.near.lxc("storage", "create", "plain", "dir")
+
+    def small(self, word):
+        name = self.name(word)
+        self.near.lxc("init", "small", name)
+        return name
+
+    def restored(self, name, pool):
+        copy, file = self.name(f"restored-{pool}"), self.folder / "backup.tar"
+        self.near.lxc("export", name, file, "--compression=none")
+        self.near.lxc("import", file, copy, "-s", pool)
+        return copy
+
+    def test_docker_layers_survive_backups_and_images(self):
+        name = self.small("layers")
+        with root_of(self.near, name) as root:
+            add_docker_layer(root)
+        wanted = tree_of(self.near, name)
+        self.near.lxc("publish", name, "--alias", "layers", "--compression=none")
+        for pool in ("default", "plain"):
+            launched = self.name(f"launched-{pool}")
+            self.near.lxc("init", "layers", launched, "-s", pool)
+            for copy in (launched, self.restored(name, pool)):
+                self.assertEqual(differences(tree_of(self.near, copy), wanted), [], copy)
+                self.near.delete(copy)
+
+    def test_a_backup_brings_device_nodes_that_open_no_device(self):
+        name = self.stopped("nodes")
+        with root_of(self.near, name) as root:
+            os.mknod(root / "root/kmsg", stat.S_IFCHR | 0o644, os.makedev(1, 11))
+            os.mknod(root / "root/loop", stat.S_IFBLK | 0o644, os.makedev(7, 0))
+        copy = self.restored(name, "plain")
+        self.near.lxc("start", copy)
+        self.assertEqual(self.near.exec(copy, "stat", "-c", "%F %t:%T", "/root/kmsg", "/root/loop").stdout.splitlines(),
+                         ["character special file 1:b", "block special file 7:0"])
+        for node in ("kmsg", "loop"):
+            self.assertRegex(self.near.exec(copy, "head", "-c1", f"/root/{node}", check=False).stderr, "not permitted|denied")
+            self.assertNotEqual(self.near.request("GET", f"/1.0/instances/{copy}/files?path=/root/{node}")[0], 200)
+
+    def test_a_running_container_is_copied_as_it_was_at_one_moment(self):
+        name, copy = self.name("renames"), self.name("renames-copy")
+        self.far.lxc("launch", "busybox", name)
+        self.far.exec(name, "sh", "-c", "cd /root; mkdir a z; for i in $(seq 400); do echo >a/$i; echo >z/$i; done; echo >a/wanders\n"
+                                        "(while :; do mv a/wanders z; mv z/wanders a; done) >/dev/null 2>&1 &")
+        with concurrent.futures.ThreadPoolExecutor(1) as beside:
+            for _ in range(8):
+                copied = beside.submit(self.far.outcome, "POST", "/1.0/instances", {"name": copy, "source": {"type": "copy", "source": name}})
+                while not copied.done():
+                    self.far.exec(name, "true")  # waits while the container is frozen
+                self.assertEqual(copied.result(), (200, ""))
+                self.assertEqual(len([path for path in tree_of(self.far, copy) if path.endswith("/wanders")]), 1)
+                self.far.delete(copy)
+        self.assertEqual(self.far.status(name), "Running")
+
+    def test_the_notes_of_a_volume_travel(self):
+        name, copy = self.small("notes"), self.name("notes-copy")
+        volume = lambda instance, pool="default": f"/1.0/storage-pools/{pool}/volumes/container/{instance}"
+        self.assertEqual(self.near.outcome("PATCH", volume(name), {"description": "früher", "config": {"user.a": "1"}}), (200, ""))
+        self.near.lxc("snapshot", name, "one")
+        self.near.lxc("storage", "volume", "set", "default", f"container/{name}", "user.a=2")
+        self.near.lxc("copy", name, copy)
+        self.copy(name)
+        for daemon, url in ((self.near, volume(copy)), (self.far, volume(name)), (self.near, volume(self.restored(name, "plain"), "plain"))):
+            notes = [(each["description"], each["config"]) for each in (daemon.get(url), daemon.get(f"{url}/snapshots/one"))]
+            self.assertEqual(notes, [("früher", {"user.a": "2"}), ("früher", {"user.a": "1"})], url)
+
+    def send(self, name, moves):
+        """The first half of `lxc move`, or `lxc copy`."""
+        source = self.near.get(f"/1.0/instances/{name}")
+        config = {key: value for key, value in source["config"].items() if moves or not key.startswith("volatile.")}
+        offer = self.near.request("POST", f"/1.0/instances/{name}", {"migration": True})[1]
+        pull = {"type": "migration", "mode": "pull", "operation": self.near.url + offer["operation"], "secrets": offer["metadata"]["metadata"],
+                "certificate": self.near.get("/1.0")["environment"]["certificate"]}
+        self.assertEqual(self.far.outcome("POST", "/1.0/instances", {"name": name, "config": config, "source": pull}), (200, ""))
+        self.assertEqual(self.near.get(offer["operation"] + "/wait")["err"], "")
+
+    def test_a_move_does_not_delete_what_changed_after_its_copy(self):
+        changes = {"file": [("POST", "/files?path=/root/late", b"x")], "config": [("PATCH", "", {"config": {"user.late": "x"}})],
+                   "snapshot": [("POST", "/snapshots", {"name": "late"})], "backup": [("POST", "/backups", {"name": "late"})],
+                   "restore": [("PUT", "", {"restore": "early"})],
+                   "start": [("PUT", "/state", {"action": "start"}), ("PUT", "/state", {"action": "stop", "force": True})],
+                   "nothing": [], "expiry": [("DELETE", "/snapshots/early", None)], "copy": [("POST", "/files?path=/root/late", b"x")]}
+
+        def move(what, name):
+            url = f"/1.0/instances/{name}"
+            self.near.lxc("snapshot", name, "early")
+            self.send(name, moves=what != "copy")
+            for method, below, body in changes[what]:
+                self.assertIn(self.near.outcome(method, url + below, body)[0], (200, 201), what)
+            status, error = self.near.outcome("DELETE", url)
+            if what in ("nothing", "expiry", "copy"):
+                return self.assertEqual((status, error), (200, ""), what)
+            self.assertIn(CHANGED, error, what)
+            self.assertEqual(self.near.outcome("DELETE", url), (200, ""), "the second time")
+
+        with concurrent.futures.ThreadPoolExecutor(3) as together:
+            list(together.map(move, changes, [self.stopped(what) for what in changes]))
+        eventually(lambda: not self.near.get("/1.0/instances"), "the end of the sources")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
