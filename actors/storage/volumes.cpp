@@ -30,14 +30,15 @@ constexpr std::string_view no_shift = "ids on disk are always the instances' own
                            no_format = "a volume is a directory or a plain disk, which nobody formats for you";
 constexpr volume_key keys[] = {
     {"block.*", value_type::text, {}, {}, no_format},
-    {"security.shared", value_type::boolean, "Several machines that run may have it (block volumes only)", "false"},
+    {"security.shared", value_type::boolean, "Whether several running VMs may use the volume (block volumes only)",
+     "false"},
     {"security.shifted", value_type::boolean, {}, {}, no_shift},
     {"security.unmapped", value_type::boolean, {}, {}, no_shift},
-    {"size", value_type::size, "What it may hold; without it a file system has no limit, and a block volume 10GiB"},
-    {"snapshots.expiry", value_type::span, "When snapshots expire, behind their making"},
-    {"snapshots.pattern", value_type::pattern, "What snapshots are called that are given no name", "snap%d"},
-    {"snapshots.schedule", value_type::times, "When snapshots are taken"},
-    {"user.*", value_type::text, "Free data of the user"},
+    {"size", value_type::size, "Size. If unset, a file system volume has no limit, and a block volume has 10GiB"},
+    {"snapshots.expiry", value_type::span, "How long after its creation a snapshot expires"},
+    {"snapshots.pattern", value_type::pattern, "Name of a snapshot that is created without one", "snap%d"},
+    {"snapshots.schedule", value_type::times, "Schedule of automatic snapshots"},
+    {"user.*", value_type::text, "Free-form user data"},
 };
 
 const volume_key* find_key(std::string_view key) {

@@ -7,13 +7,13 @@ using enum sink_value;
 
 constexpr sink_key keys[] = {
     {"file", "path", file_name, false, false, "", "Name of the file below DIR/sinks (default: NAME.jsonl)"},
-    {"webhook", "url", web_url, true, false, "", "Where events are posted: http or https"},
+    {"webhook", "url", web_url, true, false, "", "HTTP or HTTPS URL that events are posted to"},
     {"webhook", "header.*", header, false, true, "", "A header of every request, e.g. header.Authorization"},
     {"webhook", "ca", certificates, false, false, "", "Certificates (PEM) to trust instead of the system's"},
     {"webhook", "batch", boolean, false, false, "false", "Up to 100 events in one request"},
     {"webhook", "timeout", seconds, false, false, "10", "Seconds for one request, 1 to 300"},
     {"nats", "url", nats_url, true, false, "", "nats://HOST[:PORT], or tls://HOST[:PORT]"},
-    {"nats", "prefix", subject, false, false, "troupe", "What subjects begin with"},
+    {"nats", "prefix", subject, false, false, "troupe", "Prefix of the subjects"},
     {"nats", "user", text, false, false, "", "User name"},
     {"nats", "password", text, false, true, "", "Password of the user"},
     {"nats", "token", text, false, true, "", "Token, instead of user and password"},

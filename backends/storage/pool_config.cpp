@@ -27,12 +27,12 @@ problem check_source(std::string_view value) {
 problem anything(std::string_view) { return {}; }
 
 constexpr pool_key common_keys[] = {
-    {"source", check_source, "Where it lies, for good; without it, in the state folder of the server",
+    {"source", check_source, "Location of the pool; cannot be changed. If unset, it is in the server's state directory",
      "an absolute path"},
     {"rsync.bwlimit", nullptr},
     {"rsync.compression", nullptr},
-    {"user.", anything, "Free data of the user", "text"},
-    {"volatile.initial_source", anything, "The source that it was made with (set by the server)", "text"},
+    {"user.", anything, "Free-form user data", "text"},
+    {"volatile.initial_source", anything, "The source that the pool was created with (set by the server)", "text"},
     {"volume.", nullptr},
 };
 

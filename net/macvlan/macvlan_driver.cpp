@@ -6,10 +6,10 @@ namespace troupe {
 namespace {
 
 constexpr network_key known[] = {
-    {"gvrp", key_kind::boolean, "false", true, "Whether the network's switches are told of the VLAN"},
-    {"mtu", key_kind::mtu, "", true, "MTU of the cards; not set: the parent's"},
-    {"parent", key_kind::link, "", true, "The host's link that the cards lie on; required"},
-    {"vlan", key_kind::vlan, "", true, "The parent's VLAN that the cards are in"},
+    {"gvrp", key_kind::boolean, "false", true, "Register the VLAN with the network's switches (GVRP)"},
+    {"mtu", key_kind::mtu, "", true, "MTU of the NICs. If unset, the parent's"},
+    {"parent", key_kind::link, "", true, "The host interface that the NICs use; required"},
+    {"vlan", key_kind::vlan, "", true, "VLAN ID on the parent interface"},
 };
 constexpr std::string_view refused[] = {"maas.subnet.ipv4", "maas.subnet.ipv6"};
 

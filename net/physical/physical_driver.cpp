@@ -7,10 +7,10 @@ namespace troupe {
 namespace {
 
 constexpr network_key known[] = {
-    {"gvrp", key_kind::boolean, "false", true, "Whether the network's switches are told of the VLAN"},
-    {"mtu", key_kind::mtu, "", true, "MTU of the link; not set: it keeps its own"},
-    {"parent", key_kind::link, "", false, "The host's link that an instance gets; required"},
-    {"vlan", key_kind::vlan, "", false, "The parent's VLAN that an instance gets instead of the whole link"},
+    {"gvrp", key_kind::boolean, "false", true, "Register the VLAN with the network's switches (GVRP)"},
+    {"mtu", key_kind::mtu, "", true, "MTU of the interface. If unset, it stays unchanged"},
+    {"parent", key_kind::link, "", false, "The host interface that an instance gets; required"},
+    {"vlan", key_kind::vlan, "", false, "VLAN of the parent that an instance gets instead of the whole interface"},
 };
 constexpr std::string_view refused[] = {
     "bgp.",

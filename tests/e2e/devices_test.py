@@ -1,4 +1,4 @@
-"""Every device option of docs/container-keys.md that works, by its effect on a real container, plugged and unplugged while it
+"""Every device option of docs/reference/instance-options.md that works, by its effect on a real container, plugged and unplugged while it
 runs. A row that nobody here proves fails."""
 
 import contextlib
@@ -16,7 +16,7 @@ import unittest
 
 from troupe_e2e import UNIFIED, DaemonTest, eventually, run
 
-DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs/container-keys.md"
+DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs/reference/instance-options.md"
 # Shown by found_devices_test.py.
 PROVED = {(kind, option) for kind in ("usb", "unix-hotplug", "gpu") for option in ("uid", "gid", "mode", "vendorid", "productid")}
 PROVED |= {("usb", option) for option in ("busnum", "devnum", "serial", "required")} | {("gpu", option) for option in ("gputype", "id", "pci")}

@@ -1,4 +1,4 @@
-"""Every config key of docs/container-keys.md that works, by its effect on a real container. A row that nobody here proves fails."""
+"""Every config key of docs/reference/instance-options.md that works, by its effect on a real container. A row that nobody here proves fails."""
 
 import glob
 import json
@@ -10,7 +10,7 @@ import unittest
 
 from troupe_e2e import UNIFIED, DaemonTest, eventually
 
-DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs/container-keys.md"
+DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs/reference/instance-options.md"
 INTERCEPTED = {f"security.syscalls.intercept.{call}" for call in ("mknod", "setxattr", "sysinfo", "mount", "mount.allowed", "mount.shift")}  # by syscalls_test.py
 # Shown by snapshots_test.py, copies_test.py (and the tiers by retention_test.cpp) and by the tests of the guest API.
 PROVED = INTERCEPTED | {"snapshots.expiry", "snapshots.pattern", "snapshots.schedule", "snapshots.schedule.stopped", "snapshots.keep.hourly", "snapshots.keep.daily",

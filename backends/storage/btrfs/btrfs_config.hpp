@@ -10,11 +10,11 @@ std::string check_btrfs_uuid(std::string_view value);
 /// Of a btrfs pool's config, beside the keys that all pools have.
 inline constexpr pool_key btrfs_keys[] = {
     {"size", check_pool_size,
-     "Of its loop file, which never shrinks; without it a fifth of what is free, 5GiB to 30GiB",
+     "Size of the loop file, which can only grow. If unset, a fifth of the free space, 5GiB to 30GiB",
      "a size of at least 128MiB"},
-    {"btrfs.mount_options", check_btrfs_options, "What it is mounted with", "options with commas between them",
+    {"btrfs.mount_options", check_btrfs_options, "Mount options", "options with commas between them",
      "user_subvol_rm_allowed"},
-    {"volatile.fs_uuid", check_btrfs_uuid, "What its file system is known by (set by the server)", "a lower-case UUID"},
+    {"volatile.fs_uuid", check_btrfs_uuid, "UUID of the file system (set by the server)", "a lower-case UUID"},
 };
 
 } // namespace troupe

@@ -12,9 +12,10 @@ std::string check_holder(std::string_view value);
 
 /// Of a dir pool's config, beside the keys that all pools have.
 inline constexpr pool_key dir_keys[] = {
-    {shared_key, check_shared, "Its source is a folder that all members of the cluster have mounted; for good",
-     "true or false", "false"},
-    {holder_key, check_holder, "This member's folder in a shared source (set by the server)", "a UUID"},
+    {shared_key, check_shared,
+     "Whether the source is a directory that all cluster members have mounted; cannot be changed", "true or false",
+     "false"},
+    {holder_key, check_holder, "This member's directory in a shared source (set by the server)", "a UUID"},
 };
 
 /// A folder that all members have mounted. Each has a pool of its own in it, SOURCE/HOLDER, so no two daemons work in

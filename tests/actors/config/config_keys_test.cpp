@@ -52,7 +52,7 @@ TEST_CASE("A typo is invalid, what LXD knows and we do not build is unsupported"
   CHECK(config("nvidia.runtime", "") == fine); // unset
   CHECK(config("limits.max_bus_ports", "1") == fault::unsupported);
   CHECK(check_instance_config({{"limits.max_bus_ports", "1"}}).error().message ==
-        "Config key \"limits.max_bus_ports\" is not supported: it is for virtual machines, and not there yet");
+        "Config key \"limits.max_bus_ports\" is not supported: it is a VM option that is not implemented yet");
   CHECK(check_instance_config({{"limit.cpu", "1"}}).error().message == "Unknown configuration key: limit.cpu");
 }
 
