@@ -217,7 +217,7 @@ class PackageTest(unittest.TestCase):
         self.assertNotIn(" error ", log)
 
     def test_4_the_records_of_before_an_upgrade_can_be_put_back(self):
-        """As docs/install.md prints it."""
+        """As docs/how-to/upgrade.md and disaster-recovery.md print it."""
         self.host.run(f"d={STATE}; pid=$(cat $d/lock); kill -STOP $pid; cp -a $d/database /root/troupe-database; kill -CONT $pid")
         self.host.run("su bob -c 'troupe create busybox c2'")
         self.host.run(f"systemctl stop troupe.socket; rm -r {STATE}/database; cp -a /root/troupe-database {STATE}/database;"
