@@ -24,7 +24,7 @@ class Machines(WithWebServer):
         play("machines.mjs", self.daemon, vm=self.vm, web=self.web.url)
 
 
-@unittest.skipUnless(os.environ.get("TROUPE_WRITE_DOCS"), "TROUPE_WRITE_DOCS=1 has it write the pictures of docs/web-ui.md")
+@unittest.skipUnless(os.environ.get("TROUPE_WRITE_DOCS"), "TROUPE_WRITE_DOCS=1 has it write the pictures of docs/how-to/web-ui.md")
 class Pictures(WithWebServer):
     options = None
 

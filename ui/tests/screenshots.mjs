@@ -1,4 +1,4 @@
-// The pictures of docs/web-ui.md, into stage.folder.
+// The pictures of docs/how-to/web-ui.md, into stage.folder.
 import { setTimeout as pause } from "node:timers/promises";
 import { isLoaded } from "./looks.mjs";
 import {
