@@ -1,4 +1,4 @@
-"""GET /1.0/image-catalog: what another server has to launch from, as the daemon is told by it. See docs/images.md."""
+"""GET /1.0/image-catalog: what another server has to launch from, as the daemon is told by it. See docs/how-to/images.md."""
 
 import json
 import os
