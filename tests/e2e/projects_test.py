@@ -1,4 +1,4 @@
-"""Projects with the stock client: own and shared things, restrictions, limits that hold exactly. See docs/projects.md."""
+"""Projects with the stock client: own and shared things, restrictions, limits that hold exactly. See docs/how-to/projects.md."""
 
 import hashlib
 import json
