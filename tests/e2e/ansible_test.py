@@ -104,7 +104,7 @@ class AnsibleTest(DaemonTest):
         shutil.copy(self.daemon.dir / "server.crt", folder)
         token = self.daemon.lxc_out("config", "trust", "add", "--name", "program").splitlines()[-1]
         self.addCleanup(lambda: [self.daemon.request("DELETE", url) for url in self.daemon.get("/1.0/certificates")])
-        here, there = examples_of("integrations.md", "yaml")
+        here, there = examples_of("how-to/integrations.md", "yaml")
         books = {"here.yml": on_this_host(here, **{"/var/lib/troupe": self.daemon.dir, "name: web": f"name: {name}"}),
                  "there.yml": on_this_host(there, **{"10.0.0.1:8443": f"127.0.0.1:{port}", "TOKEN": token})}
         for file, text in books.items():

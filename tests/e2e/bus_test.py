@@ -18,7 +18,7 @@ from troupe_e2e import BIN, DaemonTest, eventually, run
 PROBE = BIN / "bus_probe"
 LOAD = BIN / "bus_load"
 SUCCEEDED = 3  # Operation.State
-CALLS_AT_WORK_MAX, HANDLES_MAX, SESSIONS_MAX = 128, 65536, 4096  # docs/bus.md
+CALLS_AT_WORK_MAX, HANDLES_MAX, SESSIONS_MAX = 128, 65536, 4096  # docs/reference/bus.md
 
 
 def processes(*words):

@@ -1,4 +1,4 @@
-"""What lxd-ui asks of every server, whatever extensions that has. The page itself is not run here. See docs/integrations.md."""
+"""What lxd-ui asks of every server, whatever extensions that has. The page itself is not run here. See docs/how-to/integrations.md."""
 
 import unittest
 

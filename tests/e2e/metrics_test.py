@@ -1,4 +1,4 @@
-"""/1.0/metrics as a scraper sees it: the kernel's figures of running instances, whatever these do. See docs/metrics.md."""
+"""/1.0/metrics as a scraper sees it: the kernel's figures of running instances, whatever these do. See docs/reference/metrics.md."""
 
 import contextlib
 import http.client
@@ -156,17 +156,17 @@ class MetricsTest(DaemonTest):
 
     @unittest.skipUnless(shutil.which("prometheus"), "needs Debian's package prometheus")
     def test_prometheus_scrapes_by_the_example(self):
-        """Certificates as docs/metrics.md makes them, and every panel of the dashboard has something to show."""
+        """Certificates as docs/how-to/monitoring.md makes them, and every panel of the dashboard has something to show."""
         folder, door, port = self.daemon.home / "prometheus", free_port(), free_port()
         shutil.copytree(PROMETHEUS, folder)
         (folder / "tls").mkdir()
         self.set(metrics_address=f"127.0.0.1:{door}")
         self.addCleanup(self.set, metrics_address="")
-        for command in commands_of("metrics.md", "openssl"):
+        for command in commands_of("how-to/monitoring.md", "openssl"):
             run("bash", "-ec", f"cd {folder}/tls\n{command.replace('/var/lib/troupe', str(self.daemon.dir))}", env=self.daemon.env)
         self.addCleanup(lambda: [self.daemon.request("DELETE", url) for url in self.daemon.get("/1.0/certificates")])
         config = (folder / "prometheus.yml").read_text()
-        self.assertIn(examples_of("metrics.md", "yaml")[0], config)
+        self.assertIn(examples_of("how-to/monitoring.md", "yaml")[0], config)
         for ours, here in (("10.0.0.1:9100", f"127.0.0.1:{door}"), ("my-server", socket.gethostname()), ("15s", "500ms")):
             self.assertIn(ours, config)
             config = config.replace(ours, here)

@@ -1,4 +1,4 @@
-"""Operations as a client sees them: idempotent submit, dry run, history, cancel, retention. See docs/operations.md."""
+"""Operations as a client sees them: idempotent submit, dry run, history, cancel, retention. See docs/reference/operations.md."""
 
 import io
 import signal

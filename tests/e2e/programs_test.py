@@ -246,7 +246,7 @@ class ProgramsTest(HttpsTest):
 
     def test_the_example_of_the_page(self):
         name = self.made("page")
-        text = on_this_host(examples_of("integrations.md", "python")[2], **{'"app"': f'"{name}"'})
+        text = on_this_host(examples_of("how-to/integrations.md", "python")[2], **{'"app"': f'"{name}"'})
         env = {**self.daemon.env, "PYTHONPATH": str(ROOT / "cli" / "python")}
         shown = run("/usr/bin/python3", "-c", text, env=env).stdout.splitlines()
         self.daemon.note_cards()

@@ -62,7 +62,7 @@ class PylxdTest(HttpsTest):
         self.assertEqual(client.containers.all(), [])
 
     def test_the_examples_of_the_page(self):
-        here, there = examples_of("integrations.md", "python")[:2]
+        here, there = examples_of("how-to/integrations.md", "python")[:2]
         name = self.daemon.name("page")
         self.addCleanup(self.daemon.lxc, "delete", "-f", name, check=False)
         socket = {"%2Fvar%2Flib%2Ftroupe": urllib.parse.quote(str(self.daemon.dir), safe=""), '"web"': f'"{name}"'}

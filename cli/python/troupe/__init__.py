@@ -4,7 +4,7 @@
     async for event in client.events("default.instance.>", since=cursor):
         print(event.cursor, event.action, event.source)
 
-All calls raise `Error`, with the daemon's own sentence, or `Gone` when there is no daemon. docs/integrations.md has examples.
+All calls raise `Error`, with the daemon's own sentence, or `Gone` when there is no daemon. docs/how-to/integrations.md has examples.
 """
 
 from .client import Client

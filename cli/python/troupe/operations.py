@@ -31,7 +31,7 @@ class Step:
 
 @dataclass(frozen=True)
 class Record:
-    """An operation as it is at a moment; docs/operations.md has the states."""
+    """An operation as it is at a moment; docs/reference/operations.md has the states."""
 
     id: str
     description: str
