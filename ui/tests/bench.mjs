@@ -1,4 +1,4 @@
-// Prints the figures of docs/performance.md as one JSON object.
+// Prints the figures of docs/reference/performance.md as one JSON object.
 import {
   api,
   button,
