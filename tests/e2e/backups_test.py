@@ -1,4 +1,4 @@
-"""Publishing, backups and importing them, as the stock client drives them. See docs/backups.md."""
+"""Publishing, backups and importing them, as the stock client drives them. See docs/how-to/backups.md."""
 
 import io
 import json

@@ -1,4 +1,4 @@
-"""Backups of custom volumes: exported and imported by the stock client, kept on the server, and hostile ones. See docs/backups.md."""
+"""Backups of custom volumes: exported and imported by the stock client, kept on the server, and hostile ones. See docs/how-to/backups.md."""
 
 import json
 import os
