@@ -1,4 +1,4 @@
-"""Members that fail, are cut off, leave and join: what docs/cluster.md promises for each."""
+"""Members that fail, are cut off, leave and join: what docs/how-to/high-availability.md promises for each."""
 
 import concurrent.futures
 import shutil
