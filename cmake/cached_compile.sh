@@ -4,8 +4,10 @@
 export CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime CCACHE_PCH_EXTSUM=1
 # The old one goes first: the preprocessor would name it instead of reading the headers, and ccache would take a new one
 # for whatever was made of the same old one before.
+# It is looked up by the headers' exact bytes, not by the preprocessor's output: g++ recognises a "#pragma once" header
+# by its content, and would read one again whose comment has changed.
 for word; do
-  case $word in *.gch) rm -f "$word" ;; esac
+  case $word in *.gch) rm -f "$word" && export CCACHE_DEPEND=1 ;; esac
 done
 ccache "$@" || exit
 for word; do
