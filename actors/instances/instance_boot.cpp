@@ -11,6 +11,7 @@
 #include "backends/image/volume_metadata.hpp"
 #include "backends/instance/id_maps.hpp"
 #include "backends/instance/image_requirements.hpp"
+#include "backends/storage/tpm_state.hpp"
 #include "messages/preparation.capnp.h"
 #include "runtime/uuid.hpp"
 
@@ -110,14 +111,19 @@ std::string preparation_of(const expansion& effective, const std::vector<rendere
   return std::string{made.bytes()};
 }
 
-void add_machine(boot_plan& plan, const expansion& effective, const disk_places& places,
-                 const std::vector<rendered_file>& files) {
+outcome<void> add_machine(boot_plan& plan, const expansion& effective, const disk_places& places,
+                          const std::vector<rendered_file>& files) {
   plan.uuid = get(effective.config, "volatile.uuid");
   plan.drives = drives_of(effective, places);
   std::erase_if(plan.drives, [&](auto& drive) { return is_missing(drive, effective); });
-  for (auto& [name, device] : effective.devices)
-    if (get(device, "type") == "tpm") plan.tpm = {name, plan.root.folder + "/tpm." + name + "/state"};
+  for (auto& [name, device] : effective.devices) {
+    if (get(device, "type") != "tpm") continue;
+    auto directory = prepare_tpm_directory(plan.root.written(), name);
+    if (!directory) return tl::unexpected{directory.error()};
+    plan.tpm = {name, *directory + "/state"};
+  }
   plan.seed["preparation"] = preparation_of(effective, files);
+  return {};
 }
 
 // What templates and the config drive see.
@@ -182,7 +188,7 @@ outcome<planned_boot> make_boot_plan(services& with, const spec_record& spec, ro
       return fail_errno(errno, "Cannot make the log directory");
     if (machine) {
       plan.seed = seed_of(s, told.config);
-      add_machine(plan, effective, places, *files);
+      if (auto added = add_machine(plan, effective, places, *files); !added) return tl::unexpected{added.error()};
     }
     for (auto& nic : nics_of(effective)) plan.nics.push_back(plan_of(nic));
     return planned_boot{std::move(plan), std::move(effective), std::move(places.volumes)};

@@ -98,7 +98,10 @@ outcome<unique_fd> take_state(const root_mount& root, bool wanted) {
     remove_files(root);
     return unique_fd{};
   }
-  unique_fd file{::open((root.path + file_name).c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC)};
+  auto path = root.path + file_name;
+  if (struct stat facts{}; ::lstat(path.c_str(), &facts) == 0 && !S_ISREG(facts.st_mode)) // sent by another server
+    return fail(fault::not_found, "The saved state of the instance is no regular file; start it again to boot");
+  unique_fd file{::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC)};
   if (file) return file;
   if (errno == ENOENT) return fail(fault::not_found, "The saved state of the instance is gone; start it again to boot");
   return fail_errno(errno, "Cannot open the saved state of the instance");

@@ -3,6 +3,7 @@
 #include "actors/config/device_options.hpp"
 #include "actors/storage/pools.hpp"
 #include "backends/host/virtual_tpm.hpp"
+#include "backends/storage/tpm_state.hpp"
 #include "runtime/process.hpp"
 
 #include <cerrno>
@@ -36,8 +37,10 @@ outcome<tpm_folder> folder_of(services& with, const std::string& key, const std:
   if (!spec) return fail(fault::not_found, "Instance not found");
   auto driver = driver_of_pool(with, spec->read([](auto s) { return text(s.getPool()); }));
   if (!driver) return tl::unexpected{driver.error()};
-  return (*driver)->use(volume_named(key)).map([&](root_mount&& volume) {
-    return tpm_folder{volume, fs::path{volume.folder} / ("tpm." + name)};
+  return (*driver)->use(volume_named(key)).and_then([&](root_mount&& volume) {
+    return prepare_tpm_directory(volume.written(), name).map([&](std::string&& path) {
+      return tpm_folder{volume, path};
+    });
   });
 }
 
@@ -65,8 +68,6 @@ uid_t user_of(const live_instance& it) { return it.ids.size > 0 ? it.ids.host : 
 outcome<unique_fd> open_state(const fs::path& folder, uid_t owner) {
   auto state = folder / "state";
   std::error_code problem;
-  fs::create_directories(state, problem);
-  if (problem) return fail(fault::backend_failed, "Cannot make " + state.string() + ": " + problem.message());
   unique_fd fd{::open(state.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
   if (!fd || ::fchmod(fd.get(), 0700) < 0 || ::fchown(fd.get(), owner, owner) < 0)
     return fail_errno(errno, "Cannot open " + state.string());
@@ -77,12 +78,18 @@ outcome<unique_fd> open_state(const fs::path& folder, uid_t owner) {
   return fd;
 }
 
-void keep(const fs::path& folder, const tpm_numbers& n) {
-  std::ofstream{folder / "nodes"} << n.major << ' ' << n.minor << ' ' << n.manager_major << ' ' << n.manager_minor
-                                  << '\n';
+// The file is created again: one that came with the volume may be a link to a file of the host or of the guest.
+outcome<void> keep(const fs::path& folder, const tpm_numbers& n) {
+  auto path = folder / "nodes";
+  if (::unlink(path.c_str()) != 0 && errno != ENOENT) return fail_errno(errno, "Cannot replace " + path.string());
+  if (std::ofstream{path} << n.major << ' ' << n.minor << ' ' << n.manager_major << ' ' << n.manager_minor << '\n'
+                          << std::flush)
+    return {};
+  return fail(fault::backend_failed, "Cannot write " + path.string());
 }
 
 std::optional<tpm_numbers> kept(const fs::path& folder) {
+  if (std::error_code problem; !fs::is_regular_file(fs::symlink_status(folder / "nodes", problem))) return std::nullopt;
   std::ifstream in{folder / "nodes"};
   tpm_numbers n;
   if (in >> n.major >> n.minor >> n.manager_major >> n.manager_minor) return n;
@@ -129,12 +136,10 @@ outcome<std::shared_ptr<child>> spawn_tpm(services& with, const fs::path& folder
     return fail(fault::unsupported, "There is no " + std::string{program} + " on this host (Debian's package swtpm)");
   if (!started) return tl::unexpected{started.error()};
   tpm->end.reset(); // so that the kernel's TPM goes with the process
-  auto numbers = await_tpm(*tpm);
-  if (!numbers) {
+  if (auto up = await_tpm(*tpm).and_then([&](const tpm_numbers& numbers) { return keep(folder, numbers); }); !up) {
     (*started)->signal(SIGKILL);
-    return tl::unexpected{numbers.error()};
+    return tl::unexpected{up.error()};
   }
-  keep(folder, *numbers);
   return std::shared_ptr<child>{std::move(*started)};
 }
 

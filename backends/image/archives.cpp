@@ -6,10 +6,12 @@
 #include "backends/image/sha256.hpp"
 #include "backends/image/unpack_rules.hpp"
 #include "backends/storage/root_disk.hpp"
+#include "backends/storage/tpm_state.hpp"
 
 #include <algorithm>
 #include <cerrno>
 #include <fcntl.h>
+#include <filesystem>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -116,6 +118,12 @@ outcome<std::vector<archive_part>> backup_parts(backup_kind kind, const std::str
       return fail_errno(errno, "Cannot open " + from);
   }
   if (kind == backup_kind::disk) return out;
+  auto tpms = layout_of(kind).is_instance ? open_tpm_states(volume.written()) : std::vector<tpm_state>{};
+  if (!tpms) return tl::unexpected{tpms.error()};
+  for (auto& [directory, file] : *tpms) {
+    auto path = std::filesystem::path{name} / directory / tpm_state_file;
+    out.emplace(out.begin(), archive_part{path.string()})->file = std::move(file);
+  }
   auto& tree = *out.emplace(out.begin(), archive_part{name});
   tree.volume = std::move(volume);
   tree.whole = kind == backup_kind::volume;

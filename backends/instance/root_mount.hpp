@@ -14,7 +14,7 @@ struct root_mount {
   std::string upper; // overlay only: what the instance wrote
   std::string work;  // overlay only: overlayfs work directory, same file system as upper
   bool shifted_on_disk = false; // ids were rewritten on disk because the kernel cannot map this mount
-  std::string folder = {};      // for what belongs to the instance and is not seen inside: the state of its TPMs
+  std::string folder = {};      // the volume's own directory, which holds the layers of an overlay
   std::string disk = {};        // of a machine's volume, or one that is a disk: the file or block device
   /// The volume stays where it is until the last copy of this has gone. Empty: it always does.
   std::shared_ptr<const void> loan = {};

@@ -85,6 +85,45 @@ class Contents(Pair):
                 self.far.delete(copy)
         self.assertEqual(self.far.status(name), "Running")
 
+    @staticmethod
+    def volume(daemon, name, pool="default"):
+        return daemon.dir / "storage-pools" / pool / "containers" / name
+
+    def test_the_state_of_a_tpm_travels_but_is_not_published(self):
+        name, copy, other, nested, launched = (self.name(word) for word in ("tpm", "tpm-copy", "tpm-other", "tpm-nested", "tpm-launched"))
+        self.near.lxc("init", "busybox", name, "-s", "plain")
+        state = self.volume(self.near, name, "plain") / "tpm.t/state"  # beside the overlay's layers, where older releases kept it
+        state.mkdir(parents=True)
+        (state / "tpm2-00.permall").write_text("keys")
+        self.near.lxc("snapshot", name, "one")
+        self.near.lxc("restore", name, "one")
+        self.near.lxc("copy", name, copy)
+        self.near.lxc("copy", name, other, "-s", "default")
+        self.near.lxc("copy", name, nested, "-c", "security.nesting=true")
+        self.near.lxc("start", nested)
+        self.copy(name, "-s", "default")
+        self.near.lxc("publish", name, "--alias", "tpm", "--compression=none")
+        self.near.lxc("init", "tpm", launched)
+        states = lambda *place: [file.read_text() for pattern in ("", "upper/") for file in self.volume(*place).glob(pattern + "tpm.t/state/*")]
+        for place in ((self.near, name, "plain"), (self.near, copy, "plain"), (self.near, nested, "plain"), (self.near, other), (self.far, name),
+                      (self.near, self.restored(name, "default"))):
+            self.assertEqual(states(*place), ["keys"], place[1:])
+        self.assertEqual(states(self.near, launched), [])
+
+    def test_links_beside_a_vms_disk_are_not_followed(self):
+        """As another server, or a btrfs stream in a backup, can send them."""
+        name, outside = self.name("links"), self.folder / "outside"
+        outside.mkdir()
+        (outside / "kernel").write_text("of the host")
+        self.near.lxc("init", "--empty", "--vm", name, "-c", "boot.profile=micro", "-c", "limits.memory=128MiB")
+        volume = self.near.dir / "storage-pools/default/virtual-machines" / name
+        for link in ("boot", "tpm.t"):
+            (volume / link).symlink_to(outside)
+        self.assertIn('"boot" is no directory', self.near.lxc("start", name, check=False).stderr)
+        self.near.lxc("config", "device", "add", name, "t", "tpm")
+        self.assertIn("tpm.t/state", self.near.lxc("start", name, check=False).stderr)
+        self.assertEqual(os.listdir(outside), ["kernel"])
+
     def test_the_notes_of_a_volume_travel(self):
         name, copy = self.small("notes"), self.name("notes-copy")
         volume = lambda instance, pool="default": f"/1.0/storage-pools/{pool}/volumes/container/{instance}"

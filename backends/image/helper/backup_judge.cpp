@@ -1,5 +1,7 @@
 #include "backends/image/helper/backup_judge.hpp"
 
+#include "backends/storage/tpm_state.hpp"
+
 #include <algorithm>
 
 namespace troupe::unpack {
@@ -10,11 +12,18 @@ constexpr std::string_view disk_suffix = ".img";
 constexpr std::string_view stored_variables = "qemu.nvram", variables = "nvram"; // as LXD calls them, and as we do
 // The saved state of a VM. LXD's own, "state", is of another virtual hardware and is left out.
 constexpr std::string_view stored_state = "troupe.state", saved_state = "state";
-constexpr uint64_t variables_max = 4 << 20; // bytes
+constexpr uint64_t variables_max = 4 << 20, tpm_state_max = 4 << 20; // bytes
 
 // Holes of disks count here, too.
 unpack_limits whole_limits(bool disks) {
   return {.bytes_max = uint64_t{1} << (disks ? 44 : 40), .entries_max = 20'000'000, .path_max = 4096, .depth_max = 204};
+}
+
+/// "tpm.DEVICE" if the path is the state of a TPM, else empty.
+std::string_view tpm_directory_of(std::string_view path) {
+  auto slash = path.find('/');
+  bool is_state = path.starts_with(tpm_prefix) && slash != path.npos && path.substr(slash + 1) == tpm_state_file;
+  return is_state ? path.substr(0, slash) : std::string_view{};
 }
 
 bool is_below(std::string_view path, std::string_view directory) {
@@ -155,6 +164,12 @@ outcome<std::optional<entry_judge::verdict>> backup_judge::into(tree& to, std::s
     if (entry.kind != entry_kind::file) return std::nullopt;
     if (entry.size > variables_max) return fail(fault::too_large, "The firmware's variables are larger than 4 MiB");
     return verdict{{std::string{variables}, {}, std::exchange(to.has_variables, true)}, to.sink};
+  }
+  if (auto tpm = tpm_directory_of(rest); !tpm.empty()) {
+    if (entry.kind != entry_kind::file || entry.size > tpm_state_max)
+      return fail(fault::invalid, "The state of a TPM must be a regular file of at most 4 MiB");
+    if (auto fits = to.rules.count(entry); !fits) return tl::unexpected{fits.error()};
+    return verdict{{std::string{tpm} + "/state/" + tpm_state_file, {}, false}, to.sink};
   }
   if (layout_->kind == backup_kind::machine && rest == stored_state) {
     if (entry.kind != entry_kind::file) return fail(fault::invalid, "The saved state of the VM is no regular file");

@@ -2,6 +2,7 @@
 
 #include "backends/image/qcow2_header.hpp"
 #include "backends/storage/boot_files.hpp"
+#include "backends/storage/tpm_state.hpp"
 #include "backends/transfer/trusted_attributes.hpp"
 
 #include <algorithm>
@@ -16,7 +17,9 @@ bool keeps_xattr(std::string_view name) noexcept {
 void own_by_daemon(std::string_view path, attributes& attrs) {
   if (path.starts_with("rootfs")) return;
   attrs.uid = attrs.gid = 0;
-  attrs.mode = path == root_disk_name || path == "state" ? 0600 : is_boot_file(path) ? 0644 : attrs.mode & 0755;
+  attrs.mode = path == root_disk_name || path == "state" || path.starts_with(tpm_prefix) ? 0600
+               : is_boot_file(path)                                                      ? 0644
+                                                                                         : attrs.mode & 0755;
   attrs.xattrs.clear();
 }
 

@@ -25,6 +25,9 @@ outcome<off_t> size_of(const std::string& volume, std::string_view file) {
 } // namespace
 
 outcome<direct_boot> find_kernel(const std::string& volume) {
+  // A volume from another server may have a link here, and QEMU would see the directory that it leads to.
+  if (struct stat found{}; ::lstat((volume + '/' + boot_folder).c_str(), &found) == 0 && !S_ISDIR(found.st_mode))
+    return fail(fault::invalid, "The VM's \"boot\" is no directory");
   auto kernel = size_of(volume, boot_kernel), initrd = size_of(volume, boot_initrd), text = size_of(volume, boot_words);
   for (auto* each : {&kernel, &initrd, &text})
     if (!*each) return tl::unexpected{each->error()};

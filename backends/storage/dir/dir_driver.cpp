@@ -8,6 +8,7 @@
 #include "backends/storage/pool_config.hpp"
 #include "backends/storage/pool_volumes.hpp"
 #include "backends/storage/root_disk.hpp"
+#include "backends/storage/tpm_state.hpp"
 #include "backends/storage/tree.hpp"
 #include "backends/storage/volume_labels.hpp"
 #include "backends/storage/volume_tree.hpp"
@@ -219,6 +220,7 @@ outcome<void> dir_driver::copy_volume(const volume_id& source, const volume_id& 
   if (!staged) return tl::unexpected{staged.error()};
   if (auto made = make_directory(staged->path, target); !made) return made;
   auto from = layout_.path(source);
+  if (auto moved = lower.empty() ? outcome<void>{} : move_tpm_directories(from, from + "/upper"); !moved) return moved;
   auto done = lower.empty() ? copy_tree(from, staged->path, nested_subvolumes::keep)
                             : fill_overlay(staged->path, lower).and_then([&] {
                                 return copy_tree(from + "/upper", staged->path + "/upper");
@@ -304,8 +306,10 @@ outcome<root_mount> dir_driver::use(const volume_id& id) {
   auto in_use = users_->try_use(id.name); // first, or the layers could go between the two calls
   if (!in_use) return fail(fault::busy, "The root disk is being prepared for security.nesting; try again");
   auto found = locate(id);
-  if (found && !found->lower.empty()) found->loan = std::move(in_use);
-  return found;
+  if (!found || found->lower.empty()) return found;
+  found->loan = std::move(in_use);
+  // Copies take the upper layer only. TPMs are beside it after an upgrade, or after an interrupted `flatten`.
+  return move_tpm_directories(found->folder, found->upper).and_then([&] { return found; });
 }
 
 outcome<root_mount> dir_driver::locate(const volume_id& id) {
@@ -340,6 +344,7 @@ outcome<void> copy_layers_into_volume(const root_mount& root, int volume) {
   };
   for (const char* name : {"metadata.yaml", "templates"})
     if (auto moved = publish(name); !moved) return moved;
+  if (auto moved = move_tpm_directories(root.upper, root.folder); !moved) return moved;
   if (syncfs(volume) != 0) return fail_errno(errno, "Cannot write the volume " + root.folder + " to the disk");
   return publish("rootfs");
 }
