@@ -56,11 +56,6 @@ void submit(const instance_ptr& me, const std::shared_ptr<saga>& work, const sur
   ask<operation_record>(me->self, me->with.find(role::operations), begin_saga{work}, begun);
 }
 
-// A restore, a rebuild or a refresh.
-bool replaces_files(const saga& work) {
-  return !work.head->plan && std::ranges::any_of(work.after, [](auto& step) { return step.kind == "volume.replace"; });
-}
-
 void begin(const instance_ptr& me, const planner& plan, const sure_promise& promise, bool exclusive) {
   auto work = plan();
   if (!work) {
@@ -68,7 +63,6 @@ void begin(const instance_ptr& me, const planner& plan, const sure_promise& prom
     return serve_next(me);
   }
   if (exclusive) me->busy = true;
-  if (replaces_files(**work)) me->moved.allow_write(false);
   if (!(*work)->claim) return submit(me, *work, promise, exclusive);
   auto whose = (*work)->claimant.empty() ? me->id() : (*work)->claimant;
   auto granted = [me, work = *work, promise, exclusive, whose](const outcome<void>& yes) {
@@ -157,6 +151,14 @@ outcome<std::shared_ptr<saga>> plan_again(const instance_data& me, const envelop
   return comes ? plan_receive_again(me, request) : plan_refresh(me, request);
 }
 
+// A restore, a rebuild or a refresh. It counts at its end, because it may have waited for the move since before that
+// began.
+bool has_replaced_files(const instance_data& me, const operation_ended& over) {
+  auto record = load<schema::Operation>(me.with.db.read(), table::operations, over.id);
+  auto replaces = [](const saga_step& step) { return step.kind == "volume.replace"; };
+  return over.succeeded && record && std::ranges::any_of(steps_of(*record, true), replaces);
+}
+
 outcome<std::shared_ptr<saga>> plan_guarded_delete(instance_data& me, const delete_instance& request) {
   auto plan = plan_delete(me, request);
   if (!plan || !me.moved.is_active()) return plan;
@@ -237,6 +239,7 @@ caf::behavior instance(caf::event_based_actor* self, services& with, std::string
       [me](const step_undo& step) { return take_back(me, step); },
       [me](const operation_ended& over) {
         if (over.id != me->busy_with) return;
+        if (me->moved.is_active() && has_replaced_files(*me, over)) me->moved.allow_write(false);
         give_back_claim(me);
         me->busy = false;
         me->busy_with.clear();

@@ -228,8 +228,8 @@ class Round:
 
     def check_failed(self, failure, before):
         if "has changed since it was copied" in failure:  # a move has kept its source, because a write came before the client's delete
-            assert self.kind == "remote_move" and len(self.states) > 1, f"nothing had changed: {failure}"
-            assert tree_of(self.source.daemon, self.name) == self.states[-1], "the source has lost a write"
+            assert self.kind == "remote_move" and {"push", "delete_file", "restore"} & set(self.disturbances), f"nothing was written: {failure}"
+            assert "delete" in self.disturbances or tree_of(self.source.daemon, self.name) == self.states[-1], "the source has lost a write"
             return self.check_tree(self.states, "the instance")
         assert set(self.disturbances) - {"push", "delete_file"}, f"it failed without a reason: {failure}"
         if not self.test.is_there(self.copy, self.target.daemon):
