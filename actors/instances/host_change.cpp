@@ -3,6 +3,7 @@
 #include "actors/config/device_options.hpp"
 #include "actors/config/instance_firewall.hpp"
 #include "actors/instances/instance_tpms.hpp"
+#include "backends/instance/machine_states.hpp"
 #include "net/links.hpp"
 #include "net/neighbor_probe.hpp"
 #include "net/tap.hpp"
@@ -209,6 +210,7 @@ struct changer {
 
   // The mount is still there if the API was on earlier.
   outcome<void> plug_guest_api() {
+    if (auto* vm = machine_states::of(driver())) return vm->add_guest_api(it.who.key, it.guest_dir);
     mount_plan plan;
     plan.device = "security.devlxd";
     plan.source = it.guest_dir;

@@ -141,19 +141,17 @@ expansion with_running_keys(const instance_data& me, expansion to) {
   return to;
 }
 
-// A container whose guest API is switched on gets the directory of its socket mounted. A VM's agent is offered the API
-// only at its start.
+// When the guest API is switched on, a container gets the directory of its socket mounted, and a VM's agent serves it.
 void add_guest_api(const instance_ptr& me, host_change what, const std::function<void(outcome<void>)>& then) {
   auto spec = me->spec();
-  if (!spec || me->is_machine() || has_guest_api(me->live) || !has_guest_api(what.to))
-    return locate_and_change(me, std::move(what), then);
+  if (!spec || has_guest_api(me->live) || !has_guest_api(what.to)) return locate_and_change(me, std::move(what), then);
   listen_for_guest(me, *spec, [me, what = std::move(what), then](const outcome<std::string>& directory) mutable {
     if (!directory) {
       then(tl::unexpected{directory.error()});
       return next_change(me);
     }
     what.guest_dir = *directory;
-    what.to.config[late_guest_api_key] = "true";
+    if (!me->is_machine()) what.to.config[late_guest_api_key] = "true";
     locate_and_change(me, std::move(what), then);
   });
 }
@@ -356,6 +354,7 @@ void watch_optional_nodes(const instance_ptr& me) {
     return raise_warning(me->with, nodes_not_watched, me->project, me->url(),
                          "Devices with required=false are not added or removed by themselves: " +
                              watch.error().message);
+  resolve_warning(me->with, nodes_not_watched, me->project, me->url());
   me->node_watch = std::move(*watch);
   changed(); // a node may have appeared before the watch began
 }

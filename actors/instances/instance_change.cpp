@@ -211,9 +211,6 @@ outcome<std::shared_ptr<saga>> plan_change(const instance_data& me, const envelo
       if (had != size) plan->before.push_back({"volume.limit", limit_arguments(me, is, size, had)});
       if (!down) {
         plan->at_restart = changes_at_restart(before, after);
-        if (me.is_machine() && !is_true(get(before.config, "security.devlxd", "true")) &&
-            is_true(get(after.config, "security.devlxd", "true")))
-          plan->at_restart.emplace_back("security.devlxd");
         auto runs = live_part(with_ports(records, before)), wanted = live_part(with_ports(records, after));
         if (runs.devices != wanted.devices || runs.config != wanted.config)
           plan->before.push_back(step_of(me, "instance.adapt", to_arguments(wanted)));

@@ -35,6 +35,8 @@ public:
   virtual outcome<void> hold_writes(const std::string& key) = 0;
   /// `timed_out`: it had let go before.
   virtual outcome<void> release_writes(const std::string& key) = 0;
+  /// Gives the guest API, whose socket is in `directory`, to a VM that has started without it. May be repeated.
+  virtual outcome<void> add_guest_api(const std::string& key, const std::string& directory) = 0;
 
   // Moves of machines that run, from one driver to another, mostly of another host. Between the two are two streams of
   // bytes, which somebody else carries: the disk's goes both ways, the memory's one.

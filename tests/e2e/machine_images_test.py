@@ -207,6 +207,8 @@ class Images(Machine):
         self.assertEqual(self.daemon.exec(copy, "cat", "/boot/word").stdout.strip(), "now")
         self.assertEqual(self.daemon.exec(copy, "cat", "/boot/made").stdout, "create of the image", "its templates came along")
         self.assertNotEqual(self.daemon.exec(copy, "test", "-e", "/dev/lxd/sock", check=False).returncode, 0)
+        self.daemon.lxc("config", "set", copy, "security.devlxd=true")
+        eventually(lambda: self.daemon.exec(copy, "test", "-S", "/dev/lxd/sock", check=False).returncode == 0, "the guest API")
         self.daemon.lxc("config", "set", copy, "security.agent.metrics=false")
         self.assertEqual(self.daemon.get(f"/1.0/instances/{copy}/state")["processes"], -1)
         self.check_qemu_agent(copy)

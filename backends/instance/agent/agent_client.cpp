@@ -140,6 +140,9 @@ public:
     });
   }
 
+  void offer_guest_api() override {
+    loop_->run([this](auto&) { connection_->offer_guest_api(); });
+  }
   void set_clock() override {
     loop_->run([this](auto&) { connection_->set_clock(); });
   }

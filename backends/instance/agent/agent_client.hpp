@@ -24,6 +24,8 @@ public:
   virtual outcome<void> remove_file(const std::string& path) = 0;
   /// A socket that speaks SFTP (version 3) until it is closed.
   virtual outcome<unique_fd> serve_sftp() = 0;
+  /// For a guest API that has started to listen after the agent connected. Does not wait for the agent.
+  virtual void offer_guest_api() = 0;
   /// Shows a folder of the host, which the machine has as a virtio-fs device with that tag. May be repeated.
   virtual outcome<void> mount(const std::string& tag, const std::string& path, bool readonly) = 0;
   /// `in_use`: somebody inside is there.

@@ -70,11 +70,7 @@ void agent_connection::session_began(kj::Own<kj::AsyncIoStream> stream) {
     if (session_ && session_->number == number) line_->begin_anew();
   }));
   if (std::exchange(clock_due_, false)) set_clock();
-  if (auto api = folder_of(socket_) + guest_api_path; ::access(api.c_str(), F_OK) == 0) {
-    auto request = session_->agent().serveGuestApiRequest();
-    request.setDoor(kj::heap<guest_api_door>(port(), std::move(api)));
-    keep(request.send().ignoreResult()); // one that is too old has none
-  }
+  offer_guest_api();
   *connected_ = true;
   heard_(true);
   for (auto& each : std::exchange(awaited_, {})) each->fulfill();
@@ -85,6 +81,14 @@ kj::Promise<void> agent_connection::arrival() {
   auto way = kj::newPromiseAndFulfiller<void>();
   awaited_.push_back(kj::mv(way.fulfiller));
   return kj::mv(way.promise);
+}
+
+void agent_connection::offer_guest_api() {
+  auto api = folder_of(socket_) + guest_api_path;
+  if (!session_ || ::access(api.c_str(), F_OK) != 0) return;
+  auto request = session_->agent().serveGuestApiRequest();
+  request.setDoor(kj::heap<guest_api_door>(port(), std::move(api)));
+  keep(request.send().ignoreResult()); // one that is too old has none
 }
 
 void agent_connection::set_clock() {

@@ -27,6 +27,8 @@ public:
   kj::Timer& timer() { return io_.provider->getTimer(); }
   /// Now, or first of all when a session begins.
   void set_clock();
+  /// Has the agent serve the guest API, if that listens. Each new session does so by itself.
+  void offer_guest_api();
   /// Goes on when its caller has gone, until this connection ends; its failure is nobody's.
   void keep(kj::Promise<void> work) { tasks_.add(kj::mv(work)); }
 

@@ -180,6 +180,14 @@ public:
     auto agent = anybody_in(key);
     return agent ? (*agent)->release_writes() : tl::unexpected{agent.error()};
   }
+  outcome<void> add_guest_api(const std::string& key, const std::string& directory) override {
+    auto it = running(key);
+    if (!it) return tl::unexpected{it.error()};
+    if (::symlink(directory.c_str(), (directory_of(key) + '/' + guest_api_link).c_str()) != 0 && errno != EEXIST)
+      return fail_errno(errno, "Cannot link the guest API");
+    (*it)->agent->offer_guest_api();
+    return {};
+  }
 
   outcome<file_info> read_file(const file_root& root, const std::string& path) override {
     auto agent = agent_of(root);
