@@ -20,11 +20,11 @@ constexpr int end_wait_ms = 5000;
 // Before the start already (as process 0): a daemon may be killed before it knows the number.
 void write_down(const std::string& note, const command_line& command, pid_t pid) {
   auto fresh = note + ".new";
-  {
-    std::ofstream out{fresh, std::ios::trunc};
-    out << pid << ' ' << process_start_time(pid) << '\n';
-    for (auto& word : command) out << word << '\n';
-  }
+  std::ofstream out{fresh, std::ios::trunc};
+  out << pid << ' ' << process_start_time(pid) << '\n';
+  for (auto& word : command) out << word << '\n';
+  out.close();
+  if (!out) return log().error("Cannot write {}", fresh); // on a full disk the earlier note is still the better one
   std::error_code failed;
   std::filesystem::rename(fresh, note, failed);
   if (failed) log().error("{}: {}", note, failed.message());
@@ -35,7 +35,7 @@ struct written_down {
   command_line command;
 };
 
-written_down find_running(loop& io, const std::string& note) {
+written_down find_noted(loop& io, const std::string& note) {
   written_down out;
   std::ifstream in{note};
   pid_t pid = 0;
@@ -51,6 +51,15 @@ written_down find_running(loop& io, const std::string& note) {
   return out;
 }
 
+// A process that was started on a full disk has no note, and is found by its command.
+written_down find_running(loop& io, const std::string& note, const command_line& command) {
+  auto noted = find_noted(io, note);
+  auto pid = noted.found ? 0 : find_process(command);
+  if (pid == 0) return noted;
+  auto adopted = adopt(io, pid, process_start_time(pid), [] {});
+  return adopted ? written_down{std::move(*adopted), command} : noted;
+}
+
 void end_and_wait(const process& which) {
   if (!which) return;
   unique_fd pidfd{static_cast<int>(syscall(SYS_pidfd_open, which->pid(), 0))};
@@ -62,7 +71,7 @@ void end_and_wait(const process& which) {
 } // namespace
 
 outcome<process> start_service(const service_start& what) {
-  auto before = find_running(what.io, what.note);
+  auto before = find_running(what.io, what.note, what.command);
   if (before.found && before.command == what.command) {
     auto pid = before.found->pid();
     write_down(what.note, what.command, pid);
@@ -82,7 +91,7 @@ outcome<process> start_service(const service_start& what) {
 }
 
 void end_service(loop& io, const std::string& note, const process& running) {
-  end_and_wait(running ? running : find_running(io, note).found);
+  end_and_wait(running ? running : find_noted(io, note).found);
 }
 
 } // namespace troupe

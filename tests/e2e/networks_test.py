@@ -192,6 +192,20 @@ profiles:
         daemon.lxc("project", "delete", "ta")
 
 
+class LostNoteTest(DaemonTest):
+    driver = "dir"
+
+    def test_a_dnsmasq_without_its_note_is_taken_over(self):
+        """A full disk leaves it so. The class fails if that process outlives the network."""
+        [note] = eventually(lambda: list(self.daemon.dir.glob("networks/*/dnsmasq.running")), "the note")
+        noted = lambda: note.exists() and note.read_text().split()[0].lstrip("0")
+        pid = eventually(noted, "the process")
+        self.daemon.stop(signal.SIGKILL)
+        note.unlink()
+        self.daemon.start()
+        self.assertEqual(eventually(noted, "the note again"), pid)
+
+
 class MachineOnParentTest(MachineTest):
     options = None
 
