@@ -36,7 +36,7 @@ outcome<void> check_v6(const config_map& config) {
   auto subnet = parse_cidr(get(config, "ipv6.address"), AF_INET6);
   if (!subnet) return {};
   if (auto ok = check_within("ipv6.dhcp.ranges", get(config, "ipv6.dhcp.ranges"), *subnet); !ok) return ok;
-  bool stateful = bridge_flag(config, "ipv6.dhcp") && bridge_flag(config, "ipv6.dhcp.stateful");
+  bool stateful = bridge_flag(config, "ipv6.dhcp") && has_stateful_dhcp(config);
   if (!stateful && subnet->prefix != 64)
     return fail(fault::invalid, "\"ipv6.address\" must have a /64 subnet unless DHCPv6 is stateful");
   if (stateful && (subnet->prefix < 64 || subnet->prefix > 125))
@@ -52,6 +52,12 @@ std::string bridge_value(const config_map& config, std::string_view key) {
 }
 
 bool bridge_flag(const config_map& config, std::string_view key) { return is_true(bridge_value(config, key)); }
+
+bool has_stateful_dhcp(const config_map& config) {
+  if (auto chosen = get(config, "ipv6.dhcp.stateful"); !chosen.empty()) return is_true(chosen);
+  auto subnet = parse_cidr(get(config, "ipv6.address"), AF_INET6);
+  return subnet && subnet->prefix > 64;
+}
 
 outcome<void> check_bridge_config(const config_map& config) {
   if (auto ok = bridge_keys.check(config); !ok) return ok;

@@ -25,7 +25,8 @@ inline constexpr network_key bridge_keys_known[] = {
     {"ipv6.dhcp.expiry", key_kind::expiry, "1h", true, "Lifetime of a DHCPv6 lease, at least two minutes"},
     {"ipv6.dhcp.ranges", key_kind::ranges_v6, "", true,
      "Address ranges of stateful DHCPv6. If unset, the whole subnet"},
-    {"ipv6.dhcp.stateful", key_kind::boolean, "false", true, "Whether DHCPv6 assigns IPv6 addresses"},
+    {"ipv6.dhcp.stateful", key_kind::boolean, "false", true,
+     "Whether DHCPv6 assigns IPv6 addresses. The default is true for a subnet smaller than /64"},
     {"ipv6.firewall", key_kind::boolean, "true", true, "Whether firewall rules for IPv6 are created"},
     {"ipv6.nat", key_kind::boolean, "false", true, "Whether outgoing IPv6 is masqueraded (true at creation if auto)"},
     {"ipv6.routing", key_kind::boolean, "true", true, "Whether IPv6 is forwarded from and to the bridge"},
@@ -64,5 +65,7 @@ inline constexpr network_keys bridge_keys{bridge_keys_known, bridge_keys_refused
 /// What a bridge's configuration says of `key`, else the default.
 std::string bridge_value(const config_map& config, std::string_view key);
 bool bridge_flag(const config_map& config, std::string_view key);
+/// `ipv6.dhcp.stateful`. If that is unset: whether the subnet is too small for SLAAC.
+bool has_stateful_dhcp(const config_map& config);
 
 } // namespace troupe

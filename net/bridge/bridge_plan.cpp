@@ -101,7 +101,7 @@ void plan_v4(bridge_plan& plan, const config_map& config) {
 void plan_v6(bridge_plan& plan, const config_map& config) {
   plan.ipv6_nat = bridge_flag(config, "ipv6.nat");
   plan.ipv6_dhcp = bridge_flag(config, "ipv6.dhcp");
-  plan.ipv6_stateful = bridge_flag(config, "ipv6.dhcp.stateful");
+  plan.ipv6_stateful = has_stateful_dhcp(config);
   plan.ipv6_routing = bridge_flag(config, "ipv6.routing");
   plan.ipv6_firewall = bridge_flag(config, "ipv6.firewall");
   plan.ipv6_ranges = planned_ranges(bridge_value(config, "ipv6.dhcp.ranges"), AF_INET6);

@@ -152,10 +152,12 @@ TEST_CASE("contradictions are refused") {
   CHECK(fault_of(with("ipv6.dhcp.ranges", "fd42:191::2-fd42:191::9")) == fault::invalid);
   CHECK(fault_of(with("ipv4.dhcp.gateway", "10.190.2.1")) == fault::invalid);
   CHECK(fault_of(with("ipv4.address", "10.190.1.1/31")) == fault::invalid);
-  CHECK(fault_of(with("ipv6.address", "fd42:190::1/80")) == fault::invalid);
-  auto stateful = with("ipv6.address", "fd42:190::1/80");
-  stateful["ipv6.dhcp.stateful"] = "true";
-  CHECK(check_bridge_config(stateful));
+  CHECK(fault_of(with("ipv6.address", "fd42:190::1/48")) == fault::invalid);
+  auto small = with("ipv6.address", "fd42:190::1/80");
+  CHECK(plan_bridge("trnplan", small).value().ipv6_stateful); // SLAAC needs a /64
+  CHECK_FALSE(plan_bridge("trnplan", with("ipv6.address", "fd42:190::1/64")).value().ipv6_stateful);
+  small["ipv6.dhcp.stateful"] = "false";
+  CHECK(fault_of(small) == fault::invalid);
 }
 
 TEST_CASE("a plan is typed and spelled in one way") {
