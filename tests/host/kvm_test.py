@@ -8,6 +8,8 @@ from stock_vm_images import build_stock_vm
 
 
 class KvmTest(RealHostTest):
+    cpus = 1  # with two, the emulator's nested guests stop receiving timer interrupts
+
     @classmethod
     def prepare(cls, daemon, work, payload):
         daemon.add_busybox()
