@@ -23,7 +23,7 @@
 namespace troupe {
 namespace {
 
-// What one session may cost; docs/bus.md tells the numbers.
+// What one session may cost; docs/reference/bus.md lists the numbers.
 constexpr size_t words_in_flight_max = 128 << 10; // parameters of unanswered calls; then the session is not read from
 constexpr size_t unsent_bytes_max = 4 << 20;      // of answers; then, too
 constexpr capnp::ReaderOptions frame_limits{1 << 20, 64}; // words of one message, depth of its pointers

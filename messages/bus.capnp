@@ -1,5 +1,5 @@
 @0xc38311adcbf4eae2;
-# The message bus: Cap'n Proto RPC on DIR/bus.socket. The bootstrap capability is `Bus`; docs/bus.md is its guide.
+# The message bus: Cap'n Proto RPC on DIR/bus.socket. The bootstrap capability is `Bus`; see docs/reference/bus.md.
 #
 # - A handle names a thing, it does not lock it: `instances.get("c1")` succeeds for a name that nobody has, calls on it
 #   answer not_found.

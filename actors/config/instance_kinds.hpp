@@ -11,7 +11,7 @@ outcome<void> check_kind(schema::InstanceType type, const expansion& effective);
 
 /// Why running containers are not saved: there are no stateful stops and snapshots of them, and no live migration.
 inline constexpr std::string_view no_container_states =
-    "CRIU of Debian 12 can restore neither an unprivileged container with a network card (veth) nor one with systemd";
+    "CRIU of Debian 12 can restore neither an unprivileged container with a veth NIC nor one with systemd";
 
 /// Which kind has the key, for docs: "containers", "virtual machines"; empty: both.
 std::string_view kind_with(std::string_view key);

@@ -17,8 +17,8 @@ std::string url_of(const std::string& name) { return "/1.0/sinks/" + name; }
 outcome<void> check_filter(const event_filter& wanted) {
   if (auto good = event_matcher::parse(wanted); !good) return tl::unexpected{good.error()};
   if (std::find(wanted.types.begin(), wanted.types.end(), "logging") != wanted.types.end())
-    return fail(fault::unsupported, "Log lines are not kept, so that a sink cannot promise to deliver them: its types "
-                                    "are lifecycle and operation");
+    return fail(fault::unsupported, "A sink cannot deliver the type logging, because log lines are not stored; use "
+                                    "lifecycle, operation or security");
   return {};
 }
 

@@ -14,7 +14,8 @@ struct change_profile { // -> operation_record
   message<schema::ProfilePut> body;
 };
 
-/// The PROFILES actor: the records of profiles. A running instance sees a change at its next start.
+/// The PROFILES actor: the records of profiles. A change reaches running instances as a change of their own config
+/// does.
 caf::behavior profiles(caf::event_based_actor* self, services& with);
 
 } // namespace troupe

@@ -265,15 +265,15 @@ constexpr std::string_view extensions[] = {
     "instance_boot_mode",
     "oidc_device_client_id",
     "projects_restricted_image_servers", // of Incus
-    "troupe_event_cursor",               // ours: see docs/events.md
-    "troupe_operation_history",          // ours: see docs/operations.md
-    "troupe_sinks",                      // ours: see docs/sinks.md
-    "troupe_exec_attach",                // ours: see docs/inside.md
-    "troupe_figures",                    // ours: see docs/metrics.md
-    "troupe_image_catalog",              // ours: see docs/images.md
-    "troupe_event_history",              // ours: see docs/events.md
-    "troupe_volume_url",                 // ours: see docs/volumes.md
-    "troupe_browser_login",              // ours: see docs/security.md
+    "troupe_event_cursor",               // ours: see docs/reference/events.md
+    "troupe_operation_history",          // ours: see docs/reference/operations.md
+    "troupe_sinks",                      // ours: see docs/how-to/sinks.md
+    "troupe_exec_attach",                // ours: see docs/how-to/instances.md
+    "troupe_figures",                    // ours: see docs/reference/metrics.md
+    "troupe_image_catalog",              // ours: see docs/how-to/images.md
+    "troupe_event_history",              // ours: see docs/reference/events.md
+    "troupe_volume_url",                 // ours: see docs/how-to/volumes.md
+    "troupe_browser_login",              // ours: see docs/how-to/authentication.md
 };
 
 std::string os_release(std::string_view key) {

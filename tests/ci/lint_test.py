@@ -67,5 +67,23 @@ class LintTest(unittest.TestCase):
         self.assertEqual(self.found(FINE), (0, []))
 
 
+class ManualTest(unittest.TestCase):
+    def found(self, text):
+        with tempfile.TemporaryDirectory() as directory:
+            pathlib.Path(directory, "page.md").write_text(text)
+            pathlib.Path(directory, "other.md").write_text("# Static IP, or `DHCP`\n```\n# comment\n```\n")
+            done = subprocess.run([sys.executable, pathlib.Path(PROGRAM).with_name("manual.py"), "page.md"], cwd=directory, stdout=subprocess.PIPE, text=True)
+        self.assertEqual(done.returncode, 1 if done.stdout else 0)
+        return done.stdout.splitlines()
+
+    def test_words_are_refused_in_prose_only(self):
+        self.assertEqual(self.found("    card\n\nA virtual machine, a wildcard, `card` and \"the card\".\n```\ncard\n```\nThe Cards.\n"),
+                         ['page.md:7: "Cards": write NIC, network interface or GPU'])
+
+    def test_links_need_their_page_and_heading(self):
+        self.assertEqual(self.found("# Top\n[a](#top) [b](other.md#static-ip-or-dhcp) [c](https://example.org)\n[d](none.md)\n[e](other.md#comment)\n"),
+                         ["page.md:3: broken link: none.md", "page.md:4: broken link: other.md has no heading comment"])
+
+
 if __name__ == "__main__":
     unittest.main(verbosity=2)

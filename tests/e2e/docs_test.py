@@ -12,35 +12,41 @@ import unittest
 from troupe_e2e import BIN, COMMAND_SECONDS, DaemonTest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-PAGES = ["README.md", *sorted(str(page.relative_to(ROOT)) for page in (ROOT / "docs").glob("*.md"))]
-PAGES.remove("docs/install.md")  # its commands change a host: package_test has one for them
+PAGES = ["README.md", *sorted(str(page.relative_to(ROOT)) for page in (ROOT / "docs").rglob("*.md"))]
+for name in ("install", "upgrade", "disaster-recovery"):  # their commands change a host: package_test has one for them
+    PAGES.remove(f"docs/how-to/{name}.md")
 
 # What a page takes for granted.
 BEFORE = {
     "README.md": ["lxc launch busybox first", "lxc init busybox c1"],
-    "docs/backups.md": ["lxc init busybox c1", "lxc storage create fast dir"],
-    "docs/bus.md": ["lxc init busybox c1"],
-    "docs/events.md": ["lxc init busybox c1"],
-    "docs/images.md": ["lxc query -X PATCH -d '{\"public\":true}' /1.0/images/$(lxc image list busybox -f csv -c F)"],
-    "docs/roles.md": ["lxc project create ci", "lxc project create prod -c features.images=false -c features.profiles=false",
+    "docs/how-to/backups.md": ["lxc init busybox c1", "lxc storage create fast dir", "lxc storage volume create default data"],
+    "docs/how-to/networks.md": ["lxc init busybox c1"],
+    "docs/how-to/port-forwarding.md": ["lxc launch busybox c1"],
+    "docs/how-to/troubleshooting.md": ["lxc launch busybox c1"],
+    "docs/reference/bus.md": ["lxc init busybox c1"],
+    "docs/reference/events.md": ["lxc init busybox c1"],
+    "docs/how-to/air-gapped.md": ["lxc query -X PATCH -d '{\"public\":true}' /1.0/images/$(lxc image list busybox -f csv -c F)"],
+    "docs/how-to/authorization.md": ["lxc project create ci", "lxc project create prod -c features.images=false -c features.profiles=false",
                       "lxc init busybox db --project prod", "lxc config set core.https_address 127.0.0.1:{port}", 
                       "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:secp384r1 -nodes -subj /CN=robot -keyout robot.key -out robot.crt"],
-    "docs/sinks.md": ["echo secret >token.txt"],
-    "docs/snapshots.md": ["lxc launch busybox c1", "lxc storage create other dir"],
-    "docs/volumes.md": ["lxc launch busybox c1", "lxc storage create other btrfs size=1GiB"],
+    "docs/how-to/sinks.md": ["echo secret >token.txt"],
+    "docs/how-to/snapshots.md": ["lxc launch busybox c1", "lxc storage create other dir"],
+    "docs/how-to/volumes.md": ["lxc launch busybox c1", "lxc storage create other btrfs size=1GiB"],
 }
 # The same for a later example of a page, named by its first command.
 BEFORE_COMMAND = {
     # A reader types slower than DHCP answers.
     "lxc exec app -- ping -c 1 first": ["timeout 60 sh -c 'until lxc exec app -- ping -c 1 first; do sleep 0.2; done'"],
-    "lxc storage volume snapshot default data [NAME] [--no-expiry]": ["lxc storage volume create default data"],
     "troupe file push index.html web/var/www/html/": ["lxc exec web -- mkdir -p /var/www/html", "echo hello >index.html"],
 }
 
+BRIDGE = "$(lxc profile device get default eth0 network)"
 # What stands for the reader's own, and servers that are not ours.
 WORDS = {
     " ubuntu:24.04 ": " busybox ",
-    " [NAME] [--no-expiry]": " one",
+    "ipv4.address=10.1.2.40": f"ipv4.address=$(lxc network get {BRIDGE} ipv4.address | cut -d. -f1-3).40",
+    "list-leases troupebr0": f"list-leases {BRIDGE}",
+    "listen=tcp:0.0.0.0:8080": "listen=tcp:127.0.0.2:{port}",
     " create NAME": " create net-{tag}",
     " NAME": " one",
     "-- bash": "-- sh",
@@ -60,6 +66,7 @@ LEFT_OUT = {
     r"\bv1\b|--vm\b|--type=iso": "machines, machine_state: needs a virtual machine",
     r"image (refresh|serve)": "remote_images, image_tree",
     r"launch cloud ": "cloud_init",
+    r"core\.metrics_address": "metrics: it sets the key with a free port",
     r"operation attach": "exec_restart",
     r"^troupe ui\b": "ui_relay, browser_login: it serves until it is ended, or needs a listener",
     r"parent=": "networks: needs a card of the host",

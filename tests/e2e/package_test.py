@@ -134,7 +134,7 @@ class PackageTest(unittest.TestCase):
 
     def test_0_the_manual_is_shipped_and_its_links_work(self):
         doc = self.unpacked("troupe") / "usr/share/doc/troupe"
-        pages = [doc / "README.md", *(doc / "docs" / page.name for page in (ROOT / "docs").glob("*.md"))]
+        pages = [doc / "README.md", *(doc / page.relative_to(ROOT) for page in (ROOT / "docs").rglob("*.md"))]
         links = [page.parent / target for page in pages for target in re.findall(r"\]\((?!\w+:)([^)#]+)[^)]*\)", page.read_text())]
         self.assertGreater(len(links), 100)
         self.assertEqual([link for link in links if not link.exists()], [])

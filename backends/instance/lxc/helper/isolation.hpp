@@ -1,7 +1,7 @@
 #pragma once
 
 // What keeps the host out of reach of the processes that this program starts in a container, or that resolve a
-// container's paths. docs/container-isolation.md compares it with liblxc and runc.
+// container's paths. docs/internals/container-isolation.md compares it with liblxc and runc.
 
 #include "messages/error.hpp"
 #include "messages/unique_fd.hpp"
