@@ -159,11 +159,16 @@ bool has_replaced_files(const instance_data& me, const operation_ended& over) {
   return over.succeeded && record && std::ranges::any_of(steps_of(*record, true), replaces);
 }
 
+// Identifies the boot by its time. `instance_data::life` would also count the stop that ends the move of a running one.
+uint64_t last_boot(const instance_data& me) {
+  return static_cast<uint64_t>(me.status.read([](auto status) { return status.getBootedAt(); }));
+}
+
 outcome<std::shared_ptr<saga>> plan_guarded_delete(instance_data& me, const delete_instance& request) {
   auto plan = plan_delete(me, request);
   if (!plan || !me.moved.is_active()) return plan;
   auto guard = me.moved;
-  auto allowed = guard.allow_delete(parts_of_instance(me.with.db.read(), me.project, me.name), me.life);
+  auto allowed = guard.allow_delete(parts_of_instance(me.with.db.read(), me.project, me.name), last_boot(me));
   if (!request.head->plan) me.moved = std::move(guard); // a dry run changes nothing
   return allowed.and_then([&] { return plan; });
 }
@@ -223,7 +228,7 @@ caf::behavior instance(caf::event_based_actor* self, services& with, std::string
       [me](const delete_instance& request) {
         return change(me, [me, request] { return plan_guarded_delete(*me, request); });
       },
-      [me](const move_began& move) { me->moved.begin(move.sent, me->life); },
+      [me](const move_began& move) { me->moved.begin(move.sent, last_boot(*me)); },
       [me](move_ended move) { me->moved.end(move.succeeded); },
       [me](const depart_instance& request) {
         return change(me, [me, request] { return plan_departure(*me, request); });

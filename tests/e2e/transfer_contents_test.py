@@ -151,16 +151,18 @@ class Contents(Pair):
                    "snapshot": [("POST", "/snapshots", {"name": "late"})], "backup": [("POST", "/backups", {"name": "late"})],
                    "restore": [("PUT", "", {"restore": "early"})],
                    "start": [("PUT", "/state", {"action": "start"}), ("PUT", "/state", {"action": "stop", "force": True})],
-                   "nothing": [], "expiry": [("DELETE", "/snapshots/early", None)], "copy": [("POST", "/files?path=/root/late", b"x")]}
+                   "stop": [("PUT", "/state", {"action": "stop", "force": True})], "nothing": [], "expiry": [("DELETE", "/snapshots/early", None)], "copy": [("POST", "/files?path=/root/late", b"x")]}
 
         def move(what, name):
             url = f"/1.0/instances/{name}"
             self.near.lxc("snapshot", name, "early")
+            if what == "stop":
+                self.near.lxc("start", name)
             self.send(name, moves=what != "copy")
             for method, below, body in changes[what]:
                 self.assertIn(self.near.outcome(method, url + below, body)[0], (200, 201), what)
             status, error = self.near.outcome("DELETE", url)
-            if what in ("nothing", "expiry", "copy"):
+            if what in ("stop", "nothing", "expiry", "copy"):
                 return self.assertEqual((status, error), (200, ""), what)
             self.assertIn(CHANGED, error, what)
             self.assertEqual(self.near.outcome("DELETE", url), (200, ""), "the second time")
