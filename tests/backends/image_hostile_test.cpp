@@ -197,6 +197,7 @@ TEST_CASE("the unpacking rules count entries, bytes and depth") {
 TEST_CASE("a hundred thousand tiny entries are fine") {
   stage s;
   std::vector<item> many;
+  many.reserve(100'000);
   for (int i = 0; i < 100'000; ++i)
     many.push_back({"rootfs/d" + std::to_string(i % 100) + "/f" + std::to_string(i), AE_IFREG, ""});
   auto facts = s.store.inspect(stage::upload(pack(with_root(many), ARCHIVE_FILTER_GZIP)), nullptr);

@@ -102,7 +102,7 @@ struct realm {
   }
   void commit(std::vector<entry> writes) {
     auto what = of(std::move(writes));
-    REQUIRE(std::move(db->commit({&what, 1}).front()));
+    REQUIRE(db->commit({&what, 1}).front());
   }
   std::string judge(std::vector<entry> writes) const {
     auto good = check_references(db->read(), of(std::move(writes)));
@@ -138,14 +138,14 @@ TEST_CASE("what a record names is there when it is written, and does not go whil
   for (auto& [words, named, user, needed, held] : rows) {
     CAPTURE(words, user.key);
     CHECK(realm{}.judge({user}) == (needed ? words + " does not exist" : ""));
-    CHECK(realm{}.judge({user, named}) == ""); // both at once
+    CHECK(realm{}.judge({user, named}).empty()); // both at once
     realm r{{named}};
-    CHECK(r.judge({user}) == "");
-    CHECK(r.judge({erase(named.where, named.key)}) == "");
+    CHECK(r.judge({user}).empty());
+    CHECK(r.judge({erase(named.where, named.key)}).empty());
     r.commit({user});
     CHECK((r.judge({erase(named.where, named.key)}).starts_with(words + " is currently in use by ")) == held);
-    CHECK(r.judge({erase(named.where, named.key), erase(user.where, user.key)}) == "");
-    CHECK((r.judge({erase(named.where, named.key), user}) == "") == !needed);
+    CHECK(r.judge({erase(named.where, named.key), erase(user.where, user.key)}).empty());
+    CHECK(r.judge({erase(named.where, named.key), user}).empty() == !needed);
   }
 }
 
@@ -153,9 +153,9 @@ TEST_CASE("a profile brings an instance what there is, and nothing else") {
   realm r{{profile("default/a"), instance("default/i", {"a"})}};
   CHECK(r.judge({profile("default/a", data_disk)}) == "Storage volume \"pool/custom/v\" does not exist");
   r.commit({volume("default/pool/v")});
-  CHECK(r.judge({profile("default/a", data_disk)}) == "");
+  CHECK(r.judge({profile("default/a", data_disk)}).empty());
   r.commit({profile("default/a", data_disk)});
-  CHECK(r.judge({erase(table::custom_volumes, "default/pool/v")}) != "");
+  CHECK_FALSE(r.judge({erase(table::custom_volumes, "default/pool/v")}).empty());
 }
 
 TEST_CASE("a disk of a shared profile is a volume of the instance's own project") {
@@ -164,12 +164,12 @@ TEST_CASE("a disk of a shared profile is a volume of the instance's own project"
   CHECK(r.judge({instance("own/i", {"a"})}) == "Storage volume \"pool/custom/v\" does not exist");
   r.commit({volume("own/pool/v")});
   r.commit({instance("own/i", {"a"})});
-  CHECK(r.judge({erase(table::custom_volumes, "own/pool/v")}) != "");
+  CHECK_FALSE(r.judge({erase(table::custom_volumes, "own/pool/v")}).empty());
 }
 
 TEST_CASE("what an older release has left may be changed, but not made worse") {
   realm r{{instance("default/i", {"gone"})}};
-  CHECK(r.judge({instance("default/i", {"gone"}, card_by_parent)}) == "");
+  CHECK(r.judge({instance("default/i", {"gone"}, card_by_parent)}).empty());
   CHECK(r.judge({instance("default/i", {"gone", "lost"})}) == "Profile \"lost\" does not exist");
 }
 
@@ -178,7 +178,7 @@ TEST_CASE("what is made anew is judged with the instances that an older release 
   const device_map root{{"root", {{"type", "disk"}, {"path", "/"}, {"pool", "pool"}}}};
   auto left = of({project("default"), project("q", {{"features.profiles", "true"}, {"restricted", "true"}}),
                   pool("pool"), instance("q/i", {"gone"}, root), instance("lost/i", {}, root)});
-  REQUIRE(std::move(s.db->commit({&left, 1}).front()));
+  REQUIRE(s.db->commit({&left, 1}).front());
   auto answer_of = [&](auto part, auto request) {
     auto actor = s.d.system.spawn([&](caf::event_based_actor* self) { return part(self, s.with); });
     s.actors.push_back(actor);
@@ -210,9 +210,9 @@ TEST_CASE("what is made anew is judged with the instances that an older release 
     return answer_of(projects, request);
   };
   CHECK_THAT(make_profile({{"security.privileged", "true"}}), has_text("not allowed in project \"q\""));
-  CHECK(make_profile({{"user.x", "1"}}) == "");
+  CHECK(make_profile({{"user.x", "1"}}).empty());
   CHECK_THAT(make_project({{"restricted", "true"}}), has_text("/1.0/instances/i?project=lost"));
-  CHECK(make_project({}) == "");
+  CHECK(make_project({}).empty());
 }
 
 TEST_CASE("who names something and who takes it away at the same time see each other") {
@@ -221,7 +221,7 @@ TEST_CASE("who names something and who takes it away at the same time see each o
   std::minstd_rand dice{seed};
   stage s;
   auto setup = of({project("default"), pool("pool")});
-  REQUIRE(std::move(s.db->commit({&setup, 1}).front()));
+  REQUIRE(s.db->commit({&setup, 1}).front());
   auto one_of = [&](names from) { return from[dice() % from.size()]; };
   auto any = [&]() -> entry {
     auto name = "default/" + one_of({"a", "b", "c"});
