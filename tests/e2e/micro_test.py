@@ -120,6 +120,22 @@ class Micro(MachineTest):
         self.assertEqual(self.daemon.exec(copy, "cat", "/boot/word").stdout, "kept\n")
         self.daemon.delete(copy)
 
+    def test_y_its_backup_and_its_image_keep_the_kernel(self):
+        name, file = self.daemon.name("second"), self.daemon.home / "micro.tar"
+        volumes = self.daemon.dir / "storage-pools/default/virtual-machines"
+        boot_files = lambda vm: {each.name: (each.read_bytes(), each.stat().st_mode) for each in (volumes / vm / "boot").iterdir()}
+        self.assertEqual(sorted(boot_files(self.vm)), ["cmdline", "initrd", "kernel"])
+        self.daemon.lxc("snapshot", self.vm, "kept")
+        self.daemon.lxc("export", self.vm, file, "--compression=none")
+        self.daemon.lxc("publish", f"{self.vm}/kept", "--alias=published", "--compression=none")
+        self.daemon.lxc("delete", f"{self.vm}/kept")
+        for steps in ([("import", file, name)], [("import", file, name), ("restore", name, "kept")], [("init", "published", name, "--vm")]):
+            for step in steps:
+                self.daemon.lxc(*step)
+            self.assertTrue(boot_files(name) == boot_files(self.vm), steps)
+            self.daemon.delete(name)
+        self.daemon.lxc("image", "delete", "published")
+
     def test_z_it_gets_a_firmware(self):
         """What that has in memory is saved and comes back, too."""
         if self.daemon.status(self.vm) == "Running":

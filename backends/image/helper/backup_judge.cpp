@@ -1,5 +1,6 @@
 #include "backends/image/helper/backup_judge.hpp"
 
+#include "backends/storage/boot_files.hpp"
 #include "backends/storage/tpm_state.hpp"
 
 #include <algorithm>
@@ -176,7 +177,8 @@ outcome<std::optional<entry_judge::verdict>> backup_judge::into(tree& to, std::s
     if (auto fits = to.rules.count(entry); !fits) return tl::unexpected{fits.error()};
     return verdict{{std::string{saved_state}, {}, std::exchange(to.has_state, true)}, to.sink};
   }
-  if (layout_->has_disk && !is_below(rest, "templates") && rest != "metadata.yaml") return std::nullopt;
+  if (layout_->has_disk && !is_below(rest, "templates") && rest != "metadata.yaml" && !is_boot_file(rest))
+    return std::nullopt;
   auto where = place(to, archive_form::unified, rest, entry);
   if (!where) return tl::unexpected{where.error()};
   if (!layout_->has_disk && to.rules.virtual_machine())

@@ -1,5 +1,6 @@
 #include "backends/image/helper/tree_reader.hpp"
 
+#include "backends/storage/boot_files.hpp"
 #include "backends/storage/tree_walk.hpp"
 
 #include <cerrno>
@@ -14,7 +15,7 @@
 namespace troupe::unpack {
 namespace {
 
-constexpr const char* parts[] = {"metadata.yaml", "templates", "rootfs"};
+constexpr const char* parts[] = {"metadata.yaml", "templates", boot_folder, "rootfs"};
 
 tl::unexpected<error> stuck(const std::string& path, int number = errno) {
   return fail_errno(number, "Cannot pack \"" + path.substr(0, 200) + "\"");

@@ -10,10 +10,10 @@
 
 namespace troupe::unpack {
 
-/// Packs what a volume holds: metadata.yaml, templates/ and rootfs/. What the rules would not let be unpacked again is
-/// refused here already. Links are never followed, mounts never entered; sockets are left out, of extended attributes
-/// all but the container's own. The tree must be a snapshot or a private copy: an entry that vanishes, or a directory
-/// that changes while it is read, is an error.
+/// Packs what a volume holds: metadata.yaml, templates/, boot/ and rootfs/. What the rules would not let be unpacked
+/// again is refused here already. Links are never followed, mounts never entered; sockets are left out, of extended
+/// attributes all but the container's own. The tree must be a snapshot or a private copy: an entry that vanishes, or a
+/// directory that changes while it is read, is an error.
 class tree_reader {
 public:
   /// `prefix`: before each name, "" or "backup/container". `taken`: names that are in the archive already.
