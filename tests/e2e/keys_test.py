@@ -303,7 +303,7 @@ class KeysTest(DaemonTest):
         self.daemon.lxc("delete", "--force", name)
 
     def test_what_runs_is_not_saved_and_the_refusal_says_why(self):
-        why = "CRIU of Debian 12 can restore neither an unprivileged container with a network card (veth) nor one with systemd"
+        why = "CRIU of Debian 12 can restore neither an unprivileged container with a veth NIC nor one with systemd"
         self.assertIn(why, self.refused("migration.stateful=true"))
         for command in (("stop", "--stateful", self.c), ("snapshot", "--stateful", self.c, "kept")):
             self.assertIn(why, self.daemon.lxc(*command, check=False).stderr)

@@ -226,7 +226,8 @@ TEST_CASE("Operations and the server have LXD's fields") {
                                             "server_version",
                                             "storage",
                                             "storage_version",
-                                            "storage_supported_drivers"});
+                                            "storage_supported_drivers"},
+                                           {"vm_accelerator"}); // Troupe's own
   check_names<schema::Server::StorageDriver>({"Name", "Version", "Remote"});
 }
 
