@@ -68,6 +68,14 @@ class Micro(MachineTest):
             self.assertEqual(shown, [name, uuid])
             eventually(lambda: "inet " in self.daemon.exec(self.vm, "ip", "addr", "show", "dev", "eth0", check=False).stdout, "its address once more")
 
+    def test_its_new_identity_fails_on_a_full_disk_and_keeps_the_old_one(self):
+        script = """mount -t tmpfs -o size=4k full /etc && echo old >/etc/hostname
+                    echo "name $(hostname)" | /run/troupe-agent/troupe-agent --adopt; echo $?; cat /etc/*"""
+        done = self.daemon.exec(self.vm, "unshare", "-m", "sh", "-c", script)
+        self.assertEqual(done.stdout.split(), ["1", "old"])
+        self.assertIn("Cannot write /etc/hostname: No space left on device", done.stderr)
+        self.daemon.address(self.vm, BOOT_SECONDS)  # the agent has removed the NIC and added it again
+
     def test_devices_come_and_go(self):
         disk = self.daemon.home / "disk.img"
         with open(disk, "wb") as file:

@@ -60,14 +60,18 @@ void add_entropy(const std::string& hex) {
   if (random && ::ioctl(random.get(), RNDADDENTROPY, pool) == 0) ::ioctl(random.get(), RNDRESEEDCRNG);
 }
 
-/// One that is there, and complete at any time.
-void replace_line(const std::string& path, const std::string& line) {
+/// Replaces the file atomically. A file that is missing, empty or read-only is left as it is.
+outcome<void> replace_line(const std::string& path, const std::string& line) {
   struct stat found {};
-  if (::lstat(path.c_str(), &found) != 0 || !S_ISREG(found.st_mode) || found.st_size == 0) return;
+  if (::lstat(path.c_str(), &found) != 0 || !S_ISREG(found.st_mode) || found.st_size == 0) return {};
   auto fresh = path + ".troupe";
-  { std::ofstream{fresh, std::ios::trunc} << line << '\n'; }
-  if (::chmod(fresh.c_str(), found.st_mode & 07777) != 0 || ::rename(fresh.c_str(), path.c_str()) != 0)
-    ::unlink(fresh.c_str());
+  bool written = static_cast<bool>(std::ofstream{fresh, std::ios::trunc} << line << '\n' << std::flush);
+  if (written && ::chmod(fresh.c_str(), found.st_mode & 07777) == 0 && ::rename(fresh.c_str(), path.c_str()) == 0)
+    return {};
+  int reason = errno;
+  ::unlink(fresh.c_str());
+  bool is_fixed = reason == EROFS || reason == EBUSY || reason == EPERM; // read-only, a mount point, or immutable
+  return is_fixed ? outcome<void>{} : fail_errno(reason, "Cannot write " + path);
 }
 
 /// The firmware's tables are those of the first machine; who reads the usual file sees this.
@@ -171,12 +175,12 @@ outcome<void> take_identity(int input) {
   cards away;
   if (!name.empty()) {
     static_cast<void>(::sethostname(name.data(), name.size()));
-    replace_line("/etc/hostname", name);
+    if (auto done = replace_line("/etc/hostname", name); !done) return done;
   }
   if (!uuid.empty()) {
     auto id = uuid;
     std::erase(id, '-');
-    replace_line("/etc/machine-id", id);
+    if (auto done = replace_line("/etc/machine-id", id); !done) return done;
     show_uuid(uuid);
   }
   change_drive();
