@@ -119,7 +119,7 @@ class Images(Machine):
 
     def check_archive(self, file, names):
         with tarfile.open(file) as tar:
-            self.assertEqual([n for n in tar.getnames() if "templates/" not in n], names)
+            self.assertEqual([n for n in tar.getnames() if "templates/" not in n and "boot/" not in n], names)
         self.assertLess(file.stat().st_size, 100 << 20, "holes of a disk of ten gigabytes are not in it")
 
     def digest(self, path):
@@ -156,7 +156,7 @@ class Images(Machine):
         self.daemon.turn("stop", name, force=True)
         self.daemon.lxc("export", name, plain, "--compression", "gzip-1")
         self.assertEqual(self.kept_files(), before)
-        tree = lambda at: [at, f"{at}/metadata.yaml", f"{at}/templates", f"{at}/qemu.nvram", f"{at}.img"]
+        tree = lambda at: [at, f"{at}/metadata.yaml", f"{at}/templates", f"{at}/boot", f"{at}/qemu.nvram", f"{at}.img"]
         whole, one = "backup/virtual-machine", "backup/virtual-machine-snapshots/one"
         self.check_archive(plain, ["backup/index.yaml", f"{whole}/backup.yaml", *tree(one), *tree(whole)])
         self.check_archive(streams, ["backup/index.yaml", "backup/optimized_header.yaml", f"{one}.bin", f"{whole}.bin"])
