@@ -244,9 +244,10 @@ void announce(const network_ptr& me, const announce_host& request, const sure_pr
       [me, on, request, promise](outcome<std::string> holder) {
         if (!holder || holder->empty()) return allocate_and_enter(me, on, request, promise);
         if (me->hosts && me->hosts->is_up(me->with.db.read(), *holder))
-          return promise.deliver(error{fault::in_use, "NIC " + request.host.key +
-                                                          ": its static address was given by DHCP to another running "
-                                                          "instance, which must release it first"});
+          return promise.deliver(
+              error{fault::in_use,
+                    "NIC " + request.host.key +
+                        ": its static address is in use by another instance that runs and has a DHCP lease for it"});
         on_blocking_thread(
             me->self, me->with, [on, mac = *holder] { return on->service()->release(on->network, mac); },
             [me, on, request, promise](const outcome<void>&) { allocate_and_enter(me, on, request, promise); });

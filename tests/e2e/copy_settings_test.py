@@ -94,7 +94,7 @@ class Conflicts(CopyTest):
         self.assertEqual(self.copy("web/monday", "older"), (200, ""))
         for name in ("imported", "twin", "older"):
             self.assertEqual(self.settings(name)["devices"], self.nic(77))
-            self.assertRegex(self.start(name), "address .* another (running )?instance")  # the words depend on whether web has its lease yet
+            self.assertRegex(self.start(name), "address .* another instance")
         self.must("PATCH", "/1.0/instances/twin", {"devices": self.nic(78)})
         self.assertEqual(self.start("twin"), "")
         self.assertEqual(self.daemon.address("twin"), f"{self.daemon.subnet}.78")
