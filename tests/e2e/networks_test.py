@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import signal
+import threading
 import unittest
 
 from machine_e2e import MachineTest
@@ -92,6 +93,9 @@ class ParentNetworksTest(DaemonTest):
         daemon.stop(signal.SIGKILL)
         daemon.start()
         self.assertEqual(self.card(one, "eth7")["ifindex"], before)
+        # The old network namespace outlives the container for a moment, and its NIC has the same MAC address.
+        old_namespace = os.open(f"/proc/{daemon.get(f'/1.0/instances/{two}/state')['pid']}/ns/net", os.O_RDONLY)
+        threading.Timer(0.5, os.close, [old_namespace]).start()
         daemon.lxc("restart", "--force", two)
         self.assertEqual(self.card(two)["linkinfo"]["info_kind"], "macvlan")
 

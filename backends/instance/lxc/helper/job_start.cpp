@@ -12,15 +12,35 @@
 
 #include <array>
 #include <cerrno>
+#include <chrono>
 #include <csignal>
 #include <fcntl.h>
+#include <linux/rtnetlink.h>
+#include <poll.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 namespace troupe::lxc {
 namespace {
+
+// The kernel destroys a stopped container's network namespace in the background. Until then, a macvlan NIC in it keeps
+// its MAC address on the parent, and the next start fails with this error.
+constexpr std::string_view address_in_use = "Address already in use";
+constexpr std::chrono::seconds address_timeout{3};
+
+/// Waits until an interface of the host changes, as a parent does when its macvlan is removed, or until the deadline.
+/// False: the deadline had passed before, or the wait failed.
+bool await_link_change(std::chrono::steady_clock::time_point deadline) {
+  auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now()).count();
+  unique_fd events{::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE)};
+  sockaddr_nl links{AF_NETLINK, 0, 0, RTMGRP_LINK};
+  pollfd readable{events.get(), POLLIN, 0};
+  return left > 0 && events && ::bind(events.get(), reinterpret_cast<sockaddr*>(&links), sizeof links) == 0 &&
+         ::poll(&readable, 1, static_cast<int>(left)) >= 0;
+}
 
 /// liblxc's own words: "lxc c1 20260101120000.123 ERROR    conf - ../src/lxc/conf.c:fn:3708 - Why". The first error is
 /// the cause, the others follow from it.
@@ -124,15 +144,17 @@ outcome<void> run_start(job_context& job, schema::StartJob::Reader request) {
   if (auto isolated = isolate_next_process(); !isolated) return isolated;
   forget_entrance(job);
   policy_copy policy;
-  if (c->start(c, 0, nullptr)) {
-    if (auto way = describe_entrance(job, request, groups, c->init_pid(c), policy.get())) keep_entrance(job, *way);
-    return report(job, c);
+  auto deadline = std::chrono::steady_clock::now() + address_timeout;
+  while (!c->start(c, 0, nullptr)) {
+    wait_for_children();
+    groups.remove(job.key);
+    auto why = first_error(log_file);
+    if (!why.starts_with(address_in_use) || !await_link_change(deadline) || ::truncate(log_file.c_str(), 0) != 0)
+      return fail(fault::backend_failed,
+                  why.empty() ? "liblxc could not start the instance" : "Cannot start the instance: " + why);
   }
-  wait_for_children();
-  groups.remove(job.key);
-  auto why = first_error(log_file);
-  return fail(fault::backend_failed,
-              why.empty() ? "liblxc could not start the instance" : "Cannot start the instance: " + why);
+  if (auto way = describe_entrance(job, request, groups, c->init_pid(c), policy.get())) keep_entrance(job, *way);
+  return report(job, c);
 }
 
 } // namespace troupe::lxc
