@@ -1,4 +1,4 @@
-# Prometheus for Troupe, at core.metrics_address. docs/how-to/monitoring.md says how to make the three files in tls/, a folder beside this file.
+# Prometheus for Troupe, at core.metrics_address. docs/how-to/monitoring.md says how to make the three files in tls/, a directory beside this file.
 global:
   scrape_interval: 15s
 

@@ -1,4 +1,4 @@
-"""The websocket /1.0/figures: states and metrics that are pushed for as long as somebody wishes them. See docs/reference/metrics.md."""
+"""The websocket /1.0/figures: states and metrics that are pushed while a client is subscribed. See docs/reference/metrics.md."""
 
 import json
 import socket
