@@ -172,10 +172,16 @@ TEST_CASE("nobody inside can keep a command from ending", "[lxc]") {
 
 TEST_CASE("killed helpers are replaced, and leave nobody behind", "[lxc]") {
   running world{"replaced"};
-  auto child_of = [](pid_t parent) { // that runs helpers
+  auto descriptor_3 = [](pid_t pid) {
+    std::error_code gone;
+    return std::filesystem::read_symlink("/proc/" + std::to_string(pid) + "/fd/3", gone).string();
+  };
+  auto child_of = [&](pid_t parent) {
     for (auto pid : lxc_world::processes()) {
       auto words = lxc::read_small("/proc/" + std::to_string(pid) + "/cmdline");
-      if (lxc::read_proc(pid).parent == parent && words.find("troupe-lxc") != words.npos) return pid;
+      if (lxc::read_proc(pid).parent != parent || words.find("troupe-lxc") == words.npos) continue;
+      // The child that ran the last job may still exist. Only an idle child shares the helper's socket.
+      if (parent == ::getpid() || descriptor_3(pid) == descriptor_3(parent)) return pid;
     }
     return 0;
   };
