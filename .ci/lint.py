@@ -24,7 +24,7 @@ MAY_INCLUDE = {
 
 # Folders inside of these, from the ground up: each may include those before it.
 FLOORS = {
-    "actors": "records messaging config operations events access projects networks storage images instances archives cluster store daemon",
+    "actors": "records messaging config operations resources events access projects networks storage images instances archives cluster store daemon",
     "gateway": "http trust cluster views streams guest_api migration oidc rest bus",
 }
 

@@ -1,3 +1,9 @@
 troupe_library(actors USES troupe_runtime troupe_persist troupe_backends troupe_net argon2::argon2)
 troupe_compile_fast(troupe_actors)
 troupe_prelude(troupe_actors actors/prelude.hpp)
+
+# The list of all TYPE_hooks.cpp, for resources/hooks.cpp.
+file(GLOB_RECURSE hooks CONFIGURE_DEPENDS *_hooks.cpp)
+list(TRANSFORM hooks REPLACE "^.*/([a-z_]+)_hooks\\.cpp$" "TROUPE_HOOKS(\\1)\n")
+string(JOIN "" hooks ${hooks})
+file(CONFIGURE OUTPUT resource_hooks.inc CONTENT "${hooks}")

@@ -19,8 +19,7 @@
 #include "actors/messaging/warnings.hpp"
 #include "actors/networks/networks.hpp"
 #include "actors/operations/operations.hpp"
-#include "actors/projects/profiles.hpp"
-#include "actors/projects/projects.hpp"
+#include "actors/resources/resources.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/store/store.hpp"
 #include "backends/host/subordinate_ids.hpp"
@@ -128,12 +127,10 @@ supervisor_spec parts(services& with, equipment& has) {
       part("events", role::events, with, event_log),
       part("pools", role::pools, with, pools),
       part("archives", role::archives, with, archives),
-      part("networks", role::networks, with,
-           [](auto* self, services& known) { return networks(self, known, find_network_driver); }),
+      part("networks", role::networks, with, networks),
       part("images", role::images, with,
            [&has](auto* self, services& known) { return images(self, known, has.download_threads); }),
-      part("profiles", role::profiles, with, profiles),
-      part("projects", role::projects, with, projects),
+      part("resources", role::resources, with, resources),
       part("server", role::server, with, server),
       part("certificates", role::certificates, with, certificates),
       part("identities", role::identities, with, identities),
@@ -280,6 +277,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   caf::actor_system system{actor_config};
   services with{system,    io,          blocking,        **db,        *containers,
                 *machines, image_files, std::move(*dir), host_name(), subordinate_ids(read_id_facts())};
+  with.network_drivers = find_network_driver;
   with.faults = faults->get();
   machines->listen([&with](const machine_news& told) { post(with.find(role::instances), told); });
 

@@ -30,6 +30,8 @@ using Warn = import "warning.capnp";
 
 annotation reads @0xd3a7c01be5f64921 (method) :Void;    # changes nothing: a read-only handle may call it
 annotation implied @0xe94b80d12c7fa635 (method) :Void;  # of a handle that an allowed call gave out: no rule judges it again
+annotation resource @0xb7e2a95c03d4f168 (interface) :Text;
+# The resource kind whose standard methods it has: list, get and create, or view, update, rename and delete.
 
 # ---- every handle
 
@@ -115,7 +117,7 @@ struct SinkView {
   secrets @1 :List(Text);     # their names: what they are is never shown
   etag    @2 :Text;
 }
-interface Sink extends(Handle(Sink)) {
+interface Sink extends(Handle(Sink)) $resource("sink") {
   # Where the server sends its events by itself.
   view        @0 () -> SinkView $reads;
   state       @1 () -> (status :Sinks.SinkStatus, cursor :Text, lag :UInt64, deadLetters :UInt64) $reads;
@@ -127,7 +129,7 @@ interface Sink extends(Handle(Sink)) {
 
 struct ProjectView { spec @0 :Prof.ProjectSpec; etag @1 :Text; usedBy @2 :List(Text); }
 struct LimitState { name @0 :Text; limit @1 :Int64 = -1; usage @2 :UInt64; }   # limit: -1 is none
-interface Project extends(Handle(Project)) {
+interface Project extends(Handle(Project)) $resource("project") {
   view       @0 () -> ProjectView $reads;
   instances  @1 () -> (instances :Instances) $reads;
   images     @2 () -> (images :Images) $reads;
@@ -222,12 +224,12 @@ struct GroupView {
   providerGroups @2 :List(Text);   # of which it is one
   etag           @3 :Text;
 }
-interface Groups extends(Handle(Groups)) {
+interface Groups extends(Handle(Groups)) $resource("group") {
   list   @0 Page -> (items :List(GroupView), next :Text) $reads;
   get    @1 (name :Text) -> (group :Group) $reads;
   create @2 Id.AuthGroup -> (group :Group, operation :Operation);
 }
-interface Group extends(Handle(Group)) {
+interface Group extends(Handle(Group)) $resource("group") {
   view   @0 () -> GroupView $reads;
   update @1 (body :Id.AuthGroupPut, etag :Text, given :List(Text)) -> (operation :Operation);   # given null: everything
   rename @2 Net.Rename -> (group :Group, operation :Operation);
@@ -235,12 +237,12 @@ interface Group extends(Handle(Group)) {
 }
 
 struct ProviderGroupView { spec @0 :Id.IdentityProviderGroup; etag @1 :Text; }
-interface ProviderGroups extends(Handle(ProviderGroups)) {
+interface ProviderGroups extends(Handle(ProviderGroups)) $resource("identity_provider_group") {
   list   @0 Page -> (items :List(ProviderGroupView), next :Text) $reads;
   get    @1 (name :Text) -> (providerGroup :ProviderGroup) $reads;
   create @2 Id.IdentityProviderGroup -> (providerGroup :ProviderGroup, operation :Operation);
 }
-interface ProviderGroup extends(Handle(ProviderGroup)) {
+interface ProviderGroup extends(Handle(ProviderGroup)) $resource("identity_provider_group") {
   view   @0 () -> ProviderGroupView $reads;
   update @1 (body :Id.IdentityProviderGroupPut, etag :Text, given :List(Text)) -> (operation :Operation);
   rename @2 Net.Rename -> (providerGroup :ProviderGroup, operation :Operation);
@@ -501,12 +503,12 @@ interface Alias extends(Handle(Alias)) {
 # ---- profiles
 
 struct ProfileView { spec @0 :Prof.ProfileSpec; usedBy @1 :List(Text); etag @2 :Text; }
-interface Profiles extends(Handle(Profiles)) {
+interface Profiles extends(Handle(Profiles)) $resource("profile") {
   list   @0 Page -> (items :List(ProfileView), next :Text) $reads;
   get    @1 (name :Text) -> (profile :Profile) $reads;
   create @2 Prof.ProfilesPost -> (profile :Profile, operation :Operation);
 }
-interface Profile extends(Handle(Profile)) {
+interface Profile extends(Handle(Profile)) $resource("profile") {
   view   @0 () -> ProfileView $reads;
   update @1 (body :Prof.ProfilePut, guard :Guard) -> (operation :Operation);
   rename @2 Net.Rename -> (profile :Profile, operation :Operation);
@@ -516,14 +518,14 @@ interface Profile extends(Handle(Profile)) {
 # ---- networks
 
 struct NetworkView { spec @0 :Net.NetworkSpec; managed @1 :Bool; usedBy @2 :List(Text); etag @3 :Text; }
-interface Networks extends(Handle(Networks)) {
+interface Networks extends(Handle(Networks)) $resource("network") {
   list   @0 Page -> (items :List(NetworkView), next :Text) $reads;   # the managed ones
   get    @1 (name :Text) -> (network :Network) $reads;
   create @2 Net.NetworksPost -> (network :Network, operation :Operation);
   unmanaged @3 () -> (items :List(NetworkView)) $reads;   # the host's own interfaces, for who may see them
   prepare @4 Net.NetworksPost -> ();   # through Project.on: that member's own keys, for a later `create`
 }
-interface Network extends(Handle(Network)) {
+interface Network extends(Handle(Network)) $resource("network") {
   view   @0 () -> NetworkView $reads;
   update @1 (body :Net.NetworkPut, guard :Guard) -> (operation :Operation);
   rename @2 Net.Rename -> (network :Network, operation :Operation);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <span>
+#include <string>
 #include <string_view>
 
 namespace troupe {
@@ -24,5 +25,8 @@ struct entitlement_row {
 };
 std::span<const entitlement_row> entitlements();
 const entitlement_row* find_entitlement(std::string_view type, std::string_view name);
+
+/// As in the names of entitlements: "profiles", "image_aliases".
+std::string plural_of(std::string_view type);
 
 } // namespace troupe

@@ -51,11 +51,25 @@ struct header {
   bool plan = false;          // only tell what would be done
 };
 
-/// A Cap'n Proto message and its header; the one form in which a request lies in a mailbox. Copies share both.
-template <class Schema>
+/// The header of what the daemon does on its own behalf.
+inline const std::shared_ptr<const header>& internal_header() {
+  static const auto shared = std::make_shared<const header>();
+  return shared;
+}
+
+namespace schema {
+struct Operation;
+}
+
+/// A Cap'n Proto message and its header: the form in which a request is put into a mailbox. Copies share both.
+/// The compiler checks that sender and receiver agree on `Reply`; void means that the reply has no content.
+template <class Schema, class Reply = message<schema::Operation>>
 struct envelope {
+  using body_type = Schema;
+  using reply_type = Reply;
+
   message<Schema> body;
-  std::shared_ptr<const header> head = std::make_shared<header>();
+  std::shared_ptr<const header> head = internal_header();
 
   envelope() = default;
   envelope(message<Schema> b, std::shared_ptr<const header> h) : body{std::move(b)}, head{std::move(h)} {}

@@ -6,6 +6,7 @@
 #include <capnp/dynamic.h>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace troupe {
 
@@ -23,6 +24,11 @@ void write_json_fields(std::string& out, capnp::DynamicStruct::Reader value);
 void write_json_string(std::string& out, std::string_view value);
 /// Appends `"name":` with a comma in front where one is needed.
 void write_json_name(std::string& out, std::string_view name);
+/// Appends `"name":[...]`, with a comma in front where one is needed.
+void write_string_list(std::string& out, std::string_view name, const std::vector<std::string>& items);
+
+/// Copies the fields that JSON would show. Internal state and secrets are left out.
+void copy_shown(capnp::DynamicStruct::Reader from, capnp::DynamicStruct::Builder into);
 
 template <class Schema>
 std::string to_json(const message<Schema>& from) {

@@ -193,4 +193,19 @@ void write_json(std::string& out, DynamicStruct::Reader value) {
   out += '}';
 }
 
+void write_string_list(std::string& out, std::string_view name, const std::vector<std::string>& items) {
+  write_json_name(out, name);
+  out += '[';
+  for (size_t i = 0; i < items.size(); ++i) {
+    if (i) out += ',';
+    write_json_string(out, items[i]);
+  }
+  out += ']';
+}
+
+void copy_shown(capnp::DynamicStruct::Reader from, capnp::DynamicStruct::Builder into) {
+  for (auto& row : json_detail::plan_of(from.getSchema()))
+    if (!row.secret && from.has(row.field)) into.set(row.field, from.get(row.field));
+}
+
 } // namespace troupe

@@ -18,11 +18,13 @@ constexpr resource_kind kind_rows[] = {
     {.type = "sink", .title = "Sink", .url = "/1.0/sinks/{name}", .table = "sinks",
      .access = permissions::administrators, .fields = "config description filter types",
      .columns = "name type description"},
-    {.type = "group", .title = "Group", .url = "/1.0/auth/groups/{name}", .table = "auth_groups", .renamable = true,
-     .fields = "description permissions", .event = "auth-group", .saga = "auth.group"},
+    {.type = "group", .title = "Group", .url = "/1.0/auth/groups/{name}", .table = "auth_groups",
+     .manager = "permission_manager", .renamable = true, .fields = "description permissions", .event = "auth-group",
+     .saga = "auth.group"},
     {.type = "identity_provider_group", .title = "Identity provider group",
-     .url = "/1.0/auth/identity-provider-groups/{name}", .table = "identity_provider_groups", .renamable = true,
-     .fields = "groups", .columns = "name groups", .saga = "auth.mapping"},
+     .url = "/1.0/auth/identity-provider-groups/{name}", .table = "identity_provider_groups",
+     .manager = "permission_manager", .renamable = true, .fields = "groups", .columns = "name groups",
+     .saga = "auth.mapping"},
 };
 // clang-format on
 

@@ -25,6 +25,7 @@ struct resource_kind {
   std::string_view parent = {}; // the type that contains it
   std::string_view feature = {}; // "features.networks": it is in a project, which inherits it unless this key is true
   permissions access = permissions::own;
+  std::string_view manager = {}; // the entitlement that includes all of them; empty: TYPE_manager, and viewer can view
   bool tenants_may_change = false; // clients that are restricted to the project
   bool renamable = false;
   uint32_t since_format = 0;     // of cluster.mdb, if this row adds the table

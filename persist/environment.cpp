@@ -19,7 +19,6 @@ namespace troupe {
 namespace {
 
 constexpr unsigned readers_max = 1024;
-constexpr unsigned tables_max = 64;
 constexpr size_t map_bytes_max = size_t{1} << 44;
 constexpr size_t full_disk_bytes = size_t{1} << 20;
 

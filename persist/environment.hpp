@@ -60,7 +60,7 @@ private:
   scope where_;
   size_t map_bytes_;
   MDB_env* env_ = nullptr; // null after a failed reopen
-  std::array<MDB_dbi, static_cast<size_t>(table::meta) + 1> tables_{};
+  std::array<MDB_dbi, tables_max> tables_{};
   reader_pool readers_;
   std::span<std::byte> map_; // found when first needed after it moved
 };

@@ -42,7 +42,7 @@ public:
   cursor lower_bound(table where, std::string_view from) const;
 
 private:
-  std::array<std::shared_ptr<struct memtable_node>, static_cast<size_t>(table::meta) + 1> roots_;
+  std::array<std::shared_ptr<struct memtable_node>, tables_max> roots_;
 };
 
 } // namespace troupe

@@ -1,5 +1,6 @@
 #include "persist/migrations.hpp"
 
+#include "messages/resource_kinds.hpp"
 #include "persist/keys.hpp"
 #include "persist/store_state.hpp"
 
@@ -93,7 +94,13 @@ void run(const migration& step, environment& env, environment& other) {
 } // namespace
 
 const format_history& built_in_formats() {
-  static const format_history history{{.cluster = 8, .local = 5}, steps};
+  static std::vector<migration> all{std::begin(steps), std::end(steps)};
+  static const auto history = [] {
+    formats newest{.cluster = 8, .local = 5};
+    for (auto& kind : resource_kinds()) // a format that only adds their tables needs no step of its own
+      while (newest.cluster < kind.since_format) all.push_back({scope::cluster, newest.cluster++, no_records});
+    return format_history{newest, all};
+  }();
   return history;
 }
 

@@ -69,6 +69,9 @@ enum class table : uint8_t {
   meta, // single facts of this member
 };
 
+/// Resource kinds add their own tables (messages/resource_kinds.hpp).
+inline constexpr size_t tables_max = 64;
+
 struct write {
   table where;
   std::string key;

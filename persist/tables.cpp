@@ -1,7 +1,9 @@
 #include "persist/tables.hpp"
 
+#include "messages/resource_kinds.hpp"
+
 #include <algorithm>
-#include <iterator>
+#include <stdexcept>
 
 namespace troupe {
 namespace {
@@ -64,14 +66,25 @@ static_assert(in_enum_order());
 
 } // namespace
 
-std::span<const table_row> all_tables() { return rows; }
+// The tables that resource kinds add are numbered after the enum's.
+std::span<const table_row> all_tables() {
+  static const auto all = [] {
+    std::vector<table_row> out{std::begin(rows), std::end(rows)};
+    for (auto& kind : resource_kinds())
+      if (kind.since_format > 0)
+        out.push_back({static_cast<table>(out.size()), kind.table.data(), scope::cluster, true});
+    if (out.size() > tables_max) throw std::logic_error{"There are more tables than tables_max"};
+    return out;
+  }();
+  return all;
+}
 
-const table_row& row_of(table id) { return rows[static_cast<size_t>(id)]; }
+const table_row& row_of(table id) { return all_tables()[static_cast<size_t>(id)]; }
 
 std::optional<table> table_named(std::string_view name) {
-  auto at = std::find_if(std::begin(rows), std::end(rows), [&](const table_row& r) { return r.name == name; });
-  if (at == std::end(rows)) return std::nullopt;
-  return at->id;
+  auto all = all_tables();
+  auto at = std::ranges::find(all, name, &table_row::name);
+  return at == all.end() ? std::nullopt : std::optional{at->id};
 }
 
 } // namespace troupe

@@ -11,8 +11,6 @@ namespace troupe {
 // Judge a change against the records and make a saga of it. None has steps, so that each is one commit.
 
 outcome<std::shared_ptr<saga>> plan_identity(const snapshot& records, const change_identity& request);
-outcome<std::shared_ptr<saga>> plan_group(const snapshot& records, const change_group& request);
-outcome<std::shared_ptr<saga>> plan_provider_group(const snapshot& records, const change_provider_group& request);
 outcome<std::shared_ptr<saga>> plan_join(const snapshot& records, const join_by_token& request);
 outcome<std::shared_ptr<saga>> plan_login(const snapshot& records, const note_login& request);
 

@@ -1,31 +1,30 @@
 #include "actors/access/entities.hpp"
 
 #include "actors/records/project_homes.hpp"
-#include "actors/records/records.hpp"
+#include "actors/resources/resource_id.hpp"
 
 #include <algorithm>
 
 namespace troupe {
 namespace {
 
-// In the order in which they are listed. A record of a thing in a project is filed under PROJECT/NAME.
+// A record of a thing in a project is filed under PROJECT/NAME.
 struct row {
   std::string_view type;
   table where;
 };
-constexpr row rows[] = {
-    {"project", table::projects},
-    {"instance", table::instances},
-    {"image", table::images},
-    {"image_alias", table::aliases},
-    {"profile", table::profiles},
-    {"network", table::networks},
-    {"storage_pool", table::pools},
-    {"certificate", table::certificates},
-    {"identity", table::identities},
-    {"group", table::auth_groups},
-    {"identity_provider_group", table::identity_provider_groups},
-};
+
+const std::vector<row>& entity_rows() {
+  static const auto all = [] {
+    std::vector<row> out{{"instance", table::instances},       {"image", table::images},
+                         {"image_alias", table::aliases},      {"storage_pool", table::pools},
+                         {"certificate", table::certificates}, {"identity", table::identities}};
+    for (auto& kind : resource_kinds())
+      if (kind.access == permissions::own) out.push_back({kind.type, table_of(kind)});
+    return out;
+  }();
+  return all;
+}
 
 entity entity_in(const row& from, std::string_view key) {
   if (from.type == "project") return the_project(key);
@@ -81,8 +80,8 @@ volume_name volume_parts(std::string_view name) {
 
 std::optional<record_place> record_of(const snapshot& records, const entity& thing) {
   if (thing.type == "storage_volume") return record_of_volume(records, thing);
-  auto at = std::find_if(std::begin(rows), std::end(rows), [&](auto& row) { return row.type == thing.type; });
-  return at == std::end(rows) ? std::nullopt : std::optional{record_place{at->where, key_of(thing)}};
+  auto at = std::ranges::find(entity_rows(), thing.type, &row::type);
+  return at == entity_rows().end() ? std::nullopt : std::optional{record_place{at->where, key_of(thing)}};
 }
 
 bool exists(const snapshot& records, const entity& thing) {
@@ -93,7 +92,7 @@ bool exists(const snapshot& records, const entity& thing) {
 
 void each_entity(const snapshot& records, std::string_view type, const std::function<bool(const entity&)>& visit) {
   if (type == "server") visit(the_server());
-  for (auto& row : rows)
+  for (auto& row : entity_rows())
     if (row.type == type)
       records.scan(row.where, "", [&](std::string_view key, std::string_view) { return visit(entity_in(row, key)); });
   if (type == "storage_volume")
@@ -103,7 +102,7 @@ void each_entity(const snapshot& records, std::string_view type, const std::func
 
 std::optional<entity> entity_at(table where, std::string_view key) {
   if (where == table::custom_volumes) return custom_volume_in(key);
-  for (auto& row : rows)
+  for (auto& row : entity_rows())
     if (row.where == where) return entity_in(row, key);
   return std::nullopt;
 }

@@ -21,24 +21,6 @@ struct change_identity { // -> operation_record
   std::vector<std::string> given; // patch: the fields of `body` that count
 };
 
-struct change_group { // -> operation_record
-  enum class verb : uint8_t { create, update, patch, rename, remove };
-  verb what = verb::create;
-  std::shared_ptr<const header> head;
-  std::string name, new_name, etag;
-  message<schema::AuthGroupPut> body;
-  std::vector<std::string> given;
-};
-
-struct change_provider_group { // -> operation_record
-  using verb = change_group::verb;
-  verb what = verb::create;
-  std::shared_ptr<const header> head;
-  std::string name, new_name, etag;
-  message<schema::IdentityProviderGroupPut> body;
-  std::vector<std::string> given;
-};
-
 /// Somebody unknown brings the token of a pending identity, and becomes it with the certificate that he has shown.
 /// -> operation_record; forbidden, busy as with join_by_secret.
 struct join_by_token {

@@ -48,8 +48,6 @@ caf::behavior identities(caf::event_based_actor* self, services& with) {
   auto me = std::make_shared<access_data>(access_data{with, self, {}});
   return handlers{
       planned<change_identity, plan_identity>(me),
-      planned<change_group, plan_group>(me),
-      planned<change_provider_group, plan_provider_group>(me),
       planned<note_login, plan_login>(me),
       [me](const join_by_token& request) { return join(me, request); },
   };

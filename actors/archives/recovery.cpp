@@ -4,11 +4,10 @@
 #include "actors/messaging/ask.hpp"
 #include "actors/networks/networks.hpp"
 #include "actors/operations/operation_record.hpp"
-#include "actors/projects/profiles.hpp"
-#include "actors/projects/projects.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
+#include "actors/resources/resources.hpp"
 #include "actors/storage/pool_site.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_import.hpp"
@@ -238,49 +237,18 @@ std::shared_ptr<const header> in_project_of(const std::shared_ptr<const header>&
   return out;
 }
 
-outcome<void> make_project(const services& with, const std::shared_ptr<const header>& head, const std::string& name,
-                           const message<schema::ProjectSpec>& was) {
-  change_project request;
-  request.head = head;
-  request.name = name;
-  request.body = was.read([](schema::ProjectSpec::Reader p) {
-    return message<schema::ProjectPut>::make([&](schema::ProjectPut::Builder put) {
-      put.setDescription(p.getDescription());
-      put.setConfig(p.getConfig());
-    });
+// Creates the resource as its old record describes it. One that exists already, as a default profile does, is updated.
+template <class Spec>
+outcome<void> recover_resource(const services& with, const std::shared_ptr<const header>& head, std::string_view type,
+                               const message<Spec>& was, bool exists = false) {
+  auto request = was.read([&](typename Spec::Reader spec) {
+    auto names = exists ? std::vector{text(spec.getName())} : std::vector<std::string>{};
+    return change_resource{head,
+                           *find_resource_kind(type),
+                           exists ? change_verb::UPDATE : change_verb::CREATE,
+                           {.names = names, .body = capnp::toDynamic(spec), .recovers = true}};
   });
-  return do_and_wait(with, role::projects, std::move(request));
-}
-
-outcome<void> make_network(const services& with, const std::shared_ptr<const header>& head,
-                           const message<schema::NetworkSpec>& was) {
-  auto post = was.read([](schema::NetworkSpec::Reader n) {
-    return message<schema::NetworksPost>::make([&](schema::NetworksPost::Builder p) {
-      p.setName(n.getName());
-      p.setType(n.getType());
-      p.setDescription(n.getDescription());
-      p.setConfig(n.getConfig());
-    });
-  });
-  return do_and_wait(with, role::networks, recover_network{{post, head}});
-}
-
-outcome<void> make_profile(const services& with, const std::shared_ptr<const header>& head, const std::string& key,
-                           const message<schema::ProfileSpec>& was) {
-  auto slash = key.find('/');
-  change_profile request;
-  request.head = in_project_of(head, key.substr(0, slash));
-  request.name = key.substr(slash + 1);
-  bool there = with.db.read().get(table::profiles, key).has_value();
-  request.what = there ? change_profile::verb::update : change_profile::verb::create;
-  request.body = was.read([](schema::ProfileSpec::Reader p) {
-    return message<schema::ProfilePut>::make([&](schema::ProfilePut::Builder put) {
-      put.setDescription(p.getDescription());
-      put.setConfig(p.getConfig());
-      put.setDevices(p.getDevices());
-    });
-  });
-  return do_and_wait(with, role::profiles, std::move(request));
+  return do_and_wait(with, role::resources, std::move(request));
 }
 
 outcome<void> recover_thing(const services& with, const std::shared_ptr<const header>& head, const lost_thing& it) {
@@ -418,9 +386,13 @@ outcome<void> recover_all(const services& with, const wanted_pools& pools, const
     note("Storage pool \"" + name_of(pool) + '"', do_and_wait(with, role::pools, recover_pool{{pool, head}}));
   auto found = find_in_recorded(with, recorded_pools(with));
   auto all = needs_of(with.db.read(), found.lost);
-  for (auto& [name, project] : all.projects) note("Project \"" + name + '"', make_project(with, head, name, project));
-  for (auto& [name, network] : all.networks) note("Network \"" + name + '"', make_network(with, head, network));
-  for (auto& [key, profile] : all.profiles) note(title_of(key), make_profile(with, head, key, profile));
+  for (auto& [name, project] : all.projects)
+    note("Project \"" + name + '"', recover_resource(with, head, "project", project));
+  for (auto& [name, network] : all.networks)
+    note("Network \"" + name + '"', recover_resource(with, head, "network", network));
+  for (auto& [key, profile] : all.profiles)
+    note(title_of(key), recover_resource(with, in_project_of(head, key.substr(0, key.find('/'))), "profile", profile,
+                                         with.db.read().get(table::profiles, key).has_value()));
   for (auto& each : found.lost) note(each.title(), recover_thing(with, head, each));
   if (failed.empty()) return {};
   return fail(fault::wrong_state, "Not recovered: " + joined(failed));

@@ -5,7 +5,7 @@
 #include "actors/records/instance_lifecycle.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/location.hpp"
-#include "actors/records/records.hpp"
+#include "actors/resources/hooks.hpp"
 #include "messages/json.hpp"
 
 namespace troupe {
@@ -96,8 +96,6 @@ struct row_source {
   show_function show;
 };
 constexpr row_source row_sources[] = {
-    {table::profiles, "profile", true, show_record<schema::ProfileSpec>},
-    {table::networks, "network", true, show_record<schema::NetworkSpec>},
     {table::pools, "storage-pool", false, show_record<schema::PoolSpec>},
     {table::images, "image", true, show_image_row},
     {table::instances, "instance", true, show_instance},
@@ -109,6 +107,8 @@ public:
       : from_{from}, wanted_{wanted}, bytes_max_{bytes_max} {}
 
   outcome<snapshot_rows> run() {
+    for (auto& kind : resource_kinds())
+      if (kind.in_project()) add_resources(kind);
     for (auto& source : row_sources)
       from_.scan(source.where, "", [&](std::string_view key, std::string_view bytes) {
         auto slash = source.in_project ? key.find('/') : key.npos;
@@ -124,6 +124,18 @@ public:
   }
 
 private:
+  void add_resources(const resource_kind& kind) {
+    from_.scan(table_of(kind), "", [&](std::string_view key, std::string_view bytes) {
+      auto show = [&] {
+        std::string json;
+        read_spec(kind, bytes, [&](auto spec) { write_json(json, spec); });
+        return json;
+      };
+      return add(schema::Event::Type::LIFECYCLE, kind.event_prefix(), key.substr(0, key.find('/')),
+                 key.substr(key.find('/') + 1), show);
+    });
+  }
+
   // What has ended is no state but history.
   void add_running_operations() {
     from_.scan(table::journal, "", [&](std::string_view id, std::string_view) {

@@ -8,14 +8,6 @@ namespace troupe {
 
 constexpr size_t sinks_max = 64; // each has a thread of its own while it delivers
 
-struct change_sink { // -> operation_record
-  enum class verb : uint8_t { create, update, patch, remove };
-  verb what = verb::create;
-  std::shared_ptr<const header> head;
-  std::string name, etag;
-  message<schema::SinkPut> body;
-  std::string type, start; // create
-};
 struct delete_dead_letters { // -> operation_record
   std::shared_ptr<const header> head;
   std::string sink;
@@ -25,9 +17,14 @@ struct delete_dead_letters { // -> operation_record
 /// hangs keeps nobody else waiting; it holds sinks_max.
 caf::behavior sinks(caf::event_based_actor* self, services& with, blocking_pool& threads);
 
-/// What a request for a sink becomes; see sink_change.cpp.
-outcome<std::shared_ptr<saga>> plan_sink_change(const services& with, const change_sink& request);
-outcome<std::shared_ptr<saga>> plan_dead_letters_end(const services& with, const delete_dead_letters& request);
+/// How far a sink has delivered.
+struct sink_state {
+  message<schema::SinkStatus> status;
+  std::string cursor;
+  uint64_t lag = 0, dead_letters = 0;
+};
+sink_state state_of_sink(const services& with, const snapshot& records, std::string_view name);
+std::string to_json(const sink_state& state);
 
 /// Where the dead letters of a sink lie in their table.
 inline std::string dead_letters_of(std::string_view sink) { return std::string{sink} + '/'; }

@@ -81,9 +81,16 @@ void apply(const sinks_ptr& me, const saga_step& step, sure_promise promise) {
   ask<void>(me->self, before, stop_sink{}, stopped);
 }
 
-answers<operation_record> begin(const sinks_ptr& me, outcome<std::shared_ptr<saga>> plan) {
-  if (!plan) return plan.error();
-  return hand_over(me->self, me->with.find(role::operations), begin_saga{*plan});
+answers<operation_record> begin_deleting(const sinks_ptr& me, const delete_dead_letters& request) {
+  if (!is_recorded(me, request.sink)) return error{fault::not_found, "Sink not found"};
+  auto plan = std::make_shared<saga>(saga{"sink.update", "Deleting dead letters", request.head});
+  plan->entity = "sink/" + request.sink;
+  erase_all(plan->commit, me->with.db.read(), table::dead_letters, dead_letters_of(request.sink));
+  header server_wide{.who = request.head->who, .project = ""};
+  plan->commit.events.push_back(lifecycle_event(server_wide, "sink", request.sink, "sink-dead-letters-deleted",
+                                                "/1.0/sinks/" + request.sink,
+                                                {{"count", std::to_string(plan->commit.writes.size())}}));
+  return hand_over(me->self, me->with.find(role::operations), begin_saga{plan});
 }
 
 void note_end(const sinks_ptr& me, const caf::down_msg& down) {
@@ -106,8 +113,7 @@ caf::behavior sinks(caf::event_based_actor* self, services& with, blocking_pool&
   });
   self->set_down_handler([me](caf::down_msg& down) { note_end(me, down); });
   return handlers{
-      [me](const change_sink& request) { return begin(me, plan_sink_change(me->with, request)); },
-      [me](const delete_dead_letters& request) { return begin(me, plan_dead_letters_end(me->with, request)); },
+      [me](const delete_dead_letters& request) { return begin_deleting(me, request); },
       [me](const step_act& act) {
         return in_turn(me->self, me->with, act.operation,
                        [me, step = act.step](sure_promise promise) { apply(me, step, promise); });

@@ -31,8 +31,7 @@ enum class role : uint8_t {
   pools,
   archives,
   networks,
-  profiles,
-  projects,
+  resources,
   instances,
   server,
   sinks,
@@ -48,8 +47,10 @@ enum class role : uint8_t {
   rest_door,
   bus_door,
 };
-constexpr size_t role_count = 23;
+constexpr size_t role_count = 22;
 
+class network_driver;
+using driver_lookup = const network_driver* (*)(std::string_view type);
 class cluster_view;
 std::shared_ptr<cluster_view> make_cluster_view();
 struct pin_table;
@@ -73,6 +74,7 @@ struct services {
   std::shared_ptr<pool_drivers> pools = std::make_shared<pool_drivers>();
   std::shared_ptr<cluster_view> cluster = make_cluster_view();
   std::shared_ptr<pin_table> pins = make_pin_table();
+  driver_lookup network_drivers = nullptr;
   fault_points* faults = nullptr; // only for fault tests
   std::chrono::steady_clock::time_point started = std::chrono::steady_clock::now();
 

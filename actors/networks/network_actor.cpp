@@ -23,7 +23,6 @@ struct network_data {
   services& with;
   caf::event_based_actor* self;
   std::string name;
-  driver_lookup drivers;
   std::shared_ptr<service_keeper> served;
   driven_ptr now = {}; // as it was last applied, or is being applied
   std::optional<network_hosts> hosts = {};
@@ -39,7 +38,7 @@ constexpr warning_kind not_given{"Fixed address is not given", schema::Warning::
 
 outcome<driven_ptr> driven(const network_data& me, outcome<managed_network> network) {
   if (!network) return tl::unexpected{network.error()};
-  auto* driver = me.drivers(network->type);
+  auto* driver = me.with.network_drivers(network->type);
   if (driver == nullptr) return fail(fault::unsupported, "There are no networks of type \"" + network->type + '"');
   return std::make_shared<const driven_network>(driven_network{std::move(*network), driver});
 }
@@ -277,9 +276,9 @@ void forget(const network_ptr& me, const forget_host& request, const sure_promis
 
 } // namespace
 
-caf::behavior network(caf::event_based_actor* self, services& with, std::string name, driver_lookup drivers) {
+caf::behavior network(caf::event_based_actor* self, services& with, std::string name) {
   auto served = std::make_shared<service_keeper>(with, self, name);
-  auto me = std::make_shared<network_data>(network_data{with, self, std::move(name), drivers, std::move(served)});
+  auto me = std::make_shared<network_data>(network_data{with, self, std::move(name), std::move(served)});
   self->attach_functor([me] { me->served->forget(); });
   return handlers{
       [me](const apply_network& request) {

@@ -2,31 +2,11 @@
 
 #include "actors/operations/operations.hpp"
 #include "actors/operations/saga.hpp"
-#include "actors/records/records.hpp"
+#include "actors/records/member_parts.hpp"
 #include "net/network_driver.hpp"
 #include "net/network_service.hpp"
 
 namespace troupe {
-
-/// A network whose record was lost: as of a new one, and what is left of it on the host becomes its own again.
-struct recover_network { // -> operation_record
-  envelope<schema::NetworksPost> request;
-};
-struct delete_network { // -> operation_record
-  std::string network;
-  std::shared_ptr<const header> head;
-};
-struct update_network { // -> operation_record
-  std::string network;
-  envelope<schema::NetworkPut> request;
-  std::string etag;
-  bool patch = false;
-  bool of_member = false; // it is for this member of a cluster, and says its own keys, too
-};
-struct rename_network { // -> operation_record
-  std::string network, to;
-  std::shared_ptr<const header> head;
-};
 
 /// A nic is about to be used: its name and MAC are made known to DHCP and DNS. -> dhcp_host, with the allocated
 /// addresses
@@ -49,14 +29,15 @@ struct take_down_network {
   managed_network what;
 };
 
-/// find_network_driver, or what tests have instead.
-using driver_lookup = const network_driver* (*)(std::string_view type);
+/// The top-level actor that owns the firewall table and supervises the actors of the networks.
+caf::behavior networks(caf::event_based_actor* self, services& with);
 
-/// The NETWORKS actor: admission, the daemon's one firewall table, and the way to each network's actor.
-/// (envelope<NetworksPost>) -> operation_record
-caf::behavior networks(caf::event_based_actor* self, services& with, driver_lookup drivers);
+/// The actor of one managed network: its state on the host, its service process, and the NICs that it knows.
+caf::behavior network(caf::event_based_actor* self, services& with, std::string name);
 
-/// The NETWORK actor: one managed network, what serves it, and the cards that it knows.
-caf::behavior network(caf::event_based_actor* self, services& with, std::string name, driver_lookup drivers);
+/// The saga that brings this member's network in line with the cluster's record. Blocks.
+outcome<std::shared_ptr<saga>> plan_following(const services& with, const follow_record_of& request);
+/// The network that a step is about. Only "network.make" includes the config.
+managed_network network_of_step(const services& with, const saga_step& step);
 
 } // namespace troupe

@@ -1,6 +1,5 @@
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/children.hpp"
-#include "actors/networks/network_plans.hpp"
 #include "actors/networks/networks.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/network_records.hpp"
@@ -14,7 +13,6 @@ namespace {
 struct networks_data {
   services& with;
   caf::event_based_actor* self;
-  driver_lookup drivers;
   std::map<std::string, caf::actor> all = {};
   bool rebuilding = false; // the firewall
   std::vector<std::function<void(outcome<void>)>> when_rebuilt = {};
@@ -24,9 +22,7 @@ using networks_ptr = std::shared_ptr<networks_data>;
 caf::actor actor_of(const networks_ptr& me, const std::string& name) {
   auto at = me->all.find(name);
   if (at != me->all.end()) return at->second;
-  auto start = [&with = me->with, name, drivers = me->drivers](caf::event_based_actor* child) {
-    return network(child, with, name, drivers);
-  };
+  auto start = [&with = me->with, name](caf::event_based_actor* child) { return network(child, with, name); };
   return me->all.emplace(name, spawn_child(me->self, me->with, "network", name, start)).first->second;
 }
 
@@ -36,10 +32,10 @@ bool is_there(const networks_ptr& me, const std::string& name) {
 
 // ---- the firewall: one table for all networks of this daemon, replaced in one transaction
 
-outcome<void> set_firewall(const services& with, driver_lookup drivers) {
+outcome<void> set_firewall(const services& with) {
   std::vector<firewall_rules> rules;
   for (auto& network : all_networks(with.db.read()))
-    if (auto* driver = drivers(network.type))
+    if (auto* driver = with.network_drivers(network.type))
       if (auto own = driver->firewall(network)) rules.push_back(std::move(*own));
   return apply_firewall("troupe-" + with.dir.id, rules);
 }
@@ -49,7 +45,7 @@ void rebuild(const networks_ptr& me, std::function<void(outcome<void>)> then) {
   me->when_rebuilt.push_back(std::move(then));
   if (std::exchange(me->rebuilding, true)) return;
   on_blocking_thread(
-      me->self, me->with, [&with = me->with, drivers = me->drivers] { return set_firewall(with, drivers); },
+      me->self, me->with, [&with = me->with] { return set_firewall(with); },
       [me, told = std::exchange(me->when_rebuilt, {})](const outcome<void>& done) {
         if (!done) log().error("The firewall could not be set: {}", done.error().message);
         me->rebuilding = false;
@@ -66,13 +62,11 @@ void apply_recorded(const networks_ptr& me) {
 
 // ---- requests and steps
 
-template <class Request>
-sure_promise begin(const networks_ptr& me, const Request& request) {
+sure_promise begin(const networks_ptr& me, const follow_record_of& request) {
   auto promise = promise_of(me->self);
   on_blocking_thread(
-      me->self, me->with,
-      [&with = me->with, drivers = me->drivers, request] { return plan_network(with, drivers, request); },
-      [me, promise](const outcome<saga_ptr>& plan) {
+      me->self, me->with, [&with = me->with, request] { return plan_following(with, request); },
+      [me, promise](const outcome<std::shared_ptr<saga>>& plan) {
         if (!plan) return promise.deliver(plan.error());
         ask_for(promise, me->self, me->with.find(role::operations), begin_saga{*plan});
       });
@@ -144,19 +138,14 @@ void child_down(const networks_ptr& me, const caf::down_msg& down) {
 
 } // namespace
 
-caf::behavior networks(caf::event_based_actor* self, services& with, driver_lookup drivers) {
-  auto me = std::make_shared<networks_data>(networks_data{with, self, drivers});
+caf::behavior networks(caf::event_based_actor* self, services& with) {
+  auto me = std::make_shared<networks_data>(networks_data{with, self});
   apply_recorded(me);
   end_children_with(self, [me](auto each) {
     for (auto& [name, child] : me->all) each(child);
   });
   self->set_down_handler([me](caf::down_msg& down) { child_down(me, down); });
   return handlers{
-      [me](const envelope<schema::NetworksPost>& request) { return begin(me, request); },
-      [me](const recover_network& request) { return begin(me, request); },
-      [me](const update_network& request) { return begin(me, request); },
-      [me](const delete_network& request) { return begin(me, request); },
-      [me](const rename_network& request) { return begin(me, request); },
       [me](const follow_record_of& request) { return begin(me, request); },
       [me](const announce_host& request) -> answers<dhcp_host> {
         // A bridge of the host's own has nobody to be told.

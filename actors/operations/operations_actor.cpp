@@ -150,7 +150,7 @@ bool is_forced_stop(const saga& what) {
 
 answers<operation_record> begin_or_refuse(const operations_ptr& all, const begin_saga& request) {
   auto& what = *request.what;
-  if (!is_saga_kind(what.kind)) return error{fault::internal, "No saga is known as " + what.kind};
+  if (!saga_kinds().contains(what.kind)) return error{fault::internal, "No saga is known as " + what.kind};
   if (what.head->plan) return forecast(all, what);
   if (all->running.size() >= running_max) return error{fault::busy, "Too many operations are running; try again later"};
   if (auto at = all->unfinished.lower_bound({what.entity, ""});

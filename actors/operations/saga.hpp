@@ -6,6 +6,7 @@
 
 #include <any>
 #include <functional>
+#include <set>
 #include <span>
 #include <utility>
 #include <vector>
@@ -87,8 +88,7 @@ struct step_kind {
 const step_kind* find_step_kind(std::string_view kind);
 
 /// All kinds of sagas there are; others do not begin.
-std::span<const std::string_view> saga_kinds();
-bool is_saga_kind(std::string_view kind);
+const std::set<std::string, std::less<>>& saga_kinds();
 
 /// The moments of a saga's life at which a crash must do no harm; fault tests stop the daemon at each. A point is
 /// "SAGA/MOMENT", of a step "SAGA/STEP/MOMENT".

@@ -1,5 +1,7 @@
 #include "actors/operations/saga.hpp"
 
+#include "messages/resource_kinds.hpp"
+
 #include <algorithm>
 
 namespace troupe {
@@ -62,11 +64,9 @@ constexpr step_kind rows[] = {
     {"sink.apply", role::sinks},    // start, stop or start anew as the record says (after the commit)
 };
 
-// Every kind of saga there is.
+// The kinds of sagas besides those of the resource kinds.
 constexpr std::string_view sagas[] = {
-    "auth.group",
     "auth.identity",
-    "auth.mapping",
     "backup.create",
     "backup.delete",
     "backup.rename",
@@ -98,26 +98,11 @@ constexpr std::string_view sagas[] = {
     "instance.takeover",
     "instance.unfreeze",
     "instance.update",
-    "network.create",
-    "network.delete",
-    "network.rename",
-    "network.update",
     "pool.create",
     "pool.delete",
     "pool.recover",
     "pool.update",
-    "profile.create",
-    "profile.delete",
-    "profile.rename",
-    "profile.update",
-    "project.create",
-    "project.delete",
-    "project.rename",
-    "project.update",
     "server.update",
-    "sink.create",
-    "sink.delete",
-    "sink.update",
     "snapshot.create",
     "snapshot.delete",
     "snapshot.prune",
@@ -151,10 +136,15 @@ constexpr moment_row moment_rows[] = {
 
 } // namespace
 
-std::span<const std::string_view> saga_kinds() { return sagas; }
-
-bool is_saga_kind(std::string_view kind) {
-  return std::find(std::begin(sagas), std::end(sagas), kind) != std::end(sagas);
+const std::set<std::string, std::less<>>& saga_kinds() {
+  static const auto all = [] {
+    std::set<std::string, std::less<>> out{std::begin(sagas), std::end(sagas)};
+    for (auto& kind : resource_kinds())
+      for (std::string verb : {"create", "update", "delete", kind.renamable ? "rename" : "update"})
+        out.insert(kind.saga.empty() ? std::string{kind.type} + '.' + verb : std::string{kind.saga});
+    return out;
+  }();
+  return all;
 }
 
 std::span<const moment_row> moments() { return moment_rows; }

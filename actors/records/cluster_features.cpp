@@ -1,6 +1,8 @@
 #include "actors/records/cluster_features.hpp"
 
 #include "actors/records/member_parts.hpp"
+#include "messages/resource_kinds.hpp"
+#include "persist/tables.hpp"
 
 namespace troupe {
 namespace {
@@ -32,8 +34,15 @@ outcome<void> check_feature(const snapshot& records, const cluster_feature& feat
 } // namespace
 
 outcome<void> check_known_to_all(const snapshot& records, const batch& what) {
+  static const auto features = [] {
+    std::vector<cluster_feature> out{std::begin(cluster_features), std::end(cluster_features)};
+    for (auto& kind : resource_kinds())
+      if (kind.since_format > 0)
+        out.push_back({kind.since_format, kind.title, *table_named(kind.table), [](auto&) { return true; }});
+    return out;
+  }();
   for (auto& one : what.writes)
-    for (auto& feature : cluster_features)
+    for (auto& feature : features)
       if (one.where == feature.where && one.value && feature.is_used_by(one))
         if (auto known = check_feature(records, feature); !known) return known;
   return {};

@@ -13,6 +13,10 @@ constexpr std::array<std::string_view, 4> feature_keys = {"features.images", "fe
 
 } // namespace
 
+feature feature_named(std::string_view key) {
+  return static_cast<feature>(std::ranges::find(feature_keys, key) - feature_keys.begin());
+}
+
 std::string project_facts::home_of(feature what) const {
   bool own = name == "default" || is_true(get(config, feature_keys[static_cast<size_t>(what)]));
   return own ? name : "default";

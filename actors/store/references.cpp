@@ -4,10 +4,10 @@
 #include "actors/records/expander.hpp"
 #include "actors/records/members.hpp"
 #include "actors/records/missing_profiles.hpp"
-#include "actors/records/project_homes.hpp"
-#include "actors/records/volume_records.hpp"
+#include "actors/resources/device_references.hpp"
 #include "messages/certificate.capnp.h"
 #include "messages/identity.capnp.h"
+#include "messages/percent.hpp"
 #include "persist/tables.hpp"
 
 #include <algorithm>
@@ -17,17 +17,7 @@
 namespace troupe {
 namespace {
 
-using place = record_place;
-
-struct naming {
-  std::set<place> needs; // must be there when this is written
-  std::set<place> holds; // cannot go while this is there
-
-  void both(table where, std::string key) {
-    needs.insert({where, key});
-    holds.insert({where, std::move(key)});
-  }
-};
+using place = record_key;
 
 // ---- by their keys: what lies in something has its key before its own
 
@@ -35,13 +25,26 @@ struct inside_row {
   table what, in;
   size_t parts; // of the key that are the other's
 };
-constexpr inside_row inside[] = {
-    {table::instances, table::projects, 1},      {table::profiles, table::projects, 1},
-    {table::images, table::projects, 1},         {table::aliases, table::projects, 1},
-    {table::custom_volumes, table::projects, 1}, {table::networks, table::projects, 1},
-    {table::snapshots, table::instances, 2},     {table::image_volumes, table::pools, 1},
-    {table::reports, table::members, 1},         {table::member_parts, table::members, 1},
+constexpr inside_row built_in_inside[] = {
+    {table::instances, table::projects, 1},  {table::images, table::projects, 1},
+    {table::aliases, table::projects, 1},    {table::custom_volumes, table::projects, 1},
+    {table::snapshots, table::instances, 2}, {table::image_volumes, table::pools, 1},
+    {table::reports, table::members, 1},     {table::member_parts, table::members, 1},
 };
+
+const std::vector<inside_row>& inside() {
+  static const auto all = [] {
+    std::vector<inside_row> out{std::begin(built_in_inside), std::end(built_in_inside)};
+    for (auto& kind : resource_kinds())
+      if (!kind.parent.empty())
+        out.push_back({table_of(kind), table_of(*find_resource_kind(kind.parent)),
+                       kind.lineage().size() - 1 + kind.in_project()});
+      else if (kind.in_project())
+        out.push_back({table_of(kind), table::projects, 1});
+    return out;
+  }();
+  return all;
+}
 
 std::string first_parts(std::string_view key, size_t parts) {
   size_t end = 0;
@@ -51,45 +54,20 @@ std::string first_parts(std::string_view key, size_t parts) {
 
 // ---- by what they say
 
-void name_devices(const snapshot& records, std::string_view project, const device_map& devices, naming& out) {
-  for (auto& [name, device] : devices) {
-    auto pool = get(device, "pool"), network = get(device, "network"), parent = get(device, "parent");
-    if (get(device, "type") == "disk" && !pool.empty()) {
-      out.both(table::pools, std::string{pool});
-      if (get(device, "path") != "/")
-        out.both(table::custom_volumes, volume_place{home_of(records, project, feature::volumes), std::string{pool},
-                                                     std::string{get(device, "source")}}
-                                            .key());
-    }
-    if (get(device, "type") != "nic") continue;
-    if (!network.empty()) out.both(table::networks, in_project(home_of(records, project, feature::networks), network));
-    if (!parent.empty()) out.holds.insert({table::networks, in_project("default", parent)}); // or any link of the host
-  }
-}
-
-naming of_instance(expander& expand, std::string_view, std::string_view bytes) {
-  naming out;
+references of_instance(expander& expand, std::string_view, std::string_view bytes) {
+  references out;
   message<schema::InstanceSpec>::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
     auto project = view(spec.getProject());
     out.both(table::pools, text(spec.getPool()));
     auto home = home_of(expand.records(), project, feature::profiles);
     for (auto profile : spec.getProfiles()) out.both(table::profiles, in_project(home, view(profile)));
-    name_devices(expand.records(), project, expand(spec).devices, out);
+    add_device_references(expand.records(), project, expand(spec).devices, out);
   });
   return out;
 }
 
-// A profile may say what is not there yet: who uses it needs it.
-naming of_profile(expander& expand, std::string_view key, std::string_view bytes) {
-  naming out;
-  message<schema::ProfileSpec>::from_bytes(bytes).read(
-      [&](auto p) { name_devices(expand.records(), first_parts(key, 1), to_map(p.getDevices()), out); });
-  out.needs.clear();
-  return out;
-}
-
-naming of_image(expander& expand, std::string_view key, std::string_view bytes) {
-  naming out;
+references of_image(expander& expand, std::string_view key, std::string_view bytes) {
+  references out;
   auto home = home_of(expand.records(), first_parts(key, 1), feature::profiles);
   message<schema::ImageSpec>::from_bytes(bytes).read([&](schema::ImageSpec::Reader image) {
     for (auto profile : image.getProfiles()) out.both(table::profiles, in_project(home, view(profile)));
@@ -97,57 +75,47 @@ naming of_image(expander& expand, std::string_view key, std::string_view bytes) 
   return out;
 }
 
-naming of_alias(expander&, std::string_view key, std::string_view bytes) {
-  naming out;
+references of_alias(expander&, std::string_view key, std::string_view bytes) {
+  references out;
   message<schema::ImageAliasEntry>::from_bytes(bytes).read(
       [&](auto alias) { out.both(table::images, in_project(first_parts(key, 1), view(alias.getTarget()))); });
   return out;
 }
 
 template <class Schema>
-naming of_what_is_in_a_pool(expander&, std::string_view, std::string_view bytes) {
-  naming out;
+references of_what_is_in_a_pool(expander&, std::string_view, std::string_view bytes) {
+  references out;
   message<Schema>::from_bytes(bytes).read([&](auto record) { out.both(table::pools, text(record.getPool())); });
   return out;
 }
 
-template <class Schema>
-naming of_member(expander&, std::string_view, std::string_view bytes) {
-  naming out;
-  message<Schema>::from_bytes(bytes).read([&](auto record) {
+references of_identity(expander&, std::string_view, std::string_view bytes) {
+  references out;
+  message<schema::Identity>::from_bytes(bytes).read([&](auto record) {
     for (auto group : record.getGroups()) out.both(table::auth_groups, text(group));
   });
   return out;
 }
 
-naming of_cluster_member(expander&, std::string_view, std::string_view bytes) {
-  naming out;
+references of_cluster_member(expander&, std::string_view, std::string_view bytes) {
+  references out;
   member_record::from_bytes(bytes).read([&](auto record) {
     for (auto group : record.getGroups()) out.both(table::member_groups, text(group));
   });
   return out;
 }
 
-// These two forget what goes; see permission_upkeep.hpp.
-naming of_certificate(expander&, std::string_view, std::string_view bytes) {
-  naming out;
+// A certificate forgets a deleted project; see permission_upkeep.hpp.
+references of_certificate(expander&, std::string_view, std::string_view bytes) {
+  references out;
   message<schema::Certificate>::from_bytes(bytes).read([&](auto record) {
     for (auto project : record.getProjects()) out.needs.insert({table::projects, text(project)});
   });
   return out;
 }
 
-naming of_group(expander& expand, std::string_view, std::string_view bytes) {
-  naming out;
-  message<schema::AuthGroup>::from_bytes(bytes).read([&](schema::AuthGroup::Reader group) {
-    for (auto each : group.getPermissions())
-      if (auto thing = entity_of(view(each.getEntityType()), view(each.getUrl())))
-        if (auto record = record_of(expand.records(), *thing)) out.needs.insert({record->where, record->key});
-  });
-  return out;
-}
-
-constexpr uint64_t set_of(std::initializer_list<table> tables) {
+static_assert(tables_max <= 64);
+uint64_t set_of(const std::vector<table>& tables) {
   uint64_t out = 0;
   for (auto each : tables) out |= uint64_t{1} << static_cast<int>(each);
   return out;
@@ -157,41 +125,61 @@ constexpr bool has(uint64_t set, table one) { return set >> static_cast<int>(one
 struct naming_row {
   table what;
   uint64_t held; // tables of which it holds records
-  naming (*names)(expander& expand, std::string_view key, std::string_view bytes);
+  reference_reader names;
 };
-constexpr naming_row names[] = {
-    {table::instances, set_of({table::pools, table::profiles, table::custom_volumes, table::networks}), of_instance},
-    {table::profiles, set_of({table::pools, table::custom_volumes, table::networks}), of_profile},
-    {table::images, set_of({table::profiles}), of_image},
-    {table::aliases, set_of({table::images}), of_alias},
-    {table::snapshots, set_of({table::pools}), of_what_is_in_a_pool<schema::SnapshotSpec>},
-    {table::custom_volumes, set_of({table::pools}), of_what_is_in_a_pool<schema::VolumeSpec>},
-    {table::identities, set_of({table::auth_groups}), of_member<schema::Identity>},
-    {table::identity_provider_groups, set_of({table::auth_groups}), of_member<schema::IdentityProviderGroup>},
-    {table::members, set_of({table::member_groups}), of_cluster_member},
-    {table::certificates, 0, of_certificate},
-    {table::auth_groups, 0, of_group},
-};
+
+const std::vector<naming_row>& names() {
+  static const auto all = [] {
+    std::vector<naming_row> out{
+        {table::instances, set_of({table::pools, table::profiles, table::custom_volumes, table::networks}),
+         of_instance},
+        {table::images, set_of({table::profiles}), of_image},
+        {table::aliases, set_of({table::images}), of_alias},
+        {table::snapshots, set_of({table::pools}), of_what_is_in_a_pool<schema::SnapshotSpec>},
+        {table::custom_volumes, set_of({table::pools}), of_what_is_in_a_pool<schema::VolumeSpec>},
+        {table::identities, set_of({table::auth_groups}), of_identity},
+        {table::members, set_of({table::member_groups}), of_cluster_member},
+        {table::certificates, 0, of_certificate},
+    };
+    for (auto& kind : resource_kinds())
+      if (auto& hooks = hooks_of(kind); hooks.names) out.push_back({table_of(kind), set_of(hooks.held), hooks.names});
+    return out;
+  }();
+  return all;
+}
 
 // ---- what is said of them
 
 constexpr std::pair<table, std::string_view> nouns[] = {
-    {table::instances, "Instance"},     {table::profiles, "Profile"},
-    {table::images, "Image"},           {table::aliases, "Image alias"},
-    {table::pools, "Storage pool"},     {table::custom_volumes, "Storage volume"},
-    {table::networks, "Network"},       {table::projects, "Project"},
-    {table::snapshots, "Snapshot"},     {table::image_volumes, "Image volume"},
-    {table::identities, "Identity"},    {table::identity_provider_groups, "Identity provider group"},
-    {table::auth_groups, "Group"},      {table::certificates, "Certificate"},
-    {table::members, "Cluster member"}, {table::member_groups, "Cluster group"},
-    {table::reports, "Report"},         {table::member_parts, "Pending part"},
+    {table::instances, "Instance"},
+    {table::images, "Image"},
+    {table::aliases, "Image alias"},
+    {table::pools, "Storage pool"},
+    {table::custom_volumes, "Storage volume"},
+    {table::snapshots, "Snapshot"},
+    {table::image_volumes, "Image volume"},
+    {table::identities, "Identity"},
+    {table::certificates, "Certificate"},
+    {table::members, "Cluster member"},
+    {table::member_groups, "Cluster group"},
+    {table::reports, "Report"},
+    {table::member_parts, "Pending part"},
 };
 
 /// At the beginning of a sentence.
 std::string words_for(table where, std::string_view key) {
+  if (auto* kind = kind_in(where))
+    return std::string{kind->title} + " \"" + resource_id::of_key(*kind, key).names.back() + '"';
   auto noun = std::find_if(std::begin(nouns), std::end(nouns), [&](auto& row) { return row.first == where; })->second;
   auto thing = entity_at(where, key);
   return std::string{noun} + " \"" + (thing && !thing->name.empty() ? thing->name : std::string{key}) + '"';
+}
+
+std::string url_of_record(table where, std::string_view key) {
+  if (auto* kind = kind_in(where)) return resource_id::of_key(*kind, key).full_url();
+  auto user = entity_at(where, key);
+  auto url = user ? percent_decoded(url_of(*user)).value_or("") : "";
+  return url.ends_with("?project=default") ? url.substr(0, url.rfind('?')) : url;
 }
 
 // ---- the judgement
@@ -235,14 +223,14 @@ private:
 
   outcome<void> check_named(const write& one) {
     auto was = records_.get(one.where, one.key);
-    for (auto& row : inside)
+    for (auto& row : inside())
       if (row.what == one.where)
         if (place in{row.in, first_parts(one.key, row.parts)}; is_missing(in, was.has_value()))
-          return fail(fault::not_found, words_for(in.where, in.key) + " does not exist");
+          return fail(fault::not_found, words_for(in.first, in.second) + " does not exist");
     if (was && !takes_ && (*was == *one.value || says_the_same(one, *was))) return {};
-    for (auto& row : names) {
+    for (auto& row : names()) {
       if (row.what != one.where) continue;
-      auto had = was ? row.names(before_, one.key, *was) : naming{};
+      auto had = was ? row.names(before_, one.key, *was) : references{};
       if (auto good = check_there(row.names(after_, one.key, *one.value), had); !good) return good;
     }
     bool has_users = one.where == table::profiles && (was || profiles_may_be_missing(records_));
@@ -251,13 +239,13 @@ private:
 
   /// After the batch. What was missing before may be missed on.
   bool is_missing(const place& one, bool was_named) const {
-    return !is_there(one.where, one.key) && !(was_named && !records_.get(one.where, one.key));
+    return !is_there(one.first, one.second) && !(was_named && !records_.get(one.first, one.second));
   }
 
-  outcome<void> check_there(const naming& now, const naming& had) const {
+  outcome<void> check_there(const references& now, const references& had) const {
     for (auto& each : now.needs)
       if (is_missing(each, had.needs.contains(each)))
-        return fail(fault::invalid, words_for(each.where, each.key) + " does not exist");
+        return fail(fault::invalid, words_for(each.first, each.second) + " does not exist");
     return {};
   }
 
@@ -284,12 +272,12 @@ private:
   /// Who is written by the batch itself has been asked above.
   outcome<void> check_unnamed(const std::set<place>& gone) {
     for (auto& each : gone)
-      for (auto& row : inside)
-        if (row.in == each.where && is_judged_here(row.what))
-          if (auto good = ask_all(row.what, each.key + '/', [&](auto, auto) { return &each; }); !good) return good;
+      for (auto& row : inside())
+        if (row.in == each.first && is_judged_here(row.what))
+          if (auto good = ask_all(row.what, each.second + '/', [&](auto, auto) { return &each; }); !good) return good;
     uint64_t tables = 0;
-    for (auto& each : gone) tables |= set_of({each.where});
-    for (auto& row : names) {
+    for (auto& each : gone) tables |= set_of({each.first});
+    for (auto& row : names()) {
       auto named = [&](std::string_view key, std::string_view bytes) -> const place* {
         auto held = row.names(before_, key, bytes).holds;
         auto at = std::find_if(gone.begin(), gone.end(), [&](auto& each) { return held.contains(each); });
@@ -303,7 +291,7 @@ private:
 
   static tl::unexpected<error> refuse(const place& gone, std::string user) {
     user.front() = static_cast<char>(std::tolower(user.front()));
-    return fail(fault::in_use, words_for(gone.where, gone.key) + " is currently in use by " + user);
+    return fail(fault::in_use, words_for(gone.first, gone.second) + " is currently in use by " + user);
   }
 
   /// `named(key, bytes)`: which of those that go the record names, or nullptr.
@@ -333,14 +321,26 @@ reference_ties ties_of(const batch& what) {
     auto is_held = [&](auto& row) { return has(row.held, one.where); };
     auto has_inside = [&](auto& row) { return row.in == one.where; };
     if (one.value)
-      out.names |= std::any_of(std::begin(names), std::end(names), names_others) ||
-                   std::any_of(std::begin(inside), std::end(inside), names_others);
+      out.names |= std::ranges::any_of(names(), names_others) || std::ranges::any_of(inside(), names_others);
     else
-      out.takes |= std::any_of(std::begin(names), std::end(names), is_held) ||
-                   std::any_of(std::begin(inside), std::end(inside), has_inside) || entity_at(one.where, one.key);
+      out.takes |= std::ranges::any_of(names(), is_held) || std::ranges::any_of(inside(), has_inside) ||
+                   entity_at(one.where, one.key);
     out.takes |= one.where == table::profiles; // its users may need something else from now on
   }
   return out;
+}
+
+user_lookup users_by_references(const snapshot& records, table held) {
+  std::map<std::string, std::vector<std::string>> urls;
+  expander expand{records};
+  for (auto& row : names())
+    if (has(row.held, held))
+      records.scan(row.what, "", [&](std::string_view key, std::string_view bytes) {
+        for (auto& [where, target] : row.names(expand, key, bytes).holds)
+          if (where == held) urls[target].push_back(url_of_record(row.what, key));
+        return true;
+      });
+  return [urls = std::move(urls)](const std::string& key) mutable { return urls[key]; };
 }
 
 outcome<void> check_references(const snapshot& records, const batch& what) {

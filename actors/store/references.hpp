@@ -1,7 +1,7 @@
 #pragma once
 
+#include "actors/resources/hooks.hpp"
 #include "messages/error.hpp"
-#include "persist/store.hpp"
 
 namespace troupe {
 
@@ -21,5 +21,8 @@ reference_ties ties_of(const batch& what);
 /// has left may stay as it is, but nothing new comes to it. not_found, invalid: something that it names is not there;
 /// in_use: somebody names what it takes away.
 outcome<void> check_references(const snapshot& records, const batch& what);
+
+/// Finds the records that hold a record of the table.
+user_lookup users_by_references(const snapshot& records, table held);
 
 } // namespace troupe

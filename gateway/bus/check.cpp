@@ -44,9 +44,4 @@ void check_value(capnp::DynamicValue::Reader value) {
 
 void check_texts(capnp::DynamicStruct::Reader params) { check_struct(params); }
 
-void copy_shown(capnp::DynamicStruct::Reader from, capnp::DynamicStruct::Builder into) {
-  for (auto& row : json_detail::plan_of(from.getSchema()))
-    if (!row.secret && from.has(row.field)) into.set(row.field, from.get(row.field));
-}
-
 } // namespace troupe::on_bus

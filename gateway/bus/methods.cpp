@@ -3,13 +3,15 @@
 #include "actors/records/project_homes.hpp"
 
 #include "gateway/bus/ask.hpp"
+#include "gateway/rest/shared_collection.hpp"
 
 #include <map>
 
 namespace troupe::on_bus {
 namespace {
 
-constexpr uint64_t reads_id = 0xd3a7c01be5f64921, implied_id = 0xe94b80d12c7fa635; // annotations of bus.capnp
+constexpr uint64_t reads_id = 0xd3a7c01be5f64921, implied_id = 0xe94b80d12c7fa635,
+                   kind_id = 0xb7e2a95c03d4f168; // annotations of bus.capnp
 
 struct row {
   std::string_view name;
@@ -18,10 +20,13 @@ struct row {
   bool waits = false;
 };
 
-// To a collection that the project may share with project default.
-template <feature What>
+const route& route_of(const call_ptr& c) {
+  return *find_method(c->method.getContainingInterface().getProto().getId(), c->method.getOrdinal())->same_as;
+}
+
+// To a collection that the project may inherit from project default.
 kj::Promise<void> navigate_home(const call_ptr& c) {
-  auto home = home_of(c->with().db.read(), c->at.head->project, What);
+  auto home = home_of(c->with().db.read(), c->at.head->project, find_shared_collection(route_of(c))->what);
   if (home == c->at.head->project) return navigate(c);
   auto head = std::make_shared<header>(*c->at.head);
   c->at.through = std::exchange(head->project, std::move(home));
@@ -35,21 +40,18 @@ constexpr row rows[] = {
     {"Bus.server", "GET /1.0", view_server},
     {"Bus.updateServer", "PUT /1.0", update_server},
     {"Bus.resources", "GET /1.0/resources", view_resources},
-    {"Bus.projects", "GET /1.0/projects", list_projects},
+    {"Bus.projects", "GET /1.0/projects", list_resources},
     {"Bus.project", "GET /1.0/projects/{name}", get_project},
     {"Bus.describe", "GET /1.0", describe},
     {"Bus.sessions", "", list_sessions},
     {"Bus.allInstances", "GET /1.0/instances", list_all_instances},
-    {"Bus.createProject", "POST /1.0/projects", create_project},
+    {"Bus.createProject", "POST /1.0/projects", create_resource},
     {"Bus.auth", "GET /1.0", navigate},
     {"Bus.metrics", "GET /1.0/metrics", read_metrics},
-    {"Bus.sinks", "GET /1.0/sinks", list_sinks},
+    {"Bus.sinks", "GET /1.0/sinks", list_resources},
     {"Bus.sink", "GET /1.0/sinks/{name}", navigate},
-    {"Bus.createSink", "POST /1.0/sinks", create_sink},
-    {"Sink.view", "GET /1.0/sinks/{name}", view_sink},
+    {"Bus.createSink", "POST /1.0/sinks", create_resource},
     {"Sink.state", "GET /1.0/sinks/{name}/state", view_sink_state},
-    {"Sink.update", "PUT /1.0/sinks/{name}", update_sink},
-    {"Sink.delete", "DELETE /1.0/sinks/{name}", delete_sink_},
     {"Sink.deadLetters", "GET /1.0/sinks/{name}/dead-letters", list_dead_letters},
     {"Sink.deleteDeadLetters", "DELETE /1.0/sinks/{name}/dead-letters", forget_dead_letters},
     {"Auth.certificates", "GET /1.0/certificates", navigate},
@@ -66,8 +68,6 @@ constexpr row rows[] = {
     {"Warning.update", "PUT /1.0/warnings/{id}", update_warning},
     {"Warning.delete", "DELETE /1.0/warnings/{id}", delete_warning_},
     {"Auth.identities", "GET /1.0/auth/identities", navigate},
-    {"Auth.groups", "GET /1.0/auth/groups", navigate},
-    {"Auth.providerGroups", "GET /1.0/auth/identity-provider-groups", navigate},
     {"Auth.permissions", "GET /1.0/auth/permissions", list_permissions},
     {"Identities.list", "GET /1.0/auth/identities", list_identities},
     {"Identities.get", "GET /1.0/auth/identities/{method}/{id}", navigate},
@@ -77,20 +77,6 @@ constexpr row rows[] = {
     {"Identity.view", "GET /1.0/auth/identities/{method}/{id}", view_identity},
     {"Identity.update", "PUT /1.0/auth/identities/{method}/{id}", update_identity},
     {"Identity.delete", "DELETE /1.0/auth/identities/{method}/{id}", delete_identity},
-    {"Groups.list", "GET /1.0/auth/groups", list_groups},
-    {"Groups.get", "GET /1.0/auth/groups/{name}", navigate},
-    {"Groups.create", "POST /1.0/auth/groups", create_group},
-    {"Group.view", "GET /1.0/auth/groups/{name}", view_group},
-    {"Group.update", "PUT /1.0/auth/groups/{name}", update_group},
-    {"Group.rename", "POST /1.0/auth/groups/{name}", rename_group},
-    {"Group.delete", "DELETE /1.0/auth/groups/{name}", delete_group},
-    {"ProviderGroups.list", "GET /1.0/auth/identity-provider-groups", list_provider_groups},
-    {"ProviderGroups.get", "GET /1.0/auth/identity-provider-groups/{name}", navigate},
-    {"ProviderGroups.create", "POST /1.0/auth/identity-provider-groups", create_provider_group},
-    {"ProviderGroup.view", "GET /1.0/auth/identity-provider-groups/{name}", view_provider_group},
-    {"ProviderGroup.update", "PUT /1.0/auth/identity-provider-groups/{name}", update_provider_group},
-    {"ProviderGroup.rename", "POST /1.0/auth/identity-provider-groups/{name}", rename_provider_group},
-    {"ProviderGroup.delete", "DELETE /1.0/auth/identity-provider-groups/{name}", delete_provider_group},
     {"Bus.on", "GET /1.0", on_target},
     {"Bus.cluster", "GET /1.0/cluster/members", navigate},
     {"Cluster.view", "GET /1.0/cluster", view_cluster},
@@ -120,10 +106,6 @@ constexpr row rows[] = {
     {"Pools.prepare", "POST /1.0/storage-pools", prepare_pool},
     {"Pool.abandon", "DELETE /1.0/storage-pools/{name}", abandon_pool},
     {"Project.on", "GET /1.0/projects/{name}", on_target},
-    {"Project.view", "GET /1.0/projects/{name}", view_project},
-    {"Project.update", "PUT /1.0/projects/{name}", update_project},
-    {"Project.rename", "POST /1.0/projects/{name}", rename_project},
-    {"Project.delete", "DELETE /1.0/projects/{name}", delete_project},
     {"Project.state", "GET /1.0/projects/{name}/state", measure_project},
     {"Project.instances", "GET /1.0/instances", navigate},
     {"Project.operations", "GET /1.0/operations", navigate},
@@ -172,9 +154,7 @@ constexpr row rows[] = {
     {"Images.publish", "POST /1.0/images", publish_instance},
     {"Instance.exec", "POST /1.0/instances/{name}/exec", exec_instance},
     {"Images.copy", "POST /1.0/images", copy_image_},
-    {"Project.images", "GET /1.0/images", navigate_home<feature::images>},
-    {"Project.profiles", "GET /1.0/profiles", navigate_home<feature::profiles>},
-    {"Project.networks", "GET /1.0/networks", navigate_home<feature::networks>},
+    {"Project.images", "GET /1.0/images", navigate_home},
     {"Project.pools", "GET /1.0/storage-pools", navigate},
     {"Instance.consoleLog", "GET /1.0/instances/{name}/console", console_log},
     {"Instance.clearConsoleLog", "DELETE /1.0/instances/{name}/console", clear_console_log},
@@ -219,21 +199,9 @@ constexpr row rows[] = {
     {"Alias.update", "PUT /1.0/images/aliases/{name...}", update_alias},
     {"Alias.rename", "POST /1.0/images/aliases/{name...}", rename_alias},
     {"Alias.delete", "DELETE /1.0/images/aliases/{name...}", delete_alias},
-    {"Profiles.list", "GET /1.0/profiles", list_profiles},
-    {"Profiles.get", "GET /1.0/profiles/{name}", navigate},
-    {"Profiles.create", "POST /1.0/profiles", create_profile},
-    {"Profile.view", "GET /1.0/profiles/{name}", view_profile},
-    {"Profile.update", "PUT /1.0/profiles/{name}", update_profile},
-    {"Profile.rename", "POST /1.0/profiles/{name}", rename_profile},
-    {"Profile.delete", "DELETE /1.0/profiles/{name}", delete_profile},
     {"Networks.list", "GET /1.0/networks", list_networks},
     {"Networks.unmanaged", "GET /1.0/networks", list_unmanaged_networks},
-    {"Networks.get", "GET /1.0/networks/{name}", navigate},
-    {"Networks.create", "POST /1.0/networks", create_network},
     {"Network.view", "GET /1.0/networks/{name}", view_network},
-    {"Network.update", "PUT /1.0/networks/{name}", update_network},
-    {"Network.rename", "POST /1.0/networks/{name}", rename_network},
-    {"Network.delete", "DELETE /1.0/networks/{name}", delete_network},
     {"Network.leases", "GET /1.0/networks/{name}/leases", network_leases},
     {"Network.state", "GET /1.0/networks/{name}/state", network_state},
     {"Pools.list", "GET /1.0/storage-pools", list_pools},
@@ -279,6 +247,44 @@ const route* find_route(std::string_view text) {
   return nullptr;
 }
 
+// The methods that $resource binds. A row above replaces the handler.
+struct standard_method {
+  std::string_view name, http_method;
+  bool of_collection;
+  handler run;
+};
+constexpr standard_method standard_methods[] = {{"list", "GET", true, list_resources},
+                                                {"create", "POST", true, create_resource},
+                                                {"get", "GET", false, navigate},
+                                                {"view", "GET", false, view_resource},
+                                                {"update", "PUT", false, update_resource},
+                                                {"rename", "POST", false, rename_resource},
+                                                {"delete", "DELETE", false, delete_resource}};
+
+const resource_kind* annotated_kind(capnp::InterfaceSchema type) {
+  for (auto note : type.getProto().getAnnotations())
+    if (note.getId() == kind_id) return find_resource_kind(view(note.getValue().getText()));
+  return nullptr;
+}
+
+void bind_to_kind(method_facts& facts, capnp::InterfaceSchema type, capnp::InterfaceSchema::Method method) {
+  auto* kind = annotated_kind(type);
+  auto standard = std::ranges::find(standard_methods, view(method.getProto().getName()), &standard_method::name);
+  if (kind && standard != std::end(standard_methods)) {
+    facts.same_as = find_route(std::string{standard->http_method} + ' ' +
+                               std::string{standard->of_collection ? kind->collection() : kind->url});
+    facts.run = standard->run;
+    return;
+  }
+  // A method such as Project.profiles, which leads to the collection.
+  auto results = method.getResultType().getFields();
+  if (results.size() != 1 || !results[0].getType().isInterface()) return;
+  if (auto* below = annotated_kind(results[0].getType().asInterface())) {
+    facts.same_as = find_route("GET " + std::string{below->collection()});
+    facts.run = below->in_project() && below->parent.empty() ? navigate_home : navigate;
+  }
+}
+
 using key = std::pair<uint64_t, uint16_t>;
 
 struct index {
@@ -300,6 +306,7 @@ struct index {
       facts.reads |= note.getId() == reads_id;
       facts.implied |= note.getId() == implied_id;
     }
+    bind_to_kind(facts, type, method);
     for (auto& candidate : rows)
       if (candidate.name == facts.name) {
         facts.same_as = find_route(candidate.same_as);
@@ -340,6 +347,8 @@ const method_facts* find_method(std::string_view name) {
     if (facts.name == name) return &facts;
   return nullptr;
 }
+
+const resource_kind& kind_of_call(const call_ptr& c) { return *route_of(c).kind; }
 
 const std::vector<capnp::InterfaceSchema>& interfaces() { return all().found; }
 

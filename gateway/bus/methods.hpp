@@ -23,6 +23,9 @@ const method_facts* find_method(uint64_t interface_id, uint16_t ordinal);
 /// By "Instance.start".
 const method_facts* find_method(std::string_view name);
 
+/// The resource kind of a call to one of the standard methods.
+const resource_kind& kind_of_call(const call_ptr& c);
+
 /// All interfaces that can be reached from Bus, Bus first.
 const std::vector<capnp::InterfaceSchema>& interfaces();
 
@@ -41,14 +44,16 @@ kj::Promise<void> view_resources(const call_ptr& c);
 kj::Promise<void> read_metrics(const call_ptr& c);
 kj::Promise<void> describe(const call_ptr& c);
 kj::Promise<void> list_sessions(const call_ptr& c);
+// resources.cpp: the standard methods of resource kinds
+kj::Promise<void> list_resources(const call_ptr& c);
+kj::Promise<void> create_resource(const call_ptr& c);
+kj::Promise<void> view_resource(const call_ptr& c);
+kj::Promise<void> update_resource(const call_ptr& c);
+kj::Promise<void> rename_resource(const call_ptr& c);
+kj::Promise<void> delete_resource(const call_ptr& c);
 // projects.cpp
-kj::Promise<void> list_projects(const call_ptr& c);
+place project_at(const place& from, std::string name);
 kj::Promise<void> get_project(const call_ptr& c);
-kj::Promise<void> create_project(const call_ptr& c);
-kj::Promise<void> view_project(const call_ptr& c);
-kj::Promise<void> update_project(const call_ptr& c);
-kj::Promise<void> rename_project(const call_ptr& c);
-kj::Promise<void> delete_project(const call_ptr& c);
 kj::Promise<void> measure_project(const call_ptr& c);
 // cluster.cpp
 kj::Promise<void> on_target(const call_ptr& c);
@@ -71,12 +76,7 @@ kj::Promise<void> update_member_group(const call_ptr& c);
 kj::Promise<void> rename_member_group(const call_ptr& c);
 kj::Promise<void> delete_member_group(const call_ptr& c);
 // sinks.cpp
-kj::Promise<void> list_sinks(const call_ptr& c);
-kj::Promise<void> create_sink(const call_ptr& c);
-kj::Promise<void> view_sink(const call_ptr& c);
 kj::Promise<void> view_sink_state(const call_ptr& c);
-kj::Promise<void> update_sink(const call_ptr& c);
-kj::Promise<void> delete_sink_(const call_ptr& c);
 kj::Promise<void> list_dead_letters(const call_ptr& c);
 kj::Promise<void> forget_dead_letters(const call_ptr& c);
 // certificates.cpp
@@ -99,19 +99,7 @@ kj::Promise<void> create_identity(const call_ptr& c);
 kj::Promise<void> invite_identity(const call_ptr& c);
 kj::Promise<void> update_identity(const call_ptr& c);
 kj::Promise<void> delete_identity(const call_ptr& c);
-// groups.cpp
-kj::Promise<void> list_groups(const call_ptr& c);
-kj::Promise<void> view_group(const call_ptr& c);
-kj::Promise<void> create_group(const call_ptr& c);
-kj::Promise<void> update_group(const call_ptr& c);
-kj::Promise<void> rename_group(const call_ptr& c);
-kj::Promise<void> delete_group(const call_ptr& c);
-kj::Promise<void> list_provider_groups(const call_ptr& c);
-kj::Promise<void> view_provider_group(const call_ptr& c);
-kj::Promise<void> create_provider_group(const call_ptr& c);
-kj::Promise<void> update_provider_group(const call_ptr& c);
-kj::Promise<void> rename_provider_group(const call_ptr& c);
-kj::Promise<void> delete_provider_group(const call_ptr& c);
+// permissions.cpp
 kj::Promise<void> list_permissions(const call_ptr& c);
 // operations.cpp
 kj::Promise<void> list_operations(const call_ptr& c);
@@ -211,23 +199,12 @@ kj::Promise<void> view_alias(const call_ptr& c);
 kj::Promise<void> update_alias(const call_ptr& c);
 kj::Promise<void> rename_alias(const call_ptr& c);
 kj::Promise<void> delete_alias(const call_ptr& c);
-// profiles.cpp
-kj::Promise<void> list_profiles(const call_ptr& c);
-kj::Promise<void> create_profile(const call_ptr& c);
-kj::Promise<void> view_profile(const call_ptr& c);
-kj::Promise<void> update_profile(const call_ptr& c);
-kj::Promise<void> rename_profile(const call_ptr& c);
-kj::Promise<void> delete_profile(const call_ptr& c);
 // networks.cpp
 kj::Promise<void> list_networks(const call_ptr& c);
 kj::Promise<void> list_unmanaged_networks(const call_ptr& c);
-kj::Promise<void> create_network(const call_ptr& c);
 kj::Promise<void> prepare_network(const call_ptr& c);
 kj::Promise<void> abandon_network(const call_ptr& c);
 kj::Promise<void> view_network(const call_ptr& c);
-kj::Promise<void> update_network(const call_ptr& c);
-kj::Promise<void> rename_network(const call_ptr& c);
-kj::Promise<void> delete_network(const call_ptr& c);
 kj::Promise<void> network_leases(const call_ptr& c);
 kj::Promise<void> network_state(const call_ptr& c);
 // pools.cpp

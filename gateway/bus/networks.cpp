@@ -70,13 +70,6 @@ kj::Promise<void> list_networks(const call_ptr& c) {
       });
 }
 
-kj::Promise<void> create_network(const call_ptr& c) {
-  refuse_target(c->at);
-  auto params = c->params<schema::NetworksPost>();
-  return begin(c, c->at.below(text(params.getName())), role::networks,
-               envelope<schema::NetworksPost>{copy_of<schema::NetworksPost>(params), c->at.head});
-}
-
 kj::Promise<void> prepare_network(const call_ptr& c) {
   auto post = c->params<schema::NetworksPost>();
   record_key thing{table::networks, in_project(c->at.head->project, view(post.getName()))};
@@ -105,26 +98,6 @@ kj::Promise<void> view_network(const call_ptr& c) {
   });
   results.setEtag(etag_of(network.bytes()));
   return kj::READY_NOW;
-}
-
-kj::Promise<void> update_network(const call_ptr& c) {
-  auto params = c->params<bus::Network::UpdateParams>();
-  auto guard = params.getGuard();
-  return begin(c, std::nullopt, role::networks,
-               troupe::update_network{c->at.name(),
-                                      {copy_of<schema::NetworkPut>(params.getBody()), c->at.head},
-                                      text(guard.getEtag()),
-                                      guard.getPatch(),
-                                      names_member(c->at)});
-}
-
-kj::Promise<void> rename_network(const call_ptr& c) {
-  auto to = text(c->params<schema::Rename>().getName());
-  return begin(c, c->at.beside(to), role::networks, troupe::rename_network{c->at.name(), to, c->at.head});
-}
-
-kj::Promise<void> delete_network(const call_ptr& c) {
-  return begin(c, std::nullopt, role::networks, troupe::delete_network{c->at.name(), c->at.head});
 }
 
 kj::Promise<void> network_leases(const call_ptr& c) {

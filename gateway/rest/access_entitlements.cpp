@@ -23,15 +23,9 @@ constexpr source sources[] = {
     {"certificate", "/1.0/certificates", "/1.0/certificates/{fingerprint}", "fingerprint"},
     {"identity", "/1.0/auth/identities", "/1.0/auth/identities/{method}/{id}", "authentication_method id"},
     {"identity", "/1.0/auth/identities/{method}", "/1.0/auth/identities/current", "authentication_method id"},
-    {"group", "/1.0/auth/groups", "/1.0/auth/groups/{name}", "name"},
-    {"identity_provider_group", "/1.0/auth/identity-provider-groups", "/1.0/auth/identity-provider-groups/{name}",
-     "name"},
-    {"project", "/1.0/projects", "/1.0/projects/{name}", "name"},
     {"instance", "/1.0/instances", "/1.0/instances/{name}", "name"},
     {"image", "/1.0/images", "/1.0/images/{fingerprint}", "fingerprint"},
     {"image_alias", "/1.0/images/aliases", "/1.0/images/aliases/{name...}", "name"},
-    {"profile", "/1.0/profiles", "/1.0/profiles/{name}", "name"},
-    {"network", "/1.0/networks", "/1.0/networks/{name}", "name"},
     {"storage_pool", "/1.0/storage-pools", "/1.0/storage-pools/{name}", "name"},
     {"storage_volume", "/1.0/storage-pools/{name}/volumes", "", "type name"},
     {"storage_volume", "/1.0/storage-pools/{name}/volumes/{type}", "/1.0/storage-pools/{name}/volumes/{type}/{volume}",
@@ -45,10 +39,12 @@ bool is_held_by_nobody(std::string_view type, std::string_view entitlement) {
   return type == "project" && (entitlement == "can_create_network_acls" || entitlement == "can_create_storage_buckets");
 }
 
-const source* find_source(std::string_view pattern) {
+std::optional<source> find_source(const route& of) {
+  if (auto* kind = of.kind; kind && kind->access == permissions::own)
+    return source{kind->type, kind->collection(), kind->url, kind->name_field};
   for (auto& row : sources)
-    if (row.list == pattern || row.single == pattern) return &row;
-  return nullptr;
+    if (row.list == of.pattern || row.single == of.pattern) return row;
+  return std::nullopt;
 }
 
 outcome<std::vector<std::string>> wanted_of(const rest_request& from, std::string_view type) {
@@ -85,6 +81,8 @@ public:
 private:
   std::string name_of(const json& item) const {
     std::string out = row_.list.starts_with("/1.0/storage-pools/") ? from_.parameter(0) : std::string{};
+    if (auto* kind = find_resource_kind(row_.type))
+      for (size_t i = 0; i + 1 < kind->lineage().size(); ++i) out += (i ? "/" : "") + from_.parameter(i);
     std::istringstream fields{std::string{row_.name}};
     for (std::string field; fields >> field;) out += (out.empty() ? "" : "/") + text_in(item, field);
     return out;
@@ -126,7 +124,7 @@ bool asks_for_entitlements(const rest_request& from) {
 
 outcome<std::string> with_entitlements(const rest_request& from, std::string_view metadata) {
   auto found = match(from.http->method, from.http->segments);
-  auto* row = found.row ? find_source(found.row->pattern) : nullptr;
+  auto row = found.row ? find_source(*found.row) : std::nullopt;
   if (!row) return std::string{metadata};
   auto wanted = wanted_of(from, row->type);
   if (!wanted) return tl::unexpected{wanted.error()};

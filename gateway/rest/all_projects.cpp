@@ -10,9 +10,7 @@ constexpr std::string_view lists[] = {"/1.0/events",
                                       "/1.0/images",
                                       "/1.0/instances",
                                       "/1.0/network-allocations",
-                                      "/1.0/networks",
                                       "/1.0/operations",
-                                      "/1.0/profiles",
                                       "/1.0/storage-pools/{name}/volumes",
                                       "/1.0/storage-pools/{name}/volumes/{type}",
                                       "/1.0/storage-volumes",
@@ -21,8 +19,9 @@ constexpr std::string_view lists[] = {"/1.0/events",
 } // namespace
 
 bool is_of_all_projects(const http_request& request, const route& row) {
-  return row.method == "GET" && is_true(request.parameter("all-projects")) &&
-         std::find(std::begin(lists), std::end(lists), row.pattern) != std::end(lists);
+  if (row.method != "GET" || !is_true(request.parameter("all-projects"))) return false;
+  if (row.kind) return row.kind->in_project() && row.kind->parent.empty() && row.pattern == row.kind->collection();
+  return std::ranges::find(lists, row.pattern) != std::end(lists);
 }
 
 keyed_name split_key(std::string_view key) {

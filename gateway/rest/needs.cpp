@@ -4,6 +4,7 @@
 #include "actors/access/identities.hpp"
 #include "actors/images/images.hpp"
 #include "actors/records/project_homes.hpp"
+#include "actors/resources/resource_id.hpp"
 #include "gateway/views/identity_access.hpp"
 #include "messages/rights.hpp"
 
@@ -29,18 +30,11 @@ constexpr need rows[] = {
     {"/1.0/cluster/members/{name}", "server", "*", "can_edit", "can_edit", "can_edit"},
     {"/1.0/cluster/groups", "server", "*", "can_edit", "can_edit", "can_edit"},
     {"/1.0/cluster", "server", "*", "admin", "admin", ""}, // a new member has all rights
-    {"/1.0/projects/{name}", "project", "can_view", "can_edit", "can_edit", "can_delete"},
-    {"/1.0/projects", "server", "*", "can_create_projects", "", ""},
     {"/1.0/certificates/{fingerprint}", "certificate", "can_view", "", "can_edit", "can_delete"},
     {"/1.0/certificates", "server", "*", "", "", ""},
     {"/1.0/auth/identities/current", "server", "*", "", "", ""},
     {"/1.0/auth/identities/{method}/{id}", "identity", "can_view", "", "can_edit", "can_delete"},
     {"/1.0/auth/identities", "server", "*", "can_create_identities", "", ""},
-    {"/1.0/auth/groups/{name}", "group", "can_view", "can_edit", "can_edit", "can_delete"},
-    {"/1.0/auth/groups", "server", "*", "can_create_groups", "", ""},
-    {"/1.0/auth/identity-provider-groups/{name}", "identity_provider_group", "can_view", "can_edit", "can_edit",
-     "can_delete"},
-    {"/1.0/auth/identity-provider-groups", "server", "*", "can_create_identity_provider_groups", "", ""},
     {"/1.0/auth/permissions", "server", "can_view_permissions", "", "", ""},
     {"/1.0/events/subscriptions", "server", "", "", "", ""},
     {"/1.0/events", "project", "*", "", "", ""},
@@ -66,10 +60,6 @@ constexpr need rows[] = {
     {"/1.0/images/{fingerprint}", "image", "*", "can_edit", "can_edit", "can_delete"},
     {"/1.0/images", "project", "*", "can_create_images", "", ""},
     {"/1.0/image-catalog", "project", "can_create_instances", "", "", ""}, // it calls a server, as a launch does
-    {"/1.0/profiles/{name}", "profile", "can_view", "can_edit", "can_edit", "can_delete"},
-    {"/1.0/profiles", "project", "*", "can_create_profiles", "", ""},
-    {"/1.0/networks/{name}", "network", "can_view", "can_edit", "can_edit", "can_delete"},
-    {"/1.0/networks", "project", "*", "can_create_networks", "", ""},
     {"/1.0/storage-pools/{name}/volumes/{type}/{volume}/snapshots", "storage_volume", "can_view",
      "can_manage_snapshots", "can_manage_snapshots", "can_manage_snapshots"},
     {"/1.0/storage-pools/{name}/volumes/{type}/{volume}/backups", "storage_volume", "can_manage_backups",
@@ -84,7 +74,6 @@ constexpr need rows[] = {
     {"/1.0/network-allocations", "project", "*", "", "", ""},
     {"/1.0/network-acls", "project", "*", "*", "", ""},
     {"/1.0/placement-groups", "project", "*", "*", "", ""},
-    {"/1.0/sinks", "server", "", "", "", ""},
     {"/1.0", "server", "*", "", "can_edit", ""},
 };
 
@@ -93,10 +82,32 @@ bool begins(std::string_view pattern, std::string_view with) {
   return pattern.starts_with(with) && (pattern.size() == with.size() || pattern[with.size()] == '/');
 }
 
+// Children come before their parents, whose patterns they begin with.
+std::vector<need> needs_of_kinds() {
+  std::vector<need> out;
+  for (auto& kind : resource_kinds()) {
+    auto& guard = guarding_kind(kind);
+    if (guard.access == permissions::administrators) {
+      out.push_back({kind.collection(), "server", "", "", "", ""});
+    } else if (&guard != &kind) {
+      out.push_back({kind.collection(), guard.type, "can_view", "can_edit", "can_edit", "can_edit"});
+    } else {
+      auto* container = kind.in_project() ? "project" : "server";
+      auto* create = find_entitlement(container, "can_create_" + plural_of(kind.type));
+      out.push_back({kind.collection(), container, "*", create->name, "", ""});
+      out.push_back({kind.url, kind.type, "can_view", "can_edit", "can_edit", "can_delete"});
+    }
+  }
+  std::ranges::reverse(out);
+  return out;
+}
+
 const need* find_need(const route& row) {
-  auto at =
-      std::find_if(std::begin(rows), std::end(rows), [&](auto& each) { return begins(row.pattern, each.pattern); });
-  return at == std::end(rows) ? nullptr : at;
+  static const auto derived = needs_of_kinds();
+  for (auto table : {std::span<const need>{derived}, std::span<const need>{rows}})
+    for (auto& each : table)
+      if (begins(row.pattern, each.pattern)) return &each;
+  return nullptr;
 }
 
 std::string_view entitlement_in(const need& row, std::string_view method) {
@@ -105,7 +116,10 @@ std::string_view entitlement_in(const need& row, std::string_view method) {
 }
 
 /// How many parts of the path the thing's name is.
-size_t parts_of(std::string_view type) { return type == "storage_volume" ? 3 : type == "identity" ? 2 : 1; }
+size_t parts_of(std::string_view type) {
+  auto path = find_entity_type(type)->path;
+  return static_cast<size_t>(std::ranges::count(path, '*')) - path.ends_with("**");
+}
 
 /// The id of an identity that may be given by its name. Only those are looked at that he has a right on by itself: a
 /// right on all of them is one on any name.

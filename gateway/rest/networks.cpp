@@ -71,27 +71,10 @@ outcome<std::string> list_networks(const rest_request& from) {
   return std::move(list).take();
 }
 
-void update(const rest_request& from, bool patch) {
-  auto body = body_of<schema::NetworkPut>(from);
-  if (!body) return reply_error(from, body.error());
-  change_on_all(from, role::networks, {table::networks, key_of(from, from.parameter(0))},
-                update_network{from.parameter(0), {*body, from.head}, from.etag(), patch, !named_target(from).empty()});
-}
-
 } // namespace
 
 void get_networks(const rest_request& from) {
   reply_from_blocking_thread(from, [from] { return list_networks(from); });
-}
-
-void post_networks(const rest_request& from) {
-  auto body = body_of<schema::NetworksPost>(from);
-  if (!body) return reply_error(from, body.error());
-  auto [name, type] = body->read([](auto post) { return std::pair{text(post.getName()), text(post.getType())}; });
-  record_key thing{table::networks, key_of(from, name)};
-  if (type.empty()) type = "bridge";
-  if (!named_target(from).empty()) return note_member_keys(from, thing, type, config_in(*body));
-  change_on_all(from, role::networks, thing, envelope{*body, from.head});
 }
 
 void get_network(const rest_request& from) {
@@ -105,21 +88,6 @@ void get_network(const rest_request& from) {
     if (!link) return tl::unexpected{link.error()};
     return host_link_json(from.with().db.read(), *link);
   });
-}
-
-void put_network(const rest_request& from) { update(from, false); }
-void patch_network(const rest_request& from) { update(from, true); }
-
-void post_network(const rest_request& from) {
-  auto body = body_of<schema::Rename>(from);
-  if (!body) return reply_error(from, body.error());
-  auto to = body->read([](auto post) { return text(post.getName()); });
-  ask_sync(from, role::networks, "/1.0/networks/" + to, rename_network{from.parameter(0), to, from.head});
-}
-
-void delete_network_(const rest_request& from) {
-  delete_on_all(from, role::networks, {table::networks, key_of(from, from.parameter(0))},
-                delete_network{from.parameter(0), from.head});
 }
 
 void get_leases(const rest_request& from) {

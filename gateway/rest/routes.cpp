@@ -4,6 +4,7 @@
 #include "gateway/rest/needs.hpp"
 #include "gateway/rest/overviews.hpp"
 #include "gateway/rest/page_routes.hpp"
+#include "gateway/rest/resources.hpp"
 #include "gateway/rest/volume_snapshots.hpp"
 
 #include <algorithm>
@@ -11,8 +12,9 @@
 namespace troupe {
 namespace {
 
-// The order does not matter but for "{x...}", which comes after what is more special.
-constexpr route rows[] = {
+// The order does not matter but for "{x...}", which comes after what is more special. The standard routes of resource
+// kinds are derived (resources.cpp); a row for one of them replaces its handler.
+constexpr route own_routes[] = {
     {"GET", "/", access::open, get_root},
     {"GET", "/ui", access::open, get_web_file},
     {"GET", "/ui/{path...}", access::open, get_web_file},
@@ -23,13 +25,7 @@ constexpr route rows[] = {
     {"GET", "/1.0/metrics", access::metrics, get_metrics},
     {"GET", "/1.0/figures", access::trusted, figures_websocket},
     {"GET", "/1.0/metadata/configuration", access::trusted, get_configuration_keys},
-    {"GET", "/1.0/projects", access::trusted, get_projects},
-    {"POST", "/1.0/projects", access::admin, post_projects},
-    {"GET", "/1.0/projects/{name}", access::trusted, get_project},
-    {"PUT", "/1.0/projects/{name}", access::admin, put_project},
-    {"PATCH", "/1.0/projects/{name}", access::admin, patch_project},
-    {"POST", "/1.0/projects/{name}", access::admin, post_project},
-    {"DELETE", "/1.0/projects/{name}", access::admin, delete_project},
+    {"GET", "/1.0/metadata/resources", access::trusted, get_resource_kinds},
     {"GET", "/1.0/projects/{name}/state", access::trusted, get_project_state},
     {"GET", "/1.0/certificates", access::trusted, get_certificates},
     {"POST", "/1.0/certificates", access::open, post_certificates, false, false},
@@ -45,20 +41,6 @@ constexpr route rows[] = {
     {"PUT", "/1.0/auth/identities/{method}/{id}", access::admin, put_identity},
     {"PATCH", "/1.0/auth/identities/{method}/{id}", access::admin, patch_identity},
     {"DELETE", "/1.0/auth/identities/{method}/{id}", access::admin, delete_identity},
-    {"GET", "/1.0/auth/groups", access::admin, get_auth_groups},
-    {"POST", "/1.0/auth/groups", access::admin, post_auth_groups},
-    {"GET", "/1.0/auth/groups/{name}", access::admin, get_auth_group},
-    {"PUT", "/1.0/auth/groups/{name}", access::admin, put_auth_group},
-    {"PATCH", "/1.0/auth/groups/{name}", access::admin, patch_auth_group},
-    {"POST", "/1.0/auth/groups/{name}", access::admin, post_auth_group},
-    {"DELETE", "/1.0/auth/groups/{name}", access::admin, delete_auth_group},
-    {"GET", "/1.0/auth/identity-provider-groups", access::admin, get_provider_groups},
-    {"POST", "/1.0/auth/identity-provider-groups", access::admin, post_provider_groups},
-    {"GET", "/1.0/auth/identity-provider-groups/{name}", access::admin, get_provider_group},
-    {"PUT", "/1.0/auth/identity-provider-groups/{name}", access::admin, put_provider_group},
-    {"PATCH", "/1.0/auth/identity-provider-groups/{name}", access::admin, patch_provider_group},
-    {"POST", "/1.0/auth/identity-provider-groups/{name}", access::admin, post_provider_group},
-    {"DELETE", "/1.0/auth/identity-provider-groups/{name}", access::admin, delete_provider_group},
     {"GET", "/1.0/auth/permissions", access::admin, get_permissions},
     {"GET", "/1.0/events", access::project, events_websocket},
     {"GET", "/1.0/events/history", access::project, get_event_history},
@@ -136,20 +118,8 @@ constexpr route rows[] = {
     {"POST", "/1.0/images/{fingerprint}/refresh", access::project, post_image_refresh},
     {"POST", "/1.0/images/{fingerprint}/secret", access::project, post_image_secret, false, false},
     {"GET", "/1.0/image-catalog", access::project, get_image_catalog},
-    {"GET", "/1.0/profiles", access::project, get_profiles},
-    {"POST", "/1.0/profiles", access::project, post_profiles},
-    {"GET", "/1.0/profiles/{name}", access::project, get_profile},
-    {"PUT", "/1.0/profiles/{name}", access::project, put_profile},
-    {"PATCH", "/1.0/profiles/{name}", access::project, patch_profile},
-    {"POST", "/1.0/profiles/{name}", access::project, post_profile},
-    {"DELETE", "/1.0/profiles/{name}", access::project, delete_profile},
     {"GET", "/1.0/networks", access::project, get_networks},
-    {"POST", "/1.0/networks", access::admin, post_networks},
     {"GET", "/1.0/networks/{name}", access::project, get_network},
-    {"PUT", "/1.0/networks/{name}", access::admin, put_network},
-    {"PATCH", "/1.0/networks/{name}", access::admin, patch_network},
-    {"POST", "/1.0/networks/{name}", access::admin, post_network},
-    {"DELETE", "/1.0/networks/{name}", access::admin, delete_network_},
     {"GET", "/1.0/networks/{name}/leases", access::project, get_leases},
     {"GET", "/1.0/networks/{name}/state", access::project, get_network_state},
     {"GET", "/1.0/network-allocations", access::project, get_network_allocations},
@@ -159,12 +129,6 @@ constexpr route rows[] = {
     {"POST", "/1.0/network-acls", access::project, refuse_network_acl, false, false},
     {"GET", "/1.0/placement-groups", access::project, get_absent_things},
     {"POST", "/1.0/placement-groups", access::project, refuse_placement_group, false, false},
-    {"GET", "/1.0/sinks", access::admin, get_sinks},
-    {"POST", "/1.0/sinks", access::admin, post_sinks},
-    {"GET", "/1.0/sinks/{name}", access::admin, get_sink},
-    {"PUT", "/1.0/sinks/{name}", access::admin, put_sink},
-    {"PATCH", "/1.0/sinks/{name}", access::admin, patch_sink},
-    {"DELETE", "/1.0/sinks/{name}", access::admin, delete_sink},
     {"GET", "/1.0/sinks/{name}/state", access::admin, get_sink_state},
     {"GET", "/1.0/sinks/{name}/dead-letters", access::admin, get_dead_letters},
     {"DELETE", "/1.0/sinks/{name}/dead-letters", access::admin, delete_dead_letters_},
@@ -269,7 +233,7 @@ struct compiled {
 const std::vector<compiled>& compiled_rows() {
   static const std::vector<compiled> all = [] {
     std::vector<compiled> out;
-    for (auto& row : rows) {
+    for (auto& row : routes()) {
       auto parts = split(row.pattern);
       bool rest = !parts.empty() && parts.back().ends_with("...}");
       out.push_back({&row, std::move(parts), rest});
@@ -297,7 +261,18 @@ std::vector<std::string> parameters_of(const compiled& row, const std::vector<st
 
 } // namespace
 
-std::span<const route> routes() { return rows; }
+std::span<const route> routes() {
+  static const auto all = [] {
+    std::vector<route> out{std::begin(own_routes), std::end(own_routes)};
+    for (auto& standard : resource_routes()) {
+      auto own = std::ranges::find_if(
+          out, [&](auto& row) { return row.method == standard.method && row.pattern == standard.pattern; });
+      own == out.end() ? out.push_back(standard) : void(own->kind = standard.kind);
+    }
+    return out;
+  }();
+  return all;
+}
 
 outcome<void> judge_access(const principal& who, std::string_view project, const route& row,
                            const std::vector<std::string>& names, const snapshot& records) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "gateway/rest/request.hpp"
+#include "messages/resource_kinds.hpp"
 
 #include <span>
 #include <string_view>
@@ -25,7 +26,8 @@ struct route {
   rest_handler handle;
   bool upload = false;  // the body is spooled to a file instead of held in memory
   bool one_saga = true; // what changes something begins exactly one operation: it can be planned and made idempotent
-  bool takes_files = false; // a body of type application/octet-stream is spooled, another one is not
+  bool takes_files = false;            // a body of type application/octet-stream is spooled, another one is not
+  const resource_kind* kind = nullptr; // if it is one of the kind's standard routes
 };
 
 /// May he? By `who`; of those whose rights come from groups by needs.hpp. fault::forbidden, or not_found for what he
@@ -68,14 +70,9 @@ void get_backup(const rest_request&);
 void post_backup(const rest_request&);
 void delete_backup(const rest_request&);
 void export_backup(const rest_request&);
+// resources.cpp
+void get_resource_kinds(const rest_request&);
 // projects.cpp
-void get_projects(const rest_request&);
-void post_projects(const rest_request&);
-void get_project(const rest_request&);
-void put_project(const rest_request&);
-void patch_project(const rest_request&);
-void post_project(const rest_request&);
-void delete_project(const rest_request&);
 void get_project_state(const rest_request&);
 // certificates.cpp
 void get_certificates(const rest_request&);
@@ -84,21 +81,7 @@ void get_certificate(const rest_request&);
 void put_certificate(const rest_request&);
 void patch_certificate(const rest_request&);
 void delete_certificate(const rest_request&);
-// auth.cpp
-void get_auth_groups(const rest_request&);
-void post_auth_groups(const rest_request&);
-void get_auth_group(const rest_request&);
-void put_auth_group(const rest_request&);
-void patch_auth_group(const rest_request&);
-void post_auth_group(const rest_request&);
-void delete_auth_group(const rest_request&);
-void get_provider_groups(const rest_request&);
-void post_provider_groups(const rest_request&);
-void get_provider_group(const rest_request&);
-void put_provider_group(const rest_request&);
-void patch_provider_group(const rest_request&);
-void post_provider_group(const rest_request&);
-void delete_provider_group(const rest_request&);
+// permissions.cpp
 void get_permissions(const rest_request&);
 // identities.cpp
 void get_identities(const rest_request&);
@@ -176,22 +159,9 @@ void put_alias(const rest_request&);
 void patch_alias(const rest_request&);
 void post_alias(const rest_request&);
 void delete_alias(const rest_request&);
-// profiles.cpp
-void get_profiles(const rest_request&);
-void post_profiles(const rest_request&);
-void get_profile(const rest_request&);
-void put_profile(const rest_request&);
-void patch_profile(const rest_request&);
-void post_profile(const rest_request&);
-void delete_profile(const rest_request&);
 // networks.cpp
 void get_networks(const rest_request&);
-void post_networks(const rest_request&);
 void get_network(const rest_request&);
-void put_network(const rest_request&);
-void patch_network(const rest_request&);
-void post_network(const rest_request&);
-void delete_network_(const rest_request&);
 void get_leases(const rest_request&);
 void get_network_state(const rest_request&);
 // storage.cpp
@@ -221,12 +191,6 @@ void post_volume_backup(const rest_request&);
 void delete_volume_backup(const rest_request&);
 void export_volume_backup(const rest_request&);
 // sinks.cpp
-void get_sinks(const rest_request&);
-void post_sinks(const rest_request&);
-void get_sink(const rest_request&);
-void put_sink(const rest_request&);
-void patch_sink(const rest_request&);
-void delete_sink(const rest_request&);
 void get_sink_state(const rest_request&);
 void get_dead_letters(const rest_request&);
 void delete_dead_letters_(const rest_request&);

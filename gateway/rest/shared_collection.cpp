@@ -9,10 +9,13 @@
 namespace troupe {
 namespace {
 
-constexpr shared_collection shared_rows[] = {{"/1.0/images", feature::images},
-                                             {"/1.0/profiles", feature::profiles},
-                                             {"/1.0/networks", feature::networks},
-                                             {"/1.0/storage-pools/{name}/volumes", feature::volumes, false}};
+std::vector<shared_collection> shared_collections() {
+  std::vector<shared_collection> out{{"/1.0/images", feature::images},
+                                     {"/1.0/storage-pools/{name}/volumes", feature::volumes, false}};
+  for (auto& kind : resource_kinds())
+    if (kind.in_project()) out.push_back({kind.collection(), feature_named(kind.feature)});
+  return out;
+}
 
 // And all that is below them.
 constexpr std::string_view one_pool = "/1.0/storage-pools/{name}", one_network = "/1.0/networks/{name}";
@@ -22,11 +25,12 @@ bool reads(const route& row) { return row.method == "GET" || row.method == "HEAD
 } // namespace
 
 const shared_collection* find_shared_collection(const route& row) {
-  auto at = std::find_if(std::begin(shared_rows), std::end(shared_rows), [&](auto& each) {
+  static const auto all = shared_collections();
+  auto at = std::ranges::find_if(all, [&](auto& each) {
     auto rest = row.pattern.substr(std::min(each.routes.size(), row.pattern.size()));
     return row.pattern.starts_with(each.routes) && (rest.empty() || rest.front() == '/');
   });
-  return at == std::end(shared_rows) ? nullptr : at;
+  return at == all.end() ? nullptr : &*at;
 }
 
 outcome<void> judge_shared(const principal& who, const std::string& project, const route& row,

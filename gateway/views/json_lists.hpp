@@ -24,16 +24,6 @@ private:
   std::string text_;
 };
 
-inline void write_string_list(std::string& out, std::string_view name, const std::vector<std::string>& items) {
-  write_json_name(out, name);
-  out += '[';
-  for (size_t i = 0; i < items.size(); ++i) {
-    if (i) out += ',';
-    write_json_string(out, items[i]);
-  }
-  out += ']';
-}
-
 inline void write_used_by(std::string& out, const principal& who, std::vector<std::string> urls) {
   urls = visible_urls(who, std::move(urls));
   for (auto& url : urls) url = shown_url(url);

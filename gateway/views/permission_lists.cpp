@@ -1,33 +1,8 @@
 #include "gateway/views/permission_lists.hpp"
 
 #include "actors/access/entities.hpp"
-#include "gateway/views/identity_access.hpp"
 
 namespace troupe {
-namespace {
-
-bool lists(capnp::List<capnp::Text>::Reader list, std::string_view name) {
-  for (auto each : list)
-    if (view(each) == name) return true;
-  return false;
-}
-
-} // namespace
-
-group_members members_of_group(const principal& who, const snapshot& records, std::string_view group) {
-  group_members out;
-  each_identity(records, [&](std::string_view key, const identity_record& one) {
-    bool member = one.read([&](schema::Identity::Reader i) { return lists(i.getGroups(), group); });
-    if (member && may_view_identity(who, key)) out.identities.emplace_back(key);
-  });
-  records.scan(table::identity_provider_groups, "", [&](std::string_view name, std::string_view bytes) {
-    bool fits = provider_group_record::from_bytes(bytes).read([&](auto m) { return lists(m.getGroups(), group); });
-    if (fits && who.may("can_view", {"identity_provider_group", {}, std::string{name}}))
-      out.mappings.emplace_back(name);
-    return true;
-  });
-  return out;
-}
 
 std::map<permission, std::vector<std::string>> givers(const snapshot& records) {
   std::map<permission, std::vector<std::string>> out;

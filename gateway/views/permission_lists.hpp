@@ -12,13 +12,6 @@ namespace troupe {
 
 // What REST and the bus tell alike about groups and permissions.
 
-/// Who is in a group, of those that the caller may see.
-struct group_members {
-  std::vector<std::string> identities; // METHOD/ID
-  std::vector<std::string> mappings;   // groups of an identity provider
-};
-group_members members_of_group(const principal& who, const snapshot& records, std::string_view group);
-
 /// Which groups give each permission.
 std::map<permission, std::vector<std::string>> givers(const snapshot& records);
 

@@ -5,6 +5,7 @@
 #include "messages/profile.capnp.h"
 #include "messages/warning.capnp.h"
 #include "tests/actors/networks/fake_network.hpp"
+#include "tests/actors/resource_request.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <fstream>
@@ -63,7 +64,9 @@ struct scene {
     actors.push_back(actor);
   }
   void begin() {
-    subject = d.system.spawn([this](caf::event_based_actor* self) { return networks(self, with, fake_of); });
+    with.network_drivers = fake_of;
+    enter(role::resources, d.system.spawn([this](caf::event_based_actor* self) { return resources(self, with); }));
+    subject = d.system.spawn([this](caf::event_based_actor* self) { return networks(self, with); });
     enter(role::networks, subject);
     d.run();
   }
@@ -85,29 +88,31 @@ struct scene {
       *out = why.empty() ? "done" : why;
     };
     d.system.spawn([=, this](caf::event_based_actor* self) {
-      ask<operation_record>(self, subject, request, [=, this](const outcome<operation_record>& begun) {
-        if (!begun) return told(begun);
-        ask<operation_record>(self, with.find(role::operations), await_operation{id_of(*begun)}, told);
-      });
+      ask<operation_record>(
+          self, with.find(role::resources), request, [=, this](const outcome<operation_record>& begun) {
+            if (!begun) return told(begun);
+            ask<operation_record>(self, with.find(role::operations), await_operation{id_of(*begun)}, told);
+          });
     });
     d.run();
     return out;
   }
   result create(const std::string& name, const config_map& config = {}) {
-    return ask_networks(
-        envelope<schema::NetworksPost>{message<schema::NetworksPost>::make([&](schema::NetworksPost::Builder post) {
-                                         post.setName(name);
-                                         post.setType("fake");
-                                         fill(post.initConfig(static_cast<unsigned>(config.size())), config);
-                                       }),
-                                       std::make_shared<header>()});
+    auto post = message<schema::NetworksPost>::make([&](schema::NetworksPost::Builder p) {
+      p.setName(name);
+      p.setType("fake");
+      fill(p.initConfig(static_cast<unsigned>(config.size())), config);
+    });
+    return ask_networks(resource_request("network", change_verb::CREATE, {}, post));
   }
   result update(const std::string& name, const config_map& config) {
     auto put = message<schema::NetworkPut>::make(
         [&](auto p) { fill(p.initConfig(static_cast<unsigned>(config.size())), config); });
-    return ask_networks(update_network{name, {put, std::make_shared<header>()}, "", false});
+    return ask_networks(resource_request("network", change_verb::UPDATE, {name}, put));
   }
-  result remove(const std::string& name) { return ask_networks(delete_network{name, std::make_shared<header>()}); }
+  result remove(const std::string& name) {
+    return ask_networks(resource_request("network", change_verb::REMOVE, {name}, message<schema::NetworkPut>{}));
+  }
   std::string end_of(const result& what) {
     until([&] { return !what->empty(); });
     return *what;

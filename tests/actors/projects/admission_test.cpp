@@ -3,10 +3,9 @@
 #include "actors/instances/instances.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/operations/operation_record.hpp"
-#include "actors/projects/profiles.hpp"
-#include "actors/projects/projects.hpp"
 #include "actors/store/store.hpp"
 #include "tests/actors/fakes.hpp"
+#include "tests/actors/resource_request.hpp"
 
 #include <caf/event_based_actor.hpp>
 
@@ -149,8 +148,7 @@ struct scene {
     enter(role::store, store_actor);
     enter(role::events,
           [](caf::event_based_actor*, services&) -> caf::behavior { return handlers{[](const committed_ptr&) {}}; });
-    enter(role::projects, projects);
-    enter(role::profiles, profiles);
+    enter(role::resources, resources);
     enter(role::instances, instances);
     enter(role::operations, operations);
     d.run();
@@ -267,15 +265,15 @@ plan_result change_its_profile(scene& s) {
     fill(p.initConfig(static_cast<unsigned>(s.of.bad.config.size())), s.of.bad.config);
     fill(p.initDevices(static_cast<unsigned>(s.of.bad.devices.size())), s.of.bad.devices);
   });
-  return s.ask_for(role::profiles,
-                   change_profile{change_profile::verb::update, scene::head("default"), "extra", "", "", put});
+  return s.ask_for(role::resources,
+                   resource_request("profile", change_verb::UPDATE, {"extra"}, put, scene::head("default")));
 }
 plan_result change_its_project(scene& s, bool ruled) {
   auto config = ruled ? s.of.project : config_map{{"user.a", "b"}};
   auto put = message<schema::ProjectPut>::make(
       [&](schema::ProjectPut::Builder p) { fill(p.initConfig(static_cast<unsigned>(config.size())), config); });
-  return s.ask_for(role::projects,
-                   change_project{change_project::verb::update, scene::head("default"), "free", "", "", put});
+  return s.ask_for(role::resources,
+                   resource_request("project", change_verb::UPDATE, {"free"}, put, scene::head("default")));
 }
 
 struct way {

@@ -1,8 +1,7 @@
-#include "actors/projects/profiles.hpp"
-#include "actors/projects/projects.hpp"
 #include "actors/store/references.hpp"
 #include "messages/certificate.capnp.h"
 #include "messages/identity.capnp.h"
+#include "tests/actors/resource_request.hpp"
 #include "tests/actors/saga_stage.hpp"
 
 #include <random>
@@ -194,20 +193,18 @@ TEST_CASE("what is made anew is judged with the instances that an older release 
   auto head = std::make_shared<header>();
   head->project = "q";
   auto make_profile = [&](const config_map& config) {
-    change_profile request;
-    request.head = head;
-    request.name = "gone";
-    request.body = message<schema::ProfilePut>::make(
-        [&](auto put) { fill(put.initConfig(static_cast<unsigned>(config.size())), config); });
-    return answer_of(profiles, request);
+    auto post = message<schema::ProfilesPost>::make([&](auto put) {
+      put.setName("gone");
+      fill(put.initConfig(static_cast<unsigned>(config.size())), config);
+    });
+    return answer_of(resources, resource_request("profile", change_verb::CREATE, {}, post, head));
   };
   auto make_project = [&](const config_map& config) {
-    change_project request;
-    request.head = head;
-    request.name = "lost";
-    request.body = message<schema::ProjectPut>::make(
-        [&](auto put) { fill(put.initConfig(static_cast<unsigned>(config.size())), config); });
-    return answer_of(projects, request);
+    auto post = message<schema::ProjectsPost>::make([&](auto put) {
+      put.setName("lost");
+      fill(put.initConfig(static_cast<unsigned>(config.size())), config);
+    });
+    return answer_of(resources, resource_request("project", change_verb::CREATE, {}, post, head));
   };
   CHECK_THAT(make_profile({{"security.privileged", "true"}}), has_text("not allowed in project \"q\""));
   CHECK(make_profile({{"user.x", "1"}}).empty());

@@ -1,6 +1,6 @@
-#include "gateway/views/sink_view.hpp"
-
+#include "actors/events/sinks.hpp"
 #include "actors/events/subscription.hpp"
+#include "messages/json.hpp"
 
 #include <algorithm>
 
@@ -20,21 +20,13 @@ sink_state state_of_sink(const services& with, const snapshot& records, std::str
   return out;
 }
 
-std::vector<std::string> secrets_of(schema::SinkSpec::Reader sink) {
-  std::vector<std::string> out;
-  for (auto& [key, value] : to_map(sink.getSecrets())) out.push_back(key);
-  return out;
-}
-
-change_sink creation_of(std::shared_ptr<const header> head, schema::SinksPost::Reader post) {
-  auto put = message<schema::SinkPut>::make([&](schema::SinkPut::Builder b) {
-    b.setDescription(post.getDescription());
-    b.setConfig(post.getConfig());
-    b.setFilter(post.getFilter());
-    b.setTypes(post.getTypes());
-  });
-  return {change_sink::verb::create, std::move(head),      text(post.getName()), {}, put,
-          text(post.getType()),      text(post.getStart())};
+std::string to_json(const sink_state& state) {
+  std::string out = "{";
+  state.status.read([&](auto status) { write_json_fields(out, status); });
+  write_json_name(out, "cursor");
+  write_json_string(out, state.cursor);
+  return out + ",\"lag\":" + std::to_string(state.lag) + ",\"dead_letters\":" + std::to_string(state.dead_letters) +
+         '}';
 }
 
 } // namespace troupe

@@ -1,0 +1,124 @@
+#include "actors/events/event_filter.hpp"
+#include "actors/events/sinks.hpp"
+#include "actors/events/subscription.hpp"
+#include "actors/resources/hooks.hpp"
+#include "backends/sink/sink_config.hpp"
+#include "messages/json.hpp"
+
+#include <algorithm>
+
+namespace troupe {
+namespace {
+
+using sink_spec = message<schema::SinkSpec>;
+
+outcome<void> check_filter(const event_filter& wanted) {
+  TRY(event_matcher::parse(wanted));
+  if (std::find(wanted.types.begin(), wanted.types.end(), "logging") != wanted.types.end())
+    return fail(fault::unsupported, "A sink cannot deliver the type logging, because log lines are not stored; use "
+                                    "lifecycle, operation or security");
+  return {};
+}
+
+// Two writers would cut each other's lines.
+outcome<void> check_file(const snapshot& records, const std::string& name, const config_map& config) {
+  auto file = sink_file_name(name, config);
+  outcome<void> good;
+  records.scan(table::sinks, "", [&](std::string_view other, std::string_view bytes) {
+    sink_spec::from_bytes(bytes).read([&](schema::SinkSpec::Reader spec) {
+      if (other != name && view(spec.getType()) == "file" &&
+          sink_file_name(std::string{other}, to_map(spec.getConfig())) == file)
+        good = fail(fault::in_use, "The sink \"" + std::string{other} + "\" writes to \"" + file + "\" already");
+    });
+    return good.has_value();
+  });
+  return good;
+}
+
+// Secrets are stored apart from the config. A secret that the request does not name is kept.
+outcome<void> validate_sink(resource_change& change) {
+  auto spec = change.after.as<schema::SinkSpec>();
+  auto now = spec.asReader();
+  auto type = text(now.getType());
+  auto config = to_map(now.getConfig()), secrets = to_map(now.getSecrets());
+  for (auto& [key, value] : change.given_config())
+    if (auto row = find_sink_key(type, key); row && row->secret) {
+      config.erase(key);
+      secrets.insert_or_assign(key, value);
+    }
+  std::erase_if(secrets, [](auto& entry) { return entry.second.empty(); });
+  fill(spec.initConfig(count(config)), config);
+  fill(spec.initSecrets(count(secrets)), secrets);
+  TRY(check_filter({to_vector(now.getFilter()), to_vector(now.getTypes())}));
+  config.merge(secrets);
+  TRY(check_sink_config(type, config));
+  return type == "file" ? check_file(change.records, change.name(), config) : outcome<void>{};
+}
+
+outcome<event_cursor> first_cursor(const services& with, const std::string& start) {
+  event_cursor at{with.db.epoch(), with.db.member(), with.db.last_seq()};
+  if (start == "beginning")
+    at.seq = std::max<uint64_t>(with.db.first_seq(), 1) - 1;
+  else if (!start.empty() && start != "now") {
+    auto given = parse_event_cursor(start);
+    if (!given) return given;
+    if (given->epoch == at.epoch && given->member == at.member && given->seq > at.seq)
+      return fail(fault::invalid, "The cursor " + start + " is ahead of the event log");
+    return given;
+  }
+  return at;
+}
+
+outcome<void> add_first_status(resource_change& change) {
+  if (keys_of(change.records, table::sinks).size() >= sinks_max)
+    return fail(fault::too_large, "There are " + std::to_string(sinks_max) + " sinks already");
+  auto at = TRY(first_cursor(change.with, text(change.body.as<schema::SinksPost>().getStart())));
+  auto status = message<schema::SinkStatus>::make([&](schema::SinkStatus::Builder first) {
+    first.setEpoch(at.epoch);
+    first.setMember(at.member);
+    first.setSeq(at.seq);
+  });
+  change.plan.commit.writes.push_back(put(table::sink_statuses, change.name(), status));
+  return {};
+}
+
+outcome<void> apply_sink(resource_change& change) {
+  change.plan.head = change.request.head;
+  change.event_project = "";
+  change.plan.entity = "sink/" + change.name();
+  change.plan.after.push_back({"sink.apply", {{"sink", change.name()}}});
+  return change.creates() ? add_first_status(change) : outcome<void>{};
+}
+
+std::vector<std::string> secret_names(const resource_view& sink) {
+  std::vector<std::string> out;
+  for (auto secret : sink.spec.as<schema::SinkSpec>().getSecrets()) out.push_back(text(secret.getKey()));
+  return out;
+}
+
+void show_sink(const resource_view& sink, std::string& json) {
+  write_string_list(json, "secrets", secret_names(sink));
+  if (!sink.with_state) return;
+  write_json_name(json, "state");
+  json += to_json(state_of_sink(sink.with, sink.records, view(sink.spec.as<schema::SinkSpec>().getName())));
+}
+
+void show_sink_on_bus(const resource_view& sink, capnp::DynamicStruct::Builder out) {
+  set_strings(out, "secrets", secret_names(sink));
+}
+
+} // namespace
+
+resource_hooks sink_hooks() {
+  return {.spec = capnp::Schema::from<schema::SinkSpec>(),
+          .post = capnp::Schema::from<schema::SinksPost>(),
+          .put = capnp::Schema::from<schema::SinkPut>(),
+          .example = R"({"name": "audit", "type": "file", "types": ["lifecycle"]})",
+          .validate = validate_sink,
+          .apply = apply_sink,
+          .shows_used_by = false,
+          .show = show_sink,
+          .show_on_bus = show_sink_on_bus};
+}
+
+} // namespace troupe

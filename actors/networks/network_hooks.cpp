@@ -1,0 +1,244 @@
+#include "actors/networks/networks.hpp"
+#include "actors/projects/network_limit.hpp"
+#include "actors/records/expander.hpp"
+#include "actors/records/names.hpp"
+#include "actors/records/network_records.hpp"
+#include "actors/resources/hooks.hpp"
+#include "net/links.hpp"
+#include "net/names.hpp"
+#include "runtime/uuid.hpp"
+
+#include <filesystem>
+
+namespace troupe {
+namespace {
+
+using network_record = message<schema::NetworkSpec>;
+
+// Every change that another network may stand in the way of writes it: of two at once the second is judged anew.
+constexpr char neighbours_mark[] = "networks";
+
+// In the arguments of "network.make", beside the config, whose keys have no '@'.
+constexpr char name_argument[] = "@network", type_argument[] = "@type";
+
+saga_step step_of(const char* kind, const managed_network& network) {
+  return {kind, {{"network", network.name}, {"type", network.type}}};
+}
+
+saga_step making_step(const managed_network& network) {
+  auto arguments = network.config;
+  arguments[name_argument] = network.name;
+  arguments[type_argument] = network.type;
+  return {"network.make", std::move(arguments)};
+}
+
+outcome<const network_driver*> driver_of(driver_lookup drivers, const std::string& type) {
+  if (auto* driver = drivers(type)) return driver;
+  return fail(fault::unsupported, "Network type \"" + type + "\" is not supported yet");
+}
+
+managed_network network_in(capnp::DynamicStruct::Reader spec) { return to_network(spec.as<schema::NetworkSpec>()); }
+
+// By its mark, and by the folder that only networks of this daemon have.
+bool is_left_over(const services& with, const link_facts& link) {
+  std::error_code none;
+  return link.alias == network_mark && std::filesystem::exists(with.dir.networks + '/' + link.name, none);
+}
+
+// Where a card names its parent, nobody could tell the two.
+outcome<void> check_no_link(const std::string& name, const services* recovers = nullptr) {
+  if (auto link = get_link(name); link && !(recovers && is_left_over(*recovers, *link)))
+    return fail(fault::already_exists, "Network interface \"" + name + "\" already exists on the host");
+  return {};
+}
+
+std::string type_of_network(const resource_change& change) {
+  auto type = text((change.creates() ? change.body : change.before).get("type").as<capnp::Text>());
+  return type.empty() ? "bridge" : type;
+}
+
+outcome<void> validate_network_name(const resource_change& change) {
+  auto type = type_of_network(change);
+  auto* driver = TRY(driver_of(change.with.network_drivers, type));
+  if (change.id.project != "default")
+    return fail(fault::invalid, "Networks of type \"" + type + "\" can only be in project \"default\": project \"" +
+                                    change.id.project + "\" has networks of its own (features.networks)");
+  if (!change.creates() && is_clustered(change.records))
+    return fail(fault::unsupported, "The networks of a cluster cannot be renamed");
+  TRY(check_plain_name("Network", change.new_name()));
+  if (driver->traits().makes_link && !is_interface_name(change.new_name()))
+    return fail(fault::invalid, "Network name must be an interface name of 2 to 15 characters");
+  return check_no_link(change.new_name(), change.request->getRecovers() ? &change.with : nullptr);
+}
+
+outcome<void> check_unused(const snapshot& records, const std::string& name) {
+  auto users = users_of_network(records, name);
+  return users.empty() ? outcome<void>{} : fail(fault::in_use, "The network is currently in use by " + users.front());
+}
+
+outcome<void> check_beside(driver_lookup drivers, const managed_network& it, const managed_network& other) {
+  auto* driver = drivers(it.type);
+  return driver == nullptr ? outcome<void>{} : driver->check_beside(it, other);
+}
+
+outcome<batch> admit_beside(const snapshot& now, driver_lookup drivers, const managed_network& it) {
+  for (auto& other : all_networks(now, {}, it.name)) {
+    TRY(check_beside(drivers, it, other));
+    TRY(check_beside(drivers, other, it));
+  }
+  batch out;
+  out.conditions.push_back(unchanged(now, table::counters, neighbours_mark));
+  out.writes.push_back({table::counters, neighbours_mark, make_uuid_v4()});
+  return out;
+}
+
+// A key that a network in use must keep.
+outcome<void> check_change(const snapshot& records, const network_keys& keys, const managed_network& before,
+                           const config_map& after) {
+  for (auto& row : keys.known)
+    if (!row.in_use && get(before.config, row.name) != get(after, row.name))
+      if (auto unused = check_unused(records, before.name); !unused)
+        return fail(fault::in_use, "\"" + std::string{row.name} + "\" cannot be changed: " + unused.error().message);
+  return {};
+}
+
+// Instances that run on it get what their cards have from it now.
+std::vector<saga_step> steps_of_users(const snapshot& records, const std::string& network) {
+  std::vector<saga_step> out;
+  expander expand{records};
+  records.scan(table::instances, "", [&](std::string_view key, std::string_view bytes) {
+    auto status = load<schema::InstanceStatus>(records, table::statuses, key);
+    if (!status || status->read([](auto s) { return s.getMonitor(); }) <= 0) return true;
+    message<schema::InstanceSpec>::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
+      auto devices = expand(spec).devices;
+      if (std::any_of(devices.begin(), devices.end(), [&](auto& it) { return get(it.second, "network") == network; }))
+        out.push_back({"instance.follow", {{"project", text(spec.getProject())}, {"name", text(spec.getName())}}});
+    });
+    return true;
+  });
+  return out;
+}
+
+outcome<void> validate_network(resource_change& change) {
+  auto& records = change.records;
+  managed_network wanted{type_of_network(change), change.name(), {}, {}};
+  auto* driver = TRY(driver_of(change.with.network_drivers, wanted.type));
+  auto given = change.creates()
+                   ? config_of_new(records, change.id.place(), wanted.type, network_in(change.after.asReader()).config)
+                   : config_of_changed(records, change.id.place(), change.given_config(), change.is(change_verb::PATCH),
+                                       change.request->getOfMember());
+  wanted.config = TRY(given);
+  auto before = find_network(records, wanted.name);
+  wanted.config =
+      TRY(driver->complete(wanted, change.creates() ? nullptr : &*before, all_networks(records, {}, wanted.name)));
+  auto spec = change.after.as<schema::NetworkSpec>();
+  spec.setType(wanted.type);
+  fill(spec.initConfig(count(wanted.config)), wanted.config);
+  return change.creates() ? outcome<void>{} : check_change(records, driver->keys(), *before, wanted.config);
+}
+
+// The steps that create or update the network on this host, and the NICs that are attached to it.
+void add_host_steps(saga& plan, const services& with, const snapshot& records, const managed_network* before,
+                    const managed_network& after) {
+  if (!before) plan.before.push_back(making_step(after));
+  plan.after.push_back(step_of("network.apply", after));
+  auto* driver = with.network_drivers(after.type);
+  if (before && driver->port(*before) != driver->port(after))
+    std::ranges::move(steps_of_users(records, after.name), std::back_inserter(plan.after));
+}
+
+void store_network(resource_change& change) {
+  auto wanted = network_in(change.after.asReader());
+  auto before = find_network(change.records, wanted.name);
+  put_shared(change.plan.commit, change.records, change.id.place(), network_record::from_bytes(change.stored()));
+  add_host_steps(change.plan, change.with, change.records, change.creates() ? nullptr : &*before, wanted);
+  if (change.request->getRecovers()) change.plan.before.clear(); // its undo would disconnect the network's users
+  change.plan.admit = [drivers = change.with.network_drivers, wanted,
+                       adds = change.creates()](const snapshot& now) -> outcome<batch> {
+    auto out = TRY(admit_beside(now, drivers, wanted));
+    if (!adds) return out;
+    auto within = TRY(admit_network(now, "default"));
+    std::ranges::move(within.conditions, std::back_inserter(out.conditions));
+    std::ranges::move(within.writes, std::back_inserter(out.writes));
+    return out;
+  };
+}
+
+outcome<void> apply_network_change(resource_change& change) {
+  auto& plan = change.plan;
+  plan.entity = "network/" + change.new_id.key();
+  plan.resources = {{"networks", {change.new_id.url()}}};
+  if (change.creates() || change.updates()) {
+    store_network(change);
+    return {};
+  }
+  TRY(check_unused(change.records, change.name()));
+  // A cluster member may lack the network, because an interface of its host has the name.
+  if (auto here = find_network(change.records, change.name())) plan.after.push_back(step_of("network.remove", *here));
+  if (change.is(change_verb::RENAME))
+    plan.after.push_back(step_of("network.apply", network_in(change.after.asReader())));
+  else
+    erase_shared(plan.commit, change.records, change.id.place());
+  return {};
+}
+
+} // namespace
+
+resource_hooks network_hooks() {
+  return {.spec = capnp::Schema::from<schema::NetworkSpec>(),
+          .post = capnp::Schema::from<schema::NetworksPost>(),
+          .put = capnp::Schema::from<schema::NetworkPut>(),
+          .example = R"({"name": "isolated0", "config": {"ipv4.address": "none", "ipv6.address": "none"}})",
+          .validate_name = validate_network_name,
+          .validate = validate_network,
+          .apply = apply_network_change,
+          .blocks = true,
+          .per_member = true,
+          .etag_only_updates = true};
+}
+
+outcome<std::shared_ptr<saga>> plan_following(const services& with, const follow_record_of& request) {
+  auto records = with.db.read();
+  record_key place{table::networks, request.key};
+  auto difference = difference_to_cluster(records, place);
+  if (difference == own_difference::none) return fail(fault::precondition, "The network is as it should be");
+  auto name = request.key.substr(request.key.find('/') + 1);
+  auto before = find_network(records, name);
+  auto plan = std::make_shared<saga>(saga{"network." + verb_of(difference),
+                                          "Following the cluster's network",
+                                          internal_header(),
+                                          {{"networks", {"/1.0/networks/" + name}}},
+                                          "network/" + request.key});
+  if (difference == own_difference::gone) {
+    plan->commit = following_commit(records, place, std::nullopt);
+    plan->after.push_back(step_of("network.remove", *before));
+    return plan;
+  }
+  auto shared = *load<schema::NetworkSpec>(records, table::networks, request.key);
+  managed_network wanted{
+      shared.read([](auto n) { return text(n.getType()); }), name, config_to_follow(records, place), {}};
+  if (!before) TRY(check_no_link(name));
+  auto* driver = TRY(driver_of(with.network_drivers, wanted.type));
+  auto config = TRY(driver->complete(wanted, before ? &*before : nullptr, all_networks(records, {}, name)));
+  auto own = with_own_keys(table::networks, shared, config);
+  wanted.config = config_in(own);
+  TRY(admit_beside(records, with.network_drivers, wanted));
+  plan->commit = following_commit(records, place, std::string{own.bytes()});
+  add_host_steps(*plan, with, records, before ? &*before : nullptr, wanted);
+  return plan;
+}
+
+managed_network network_of_step(const services& with, const saga_step& step) {
+  managed_network out;
+  bool make = step.kind == "network.make";
+  out.name = get(step.args, make ? name_argument : "network");
+  out.type = get(step.args, make ? type_argument : "type", "bridge"); // older journals do not say it
+  out.dir = with.dir.networks + "/" + out.name;
+  if (!make) return out;
+  out.config = step.args;
+  out.config.erase(name_argument);
+  out.config.erase(type_argument);
+  return out;
+}
+
+} // namespace troupe

@@ -1,0 +1,192 @@
+#include "actors/config/project_keys.hpp"
+#include "actors/projects/network_limit.hpp"
+#include "actors/projects/policy.hpp"
+#include "actors/projects/project_limits.hpp"
+#include "actors/records/expander.hpp"
+#include "actors/records/image_records.hpp"
+#include "actors/records/names.hpp"
+#include "actors/records/volume_records.hpp"
+#include "actors/resources/hooks.hpp"
+
+namespace troupe {
+namespace {
+
+// An underscore would make one project's instance look like another's on the host, two dashes in the DNS.
+outcome<void> validate_project_name(const resource_change& change) {
+  auto& name = change.new_name();
+  TRY(check_plain_name("Project", name));
+  if (name.find_first_of("_:") != name.npos || name.find("--") != name.npos || name.ends_with('-'))
+    return fail(fault::invalid,
+                "Project name must not have underscores, colons and two dashes in a row, nor end with a dash");
+  return {};
+}
+
+void add_default_profile(saga& plan, const std::string& project) {
+  auto key = in_project(project, "default");
+  plan.commit.conditions.push_back(absent(table::profiles, key));
+  plan.commit.writes.push_back(
+      put(table::profiles, key, message<schema::ProfileSpec>::make([&](schema::ProfileSpec::Builder p) {
+            p.setName("default");
+            p.setProject(project);
+            p.setDescription("Default LXD profile for project " + project);
+          })));
+}
+
+bool has_profiles(const config_map& config) { return is_true(project_value_of(config, "features.profiles")); }
+
+// The URLs of the project's own resources, including its default profile.
+std::vector<std::string> users_of_project(const snapshot& records, std::string_view project) {
+  std::vector<std::string> out;
+  auto prefix = std::string{project} + '/';
+  for (auto [where, collection] : {std::pair{table::instances, "instances"}, {table::images, "images"}})
+    for (auto& key : keys_of(records, where, prefix))
+      out.push_back(url_of_in(collection, project, key.substr(prefix.size())));
+  for (auto& kind : resource_kinds())
+    if (kind.in_project() && kind.parent.empty())
+      for (auto& key : keys_of(records, table_of(kind), prefix))
+        out.push_back(resource_id::of_key(kind, key).full_url());
+  records.scan(table::custom_volumes, prefix, [&](std::string_view, std::string_view bytes) {
+    out.push_back(place_of(volume_record::from_bytes(bytes)).url());
+    return true;
+  });
+  return out;
+}
+
+/// Its own default profile, which goes with it, does not count. Empty: there is nothing.
+std::string something_in(const snapshot& records, std::string_view project) {
+  auto own_profile = project == "default" ? std::string{} : url_of_in("profiles", project, "default");
+  for (auto& user : users_of_project(records, project))
+    if (user != own_profile) return user;
+  return {};
+}
+
+bool is_empty(const snapshot& records, std::string_view project) { return something_in(records, project).empty(); }
+
+/// An older release could leave instances in a project that was gone. A project of that name has them, and nobody knows
+/// what they were to keep to: they can be looked at in one without rules, which judges them when it is given some.
+outcome<void> check_left(const snapshot& records, std::string_view project, const config_map& config) {
+  bool has_rules = is_true(get(config, "restricted")) || is_limited(config);
+  auto left = has_rules ? something_in(records, project) : std::string{};
+  if (left.empty()) return {};
+  return fail(fault::in_use, "There are still things of an earlier project of this name, like " + left +
+                                 ": make it without restrictions and limits, and set these when it is tidy");
+}
+
+outcome<void> check_features(const snapshot& records, const std::string& name, const config_map& before,
+                             const config_map& after) {
+  for (auto& row : project_keys()) {
+    if (!row.key.starts_with("features.")) continue;
+    if (is_true(project_value_of(before, row.key)) == is_true(project_value_of(after, row.key))) continue;
+    if (name == "default") return fail(fault::invalid, "The default project's features cannot be changed");
+    if (!is_empty(records, name))
+      return fail(fault::in_use, "Features can only be changed on empty projects (\"" + std::string{row.key} + "\")");
+  }
+  return {};
+}
+
+outcome<void> check_contents(const snapshot& records, const project_facts& as_if) {
+  outcome<void> good;
+  project_use sum;
+  auto add = [&](const outcome<project_use>& use, const std::string& whose) {
+    if (use)
+      sum += *use;
+    else
+      good = fail(use.error().code, whose + use.error().message);
+    return use.has_value();
+  };
+  expander expand{records};
+  auto prefix = as_if.name + '/';
+  records.scan(table::instances, prefix, [&](std::string_view, std::string_view bytes) {
+    return message<schema::InstanceSpec>::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
+      return add(judge(as_if, spec.getType(), expand(spec)), "Instance \"" + text(spec.getName()) + "\": ");
+    });
+  });
+  if (!good) return good;
+  records.scan(table::custom_volumes, prefix, [&](std::string_view, std::string_view bytes) {
+    auto volume = volume_record::from_bytes(bytes);
+    auto config = volume.read([](auto v) { return to_map(v.getConfig()); });
+    return add(use_of_volume(as_if, place_of(volume).pool, config), "");
+  });
+  return good ? check_limits(as_if, sum) : good;
+}
+
+config_map config_of_project(capnp::DynamicStruct::Reader spec) {
+  return to_map(spec.as<schema::ProjectSpec>().getConfig());
+}
+
+outcome<void> validate_project(resource_change& change) {
+  TRY(check_project_config(change.given_config()));
+  if (!change.creates()) return {};
+  auto config = config_of_project(change.after.asReader());
+  for (auto key : {"features.images", "features.profiles", "features.storage.volumes"}) config.emplace(key, "true");
+  fill(change.after.as<schema::ProjectSpec>().initConfig(count(config)), config);
+  return check_network_limit(change.records, change.name(), config);
+}
+
+void admit_update(resource_change& change, const config_map& before, const config_map& after) {
+  change.plan.admit = [name = change.name(), before, after](const snapshot& now) -> outcome<batch> {
+    TRY(check_features(now, name, before, after));
+    TRY(check_contents(now, {name, after}));
+    TRY(check_profiles_stay_allowed(now, {name, before}, {name, after}));
+    TRY(check_network_limit(now, name, after));
+    return changed_rules(now, name);
+  };
+}
+
+// A rename or a delete. The project's default profile follows it.
+outcome<void> vacate_name(resource_change& change) {
+  auto& commit = change.plan.commit;
+  bool removes = change.is(change_verb::REMOVE);
+  if (change.name() == "default")
+    return fail(fault::forbidden, std::string{"The default project cannot be "} + (removes ? "deleted" : "renamed"));
+  change.plan.admit = [name = change.name(), removes](const snapshot& now) -> outcome<batch> {
+    if (is_empty(now, name)) return changed_rules(now, name);
+    return fail(fault::in_use, std::string{"Only empty projects can be "} + (removes ? "removed" : "renamed"));
+  };
+  follow_project_change(commit, change.records, change.name(), removes ? "" : change.new_name());
+  auto from = in_project(change.name(), "default"), to = in_project(change.new_name(), "default");
+  auto profile = load<schema::ProfileSpec>(change.records, table::profiles, from);
+  if (!profile) return {};
+  commit.conditions.push_back(unchanged(change.records, table::profiles, from));
+  commit.writes.push_back(erase(table::profiles, from));
+  if (removes) return {};
+  commit.writes.push_back(
+      put(table::profiles, to, changed(*profile, [&](auto p) { p.setProject(change.new_name()); })));
+  commit.renames.push_back({table::profiles, from, to});
+  return {};
+}
+
+outcome<void> apply_project(resource_change& change) {
+  auto head = std::make_shared<header>(*change.plan.head);
+  head->project = "default"; // where clients look for its operations and events
+  change.plan.head = std::move(head);
+  change.plan.entity = "project/" + change.name();
+  auto before = config_of_project(change.before), after = config_of_project(change.after.asReader());
+  if (change.creates() || change.is(change_verb::RENAME)) TRY(check_left(change.records, change.new_name(), after));
+  if (!change.creates() && !change.updates()) return vacate_name(change);
+  if (change.updates()) admit_update(change, before, after);
+  if (has_profiles(after) && !has_profiles(before)) add_default_profile(change.plan, change.name());
+  if (!has_profiles(after) && has_profiles(before))
+    change.plan.commit.writes.push_back(erase(table::profiles, in_project(change.name(), "default")));
+  return {};
+}
+
+user_lookup resources_by_project(const snapshot& records) {
+  return [&records](const std::string& name) { return users_of_project(records, name); };
+}
+
+} // namespace
+
+resource_hooks project_hooks() {
+  return {.spec = capnp::Schema::from<schema::ProjectSpec>(),
+          .post = capnp::Schema::from<schema::ProjectsPost>(),
+          .put = capnp::Schema::from<schema::ProjectPut>(),
+          .example = R"({"name": "team", "config": {"limits.instances": "10"}})",
+          .validate_name = validate_project_name,
+          .validate = validate_project,
+          .apply = apply_project,
+          .used_by = resources_by_project,
+          .etag_only_updates = true};
+}
+
+} // namespace troupe

@@ -1,0 +1,122 @@
+#include "gateway/rest/resources.hpp"
+
+#include "gateway/rest/cluster/on_all_members.hpp"
+#include "gateway/views/filter.hpp"
+#include "gateway/views/json_lists.hpp"
+#include "gateway/views/resource_view.hpp"
+
+namespace troupe {
+namespace {
+
+resource_id requested_resource(const rest_request& from) {
+  return {match(from.http->method, from.http->segments).row->kind, from.head->project, from.parameters};
+}
+
+outcome<std::string> list_as_json(const rest_request& from) {
+  auto collection = requested_resource(from);
+  auto& kind = *collection.kind;
+  auto filter = TRY(list_filter::parse(from.http->parameter("filter")));
+  auto records = from.with().db.read();
+  TRY(collection.check_ancestors(records));
+  bool all = kind.in_project() && kind.parent.empty() && is_true(from.http->parameter("all-projects"));
+  resource_printer printer{from.with(), records, from.head->who, kind};
+  json_list list;
+  records.scan(table_of(kind), all ? "" : collection.key(), [&](std::string_view key, std::string_view record) {
+    auto id = resource_id::of_key(kind, key);
+    if (!id.is_visible(from.head->who, all ? id.project : from.project)) return true;
+    auto json = from.recursion() > 0 || !filter.empty() ? printer.json(id, record, from.recursion() == 2) : "";
+    if (!filter.matches(json)) return true;
+    from.recursion() > 0 ? void(list.next() += json) : list.url(all ? id.full_url() : id.url(), "");
+    return true;
+  });
+  return std::move(list).take();
+}
+
+void list_resources(const rest_request& from) {
+  reply_from_blocking_thread(from, [from] { return list_as_json(from); });
+}
+
+// On a blocking thread, because the search for its users reads other tables.
+void get_resource(const rest_request& from) {
+  bool taken = from.with().blocking.submit([from] {
+    auto id = requested_resource(from);
+    auto records = from.with().db.read();
+    auto record = id.load(records);
+    if (!record || !id.is_visible(from.head->who, from.project))
+      return reply_error(from,
+                         record ? error{fault::not_found, std::string{id.kind->title} + " not found"} : record.error());
+    reply_sync(from, resource_printer{from.with(), records, from.head->who, *id.kind}.json(id, *record),
+               etag_of(*record));
+  });
+  if (!taken) reply_error(from, {fault::busy, "The server has too much to do right now; try again"});
+}
+
+// A create that names a cluster member only records that member's own keys.
+void change_per_member(const rest_request& from, const resource_id& id, const change_resource& request) {
+  if (request->getVerb() == change_verb::REMOVE) return delete_on_all(from, role::resources, id.place(), request);
+  if (request->getVerb() != change_verb::CREATE || !request->getOfMember())
+    return change_on_all(from, role::resources, id.place(), request);
+  auto post = request->getBody().getAs<capnp::DynamicStruct>(hooks_of(*id.kind).post);
+  auto type = text(post.get("type").as<capnp::Text>());
+  note_member_keys(from, id.place(), type.empty() ? "bridge" : type,
+                   to_map(post.get("config").as<capnp::List<schema::KeyValue>>()));
+}
+
+outcome<void> send_change(const rest_request& from, change_verb verb) {
+  auto id = requested_resource(from);
+  auto& hooks = hooks_of(*id.kind);
+  change_resource::fields what{.names = id.names, .etag = from.etag(), .of_member = !named_target(from).empty()};
+  capnp::MallocMessageBuilder body;
+  if (verb == change_verb::RENAME) {
+    auto post = TRY(body_of<schema::Rename>(from));
+    id.names.back() = what.new_name = post.read([](auto to) { return text(to.getName()); });
+  } else if (verb != change_verb::REMOVE) {
+    auto fields = body.initRoot<capnp::DynamicStruct>(verb == change_verb::CREATE ? hooks.post : hooks.put);
+    TRY(read_body(from, fields));
+    what.body = fields.asReader();
+  }
+  if (verb == change_verb::PATCH) what.given = TRY(given_fields(from));
+  if (verb == change_verb::CREATE) id.names.push_back(name_in(*id.kind, *what.body));
+  change_resource request{from.head, *id.kind, verb, what};
+  if (verb == change_verb::RENAME && id.kind->type == "project") // LXD answers with an operation here
+    ask_async(from, role::resources, request);
+  else if (hooks.per_member && verb != change_verb::RENAME)
+    change_per_member(from, id, request);
+  else
+    ask_sync(from, role::resources, from.http->method == "POST" ? id.url() : "", request);
+  return {};
+}
+
+template <change_verb Verb>
+void change_by(const rest_request& from) {
+  if (auto sent = send_change(from, Verb); !sent) reply_error(from, sent.error());
+}
+
+} // namespace
+
+std::vector<route> resource_routes() {
+  std::vector<route> out;
+  for (auto& kind : resource_kinds()) {
+    auto read = kind.in_project() ? access::project : kind.type == "project" ? access::trusted : access::admin;
+    auto write = kind.tenants_may_change ? access::project : access::admin;
+    auto add = [&](std::string_view method, std::string_view pattern, rest_handler handle) {
+      out.push_back({.method = method,
+                     .pattern = pattern,
+                     .who = method == "GET" ? read : write,
+                     .handle = handle,
+                     .kind = &kind});
+    };
+    add("GET", kind.collection(), list_resources);
+    add("POST", kind.collection(), change_by<change_verb::CREATE>);
+    add("GET", kind.url, get_resource);
+    add("PUT", kind.url, change_by<change_verb::UPDATE>);
+    add("PATCH", kind.url, change_by<change_verb::PATCH>);
+    if (kind.renamable) add("POST", kind.url, change_by<change_verb::RENAME>);
+    add("DELETE", kind.url, change_by<change_verb::REMOVE>);
+  }
+  return out;
+}
+
+void get_resource_kinds(const rest_request& from) { reply_sync(from, resource_metadata_json()); }
+
+} // namespace troupe
