@@ -7,6 +7,7 @@
 #include "gateway/migration/transfers.hpp"
 #include "gateway/oidc/discovery.hpp"
 #include "gateway/trust/tls_listeners.hpp"
+#include "messages/try.hpp"
 
 #include <caf/event_based_actor.hpp>
 
@@ -21,38 +22,28 @@ outcome<void> check_provider(const std::string& issuer) {
 
 bool is_move(const saga_step& step) { return step.kind.starts_with("instance."); }
 
-void answer_step(const sure_promise& promise, const outcome<step_result>& done) {
-  done ? promise.deliver(step_result_ptr{std::make_shared<const step_result>(*done)}) : promise.deliver(done.error());
-}
-
-void answer_step(const sure_promise& promise, const outcome<void>& done) {
-  done ? promise.deliver() : promise.deliver(done.error());
-}
-
 /// A step of the migrations under way, on a pool that lends its driver once it is up; undone, it waits for what it
 /// undoes.
-template <class Work>
-sure_promise move_in_turn(caf::event_based_actor* self, services& with, const std::string& operation,
-                          const saga_step& step, Work work) {
-  std::string pool{get(step.args, "pool")};
-  return in_turn(self, with, operation, [self, &with, pool, work](sure_promise promise) {
+template <class Step, class Work>
+auto move_in_turn(caf::event_based_actor* self, services& with, const Step& step, Work work) {
+  std::string pool{step.arg("pool")};
+  return in_turn(self, with, step, [self, &with, pool, work](const auto& promise) {
     auto lent = [self, &with, work, promise](const outcome<driver_ptr>& driver) {
       if (!driver) return promise.deliver(driver.error());
       on_blocking_thread(
           self, with, [work, driver = *driver] { return work(*driver); },
-          [promise](const auto& done) { answer_step(promise, done); });
+          [promise](const auto& done) { answer(promise, done); });
     };
-    ask<driver_ptr>(self, with.find(role::pools), borrow_driver{pool}, lent);
+    ask<driver_reply>(self, with.find(role::pools), borrow_driver{pool}, lent);
   });
 }
 
-sure_promise perform(caf::event_based_actor* self, services& with, transfers& moves, const step_act& act) {
-  return move_in_turn(self, with, act.operation, act.step,
-                      [&moves, act](storage_driver& driver) -> outcome<step_result> {
-                        if (act.step.kind == "instance.receive") return moves.receive(act, driver);
-                        if (auto done = moves.settle(act, driver); !done) return tl::unexpected{done.error()};
-                        return step_result{};
-                      });
+step_promise perform(caf::event_based_actor* self, services& with, transfers& moves, const step_act& act) {
+  return move_in_turn(self, with, act, [&moves, act](storage_driver& driver) -> outcome<step_result> {
+    if (act.kind() == "instance.receive") return moves.receive(act, driver);
+    TRY(moves.settle(act, driver));
+    return step_result{};
+  });
 }
 
 } // namespace
@@ -60,8 +51,8 @@ sure_promise perform(caf::event_based_actor* self, services& with, transfers& mo
 caf::behavior doors(caf::event_based_actor* self, services& with, tls_listeners& listeners, guest_door& guests,
                     transfers& moves) {
   return handlers{
-      [self, &with, &guests](const open_guest& whom) -> answers<std::string> {
-        auto promise = promise_of(self);
+      [self, &with, &guests](const open_guest& whom) -> answers<guest_directory> {
+        reply_promise<guest_directory> promise = promise_of(self);
         on_blocking_thread(
             self, with, [&guests, whom] { return guests.open(whom); },
             [promise](const outcome<std::string>& folder) { answer(promise, folder); });
@@ -72,35 +63,33 @@ caf::behavior doors(caf::event_based_actor* self, services& with, tls_listeners&
         on_blocking_thread(
             self, with,
             [&guests, whom]() -> outcome<void> {
-              guests.close(whom.id);
+              guests.close(whom->getId());
               return {};
             },
             [promise](const outcome<void>& done) { answer(promise, done); });
         return promise;
       },
       [](const resume& work) { work.run(); },
-      [self, &with, &listeners, &moves](const step_act& act) -> answers<step_result_ptr> {
-        if (is_move(act.step)) return perform(self, with, moves, act);
+      [self, &with, &listeners, &moves](const step_act& act) -> answers<step_done> {
+        if (is_move(act.step())) return perform(self, with, moves, act);
         auto promise = promise_of(self);
         on_blocking_thread(
             self, with,
-            [&listeners, step = act.step]() -> outcome<void> {
+            [&listeners, step = act.step()]() -> outcome<void> {
               if (step.kind == "oidc.discover") return check_provider(std::string{get(step.args, "issuer")});
               if (step.kind == "door.listen")
                 return listeners.listen(get(step.args, "key"), std::string{get(step.args, "addresses")});
               listeners.apply();
               return {};
             },
-            [promise](const outcome<void>& done) mutable {
-              done ? void(promise.deliver(std::make_shared<const step_result>())) : void(promise.deliver(done.error()));
-            });
+            [promise](const outcome<void>& done) mutable { answer_step(promise, done); });
         return promise;
       },
-      [&moves](const step_interrupt& stop) { moves.cancel(stop.operation); },
-      [&moves](const operation_ended& over) { moves.cancel(over.id); }, // of one that sends: it was cancelled
+      [&moves](const step_interrupt& stop) { moves.cancel(stop.operation()); },
+      [&moves](const operation_ended& over) { moves.cancel(over.id()); }, // of one that sends: it was cancelled
       [self, &with, &listeners, &moves](const step_undo& undo) -> answers<void> {
-        if (is_move(undo.step))
-          return move_in_turn(self, with, undo.operation, undo.step,
+        if (is_move(undo.step()))
+          return move_in_turn(self, with, undo,
                               [&moves, undo](storage_driver& driver) { return moves.undo(undo, driver); });
         auto promise = promise_of(self);
         on_blocking_thread(

@@ -16,6 +16,8 @@
 #include "actors/instances/instances.hpp"
 #include "actors/instances/lxcfs.hpp"
 #include "actors/messaging/commit.hpp"
+#include "actors/messaging/stall_watch.hpp"
+#include "actors/messaging/supervised_actor.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/networks/networks.hpp"
 #include "actors/operations/operations.hpp"
@@ -40,7 +42,6 @@
 #include "runtime/config.hpp"
 #include "runtime/fault_points.hpp"
 #include "runtime/limits.hpp"
-#include "runtime/measured_actor.hpp"
 #include "runtime/memory.hpp"
 #include "runtime/notify.hpp"
 #include "runtime/state_dir.hpp"
@@ -76,14 +77,18 @@ std::string host_name() {
   return name;
 }
 
+std::shared_ptr<actor_info> top_level_info(const services& with, const std::string& id, const char* parent) {
+  return std::make_shared<actor_info>(id, parent, "", with.counted->restarts()[id]);
+}
+
 template <caf::spawn_options Options = caf::no_spawn_options, class Behavior>
 actor_spec part(std::string id, role who, services& with, Behavior behavior) {
   return {id, [id, who, &with, behavior](caf::event_based_actor* parent) {
-            auto started = parent->spawn<measured_actor, Options>(
-                with.counted->begin_mailbox(id),
-                [&with, behavior](caf::event_based_actor* self) { return behavior(self, with); });
+            auto info = top_level_info(with, id, who == role::store ? "root" : "parts");
+            auto started = parent->spawn<supervised_actor, Options>(
+                with.actors, info, [&with, behavior](caf::event_based_actor* self) { return behavior(self, with); });
             with.enter(who, started);
-            if (with.faults) with.faults->enter(id, "", started);
+            with.actors->enter(info, started);
             return started;
           }};
 }
@@ -93,7 +98,7 @@ std::function<void(const std::string&, const std::string&)> tell_of_restart(serv
     with.counted->actor_restarted(child);
     auto told = std::make_shared<batch>();
     told->events.push_back(restart_event(child, why));
-    post(with.find(role::store), propose{told});
+    post(with.find(role::store), propose{*told});
     raise_warning(with, warnings::part_restarted, "", "/1.0", child + ": " + why);
   };
 }
@@ -168,7 +173,7 @@ supervisor_spec tree(services& with, equipment& has) {
       {"parts",
        [&with, &has](caf::event_based_actor* parent) {
          auto started = spawn_supervisor(parent, parts(with, has));
-         if (with.faults) with.faults->enter("supervisor", "parts", started);
+         with.actors->enter(top_level_info(with, "parts", "root"), started);
          return started;
        }},
   };
@@ -279,7 +284,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
                 *machines, image_files, std::move(*dir), host_name(), subordinate_ids(read_id_facts())};
   with.network_drivers = find_network_driver;
   with.faults = faults->get();
-  machines->listen([&with](const machine_news& told) { post(with.find(role::instances), told); });
+  machines->listen([&with](const machine_news& told) { post(with.find(role::instances), vm_event{told}); });
 
   auto found = adopt_running_instances(with);
 
@@ -288,6 +293,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
                      ? nullptr
                      : cluster_door::open(with, has.cluster_threads, [&with] { return measure_running(with); });
   auto root = spawn_supervisor(system, tree(with, has));
+  with.actors->enter(top_level_info(with, "root", ""), root);
   std::atomic<bool> gave_up = false; // it fails too often to go on: better a new process than half a daemon
   root->attach_functor([&gave_up](const caf::error& why) {
     if (why == caf::exit_reason::user_shutdown) return;
@@ -307,6 +313,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
     has.migrations.stop();
     (*db)->watch_disk(nullptr);
   } else {
+    stall_watch stalls{with};
     auto& door = rest.emplace(with, has.listeners, has.migrations);
     bus_door bus{door.context(), [&door](const std::string& user, int64_t until) { door.trusts(user, until); }};
     has.guests.open_for_running(!found.unknown.empty());

@@ -12,6 +12,7 @@ using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::bus");
 using Json = import "json.capnp";
 using Node = import "/capnp/schema.capnp".Node;
+using Act = import "actors.capnp";
 using Bak = import "backup.capnp";
 using Cert = import "certificate.capnp";
 using Clu = import "cluster.capnp";
@@ -90,6 +91,12 @@ interface Bus extends(Handle(Bus)) {
   cluster      @16 () -> (cluster :Cluster) $reads;
   on           @17 (target :Text) -> (bus :Bus) $reads;
   # The same, and all that is reached through it is asked of that member or @GROUP, as with --target. Empty: of any.
+  actors       @18 () -> (items :List(Act.Actor)) $reads;   # the supervision tree, parents first
+  trace        @19 (resource :Text) -> (trace :Trace) $reads;   # "instance/default/c1"; empty: all messages
+}
+interface Trace {
+  # Dropping it ends the trace.
+  next @0 () -> (messages :List(Act.TracedMessage)) $implied;   # waits until there is one; one call at a time
 }
 struct SessionView {
   # One connection to the bus.

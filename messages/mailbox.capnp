@@ -6,6 +6,8 @@
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::mail");
 using Json = import "json.capnp";
+using Error = import "error.capnp".Error;
+using VolumePut = import "storage.capnp".VolumePut;
 
 # ---- resources
 
@@ -21,3 +23,92 @@ struct ChangeResource {
   ofMember @7 :Bool;          # the request names this cluster member, and includes its own keys
   recovers @8 :Bool;          # create: what is left of it on the host is adopted
 }
+
+# ---- the store
+
+struct Batch {
+  conditions @0 :List(Record);
+  writes     @1 :List(Record);
+  events     @2 :List(Data);
+  renames    @3 :List(Renaming);
+  struct Record { table @0 :UInt8; key @1 :Text; value @2 :Data; }   # value null: absent, or to be deleted
+  struct Renaming { table @0 :UInt8; from @1 :Text; to @2 :Text; }
+}
+
+# ---- operations
+
+struct Step { kind @0 :Text; args @1 :List(Json.KeyValue) $Json.map; }
+struct BeginSaga {
+  kind        @0 :Text;
+  description @1 :Text;
+  resources   @2 :List(Json.StringList) $Json.map;
+  entity      @3 :Text;
+  metadata    @4 :Text;
+  mayCancel   @5 :Bool;
+  before      @6 :List(Step);
+  commit      @7 :Batch;
+  after       @8 :List(Step);
+  atRestart   @9 :List(Text);
+}
+struct RunStep { operation @0 :Text; step @1 :Step; }
+struct UndoStep { operation @0 :Text; step @1 :Step; recovered @2 :Bool; }   # recovered: an earlier daemon ran it
+struct InterruptStep { operation @0 :Text; step @1 :Step; }
+struct StepDone { more @0 :Batch; metadata @1 :List(Json.KeyValue) $Json.map; }
+struct OperationProgress { id @0 :Text; key @1 :Text; text @2 :Text; unit @3 :Text; done @4 :UInt64; total @5 :UInt64; }
+struct FinishOperation { id @0 :Text; succeeded @1 :Bool; error @2 :Error; metadata @3 :List(Json.KeyValue) $Json.map; }
+struct FindOperation { id @0 :Text; }
+struct CancelOperation { id @0 :Text; }
+struct OperationEnded { id @0 :Text; succeeded @1 :Bool; error @2 :Text; }
+
+# The arguments of steps. They are journaled under their JSON names, so these names never change.
+
+struct SinkStep { sink @0 :Text; }
+struct NetworkStep { network @0 :Text; type @1 :Text = "bridge"; }
+
+# ---- instances
+
+struct DeleteInstance {}
+struct DepartInstance { to @0 :UInt32; }
+struct PruneSnapshots {}
+enum Edit { rename @0; remove @1; update @2; }
+struct ChangeSnapshot { verb @0 :Edit; name @1 :Text; newName @2 :Text; etag @3 :Text; expiresAt @4 :Int64; }
+struct ChangeBackup { verb @0 :Edit; name @1 :Text; newName @2 :Text; }
+struct ChangeVolumeNotes { put @0 :VolumePut; pool @1 :Text; type @2 :Text; snapshot @3 :Text; etag @4 :Text; patch @5 :Bool; }
+struct RunCommand { console @0 :Bool; }
+struct LocateRoot { write @0 :Bool; }
+struct MoveBegan { sent @0 :List(Text); }
+struct MoveEnded { succeeded @0 :Bool; }
+struct HostChanged {}
+struct LxcfsChanged {}
+struct VmEvent { key @0 :Text; what @1 :Text; detail @2 :Text; }
+struct GuestReady { ready @0 :Bool; }
+struct OpenGuestApi { project @0 :Text; name @1 :Text; id @2 :UInt64; }
+struct GuestApiOpened { directory @0 :Text; }
+struct CloseGuestApi { id @0 :UInt64; }
+struct ClaimUse {
+  instance @0 :Text;
+  by       @1 :Text;
+  totals   @2 :List(UInt64);   # the counts of project_use, in order
+  pools    @3 :List(Pool);
+  struct Pool { name @0 :Text; bytes @1 :UInt64; }
+}
+struct ReleaseUse { instance @0 :Text; }
+
+# ---- networks
+
+struct Network { type @0 :Text; name @1 :Text; config @2 :List(Json.KeyValue) $Json.map; directory @3 :Text; }
+struct ApplyNetwork { wanted @0 :Network; }   # null: as its record says
+struct RemoveNetwork { network @0 :Network; }
+struct Host { key @0 :Text; hwaddr @1 :Text; hostname @2 :Text; ipv4 @3 :Text; ipv6 @4 :Text; }
+struct AnnounceHost { network @0 :Text; host @1 :Host; allocateIpv4 @2 :Bool; allocateIpv6 @3 :Bool; }
+struct HostAddresses { ipv4 @0 :Text; ipv6 @1 :Text; }
+struct ForgetHost { key @0 :Text; }
+
+# ---- storage pools
+
+struct OpenPool {}
+struct AcquireVolume { pool @0 :Text; kind @1 :Text; name @2 :Text; }
+struct AcquireDriver { pool @0 :Text; }
+
+# A reply whose content is beside it: a mounted volume, a storage driver or the descriptors of a command.
+struct Handle {}

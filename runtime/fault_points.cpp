@@ -1,9 +1,5 @@
 #include "runtime/fault_points.hpp"
 
-#include <caf/abstract_actor.hpp>
-#include <caf/actor_cast.hpp>
-#include <caf/exit_reason.hpp>
-#include <caf/send.hpp>
 #include <csignal>
 #include <cstdlib>
 #include <unistd.h>
@@ -40,35 +36,6 @@ fault_points::effect fault_points::reach(const std::string& point) {
   if (at == armed_.end()) return effect::none;
   if (at->second == effect::kill) ::kill(getpid(), SIGKILL);
   return at->second;
-}
-
-void fault_points::enter(std::string kind, std::string name, const caf::actor& who) {
-  std::pair key{std::move(kind), std::move(name)};
-  {
-    std::lock_guard lock{guard_};
-    actors_.insert_or_assign(key, who.address());
-  }
-  // Somebody may hold a dead actor for a while. The next of this name may be there already.
-  caf::actor_cast<caf::abstract_actor*>(who)->attach_functor([this, key, gone = who.address()] {
-    std::lock_guard lock{guard_};
-    if (auto at = actors_.find(key); at != actors_.end() && at->second == gone) actors_.erase(at);
-  });
-}
-
-std::vector<fault_points::actor_entry> fault_points::actors() {
-  std::lock_guard lock{guard_};
-  std::vector<actor_entry> out;
-  for (auto& [key, who] : actors_) out.push_back({key.first, key.second});
-  return out;
-}
-
-outcome<void> fault_points::kill_actor(const std::string& kind, const std::string& name) {
-  std::lock_guard lock{guard_};
-  auto at = actors_.find({kind, name});
-  auto who = at == actors_.end() ? nullptr : caf::actor_cast<caf::actor>(at->second);
-  if (!who) return fail(fault::not_found, "No actor " + kind + " " + name + " lives");
-  caf::anon_send_exit(who, caf::exit_reason::kill);
-  return {};
 }
 
 } // namespace troupe

@@ -2,19 +2,16 @@
 
 #include "messages/error.hpp"
 
-#include <caf/actor.hpp>
-#include <caf/actor_addr.hpp>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <string>
 #include <string_view>
-#include <vector>
 
 namespace troupe {
 
-/// Faults on purpose, for the fault tests: at a named point the daemon kills itself or what it does there fails, and
-/// any actor can be killed. Exists only in a daemon that was started with TROUPE_FAULTS in its environment; elsewhere
+/// Faults on purpose, for the fault tests: at a named point the daemon kills itself or what it does there fails.
+/// Exists only in a daemon that was started with TROUPE_FAULTS in its environment; elsewhere
 /// each point costs the test of one pointer. Thread-safe.
 class fault_points {
 public:
@@ -28,18 +25,9 @@ public:
   /// Tells what to do at this point. With `kill` it does not return: the process ends as by kill -9.
   effect reach(const std::string& point);
 
-  struct actor_entry {
-    std::string kind, name;
-  };
-  void enter(std::string kind, std::string name, const caf::actor& who);
-  std::vector<actor_entry> actors(); // those that live
-  /// not_found: none of that kind and name lives.
-  outcome<void> kill_actor(const std::string& kind, const std::string& name);
-
 private:
   std::mutex guard_;
   std::map<std::string, effect, std::less<>> armed_;
-  std::map<std::pair<std::string, std::string>, caf::actor_addr> actors_;
 };
 
 } // namespace troupe

@@ -219,7 +219,7 @@ caf::behavior certificates(caf::event_based_actor* self, services& with) {
       },
       [me](const join_by_secret& request) { return join(me, request); },
       [me](const issue_token& request) { return issue(me, request); },
-      [me](const operation_ended& last) { forget_token(me, last.id); },
+      [me](const operation_ended& last) { forget_token(me, last.id()); },
       [me](const token_expired& old) { expire(me, old.operation); },
   };
 }

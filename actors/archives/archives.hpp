@@ -14,14 +14,14 @@ caf::behavior archives(caf::event_based_actor* self, services& with);
 
 /// Packs a copy of an instance or of a volume, with its snapshots as they are now, into the backup's file; adds its
 /// record.
-outcome<step_result_ptr> pack_backup(const services& with, const step_act& act, const progress_sink& progress,
-                                     const cancel_token& stop);
-outcome<step_result_ptr> pack_volume(const services& with, const step_act& act, const progress_sink& progress,
-                                     const cancel_token& stop);
+outcome<step_done> pack_backup(const services& with, const step_act& act, const progress_sink& progress,
+                               const cancel_token& stop);
+outcome<step_done> pack_volume(const services& with, const step_act& act, const progress_sink& progress,
+                               const cancel_token& stop);
 /// Fills the volumes of an import, and checks that what lies beside them says what was judged.
-outcome<step_result_ptr> unpack_import(const services& with, const step_act& act, const progress_sink& progress,
-                                       const cancel_token& stop);
-outcome<step_result_ptr> unpack_volume(const services& with, const step_act& act, const progress_sink& progress,
-                                       const cancel_token& stop);
+outcome<step_done> unpack_import(const services& with, const step_act& act, const progress_sink& progress,
+                                 const cancel_token& stop);
+outcome<step_done> unpack_volume(const services& with, const step_act& act, const progress_sink& progress,
+                                 const cancel_token& stop);
 
 } // namespace troupe

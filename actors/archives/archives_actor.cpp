@@ -17,13 +17,13 @@ struct archives_data {
 };
 using archives_ptr = std::shared_ptr<archives_data>;
 
-outcome<step_result_ptr> forget(const services& with, const step_act& act, const progress_sink&, const cancel_token&) {
-  return forget_backup(with, act.step).map([] { return step_result_ptr{std::make_shared<step_result>()}; });
+outcome<step_done> forget(const services& with, const step_act& act, const progress_sink&, const cancel_token&) {
+  return forget_backup(with, act.step()).map([] { return step_done{}; });
 }
 
 struct archive_act {
   std::string_view kind;
-  outcome<step_result_ptr> (*act)(const services&, const step_act&, const progress_sink&, const cancel_token&);
+  outcome<step_done> (*act)(const services&, const step_act&, const progress_sink&, const cancel_token&);
   const char *progress = "", *what = ""; // how the operation tells how far it is
 };
 constexpr archive_act acts[] = {
@@ -42,22 +42,22 @@ progress_sink report_to(const services& with, const std::string& operation, cons
   };
 }
 
-void perform(const archives_ptr& me, const step_act& act, sure_promise promise) {
-  auto row = std::find_if(std::begin(acts), std::end(acts), [&](auto& each) { return each.kind == act.step.kind; });
-  if (row == std::end(acts)) return promise.deliver(error{fault::internal, "No archive performs " + act.step.kind});
-  auto stop = me->working[act.operation] = std::make_shared<cancel_token>();
+void perform(const archives_ptr& me, const step_act& act, step_promise promise) {
+  auto row = std::find_if(std::begin(acts), std::end(acts), [&](auto& each) { return each.kind == act.kind(); });
+  if (row == std::end(acts)) return promise.deliver(error{fault::internal, "No archive performs " + act.kind()});
+  auto stop = me->working[act.operation()] = std::make_shared<cancel_token>();
   on_blocking_thread(
       me->self, me->with,
-      [&with = me->with, act, row, stop, sink = report_to(me->with, act.operation, *row)] {
+      [&with = me->with, act, row, stop, sink = report_to(me->with, act.operation(), *row)] {
         return row->act(with, act, sink, *stop);
       },
-      [me, promise, operation = act.operation](const outcome<step_result_ptr>& done) {
+      [me, promise, operation = act.operation()](const outcome<step_done>& done) {
         me->working.erase(operation);
         answer(promise, done);
       });
 }
 
-void take_back(const archives_ptr& me, const saga_step& step, sure_promise promise) {
+void take_back(const archives_ptr& me, const saga_step& step, undo_promise promise) {
   if (!step.kind.ends_with(".pack")) return promise.deliver();
   on_blocking_thread(
       me->self, me->with, [&with = me->with, step] { return forget_backup(with, step); },
@@ -70,15 +70,14 @@ caf::behavior archives(caf::event_based_actor* self, services& with) {
   auto me = std::make_shared<archives_data>(archives_data{with, self, {}});
   handlers steps{
       [me](const step_act& act) {
-        return in_turn(me->self, me->with, act.operation,
-                       [me, act](sure_promise promise) { perform(me, act, promise); });
+        return in_turn(me->self, me->with, act, [me, act](const auto& promise) { perform(me, act, promise); });
       },
       [me](const step_undo& undo) {
-        return in_turn(me->self, me->with, undo.operation,
-                       [me, undo](sure_promise promise) { take_back(me, undo.step, promise); });
+        return in_turn(me->self, me->with, undo,
+                       [me, undo](const auto& promise) { take_back(me, undo.step(), promise); });
       },
       [me](const step_interrupt& stop) {
-        if (auto at = me->working.find(stop.operation); at != me->working.end()) at->second->cancel();
+        if (auto at = me->working.find(stop.operation()); at != me->working.end()) at->second->cancel();
       },
       [](const resume& back) { back.run(); },
   };

@@ -198,7 +198,7 @@ outcome<description_text> receive_streams(const services& with, storage_driver& 
   description_text beside;
   for (auto& each : *streams) {
     auto volume = volume_named(each.volume);
-    volume.maker = act.operation;
+    volume.maker = act.operation();
     if (auto gone = driver.destroy_volume(volume); !gone) return tl::unexpected{gone.error()};
     if (lseek(each.file.get(), 0, SEEK_SET) != 0) return fail_errno(errno, "Cannot read the stream");
     auto came = series->receive({std::move(each.file)}, volume, progress, &stop);
@@ -207,16 +207,16 @@ outcome<description_text> receive_streams(const services& with, storage_driver& 
   }
   static_cast<void>(driver.empty_trash()); // what is left goes with the next
   if (machine) return beside;
-  if (auto fits = limit_received(driver, volume_named(streams->back().volume), get(act.step.args, "size")); !fits)
+  if (auto fits = limit_received(driver, volume_named(streams->back().volume), act.arg("size")); !fits)
     return tl::unexpected{fits.error()};
   return beside;
 }
 
 } // namespace
 
-outcome<step_result_ptr> pack_backup(const services& with, const step_act& act, const progress_sink& progress,
-                                     const cancel_token& stop) {
-  auto& step = act.step;
+outcome<step_done> pack_backup(const services& with, const step_act& act, const progress_sink& progress,
+                               const cancel_token& stop) {
+  auto step = act.step();
   auto records = with.db.read();
   auto project = get(step.args, "project"), name = get(step.args, "name");
   auto spec = load<schema::InstanceSpec>(records, table::instances, in_project(project, name));
@@ -227,18 +227,18 @@ outcome<step_result_ptr> pack_backup(const services& with, const step_act& act, 
   if (!parts) return tl::unexpected{parts.error()};
   auto size = write_backup(with, step, std::move(*parts), progress, stop);
   if (!size) return tl::unexpected{size.error()};
-  auto result = std::make_shared<step_result>();
+  step_result result;
   auto record = record_of(step, *size);
-  result->more.writes.push_back(put(backups_table, backup_key(project, name, get(step.args, "backup")), record));
+  result.more.writes.push_back(put(backups_table, backup_key(project, name, get(step.args, "backup")), record));
   return result;
 }
 
-outcome<step_result_ptr> unpack_import(const services& with, const step_act& act, const progress_sink& progress,
-                                       const cancel_token& stop) {
+outcome<step_done> unpack_import(const services& with, const step_act& act, const progress_sink& progress,
+                                 const cancel_token& stop) {
   auto started = input_of<started_import>(act);
   if (!started) return fail(fault::internal, "The upload is gone");
   auto& from = *started;
-  auto& step = act.step;
+  auto step = act.step();
   auto driver = driver_of_pool(with, get(step.args, "pool"));
   if (!driver) return tl::unexpected{driver.error()};
   auto beside = from.what.index->optimized ? receive_streams(with, **driver, act, from, progress, stop)
@@ -254,7 +254,7 @@ outcome<step_result_ptr> unpack_import(const services& with, const step_act& act
     if (auto id = volume_named(each.volume); id.kind == "snapshots" && !from.what.index->optimized)
       if (auto sealed = (*driver)->seal_volume(id); !sealed) return tl::unexpected{sealed.error()};
   }
-  return std::make_shared<step_result>();
+  return step_done{};
 }
 
 } // namespace troupe

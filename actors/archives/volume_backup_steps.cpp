@@ -30,9 +30,9 @@ outcome<void> settle_disk(storage_driver& driver, const volume_id& disk, std::st
 
 } // namespace
 
-outcome<step_result_ptr> pack_volume(const services& with, const step_act& act, const progress_sink& progress,
-                                     const cancel_token& stop) {
-  auto& args = act.step.args;
+outcome<step_done> pack_volume(const services& with, const step_act& act, const progress_sink& progress,
+                               const cancel_token& stop) {
+  auto args = act.step().args;
   auto records = with.db.read();
   volume_place of{std::string{get(args, "project")}, std::string{get(args, "pool")}, std::string{get(args, "name")}};
   auto record = find_volume(records, of);
@@ -51,19 +51,19 @@ outcome<step_result_ptr> pack_volume(const services& with, const step_act& act, 
   }
   if (auto added = add_volume(parts, **driver, kind, "", get(args, "from")); !added)
     return tl::unexpected{added.error()};
-  auto size = write_backup(with, act.step, std::move(parts), progress, stop);
+  auto size = write_backup(with, act.step(), std::move(parts), progress, stop);
   if (!size) return tl::unexpected{size.error()};
-  auto result = std::make_shared<step_result>();
-  result->more.writes.push_back(
-      put(volume_backups_table, volume_backup_key(of, get(args, "backup")), volume_backup_record(act.step, *size)));
+  step_result result;
+  result.more.writes.push_back(
+      put(volume_backups_table, volume_backup_key(of, get(args, "backup")), volume_backup_record(act.step(), *size)));
   return result;
 }
 
-outcome<step_result_ptr> unpack_volume(const services& with, const step_act& act, const progress_sink& progress,
-                                       const cancel_token& stop) {
+outcome<step_done> unpack_volume(const services& with, const step_act& act, const progress_sink& progress,
+                                 const cancel_token& stop) {
   auto from = input_of<started_volume_import>(act);
   if (!from) return fail(fault::internal, "The upload is gone");
-  auto driver = driver_of_pool(with, get(act.step.args, "pool"));
+  auto driver = driver_of_pool(with, act.arg("pool"));
   if (!driver) return tl::unexpected{driver.error()};
   std::vector<root_mount> lent;
   std::vector<backup_target> targets;
@@ -77,9 +77,9 @@ outcome<step_result_ptr> unpack_volume(const services& with, const step_act& act
   if (!unpacked) return tl::unexpected{unpacked.error()};
   if (from->kind == backup_kind::disk) {
     auto disk = volume_named(from->targets.front().second);
-    if (auto good = settle_disk(**driver, disk, get(act.step.args, "size")); !good) return tl::unexpected{good.error()};
+    if (auto good = settle_disk(**driver, disk, act.arg("size")); !good) return tl::unexpected{good.error()};
   }
-  return std::make_shared<step_result>();
+  return step_done{};
 }
 
 } // namespace troupe

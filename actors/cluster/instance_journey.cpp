@@ -55,9 +55,9 @@ outcome<void> move_instance(const member_job& job, const std::string& name, memb
 
 outcome<void> send_to_member(const services& with, const step_act& departure) {
   auto job = member_job{with, departure.head}.trusted();
-  std::string name{get(departure.step.args, "name")}, key = in_project(job.head->project, name);
-  bool live = is_true(get(departure.step.args, "live"));
-  auto to = find_member(with.db.read(), member_at(get(departure.step.args, "to")));
+  std::string name{departure.arg("name")}, key = in_project(job.head->project, name);
+  bool live = is_true(departure.arg("live"));
+  auto to = find_member(with.db.read(), member_at(departure.arg("to")));
   if (!to) return fail(fault::not_found, "The other member has left the cluster");
   if (auto marked = job.commit({{}, {{table::counters, departure_mark(key), departure.operation}}}); !marked)
     return marked;

@@ -256,20 +256,20 @@ outcome<void> on_shared_volumes(const services& with, const saga_step& step) {
 }
 
 // A daemon that completes this after a crash may have records of long ago. It has the lease when they are new again.
-void perform_takeover(const lease_ptr& me, const saga_step& step, const sure_promise& promise) {
+void perform_takeover(const lease_ptr& me, const saga_step& step, const step_promise& promise) {
   bool takes = step.kind == "instance.take";
   if (me->around.is_closed()) {
     if (takes) return me->want_lease.push_back([=] { perform_takeover(me, step, promise); });
     return promise.deliver(error{fault::unavailable, "This member has no lease either"});
   }
   auto key = in_project(get(step.args, "project"), get(step.args, "name"));
-  auto result = std::make_shared<step_result>();
-  if (takes && !own_instance(me->with.db.read(), key)) return promise.deliver(step_result_ptr{result});
-  if (takes) result->more.writes.push_back(erase(table::counters, takeover_note(key)));
+  step_result result;
+  if (takes && !own_instance(me->with.db.read(), key)) return promise.deliver(step_done{result});
+  if (takes) result.more.writes.push_back(erase(table::counters, takeover_note(key)));
   on_blocking_thread(
       me->self, me->with, [&with = me->with, step] { return on_shared_volumes(with, step); },
       [promise, result](const outcome<void>& done) {
-        done ? promise.deliver(step_result_ptr{result}) : promise.deliver(done.error());
+        done ? promise.deliver(step_done{result}) : promise.deliver(done.error());
       });
 }
 
@@ -289,8 +289,8 @@ caf::behavior lease(caf::event_based_actor* self, services& with, blocking_pool&
         if (tick.round == me->round) keep_lease(me);
       },
       [me](const step_act& act) {
-        return in_turn(me->self, me->with, act.operation,
-                       [me, act](const sure_promise& promise) { perform_takeover(me, act.step, promise); });
+        return in_turn(me->self, me->with, act,
+                       [me, act](const auto& promise) { perform_takeover(me, act.step(), promise); });
       },
       [](const step_undo&) -> answers<void> { return {}; },
       [](const resume& back) { back.run(); },

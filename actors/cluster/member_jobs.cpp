@@ -42,8 +42,7 @@ outcome<void> member_job::run(member_id whom, std::string method, const std::str
 }
 
 outcome<void> member_job::commit(batch what) const {
-  return read_answer<void>(
-      ask_and_wait(with.system, with.find(role::store), propose{std::make_shared<const batch>(std::move(what))}));
+  return read_answer<void>(ask_and_wait(with.system, with.find(role::store), propose{what}));
 }
 
 void member_job::tell(const std::string& key, const std::string& text) const {

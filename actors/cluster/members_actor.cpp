@@ -99,7 +99,7 @@ answers<void> hand_lead_over(const members_ptr& me) {
 
 void end_token(const members_ptr& me, const std::string& operation, const outcome<void>& how) {
   if (me->tokens.erase(operation) == 0) return;
-  send(me->self, me->with.find(role::operations), finish_live{operation, how.has_value(), how ? error{} : how.error()});
+  send(me->self, me->with.find(role::operations), finish_live{operation, how});
 }
 
 void end_used_tokens(const members_ptr& me, const snapshot& records) {
@@ -299,7 +299,7 @@ caf::behavior members(caf::event_based_actor* self, services& with) {
       },
       [me](give_up_lead) { return hand_lead_over(me); },
       [me](const operation_ended& over) {
-        me->tokens.erase(over.id);
+        me->tokens.erase(over.id());
         look_after_members(me);
       },
       [me](const records_changed&) { look_after_members(me); },

@@ -64,13 +64,13 @@ void settle_departure(const moves_ptr& me, const std::string& operation, const s
   });
 }
 
-void depart(const moves_ptr& me, const step_act& act, const sure_promise& promise) {
+void depart(const moves_ptr& me, const step_act& act, const step_promise& promise) {
   auto sent = [me, act, promise](const outcome<void>& arrived) {
-    settle_departure(me, act.operation, act.step, [promise, arrived](const outcome<bool>& has_gone) {
+    settle_departure(me, act.operation(), act.step(), [promise, arrived](const outcome<bool>& has_gone) {
       if (!has_gone) return promise.deliver(has_gone.error());
       if (!*has_gone)
         return promise.deliver(arrived ? error{fault::internal, "The instance is still here"} : arrived.error());
-      promise.deliver(std::make_shared<const step_result>());
+      promise.deliver(step_done{});
     });
   };
   on_blocking_thread(
@@ -93,7 +93,7 @@ answers<operation_record> begin_job(const moves_ptr& me, begin_live live, move_w
     auto head = std::make_shared<header>(*asked);
     head->parent = id_of(*record);
     auto end = [&with = me->with, head](const outcome<void>& done) {
-      post(with.find(role::operations), finish_live{head->parent, done.has_value(), done ? error{} : done.error()});
+      post(with.find(role::operations), finish_live{head->parent, done});
     };
     auto run = [&with = me->with, head, end, held = std::make_shared<move_work>(std::exchange(work, {}))] {
       auto done = std::exchange(*held, {})({with, head});
@@ -241,12 +241,11 @@ caf::behavior moves(caf::event_based_actor* self, services& with, blocking_pool&
       [me](const envelope<schema::ClusterMemberStatePost>& request) { return begin_evacuation(me, request); },
       [me](const heal_member& request) { return begin_healing(me, request.lost); },
       [me](const step_act& act) {
-        return in_turn(me->self, me->with, act.operation,
-                       [me, act](const sure_promise& promise) { depart(me, act, promise); });
+        return in_turn(me->self, me->with, act, [me, act](const auto& promise) { depart(me, act, promise); });
       },
       [me](const step_undo& undo) {
-        return in_turn(me->self, me->with, undo.operation, [me, undo](const sure_promise& promise) {
-          settle_departure(me, undo.operation, undo.step, [promise](const outcome<bool>& done) {
+        return in_turn(me->self, me->with, undo, [me, undo](const auto& promise) {
+          settle_departure(me, undo.operation(), undo.step(), [promise](const outcome<bool>& done) {
             done ? promise.deliver() : promise.deliver(done.error());
           });
         });

@@ -166,7 +166,7 @@ void look_at_all(const agenda_ptr& me) {
 
 // ---- what is done
 
-void request(const agenda_ptr& me, const std::string& instance, letter what) {
+void request(const agenda_ptr& me, const std::string& instance, is_envelope auto what) {
   auto slash = instance.find('/');
   to_instance to{instance.substr(0, slash), instance.substr(slash + 1)};
   ask<operation_record>(me->self, me->with.find(role::instances), letter_to_instance{std::move(to), std::move(what)},
@@ -188,13 +188,13 @@ void remove_expired(const agenda_ptr& me, const snapshot& records, schema::Insta
   for (auto& taken : snapshots_of(records, view(spec.getProject()), view(spec.getName()))) {
     auto [name, expires] = taken.read([](auto s) { return std::pair{text(s.getName()), s.getExpiresAt()}; });
     if (expires <= 0 || expires > now_ns()) continue;
-    change_snapshot gone{change_snapshot::verb::remove, head_in(view(spec.getProject())), name};
+    change_snapshot gone{mail::Edit::REMOVE, head_in(view(spec.getProject())), name};
     request(me, in_project(view(spec.getProject()), view(spec.getName())), std::move(gone));
   }
   for (auto& backup : backups_of(records, view(spec.getProject()), view(spec.getName()))) {
     auto [name, expires] = backup.read([](auto b) { return std::pair{text(b.getName()), b.getExpiresAt()}; });
     if (expires <= 0 || expires > now_ns()) continue;
-    change_backup gone{change_backup::verb::remove, head_in(view(spec.getProject())), name, ""};
+    change_backup gone{mail::Edit::REMOVE, head_in(view(spec.getProject())), name, ""};
     request(me, in_project(view(spec.getProject()), view(spec.getName())), std::move(gone));
   }
 }
@@ -231,16 +231,15 @@ void serve_volume(const agenda_ptr& me, const snapshot& records, const volume_re
   for (auto& taken : snapshots_of(records, of)) {
     auto [name, expires] = taken.read([](auto s) { return std::pair{text(s.getName()), s.getExpiresAt()}; });
     if (expires <= 0 || expires > now_ns()) continue;
-    change_volume_snapshot gone{change_volume_snapshot::verb::remove, of.pool, of.name, name};
+    change_volume_snapshot gone{mail::Edit::REMOVE, of.pool, of.name, name};
     gone.head = head_in(of.project);
     request_of_volume(me, of, std::move(gone));
   }
   for (auto& backup : backups_of(records, of)) {
     auto [name, expires] = backup.read([](auto b) { return std::pair{text(b.getName()), b.getExpiresAt()}; });
     if (expires <= 0 || expires > now_ns()) continue;
-    request_of_volume(
-        me, of,
-        change_volume_backup{change_volume_backup::verb::remove, of.pool, of.name, name, "", head_in(of.project)});
+    request_of_volume(me, of,
+                      change_volume_backup{mail::Edit::REMOVE, of.pool, of.name, name, "", head_in(of.project)});
   }
   if (schedule_of(volume).next_after(moment - 1) != moment) return;
   auto post = message<schema::VolumeSnapshotsPost>::make([](auto) {});

@@ -86,7 +86,8 @@ outcome<void> apply_sink(resource_change& change) {
   change.plan.head = change.request.head;
   change.event_project = "";
   change.plan.entity = "sink/" + change.name();
-  change.plan.after.push_back({"sink.apply", {{"sink", change.name()}}});
+  change.plan.after.push_back(
+      typed_step<mail::SinkStep>("sink.apply", [&](auto args) { args.setSink(change.name()); }));
   return change.creates() ? add_first_status(change) : outcome<void>{};
 }
 

@@ -93,7 +93,7 @@ outcome<image_upload> open_known(services& with, const found_image& found, const
 // The operation that brings an image is a part of the one that wanted it first.
 std::shared_ptr<const header> part_of(const step_act& first) {
   auto out = std::make_shared<header>(*first.head);
-  out->project = get(first.step.args, "project");
+  out->project = first.arg("project");
   out->parent = first.operation;
   out->request_id.clear();
   out->request_digest.clear();
@@ -118,7 +118,7 @@ progress_sink now_and_then(progress_sink tell) {
 outcome<import_image> download_of(services& with, const step_act& wanted,
                                   std::function<void(const operation_progress&)> tell) {
   auto records = with.db.read();
-  auto found = answer_at(records, std::string{get(wanted.step.args, "answer")});
+  auto found = answer_at(records, std::string{wanted.arg("answer")});
   if (!found) return fail(fault::not_found, "Nobody knows any more which server has the image; try again");
   auto [place, trusted] = found->read([](schema::FoundImage::Reader i) {
     auto out = place_of(i.getSpec());
@@ -133,7 +133,7 @@ outcome<import_image> download_of(services& with, const step_act& wanted,
   out.head = part_of(wanted);
   out.asked = wanted.head->project;
   out.upload = std::make_shared<image_upload>();
-  out.expected_fingerprint = get(wanted.step.args, "image");
+  out.expected_fingerprint = wanted.arg("image");
   *out.size = found->read([](auto i) { return static_cast<uint64_t>(i.getSpec().getSize()); });
   out.tell = told_transfer();
   out.found = changed(*found, [&](schema::FoundImage::Builder image) {

@@ -156,9 +156,9 @@ message<schema::ImageSpec> make_spec(const import_image& request, const image_fa
   });
 }
 
-step_result_ptr stored(const snapshot& records, const import_image& request, const image_facts& facts) {
-  auto result = std::make_shared<step_result>();
-  auto& more = result->more;
+step_done stored(const snapshot& records, const import_image& request, const image_facts& facts) {
+  step_result result;
+  auto& more = result.more;
   auto& project = request.head->project;
   auto key = in_project(project, facts.fingerprint);
   more.conditions.push_back(absent(table::images, key));
@@ -170,7 +170,7 @@ step_result_ptr stored(const snapshot& records, const import_image& request, con
                                         image_url(facts.fingerprint),
                                         {{"type", facts.virtual_machine ? "virtual-machine" : "container"}}));
   add_aliases(more, project, facts.fingerprint, request.aliases);
-  result->metadata = {{"fingerprint", '"' + facts.fingerprint + '"'}, {"size", '"' + std::to_string(facts.size) + '"'}};
+  result.metadata = {{"fingerprint", '"' + facts.fingerprint + '"'}, {"size", '"' + std::to_string(facts.size) + '"'}};
   return result;
 }
 
@@ -190,8 +190,7 @@ outcome<void> check_facts(const images_ptr& me, const std::string& operation, co
 progress_sink report_making(const services& with, const std::string& operation, const import_image& request) {
   return [operations = with.find(role::operations), operation, tell = request.tell](uint64_t done, uint64_t total) {
     auto progress = tell(done, total);
-    progress.id = operation;
-    post(operations, std::move(progress));
+    post(operations, progress.of(operation));
   };
 }
 
@@ -218,18 +217,18 @@ outcome<image_facts> look_at(image_store& files, const std::string& spool, const
   return files.inspect(upload, progress, stop);
 }
 
-void store_upload(const images_ptr& me, const step_act& act, sure_promise promise) {
+void store_upload(const images_ptr& me, const step_act& act, step_promise promise) {
   auto came = input_of<import_image>(act);
   if (!came) return promise.deliver(error{fault::internal, "The upload is gone"});
   auto& request = *came;
-  auto stop = me->reading[act.operation] = std::make_shared<cancel_token>();
+  auto stop = me->reading[act.operation()] = std::make_shared<cancel_token>();
   on_thread_of(
       request.found ? me->threads : me->with.blocking, me->self,
       [&files = me->with.image_files, &spool = me->with.dir.spool, request, stop,
-       sink = request.make ? report_making(me->with, act.operation, request) : report_to(me->with, act.operation)] {
+       sink = request.make ? report_making(me->with, act.operation(), request) : report_to(me->with, act.operation())] {
         return request.make ? request.make(sink, stop.get()) : look_at(files, spool, request, sink, stop.get());
       },
-      [me, promise, request, operation = act.operation](outcome<image_facts> facts) mutable {
+      [me, promise, request, operation = act.operation()](outcome<image_facts> facts) mutable {
         me->reading.erase(operation);
         if (!facts) {
           promise.deliver(facts.error());
@@ -274,16 +273,16 @@ void forget_unused(const images_ptr& me, std::vector<std::string> fingerprints,
 }
 
 // Completed late, it may meet the same image imported anew.
-void forget_files(const images_ptr& me, const step_act& act, sure_promise promise) {
-  forget_unused(me, {std::string{get(act.step.args, "image")}}, [promise](const outcome<void>& done) mutable {
+void forget_files(const images_ptr& me, const step_act& act, step_promise promise) {
+  forget_unused(me, {std::string{act.arg("image")}}, [promise](const outcome<void>& done) mutable {
     if (done)
-      promise.deliver(step_result_ptr{std::make_shared<step_result>()});
+      promise.deliver(step_done{});
     else
       promise.deliver(done.error());
   });
 }
 
-void take_back(const images_ptr& me, const std::string& operation, sure_promise promise) {
+void take_back(const images_ptr& me, const std::string& operation, undo_promise promise) {
   auto forgotten = [promise](const outcome<void>& done) { answer(promise, done); };
   if (auto mine = me->storing.extract(operation)) return forget_unused(me, {mine.mapped()}, forgotten);
   // It has stored nothing; or that was in an earlier life of the daemon or of this actor, and nobody knows what.
@@ -302,8 +301,7 @@ void send_away(const images_ptr& me, const image_delivery& what, const std::stri
   auto tell = [operations = me->with.find(role::operations), operation, text = told_transfer()](uint64_t done,
                                                                                                 uint64_t total) {
     auto progress = text(done, total);
-    progress.id = operation;
-    post(operations, std::move(progress));
+    post(operations, progress.of(operation));
   };
   on_thread_of(
       me->threads, me->self,
@@ -314,8 +312,7 @@ void send_away(const images_ptr& me, const image_delivery& what, const std::stri
       },
       [me, operation](const outcome<void>& done) {
         me->reading.erase(operation);
-        send(me->self, me->with.find(role::operations),
-             finish_live{operation, done.has_value(), done ? error{} : done.error()});
+        send(me->self, me->with.find(role::operations), finish_live{operation, done});
       });
 }
 
@@ -362,26 +359,26 @@ caf::behavior images(caf::event_based_actor* self, services& with, blocking_pool
       [me](const create_volume& request) { return begin(me, me->isos.plan(request)); },
       [me](const list_remote_images& request) { return me->catalogs.list(request); },
       [me](const step_act& act) {
-        return in_turn(me->self, me->with, act.operation, [me, act](sure_promise promise) {
-          if (act.step.kind == "image.fetch") return me->remote.fetch(act, promise);
-          if (act.step.kind == "volume.download") return me->isos.fetch(act, promise);
-          act.step.kind == "image.store" ? store_upload(me, act, promise) : forget_files(me, act, promise);
+        return in_turn(me->self, me->with, act, [me, act](const auto& promise) {
+          if (act.kind() == "image.fetch") return me->remote.fetch(act, promise);
+          if (act.kind() == "volume.download") return me->isos.fetch(act, promise);
+          act.kind() == "image.store" ? store_upload(me, act, promise) : forget_files(me, act, promise);
         });
       },
       [me](const step_undo& undo) -> answers<void> {
-        if (undo.step.kind == "image.fetch") return {};     // the image stays for the next who wants it
-        if (undo.step.kind == "volume.download") return {}; // its file has no name
-        return in_turn(me->self, me->with, undo.operation,
-                       [me, operation = undo.operation](sure_promise promise) { take_back(me, operation, promise); });
+        if (undo.kind() == "image.fetch") return {};     // the image stays for the next who wants it
+        if (undo.kind() == "volume.download") return {}; // its file has no name
+        return in_turn(me->self, me->with, undo,
+                       [me, operation = undo.operation()](const auto& promise) { take_back(me, operation, promise); });
       },
       [me](const step_interrupt& stop) {
-        me->remote.interrupt(stop.operation);
-        me->isos.interrupt(stop.operation);
-        if (auto at = me->reading.find(stop.operation); at != me->reading.end()) at->second->cancel();
+        me->remote.interrupt(stop.operation());
+        me->isos.interrupt(stop.operation());
+        if (auto at = me->reading.find(stop.operation()); at != me->reading.end()) at->second->cancel();
       },
       [me](const operation_ended& over) {
-        me->storing.erase(over.id);
-        if (auto at = me->reading.find(over.id); at != me->reading.end()) at->second->cancel(); // it was cancelled
+        me->storing.erase(over.id());
+        if (auto at = me->reading.find(over.id()); at != me->reading.end()) at->second->cancel(); // it was cancelled
       },
       [](const resume& back) { back.run(); },
   };

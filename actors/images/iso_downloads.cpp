@@ -18,8 +18,7 @@ progress_sink report_download(const services& with, const std::string& operation
   return now_and_then(
       [operations = with.find(role::operations), operation, text = told_transfer()](uint64_t done, uint64_t total) {
         auto progress = text(done, total);
-        progress.id = operation;
-        post(operations, std::move(progress));
+        post(operations, progress.of(operation));
       });
 }
 
@@ -65,25 +64,25 @@ outcome<std::shared_ptr<saga>> iso_downloads::plan(const create_volume& request)
   return plan_of(records, *download);
 }
 
-void iso_downloads::fetch(const step_act& act, const sure_promise& promise) {
+void iso_downloads::fetch(const step_act& act, const step_promise& promise) {
   auto download = input_of<volume_download>(act);
   if (!download) return promise.deliver(error{fault::internal, "Nobody knows any more what was to be downloaded"});
   auto route = judge(with_.db.read(), *download);
   if (!route) return promise.deliver(route.error());
-  auto stop = running_.insert_or_assign(act.operation, running{download->where.key()}).first->second.stop;
+  auto stop = running_.insert_or_assign(act.operation(), running{download->where.key()}).first->second.stop;
   on_thread_of(
       threads_, self_,
-      [&with = with_, download, by = *route, stop, progress = report_download(with_, act.operation)] {
+      [&with = with_, download, by = *route, stop, progress = report_download(with_, act.operation())] {
         return fetch_as_upload(with, *download, by, progress, *stop);
       },
       [this, act, promise](const outcome<std::shared_ptr<saga>>& upload) {
-        running_.erase(act.operation);
+        running_.erase(act.operation());
         upload ? claim(act, *upload, promise) : promise.deliver(upload.error());
       });
 }
 
 // From here on the operation is that upload.
-void iso_downloads::claim(const step_act& act, const std::shared_ptr<saga>& upload, const sure_promise& promise) {
+void iso_downloads::claim(const step_act& act, const std::shared_ptr<saga>& upload, const step_promise& promise) {
   auto came = input_of<volume_download>(act)->came;
   came->upload = std::any_cast<std::shared_ptr<const volume_upload>>(upload->input);
   came->admit = upload->admit;
@@ -91,7 +90,7 @@ void iso_downloads::claim(const step_act& act, const std::shared_ptr<saga>& uplo
                      const outcome<void>& yes) { yes ? promise.deliver(result) : promise.deliver(yes.error()); };
   if (!upload->claim) return granted({});
   auto instances = with_.find(role::instances);
-  auto claimant = upload->claimant + "\n@" + act.operation; // not that of another change of the same name
+  auto claimant = upload->claimant + "\n@" + act.operation(); // not that of another change of the same name
   came->claim = held_claim(instances, claimant);
   ask<void>(self_, instances, claim_use{claimant, claimant, *upload->claim}, granted);
 }

@@ -15,7 +15,7 @@ public:
   /// Asks no server.
   outcome<std::shared_ptr<saga>> plan(const create_volume& request) const;
   /// The step "volume.download".
-  void fetch(const step_act& act, const sure_promise& promise);
+  void fetch(const step_act& act, const step_promise& promise);
   void interrupt(const std::string& operation);
   void stop(); // the actor ends: so do the calls
 
@@ -26,7 +26,7 @@ private:
   };
 
   outcome<web_route> judge(const snapshot& records, const volume_download& download) const;
-  void claim(const step_act& act, const std::shared_ptr<saga>& upload, const sure_promise& promise);
+  void claim(const step_act& act, const std::shared_ptr<saga>& upload, const step_promise& promise);
 
   services& with_;
   caf::event_based_actor* self_;

@@ -117,12 +117,11 @@ void remote_images::answer_all(const std::string& key, const outcome<void>& resu
 
 // ---- downloads
 
-void remote_images::fetch(const step_act& act, const sure_promise& promise) {
-  auto image = in_project(get(act.step.args, "project"), get(act.step.args, "image"));
-  if (with_.db.read().get(table::images, image))
-    return promise.deliver(step_result_ptr{std::make_shared<step_result>()});
+void remote_images::fetch(const step_act& act, const step_promise& promise) {
+  auto image = in_project(act.arg("project"), act.arg("image"));
+  if (with_.db.read().get(table::images, image)) return promise.deliver(step_done{});
   auto [at, first] = downloads_.try_emplace(image);
-  at->second.waiters.push_back({act.operation, promise});
+  at->second.waiters.push_back({act.operation(), promise});
   if (!first) return;
   at->second.first = act;
   begin(image);
@@ -135,7 +134,7 @@ void remote_images::begin(const std::string& image) {
   auto tell = [this, image, back = handle_of(self_)](const operation_progress& progress) {
     post(back, resume{[this, image, progress] { tell_waiters(image, progress); }});
   };
-  auto wanted = download_of(with_, load.first, tell);
+  auto wanted = download_of(with_, *load.first, tell);
   if (!wanted) return answer_waiters(image, wanted.error());
   ask<operation_record>(self_, handle_of(self_), std::move(*wanted),
                         [this, image](const outcome<operation_record>& begun) {
@@ -169,16 +168,14 @@ void remote_images::ended(const std::string& image, const operation_record& last
 void remote_images::answer_waiters(const std::string& image, const std::optional<error>& why) {
   auto load = downloads_.extract(image);
   if (load.empty()) return;
-  for (auto& waiter : load.mapped().waiters)
-    why ? waiter.promise.deliver(*why) : waiter.promise.deliver(step_result_ptr{std::make_shared<step_result>()});
+  for (auto& waiter : load.mapped().waiters) why ? waiter.promise.deliver(*why) : waiter.promise.deliver(step_done{});
 }
 
 void remote_images::tell_waiters(const std::string& image, operation_progress progress) {
   auto load = downloads_.find(image);
   if (load == downloads_.end()) return;
   for (auto& waiter : load->second.waiters) {
-    progress.id = waiter.operation;
-    send(self_, with_.find(role::operations), progress);
+    send(self_, with_.find(role::operations), progress.of(waiter.operation));
   }
 }
 
@@ -187,7 +184,7 @@ void remote_images::cancel(const std::string& image) {
   load.cancelled = true;
   if (load.operation.empty()) return; // as soon as it has begun
   // Too late is fine: then the image comes, and is kept for a while as others are.
-  ask<void>(self_, with_.find(role::operations), cancel_operation{load.operation, load.first.head},
+  ask<void>(self_, with_.find(role::operations), cancel_operation{load.operation, load.first->head},
             [](const outcome<void>&) {});
 }
 

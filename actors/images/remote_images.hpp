@@ -31,7 +31,7 @@ public:
   answers<void> find(const find_remote_image& request);
   void find(const find_remote_image& request, on_answer then);
   /// The step "image.fetch". An operation of its own brings the image, which stays whatever becomes of who wanted it.
-  void fetch(const step_act& act, const sure_promise& promise);
+  void fetch(const step_act& act, const step_promise& promise);
   /// Who waits for an image is let go at once; with the last of them the download ends.
   void interrupt(const std::string& operation);
   void stop(); // the actor ends: so do the calls
@@ -44,11 +44,11 @@ private:
   struct download {
     struct waiter {
       std::string operation;
-      sure_promise promise;
+      step_promise promise;
     };
     std::deque<waiter> waiters;
-    step_act first;        // whose it is for others to see
-    std::string operation; // that brings it; empty: not begun yet
+    std::optional<step_act> first; // whose it is for others to see
+    std::string operation;         // that brings it; empty: not begun yet
     bool cancelled = false;
   };
 

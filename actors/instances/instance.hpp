@@ -20,46 +20,64 @@ namespace troupe {
 struct to_instance {
   std::string project, name;
 };
-struct letter_to_instance {
+struct instance_request {
   to_instance to;
   letter request;
 };
-
-/// Ask for a command to be run. Answered with the session; the descriptors of the plan are consumed.
-struct run_exec {
-  std::shared_ptr<const header> head;
-  std::shared_ptr<exec_plan> plan;
-  bool console = false; // no command: sit down at the console; of the plan only the size counts
+inline std::optional<typed_bytes> content_of(const instance_request* routed) { return routed->request.content(); }
+template <is_envelope Request>
+struct letter_to_instance : instance_request {
+  using reply_type = typename Request::reply_type;
+  using sent_as = instance_request;
+  letter_to_instance(to_instance whom, Request what) : instance_request{std::move(whom), std::move(what)} {}
 };
+
 using exec_session_ptr = std::shared_ptr<exec_session>;
+using session_reply = handle_reply<exec_session>;
+/// Runs a command or attaches to the console, for which only the plan's size counts. The plan holds the command's
+/// descriptors, and is consumed.
+struct run_exec : command<mail::RunCommand, session_reply> {
+  std::shared_ptr<exec_plan> plan;
+  run_exec(std::shared_ptr<const header> by, std::shared_ptr<exec_plan> what, bool console = false)
+      : command{[&](auto m) { m.setConsole(console); }, std::move(by)}, plan{std::move(what)} {}
+};
 
 /// Deletes the record, then the volume.
-struct delete_instance {
-  std::shared_ptr<const header> head;
-};
+using delete_instance = command<mail::DeleteInstance, operation_record>;
 
-/// How the files of an instance are reached right now, and by whom.
-struct locate_root {
-  std::shared_ptr<const header> head;
-};
 struct located_root : file_root {
   instance_driver* driver = nullptr; // of the services
   std::shared_ptr<void> visit;       // a move to another member waits until all copies have gone
 };
 using file_root_ptr = std::shared_ptr<const located_root>;
+using root_reply = handle_reply<const located_root>;
+enum class file_access : uint8_t { read, write };
+/// How the files of an instance can be reached now. For writing, the reply's `visit` holds a write pin, so a transfer
+/// of the stopped instance sees all of the write or none of it. fault::busy: a transfer is reading the instance.
+struct locate_root : command<mail::LocateRoot, root_reply> {
+  explicit locate_root(std::shared_ptr<const header> by, file_access access = file_access::read)
+      : command{[&](auto m) { m.setWrite(access == file_access::write); }, std::move(by)} {}
+};
 
 /// Devices of the host have come or gone.
-struct host_changed {};
+using host_changed = command<mail::HostChanged>;
 
-/// INTERNAL: what the host says of the instance's processes; `life` tells this life from an older one.
+struct vm_event : command<mail::VmEvent> {
+  explicit vm_event(const machine_news& from)
+      : command{[&](auto m) { m.setKey(from.key), m.setWhat(from.what), m.setDetail(from.detail); }} {}
+};
+
+/// The actor's own timers and watches; `life` tells this boot from an older one.
 struct monitor_ended {
+  static constexpr bool own = true;
   uint64_t life = 0;
 };
 struct leader_ended {
+  static constexpr bool own = true;
   uint64_t life = 0;
 };
-struct files_at_rest {};
 struct halt_timeout {
+  static constexpr bool own = true;
   uint64_t life = 0;
   bool forced = false; // of a forced stop
 };
@@ -89,7 +107,7 @@ struct instance_data {
 
   std::vector<message<schema::Event>> untold; // transitions; they go with the next commit of the status
 
-  sure_promise halting;                    // a halt step that waits for the end
+  step_promise halting;                    // a halt step that waits for the end
   std::shared_ptr<const header> halted_by; // whose step that is
   bool halt_forced = false;
   bool boot_abandoned = false; // a forced stop came while it was starting
@@ -125,9 +143,6 @@ struct instance_data {
 using instance_ptr = std::shared_ptr<instance_data>;
 
 /// The INSTANCE actor: owns one instance's life. Restores itself from the record and from what runs on the host.
-/// (envelope<UpdateInstance>), (envelope<RenameInstance>), (envelope<ChangeInstanceState>), (delete_instance) ->
-/// operation_record (run_exec) -> exec_session_ptr; (locate_root) -> file_root_ptr; (step_act), (step_undo): as every
-/// performer.
 caf::behavior instance(caf::event_based_actor* self, services& with, std::string project, std::string name);
 
 // Parts of its behaviour, each in its file.
@@ -170,8 +185,8 @@ struct planned_boot {
 outcome<planned_boot> make_boot_plan(services& with, const spec_record& spec, root_mount root);
 
 /// instance_power.cpp: the steps that boot, halt, freeze and thaw.
-sure_promise perform(const instance_ptr& me, const step_act& act);
-sure_promise take_back(const instance_ptr& me, const step_undo& undo);
+step_promise perform(const instance_ptr& me, const step_act& act);
+undo_promise take_back(const instance_ptr& me, const step_undo& undo);
 /// If it has been asked to stop: once more, for who inside can only hear it now.
 void repeat_stop(const instance_ptr& me);
 

@@ -39,7 +39,7 @@ void give_back_claim(const instance_ptr& me) {
     send(me->self, me->with.find(role::instances), release_use{whose});
 }
 
-void refuse(const instance_ptr& me, const sure_promise& promise, const error& why, bool exclusive) {
+void refuse(const instance_ptr& me, const operation_promise& promise, const error& why, bool exclusive) {
   promise.deliver(why);
   if (!exclusive) return;
   give_back_claim(me);
@@ -47,7 +47,8 @@ void refuse(const instance_ptr& me, const sure_promise& promise, const error& wh
   serve_next(me);
 }
 
-void submit(const instance_ptr& me, const std::shared_ptr<saga>& work, const sure_promise& promise, bool exclusive) {
+void submit(const instance_ptr& me, const std::shared_ptr<saga>& work, const operation_promise& promise,
+            bool exclusive) {
   auto begun = [me, promise, exclusive](const outcome<operation_record>& record) {
     if (!record) return refuse(me, promise, record.error(), exclusive);
     if (exclusive) me->busy_with = id_of(*record);
@@ -56,7 +57,7 @@ void submit(const instance_ptr& me, const std::shared_ptr<saga>& work, const sur
   ask<operation_record>(me->self, me->with.find(role::operations), begin_saga{work}, begun);
 }
 
-void begin(const instance_ptr& me, const planner& plan, const sure_promise& promise, bool exclusive) {
+void begin(const instance_ptr& me, const planner& plan, const operation_promise& promise, bool exclusive) {
   auto work = plan();
   if (!work) {
     promise.deliver(work.error());
@@ -82,15 +83,15 @@ planner while_here(const instance_ptr& me, const planner& plan) {
 }
 
 // Beside whatever else is changed: nothing of the instance itself is.
-sure_promise aside(const instance_ptr& me, const planner& plan) {
-  auto promise = promise_of(me->self);
+operation_promise aside(const instance_ptr& me, const planner& plan) {
+  operation_promise promise = promise_of(me->self);
   begin(me, while_here(me, plan), promise, false);
   return promise;
 }
 
 // One change after the other. A forced stop does not wait behind what it is there to end.
-sure_promise change(const instance_ptr& me, const planner& plan, bool urgent = false) {
-  auto promise = promise_of(me->self);
+operation_promise change(const instance_ptr& me, const planner& plan, bool urgent = false) {
+  operation_promise promise = promise_of(me->self);
   if (urgent)
     begin(me, plan, promise, !me->busy);
   else if (!me->busy)
@@ -112,10 +113,10 @@ bool is_forced_stop(const envelope<schema::ChangeInstanceState>& request) {
 }
 
 // A container that is frozen for a copy counts as running, so its requests wait instead of being refused.
-template <class Request, class Serve>
-sure_promise after_copies(const instance_ptr& me, const Request& request, Serve serve) {
+template <class Request, class Serve, class Promise = reply_promise<typename Request::reply_type>>
+Promise after_copies(const instance_ptr& me, const Request& request, Serve serve) {
   if (me->is_machine() || (me->still_for.empty() && !me->freezer_changes) || is_down(*me)) return serve();
-  auto promise = promise_of(me->self);
+  Promise promise = promise_of(me->self);
   if (me->when_released.size() >= queue_max)
     promise.deliver(error{fault::busy, "The instance is being copied, and too many requests wait for it; try again"});
   else
@@ -124,22 +125,22 @@ sure_promise after_copies(const instance_ptr& me, const Request& request, Serve 
   return promise;
 }
 
-sure_promise exec(const instance_ptr& me, const run_exec& request) {
-  auto promise = promise_of(me->self);
+reply_promise<session_reply> exec(const instance_ptr& me, const run_exec& request) {
+  reply_promise<session_reply> promise = promise_of(me->self);
   if (me->now != instance_state::RUNNING) {
     promise.deliver(
         {fault::wrong_state, me->now == instance_state::FROZEN ? "Instance is frozen" : "Instance is not running"});
     return promise;
   }
-  using result = outcome<exec_session_ptr>;
+  using result = outcome<session_reply>;
   inside_instance(
       me->self, me->with, me->key(),
       [&driver = me->driver(), key = me->key(), leader = me->status.read([](auto s) { return s.getLeader(); }),
-       plan = request.plan, console = request.console]() -> result {
+       plan = request.plan, console = request->getConsole()]() -> result {
         auto session =
             console ? driver.console(key, plan->width, plan->height) : driver.exec(key, leader, std::move(*plan));
         if (!session) return tl::unexpected{session.error()};
-        return exec_session_ptr{std::move(*session)};
+        return session_reply{std::move(*session)};
       },
       [promise](const result& session) mutable { answer(promise, session); });
   return promise;
@@ -154,9 +155,9 @@ outcome<std::shared_ptr<saga>> plan_again(const instance_data& me, const envelop
 // A restore, a rebuild or a refresh. It counts at its end, because it may have waited for the move since before that
 // began.
 bool has_replaced_files(const instance_data& me, const operation_ended& over) {
-  auto record = load<schema::Operation>(me.with.db.read(), table::operations, over.id);
+  auto record = load<schema::Operation>(me.with.db.read(), table::operations, over.id());
   auto replaces = [](const saga_step& step) { return step.kind == "volume.replace"; };
-  return over.succeeded && record && std::ranges::any_of(steps_of(*record, true), replaces);
+  return over->getSucceeded() && record && std::ranges::any_of(steps_of(*record, true), replaces);
 }
 
 // Identifies the boot by its time. `instance_data::life` would also count the stop that ends the move of a running one.
@@ -191,7 +192,7 @@ caf::behavior instance(caf::event_based_actor* self, services& with, std::string
     me->leader_watch.reset();
     me->node_watch.reset();
   });
-  return handlers{
+  return envelope_handlers(
       [me](const envelope<schema::UpdateInstance>& request) {
         return change(me, [me, request] { return plan_update(*me, request); });
       },
@@ -228,36 +229,31 @@ caf::behavior instance(caf::event_based_actor* self, services& with, std::string
       [me](const delete_instance& request) {
         return change(me, [me, request] { return plan_guarded_delete(*me, request); });
       },
-      [me](const move_began& move) { me->moved.begin(move.sent, last_boot(*me)); },
-      [me](move_ended move) { me->moved.end(move.succeeded); },
+      [me](const move_began& move) { me->moved.begin(move.sent(), last_boot(*me)); },
+      [me](const move_ended& move) { me->moved.end(move->getSucceeded()); },
       [me](const depart_instance& request) {
         return change(me, [me, request] { return plan_departure(*me, request); });
       },
       [me](const run_exec& request) { return after_copies(me, request, [&] { return exec(me, request); }); },
-      [me](const locate_root&) { return locate_files(me); },
-      [me](locate_root_to_write) { return locate_files_to_write(me); },
-      [me](files_at_rest) {
-        if (me->file_visits.expired() && me->when_files_rest) std::exchange(me->when_files_rest, nullptr)();
-      },
-      [me](const guest_ready& said) { return note_ready(me, said.ready); },
+      [me](const locate_root& request) { return locate_files(me, request->getWrite()); },
+      [me](const guest_ready& said) { return note_ready(me, said->getReady()); },
       [me](const step_act& step) { return perform(me, step); },
       [me](const step_undo& step) { return take_back(me, step); },
       [me](const operation_ended& over) {
-        if (over.id != me->busy_with) return;
+        if (over.id() != me->busy_with) return;
         if (me->moved.is_active() && has_replaced_files(*me, over)) me->moved.allow_write(false);
         give_back_claim(me);
         me->busy = false;
         me->busy_with.clear();
         serve_next(me);
       },
-      [me](host_changed) { follow_devices(me); },
-      [me](lxcfs_changed) { renew_lxcfs(me); },
-      [me](const machine_news& told) { on_machine_news(me, told); },
+      [me](const host_changed&) { follow_devices(me); }, [me](const lxcfs_changed&) { renew_lxcfs(me); },
+      [me](const vm_event& event) {
+        on_machine_news(me, {event->getKey(), event->getWhat(), event->getDetail()});
+      },
       [me](monitor_ended gone) { on_monitor_ended(me, gone.life); },
       [me](leader_ended gone) { on_leader_ended(me, gone.life); },
-      [me](halt_timeout late) { on_halt_timeout(me, late); },
-      [](const resume& back) { back.run(); },
-  };
+      [me](halt_timeout late) { on_halt_timeout(me, late); }, [](const resume& back) { back.run(); });
 }
 
 } // namespace troupe

@@ -101,7 +101,7 @@ void locate_and_change(const instance_ptr& me, host_change what, std::function<v
     what.places.volumes.root = **root;
     change_now(me, std::move(what), then);
   };
-  ask<root_mount_ptr>(me->self, me->with.find(role::pools), borrow_volume{pool, volume_named(me->volume())}, located);
+  ask<mount_reply>(me->self, me->with.find(role::pools), borrow_volume{pool, volume_named(me->volume())}, located);
 }
 
 void run_forwarder_again(const instance_ptr& me, uint64_t life, const std::string& device) {
@@ -219,13 +219,14 @@ void announce_nics(const instance_ptr& me, std::vector<nic_facts> nics, config_m
                         {me->key() + "." + nic.device, nic.hwaddr, dns_name(me->project, me->name), nic.ipv4, nic.ipv6},
                         needs_allocation(nic, "ipv4"),
                         needs_allocation(nic, "ipv6")};
-  auto announced = [me, nics, allocated, then, request, device = nic.device](const outcome<dhcp_host>& host) mutable {
+  auto announced = [me, nics, allocated, then, request,
+                    device = nic.device](const outcome<host_addresses_reply>& host) mutable {
     if (!host) return then(tl::unexpected{host.error()});
-    if (request.allocate_ipv4) allocated[allocation_key(device, "ipv4")] = host->ipv4;
-    if (request.allocate_ipv6) allocated[allocation_key(device, "ipv6")] = host->ipv6;
+    if (request->getAllocateIpv4()) allocated[allocation_key(device, "ipv4")] = (*host)->getIpv4();
+    if (request->getAllocateIpv6()) allocated[allocation_key(device, "ipv6")] = (*host)->getIpv6();
     announce_nics(me, std::move(nics), std::move(allocated), std::move(then));
   };
-  ask<dhcp_host>(me->self, me->with.find(role::networks), request, announced);
+  ask<host_addresses_reply>(me->self, me->with.find(role::networks), request, announced);
 }
 
 void adapt(const instance_ptr& me, expansion to, bool repair, std::vector<expansion> also_from,

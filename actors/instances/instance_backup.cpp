@@ -9,6 +9,7 @@
 #include "actors/records/project_homes.hpp"
 #include "backends/image/archives.hpp"
 #include "backends/storage/storage_driver.hpp"
+#include "messages/try.hpp"
 #include "runtime/uuid.hpp"
 
 #include <caf/event_based_actor.hpp>
@@ -73,18 +74,17 @@ outcome<std::shared_ptr<saga>> plan_backup(const instance_data& me, const envelo
   auto records = me.with.db.read();
   auto spec = load<schema::InstanceSpec>(records, table::instances, me.id());
   if (!spec) return fail(fault::not_found, "Instance not found");
-  if (auto good = check_backups_allowed(find_project(records, me.project)); !good) return tl::unexpected{good.error()};
+  TRY(check_backups_allowed(find_project(records, me.project)));
   return request.body.read([&](schema::BackupsPost::Reader post) -> outcome<std::shared_ptr<saga>> {
     auto name = post.getName().size() ? name_of(me, view(post.getName())) : next_name(records, me);
-    if (auto good = check_plain_name("Backup", name); !good) return tl::unexpected{good.error()};
+    TRY(check_plain_name("Backup", name));
     auto key = backup_key(me.project, me.name, name);
     if (records.get(backups_table, key)) return fail(fault::already_exists, "Backup \"" + name + "\" already exists");
     auto chosen =
         chosen_compression(records, me.project, "backups.compression_algorithm", view(post.getCompressionAlgorithm()));
     if (!chosen) return tl::unexpected{chosen.error()};
     return spec->read([&](schema::InstanceSpec::Reader is) -> outcome<std::shared_ptr<saga>> {
-      if (auto good = check_storage(records, is, post.getOptimizedStorage()); !good)
-        return tl::unexpected{good.error()};
+      TRY(check_storage(records, is, post.getOptimizedStorage()));
       auto runs = find_copied(records, is);
       if (!runs) return tl::unexpected{runs.error()};
       auto pool = text(is.getPool()), copy = "snapshots/" + make_uuid_v4();
@@ -113,11 +113,11 @@ outcome<std::shared_ptr<saga>> plan_backup(const instance_data& me, const envelo
 
 outcome<std::shared_ptr<saga>> plan_backup_change(const instance_data& me, const change_backup& request) {
   auto records = me.with.db.read();
-  auto key = backup_key(me.project, me.name, request.name);
+  auto key = backup_key(me.project, me.name, text(request->getName()));
   auto kept = load<schema::BackupSpec>(records, backups_table, key);
   if (!kept) return fail(fault::not_found, "Backup not found");
-  bool rename = request.what == change_backup::verb::rename;
-  auto name = rename ? name_of(me, request.new_name) : request.name;
+  bool rename = request->getVerb() == mail::Edit::RENAME;
+  auto name = rename ? name_of(me, text(request->getNewName())) : text(request->getName());
   auto plan = new_saga(me, request.head, rename ? "backup.rename" : "backup.delete",
                        rename ? "Renaming backup" : "Deleting backup", name);
   plan->commit.conditions.push_back(unchanged(records, backups_table, key));
@@ -129,13 +129,13 @@ outcome<std::shared_ptr<saga>> plan_backup_change(const instance_data& me, const
         step_of(me, "backup.forget", {{"file", kept->read([](auto b) { return text(b.getFile()); })}}));
     return plan;
   }
-  if (auto good = check_plain_name("Backup", name); !good) return tl::unexpected{good.error()};
+  TRY(check_plain_name("Backup", name));
   auto to = backup_key(me.project, me.name, name);
   if (records.get(backups_table, to)) return fail(fault::already_exists, "Backup \"" + name + "\" already exists");
   plan->commit.conditions.push_back(absent(backups_table, to));
   plan->commit.writes.push_back(put(backups_table, to, changed(*kept, [&](auto b) { b.setName(name); })));
   plan->commit.events.push_back(lifecycle_event(*request.head, "instance", me.name, "instance-backup-renamed",
-                                                url_of(me, name), {{"old_name", request.name}}));
+                                                url_of(me, name), {{"old_name", text(request->getName())}}));
   return plan;
 }
 

@@ -5,12 +5,11 @@
 
 namespace troupe {
 
-/// To the instance: rename or delete one of its backups. -> operation_record
-struct change_backup {
-  enum class verb : uint8_t { rename, remove };
-  verb what = verb::remove;
-  std::shared_ptr<const header> head;
-  std::string name, new_name;
+/// To the instance: rename or delete one of its backups.
+struct change_backup : command<mail::ChangeBackup, operation_record> {
+  change_backup(mail::Edit verb, std::shared_ptr<const header> by, const std::string& name,
+                const std::string& new_name = {})
+      : command{[&](auto m) { m.setVerb(verb), m.setName(name), m.setNewName(new_name); }, std::move(by)} {}
 };
 
 outcome<std::shared_ptr<saga>> plan_backup(const instance_data& me, const envelope<schema::BackupsPost>& request);

@@ -20,22 +20,26 @@ bool has_processes(instance_state now) {
 std::shared_ptr<void> begin_visit(const instance_ptr& me) {
   auto visit = me->file_visits.lock();
   if (visit) return visit;
-  visit = {me.get(), [actor = handle_of(me->self)](void*) { post(actor, files_at_rest{}); }};
+  auto at_rest = [weak = std::weak_ptr{me}] {
+    auto it = weak.lock();
+    if (it && it->file_visits.expired() && it->when_files_rest) std::exchange(it->when_files_rest, nullptr)();
+  };
+  visit = {me.get(), [actor = handle_of(me->self), at_rest](void*) { post(actor, resume{at_rest}); }};
   me->file_visits = visit;
   return visit;
 }
 
-void end_sessions(const instance_ptr& me, const sure_promise& promise) {
+void end_sessions(const instance_ptr& me, const step_promise& promise) {
   on_blocking_thread(
       me->self, me->with,
-      [&driver = me->driver(), key = me->key()]() -> outcome<step_result_ptr> {
+      [&driver = me->driver(), key = me->key()]() -> outcome<step_done> {
         driver.end_file_sessions(key);
-        return std::make_shared<const step_result>();
+        return step_done{};
       },
-      [promise](const outcome<step_result_ptr>& done) { answer(promise, done); });
+      [promise](const outcome<step_done>& done) { answer(promise, done); });
 }
 
-void locate_pinned(const instance_ptr& me, const sure_promise& promise, pins_ptr pins) {
+void locate_pinned(const instance_ptr& me, const reply_promise<root_reply>& promise, pins_ptr pins) {
   auto spec = me->spec();
   if (!spec) return promise.deliver(error{fault::not_found, "Instance not found"});
   if (me->files_closed) return promise.deliver(error{fault::busy, "The instance is moving to another member"});
@@ -62,22 +66,19 @@ void locate_pinned(const instance_ptr& me, const sure_promise& promise, pins_ptr
   auto located = [promise, found](const outcome<root_mount_ptr>& root) {
     if (!root) return promise.deliver(root.error());
     found->root = **root;
-    promise.deliver(file_root_ptr{found});
+    promise.deliver(root_reply{found});
   };
-  ask<root_mount_ptr>(me->self, me->with.find(role::pools), borrow_volume{pool, volume_named(me->volume())}, located);
+  ask<mount_reply>(me->self, me->with.find(role::pools), borrow_volume{pool, volume_named(me->volume())}, located);
 }
 
 } // namespace
 
-sure_promise locate_files(const instance_ptr& me) {
-  auto promise = promise_of(me->self);
-  locate_pinned(me, promise, nullptr);
-  return promise;
-}
-
-sure_promise locate_files_to_write(const instance_ptr& me) {
-  if (me->files_closed) return locate_files(me); // refused without waiting
-  auto promise = promise_of(me->self);
+reply_promise<root_reply> locate_files(const instance_ptr& me, bool write) {
+  reply_promise<root_reply> promise = promise_of(me->self);
+  if (!write || me->files_closed) { // a write to closed files is refused without waiting
+    locate_pinned(me, promise, nullptr);
+    return promise;
+  }
   take_pins(me->self, me->with, {{{instance_pin(me->key()), pin_kind::write}}, "Writing a file"},
             [me, promise](const outcome<pins_ptr>& pins) {
               if (!pins) return promise.deliver(pins.error());
@@ -87,11 +88,7 @@ sure_promise locate_files_to_write(const instance_ptr& me) {
   return promise;
 }
 
-letter root_request(std::shared_ptr<const header> head, file_access access) {
-  return access == file_access::write ? letter{locate_root_to_write{}} : letter{locate_root{std::move(head)}};
-}
-
-void close_files(const instance_ptr& me, const sure_promise& promise) {
+void close_files(const instance_ptr& me, const step_promise& promise) {
   me->files_closed = true;
   if (me->file_visits.expired()) return end_sessions(me, promise);
   me->when_files_rest = [me, promise] { end_sessions(me, promise); };
@@ -101,7 +98,7 @@ void close_files(const instance_ptr& me, const sure_promise& promise) {
              }});
 }
 
-void open_files(const instance_ptr& me, const sure_promise& promise) {
+void open_files(const instance_ptr& me, const undo_promise& promise) {
   me->files_closed = false;
   promise.deliver();
 }

@@ -14,11 +14,11 @@ void listen_for_guest(const instance_ptr& me, const spec_record& spec,
   auto doors = me->with.find(role::doors);
   if (!doors) return then(std::string{});
   me->guest_door = spec.read([](schema::InstanceSpec::Reader s) { return s.getId(); });
-  ask<std::string>(me->self, doors, open_guest{me->project, me->name, me->guest_door},
-                   [me, then = std::move(then)](const outcome<std::string>& made) {
-                     if (made) resolve_warning(me->with, warnings::no_guest_api, me->project, me->url());
-                     then(made);
-                   });
+  ask<guest_directory>(me->self, doors, open_guest{me->project, me->name, me->guest_door},
+                       [me, then = std::move(then)](const outcome<guest_directory>& made) {
+                         if (made) resolve_warning(me->with, warnings::no_guest_api, me->project, me->url());
+                         then(made.map([](auto& opened) { return text(opened->getDirectory()); }));
+                       });
 }
 
 void open_guest_door(const instance_ptr& me, const spec_record& spec, std::function<void(std::string folder)> then) {
@@ -37,13 +37,13 @@ void open_guest_door(const instance_ptr& me, const spec_record& spec, std::funct
 void close_guest_door(const instance_ptr& me, std::function<void()> then) {
   auto spec = me->spec();
   auto doors = me->with.find(role::doors);
-  close_guest gone{std::exchange(me->guest_door, 0)};
-  if (gone.id == 0 && spec) gone.id = spec->read([](schema::InstanceSpec::Reader s) { return s.getId(); });
-  if (gone.id == 0 || !doors) return then();
-  ask<void>(me->self, doors, gone, [then](const outcome<void>&) { then(); });
+  auto id = std::exchange(me->guest_door, 0);
+  if (id == 0 && spec) id = spec->read([](schema::InstanceSpec::Reader s) { return s.getId(); });
+  if (id == 0 || !doors) return then();
+  ask<void>(me->self, doors, close_guest{id}, [then](const outcome<void>&) { then(); });
 }
 
-sure_promise note_ready(const instance_ptr& me, bool ready) {
+reply_promise<void> note_ready(const instance_ptr& me, bool ready) {
   auto promise = promise_of(me->self);
   outcome<void> good;
   if (me->now != instance_state::RUNNING) good = fail(fault::wrong_state, "Instance is not running");
@@ -56,7 +56,7 @@ sure_promise note_ready(const instance_ptr& me, bool ready) {
   me->telling_ready = true;
   me->status = changed(me->status, [&](schema::InstanceStatus::Builder s) { s.setReady(ready); });
   bool told = !ready || std::exchange(me->ready_life, me->life) == me->life;
-  commit(me->self, me->with, result_with(me, told ? "" : "instance-ready")->more, [me, promise](outcome<void> done) {
+  commit(me->self, me->with, result_with(me, told ? "" : "instance-ready").more, [me, promise](outcome<void> done) {
     me->telling_ready = false;
     answer(promise, done);
   });

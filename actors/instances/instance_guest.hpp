@@ -15,6 +15,6 @@ void listen_for_guest(const instance_ptr& me, const spec_record& spec,
 void close_guest_door(const instance_ptr& me, std::function<void()> then);
 /// It has said that it is ready, or not any more: answered when that is on disk, so that nobody says it faster than it
 /// is written. One event for each life, or a guest could push all others out of the log.
-sure_promise note_ready(const instance_ptr& me, bool ready);
+reply_promise<void> note_ready(const instance_ptr& me, bool ready);
 
 } // namespace troupe

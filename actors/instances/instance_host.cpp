@@ -148,7 +148,7 @@ void on_monitor_ended(const instance_ptr& me, uint64_t life) {
   if (unasked)
     record_unasked(me, "instance-shutdown", end_of(*me));
   else
-    me->halting.deliver(step_result_ptr{result_with(me, *me->halted_by, action)});
+    me->halting.deliver(step_done{result_with(me, *me->halted_by, action)});
   me->halting = {};
   me->halt_forced = false;
   if (!fenced) follow_end(me, unasked);

@@ -14,6 +14,7 @@
 #include "actors/records/location.hpp"
 #include "actors/storage/pools.hpp"
 #include "messages/far_time.hpp"
+#include "messages/try.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <poll.h>
@@ -44,7 +45,7 @@ struct boot_request {
   std::shared_ptr<const header> head;
   std::string action;
   bool from_state = false; // that was saved; it stands still then
-  sure_promise promise;
+  step_promise promise;
   std::optional<spec_record> arriving = {}; // its record to be: it comes from another server, running
 };
 
@@ -58,7 +59,7 @@ void boot_failed(const instance_ptr& me, const boot_request& request, error why)
   if (!may_pass(why)) set_gone_down(me, false);
   me->status = status_now(me);
   if (std::exchange(me->boot_abandoned, false)) { // which is what a forced stop wanted
-    me->halting.deliver(step_result_ptr{result_with(me, "")});
+    me->halting.deliver(step_done{result_with(me, "")});
     me->halting = {};
     me->halt_forced = false;
   }
@@ -96,7 +97,7 @@ void boot_done(const instance_ptr& me, const boot_request& request, boot_outcome
     s.setIdmapSize(r.size);
   }));
   auto result = result_with(me, *request.head, request.action == "restart" ? "instance-restarted" : "instance-started");
-  if (!request.arriving) add_record_after_boot(me, result->more);
+  if (!request.arriving) add_record_after_boot(me, result.more);
   if (me->boot_abandoned) {
     me->boot_abandoned = false;
     send_later(me->self, std::chrono::seconds{force_patience}, halt_timeout{me->life, true});
@@ -104,7 +105,7 @@ void boot_done(const instance_ptr& me, const boot_request& request, boot_outcome
            static_cast<void>(me->driver().kill(me->key(), me->status.read([](auto s) { return s.getLeader(); })));
          }});
   }
-  request.promise.deliver(step_result_ptr{result});
+  request.promise.deliver(step_done{result});
   if (request.arriving) return;
   resolve_warning(me->with, warnings::autostart_failed, me->project, me->url());
   follow_record(me, [] {});                       // a profile may have changed while it started
@@ -184,10 +185,9 @@ outcome<bool> end_what_is_not_recorded(instance_driver& driver, const std::strin
     });
     if (known) return false;
     unique_fd monitor{static_cast<int>(syscall(SYS_pidfd_open, (*found)->monitor, 0))};
-    if (auto killed = driver.kill(key, (*found)->leader); !killed) return tl::unexpected{killed.error()};
+    TRY(driver.kill(key, (*found)->leader));
     pollfd end{monitor.get(), POLLIN, 0};
-    if (monitor && poll(&end, 1, 10'000) != 1)
-      if (auto ended = driver.end_by_force(key, **found); !ended) return tl::unexpected{ended.error()};
+    if (monitor && poll(&end, 1, 10'000) != 1) TRY(driver.end_by_force(key, **found));
   }
   driver.sweep(key);
   return true;
@@ -244,7 +244,7 @@ void boot_settled(const instance_ptr& me, const boot_request& request, const spe
         boot_with(me, request, spec, *root, std::move(folder));
       });
     };
-    ask<root_mount_ptr>(me->self, me->with.find(role::pools), borrow_volume{pool, volume_named(me->volume())}, located);
+    ask<mount_reply>(me->self, me->with.find(role::pools), borrow_volume{pool, volume_named(me->volume())}, located);
   });
 }
 
@@ -259,12 +259,12 @@ void begin_boot(const instance_ptr& me, const boot_request& request) {
   });
 }
 
-void boot(const instance_ptr& me, const step_act& step, sure_promise promise) {
+void boot(const instance_ptr& me, const step_act& step, step_promise promise) {
   // Behind a saga's commit the step is repeated after a crash.
-  if (argument(step.step, "action") == "restore" && me->now == instance_state::RUNNING)
-    return promise.deliver(step_result_ptr{result_with(me, "")});
-  boot_request request{step.head, argument(step.step, "action"), argument(step.step, "state") == "true",
-                       std::move(promise), arriving_spec(step.step)};
+  if (step.arg("action") == "restore" && me->now == instance_state::RUNNING)
+    return promise.deliver(step_done{result_with(me, "")});
+  boot_request request{step.head, std::string{step.arg("action")}, step.arg("state") == "true", std::move(promise),
+                       arriving_spec(step.step())};
   if (request.arriving) me->type = schema::InstanceType::VIRTUAL_MACHINE;
   if (me->clearing)
     me->when_clear.push_back([me, request] { begin_boot(me, request); });
@@ -316,11 +316,10 @@ void ask_to_stop(const instance_ptr& me, bool first, std::chrono::milliseconds p
       });
 }
 
-void halt(const instance_ptr& me, const step_act& step, sure_promise promise) {
+void halt(const instance_ptr& me, const step_act& step, step_promise promise) {
   // It has ended since this was asked for, or the step is repeated after a crash.
-  if (argument(step.step, "action") == "stop" && is_down(*me))
-    return promise.deliver(step_result_ptr{result_with(me, "")});
-  bool force = argument(step.step, "force") == "true";
+  if (step.arg("action") == "stop" && is_down(*me)) return promise.deliver(step_done{result_with(me, "")});
+  bool force = step.arg("force") == "true";
   if (me->now == instance_state::STARTING && force) {
     me->boot_abandoned = true;
     me->halting = promise;
@@ -335,7 +334,7 @@ void halt(const instance_ptr& me, const step_act& step, sure_promise promise) {
   me->halting = promise;
   me->halted_by = step.head;
   me->halt_forced = force;
-  auto timeout = std::strtoll(argument(step.step, "timeout").c_str(), nullptr, 10);
+  auto timeout = std::strtoll(std::string{step.arg("timeout")}.c_str(), nullptr, 10);
   if (force) timeout = force_patience;
   if (timeout >= 0) send_later(me->self, bounded_wait(timeout), halt_timeout{me->life, force});
   force ? kill(me) : ask_to_stop(me, true);
@@ -343,7 +342,7 @@ void halt(const instance_ptr& me, const step_act& step, sure_promise promise) {
 
 // ---- freeze and thaw
 
-void change_freezer(const instance_ptr& me, const step_act& step, bool freeze, sure_promise promise) {
+void change_freezer(const instance_ptr& me, const step_act& step, bool freeze, step_promise promise) {
   if (!move(me, freeze ? trigger::freeze : trigger::thaw))
     return promise.deliver(error{fault::wrong_state, std::string{words_of(me->now).refusal}});
   on_blocking_thread(
@@ -357,23 +356,23 @@ void change_freezer(const instance_ptr& me, const step_act& step, bool freeze, s
         }
         move(me, freeze ? trigger::frozen : trigger::thawed);
         me->status = status_now(me, nullptr);
-        promise.deliver(step_result_ptr{result_with(me, *head, freeze ? "instance-paused" : "instance-resumed")});
+        promise.deliver(step_done{result_with(me, *head, freeze ? "instance-paused" : "instance-resumed")});
       });
 }
 
 // ---- changes of what runs
 
-void change_devices(const instance_ptr& me, const saga_step& step, sure_promise promise) {
+void change_devices(const instance_ptr& me, const saga_step& step, step_promise promise) {
   adapt(me, from_arguments(step.args), false, {}, [me, promise](outcome<void> done) {
     if (done)
-      promise.deliver(step_result_ptr{result_with(me, "")});
+      promise.deliver(step_done{result_with(me, "")});
     else
       promise.deliver(done.error());
   });
 }
 
 // The record never heard of the change, of which some may be there.
-void take_back_devices(const instance_ptr& me, const saga_step& step, sure_promise promise) {
+void take_back_devices(const instance_ptr& me, const saga_step& step, undo_promise promise) {
   auto had = me->status.read([](schema::InstanceStatus::Reader s) {
     return expansion{to_map(s.getConfig()), to_map(s.getDevices())};
   });
@@ -386,14 +385,14 @@ void take_back_devices(const instance_ptr& me, const saga_step& step, sure_promi
 // ---- undoing
 
 // What is down stays down, and the record shows it.
-void take_back_halt(const instance_ptr& me, sure_promise promise) {
+void take_back_halt(const instance_ptr& me, undo_promise promise) {
   auto recorded = load<schema::InstanceStatus>(me->with.db.read(), table::statuses, me->id());
   bool known = recorded && recorded->read([](auto s) { return s.getState() == instance_state::STOPPED; });
   if (me->now == instance_state::STOPPED && !known) record_unasked(me, "instance-stopped");
   promise.deliver();
 }
 
-void take_back(const instance_ptr& me, const saga_step& step, const std::string& operation, sure_promise promise) {
+void take_back(const instance_ptr& me, const saga_step& step, const std::string& operation, undo_promise promise) {
   auto& kind = step.kind;
   if (kind == "instance.halt") return take_back_halt(me, promise);
   if (kind == "instance.adapt") return take_back_devices(me, step, promise);
@@ -443,9 +442,9 @@ void repeat_stop(const instance_ptr& me) {
   if (is_asked_to_stop(*me)) ask_to_stop(me, false);
 }
 
-sure_promise perform(const instance_ptr& me, const step_act& act) {
-  return in_turn(me->self, me->with, act.operation, [me, act](sure_promise promise) {
-    auto& kind = act.step.kind;
+step_promise perform(const instance_ptr& me, const step_act& act) {
+  return in_turn(me->self, me->with, act, [me, act](const auto& promise) {
+    auto kind = act.kind();
     if (kind == "instance.boot")
       boot(me, act, promise);
     else if (kind == "instance.halt")
@@ -459,34 +458,32 @@ sure_promise perform(const instance_ptr& me, const step_act& act) {
     else if (kind == "instance.save")
       save_machine(me, promise);
     else if (kind == "instance.hold")
-      hold_disks(me, act.operation, holds_still(act.step), promise);
+      hold_disks(me, act.operation(), holds_still(act.step()), promise);
     else if (kind == "instance.release")
-      release_disks(me, act.operation, holds_still(act.step), [promise](const outcome<void>& done) {
-        if (!done) return promise.deliver(done.error());
-        promise.deliver(step_result_ptr{std::make_shared<step_result>()});
-      });
+      release_disks(me, act.operation(), holds_still(act.step()),
+                    [promise](const outcome<void>& done) { answer_step(promise, done); });
     else if (kind == "instance.wake")
       wake_machine(me, [me, promise](const outcome<void>& done) {
         if (!done) return promise.deliver(done.error());
-        promise.deliver(step_result_ptr{result_with(me, "")});
+        promise.deliver(step_done{result_with(me, "")});
       });
     else if (kind == "instance.adapt")
-      change_devices(me, act.step, promise);
-    else if (kind == "instance.follow" && is_true(get(act.step.args, "disks")))
-      refresh_disks(me, [promise] { promise.deliver(step_result_ptr{std::make_shared<step_result>()}); });
+      change_devices(me, act.step(), promise);
+    else if (kind == "instance.follow" && is_true(act.arg("disks")))
+      refresh_disks(me, [promise] { promise.deliver(step_done{}); });
     else if (kind == "instance.follow")
-      follow_record(me, [promise] { promise.deliver(step_result_ptr{std::make_shared<step_result>()}); });
+      follow_record(me, [promise] { promise.deliver(step_done{}); });
     else
       promise.deliver(error{fault::internal, "No instance performs " + kind});
   });
 }
 
 // A graceful stop may wait for ever for its end: whoever undoes it waits no longer.
-sure_promise take_back(const instance_ptr& me, const step_undo& undo) {
-  if (undo.step.kind == "instance.halt" && is_asked_to_stop(*me)) // a forced one ends soon by itself
+undo_promise take_back(const instance_ptr& me, const step_undo& undo) {
+  if (undo.kind() == "instance.halt" && is_asked_to_stop(*me)) // a forced one ends soon by itself
     give_up_halting(me, {fault::cancelled, "The stop was taken back"});
-  return in_turn(me->self, me->with, undo.operation,
-                 [me, undo](sure_promise promise) { take_back(me, undo.step, undo.operation, promise); });
+  return in_turn(me->self, me->with, undo,
+                 [me, undo](const auto& promise) { take_back(me, undo.step(), undo.operation(), promise); });
 }
 
 } // namespace troupe

@@ -78,7 +78,7 @@ outcome<std::shared_ptr<saga>> plan_departure(const instance_data& me, const dep
   auto plan = instance_saga(me, request.head, "instance.depart", "Sending instance to another member");
   if (is_down(me)) plan->before.push_back(step_of(me, "instance.close"));
   plan->before.push_back(step_of(me, "instance.depart",
-                                 {{"to", location_of_member(request.to)},
+                                 {{"to", location_of_member(request->getTo())},
                                   {"live", is_down(me) ? "" : "true"},
                                   {"wakes", me.now == instance_state::RUNNING ? "true" : ""},
                                   {"type", std::string{word_of(me.type)}},

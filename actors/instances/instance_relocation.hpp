@@ -11,10 +11,10 @@ namespace troupe {
 // written. The departure takes the mark away before it looks where the instance is, however it ends. So the instance is
 // on exactly one member after any crash, and the old member never uses it while the new one may still take it.
 
-/// To the instance's actor. -> operation_record
-struct depart_instance {
-  std::shared_ptr<const header> head;
-  member_id to = 0;
+/// To the instance's actor.
+struct depart_instance : command<mail::DepartInstance, operation_record> {
+  depart_instance(std::shared_ptr<const header> by, member_id to)
+      : command{[&](auto m) { m.setTo(to); }, std::move(by)} {}
 };
 outcome<std::shared_ptr<saga>> plan_departure(const instance_data& me, const depart_instance& request);
 /// What would keep the instance on its member, also if it were stopped.

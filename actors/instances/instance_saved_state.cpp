@@ -50,7 +50,7 @@ void with_volume(const instance_ptr& me, std::function<outcome<void>(const root_
         me->self, me->with, [work, root = *root] { return work(*root); }, then);
   };
   auto pool = spec->read([](auto s) { return text(s.getPool()); });
-  ask<root_mount_ptr>(me->self, me->with.find(role::pools), borrow_volume{pool, volume_named(me->volume())}, located);
+  ask<mount_reply>(me->self, me->with.find(role::pools), borrow_volume{pool, volume_named(me->volume())}, located);
 }
 
 // It goes on, if it is there.
@@ -129,7 +129,7 @@ void forget_state(const instance_ptr& me) {
   propose_quietly(me->self, me->with, std::move(change));
 }
 
-void save_machine(const instance_ptr& me, sure_promise promise) {
+void save_machine(const instance_ptr& me, step_promise promise) {
   if (!move(me, trigger::freeze))
     return promise.deliver(error{fault::wrong_state, std::string{words_of(me->now).refusal}});
   with_volume(
@@ -143,7 +143,7 @@ void save_machine(const instance_ptr& me, sure_promise promise) {
         if (!saved) return promise.deliver(saved.error()); // it goes on when this is undone
         move(me, trigger::frozen);
         me->status = status_now(me);
-        promise.deliver(step_result_ptr{result_with(me, "")});
+        promise.deliver(step_done{result_with(me, "")});
       });
 }
 
@@ -213,11 +213,9 @@ void set_container_frozen(const instance_ptr& me, bool frozen, const std::functi
 }
 
 // The container's state stays Running, so that clients notice nothing but the delay.
-void hold_container(const instance_ptr& me, const std::string& operation, const sure_promise& promise) {
+void hold_container(const instance_ptr& me, const std::string& operation, const step_promise& promise) {
   if (me->freezer_changes) return me->when_released.push_back([=] { hold_container(me, operation, promise); });
-  auto held = [promise](const outcome<void>& done) {
-    done ? promise.deliver(step_result_ptr{std::make_shared<step_result>()}) : promise.deliver(done.error());
-  };
+  auto held = [promise](const outcome<void>& done) { answer_step(promise, done); };
   bool first = me->still_for.empty();
   if (first && me->now != instance_state::RUNNING) return held({});
   me->still_for.insert(operation);
@@ -237,7 +235,7 @@ void release_container(const instance_ptr& me, const std::string& operation,
 
 } // namespace
 
-void hold_disks(const instance_ptr& me, const std::string& operation, bool still, sure_promise promise) {
+void hold_disks(const instance_ptr& me, const std::string& operation, bool still, step_promise promise) {
   if (!me->is_machine()) return hold_container(me, operation, promise);
   bool stops = still && me->now == instance_state::RUNNING;
   if (still && !stops && me->now != instance_state::FROZEN)
@@ -253,7 +251,7 @@ void hold_disks(const instance_ptr& me, const std::string& operation, bool still
       [me, stops, promise](const outcome<void>& done) {
         if (!done) return promise.deliver(done.error());
         if (stops) move(me, trigger::frozen);
-        promise.deliver(step_result_ptr{std::make_shared<step_result>()});
+        promise.deliver(step_done{});
       });
 }
 

@@ -24,7 +24,7 @@ outcome<void> become_itself(machine_states& states, const boot_plan& plan, const
 void forget_state(const instance_ptr& me);
 
 /// The step "instance.save": the guest stands still, and its state is on the disk.
-void save_machine(const instance_ptr& me, sure_promise promise);
+void save_machine(const instance_ptr& me, step_promise promise);
 /// Undoes it, and is the step "instance.wake": it goes on, if it is there, and the file goes. `then` comes in the
 /// actor.
 void wake_machine(const instance_ptr& me, std::function<void(outcome<void>)> then);
@@ -43,7 +43,7 @@ outcome<std::optional<copied_machine>> find_copied(const snapshot& records, sche
 void copy_at_rest(saga& plan, const std::optional<copied_machine>& from, saga_step copy);
 
 /// Step "instance.hold", and its end: the step "instance.release", or undoing it. `still`: the machine as a whole.
-void hold_disks(const instance_ptr& me, const std::string& operation, bool still, sure_promise promise);
+void hold_disks(const instance_ptr& me, const std::string& operation, bool still, step_promise promise);
 void release_disks(const instance_ptr& me, const std::string& operation, bool still,
                    std::function<void(outcome<void>)> then);
 

@@ -10,6 +10,7 @@
 #include "actors/records/project_homes.hpp"
 #include "messages/far_time.hpp"
 #include "messages/time.hpp"
+#include "messages/try.hpp"
 #include "runtime/uuid.hpp"
 
 namespace troupe {
@@ -50,7 +51,7 @@ outcome<std::string> name_of(schema::SnapshotsPost::Reader post, const snapshot&
                                     : next_snapshot_name(names_of(snapshots_of(records, me.project, me.name)),
                                                          get(effective.config, "snapshots.pattern"), now_seconds());
   if (!name) return name;
-  if (auto good = check_plain_name("Snapshot", *name); !good) return tl::unexpected{good.error()};
+  TRY(check_plain_name("Snapshot", *name));
   return name;
 }
 
@@ -72,36 +73,37 @@ message<schema::UpdateInstance> as_it_was(const snapshot_record& taken, const st
 
 outcome<std::shared_ptr<saga>> plan_removal(const instance_data& me, const snapshot& records,
                                             const change_snapshot& request, const snapshot_record& taken) {
-  auto plan = new_saga(me, request.head, "snapshot.delete", "Deleting snapshot", request.name);
+  auto plan = new_saga(me, request.head, "snapshot.delete", "Deleting snapshot", text(request->getName()));
   remove_snapshot(*plan, records, me, *request.head, taken);
   return plan;
 }
 
 outcome<std::shared_ptr<saga>> plan_renaming(const instance_data& me, const snapshot& records,
                                              const change_snapshot& request, const snapshot_record& taken) {
-  if (auto good = check_plain_name("Snapshot", request.new_name); !good) return tl::unexpected{good.error()};
-  auto key = snapshot_key(me.project, me.name, request.new_name);
+  TRY(check_plain_name("Snapshot", text(request->getNewName())));
+  auto key = snapshot_key(me.project, me.name, text(request->getNewName()));
   if (records.get(table::snapshots, key))
-    return fail(fault::already_exists, "Snapshot \"" + request.new_name + "\" already exists");
-  auto plan = new_saga(me, request.head, "snapshot.rename", "Renaming snapshot", request.new_name);
+    return fail(fault::already_exists, "Snapshot \"" + text(request->getNewName()) + "\" already exists");
+  auto plan = new_saga(me, request.head, "snapshot.rename", "Renaming snapshot", text(request->getNewName()));
   plan->commit.writes = {
-      erase(table::snapshots, snapshot_key(me.project, me.name, request.name)),
-      put(table::snapshots, key, changed(taken, [&](auto s) { s.setName(request.new_name); })),
+      erase(table::snapshots, snapshot_key(me.project, me.name, text(request->getName()))),
+      put(table::snapshots, key, changed(taken, [&](auto s) { s.setName(text(request->getNewName())); })),
   };
   plan->commit.events.push_back(lifecycle_event(*request.head, "instance", me.name, "instance-snapshot-renamed",
-                                                url_of(me, request.new_name), {{"old_name", request.name}}));
+                                                url_of(me, text(request->getNewName())),
+                                                {{"old_name", text(request->getName())}}));
   return plan;
 }
 
 outcome<std::shared_ptr<saga>> plan_edit(const instance_data& me, const change_snapshot& request,
                                          const snapshot_record& taken) {
-  if (!request.etag.empty() && request.etag != etag_of(taken.bytes()))
+  if (!text(request->getEtag()).empty() && text(request->getEtag()) != etag_of(taken.bytes()))
     return fail(fault::precondition, "The snapshot was changed in the meantime (ETag does not match)");
-  auto plan = new_saga(me, request.head, "snapshot.update", "Updating snapshot", request.name);
-  plan->commit.writes.push_back(put(table::snapshots, snapshot_key(me.project, me.name, request.name),
-                                    changed(taken, [&](auto s) { s.setExpiresAt(request.expires_at); })));
-  plan->commit.events.push_back(
-      lifecycle_event(*request.head, "instance", me.name, "instance-snapshot-updated", url_of(me, request.name)));
+  auto plan = new_saga(me, request.head, "snapshot.update", "Updating snapshot", text(request->getName()));
+  plan->commit.writes.push_back(put(table::snapshots, snapshot_key(me.project, me.name, text(request->getName())),
+                                    changed(taken, [&](auto s) { s.setExpiresAt(request->getExpiresAt()); })));
+  plan->commit.events.push_back(lifecycle_event(*request.head, "instance", me.name, "instance-snapshot-updated",
+                                                url_of(me, text(request->getName()))));
   return plan;
 }
 
@@ -130,12 +132,11 @@ outcome<std::shared_ptr<saga>> plan_snapshot(const instance_data& me, const enve
   auto records = me.with.db.read();
   auto spec = load<schema::InstanceSpec>(records, table::instances, me.id());
   if (!spec) return fail(fault::not_found, "Instance not found");
-  if (auto good = check_snapshots_allowed(find_project(records, me.project)); !good)
-    return tl::unexpected{good.error()};
+  TRY(check_snapshots_allowed(find_project(records, me.project)));
   return request.body.read([&](schema::SnapshotsPost::Reader post) -> outcome<std::shared_ptr<saga>> {
     return spec->read([&](schema::InstanceSpec::Reader is) -> outcome<std::shared_ptr<saga>> {
       bool stateful = post.getStateful();
-      if (auto good = stateful ? check_savable(me, is) : outcome<void>{}; !good) return tl::unexpected{good.error()};
+      TRY(stateful ? check_savable(me, is) : outcome<void>{});
       // One whose state is saved stands still meanwhile.
       auto runs = stateful ? outcome<std::optional<copied_machine>>{std::nullopt} : find_copied(records, is);
       if (!runs) return tl::unexpected{runs.error()};
@@ -169,12 +170,12 @@ outcome<std::shared_ptr<saga>> plan_snapshot(const instance_data& me, const enve
 
 outcome<std::shared_ptr<saga>> plan_snapshot_change(const instance_data& me, const change_snapshot& request) {
   auto records = me.with.db.read();
-  auto key = snapshot_key(me.project, me.name, request.name);
+  auto key = snapshot_key(me.project, me.name, text(request->getName()));
   auto taken = load<schema::SnapshotSpec>(records, table::snapshots, key);
   if (!taken) return fail(fault::not_found, "Snapshot not found");
-  auto plan = request.what == change_snapshot::verb::remove   ? plan_removal(me, records, request, *taken)
-              : request.what == change_snapshot::verb::rename ? plan_renaming(me, records, request, *taken)
-                                                              : plan_edit(me, request, *taken);
+  auto plan = request->getVerb() == mail::Edit::REMOVE   ? plan_removal(me, records, request, *taken)
+              : request->getVerb() == mail::Edit::RENAME ? plan_renaming(me, records, request, *taken)
+                                                         : plan_edit(me, request, *taken);
   if (plan) (*plan)->commit.conditions.push_back(unchanged(records, table::snapshots, key));
   return plan;
 }

@@ -9,14 +9,14 @@ namespace troupe {
 snapshot_record make_snapshot(schema::InstanceSpec::Reader from, std::string_view name, int64_t expires_at,
                               int64_t last_used_at);
 
-/// To the instance: rename, delete or edit one of its snapshots. -> operation_record
-struct change_snapshot {
-  enum class verb : uint8_t { rename, remove, update };
-  verb what = verb::update;
-  std::shared_ptr<const header> head;
-  std::string name, new_name;
-  std::string etag; // empty: unconditional
-  int64_t expires_at = 0;
+/// To the instance: rename, delete or edit one of its snapshots.
+struct change_snapshot : command<mail::ChangeSnapshot, operation_record> {
+  change_snapshot(mail::Edit verb, std::shared_ptr<const header> by, const std::string& name,
+                  const std::string& new_name = {}, const std::string& etag = {}, int64_t expires_at = 0)
+      : command{[&](auto m) {
+                  m.setVerb(verb), m.setName(name), m.setNewName(new_name), m.setEtag(etag), m.setExpiresAt(expires_at);
+                },
+                std::move(by)} {}
 };
 
 outcome<std::shared_ptr<saga>> plan_snapshot(const instance_data& me, const envelope<schema::SnapshotsPost>& request);

@@ -80,18 +80,18 @@ bool has_gone_down(const status_record& status) {
   return status.read([](auto s) { return s.getGoneDown(); });
 }
 
-std::shared_ptr<step_result> result_with(const instance_ptr& me, std::string_view action) {
-  auto result = std::make_shared<step_result>();
-  add_status(me, result->more);
+step_result result_with(const instance_ptr& me, std::string_view action) {
+  step_result result;
+  add_status(me, result.more);
   if (!action.empty())
-    result->more.events.push_back(lifecycle_event(internal_head(me->project), "instance", me->name, action, me->url()));
+    result.more.events.push_back(lifecycle_event(internal_head(me->project), "instance", me->name, action, me->url()));
   return result;
 }
 
-std::shared_ptr<step_result> result_with(const instance_ptr& me, const header& head, std::string_view action) {
-  auto result = std::make_shared<step_result>();
-  add_status(me, result->more);
-  result->more.events.push_back(lifecycle_event(head, "instance", me->name, action, me->url()));
+step_result result_with(const instance_ptr& me, const header& head, std::string_view action) {
+  step_result result;
+  add_status(me, result.more);
+  result.more.events.push_back(lifecycle_event(head, "instance", me->name, action, me->url()));
   return result;
 }
 

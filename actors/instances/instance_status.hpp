@@ -25,8 +25,8 @@ bool has_gone_down(const status_record& status);
 
 /// The status and `action` as what a step adds to its saga's commit. The requestor stands in the event; without a head
 /// it is nobody.
-std::shared_ptr<step_result> result_with(const instance_ptr& me, std::string_view action);
-std::shared_ptr<step_result> result_with(const instance_ptr& me, const header& head, std::string_view action);
+step_result result_with(const instance_ptr& me, std::string_view action);
+step_result result_with(const instance_ptr& me, const header& head, std::string_view action);
 
 /// Commits the status and `action`, of what happened without an operation.
 void record_unasked(const instance_ptr& me, std::string_view action, const config_map& context = {});

@@ -2,6 +2,7 @@
 
 #include "actors/records/members.hpp"
 #include "actors/records/names.hpp"
+#include "messages/try.hpp"
 
 namespace troupe {
 namespace {
@@ -15,29 +16,27 @@ outcome<void> check_note(const std::string& key, std::string_view value) {
 }
 
 outcome<volume_notes> changed_notes(volume_notes notes, const change_volume_notes& change) {
-  return change.request.body.read([&](schema::VolumePut::Reader put) -> outcome<volume_notes> {
-    if (put.getRestore().size() > 0)
-      return fail(fault::invalid, "The volume of an instance is restored with the instance (lxc restore)");
-    if (!change.patch || put.hasDescription()) notes.description = text(put.getDescription());
-    if (auto good = check_text("description", notes.description); !good) return tl::unexpected{good.error()};
-    if (!change.snapshot.empty()) return notes;
-    auto config = to_map(put.getConfig());
-    if (change.patch) config.merge(notes.config);
-    std::erase_if(config, [](auto& entry) { return entry.second.empty(); });
-    for (auto& [key, value] : config)
-      if (auto good = check_note(key, value); !good) return tl::unexpected{good.error()};
-    notes.config = std::move(config);
-    return notes;
-  });
+  auto put = change->getPut();
+  if (put.getRestore().size() > 0)
+    return fail(fault::invalid, "The volume of an instance is restored with the instance (lxc restore)");
+  if (!change->getPatch() || put.hasDescription()) notes.description = text(put.getDescription());
+  TRY(check_text("description", notes.description));
+  if (!text(change->getSnapshot()).empty()) return notes;
+  auto config = to_map(put.getConfig());
+  if (change->getPatch()) config.merge(notes.config);
+  std::erase_if(config, [](auto& entry) { return entry.second.empty(); });
+  for (auto& [key, value] : config) TRY(check_note(key, value));
+  notes.config = std::move(config);
+  return notes;
 }
 
 /// `record` is that of the instance or of the snapshot; `shown_etag` is that of its volume as clients see it.
 template <class Spec>
 outcome<write> noted_record(table where, const std::string& key, const message<Spec>& record,
                             const std::string& shown_etag, const change_volume_notes& change) {
-  if (record.read([](auto spec) { return text(spec.getPool()); }) != change.pool)
+  if (record.read([](auto spec) { return text(spec.getPool()); }) != text(change->getPool()))
     return fail(fault::not_found, "Storage volume not found");
-  if (!change.etag.empty() && change.etag != shown_etag)
+  if (!text(change->getEtag()).empty() && text(change->getEtag()) != shown_etag)
     return fail(fault::precondition, "The storage volume was changed in the meantime (ETag does not match)");
   return changed_notes(notes_of(record), change).map([&](const volume_notes& notes) {
     return put(where, key, with_notes(record, notes));
@@ -46,12 +45,12 @@ outcome<write> noted_record(table where, const std::string& key, const message<S
 
 outcome<write> noted_write(const instance_data& me, const snapshot& records, const change_volume_notes& change) {
   auto spec = load<schema::InstanceSpec>(records, table::instances, me.id());
-  if (!spec || word_of(me.type) != change.type) return fail(fault::not_found, "Storage volume not found");
-  if (change.snapshot.empty()) {
+  if (!spec || word_of(me.type) != text(change->getType())) return fail(fault::not_found, "Storage volume not found");
+  if (text(change->getSnapshot()).empty()) {
     auto etag = etag_of(as_located(records, spec->read(root_volume)).bytes());
     return noted_record(table::instances, me.id(), *spec, etag, change);
   }
-  auto key = snapshot_key(me.project, me.name, change.snapshot);
+  auto key = snapshot_key(me.project, me.name, text(change->getSnapshot()));
   auto taken = load<schema::SnapshotSpec>(records, table::snapshots, key);
   if (!taken) return fail(fault::not_found, "Storage volume snapshot not found");
   return noted_record(table::snapshots, key, *taken, etag_of(root_volume_snapshot(me.type, *taken).bytes()), change);
@@ -63,17 +62,16 @@ outcome<std::shared_ptr<saga>> plan_volume_notes(const instance_data& me, const 
   auto records = me.with.db.read();
   auto noted = noted_write(me, records, change);
   if (!noted) return tl::unexpected{noted.error()};
-  bool own = change.snapshot.empty();
-  auto plan =
-      own ? instance_saga(me, change.request.head, "volume.update", "Updating storage volume")
-          : instance_saga(me, change.request.head, "volume.snapshot.update", "Updating storage volume snapshot");
-  auto url = "/1.0/storage-pools/" + change.pool + "/volumes/" + change.type + "/" + me.name;
+  bool own = text(change->getSnapshot()).empty();
+  auto plan = own ? instance_saga(me, change.head, "volume.update", "Updating storage volume")
+                  : instance_saga(me, change.head, "volume.snapshot.update", "Updating storage volume snapshot");
+  auto url = "/1.0/storage-pools/" + text(change->getPool()) + "/volumes/" + text(change->getType()) + "/" + me.name;
   plan->commit.conditions.push_back(unchanged(records, noted->where, noted->key));
   plan->commit.writes.push_back(std::move(*noted));
-  plan->commit.events.push_back(
-      lifecycle_event(*change.request.head, "storage-volume", change.pool + "/" + change.type + "/" + me.name,
-                      own ? "storage-volume-updated" : "storage-volume-snapshot-updated",
-                      own ? url : url + "/snapshots/" + change.snapshot, {{"type", change.type}}));
+  plan->commit.events.push_back(lifecycle_event(
+      *change.head, "storage-volume", text(change->getPool()) + "/" + text(change->getType()) + "/" + me.name,
+      own ? "storage-volume-updated" : "storage-volume-snapshot-updated",
+      own ? url : url + "/snapshots/" + text(change->getSnapshot()), {{"type", text(change->getType())}}));
   return plan;
 }
 

@@ -6,13 +6,16 @@
 namespace troupe {
 
 /// To the instance: set the description and the user.* keys of its root volume, or the description of a snapshot's
-/// volume. -> operation_record
-struct change_volume_notes {
-  envelope<schema::VolumePut> request;
-  std::string pool, type; // as the request names the volume
-  std::string snapshot;   // empty: the instance's own volume
-  std::string etag;       // empty: unconditional
-  bool patch = false;
+/// volume.
+struct change_volume_notes : command<mail::ChangeVolumeNotes, operation_record> {
+  /// `pool` and `type` are as the request names the volume. An empty `snapshot` means the instance's own volume.
+  change_volume_notes(const envelope<schema::VolumePut>& put, const std::string& pool, const std::string& type,
+                      const std::string& snapshot, const std::string& etag, bool patch)
+      : command{[&](auto m) {
+                  put.body.read([&](auto notes) { m.setPut(notes); });
+                  m.setPool(pool), m.setType(type), m.setSnapshot(snapshot), m.setEtag(etag), m.setPatch(patch);
+                },
+                put.head} {}
 };
 
 outcome<std::shared_ptr<saga>> plan_volume_notes(const instance_data& me, const change_volume_notes& change);

@@ -81,7 +81,7 @@ void borrow_again(const instance_ptr& me) {
         keep);
   };
   auto pool = spec->read([](auto s) { return text(s.getPool()); });
-  ask<root_mount_ptr>(me->self, me->with.find(role::pools), borrow_volume{pool, volume_named(me->volume())}, located);
+  ask<mount_reply>(me->self, me->with.find(role::pools), borrow_volume{pool, volume_named(me->volume())}, located);
 }
 
 } // namespace troupe

@@ -12,7 +12,7 @@
 #include "actors/instances/lxcfs.hpp"
 #include "actors/instances/retention.hpp"
 #include "actors/messaging/ask.hpp"
-#include "actors/messaging/children.hpp"
+#include "actors/messaging/child_set.hpp"
 #include "actors/messaging/commit.hpp"
 #include "actors/networks/networks.hpp"
 #include "actors/operations/operation_record.hpp"
@@ -34,7 +34,7 @@ namespace {
 struct instances_data {
   services& with;
   caf::event_based_actor* self;
-  std::map<std::string, caf::actor> active;
+  child_set active;
   std::map<std::string, std::string> creating; // operation -> instance (PROJECT/NAME)
   std::map<std::string, std::string> arriving; // instance -> what it moves to
   std::set<std::string> reserved;              // the same instances: a name is taken from the first request on
@@ -55,13 +55,11 @@ uint64_t new_id() { return std::stoull(random_hex(6), nullptr, 16) + 1; }
 
 caf::actor activate(const instances_ptr& all, const std::string& project, const std::string& name) {
   auto key = in_project(project, name);
-  auto at = all->active.find(key);
-  if (at != all->active.end()) return at->second;
+  if (auto child = all->active.find(key)) return child;
   auto start = [&with = all->with, project, name](caf::event_based_actor* actor) {
     return instance(actor, with, project, name);
   };
-  auto child = spawn_child(all->self, all->with, "instance", key, start);
-  return all->active.emplace(key, child).first->second;
+  return all->active.start(key, start);
 }
 
 // Running instances must be watched from the start; stopped ones wait in the database.
@@ -103,10 +101,10 @@ void reserve_unfinished(const instances_ptr& all) {
   });
 }
 
-reply pass_on(const instances_ptr& all, const letter_to_instance& what) {
+reply pass_on(const instances_ptr& all, const instance_request& what) {
   auto& to = what.to;
   auto key = in_project(to.project, to.name);
-  if (!all->active.count(key)) {
+  if (!all->active.find(key)) {
     auto records = all->with.db.read();
     if (!records.get(table::instances, key)) return error{fault::not_found, "Instance not found"};
     if (auto here = check_not_elsewhere(records, key); !here) return here.error();
@@ -130,14 +128,15 @@ outcome<void> grant(const instances_ptr& all, const std::string& project, const 
 
 // Of an instance that changes, or that moves and becomes another.
 outcome<void> grant(const instances_ptr& all, const claim_use& wanted) {
-  bool moves = wanted.instance != wanted.by;
-  if (moves && all->reserved.count(wanted.instance))
+  auto instance = text(wanted->getInstance()), by = text(wanted->getBy());
+  bool moves = instance != by;
+  if (moves && all->reserved.count(instance))
     return fail(fault::already_exists, "This instance is being created already");
-  auto [project, name] = split_key(wanted.instance);
-  auto granted = grant(all, project, name, wanted.most);
+  auto [project, name] = split_key(instance);
+  auto granted = grant(all, project, name, wanted.most());
   if (!granted || !moves) return granted;
-  all->reserved.insert(wanted.instance);
-  all->arriving.emplace(wanted.by, wanted.instance);
+  all->reserved.insert(instance);
+  all->arriving.emplace(by, instance);
   return {};
 }
 
@@ -207,7 +206,7 @@ answers<operation_record> create(const instances_ptr& all, const envelope<schema
   });
 }
 
-reply to_instance_actor(const instances_ptr& all, const letter_to_instance& what) {
+reply to_instance_actor(const instances_ptr& all, const instance_request& what) {
   auto rebuild = what.request.get<envelope<schema::RebuildInstance>>();
   auto records = all->with.db.read();
   auto ask_first = [&](schema::RebuildInstance::Reader post) {
@@ -221,20 +220,20 @@ reply to_instance_actor(const instances_ptr& all, const letter_to_instance& what
 }
 
 // One whose record was lost may run still. What it does is in the commit that brings the record back.
-void find_processes(const instances_ptr& all, const step_act& act, const sure_promise& promise) {
+void find_processes(const instances_ptr& all, const step_act& act, const step_promise& promise) {
   on_blocking_thread(
       all->self, all->with,
-      [&with = all->with, act]() -> outcome<step_result_ptr> {
+      [&with = all->with, act]() -> outcome<step_done> {
         auto spec = input_of<spec_record>(act);
         if (!spec) return fail(fault::internal, "The record is gone");
         auto status = look_for_running(with, *spec);
         if (!status) return tl::unexpected{status.error()};
         auto id = spec->read([](auto s) { return in_project(view(s.getProject()), view(s.getName())); });
-        auto result = std::make_shared<step_result>();
-        result->more.writes.push_back(put(table::statuses, id, *status));
-        return step_result_ptr{result};
+        step_result result;
+        result.more.writes.push_back(put(table::statuses, id, *status));
+        return step_done{result};
       },
-      [promise](const outcome<step_result_ptr>& done) { answer(promise, done); });
+      [promise](const outcome<step_done>& done) { answer(promise, done); });
 }
 
 // A running instance is watched from the moment on that it has a record.
@@ -242,30 +241,26 @@ void watch_if_running(const instances_ptr& all, const std::string& key) {
   auto records = all->with.db.read();
   auto status = load<schema::InstanceStatus>(records, table::statuses, key);
   auto spec = load<schema::InstanceSpec>(records, table::instances, key);
-  if (!spec || !status || status->read([](auto s) { return s.getMonitor() == 0; }) || all->active.contains(key)) return;
+  if (!spec || !status || status->read([](auto s) { return s.getMonitor() == 0; }) || all->active.find(key)) return;
   auto [project, name] = split_key(key);
   activate(all, project, name);
-  ask<std::string>(all->self, all->with.find(role::doors),
-                   open_guest{project, name, spec->read([](auto s) { return s.getId(); })},
-                   [](const outcome<std::string>&) {});
+  ask<void>(all->self, all->with.find(role::doors),
+            open_guest{project, name, spec->read([](auto s) { return s.getId(); })}, [](const outcome<void>&) {});
 }
 
 // What an instance leaves outside of its volume: logs, its name in DHCP and DNS, its lease.
 void forget(const instances_ptr& all, const step_act& step, std::function<void()> then) {
-  auto project = std::string{get(step.step.args, "project")}, name = std::string{get(step.step.args, "name")};
-  if (auto at = all->active.find(in_project(project, name)); at != all->active.end()) {
-    all->self->send_exit(at->second, caf::exit_reason::user_shutdown);
-    all->active.erase(at);
-  }
+  auto project = std::string{step.arg("project")}, name = std::string{step.arg("name")};
+  all->active.stop(in_project(project, name));
   // Completed late, it may meet an instance that was made anew under that name: what else there is is that one's.
   if (own_instance(all->with.db.read(), in_project(project, name))) {
     adopt_running(all);
     return then();
   }
   auto key = instance_key(project, name);
-  bool machine = get(step.step.args, "type") == word_of(schema::InstanceType::VIRTUAL_MACHINE);
+  bool machine = step.arg("type") == word_of(schema::InstanceType::VIRTUAL_MACHINE);
   auto type = machine ? schema::InstanceType::VIRTUAL_MACHINE : schema::InstanceType::CONTAINER;
-  auto rest = [all, then, key, type, to = std::string{get(step.step.args, "logs_to")}](const outcome<void>& forgotten) {
+  auto rest = [all, then, key, type, to = std::string{step.arg("logs_to")}](const outcome<void>& forgotten) {
     if (!forgotten) log().warn("{}", forgotten.error().message);
     on_blocking_thread(
         all->self, all->with,
@@ -279,12 +274,12 @@ void forget(const instances_ptr& all, const step_act& step, std::function<void()
         },
         [then](const outcome<void>&) { then(); });
   };
-  ask<void>(all->self, all->with.find(role::networks), forget_host{"", key, ""}, rest);
+  ask<void>(all->self, all->with.find(role::networks), forget_host{key}, rest);
 }
 
 // One that ran on its way here, and did not arrive: its actor has told of states that no instance is in.
-void forget_expected(const instances_ptr& all, const step_act& step, sure_promise promise) {
-  forget(all, step, [all, promise, id = in_project(get(step.step.args, "project"), get(step.step.args, "name"))] {
+void forget_expected(const instances_ptr& all, const step_act& step, undo_promise promise) {
+  forget(all, step, [all, promise, id = in_project(step.arg("project"), step.arg("name"))] {
     auto records = all->with.db.read();
     if (own_instance(records, id)) return promise.deliver();
     batch change;
@@ -303,14 +298,14 @@ std::string id_of_arriving_or_recorded(const instances_ptr& all, const std::stri
 
 template <class Step>
 reply to_performer(const instances_ptr& all, const Step& step) {
-  auto project = std::string{get(step.step.args, "project")}, name = std::string{get(step.step.args, "name")};
+  auto project = std::string{step.arg("project")}, name = std::string{step.arg("name")};
   return hand_over(all->self, activate(all, project, name), step);
 }
 
 } // namespace
 
 caf::behavior instances(caf::event_based_actor* self, services& with) {
-  auto all = std::make_shared<instances_data>(instances_data{with, self});
+  auto all = std::make_shared<instances_data>(instances_data{with, self, {self, with, "instance"}});
   all->cut_off = cut_off(with.db.read());
   adopt_running(all);
   reserve_unfinished(all);
@@ -319,19 +314,9 @@ caf::behavior instances(caf::event_based_actor* self, services& with) {
     all->host = std::move(*events);
   else
     log().warn("{}", events.error().message);
-  end_children_with(self, [all](auto each) {
-    for (auto& [name, child] : all->active) each(child);
-  });
-  self->set_down_handler([self, all](caf::down_msg& down) {
-    auto is_it = [&](auto& entry) { return entry.second.address() == down.source; };
-    auto at = std::find_if(all->active.begin(), all->active.end(), is_it);
-    if (at == all->active.end()) return;
-    auto key = at->first;
-    all->active.erase(at);
+  all->active.supervise([all](const std::string& key, bool failed) {
     release_claims_of(all, key);
-    if (!has_failed(down)) return;
-    tell_of_restart(self, all->with, "instance", key, down);
-    adopt_running(all);
+    if (failed) adopt_running(all);
   });
   return handlers{
       [all](const envelope<schema::CreateInstance>& request) { return create(all, request); },
@@ -340,43 +325,43 @@ caf::behavior instances(caf::event_based_actor* self, services& with) {
       [all](const envelope<schema::InstanceTakeover>& request) {
         return create(all, plan_takeover(all->with, request));
       },
-      [all](const letter_to_instance& what) { return to_instance_actor(all, what); },
-      [all](const step_act& step) -> answers<step_result_ptr> {
-        if (step.step.kind == "instance.expect") return step_result_ptr{std::make_shared<step_result>()};
-        if (step.step.kind == "instance.find")
-          return in_turn(all->self, all->with, step.operation,
-                         [all, step](const sure_promise& promise) { find_processes(all, step, promise); });
-        if (step.step.kind != "instance.forget") return to_performer(all, step);
-        return in_turn(all->self, all->with, step.operation, [all, step](sure_promise promise) {
-          forget(all, step, [promise] { promise.deliver(step_result_ptr{std::make_shared<step_result>()}); });
+      [all](const instance_request& what) { return to_instance_actor(all, what); },
+      [all](const step_act& step) -> answers<step_done> {
+        if (step.kind() == "instance.expect") return step_done{};
+        if (step.kind() == "instance.find")
+          return in_turn(all->self, all->with, step,
+                         [all, step](const auto& promise) { find_processes(all, step, promise); });
+        if (step.kind() != "instance.forget") return to_performer(all, step);
+        return in_turn(all->self, all->with, step, [all, step](const auto& promise) {
+          forget(all, step, [promise] { promise.deliver(step_done{}); });
         });
       },
       [all](const step_undo& step) -> answers<void> {
-        if (step.step.kind == "instance.find") return {};
-        if (step.step.kind != "instance.expect") return to_performer(all, step);
-        return in_turn(all->self, all->with, step.operation, [all, step](sure_promise promise) {
-          forget_expected(all, {step.operation, nullptr, step.step}, promise);
+        if (step.kind() == "instance.find") return {};
+        if (step.kind() != "instance.expect") return to_performer(all, step);
+        return in_turn(all->self, all->with, step, [all, step](const auto& promise) {
+          forget_expected(all, {step.operation(), internal_header(), step.step()}, promise);
         });
       },
       [all](const operation_ended& over) {
-        auto at = all->creating.find(over.id);
+        auto at = all->creating.find(over.id());
         if (at == all->creating.end()) { // recovered: one of the instances may have waited for it
-          for (auto& [name, child] : all->active) send(all->self, child, over);
+          for (auto& [name, child] : all->active.all()) send(all->self, child, over);
           return;
         }
         release(all, at->second);
-        if (over.succeeded) watch_if_running(all, at->second);
+        if (over->getSucceeded()) watch_if_running(all, at->second);
         all->creating.erase(at);
       },
-      [all](host_changed) {
-        for (auto& [name, child] : all->active) send(all->self, child, host_changed{});
+      [all](const host_changed&) {
+        for (auto& [name, child] : all->active.all()) send(all->self, child, host_changed{});
       },
-      [all](lxcfs_changed) {
-        for (auto& [name, child] : all->active) send(all->self, child, lxcfs_changed{});
+      [all](const lxcfs_changed&) {
+        for (auto& [name, child] : all->active.all()) send(all->self, child, lxcfs_changed{});
       },
-      [all](const machine_news& told) {
-        auto at = all->active.find(id_of_arriving_or_recorded(all, told.key));
-        if (at != all->active.end()) send(all->self, at->second, told);
+      [all](const vm_event& event) {
+        if (auto child = all->active.find(id_of_arriving_or_recorded(all, event->getKey())))
+          send(all->self, child, event);
       },
       [all](start_waves) { start_with_host(all->self, all->with, all->cut_off); },
       [all](stop_waves) -> answers<void> {
@@ -384,15 +369,11 @@ caf::behavior instances(caf::event_based_actor* self, services& with) {
         stop_with_host(all->self, all->with, [promise] { promise.deliver(); });
         return promise;
       },
-      [all](const claim_use& wanted) -> answers<void> {
-        auto granted = grant(all, wanted);
-        if (!granted) return granted.error();
-        return {};
-      },
+      [all](const claim_use& wanted) { return grant(all, wanted); },
       [all](const release_use& over) {
-        auto is_it = [&](auto& entry) { return entry.second == over.instance; };
+        auto is_it = [&](auto& entry) { return entry.second == text(over->getInstance()); };
         auto at = std::find_if(all->arriving.begin(), all->arriving.end(), is_it);
-        release_claims_of(all, at == all->arriving.end() ? over.instance : at->first);
+        release_claims_of(all, at == all->arriving.end() ? text(over->getInstance()) : at->first);
       },
       [](const resume& back) { back.run(); },
   };

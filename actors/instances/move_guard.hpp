@@ -1,5 +1,6 @@
 #pragma once
 
+#include "actors/messaging/command.hpp"
 #include "actors/records/instance_records.hpp"
 
 #include <chrono>
@@ -15,11 +16,16 @@ using instance_parts = std::set<std::string>;
 instance_parts parts_of_instance(const snapshot& records, std::string_view project, std::string_view name);
 
 /// To the instance, from the migration that sends it. No answer.
-struct move_began {
-  instance_parts sent;
+struct move_began : command<mail::MoveBegan> {
+  explicit move_began(const instance_parts& sent)
+      : command{[&](auto m) { fill(m.initSent(count(sent)), std::vector(sent.begin(), sent.end())); }} {}
+  instance_parts sent() const {
+    auto parts = to_vector((*this)->getSent());
+    return {parts.begin(), parts.end()};
+  }
 };
-struct move_ended {
-  bool succeeded = false;
+struct move_ended : command<mail::MoveEnded> {
+  explicit move_ended(bool succeeded) : command{[&](auto m) { m.setSucceeded(succeeded); }} {}
 };
 
 class move_guard {

@@ -32,10 +32,8 @@ std::vector<retained_snapshot> retain(const std::vector<snapshot_record>& taken,
 /// The same as clients see it.
 message<schema::RetainedSnapshot> view_of(const retained_snapshot& one);
 
-/// To the instance: delete what its tiers do not keep. -> operation_record
-struct prune_snapshots {
-  std::shared_ptr<const header> head;
-};
+/// To the instance: delete what its tiers do not keep.
+using prune_snapshots = command<mail::PruneSnapshots, operation_record>;
 outcome<std::shared_ptr<saga>> plan_prune(const instance_data& me, const prune_snapshots& request);
 
 } // namespace troupe

@@ -39,12 +39,17 @@ std::function<void(const response&)> into_outcome(Then then) {
 
 /// Sends a request; `then(outcome<Reply>)` runs in the asker's context, in any case unless the asker ends first.
 template <class Reply, class Then>
-void ask(caf::event_based_actor* self, const caf::actor& whom, letter request, Then then) {
+void ask(caf::event_based_actor* self, const caf::actor& whom, question<Reply> request, Then then) {
   ask_untyped(self, whom, std::move(request), into_outcome<Reply>(std::move(then)));
 }
 
 /// The same, and what comes back is the answer to who asked us.
 void ask_for(const sure_promise& promise, caf::event_based_actor* self, const caf::actor& whom, letter request);
+template <class Reply>
+void ask_for(const reply_promise<Reply>& promise, caf::event_based_actor* self, const caf::actor& whom,
+             std::type_identity_t<question<Reply>> request) {
+  ask_for(promise.untyped(), self, whom, std::move(request));
+}
 
 /// A request whose answer matters only if it is an error, which is logged.
 void tell(caf::event_based_actor* self, const caf::actor& whom, letter request);

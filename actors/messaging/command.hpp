@@ -44,6 +44,15 @@ private:
   }
 };
 
+/// A reply that is nothing but a handle, such as a mounted volume. The handle travels beside the envelope.
+template <class T>
+struct handle_reply : command<mail::Handle> {
+  std::shared_ptr<T> handle;
+
+  handle_reply(std::shared_ptr<T> given) : handle{std::move(given)} {}
+  operator std::shared_ptr<T>() const { return handle; }
+};
+
 /// The length of a list, as Cap'n Proto's builders take it.
 unsigned count(const auto& items) { return static_cast<unsigned>(items.size()); }
 

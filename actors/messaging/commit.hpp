@@ -1,17 +1,23 @@
 #pragma once
 
 #include "actors/messaging/ask.hpp"
+#include "actors/messaging/command.hpp"
 #include "actors/records/records.hpp"
 
 #include <set>
 
 namespace troupe {
 
-/// A change for the store; answered with `committed_ptr` once it is on disk. Batches that wait together share one
-/// commit.
-struct propose {
-  std::shared_ptr<const batch> what;
+void encode(mail::Batch::Builder into, const batch& from);
+batch decode(mail::Batch::Reader from);
+/// About the size of the encoded batch.
+size_t words_in(const batch& what);
+
+/// A change for the store, which answers once it is on disk. Batches that wait together share one commit.
+struct propose : command<mail::Batch> {
+  explicit propose(const batch& what) : command{[&](auto m) { encode(m, what); }, internal_header(), words_in(what)} {}
 };
+/// From the store to the event log.
 using committed_ptr = std::shared_ptr<const committed>;
 
 /// From the store after commits: these records were written or erased. The letter is lost in a crash, so its receiver
@@ -21,10 +27,11 @@ struct records_changed {
 };
 
 /// Proposes a change whose commit nobody waits for; a failure is logged.
-void propose_quietly(caf::event_based_actor* self, const services& with, batch what);
+void propose_quietly(caf::event_based_actor* self, const services& with, const batch& what);
 
 /// Proposes a change; `then` runs in the proposer's context once it is on disk or was refused.
-void commit(caf::event_based_actor* self, const services& with, batch what, std::function<void(outcome<void>)> then);
+void commit(caf::event_based_actor* self, const services& with, const batch& what,
+            std::function<void(outcome<void>)> then);
 
 /// Commits what `plan` makes of the records; plans anew as long as others change what its conditions name.
 using change_plan = std::function<outcome<batch>(const snapshot&)>;

@@ -2,18 +2,6 @@
 
 namespace troupe {
 
-std::shared_ptr<mailbox_figures> figures::begin_mailbox(const std::string& part) {
-  auto fresh = std::make_shared<mailbox_figures>();
-  std::lock_guard guard{lock_};
-  mailboxes_[part] = fresh;
-  return fresh;
-}
-
-std::map<std::string, std::shared_ptr<const mailbox_figures>> figures::mailboxes() const {
-  std::lock_guard guard{lock_};
-  return mailboxes_;
-}
-
 void figures::operation_ended(const std::string& kind, bool succeeded, double seconds) {
   std::lock_guard guard{lock_};
   auto& sum = operations_[{kind, succeeded}];

@@ -1,7 +1,5 @@
 #pragma once
 
-#include "runtime/mailbox_figures.hpp"
-
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -21,10 +19,6 @@ public:
   };
   using by_kind = std::map<std::pair<std::string, bool>, ended>; // kind of saga and whether it succeeded
 
-  /// A part (by its role's name) begins, or begins anew: its mailbox is empty then.
-  std::shared_ptr<mailbox_figures> begin_mailbox(const std::string& part);
-  std::map<std::string, std::shared_ptr<const mailbox_figures>> mailboxes() const;
-
   void operation_ended(const std::string& kind, bool succeeded, double seconds);
   by_kind operations() const;
 
@@ -33,7 +27,6 @@ public:
 
 private:
   mutable std::mutex lock_;
-  std::map<std::string, std::shared_ptr<const mailbox_figures>> mailboxes_;
   by_kind operations_;
   std::map<std::string, uint64_t> restarts_;
 };

@@ -23,14 +23,15 @@ void post(const caf::actor& to, letter what);
 
 /// An actor's continuation: what a blocking thread or the loop came back with, to be run in the actor's own context.
 struct resume {
+  static constexpr bool own = true;
   std::function<void()> run;
 };
 
 /// Passes the current request on to another actor, which then answers it.
 reply hand_over(caf::event_based_actor* self, const caf::actor& to, letter request);
 
-template <class T>
-void answer(const sure_promise& promise, const outcome<T>& result) {
+template <class Promise, class T>
+void answer(const Promise& promise, const outcome<T>& result) {
   if (!result)
     promise.deliver(result.error());
   else if constexpr (std::is_void_v<T>)

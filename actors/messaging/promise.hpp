@@ -33,6 +33,27 @@ private:
 
 sure_promise promise_of(caf::event_based_actor* self);
 
+/// A sure_promise that can be answered only with a T or an error.
+template <class T>
+class reply_promise {
+public:
+  reply_promise() = default;
+  reply_promise(sure_promise untyped) : promise_{std::move(untyped)} {}
+
+  template <std::same_as<T> Same = T>
+  void deliver(const std::type_identity_t<Same>& value) const requires(!std::is_void_v<T>) {
+    promise_.deliver(letter{value});
+  }
+  void deliver() const requires std::is_void_v<T> { promise_.deliver(); }
+  void deliver(const error& why) const { promise_.deliver(why); }
+  bool pending() const { return promise_.pending(); }
+  /// For passing on the reply to a request of the same reply type.
+  const sure_promise& untyped() const { return promise_; }
+
+private:
+  sure_promise promise_;
+};
+
 /// What a handler gives back: an answer, why there is none, or that it comes later.
 struct reply {
   letter what = {};
@@ -53,6 +74,7 @@ struct answers : reply {
   answers(error reason) : reply{std::move(reason)} {}
   answers(tl::unexpected<error> reason) : reply{std::move(reason.value())} {}
   answers(const sure_promise& promise) : reply{promise} {}
+  answers(const reply_promise<T>& promise) : reply{promise.untyped()} {}
 };
 template <>
 struct answers<void> : reply {
@@ -61,6 +83,7 @@ struct answers<void> : reply {
   answers(error reason) : reply{std::move(reason)} {}
   answers(tl::unexpected<error> reason) : reply{std::move(reason.value())} {}
   answers(const sure_promise& promise) : reply{promise} {}
+  answers(const reply_promise<void>& promise) : reply{promise.untyped()} {}
 };
 
 } // namespace troupe

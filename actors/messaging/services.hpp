@@ -1,5 +1,6 @@
 #pragma once
 
+#include "actors/messaging/actor_directory.hpp"
 #include "actors/messaging/figures.hpp"
 #include "actors/messaging/mail.hpp"
 #include "actors/messaging/pool_drivers.hpp"
@@ -71,6 +72,7 @@ struct services {
   id_range ids; // what unprivileged instances may use on this host (root's line of /etc/subuid, or LXD's default)
   std::shared_ptr<step_turns> turns = std::make_shared<step_turns>();
   std::shared_ptr<figures> counted = std::make_shared<figures>();
+  std::shared_ptr<actor_directory> actors = std::make_shared<actor_directory>();
   std::shared_ptr<pool_drivers> pools = std::make_shared<pool_drivers>();
   std::shared_ptr<cluster_view> cluster = make_cluster_view();
   std::shared_ptr<pin_table> pins = make_pin_table();
@@ -106,17 +108,17 @@ void on_blocking_thread(caf::event_based_actor* self, services& with, Work work,
 }
 
 /// Performs a step when its operation's turn comes: perform(promise), whose answer ends the turn.
-template <class Perform>
-sure_promise in_turn(caf::event_based_actor* self, services& with, const std::string& operation, Perform perform) {
+template <class Step, class Perform, class Promise = reply_promise<typename Step::reply_type>>
+Promise in_turn(caf::event_based_actor* self, services& with, const Step& step, Perform perform) {
   auto promise = promise_of(self);
   auto back = handle_of(self);
-  auto turn = with.turns->take(operation, [back, promise, perform](step_turns::turn mine) {
+  auto turn = with.turns->take(step.operation(), [back, promise, perform](step_turns::turn mine) {
     promise.hold(std::move(mine));
-    post(back, resume{[promise, perform] { perform(promise); }});
+    post(back, resume{[promise, perform] { perform(Promise{promise}); }});
   });
   if (turn) {
     promise.hold(std::move(turn));
-    perform(promise);
+    perform(Promise{promise});
   }
   return promise;
 }

@@ -36,7 +36,7 @@ void commit(const services& with, const snapshot& records, const std::string& ke
   if (!action.empty()) change.events.push_back(event_of(to, action));
   change.conditions.push_back(unchanged(records, table::warnings, key)); // seen by two at once, it counts once
   change.writes.push_back(put(table::warnings, key, to));
-  post(with.find(role::store), propose{std::make_shared<const batch>(std::move(change))});
+  post(with.find(role::store), propose{change});
 }
 
 } // namespace

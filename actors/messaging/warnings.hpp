@@ -17,6 +17,8 @@ struct warning_kind {
 };
 namespace warnings {
 inline constexpr warning_kind part_restarted{"Part of the daemon restarted", schema::Warning::Severity::MODERATE};
+inline constexpr warning_kind actor_stalled{"Actor does not answer", schema::Warning::Severity::HIGH};
+inline constexpr warning_kind actor_fails{"Actor fails repeatedly", schema::Warning::Severity::HIGH};
 inline constexpr warning_kind no_guest_api{"Guest API not available", schema::Warning::Severity::LOW};
 inline constexpr warning_kind no_ssh_keys{"SSH keys not passed to cloud-init", schema::Warning::Severity::LOW};
 inline constexpr warning_kind no_lxcfs{"Containers see the host's figures", schema::Warning::Severity::LOW};

@@ -3,6 +3,7 @@
 #include "actors/networks/networks.hpp"
 #include "actors/networks/service_keeper.hpp"
 #include "actors/records/network_records.hpp"
+#include "messages/try.hpp"
 #include "net/cidr.hpp"
 #include "net/names.hpp"
 
@@ -51,7 +52,7 @@ void change_in_turn(const network_ptr& me, std::function<void()> change) {
   change();
 }
 
-void finish_change(const network_ptr& me, const sure_promise& promise, const outcome<void>& done) {
+void finish_change(const network_ptr& me, const reply_promise<void>& promise, const outcome<void>& done) {
   answer(promise, done);
   me->changing = false;
   if (me->changes.empty()) return;
@@ -64,11 +65,10 @@ void finish_change(const network_ptr& me, const sure_promise& promise, const out
 // again until it can.
 outcome<std::vector<std::string>> apply_on_host(const driven_network& it, bool fresh) {
   std::vector<std::string> none;
-  if (auto done = it.driver->apply(it.network); !done) return tl::unexpected{done.error()};
+  TRY(it.driver->apply(it.network));
   if (it.service() == nullptr) return none;
   auto command = it.service()->command(it.network);
-  if (fresh && command && !command->empty())
-    if (auto free = it.service()->check_free(it.network); !free) return tl::unexpected{free.error()};
+  if (fresh && command && !command->empty()) TRY(it.service()->check_free(it.network));
   return command;
 }
 
@@ -91,7 +91,7 @@ void with_hosts(const network_ptr& me, std::function<void()> then) {
       });
 }
 
-void apply(const network_ptr& me, const std::optional<managed_network>& wanted, const sure_promise& promise) {
+void apply(const network_ptr& me, const std::optional<managed_network>& wanted, const reply_promise<void>& promise) {
   auto it = driven(*me, wanted ? *wanted : find_network(me->with.db.read(), me->name, me->with.dir.networks));
   if (!it) return finish_change(me, promise, tl::unexpected{it.error()});
   bool fresh = wanted && !me->served->serves();
@@ -107,7 +107,7 @@ void apply(const network_ptr& me, const std::optional<managed_network>& wanted, 
       });
 }
 
-void take_down(const network_ptr& me, const managed_network& what, const sure_promise& promise) {
+void take_down(const network_ptr& me, const managed_network& what, const reply_promise<void>& promise) {
   auto it = me->now ? outcome<driven_ptr>{me->now} : driven(*me, what);
   if (!it) return finish_change(me, promise, tl::unexpected{it.error()});
   me->now.reset();
@@ -120,9 +120,11 @@ void take_down(const network_ptr& me, const managed_network& what, const sure_pr
   (*it)->service() ? me->served->end(*(*it)->service(), (*it)->network, remove) : remove();
 }
 
-// ---- its cards
+// ---- its NICs
 
-void enter_host(const network_ptr& me, const driven_ptr& on, const dhcp_host& host, const sure_promise& promise) {
+using host_promise = reply_promise<host_addresses_reply>;
+
+void enter_host(const network_ptr& me, const driven_ptr& on, const dhcp_host& host, const host_promise& promise) {
   auto change = me->hosts ? me->hosts->announce(me->with.db.read(), host)
                           : outcome<network_hosts::change>{fail(fault::not_found, "Network not found")};
   if (!change) return promise.deliver(change.error());
@@ -173,12 +175,12 @@ outcome<void> allocate_address(const network_data& me, const driven_network& on,
 
 // Choosing and entering happen in one turn of the actor, so that two NICs never get the same address.
 void allocate_and_enter(const network_ptr& me, const driven_ptr& on, const announce_host& request,
-                        const sure_promise& promise) {
-  if (!me->hosts || (!request.allocate_ipv4 && !request.allocate_ipv6))
-    return enter_host(me, on, request.host, promise);
+                        const host_promise& promise) {
+  if (!me->hosts || (!request->getAllocateIpv4() && !request->getAllocateIpv6()))
+    return enter_host(me, on, request.host(), promise);
   // Only the NIC's first allocation reads the records of all instances.
-  bool first = me->hosts->address_of(request.host.key, AF_INET).empty() &&
-               me->hosts->address_of(request.host.key, AF_INET6).empty();
+  bool first = me->hosts->address_of(request.host().key, AF_INET).empty() &&
+               me->hosts->address_of(request.host().key, AF_INET6).empty();
   on_blocking_thread(
       me->self, me->with,
       [&db = me->with.db, on, first]() -> outcome<known_addresses> {
@@ -189,10 +191,10 @@ void allocate_and_enter(const network_ptr& me, const driven_ptr& on, const annou
       },
       [me, on, request, promise](const outcome<known_addresses>& known) {
         if (!known) return promise.deliver(known.error());
-        auto host = request.host;
+        auto host = request.host();
         outcome<void> done;
-        if (me->hosts && request.allocate_ipv4) done = allocate_address(*me, *on, *known, host, AF_INET);
-        if (me->hosts && request.allocate_ipv6 && done) done = allocate_address(*me, *on, *known, host, AF_INET6);
+        if (me->hosts && request->getAllocateIpv4()) done = allocate_address(*me, *on, *known, host, AF_INET);
+        if (me->hosts && request->getAllocateIpv6() && done) done = allocate_address(*me, *on, *known, host, AF_INET6);
         done ? enter_host(me, on, host, promise) : promise.deliver(done.error());
       });
 }
@@ -221,7 +223,7 @@ bool is_taken(const snapshot& records, const std::string& network, const std::st
 }
 
 // Nobody has to be told of the card. But an instance may have changed the link that it had, or has it still.
-void announce_quietly(const network_ptr& me, const driven_ptr& on, const dhcp_host& host, const sure_promise& promise) {
+void announce_quietly(const network_ptr& me, const driven_ptr& on, const dhcp_host& host, const host_promise& promise) {
   if (on->driver->traits().exclusive && is_taken(me->with.db.read(), me->name, host.key))
     return promise.deliver(error{fault::in_use, "Card " + host.key + ": network " + me->name +
                                                     " has room for one card, and another instance runs with it"});
@@ -231,8 +233,8 @@ void announce_quietly(const network_ptr& me, const driven_ptr& on, const dhcp_ho
 }
 
 // Somebody may have got the address by DHCP meanwhile.
-void announce(const network_ptr& me, const announce_host& request, const sure_promise& promise) {
-  auto& host = request.host;
+void announce(const network_ptr& me, const announce_host& request, const host_promise& promise) {
+  auto host = request.host();
   auto on = me->now;
   if (!on) return promise.deliver(error{fault::not_found, "Network not found"});
   if (!on->service()) return announce_quietly(me, on, host, promise);
@@ -245,7 +247,7 @@ void announce(const network_ptr& me, const announce_host& request, const sure_pr
         if (me->hosts && me->hosts->is_up(me->with.db.read(), *holder))
           return promise.deliver(
               error{fault::in_use,
-                    "NIC " + request.host.key +
+                    "NIC " + request.host().key +
                         ": its static address is in use by another instance that runs and has a DHCP lease for it"});
         on_blocking_thread(
             me->self, me->with, [on, mac = *holder] { return on->service()->release(on->network, mac); },
@@ -253,8 +255,8 @@ void announce(const network_ptr& me, const announce_host& request, const sure_pr
       });
 }
 
-void forget(const network_ptr& me, const forget_host& request, const sure_promise& promise) {
-  auto gone = me->hosts ? me->hosts->forget(request.key) : std::vector<dhcp_host>{};
+void forget(const network_ptr& me, const forget_host& request, const reply_promise<void>& promise) {
+  auto gone = me->hosts ? me->hosts->forget(request->getKey()) : std::vector<dhcp_host>{};
   if (gone.empty()) return promise.deliver();
   on_blocking_thread(
       me->self, me->with,
@@ -280,29 +282,30 @@ caf::behavior network(caf::event_based_actor* self, services& with, std::string 
   auto served = std::make_shared<service_keeper>(with, self, name);
   auto me = std::make_shared<network_data>(network_data{with, self, std::move(name), std::move(served)});
   self->attach_functor([me] { me->served->forget(); });
-  return handlers{
+  return envelope_handlers(
       [me](const apply_network& request) {
-        auto promise = promise_of(me->self);
-        change_in_turn(me, [me, wanted = request.wanted, promise] { apply(me, wanted, promise); });
+        reply_promise<void> promise = promise_of(me->self);
+        change_in_turn(me,
+                       [me, wanted = request->hasWanted() ? std::optional{decode(request->getWanted())} : std::nullopt,
+                        promise] { apply(me, wanted, promise); });
         return promise;
       },
       [me](const take_down_network& request) {
-        auto promise = promise_of(me->self);
-        change_in_turn(me, [me, what = request.what, promise] { take_down(me, what, promise); });
+        reply_promise<void> promise = promise_of(me->self);
+        change_in_turn(me, [me, what = decode(request->getNetwork()), promise] { take_down(me, what, promise); });
         return promise;
       },
       [me](const announce_host& request) {
-        auto promise = promise_of(me->self);
+        host_promise promise = promise_of(me->self);
         with_hosts(me, [me, request, promise] { announce(me, request, promise); });
         return promise;
       },
       [me](const forget_host& request) {
-        auto promise = promise_of(me->self);
+        reply_promise<void> promise = promise_of(me->self);
         with_hosts(me, [me, request, promise] { forget(me, request, promise); });
         return promise;
       },
-      [](const resume& back) { back.run(); },
-  };
+      [](const resume& back) { back.run(); });
 }
 
 } // namespace troupe

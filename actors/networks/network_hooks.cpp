@@ -22,7 +22,8 @@ constexpr char neighbours_mark[] = "networks";
 constexpr char name_argument[] = "@network", type_argument[] = "@type";
 
 saga_step step_of(const char* kind, const managed_network& network) {
-  return {kind, {{"network", network.name}, {"type", network.type}}};
+  return typed_step<mail::NetworkStep>(kind,
+                                       [&](auto args) { args.setNetwork(network.name), args.setType(network.type); });
 }
 
 saga_step making_step(const managed_network& network) {
@@ -229,15 +230,16 @@ outcome<std::shared_ptr<saga>> plan_following(const services& with, const follow
 }
 
 managed_network network_of_step(const services& with, const saga_step& step) {
-  managed_network out;
-  bool make = step.kind == "network.make";
-  out.name = get(step.args, make ? name_argument : "network");
-  out.type = get(step.args, make ? type_argument : "type", "bridge"); // older journals do not say it
+  auto args = arguments_of<mail::NetworkStep>(step);
+  managed_network out{text(args->getType()), text(args->getNetwork()), {}, {}};
+  if (step.kind == "network.make") {
+    out = {std::string{get(step.args, type_argument, "bridge")},
+           std::string{get(step.args, name_argument)},
+           step.args,
+           {}};
+    std::erase_if(out.config, [](auto& entry) { return entry.first.starts_with('@'); });
+  }
   out.dir = with.dir.networks + "/" + out.name;
-  if (!make) return out;
-  out.config = step.args;
-  out.config.erase(name_argument);
-  out.config.erase(type_argument);
   return out;
 }
 

@@ -8,25 +8,32 @@
 
 namespace troupe {
 
-/// A nic is about to be used: its name and MAC are made known to DHCP and DNS. -> dhcp_host, with the allocated
-/// addresses
-struct announce_host {
-  std::string network;
-  dhcp_host host;
-  bool allocate_ipv4 = false, allocate_ipv6 = false; // reserve an address for it until it is forgotten
+struct host_addresses_reply : command<mail::HostAddresses> {
+  host_addresses_reply(const dhcp_host& host) : command{[&](auto m) { m.setIpv4(host.ipv4), m.setIpv6(host.ipv6); }} {}
 };
-/// The nic's owner is gone: host entry and lease go too. -> unit
-struct forget_host {
-  std::string network, key, hwaddr;
+/// A NIC is about to be used: DHCP and DNS learn its name and MAC address. An allocated address is reserved until the
+/// NIC is forgotten.
+struct announce_host : command<mail::AnnounceHost, host_addresses_reply> {
+  announce_host(const std::string& network, const dhcp_host& host, bool allocate_ipv4 = false,
+                bool allocate_ipv6 = false);
+  dhcp_host host() const;
+};
+/// An instance is gone: the host entries and leases of its NICs are removed.
+struct forget_host : command<mail::ForgetHost> {
+  explicit forget_host(const std::string& key) : command{[&](auto m) { m.setKey(key); }} {}
 };
 
-/// INTERNAL, networks -> network: make the host equal to the record, or to what is not committed yet. -> unit
-struct apply_network {
-  std::optional<managed_network> wanted = {};
+void encode(mail::Network::Builder into, const managed_network& from);
+managed_network decode(mail::Network::Reader from);
+
+/// From `networks`: bring the host in line with the record, or with a network that is not committed yet.
+struct apply_network : command<mail::ApplyNetwork> {
+  apply_network() = default;
+  explicit apply_network(const managed_network& wanted) : command{[&](auto m) { encode(m.initWanted(), wanted); }} {}
 };
-/// INTERNAL: take it down. Its record may be gone. -> unit
-struct take_down_network {
-  managed_network what;
+/// From `networks`: remove it from the host. Its record may be gone.
+struct take_down_network : command<mail::RemoveNetwork> {
+  explicit take_down_network(const managed_network& what) : command{[&](auto m) { encode(m.initNetwork(), what); }} {}
 };
 
 /// The top-level actor that owns the firewall table and supervises the actors of the networks.

@@ -1,5 +1,5 @@
 #include "actors/messaging/ask.hpp"
-#include "actors/messaging/children.hpp"
+#include "actors/messaging/child_set.hpp"
 #include "actors/networks/networks.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/network_records.hpp"
@@ -13,17 +13,17 @@ namespace {
 struct networks_data {
   services& with;
   caf::event_based_actor* self;
-  std::map<std::string, caf::actor> all = {};
+  child_set all;
   bool rebuilding = false; // the firewall
   std::vector<std::function<void(outcome<void>)>> when_rebuilt = {};
 };
 using networks_ptr = std::shared_ptr<networks_data>;
 
 caf::actor actor_of(const networks_ptr& me, const std::string& name) {
-  auto at = me->all.find(name);
-  if (at != me->all.end()) return at->second;
-  auto start = [&with = me->with, name](caf::event_based_actor* child) { return network(child, with, name); };
-  return me->all.emplace(name, spawn_child(me->self, me->with, "network", name, start)).first->second;
+  if (auto child = me->all.find(name)) return child;
+  return me->all.start(
+      name, [&with = me->with, name](caf::event_based_actor* child) { return network(child, with, name); },
+      "network/default/" + name);
 }
 
 bool is_there(const networks_ptr& me, const std::string& name) {
@@ -73,23 +73,16 @@ sure_promise begin(const networks_ptr& me, const follow_record_of& request) {
   return promise;
 }
 
-void forget_actor(const networks_ptr& me, const std::string& name) {
-  me->self->send_exit(actor_of(me, name), caf::exit_reason::user_shutdown);
-  me->all.erase(name);
-}
-
-void perform(const networks_ptr& me, const saga_step& step, const sure_promise& promise) {
+void perform(const networks_ptr& me, const saga_step& step, const step_promise& promise) {
   auto it = network_of_step(me->with, step);
-  auto succeed = [promise] { promise.deliver(step_result_ptr{std::make_shared<step_result>()}); };
   if (step.kind == "network.make")
-    return ask<void>(me->self, actor_of(me, it.name), apply_network{it}, [promise, succeed](const outcome<void>& done) {
-      done ? succeed() : promise.deliver(done.error());
-    });
+    return ask<void>(me->self, actor_of(me, it.name), apply_network{it},
+                     [promise](const outcome<void>& done) { answer_step(promise, done); });
   bool remove = step.kind == "network.remove";
-  auto done = [me, promise, succeed, name = it.name, remove](const outcome<void>& changed) {
+  auto done = [me, promise, name = it.name, remove](const outcome<void>& changed) {
     if (!changed) return promise.deliver(changed.error());
-    if (remove && !is_there(me, name)) forget_actor(me, name);
-    rebuild(me, [promise, succeed](const outcome<void>& set) { set ? succeed() : promise.deliver(set.error()); });
+    if (remove && !is_there(me, name)) me->all.stop(name);
+    rebuild(me, [promise](const outcome<void>& set) { answer_step(promise, set); });
   };
   // A network that was deleted before its application came through has nothing to apply; one that was made anew before
   // its removal came through stays.
@@ -101,65 +94,53 @@ void perform(const networks_ptr& me, const saga_step& step, const sure_promise& 
     ask<void>(me->self, actor_of(me, it.name), apply_network{}, done);
 }
 
-void take_back(const networks_ptr& me, const saga_step& step, const sure_promise& promise) {
+void take_back(const networks_ptr& me, const saga_step& step, const undo_promise& promise) {
   if (step.kind != "network.make") return promise.deliver();
   auto it = network_of_step(me->with, step);
   // Another creation of that name was faster: its network stays, as its record says.
   if (is_there(me, it.name)) return ask_for(promise, me->self, actor_of(me, it.name), apply_network{});
   ask<void>(me->self, actor_of(me, it.name), take_down_network{it},
             [me, promise, name = it.name](const outcome<void>& done) {
-              if (done) forget_actor(me, name);
+              if (done) me->all.stop(name);
               answer(promise, done);
             });
 }
 
 // An instance does not say which networks it was on: each network looks for its cards.
 answers<void> forget_everywhere(const networks_ptr& me, const forget_host& request) {
-  if (me->all.empty()) return {};
+  if (me->all.all().empty()) return {};
   auto promise = promise_of(me->self);
-  auto left = std::make_shared<size_t>(me->all.size());
+  auto left = std::make_shared<size_t>(me->all.all().size());
   auto one_done = [promise, left](const outcome<void>&) {
     if (--*left == 0) promise.deliver();
   };
-  for (auto& [name, child] : me->all) ask<void>(me->self, child, request, one_done);
+  for (auto& [name, child] : me->all.all()) ask<void>(me->self, child, request, one_done);
   return promise;
-}
-
-void child_down(const networks_ptr& me, const caf::down_msg& down) {
-  auto is_it = [&](auto& entry) { return entry.second.address() == down.source; };
-  auto at = std::find_if(me->all.begin(), me->all.end(), is_it);
-  if (at == me->all.end()) return;
-  auto name = at->first;
-  me->all.erase(at);
-  if (!has_failed(down)) return;
-  tell_of_restart(me->self, me->with, "network", name, down);
-  apply_recorded(me);
 }
 
 } // namespace
 
 caf::behavior networks(caf::event_based_actor* self, services& with) {
-  auto me = std::make_shared<networks_data>(networks_data{with, self});
+  auto me = std::make_shared<networks_data>(networks_data{with, self, {self, with, "network"}});
   apply_recorded(me);
-  end_children_with(self, [me](auto each) {
-    for (auto& [name, child] : me->all) each(child);
+  me->all.supervise([me](const std::string& name, bool failed) {
+    if (failed && is_there(me, name)) tell(me->self, actor_of(me, name), apply_network{});
   });
-  self->set_down_handler([me](caf::down_msg& down) { child_down(me, down); });
   return handlers{
       [me](const follow_record_of& request) { return begin(me, request); },
-      [me](const announce_host& request) -> answers<dhcp_host> {
+      [me](const announce_host& request) -> answers<host_addresses_reply> {
         // A bridge of the host's own has nobody to be told.
-        if (!is_there(me, request.network)) return request.host;
-        return hand_over(me->self, actor_of(me, request.network), request);
+        if (!is_there(me, request->getNetwork())) return host_addresses_reply{request.host()};
+        return hand_over(me->self, actor_of(me, request->getNetwork()), request);
       },
       [me](const forget_host& request) { return forget_everywhere(me, request); },
       [me](const step_act& act) {
-        return in_turn(me->self, me->with, act.operation,
-                       [me, step = act.step](const sure_promise& promise) { perform(me, step, promise); });
+        return in_turn(me->self, me->with, act,
+                       [me, step = act.step()](const auto& promise) { perform(me, step, promise); });
       },
       [me](const step_undo& undo) {
-        return in_turn(me->self, me->with, undo.operation,
-                       [me, step = undo.step](const sure_promise& promise) { take_back(me, step, promise); });
+        return in_turn(me->self, me->with, undo,
+                       [me, step = undo.step()](const auto& promise) { take_back(me, step, promise); });
       },
       [](const resume& back) { back.run(); },
   };

@@ -13,7 +13,7 @@ outcome<void> outcome_of(const operation_record& ended) {
   });
 }
 
-void run_operation(caf::event_based_actor* self, const services& with, role whom, letter request,
+void run_operation(caf::event_based_actor* self, const services& with, role whom, question<operation_record> request,
                    std::function<void(outcome<void>)> then) {
   auto ended = [then = std::move(then)](const outcome<operation_record>& record) { then(record.and_then(outcome_of)); };
   ask<operation_record>(
@@ -23,7 +23,7 @@ void run_operation(caf::event_based_actor* self, const services& with, role whom
       });
 }
 
-outcome<void> run_operation_and_wait(const services& with, role whom, letter request) {
+outcome<void> run_operation_and_wait(const services& with, role whom, question<operation_record> request) {
   auto record_from = [&](role who, letter what) {
     return read_answer<operation_record>(ask_and_wait(with.system, with.find(who), std::move(what)));
   };
@@ -43,12 +43,12 @@ void perform_steps(caf::event_based_actor* self, const services& with, std::vect
   auto go_on = [self, &with, steps = std::move(steps), then = std::move(then)](const outcome<void>& done) {
     done ? perform_steps(self, with, steps, then) : then(done);
   };
-  ask<step_result_ptr>(self, with.find(find_step_kind(act.step.kind)->performer), act,
-                       [self, &with, go_on](const outcome<step_result_ptr>& done) {
-                         if (!done) return go_on(tl::unexpected{done.error()});
-                         auto& more = (*done)->more;
-                         more.writes.empty() && more.events.empty() ? go_on({}) : commit(self, with, more, go_on);
-                       });
+  ask<step_done>(self, with.find(find_step_kind(act.kind())->performer), act,
+                 [self, &with, go_on](const outcome<step_done>& done) {
+                   if (!done) return go_on(tl::unexpected{done.error()});
+                   auto more = decode((*done)->getMore());
+                   more.writes.empty() && more.events.empty() ? go_on({}) : commit(self, with, more, go_on);
+                 });
 }
 
 } // namespace troupe

@@ -10,10 +10,10 @@ namespace troupe {
 outcome<void> outcome_of(const operation_record& ended);
 
 /// Asks that role for an operation; `then` hears how it has ended, or why it did not begin.
-void run_operation(caf::event_based_actor* self, const services& with, role whom, letter request,
+void run_operation(caf::event_based_actor* self, const services& with, role whom, question<operation_record> request,
                    std::function<void(outcome<void>)> then);
 /// The same for threads that may block.
-outcome<void> run_operation_and_wait(const services& with, role whom, letter request);
+outcome<void> run_operation_and_wait(const services& with, role whom, question<operation_record> request);
 
 /// Performs steps that only go forward, one after the other, without a journal: for whoever can tell from the records
 /// after a crash that they are still to be done.

@@ -34,8 +34,9 @@ struct operation_data {
   bool may_cancel = false;
   admission admit = {};
   std::any input = {};
-  sure_promise accepted = {}; // the 202, pending until the journal has us
-  sure_promise revoked = {};  // the answer to the cancellation of a live operation, pending until its end is on disk
+  operation_promise accepted = {}; // the 202, pending until the journal has us
+  reply_promise<void> revoked =
+      {}; // the answer to the cancellation of a live operation, pending until its end is on disk
   phase now = phase::before;
   size_t at = 0; // the step that runs
   bool cancel_asked = false, something_left = false;
@@ -70,9 +71,10 @@ caf::actor performer_of(const operation_ptr& op, const saga_step& step) {
 
 void perform(const operation_ptr& op, const saga_step& step, std::function<void(const step_result&)> then,
              on_error otherwise) {
-  ask<step_result_ptr>(
-      op->self, performer_of(op, step), step_act{id_of(op->record), op->head, step, op->input},
-      [then, otherwise](const outcome<step_result_ptr>& done) { done ? then(**done) : otherwise(done.error()); });
+  ask<step_done>(op->self, performer_of(op, step), step_act{id_of(op->record), op->head, step, op->input},
+                 [then, otherwise](const outcome<step_done>& done) {
+                   done ? then({decode((*done)->getMore()), to_map((*done)->getMetadata())}) : otherwise(done.error());
+                 });
 }
 
 void take_back(const operation_ptr& op, const saga_step& step, std::function<void()> then, on_error otherwise) {
@@ -95,16 +97,17 @@ condition journal_says(const operation_ptr& op, std::string_view phase) {
   return {table::journal, id_of(op->record), std::string{phase}};
 }
 
-void quit(const operation_ptr& op, bool succeeded, error why) {
+void quit(const operation_ptr& op, bool succeeded) {
   count_end(*op->with.counted, op->record, succeeded);
-  send(op->self, op->with.find(role::operations), operation_over{op->record});
-  if (op->owner) send(op->self, op->owner, operation_ended{id_of(op->record), succeeded, std::move(why)});
+  send(op->self, op->with.find(role::operations), operation_over{op->record, op->head});
+  auto why = op->record.read([](auto record) { return text(record.getErr()); });
+  if (op->owner) send(op->self, op->owner, operation_ended{id_of(op->record), succeeded, why});
   op->self->quit();
 }
 
-void leave(const operation_ptr& op, bool succeeded, error why) {
+void leave(const operation_ptr& op, bool succeeded) {
   log_end(op->record);
-  quit(op, succeeded, std::move(why));
+  quit(op, succeeded);
 }
 
 void end(operation_ptr op, state how, std::string_view journal, error why) {
@@ -114,10 +117,10 @@ void end(operation_ptr op, state how, std::string_view journal, error why) {
   batch last;
   add_writes(last, ended, journal);
   last.events.push_back(operation_event(ended));
-  auto done = [op, how, why, ended] {
+  auto done = [op, how, ended] {
     fails_at(op, moment::ended);
     op->record = ended;
-    leave(op, how == state::SUCCEEDED, why);
+    leave(op, how == state::SUCCEEDED);
     if (op->revoked.pending()) op->revoked.deliver();
   };
   put_on_disk(op, std::move(last), done, [op, done](const error& disk) {
@@ -163,7 +166,7 @@ void commit_now(operation_ptr op) {
       [op, over, next] { // not earlier: who looks meanwhile must not be told of a success that is not on disk
         fails_at(op, moment::committed);
         op->record = next;
-        over ? leave(op, true, {}) : run_after(op, 0);
+        over ? leave(op, true) : run_after(op, 0);
       },
       [op](error why) {
         if (judge_again(*op, why)) return commit_now(op);
@@ -212,7 +215,7 @@ bool ask_again(const operation_ptr& op, const error& why, std::function<void()> 
 }
 
 // Committed, but not complete. The journal keeps it: the rest is tried again, see operations.cpp.
-void leave(const operation_ptr& op, size_t row, error why) {
+void leave_unfinished(const operation_ptr& op, size_t row, error why) {
   for (auto left = row; left < op->before.size() + op->after.size(); ++left)
     op->record = with_step(op->record, left, step_state::LEFT, left == row ? why.message : "");
   end(op, state::UNKNOWN, journal_committed, std::move(why));
@@ -237,15 +240,15 @@ void run_after(operation_ptr op, size_t step) {
         if (more.writes.empty() && more.events.empty()) return run_after(op, step + 1);
         put_on_disk(
             op, more, [op, step] { run_after(op, step + 1); },
-            [op, row](error why) { leave(op, row, std::move(why)); });
+            [op, row](error why) { leave_unfinished(op, row, std::move(why)); });
       },
       [op, step, row](error why) {
         if (ask_again(op, why, [op, step] { run_after(op, step); })) return;
-        if (!is_true(get(op->after[step].args, "may_fail"))) return leave(op, row, std::move(why));
+        if (!is_true(get(op->after[step].args, "may_fail"))) return leave_unfinished(op, row, std::move(why));
         op->record = with_step(op->record, row, step_state::FAILED, why.message);
         take_back( // what was committed stays
             op, op->after[step], [op, why] { end(op, state::FAILED, {}, why); },
-            [op, row](const error& failed) { leave(op, row, failed); });
+            [op, row](const error& failed) { leave_unfinished(op, row, failed); });
       });
 }
 
@@ -298,10 +301,13 @@ void begin_undo(operation_ptr op, size_t steps, error why, state how) {
 
 // ---- requests
 
+operation_record with_progress_text(const operation_record& record, const operation_progress& progress) {
+  return with_metadata(record, {{progress->getKey(), nlohmann::json(text(progress->getText())).dump()}});
+}
+
 void take_progress(const operation_ptr& op, const operation_progress& progress) {
   if (op->now != phase::before && op->now != phase::after) return;
-  if (!progress.key.empty())
-    op->record = with_metadata(op->record, {{progress.key, nlohmann::json(progress.text).dump()}});
+  if (progress->getKey().size() > 0) op->record = with_progress_text(op->record, progress);
   op->record = with_progress(op->record, op->now == phase::before ? op->at : op->before.size() + op->at, progress);
   show_now_and_then(op);
 }
@@ -328,20 +334,17 @@ answers<void> cancel(const operation_ptr& op) {
 }
 
 handlers saga_handlers(operation_ptr op) {
-  return handlers{
-      [op](const operation_progress& progress) { take_progress(op, progress); },
-      [op](const cancel_operation&) { return cancel(op); },
-      [op](const find_operation&) { return op->record; },
-      [](const resume& back) { back.run(); },
-  };
+  return envelope_handlers([op](const operation_progress& progress) { take_progress(op, progress); },
+                           [op](const cancel_operation&) { return cancel(op); },
+                           [op](const find_operation&) { return op->record; }, [](const resume& back) { back.run(); });
 }
 
 // ---- the beginning
 
-void refused(const operation_ptr& op, error why) {
+void refused(const operation_ptr& op, const error& why) {
   op->accepted.deliver(why);
   op->record = in_state(op->record, state::FAILED, &why);
-  quit(op, false, std::move(why)); // who asked logs it
+  quit(op, false); // who asked logs it
 }
 
 // Nothing to do before the commit: being accepted and being committed are one transaction.
@@ -360,9 +363,9 @@ void accept_and_commit(operation_ptr op) {
         fails_at(op, moment::committed);
         op->accepted.deliver(op->record);
         op->record = next;
-        over ? leave(op, true, {}) : run_after(op, 0);
+        over ? leave(op, true) : run_after(op, 0);
       },
-      [op](error why) { judge_again(*op, why) ? accept_and_commit(op) : refused(op, std::move(why)); });
+      [op](error why) { judge_again(*op, why) ? accept_and_commit(op) : refused(op, why); });
 }
 
 void accept_and_run(operation_ptr op) {
@@ -378,7 +381,7 @@ void accept_and_run(operation_ptr op) {
         op->accepted.deliver(op->record);
         run_before(op, 0);
       },
-      [op](error why) { refused(op, std::move(why)); });
+      [op](error why) { refused(op, why); });
 }
 
 operation_ptr make_data(caf::event_based_actor* self, services& with, operation_record record) {
@@ -406,9 +409,9 @@ void recover(operation_ptr op, std::string_view phase) {
     auto now = records.get(table::journal, id_of(op->record));
     if (auto stored = load<schema::Operation>(records, table::operations, id_of(op->record))) op->record = *stored;
     if (now && *now == journal_committed) return run_after(op, 0);
-    if (!now) return leave(op, state_of(op->record) == state::SUCCEEDED, {}); // its commit came through
+    if (!now) return leave(op, state_of(op->record) == state::SUCCEEDED); // its commit came through
     log().error("Operation {} stays as it is: {}", id_of(op->record), refused.message);
-    leave(op, false, refused);
+    leave(op, false);
   };
   put_on_disk(
       op, std::move(mark),
@@ -426,14 +429,14 @@ caf::behavior operation(caf::event_based_actor* self, services& with, operation_
   auto op = std::make_shared<operation_data>(operation_data{with, self, std::move(record), what->head, what->before,
                                                             what->after, what->commit, what->owner, what->may_cancel,
                                                             admission{what->admit}, what->input});
-  handlers begin{[op](const begin_saga& request) -> sure_promise {
+  auto begin = envelope_handlers([op, what](const begin_saga&) {
     op->accepted = promise_of(op->self);
-    op->pins.take(op->self, op->with, *request.what, [op](const outcome<void>& pinned) {
+    op->pins.take(op->self, op->with, *what, [op](const outcome<void>& pinned) {
       if (!pinned) return refused(op, pinned.error());
       op->before.empty() ? accept_and_commit(op) : accept_and_run(op);
     });
     return op->accepted;
-  }};
+  });
   return std::move(begin).with(saga_handlers(op));
 }
 
@@ -474,11 +477,11 @@ caf::behavior live_operation(caf::event_based_actor* self, services& with, opera
     // Nobody waits for this commit: it only has to be there after a crash, and the end comes behind it.
     propose_quietly(self, with, std::move(begin));
   }
-  return handlers{
+  return envelope_handlers(
       [op](const finish_live& last) {
         if (op->cancel_asked) return;
-        op->record = with_metadata(op->record, last.metadata);
-        end(op, last.succeeded ? state::SUCCEEDED : state::FAILED, {}, last.why);
+        op->record = with_metadata(op->record, to_map(last->getMetadata()));
+        end(op, last->getSucceeded() ? state::SUCCEEDED : state::FAILED, {}, last.why());
       },
       [op](const cancel_operation&) -> answers<void> {
         if (!op->owner || std::exchange(op->cancel_asked, true))
@@ -488,13 +491,11 @@ caf::behavior live_operation(caf::event_based_actor* self, services& with, opera
         return op->revoked;
       },
       [op](const operation_progress& progress) {
-        if (op->cancel_asked || progress.key.empty()) return;
-        op->record = with_metadata(op->record, {{progress.key, nlohmann::json(progress.text).dump()}});
+        if (op->cancel_asked || progress->getKey().size() == 0) return;
+        op->record = with_progress_text(op->record, progress);
         show_now_and_then(op);
       },
-      [op](const find_operation&) { return op->record; },
-      [](const resume& back) { back.run(); },
-  };
+      [op](const find_operation&) { return op->record; }, [](const resume& back) { back.run(); });
 }
 
 } // namespace troupe

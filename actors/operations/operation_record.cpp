@@ -163,17 +163,16 @@ operation_record with_progress(const operation_record& from, size_t step, const 
   return changed(from, [&](schema::Operation::Builder op) {
     if (step >= op.getSteps().size()) return;
     auto row = op.getSteps()[static_cast<unsigned>(step)];
-    row.setUnit(progress.unit);
-    row.setDone(progress.done);
-    row.setTotal(progress.total);
+    row.setUnit(progress->getUnit());
+    row.setDone(progress->getDone());
+    row.setTotal(progress->getTotal());
     auto took = now_ns() - row.getStartedAt();
     if (took > 0)
-      row.setRate(static_cast<uint64_t>(static_cast<double>(progress.done) * 1e9 / static_cast<double>(took)));
+      row.setRate(static_cast<uint64_t>(static_cast<double>(progress->getDone()) * 1e9 / static_cast<double>(took)));
   });
 }
 
-operation_record with_metadata(const operation_record& from,
-                               const std::vector<std::pair<std::string, std::string>>& keys) {
+operation_record with_metadata(const operation_record& from, const config_map& keys) {
   if (keys.empty()) return from;
   return changed(from, [&](schema::Operation::Builder op) {
     auto object = nlohmann::json::parse(op.getMetadata().size() ? op.getMetadata().cStr() : "{}");

@@ -21,8 +21,7 @@ operation_record with_step(const operation_record& from, size_t step, schema::St
 /// The progress of a running step, its rate worked out.
 operation_record with_progress(const operation_record& from, size_t step, const operation_progress& progress);
 /// The metadata object with these keys set (values are JSON).
-operation_record with_metadata(const operation_record& from,
-                               const std::vector<std::pair<std::string, std::string>>& keys);
+operation_record with_metadata(const operation_record& from, const config_map& keys);
 
 std::string id_of(const operation_record& record);
 schema::Operation::State state_of(const operation_record& record);

@@ -8,8 +8,16 @@ namespace troupe {
 
 /// Begins a saga. Answered with the accepted record once it is journaled (that is the 202). If its header only plans,
 /// nothing is done: the record has state pending and a forecast, and is not stored; the owner is told as of any end.
-struct begin_saga {
-  std::shared_ptr<const saga> what;
+struct begin_saga : command<mail::BeginSaga, message<schema::Operation>> {
+  explicit begin_saga(const saga& what);
+  explicit begin_saga(const std::shared_ptr<const saga>& what) : begin_saga{*what} {}
+  /// Without its claim, which the sender has taken already.
+  std::shared_ptr<const saga> what() const;
+
+private:
+  caf::actor owner_;
+  decltype(saga::admit) admit_;
+  std::any input_;
 };
 
 /// Begins work whose end somebody else reports (exec, console, a token): no steps, nothing to undo. With an owner it
@@ -22,11 +30,12 @@ struct begin_live {
   std::vector<std::pair<std::string, std::vector<std::string>>> resources;
   std::string metadata; // without secrets: they are only in the answer to the one who asked
 };
-struct finish_live {
-  std::string id;
-  bool succeeded = false;
-  error why = {};
-  std::vector<std::pair<std::string, std::string>> metadata; // key -> JSON value
+struct finish_live : command<mail::FinishOperation> {
+  /// The values of `metadata` are JSON.
+  finish_live(const std::string& id, bool succeeded, const error& why = {}, const config_map& metadata = {});
+  finish_live(const std::string& id, const outcome<void>& how)
+      : finish_live{id, how.has_value(), how ? error{} : how.error()} {}
+  error why() const;
 };
 
 /// Takes up again live work that goes on although nobody here had it (a command of a daemon before this one); answered
@@ -36,10 +45,11 @@ struct resume_live {
 };
 
 /// Progress of the step that runs; with a `key` (it ends in `_progress`), also as text in the metadata.
-struct operation_progress {
-  std::string id, key, text;
-  std::string unit = {}; // "bytes"
-  uint64_t done = 0, total = 0;
+struct operation_progress : command<mail::OperationProgress> {
+  operation_progress(const std::string& id, const std::string& key, const std::string& text,
+                     const std::string& unit = {}, uint64_t done = 0, uint64_t total = 0);
+  /// The same progress, of another operation.
+  operation_progress of(const std::string& id) const;
 };
 
 /// To be asked before a request that has a request_id is judged, so that a repeat never is: it may no longer be
@@ -60,17 +70,19 @@ struct release_claim {
 
 /// Answered with the record when the operation has ended (or at once); error not_found.
 struct await_operation {
+  using reply_type = message<schema::Operation>;
+  static constexpr auto patience = std::chrono::seconds::max();
   std::string id;
 };
 /// Answered with the record as it is now, steps and progress included; error not_found.
-struct find_operation {
-  std::string id;
+struct find_operation : command<mail::FindOperation, message<schema::Operation>> {
+  explicit find_operation(const std::string& id) : command{[&](auto m) { m.setId(id); }} {}
 };
 /// Answered when the operation's cancellation is on disk: it will end as its cancelEffect said. Error invalid when it
 /// cannot be cancelled, which its mayCancel said.
-struct cancel_operation {
-  std::string id;
-  std::shared_ptr<const header> head;
+struct cancel_operation : command<mail::CancelOperation> {
+  cancel_operation(const std::string& id, std::shared_ptr<const header> by)
+      : command{[&](auto m) { m.setId(id); }, std::move(by)} {}
 };
 
 /// From the store of a cluster's member: commits of before its start have come through, and may have left work in the
@@ -78,6 +90,7 @@ struct cancel_operation {
 struct journal_complete {};
 
 using operation_record = message<schema::Operation>;
+using operation_promise = reply_promise<operation_record>;
 
 /// The OPERATIONS actor: spawns one operation actor per running operation, knows which run, answers who waits.
 /// At its start it finishes what the journal holds: undo before the commit, complete after it.
@@ -93,9 +106,7 @@ caf::behavior operation_recovery(caf::event_based_actor* self, services& with, s
 caf::behavior live_operation(caf::event_based_actor* self, services& with, operation_record record, caf::actor owner,
                              bool known = false);
 
-/// INTERNAL, operation -> operations: this is over; `record` is what was committed.
-struct operation_over {
-  operation_record record;
-};
+/// INTERNAL, operation -> operations: this is over; the body is the record that was committed.
+using operation_over = envelope<schema::Operation, void>;
 
 } // namespace troupe

@@ -1,7 +1,7 @@
 #include "actors/operations/operations.hpp"
 
 #include "actors/config/server_keys.hpp"
-#include "actors/messaging/children.hpp"
+#include "actors/messaging/child_set.hpp"
 #include "actors/messaging/commit.hpp"
 #include "actors/messaging/settle_store.hpp"
 #include "actors/operations/operation_claims.hpp"
@@ -31,22 +31,13 @@ struct operations_data {
   services& with;
   caf::event_based_actor* self;
   request_claims claims;
-  std::map<std::string, caf::actor> running;
-  std::map<caf::actor_id, std::string> by_actor; // only of what runs
+  child_set running;
   std::map<std::string, std::vector<std::function<void(const operation_record&)>>> waiting;
   std::set<std::pair<std::string, std::string>> unfinished; // an entity, an operation that left something there
   std::set<std::string> recovering;
   std::map<std::string, std::string> parents; // of live operations, whose progress they show, too
 };
 using operations_ptr = std::shared_ptr<operations_data>;
-
-template <class Behavior>
-caf::actor run(const operations_ptr& all, const std::string& id, Behavior behavior) {
-  auto child = spawn_child(all->self, all->with, "operation", id, std::move(behavior));
-  all->running.insert_or_assign(id, child);
-  all->by_actor.insert_or_assign(child.id(), id);
-  return child;
-}
 
 std::string entity_of(const operation_record& record) {
   return record.read([](schema::Operation::Reader op) { return text(op.getEntity()); });
@@ -64,14 +55,19 @@ bool is_settled(const operation_record& record) {
 // Nothing new begins on its entity meanwhile.
 void recover(const operations_ptr& all, const std::string& id) {
   all->recovering.insert(id);
-  if (auto record = stored(all, id)) all->unfinished.emplace(entity_of(*record), id);
-  run(all, id, [&with = all->with, id](caf::event_based_actor* child) { return operation_recovery(child, with, id); });
+  auto record = stored(all, id);
+  if (record) all->unfinished.emplace(entity_of(*record), id);
+  auto start = [&with = all->with, id](caf::event_based_actor* child) { return operation_recovery(child, with, id); };
+  all->running.start(id, start, record ? entity_of(*record) : "");
 }
 
 void begin_again(const operations_ptr& all, const operation_record& record, bool known) {
-  run(all, id_of(record), [&with = all->with, record, known](caf::event_based_actor* actor) {
-    return live_operation(actor, with, record, nullptr, known);
-  });
+  all->running.start(
+      id_of(record),
+      [&with = all->with, record, known](caf::event_based_actor* actor) {
+        return live_operation(actor, with, record, nullptr, known);
+      },
+      entity_of(record));
 }
 
 // A command goes on without us; who looks for it will tell how it ended, or that it is gone.
@@ -93,7 +89,7 @@ void recover_all(const operations_ptr& all) {
     return true;
   });
   for (auto& id : found)
-    if (!all->running.count(id)) take_up(all, id);
+    if (!all->running.find(id)) take_up(all, id);
 }
 
 // An operation of the actor before this one may have been on its way into the journal when that failed.
@@ -109,12 +105,13 @@ std::pair<std::string, std::string> new_operation_id(const services& with) {
   return {make_operation_id(own_member(records)), own_name(records, with.server_name)};
 }
 
-caf::actor begin(const operations_ptr& all, const begin_saga& request) {
+caf::actor begin(const operations_ptr& all, const std::shared_ptr<const saga>& what) {
   auto [id, location] = new_operation_id(all->with);
-  auto record = make_record(*request.what, id, location);
-  return run(all, id, [&with = all->with, record, what = request.what](caf::event_based_actor* actor) {
-    return operation(actor, with, record, what);
-  });
+  auto record = make_record(*what, id, location);
+  return all->running.start(
+      id,
+      [&with = all->with, record, what](caf::event_based_actor* actor) { return operation(actor, with, record, what); },
+      entity_of(record));
 }
 
 // The owner hears of the end behind the answer, as of any operation's.
@@ -131,7 +128,7 @@ answers<operation_record> forecast(const operations_ptr& all, const saga& what) 
 // The request was judged by what was before that, so it has to be made anew.
 answers<operation_record> refuse_until_settled(const operations_ptr& all, const std::string& before) {
   auto promise = promise_of(all->self);
-  if (!all->running.count(before)) recover(all, before);
+  if (!all->running.find(before)) recover(all, before);
   all->waiting[before].push_back([promise, before](const operation_record& last) mutable {
     auto url = "/1.0/operations/" + before;
     if (is_settled(last))
@@ -149,30 +146,35 @@ bool is_forced_stop(const saga& what) {
 }
 
 answers<operation_record> begin_or_refuse(const operations_ptr& all, const begin_saga& request) {
-  auto& what = *request.what;
+  auto plan = request.what();
+  auto& what = *plan;
   if (!saga_kinds().contains(what.kind)) return error{fault::internal, "No saga is known as " + what.kind};
   if (what.head->plan) return forecast(all, what);
-  if (all->running.size() >= running_max) return error{fault::busy, "Too many operations are running; try again later"};
+  if (all->running.all().size() >= running_max)
+    return error{fault::busy, "Too many operations are running; try again later"};
   if (auto at = all->unfinished.lower_bound({what.entity, ""});
       at != all->unfinished.end() && at->first == what.entity && !is_forced_stop(what))
     return refuse_until_settled(all, at->second);
-  return hand_over(all->self, begin(all, request), request);
+  return hand_over(all->self, begin(all, plan), request);
 }
 
 operation_record begin(const operations_ptr& all, const begin_live& request) {
   auto [id, location] = new_operation_id(all->with);
   auto record = make_record(request, id, location);
-  if (all->running.contains(request.head->parent)) all->parents.emplace(id, request.head->parent);
-  run(all, id, [&with = all->with, record, owner = request.owner](caf::event_based_actor* actor) {
-    return live_operation(actor, with, record, owner);
-  });
+  if (all->running.find(request.head->parent)) all->parents.emplace(id, request.head->parent);
+  all->running.start(
+      id,
+      [&with = all->with, record, owner = request.owner](caf::event_based_actor* actor) {
+        return live_operation(actor, with, record, owner);
+      },
+      entity_of(record));
   return record;
 }
 
 // ---- while it runs
 
 answers<operation_record> await(const operations_ptr& all, const std::string& id) {
-  if (all->running.count(id)) {
+  if (all->running.find(id)) {
     auto promise = promise_of(all->self);
     all->waiting[id].push_back([promise](const operation_record& last) mutable { promise.deliver(last); });
     return promise;
@@ -188,29 +190,29 @@ bool is_from_nobody(const response& reply) {
 }
 
 template <class T, class Request>
-sure_promise ask_running(const operations_ptr& all, const Request& request, std::function<outcome<T>()> instead) {
+reply_promise<T> ask_running(const operations_ptr& all, const Request& request, std::function<outcome<T>()> instead) {
   auto promise = promise_of(all->self);
-  auto at = all->running.find(request.id);
-  if (at == all->running.end()) {
+  auto child = all->running.find(request->getId());
+  if (!child) {
     answer(promise, instead());
     return promise;
   }
-  ask_untyped(all->self, at->second, request, [promise, instead](const response& reply) {
+  ask_untyped(all->self, child, request, [promise, instead](const response& reply) {
     if (is_from_nobody(reply)) return answer(promise, instead());
     reply.why ? promise.deliver(reply.why) : promise.deliver(reply.what);
   });
   return promise;
 }
 
-sure_promise find(const operations_ptr& all, const find_operation& request) {
-  return ask_running<operation_record>(all, request, [all, id = request.id]() -> outcome<operation_record> {
+operation_promise find(const operations_ptr& all, const find_operation& request) {
+  return ask_running<operation_record>(all, request, [all, id = text(request->getId())]() -> outcome<operation_record> {
     if (auto record = stored(all, id)) return *record;
     return fail(fault::not_found, "Operation not found");
   });
 }
 
-sure_promise cancel(const operations_ptr& all, const cancel_operation& request) {
-  return ask_running<void>(all, request, [all, id = request.id]() -> outcome<void> {
+reply_promise<void> cancel(const operations_ptr& all, const cancel_operation& request) {
+  return ask_running<void>(all, request, [all, id = text(request->getId())]() -> outcome<void> {
     if (stored(all, id)) return fail(fault::invalid, "This operation can't be cancelled");
     return fail(fault::not_found, "Operation not found");
   });
@@ -219,10 +221,7 @@ sure_promise cancel(const operations_ptr& all, const cancel_operation& request) 
 // ---- the end
 
 void over(const operations_ptr& all, const std::string& id, const operation_record& record) {
-  if (auto at = all->running.find(id); at != all->running.end()) {
-    all->by_actor.erase(at->second.id());
-    all->running.erase(at);
-  }
+  all->running.forget(id);
   all->recovering.erase(id);
   all->parents.erase(id);
   auto entity = entity_of(record);
@@ -238,15 +237,10 @@ void over(const operations_ptr& all, const std::string& id, const operation_reco
 }
 
 // An operation's actor that failed: what it had begun is finished by another, once.
-void child_down(const operations_ptr& all, const caf::down_msg& down) {
-  auto at = all->by_actor.find(down.source.id());
-  if (at == all->by_actor.end()) return;
-  auto id = at->second;
-  all->by_actor.erase(at);
-  all->running.erase(id);
-  if (has_failed(down)) tell_of_restart(all->self, all->with, "operation", id, down);
+void child_down(const operations_ptr& all, const std::string& id) {
   if (!all->recovering.count(id) && all->with.db.read().get(table::journal, id)) return take_up(all, id);
   all->recovering.erase(id);
+  all->running.forget(id);
   if (auto record = stored(all, id)) over(all, id, *record);
 }
 
@@ -277,12 +271,9 @@ void trim(const operations_ptr& all) {
 } // namespace
 
 caf::behavior operations(caf::event_based_actor* self, services& with) {
-  auto all = std::make_shared<operations_data>(operations_data{with, self, {with, self}});
-  end_children_with(self, [all](auto each) {
-    for (auto& [id, child] : all->running) each(child);
-    all->waiting.clear(); // they refer to us
-  });
-  self->set_down_handler([all](const caf::down_msg& down) { child_down(all, down); });
+  auto all = std::make_shared<operations_data>(operations_data{with, self, {with, self}, {self, with, "operation"}});
+  all->running.supervise([all](const std::string& id, bool) { child_down(all, id); });
+  self->attach_functor([all] { all->waiting.clear(); }); // they refer to us
   recover_all(all);
   recover_late_ones(all);
   send(self, self, trim_tick{});
@@ -290,22 +281,22 @@ caf::behavior operations(caf::event_based_actor* self, services& with) {
       [all](const begin_saga& request) { return begin_or_refuse(all, request); },
       [all](const begin_live& request) { return begin(all, request); },
       [self, all](const finish_live& last) {
-        if (auto at = all->running.find(last.id); at != all->running.end()) send(self, at->second, last);
+        if (auto child = all->running.find(last->getId())) send(self, child, last);
       },
       [all](const resume_live& request) {
-        if (!all->running.count(id_of(request.record))) begin_again(all, request.record, false);
+        if (!all->running.find(id_of(request.record))) begin_again(all, request.record, false);
       },
       [self, all](const operation_progress& progress) {
-        if (auto at = all->running.find(progress.id); at != all->running.end()) send(self, at->second, progress);
-        if (auto at = all->parents.find(progress.id); at != all->parents.end())
-          send(self, self, operation_progress{at->second, progress.key, progress.text});
+        if (auto child = all->running.find(progress->getId())) send(self, child, progress);
+        if (auto at = all->parents.find(progress->getId()); at != all->parents.end())
+          send(self, self, operation_progress{at->second, progress->getKey(), progress->getText()});
       },
       [all](const claim_request& request) { return all->claims.take(request); },
       [all](const release_claim& gone) { all->claims.release(gone); },
       [all](const await_operation& request) { return await(all, request.id); },
       [all](const find_operation& request) { return find(all, request); },
       [all](const cancel_operation& request) { return cancel(all, request); },
-      [all](const operation_over& last) { over(all, id_of(last.record), last.record); },
+      [all](const operation_over& last) { over(all, id_of(last.body), last.body); },
       [self](const keep_pins& kept) { send_later(self, kept.time, kept_pins{kept.pins}); },
       [](const kept_pins& over) { over.pins->release(); },
       [all](journal_complete) { recover_all(all); },
@@ -315,6 +306,7 @@ caf::behavior operations(caf::event_based_actor* self, services& with) {
         send_later(self, trim_every, trim_tick{});
       },
       [](const operation_ended&) {},
+      [](const resume& back) { back.run(); },
   };
 }
 

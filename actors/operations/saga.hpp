@@ -1,10 +1,11 @@
 #pragma once
 
-#include "actors/messaging/services.hpp"
+#include "actors/messaging/commit.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/project_use.hpp"
 
 #include <any>
+#include <capnp/dynamic.h>
 #include <functional>
 #include <set>
 #include <span>
@@ -20,6 +21,22 @@ struct saga_step {
   std::string kind;
   config_map args;
 };
+
+void encode(mail::Step::Builder into, const saga_step& from);
+saga_step decode(mail::Step::Reader from);
+
+/// A step whose arguments have a schema, of Text fields. `step_kind::arguments` names it.
+saga_step typed_step(std::string kind, capnp::DynamicStruct::Reader arguments);
+template <class Schema>
+saga_step typed_step(std::string kind, std::invocable<typename Schema::Builder> auto fill) {
+  return typed_step(std::move(kind), capnp::toDynamic(*command<Schema>{fill}));
+}
+/// An argument that an older release has not journaled has the field's default.
+void read_arguments(const saga_step& step, capnp::DynamicStruct::Builder into);
+template <class Schema>
+command<Schema> arguments_of(const saga_step& step) {
+  return command<Schema>{[&](typename Schema::Builder into) { read_arguments(step, into); }};
+}
 
 /// A long job. `before` can be undone; `commit` is the one atomic change and its events; `after` can only go forward.
 /// A crash before the commit undoes `before`, a crash after it finishes `after`.
@@ -45,37 +62,68 @@ struct saga {
   std::any input; // what came with the request for its steps, like files: a std::shared_ptr<const T>. No journal has it
 };
 
-/// To the actor that a step's row names: do it, answer `step_result_ptr`; or undo it, answer unit.
-struct step_act {
-  std::string operation;
-  std::shared_ptr<const header> head;
-  saga_step step;
-  std::any input = {}; // the saga's
+/// What a step adds to the saga's commit and to the operation's metadata. After the commit, `more` is committed by
+/// itself.
+struct step_result {
+  batch more;
+  config_map metadata; // the values are JSON
 };
-/// nullptr: there is none, or it went with the daemon that had it.
+struct step_done : command<mail::StepDone> {
+  step_done(const step_result& result = {});
+};
+
+/// A message about one step of an operation, to the actor that the step's row names.
+template <class Schema, class Reply>
+struct step_message : command<Schema, Reply> {
+  static constexpr std::chrono::hours patience{1};
+
+  step_message(const std::string& operation, const saga_step& step, std::shared_ptr<const header> by, bool recovered)
+      : command<Schema, Reply>{[&](typename Schema::Builder m) {
+                                 m.setOperation(operation);
+                                 encode(m.initStep(), step);
+                                 if constexpr (requires { m.setRecovered(recovered); }) m.setRecovered(recovered);
+                               },
+                               std::move(by)} {}
+
+  std::string operation() const { return text((*this)->getOperation()); }
+  std::string kind() const { return text((*this)->getStep().getKind()); }
+  saga_step step() const { return decode((*this)->getStep()); }
+  /// Empty if the step has no such argument. Valid as long as the message.
+  std::string_view arg(std::string_view key) const {
+    for (auto each : (*this)->getStep().getArgs())
+      if (view(each.getKey()) == key) return view(each.getValue());
+    return {};
+  }
+};
+
+struct step_act : step_message<mail::RunStep, step_done> {
+  std::any input; // the saga's
+  step_act(const std::string& operation, std::shared_ptr<const header> by, const saga_step& step, std::any files = {})
+      : step_message{operation, step, std::move(by), false}, input{std::move(files)} {}
+};
+/// nullptr: there is none, or it was lost with the daemon that had it.
 template <class T>
 std::shared_ptr<const T> input_of(const step_act& act) {
   auto found = std::any_cast<std::shared_ptr<const T>>(&act.input);
   return found ? *found : nullptr;
 }
-struct step_undo {
-  std::string operation;
-  saga_step step;
-  bool recovered = false; // what the step did, an earlier daemon did
+struct step_undo : step_message<mail::UndoStep, void> {
+  step_undo(const std::string& operation, const saga_step& step, bool recovered = false)
+      : step_message{operation, step, internal_header(), recovered} {}
 };
-/// To the same actor while it does the act, when the operation was cancelled: stop soon, and answer the act with
-/// fault::cancelled. No answer of its own; only for kinds that can be interrupted.
-struct step_interrupt {
-  std::string operation;
-  saga_step step;
+/// The operation was cancelled: stop the step soon, and answer its step_act with fault::cancelled. Only for kinds that
+/// can be interrupted.
+struct step_interrupt : step_message<mail::InterruptStep, void> {
+  step_interrupt(const std::string& operation, const saga_step& step)
+      : step_message{operation, step, internal_header(), false} {}
 };
-/// What a step adds to the saga's commit (behind that: what is committed for it alone), and to the operation's
-/// metadata.
-struct step_result {
-  batch more;
-  std::vector<std::pair<std::string, std::string>> metadata; // key -> JSON value
-};
-using step_result_ptr = std::shared_ptr<const step_result>;
+using step_promise = reply_promise<step_done>;
+using undo_promise = reply_promise<void>;
+
+/// Answers a step that adds nothing to the commit.
+inline void answer_step(const step_promise& promise, const outcome<void>& done) {
+  done ? promise.deliver(step_done{}) : promise.deliver(done.error());
+}
 
 /// A row of the step table: plan, progress, journal and undo all read it.
 struct step_kind {
@@ -83,7 +131,9 @@ struct step_kind {
   role performer;
   std::string_view undo = {}; // what undoing it does, for a person; empty: there is nothing to undo
   bool interruptible = false; // its performer understands step_interrupt
+  uint64_t arguments = 0;     // the id of their schema, which every new kind has
 };
+std::span<const step_kind> step_kinds();
 /// nullptr: unknown (a journal of a newer daemon).
 const step_kind* find_step_kind(std::string_view kind);
 
@@ -100,10 +150,10 @@ struct moment_row {
 std::span<const moment_row> moments(); // by number
 
 /// From an operation to its owner, after its end was committed.
-struct operation_ended {
-  std::string id;
-  bool succeeded = false;
-  error why = {};
+struct operation_ended : command<mail::OperationEnded> {
+  explicit operation_ended(const std::string& id, bool succeeded = false, const std::string& why = {})
+      : command{[&](auto m) { m.setId(id), m.setSucceeded(succeeded), m.setError(why); }} {}
+  std::string id() const { return text((*this)->getId()); }
 };
 
 } // namespace troupe

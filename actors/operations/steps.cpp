@@ -56,12 +56,14 @@ constexpr step_kind rows[] = {
     {"volume.pack", role::archives, "remove the file of the backup", cuts},
     {"volume.unpack", role::archives, "", cuts}, // as an instance's
     {"network.make", role::networks, "take the network down"},
-    {"network.apply", role::networks},  // bridge, firewall, dnsmasq (after the commit)
-    {"network.remove", role::networks}, // (after the commit)
+    {"network.apply", role::networks, "", false,
+     capnp::typeId<mail::NetworkStep>()}, // bridge, firewall, dnsmasq (after the commit)
+    {"network.remove", role::networks, "", false, capnp::typeId<mail::NetworkStep>()}, // (after the commit)
     {"door.listen", role::doors, "stop listening there"},
     {"door.apply", role::doors},    // listen where the configuration says, and nowhere else (after the commit)
     {"oidc.discover", role::doors}, // the identity provider answers, and is who it should be; nothing to undo
-    {"sink.apply", role::sinks},    // start, stop or start anew as the record says (after the commit)
+    {"sink.apply", role::sinks, "", false,
+     capnp::typeId<mail::SinkStep>()}, // start, stop or start anew as the record says (after the commit)
 };
 
 // The kinds of sagas besides those of the resource kinds.
@@ -148,6 +150,8 @@ const std::set<std::string, std::less<>>& saga_kinds() {
 }
 
 std::span<const moment_row> moments() { return moment_rows; }
+
+std::span<const step_kind> step_kinds() { return rows; }
 
 const step_kind* find_step_kind(std::string_view kind) {
   auto at = std::find_if(std::begin(rows), std::end(rows), [&](const step_kind& row) { return row.kind == kind; });

@@ -38,4 +38,21 @@ void project_claims::release(const std::string& project, const std::string& name
   if (at->second.empty()) claims_.erase(at);
 }
 
+claim_use::claim_use(const std::string& instance, const std::string& by, const project_use& most)
+    : command{[&](mail::ClaimUse::Builder m) {
+        m.setInstance(instance), m.setBy(by);
+        m.setTotals(
+            {most.instances, most.containers, most.virtual_machines, most.cpu, most.disk, most.memory, most.processes});
+        auto pools = m.initPools(count(most.pools));
+        unsigned at = 0;
+        for (auto& [name, bytes] : most.pools) pools[at].setName(name), pools[at++].setBytes(bytes);
+      }} {}
+
+project_use claim_use::most() const {
+  auto totals = (*this)->getTotals();
+  project_use out{totals[0], totals[1], totals[2], totals[3], totals[4], totals[5], totals[6], {}};
+  for (auto pool : (*this)->getPools()) out.pools.emplace(pool.getName(), pool.getBytes());
+  return out;
+}
+
 } // namespace troupe

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "actors/messaging/command.hpp"
 #include "actors/messaging/mail.hpp"
 #include "actors/records/project_use.hpp"
 
@@ -22,14 +23,14 @@ private:
 };
 
 /// From an instance's actor, before a change that takes more: answered with unit, or the refusal.
-struct claim_use {
-  std::string instance; // "PROJECT/NAME" that it counts for: what a move arrives at is reserved as well
-  std::string by;       // who asks; if that one fails, the claim goes
-  project_use most;
+struct claim_use : command<mail::ClaimUse> {
+  /// `instance`: the PROJECT/NAME that it counts for, which a move reserves too. The claim ends if actor `by` fails.
+  claim_use(const std::string& instance, const std::string& by, const project_use& most);
+  project_use most() const;
 };
 /// And when that change has ended, one way or the other.
-struct release_use {
-  std::string instance;
+struct release_use : command<mail::ReleaseUse> {
+  explicit release_use(const std::string& instance) : command{[&](auto m) { m.setInstance(instance); }} {}
 };
 
 } // namespace troupe

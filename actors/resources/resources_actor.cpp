@@ -7,7 +7,7 @@ namespace troupe {
 caf::behavior resources(caf::event_based_actor* self, services& with) {
   return handlers{
       [self, &with](const change_resource& request) {
-        auto promise = promise_of(self);
+        operation_promise promise = promise_of(self);
         auto plan = [&with, request] { return plan_resource(with, request); };
         auto begin = [self, &with, promise](const outcome<std::shared_ptr<saga>>& planned) {
           if (!planned) return promise.deliver(planned.error());

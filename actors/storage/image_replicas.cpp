@@ -58,7 +58,7 @@ void record_own_images(const services& with) {
     if (!records.get(table::own_images, one)) change.writes.push_back({table::own_images, one, ""});
   for (auto& one : keys_of(records, table::own_images))
     if (!std::binary_search(here->begin(), here->end(), one)) change.writes.push_back(erase(table::own_images, one));
-  if (!change.writes.empty()) post(with.find(role::store), propose{std::make_shared<const batch>(std::move(change))});
+  if (!change.writes.empty()) post(with.find(role::store), propose{change});
 }
 
 std::set<std::string> images_to_fetch(const snapshot& records) {

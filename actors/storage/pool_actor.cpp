@@ -11,6 +11,7 @@
 #include "backends/storage/disk_import.hpp"
 #include "backends/storage/size.hpp"
 #include "backends/storage/volume_tree.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
@@ -139,9 +140,9 @@ void load_image(const pool_ptr& me, const std::string& fingerprint) {
        sink = report_to(me, fingerprint)]() -> outcome<void> {
         volume_id id{"images", fingerprint};
         if (driver->is_sealed(id)) return {};
-        if (auto here = fetch_from_members(with, fingerprint); !here) return here;
-        if (auto done = driver->destroy_volume(id); !done) return done; // the half of an interrupted one
-        if (auto done = driver->create_volume(id); !done) return done;
+        TRY(fetch_from_members(with, fingerprint));
+        TRY(driver->destroy_volume(id)); // the half of an interrupted one
+        TRY(driver->create_volume(id));
         auto unpack = [&](const root_mount& into) {
           return with.image_files.unpack(fingerprint, split, into.path, sink, stop.get());
         };
@@ -152,13 +153,6 @@ void load_image(const pool_ptr& me, const std::string& fingerprint) {
         return driver->seal_volume(id);
       },
       [me, fingerprint](outcome<void> result) { loaded(me, fingerprint, result); });
-}
-
-void answer_step(sure_promise promise, const outcome<void>& done) {
-  if (done)
-    promise.deliver(step_result_ptr{std::make_shared<step_result>()});
-  else
-    promise.deliver(done.error());
 }
 
 // Many launches may ask at once; one of them unpacks, the others wait for it.
@@ -182,13 +176,13 @@ void interrupt(const pool_ptr& me, const std::string& operation) {
   }
 }
 
-void finish(const pool_ptr& me, sure_promise promise, const std::string& operation, outcome<void> done) {
+void finish(const pool_ptr& me, step_promise promise, const std::string& operation, outcome<void> done) {
   answer_step(promise, done);
   if (me->trash_grows.erase(operation) || !done) empty_trash(me);
 }
 
 template <class Work>
-void run(const pool_ptr& me, sure_promise promise, const std::string& operation, Work work) {
+void run(const pool_ptr& me, step_promise promise, const std::string& operation, Work work) {
   on_blocking_thread(
       me->self, me->with,
       [driver = me->driver, &db = me->with.db, pool = me->name, operation, work] {
@@ -221,7 +215,7 @@ void sweep_images(const pool_ptr& me) {
 }
 
 // An image volume without an image record goes when no overlay stands on it any more.
-void unload_image(const pool_ptr& me, const std::string& fingerprint, sure_promise promise) {
+void unload_image(const pool_ptr& me, const std::string& fingerprint, step_promise promise) {
   // Completed late, it may meet the same image imported anew.
   if (me->loading.count(fingerprint) || !projects_with_image(me->with.db.read(), fingerprint).empty())
     return answer_step(promise, {});
@@ -284,7 +278,7 @@ constexpr volume_act volume_acts[] = {
      true},
 };
 
-void clone_image(const pool_ptr& me, const saga_step& step, const std::string& operation, sure_promise promise) {
+void clone_image(const pool_ptr& me, const saga_step& step, const std::string& operation, step_promise promise) {
   volume_id image{"images", std::string{get(step.args, "image")}};
   with_image(me, image.name, operation, [me, promise, operation, image, step](outcome<void> there) {
     if (!there) return finish(me, promise, operation, there);
@@ -293,7 +287,7 @@ void clone_image(const pool_ptr& me, const saga_step& step, const std::string& o
 }
 
 // The other pool lends its driver: what is copied is only read.
-void copy_from_pool(const pool_ptr& me, const saga_step& step, const std::string& operation, sure_promise promise) {
+void copy_from_pool(const pool_ptr& me, const saga_step& step, const std::string& operation, step_promise promise) {
   auto lent = [me, step, operation, promise](const outcome<driver_ptr>& other) {
     if (!other) return finish(me, promise, operation, tl::unexpected{other.error()});
     run(me, promise, operation, [step, from = *other](const volume_work& at) {
@@ -301,22 +295,23 @@ void copy_from_pool(const pool_ptr& me, const saga_step& step, const std::string
           at, step, [&](auto& volume) { return copy_between(*from, volume_in(step, "from"), at.driver, volume); });
     });
   };
-  ask<driver_ptr>(me->self, me->with.find(role::pools), borrow_driver{std::string{get(step.args, "from_pool")}}, lent);
+  ask<driver_reply>(me->self, me->with.find(role::pools), borrow_driver{std::string{get(step.args, "from_pool")}},
+                    lent);
 }
 
-void import(const pool_ptr& me, const step_act& act, sure_promise promise) {
-  run(me, promise, act.operation, [act](const volume_work& at) -> outcome<void> {
+void import(const pool_ptr& me, const step_act& act, step_promise promise) {
+  run(me, promise, act.operation(), [act](const volume_work& at) -> outcome<void> {
     auto download = input_of<volume_download>(act);
     auto upload = download ? download->came->upload : input_of<volume_upload>(act);
     if (!upload) return fail(fault::internal, "The upload is gone");
-    return take_name(at, volume_in(act.step),
+    return take_name(at, volume_in(act.step()),
                      [&](auto& volume) { return import_disk(at.driver, volume, upload->file); });
   });
 }
 
-void perform(const pool_ptr& me, const step_act& act, sure_promise promise) {
-  auto& step = act.step;
-  auto& operation = act.operation;
+void perform(const pool_ptr& me, const step_act& act, step_promise promise) {
+  auto step = act.step();
+  auto operation = act.operation();
   if (step.kind == "volume.import") return import(me, act, promise);
   if (step.kind == "volume.clone") return clone_image(me, step, operation, promise);
   auto from = get(step.args, "from_pool");
@@ -348,11 +343,11 @@ outcome<void> undo(const volume_work& at, const saga_step& step) {
   return {};
 }
 
-void take_back(const pool_ptr& me, const step_undo& what, sure_promise promise) {
+void take_back(const pool_ptr& me, const step_undo& what, undo_promise promise) {
   on_blocking_thread(
       me->self, me->with,
       [driver = me->driver, &db = me->with.db, pool = me->name, what] {
-        return undo({db, pool, *driver, what.operation, what.recovered}, what.step);
+        return undo({db, pool, *driver, what.operation(), what->getRecovered()}, what.step());
       },
       [me, promise](outcome<void> done) mutable {
         answer(promise, done);
@@ -361,10 +356,10 @@ void take_back(const pool_ptr& me, const step_undo& what, sure_promise promise) 
 }
 
 // Where volumes always are, the answer costs less than the way to another thread.
-sure_promise lend(const pool_ptr& me, const volume_id& volume) {
-  auto promise = promise_of(me->self);
+reply_promise<mount_reply> lend(const pool_ptr& me, const volume_id& volume) {
+  reply_promise<mount_reply> promise = promise_of(me->self);
   auto answer_with = [promise](const outcome<root_mount>& lent) {
-    lent ? promise.deliver(root_mount_ptr{std::make_shared<root_mount>(*lent)}) : promise.deliver(lent.error());
+    lent ? promise.deliver(mount_reply{std::make_shared<root_mount>(*lent)}) : promise.deliver(lent.error());
   };
   if (me->driver->traits().mounts)
     on_blocking_thread(
@@ -378,29 +373,27 @@ sure_promise lend(const pool_ptr& me, const volume_id& volume) {
 
 caf::behavior pool(caf::event_based_actor* self, services& with, std::string name, driver_ptr driver) {
   auto me = std::make_shared<pool_data>(pool_data{with, self, std::move(name), std::move(driver)});
-  me->serve = handlers{
-      [me](const borrow_volume& wish) { return lend(me, wish.volume); },
-      [me](const borrow_driver&) { return me->driver; },
+  me->serve = envelope_handlers(
+      [me](const borrow_volume& request) {
+        return lend(me, {request->getKind(), request->getName()});
+      },
+      [me](const borrow_driver&) { return driver_reply{me->driver}; },
       [me](const step_act& act) {
-        return in_turn(me->self, me->with, act.operation,
-                       [me, act](sure_promise promise) { perform(me, act, promise); });
+        return in_turn(me->self, me->with, act, [me, act](const auto& promise) { perform(me, act, promise); });
       },
       [me](const step_undo& undo) {
-        return in_turn(me->self, me->with, undo.operation,
-                       [me, undo](sure_promise promise) { take_back(me, undo, promise); });
+        return in_turn(me->self, me->with, undo, [me, undo](const auto& promise) { take_back(me, undo, promise); });
       },
-      [me](const step_interrupt& stop) { interrupt(me, stop.operation); },
-      [](const resume& back) { back.run(); },
-  };
+      [me](const step_interrupt& stop) { interrupt(me, stop.operation()); }, [](const resume& back) { back.run(); });
   self->attach_functor([me] { // they refer to us
     me->serve = {};
     for (auto& [fingerprint, load] : me->loading) load.waiters.clear();
   });
   // What comes before the pool is up waits in the mailbox.
   self->set_default_handler(caf::skip);
-  return handlers{
-      [me](open_pool) -> sure_promise {
-        auto promise = promise_of(me->self);
+  return envelope_handlers(
+      [me](const open_pool&) {
+        reply_promise<void> promise = promise_of(me->self);
         on_blocking_thread(
             me->self, me->with, [driver = me->driver] { return driver->open(); },
             [me, promise](outcome<void> done) mutable {
@@ -414,8 +407,7 @@ caf::behavior pool(caf::event_based_actor* self, services& with, std::string nam
             });
         return promise;
       },
-      [](const resume& back) { back.run(); },
-  };
+      [](const resume& back) { back.run(); });
 }
 
 } // namespace troupe

@@ -21,18 +21,20 @@ saga_step copy_step(const std::string& pool, const std::string& volume, const st
 /// To the pools actor; requests that name a pool are passed on to that pool's actor.
 /// They are answered once the pool is up.
 
-/// A volume, for as long as the answer or a copy of its root_mount is kept; drop them in any thread. -> root_mount_ptr
-struct borrow_volume {
-  std::string pool;
-  volume_id volume;
-};
 using root_mount_ptr = std::shared_ptr<const root_mount>;
-
-/// The driver, to read from the pool on a blocking thread. -> driver_ptr
-struct borrow_driver {
-  std::string pool;
+using mount_reply = handle_reply<const root_mount>;
+/// Mounts a volume until the reply and all copies of its root_mount are destroyed, on any thread.
+struct borrow_volume : command<mail::AcquireVolume, mount_reply> {
+  borrow_volume(const std::string& pool, const volume_id& volume)
+      : command{[&](auto m) { m.setPool(pool), m.setKind(volume.kind), m.setName(volume.name); }} {}
 };
+
 using driver_ptr = std::shared_ptr<storage_driver>;
+using driver_reply = handle_reply<storage_driver>;
+/// The driver, to read from the pool on a blocking thread.
+struct borrow_driver : command<mail::AcquireDriver, driver_reply> {
+  explicit borrow_driver(const std::string& pool) : command{[&](auto m) { m.setPool(pool); }} {}
+};
 
 /// The same for who is on a blocking thread already, and cannot wait: its calls fail while the pool is not up.
 /// not_found: there is no such pool.
@@ -58,8 +60,8 @@ struct update_pool { // -> operation_record
   bool of_member = false; // it is for this member of a cluster, and says its own keys, too
 };
 
-/// INTERNAL, pools -> pool at start-up and after creation: bring it up. -> unit
-struct open_pool {};
+/// INTERNAL, pools -> pool at start-up and after creation: bring it up.
+using open_pool = command<mail::OpenPool>;
 
 /// The POOLS actor: admission of pools, and the way to each pool's actor.
 /// (envelope<PoolsPost>) -> operation_record; (step_act), (step_undo): steps "pool.*" itself, "volume.*" and

@@ -1,8 +1,9 @@
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volumes.hpp"
+#include "messages/try.hpp"
 
 #include "actors/messaging/ask.hpp"
-#include "actors/messaging/children.hpp"
+#include "actors/messaging/child_set.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/projects/project_claims.hpp"
 #include "actors/records/member_parts.hpp"
@@ -21,7 +22,7 @@ namespace {
 struct pools_data {
   services& with;
   caf::event_based_actor* self;
-  std::map<std::string, caf::actor> all;
+  child_set all;
   // POOL/VOLUME, or POOL/ for the pool itself -> what waits for the end of its change.
   std::map<std::string, std::deque<std::function<void()>>> changing;
   std::map<std::string, std::pair<std::string, std::string>> ends; // operation -> what it changes, and what it claimed
@@ -33,16 +34,11 @@ caf::actor add(const pools_ptr& me, const std::string& name, const driver_ptr& d
   auto start = [&with = me->with, name, driver](caf::event_based_actor* actor) {
     return pool(actor, with, name, driver);
   };
-  auto child = spawn_child(me->self, me->with, "pool", name, start);
-  me->all[name] = child;
-  return child;
+  return me->all.start(name, start, "storage-pool/" + name);
 }
 
 void remove(const pools_ptr& me, const std::string& name) {
-  if (auto at = me->all.find(name); at != me->all.end()) {
-    me->self->send_exit(at->second, caf::exit_reason::user_shutdown);
-    me->all.erase(at);
-  }
+  me->all.stop(name);
   me->with.pools->forget(name);
 }
 
@@ -138,7 +134,7 @@ answers<operation_record> change_volume(const pools_ptr& me, const std::string& 
 }
 
 void on_end(const pools_ptr& me, const operation_ended& over) {
-  auto at = me->ends.find(over.id);
+  auto at = me->ends.find(over.id());
   if (at == me->ends.end()) return;
   auto [volume, claimant] = std::move(at->second);
   me->ends.erase(at);
@@ -146,14 +142,6 @@ void on_end(const pools_ptr& me, const operation_ended& over) {
 }
 
 // ---- steps
-
-template <class Reply>
-void deliver_done(sure_promise promise) {
-  if constexpr (std::is_same_v<Reply, step_result_ptr>)
-    promise.deliver(step_result_ptr{std::make_shared<step_result>()});
-  else
-    promise.deliver();
-}
 
 config_map config_of(const saga_step& step) {
   auto config = step.args;
@@ -167,37 +155,32 @@ bool has_pool(const pools_ptr& me, const std::string& name) {
 }
 
 // Makes or removes the pool itself; what lies in it belongs to its actor.
-template <class Reply>
 void change_pool(const pools_ptr& me, const std::string& operation, const saga_step& step, bool make,
-                 sure_promise promise) {
+                 const std::function<void(const outcome<void>&)>& then) {
   auto name = std::string{get(step.args, "@pool")};
-  if (!make && has_pool(me, name)) return deliver_done<Reply>(promise); // made anew since, by another operation
+  if (!make && has_pool(me, name)) return then({}); // made anew since, by another operation
   // The one that its actor has, if there is one: its calls wait for each other.
   auto driver = me->with.pools->find(name);
   if (!driver) driver = make_driver(me->with, name, std::string{get(step.args, "@driver")}, config_of(step));
-  if (!driver) return promise.deliver(error{fault::internal, "No driver for pool " + name});
+  if (!driver) return then(fail(fault::internal, "No driver for pool " + name));
   if (!make) remove(me, name);
   on_blocking_thread(
       me->self, me->with,
       [driver, make, had_volumes = step.kind == "pool.destroy", name, operation, &db = me->with.db]() -> outcome<void> {
         if (had_volumes && driver->open()) // else there is nothing left of it
-          if (auto vacated = vacate_pool({db, name, *driver, operation}, true); !vacated) return vacated;
+          TRY(vacate_pool({db, name, *driver, operation}, true));
         if (!make) return driver->destroy();
-        if (auto done = driver->create(); !done) return done;
+        TRY(driver->create());
         return driver->open();
       },
-      [me, promise, name, driver, make](outcome<void> done) mutable {
-        if (!done) {
-          promise.deliver(done.error());
-          return;
-        }
-        if (make) tell(me->self, add(me, name, driver), open_pool{});
-        deliver_done<Reply>(promise);
+      [me, then, name, driver, make](const outcome<void>& done) {
+        if (done && make) tell(me->self, add(me, name, driver), open_pool{});
+        then(done);
       });
 }
 
 // A pool that was there before: it is brought up, and never destroyed.
-void take_pool(const pools_ptr& me, const saga_step& step, const sure_promise& promise) {
+void take_pool(const pools_ptr& me, const saga_step& step, const step_promise& promise) {
   auto name = std::string{get(step.args, "@pool")};
   auto driver = make_driver(me->with, name, std::string{get(step.args, "@driver")}, config_of(step));
   if (!driver) return promise.deliver(error{fault::internal, "No driver for pool " + name});
@@ -206,11 +189,11 @@ void take_pool(const pools_ptr& me, const saga_step& step, const sure_promise& p
       [me, promise, name, driver](const outcome<void>& done) {
         if (!done) return promise.deliver(done.error());
         tell(me->self, add(me, name, driver), open_pool{});
-        deliver_done<step_result_ptr>(promise);
+        promise.deliver(step_done{});
       });
 }
 
-void let_pool_go(const pools_ptr& me, const saga_step& step, const sure_promise& promise) {
+void let_pool_go(const pools_ptr& me, const saga_step& step, const undo_promise& promise) {
   auto name = std::string{get(step.args, "@pool")};
   if (has_pool(me, name)) return promise.deliver();
   remove(me, name);
@@ -224,35 +207,41 @@ void let_pool_go(const pools_ptr& me, const saga_step& step, const sure_promise&
       });
 }
 
-template <class Reply>
-answers<Reply> change_pool_in_turn(const pools_ptr& me, const std::string& operation, const saga_step& step,
-                                   bool make) {
-  return in_turn(me->self, me->with, operation, [me, operation, step, make](sure_promise promise) {
-    change_pool<Reply>(me, operation, step, make, promise);
+step_promise change_pool_in_turn(const pools_ptr& me, const step_act& act) {
+  return in_turn(me->self, me->with, act, [me, act](const step_promise& promise) {
+    change_pool(me, act.operation(), act.step(), act.kind() == "pool.create",
+                [promise](auto& done) { answer_step(promise, done); });
   });
 }
 
-reply to_pool(const pools_ptr& me, const std::string& name, const letter& request) {
-  auto at = me->all.find(name);
-  if (at == me->all.end()) return error{fault::not_found, "Storage pool not found"};
-  return hand_over(me->self, at->second, request);
+undo_promise undo_pool_in_turn(const pools_ptr& me, const step_undo& undo) {
+  return in_turn(me->self, me->with, undo, [me, undo](const undo_promise& promise) {
+    change_pool(me, undo.operation(), undo.step(), false, [promise](auto& done) { answer(promise, done); });
+  });
+}
+
+template <class Request>
+answers<typename Request::reply_type> to_pool(const pools_ptr& me, const std::string& name, const Request& request) {
+  auto child = me->all.find(name);
+  if (!child) return error{fault::not_found, "Storage pool not found"};
+  return hand_over(me->self, child, request);
 }
 
 // What lay in a pool went with it.
 bool went_with_pool(const pools_ptr& me, const saga_step& step) {
   auto pool = std::string{get(step.args, "pool")};
-  return !me->all.count(pool) && !has_pool(me, pool);
+  return !me->all.find(pool) && !has_pool(me, pool);
 }
 
-answers<step_result_ptr> do_in_pool(const pools_ptr& me, const step_act& act) {
-  bool removes = act.step.kind == "volume.destroy" || act.step.kind == "image.unload";
-  if (removes && went_with_pool(me, act.step)) return step_result_ptr{std::make_shared<step_result>()};
-  return to_pool(me, std::string{get(act.step.args, "pool")}, act);
+answers<step_done> do_in_pool(const pools_ptr& me, const step_act& act) {
+  bool removes = act.kind() == "volume.destroy" || act.kind() == "image.unload";
+  if (removes && went_with_pool(me, act.step())) return step_done{};
+  return to_pool(me, std::string{act.arg("pool")}, act);
 }
 
 answers<void> undo_in_pool(const pools_ptr& me, const step_undo& undo) {
-  if (went_with_pool(me, undo.step)) return {};
-  return to_pool(me, std::string{get(undo.step.args, "pool")}, undo);
+  if (went_with_pool(me, undo.step())) return {};
+  return to_pool(me, std::string{undo.arg("pool")}, undo);
 }
 
 } // namespace
@@ -273,19 +262,10 @@ outcome<driver_ptr> driver_of_pool(const services& with, std::string_view pool) 
 }
 
 caf::behavior pools(caf::event_based_actor* self, services& with) {
-  auto me = std::make_shared<pools_data>(pools_data{with, self, {}, {}});
+  auto me = std::make_shared<pools_data>(pools_data{with, self, {self, with, "pool"}});
   open_recorded(me);
-  end_children_with(self, [me](auto each) {
-    for (auto& [name, child] : me->all) each(child);
-  });
-  self->set_down_handler([me](caf::down_msg& down) {
-    for (auto& [name, child] : me->all)
-      if (child.address() == down.source) {
-        tell_of_restart(me->self, me->with, "pool", name, down);
-        tell(me->self, add(me, name, me->with.pools->find(name)), open_pool{});
-        return;
-      }
-  });
+  me->all.supervise(
+      [me](const std::string& name, bool) { tell(me->self, add(me, name, me->with.pools->find(name)), open_pool{}); });
   return handlers{
       [me](const envelope<schema::PoolsPost>& request) {
         auto name = request.body.read([](auto post) { return text(post.getName()); });
@@ -320,28 +300,24 @@ caf::behavior pools(caf::event_based_actor* self, services& with) {
       [me](const back_up_volume& request) { return begin(me, plan_of(me->with.db.read(), request)); },
       [me](const change_volume_backup& request) { return begin(me, plan_of(me->with.db.read(), request)); },
       [me](const operation_ended& over) { on_end(me, over); },
-      [me](const borrow_volume& request) { return to_pool(me, request.pool, request); },
-      [me](const borrow_driver& request) { return to_pool(me, request.pool, request); },
-      [me](const step_act& act) -> answers<step_result_ptr> {
-        if (act.step.kind == "pool.create")
-          return change_pool_in_turn<step_result_ptr>(me, act.operation, act.step, true);
-        if (act.step.kind == "pool.take")
-          return in_turn(me->self, me->with, act.operation,
-                         [me, act](const sure_promise& promise) { take_pool(me, act.step, promise); });
-        if (act.step.kind == "pool.destroy")
-          return change_pool_in_turn<step_result_ptr>(me, act.operation, act.step, false);
+      [me](const borrow_volume& request) { return to_pool(me, request->getPool(), request); },
+      [me](const borrow_driver& request) { return to_pool(me, request->getPool(), request); },
+      [me](const step_act& act) -> answers<step_done> {
+        if (act.kind() == "pool.create" || act.kind() == "pool.destroy") return change_pool_in_turn(me, act);
+        if (act.kind() == "pool.take")
+          return in_turn(me->self, me->with, act,
+                         [me, act](const auto& promise) { take_pool(me, act.step(), promise); });
         return do_in_pool(me, act);
       },
       [me](const step_undo& undo) -> answers<void> {
-        if (undo.step.kind == "pool.take")
-          return in_turn(me->self, me->with, undo.operation,
-                         [me, undo](const sure_promise& promise) { let_pool_go(me, undo.step, promise); });
-        if (undo.step.kind == "pool.create") return change_pool_in_turn<void>(me, undo.operation, undo.step, false);
+        if (undo.kind() == "pool.take")
+          return in_turn(me->self, me->with, undo,
+                         [me, undo](const auto& promise) { let_pool_go(me, undo.step(), promise); });
+        if (undo.kind() == "pool.create") return undo_pool_in_turn(me, undo);
         return undo_in_pool(me, undo);
       },
       [me](const step_interrupt& stop) {
-        if (auto at = me->all.find(std::string{get(stop.step.args, "pool")}); at != me->all.end())
-          send(me->self, at->second, stop);
+        if (auto child = me->all.find(std::string{stop.arg("pool")})) send(me->self, child, stop);
       },
       [](const resume& back) { back.run(); },
   };

@@ -254,7 +254,7 @@ void commit_alone(caf::event_based_actor* self, store_state& state) {
     note_writes(self, state, waiting[i].what->writes, false);
     auto done = std::make_shared<const committed>(std::move(*results[i]));
     if (!done->events.empty()) send(self, events, done);
-    waiting[i].promise.deliver(committed_ptr{done});
+    waiting[i].promise.deliver();
   }
   if (entered) begin_membership(self, state, false);
 }
@@ -294,10 +294,10 @@ caf::behavior store_actor(caf::event_based_actor* self, services& with) {
   if (bool is_member = is_clustered(with.db.read()); is_member) begin_membership(self, *state, true);
   send(self, self, trim{true});
   return handlers{
-      [self, state](const propose& request) -> sure_promise {
+      [self, state](const propose& request) -> reply_promise<void> {
         auto promise = promise_of(self);
         flush_soon(self, *state);
-        state->waiting.push_back({request.what, promise});
+        state->waiting.push_back({std::make_shared<const batch>(decode(*request)), promise});
         return promise;
       },
       [self, state](flush) {

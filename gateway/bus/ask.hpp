@@ -43,7 +43,7 @@ kj::Promise<T> answered_by(Begin begin) {
 
 /// The actor's answer.
 template <class Reply>
-kj::Promise<Reply> ask(const place& at, role whom, letter request) {
+kj::Promise<Reply> ask(const place& at, role whom, question<Reply> request) {
   auto [ticket, answer] = make_ticket<Reply>();
   ask_through<Reply>(
       role::bus_door, at.with(), whom, [back = ticket](const outcome<Reply>& reply) { back->fill(reply); },
@@ -86,7 +86,8 @@ kj::Promise<void> reply_from_blocking_thread(const call_ptr& c, Work work) {
 void reply_operation(const call_ptr& c, const operation_record& record, const std::optional<place>& thing);
 
 /// Asks for an operation and answers with it.
-kj::Promise<void> begin(const call_ptr& c, const std::optional<place>& thing, role whom, letter request);
+kj::Promise<void> begin(const call_ptr& c, const std::optional<place>& thing, role whom,
+                        question<operation_record> request);
 
 /// Throws the error of an operation that has not succeeded.
 void check_success(const operation_record& ended);

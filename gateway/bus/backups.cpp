@@ -14,14 +14,7 @@
 namespace troupe::on_bus {
 namespace {
 
-using backup_verb = change_backup::verb;
-
 to_instance target(const call_ptr& c) { return {c->at.head->project, c->at.name()}; }
-
-template <class Params>
-change_backup changing(const call_ptr& c, backup_verb what) {
-  return {what, c->at.head, text(c->params<Params>().getBackup()), ""};
-}
 
 // A backup on its way in. The file is unnamed: it is gone if nobody finishes.
 class spooled_backup {
@@ -146,14 +139,16 @@ kj::Promise<void> make_backup(const call_ptr& c) {
 }
 
 kj::Promise<void> rename_backup(const call_ptr& c) {
-  auto request = changing<bus::Instance::RenameBackupParams>(c, backup_verb::rename);
-  request.new_name = text(c->params<bus::Instance::RenameBackupParams>().getName());
+  auto params = c->params<bus::Instance::RenameBackupParams>();
+  change_backup request{mail::Edit::RENAME, c->at.head, params.getBackup(), params.getName()};
   return begin(c, std::nullopt, role::instances, letter_to_instance{target(c), std::move(request)});
 }
 
 kj::Promise<void> delete_backup(const call_ptr& c) {
-  return begin(c, std::nullopt, role::instances,
-               letter_to_instance{target(c), changing<bus::Instance::DeleteBackupParams>(c, backup_verb::remove)});
+  return begin(
+      c, std::nullopt, role::instances,
+      letter_to_instance{target(c), change_backup{mail::Edit::REMOVE, c->at.head,
+                                                  c->params<bus::Instance::DeleteBackupParams>().getBackup()}});
 }
 
 kj::Promise<void> export_backup(const call_ptr& c) {

@@ -22,8 +22,8 @@ auto inside_instance(const place& at, Work work) {
 /// Where the files of the instance at `at` are right now, then `work(root)` on a thread for what may hang in it.
 template <class Work>
 auto with_root(const place& at, file_access access, Work work) {
-  return ask<file_root_ptr>(at, role::instances,
-                            letter_to_instance{{at.head->project, at.name()}, root_request(at.head, access)})
+  return ask<root_reply>(at, role::instances,
+                         letter_to_instance{{at.head->project, at.name()}, locate_root{at.head, access}})
       .then([at, work](file_root_ptr&& root) { return inside_instance(at, [root, work] { return work(*root); }); });
 }
 

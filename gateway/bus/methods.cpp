@@ -43,6 +43,8 @@ constexpr row rows[] = {
     {"Bus.projects", "GET /1.0/projects", list_resources},
     {"Bus.project", "GET /1.0/projects/{name}", get_project},
     {"Bus.describe", "GET /1.0", describe},
+    {"Bus.actors", "GET /1.0/actors", list_actors},
+    {"Bus.trace", "GET /1.0/actors/trace", open_trace},
     {"Bus.sessions", "", list_sessions},
     {"Bus.allInstances", "GET /1.0/instances", list_all_instances},
     {"Bus.createProject", "POST /1.0/projects", create_resource},

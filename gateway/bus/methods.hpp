@@ -44,6 +44,9 @@ kj::Promise<void> view_resources(const call_ptr& c);
 kj::Promise<void> read_metrics(const call_ptr& c);
 kj::Promise<void> describe(const call_ptr& c);
 kj::Promise<void> list_sessions(const call_ptr& c);
+// actors.cpp
+kj::Promise<void> list_actors(const call_ptr& c);
+kj::Promise<void> open_trace(const call_ptr& c);
 // resources.cpp: the standard methods of resource kinds
 kj::Promise<void> list_resources(const call_ptr& c);
 kj::Promise<void> create_resource(const call_ptr& c);

@@ -74,7 +74,8 @@ void reply_operation(const call_ptr& c, const operation_record& record, const st
   }
 }
 
-kj::Promise<void> begin(const call_ptr& c, const std::optional<place>& thing, role whom, letter request) {
+kj::Promise<void> begin(const call_ptr& c, const std::optional<place>& thing, role whom,
+                        question<operation_record> request) {
   return ask<operation_record>(c->at, whom, std::move(request)).then([c, thing](operation_record&& record) {
     reply_operation(c, record, thing);
   });

@@ -50,7 +50,7 @@ volume_and_users volume_at(const call_ptr& c, const snapshot& records) {
 
 template <class Measure>
 kj::Promise<void> measure_with_driver(const call_ptr& c, Measure measure) {
-  return ask<driver_ptr>(c->at, role::pools, borrow_driver{c->at.name()}).then([c, measure](driver_ptr&& driver) {
+  return ask<driver_reply>(c->at, role::pools, borrow_driver{c->at.name()}).then([c, measure](driver_ptr&& driver) {
     return reply_from_blocking_thread(c, [driver, measure] { return measure(*driver); });
   });
 }

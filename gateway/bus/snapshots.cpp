@@ -9,16 +9,7 @@
 namespace troupe::on_bus {
 namespace {
 
-using snapshot_verb = change_snapshot::verb;
-
 to_instance target(const call_ptr& c) { return {c->at.head->project, c->at.name()}; }
-
-template <class Params>
-change_snapshot changing(const call_ptr& c, snapshot_verb what) {
-  change_snapshot request{what, c->at.head};
-  request.name = text(c->params<Params>().getSnapshot());
-  return request;
-}
 
 } // namespace
 
@@ -49,22 +40,23 @@ kj::Promise<void> restore_snapshot(const call_ptr& c) {
 }
 
 kj::Promise<void> rename_snapshot(const call_ptr& c) {
-  auto request = changing<bus::Instance::RenameSnapshotParams>(c, snapshot_verb::rename);
-  request.new_name = text(c->params<bus::Instance::RenameSnapshotParams>().getName());
+  auto params = c->params<bus::Instance::RenameSnapshotParams>();
+  change_snapshot request{mail::Edit::RENAME, c->at.head, params.getSnapshot(), params.getName()};
   return begin(c, std::nullopt, role::instances, letter_to_instance{target(c), std::move(request)});
 }
 
 kj::Promise<void> update_snapshot(const call_ptr& c) {
   auto params = c->params<bus::Instance::UpdateSnapshotParams>();
-  auto request = changing<bus::Instance::UpdateSnapshotParams>(c, snapshot_verb::update);
-  request.expires_at = params.getExpiresAt();
-  request.etag = text(params.getEtag());
+  change_snapshot request{mail::Edit::UPDATE, c->at.head,           params.getSnapshot(), "",
+                          params.getEtag(),   params.getExpiresAt()};
   return begin(c, std::nullopt, role::instances, letter_to_instance{target(c), std::move(request)});
 }
 
 kj::Promise<void> delete_snapshot(const call_ptr& c) {
-  return begin(c, std::nullopt, role::instances,
-               letter_to_instance{target(c), changing<bus::Instance::DeleteSnapshotParams>(c, snapshot_verb::remove)});
+  return begin(
+      c, std::nullopt, role::instances,
+      letter_to_instance{target(c), change_snapshot{mail::Edit::REMOVE, c->at.head,
+                                                    c->params<bus::Instance::DeleteSnapshotParams>().getSnapshot()}});
 }
 
 kj::Promise<void> retention_of_snapshots(const call_ptr& c) {

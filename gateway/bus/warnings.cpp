@@ -7,9 +7,8 @@ namespace troupe::on_bus {
 namespace {
 
 kj::Promise<void> change(const call_ptr& c, std::optional<std::string> status) {
-  return ask<committed_ptr>(c->at, role::store,
-                            value_of(change_warning(c->with().db.read(), *c->at.head, c->at.name(), std::move(status))))
-      .ignoreResult();
+  return ask<void>(c->at, role::store,
+                   value_of(change_warning(c->with().db.read(), *c->at.head, c->at.name(), std::move(status))));
 }
 
 } // namespace

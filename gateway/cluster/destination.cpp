@@ -179,6 +179,7 @@ constexpr destination_row destination_rows[] = {
     {"/1.0/cluster/members/{name}/state", to_named_member},
     {"/1.0/resources", to_target},
     {"/1.0/metrics", to_target},
+    {"/1.0/actors", to_target},
     {"/1.0/figures", to_target},
     {"/1.0/sinks", to_target},
     {"/1.0/events/subscriptions", to_target},

@@ -55,7 +55,7 @@ void cluster_management::enter(tls_listeners& listeners, const message<schema::C
     then(record);
     if (!record) return;
     auto end = [it, id = id_of(*record)](const outcome<void>& result) {
-      post(it.with.find(role::operations), finish_live{id, result.has_value(), result ? error{} : result.error()});
+      post(it.with.find(role::operations), finish_live{id, result});
     };
     auto work = [it, &listeners, entry, end] { end(enter_cluster(it.with, listeners, it.head, *entry)); };
     if (!cluster_door::of(it.with)->threads().submit(work)) end(fail(fault::busy, "The server is stopping"));

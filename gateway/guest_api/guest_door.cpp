@@ -32,7 +32,7 @@ guest_door::~guest_door() { stop(); }
 std::string guest_door::folder(uint64_t id) const { return with_.dir.lxc + "/.guests/" + std::to_string(id); }
 
 outcome<std::string> guest_door::open(const open_guest& whom) {
-  auto where = folder(whom.id);
+  auto where = folder(whom->getId());
   std::lock_guard one_at_a_time{changing_};
   if (stopped_) return fail(fault::busy, "The server is stopping");
   for (auto& made : {with_.dir.lxc + "/.guests", where})
@@ -49,7 +49,7 @@ outcome<std::string> guest_door::open(const open_guest& whom) {
   leave(path);
   {
     std::lock_guard guard{lock_};
-    residents_[path] = {whom.project, whom.name}; // before anybody can ask
+    residents_[path] = {whom->getProject(), whom->getName()}; // before anybody can ask
   }
   // Whoever is in there may connect; who it is says the kernel.
   auto listening = server_->listen_unix(path, 0666);
@@ -83,7 +83,7 @@ void guest_door::sweep(const std::vector<open_guest>& running) {
   std::filesystem::create_directory(with_.dir.lxc + "/.guests", none);
   for (auto& entry : std::filesystem::directory_iterator{with_.dir.lxc + "/.guests", none}) {
     auto name = entry.path().filename().string();
-    auto is_it = [&](const open_guest& each) { return std::to_string(each.id) == name; };
+    auto is_it = [&](const open_guest& each) { return std::to_string(each->getId()) == name; };
     bool starts = residents_.contains(socket_in(entry.path())); // written under changing_ only
     if (!starts && std::none_of(running.begin(), running.end(), is_it)) std::filesystem::remove_all(entry.path(), none);
   }
@@ -100,7 +100,7 @@ void guest_door::open_for_running(bool strangers) {
   });
   if (!strangers) sweep(all);
   for (auto& one : all)
-    if (auto done = open(one); !done) log().warn("Guest API of {}: {}", one.name, done.error().message);
+    if (auto done = open(one); !done) log().warn("Guest API of {}: {}", view(one->getName()), done.error().message);
 }
 
 void guest_door::stop() {

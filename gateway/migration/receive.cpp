@@ -220,7 +220,7 @@ outcome<void> limit(storage_driver& driver, const volume_id& volume, const saga_
 
 outcome<received> receive_instance(transfer_link& from, store& db, storage_driver& driver, const step_act& act,
                                    const std::string& rsync, const transfer_progress& progress) {
-  auto& step = act.step;
+  auto step = act.step();
   auto said = from.control().receive(header_time);
   if (!said) return tl::unexpected{said.error()};
   auto offer = decode_header(said->data);
@@ -266,7 +266,7 @@ outcome<received> receive_instance(transfer_link& from, store& db, storage_drive
     if (!came) return tl::unexpected{came.error()};
   }
   auto volume = volume_named(get(step.args, "volume"));
-  volume_work at{db, std::string{get(step.args, "pool")}, driver, act.operation};
+  volume_work at{db, std::string{get(step.args, "pool")}, driver, act.operation()};
   auto came = take_name(at, volume, [&](auto& into) { return receive(into, name, live); });
   if (came) came = await_confirmation(from.control(), confirmed);
   if (!came) return tl::unexpected{came.error()};
@@ -276,12 +276,12 @@ outcome<received> receive_instance(transfer_link& from, store& db, storage_drive
 }
 
 outcome<void> undo_receiving(const store& db, storage_driver& driver, const step_undo& undo) {
-  auto& step = undo.step;
+  auto step = undo.step();
   auto there = driver.list();
   if (!there) return tl::unexpected{there.error()};
   auto prefix = received_prefix(step);
   if (prefix.size() != 24) return fail(fault::internal, "A step without a series");
-  volume_work at{db, std::string{get(step.args, "pool")}, driver, undo.operation, undo.recovered};
+  volume_work at{db, std::string{get(step.args, "pool")}, driver, undo.operation(), undo->getRecovered()};
   auto first = undo_making(at, volume_named(get(step.args, "volume")));
   for (auto& volume : *there)
     if (volume.kind == "snapshots" && volume.name.starts_with(prefix))

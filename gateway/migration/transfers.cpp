@@ -178,7 +178,7 @@ outcome<void> transfers::send_pinned(const std::string& operation, transfer_link
     raise_warning(with_, attributes_lost, what.project, "/1.0/instances/" + what.name,
                   "The target server cannot receive trusted.* attributes, which Docker's overlay storage needs");
   };
-  auto tell_instance = [&](letter news) {
+  auto tell_instance = [&](auto news) {
     post(with_.find(role::instances), letter_to_instance{{what.project, what.name}, std::move(news)});
   };
   bool guarded = false;
@@ -231,7 +231,7 @@ outcome<void> transfers::end_here(const outgoing& what) {
 
 void transfers::send(const std::string& operation, std::shared_ptr<transfer_link> to, send_order order) {
   auto end = [this, operation](const outcome<void>& done) {
-    post(with_.find(role::operations), finish_live{operation, done.has_value(), done ? error{} : done.error()});
+    post(with_.find(role::operations), finish_live{operation, done});
     forget(operation);
   };
   if (!offer(operation, to)) return end(fail(fault::busy, "The server is stopping"));
@@ -243,11 +243,11 @@ void transfers::send(const std::string& operation, std::shared_ptr<transfer_link
 outcome<step_result> transfers::receive(const step_act& act, storage_driver& driver) {
   auto inside = enter();
   auto mine = place::take(*this);
-  auto link = await_link(act.operation);
+  auto link = await_link(act.operation());
   if (!link) return fail(fault::timed_out, "Nobody has opened the streams of the migration");
   if (!mine) return fail(fault::busy, "Too many migrations are running; try again later");
   if (auto there = link->connect(dialer_); !there) return tl::unexpected{there.error()};
-  auto came = receive_instance(*link, with_.db, driver, act, rsync_, report_to(act.operation));
+  auto came = receive_instance(*link, with_.db, driver, act, rsync_, report_to(act.operation()));
   if (!came) {
     auto why = link->explain(came.error());
     link->refuse(why);
@@ -255,9 +255,9 @@ outcome<step_result> transfers::receive(const step_act& act, storage_driver& dri
   }
   if (!came->machine.empty()) expect(act, link, std::move(came->machine));
   step_result out;
-  out.more = received_snapshots(with_.db.read(), *act.head, act.step, came->snapshots, came->offers);
+  out.more = received_snapshots(with_.db.read(), *act.head, act.step(), came->snapshots, came->offers);
   if (auto spec = input_of<spec_record>(act); spec && !came->notes.empty()) {
-    auto key = in_project(get(act.step.args, "project"), get(act.step.args, "name"));
+    auto key = in_project(act.arg("project"), act.arg("name"));
     out.more.writes.push_back(put(table::instances, key, with_notes(*spec, came->notes)));
   }
   return out;
@@ -271,18 +271,18 @@ void transfers::expect(const step_act& act, const std::shared_ptr<transfer_link>
     return fail(fault::backend_failed, "The other server has closed the connection");
   };
   machine_states::of(with_.driver(schema::InstanceType::VIRTUAL_MACHINE))
-      ->expect(key_in(act.step), {std::move(machine), ready});
+      ->expect(key_in(act.step()), {std::move(machine), ready});
 }
 
 // The link is still there unless the daemon was started anew: then its end tells the sender.
 outcome<void> transfers::undo(const step_undo& undo, storage_driver& driver) {
   auto inside = enter();
-  if (auto link = find(undo.operation)) {
+  if (auto link = find(undo.operation())) {
     link->refuse({fault::backend_failed, "The target has not taken the instance"});
-    forget(undo.operation);
+    forget(undo.operation());
   }
-  if (get(undo.step.args, "live") == "true")
-    machine_states::of(with_.driver(schema::InstanceType::VIRTUAL_MACHINE))->expect(key_in(undo.step), {});
+  if (undo.arg("live") == "true")
+    machine_states::of(with_.driver(schema::InstanceType::VIRTUAL_MACHINE))->expect(key_in(undo.step()), {});
   auto undone = undo_receiving(with_.db, driver, undo);
   static_cast<void>(driver.empty_trash());
   return undone;
@@ -290,9 +290,9 @@ outcome<void> transfers::undo(const step_undo& undo, storage_driver& driver) {
 
 outcome<void> transfers::settle(const step_act& act, storage_driver& driver) {
   auto inside = enter();
-  auto project = std::string{get(act.step.args, "project")}, name = std::string{get(act.step.args, "name")};
+  auto project = std::string{act.arg("project")}, name = std::string{act.arg("name")};
   auto kept = snapshots_of(with_.db.read(), project, name);
-  for (auto& volume : words_of(get(act.step.args, "volumes"))) {
+  for (auto& volume : words_of(act.arg("volumes"))) {
     bool named = std::any_of(kept.begin(), kept.end(), [&](auto& each) { return volume_of(each) == volume; });
     auto slash = volume.find('/');
     if (named || slash == volume.npos) continue;
@@ -300,18 +300,18 @@ outcome<void> transfers::settle(const step_act& act, storage_driver& driver) {
     if (!gone) return gone;
   }
   static_cast<void>(driver.empty_trash());
-  auto link = find(act.operation);
-  bool live = get(act.step.args, "live") == "true";
+  auto link = find(act.operation());
+  bool live = act.arg("live") == "true";
   bool heard = link && link->accept() && (!live || has_ended_there(*link));
-  if (link) forget(act.operation);
-  return live && get(act.step.args, "same") != "true" ? check_heard(act, heard) : outcome<void>{};
+  if (link) forget(act.operation());
+  return live && act.arg("same") != "true" ? check_heard(act, heard) : outcome<void>{};
 }
 
 /// A sender who has not heard of the success lets his machine go on. Then this one must not, unless somebody has seen
 /// to that.
 outcome<void> transfers::check_heard(const step_act& act, bool heard) const {
   auto records = with_.db.read();
-  auto id = in_project(get(act.step.args, "project"), get(act.step.args, "name"));
+  auto id = in_project(act.arg("project"), act.arg("name"));
   auto status = load<schema::InstanceStatus>(records, table::statuses, id);
   bool waits = status && status->read([](auto s) { return s.getState() == schema::InstanceStatus::State::FROZEN; });
   if (heard || !waits) return {};

@@ -8,8 +8,6 @@
 namespace troupe {
 namespace {
 
-using backup_verb = change_backup::verb;
-
 to_instance target(const rest_request& from) { return {from.head->project, from.parameter(0)}; }
 
 std::string backup_json(const backup_record& backup) {
@@ -56,12 +54,12 @@ void post_backup(const rest_request& from) {
   if (!body) return reply_error(from, body.error());
   auto name = body->read([](auto post) { return text(post.getName()); });
   ask_async(from, role::instances,
-            letter_to_instance{target(from), change_backup{backup_verb::rename, from.head, from.parameter(1), name}});
+            letter_to_instance{target(from), change_backup{mail::Edit::RENAME, from.head, from.parameter(1), name}});
 }
 
 void delete_backup(const rest_request& from) {
   ask_async(from, role::instances,
-            letter_to_instance{target(from), change_backup{backup_verb::remove, from.head, from.parameter(1), ""}});
+            letter_to_instance{target(from), change_backup{mail::Edit::REMOVE, from.head, from.parameter(1), ""}});
 }
 
 void export_backup(const rest_request& from) {

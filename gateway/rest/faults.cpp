@@ -1,6 +1,7 @@
 #include "actors/operations/saga.hpp"
 #include "gateway/rest/routes.hpp"
 
+#include <caf/send.hpp>
 #include <nlohmann/json.hpp>
 
 namespace troupe {
@@ -22,30 +23,39 @@ json all_moments() {
   return out;
 }
 
-outcome<void> act(fault_points& points, const json& wanted) {
-  if (wanted.contains("kill"))
-    return points.kill_actor(wanted["kill"].value("kind", ""), wanted["kill"].value("name", ""));
+outcome<void> kill_actor(const services& with, const std::string& id) {
+  for (auto& info : with.actors->all())
+    if (auto actor = info->id == id ? caf::actor_cast<caf::actor>(info->address) : nullptr) {
+      caf::anon_send_exit(actor, caf::exit_reason::kill);
+      return {};
+    }
+  return fail(fault::not_found, "Actor not found");
+}
+
+outcome<void> act(const services& with, fault_points& points, const json& wanted) {
+  if (wanted.contains("kill")) {
+    auto name = wanted["kill"].value("name", "");
+    return kill_actor(with, wanted["kill"].value("kind", "") + (name.empty() ? "" : '/' + name));
+  }
   if (wanted.contains("arm") && wanted["arm"].is_string()) return points.arm(wanted["arm"].get<std::string>());
   return fail(fault::invalid, "Either \"arm\" or \"kill\" is wanted");
 }
 
 } // namespace
 
-// What can be made to fail: all sagas and the moments of their lives, and the actors that live now.
+// What can be made to fail: all sagas and the moments of their lives.
 void get_faults(const rest_request& from) {
   auto* points = points_of(from);
   if (!points) return;
-  auto actors = json::array();
-  for (auto& each : points->actors()) actors.push_back({{"kind", each.kind}, {"name", each.name}});
   std::vector<std::string> sagas{saga_kinds().begin(), saga_kinds().end()};
-  reply_sync(from, json{{"sagas", sagas}, {"moments", all_moments()}, {"actors", actors}}.dump());
+  reply_sync(from, json{{"sagas", sagas}, {"moments", all_moments()}}.dump());
 }
 
 void post_faults(const rest_request& from) {
   auto* points = points_of(from);
   if (!points) return;
   auto body = json_body(from);
-  auto done = body ? act(*points, *body) : outcome<void>{tl::unexpected{body.error()}};
+  auto done = body ? act(from.with(), *points, *body) : outcome<void>{tl::unexpected{body.error()}};
   done ? reply_sync(from, "{}") : reply_error(from, done.error());
 }
 

@@ -6,7 +6,7 @@
 namespace troupe {
 
 void with_root(const rest_request& from, file_access access, std::function<void(const located_root&)> work) {
-  ask<file_root_ptr>(
+  ask<root_reply>(
       from, role::instances,
       [from, work = std::move(work)](const outcome<file_root_ptr>& root) {
         if (!root) { // a write that has waited for a move finds the instance's actor gone
@@ -20,7 +20,7 @@ void with_root(const rest_request& from, file_access access, std::function<void(
             keyed_work{instance_key(from.head->project, from.parameter(0)), [root = *root, work] { work(*root); }});
         if (!taken) reply_error(from, {fault::busy, "The instance has too much to do right now; try again"});
       },
-      letter_to_instance{to_instance{from.head->project, from.parameter(0)}, root_request(from.head, access)});
+      letter_to_instance{to_instance{from.head->project, from.parameter(0)}, locate_root{from.head, access}});
 }
 
 } // namespace troupe

@@ -210,7 +210,9 @@ private:
 
   void measure_actors() {
     auto& counted = *with_.counted;
-    for (auto& [part, box] : counted.mailboxes()) {
+    for (auto& box : with_.actors->all()) {
+      auto& part = box->id;
+      if (part != "store" && box->parent != "parts") continue;
       out_.add(metric::mailbox_waiting, static_cast<double>(std::max<int64_t>(box->waiting, 0)), {{"actor", part}});
       out_.add(metric::mailbox_handled, static_cast<double>(box->handled), {{"actor", part}});
       out_.add(metric::mailbox_busy_seconds, static_cast<double>(box->busy_ns) / 1e9, {{"actor", part}});

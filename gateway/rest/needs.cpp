@@ -22,6 +22,7 @@ struct need {
 constexpr need rows[] = {
     {"/1.0/resources", "server", "can_view_resources", "", "", ""},
     {"/1.0/metrics", "server", "*", "", "", ""},
+    {"/1.0/actors", "server", "admin", "", "", ""},
     {"/1.0/figures", "server", "*", "", "", ""},
     {"/1.0/metadata", "server", "*", "", "", ""},
     {"/1.0/warnings", "server", "can_view_warnings", "", "can_edit", "can_edit"},

@@ -94,7 +94,7 @@ void reply_plan(const rest_request& to, const outcome<operation_record>& forecas
   reply_sync(to, plan);
 }
 
-void ask_operation(const rest_request& from, role whom, letter request,
+void ask_operation(const rest_request& from, role whom, question<operation_record> request,
                    std::function<void(const outcome<operation_record>&)> then) {
   auto send = [from, whom, request = std::move(request)](std::function<void(const outcome<operation_record>&)> take) {
     ask_untyped(role::rest_door, from.with(), whom, request, into_outcome<operation_record>(std::move(take)));
@@ -131,12 +131,12 @@ void reply_at_end(const rest_request& to, const outcome<operation_record>& recor
       await_operation{id_of(*record)});
 }
 
-void ask_async(const rest_request& from, role whom, letter request) {
+void ask_async(const rest_request& from, role whom, question<operation_record> request) {
   ask_operation(from, whom, std::move(request),
                 [from](const outcome<operation_record>& record) { reply_begun(from, record); });
 }
 
-void ask_sync(const rest_request& from, role whom, const std::string& location, letter request) {
+void ask_sync(const rest_request& from, role whom, const std::string& location, question<operation_record> request) {
   ask_operation(from, whom, std::move(request),
                 [from, location](const outcome<operation_record>& record) { reply_at_end(from, record, location); });
 }

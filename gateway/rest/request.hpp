@@ -49,13 +49,13 @@ void reply_plan(const rest_request& to, const outcome<operation_record>& forecas
 
 /// Sends a request to the actor of that role; `then(outcome<Reply>)` runs in the door's actor.
 template <class Reply, class Then>
-void ask(const rest_request& from, role whom, Then then, letter request) {
+void ask(const rest_request& from, role whom, Then then, question<Reply> request) {
   ask_through<Reply>(role::rest_door, from.with(), whom, std::move(then), std::move(request));
 }
 
 /// Asks for an operation. The repeat of a request that has begun one (Idempotency-Key) gets that one again; a dry run
 /// (plan=true) is answered here, with 200.
-void ask_operation(const rest_request& from, role whom, letter request,
+void ask_operation(const rest_request& from, role whom, question<operation_record> request,
                    std::function<void(const outcome<operation_record>&)> then);
 
 /// Answers 202 with the operation, or its refusal.
@@ -64,9 +64,9 @@ void reply_begun(const rest_request& to, const outcome<operation_record>& record
 void reply_at_end(const rest_request& to, const outcome<operation_record>& record, const std::string& location);
 
 /// Asks for an operation, which is the answer.
-void ask_async(const rest_request& from, role whom, letter request);
+void ask_async(const rest_request& from, role whom, question<operation_record> request);
 /// Asks for an operation, whose end is the answer.
-void ask_sync(const rest_request& from, role whom, const std::string& location, letter request);
+void ask_sync(const rest_request& from, role whom, const std::string& location, question<operation_record> request);
 
 /// Work that reads much or from the host: on a blocking thread; its outcome is the metadata of a sync answer.
 void reply_from_blocking_thread(const rest_request& to, std::function<outcome<std::string>()> work);

@@ -23,6 +23,8 @@ constexpr route own_routes[] = {
     {"PATCH", "/1.0", access::admin, patch_server},
     {"GET", "/1.0/resources", access::project, get_resources},
     {"GET", "/1.0/metrics", access::metrics, get_metrics},
+    {"GET", "/1.0/actors", access::admin, get_actors},
+    {"GET", "/1.0/actors/trace", access::admin, trace_websocket},
     {"GET", "/1.0/figures", access::trusted, figures_websocket},
     {"GET", "/1.0/metadata/configuration", access::trusted, get_configuration_keys},
     {"GET", "/1.0/metadata/resources", access::trusted, get_resource_kinds},

@@ -70,6 +70,9 @@ void get_backup(const rest_request&);
 void post_backup(const rest_request&);
 void delete_backup(const rest_request&);
 void export_backup(const rest_request&);
+// actors.cpp
+void get_actors(const rest_request&);
+void trace_websocket(const rest_request&);
 // resources.cpp
 void get_resource_kinds(const rest_request&);
 // projects.cpp

@@ -12,8 +12,6 @@
 namespace troupe {
 namespace {
 
-using snapshot_verb = change_snapshot::verb;
-
 to_instance target(const rest_request& from) { return {from.head->project, from.parameter(0)}; }
 
 bool is_there(const rest_request& from, const snapshot& records) {
@@ -33,10 +31,9 @@ outcome<std::string> list_snapshots(const rest_request& from) {
   return std::move(list).take();
 }
 
-void change(const rest_request& from, change_snapshot what) {
-  what.head = from.head;
-  what.name = from.parameter(1);
-  ask_async(from, role::instances, letter_to_instance{target(from), std::move(what)});
+void change(const rest_request& from, mail::Edit verb, const std::string& new_name = {}, int64_t expires_at = 0) {
+  change_snapshot request{verb, from.head, from.parameter(1), new_name, from.etag(), expires_at};
+  ask_async(from, role::instances, letter_to_instance{target(from), std::move(request)});
 }
 
 } // namespace
@@ -65,10 +62,7 @@ void get_snapshot(const rest_request& from) {
 void put_snapshot(const rest_request& from) {
   auto body = body_of<schema::SnapshotPut>(from);
   if (!body) return reply_error(from, body.error());
-  change_snapshot what{snapshot_verb::update};
-  what.etag = from.etag();
-  what.expires_at = body->read([](auto put) { return put.getExpiresAt(); });
-  change(from, std::move(what));
+  change(from, mail::Edit::UPDATE, "", body->read([](auto put) { return put.getExpiresAt(); }));
 }
 
 void post_snapshot(const rest_request& from) {
@@ -76,9 +70,7 @@ void post_snapshot(const rest_request& from) {
   if (!body) return reply_error(from, body.error());
   if (body->read([](auto post) { return post.getMigration() || post.hasTarget(); }))
     return body->read([&](schema::SnapshotPost::Reader post) { send_migration(from, post); });
-  change_snapshot what{snapshot_verb::rename};
-  what.new_name = body->read([](auto post) { return text(post.getName()); });
-  change(from, std::move(what));
+  change(from, mail::Edit::RENAME, body->read([](auto post) { return text(post.getName()); }));
 }
 
 // What the tiers keep and what goes, also of tiers that are not set yet: ?keep-daily=7.
@@ -106,6 +98,6 @@ void post_retention(const rest_request& from) {
   ask_async(from, role::instances, letter_to_instance{target(from), prune_snapshots{from.head}});
 }
 
-void delete_snapshot(const rest_request& from) { change(from, change_snapshot{snapshot_verb::remove}); }
+void delete_snapshot(const rest_request& from) { change(from, mail::Edit::REMOVE); }
 
 } // namespace troupe

@@ -10,9 +10,9 @@ namespace {
 void change(const rest_request& from, std::optional<std::string> status) {
   auto request = change_warning(from.with().db.read(), *from.head, from.parameter(0), std::move(status));
   if (!request) return reply_error(from, request.error());
-  ask<committed_ptr>(
+  ask<void>(
       from, role::store,
-      [from](const outcome<committed_ptr>& done) {
+      [from](const outcome<void>& done) {
         if (done)
           reply_sync(from, "{}");
         else

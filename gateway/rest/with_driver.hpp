@@ -8,7 +8,7 @@ namespace troupe {
 /// Answers with what `work(driver)` says of the pool that the request's first parameter names, on a blocking thread.
 template <class Work>
 void with_driver(const rest_request& from, Work work) {
-  ask<driver_ptr>(
+  ask<driver_reply>(
       from, role::pools,
       [from, work](const outcome<driver_ptr>& driver) {
         if (!driver) return reply_error(from, driver.error());

@@ -37,7 +37,7 @@ void console_streams::cut() {
 void console_streams::start() {
   auto self = shared_from_this();
   auto& io = at_.with().io;
-  ask_through<exec_session_ptr>(
+  ask_through<session_reply>(
       role::rest_door, at_.with(), role::instances,
       [self, &io](const outcome<exec_session_ptr>& session) {
         io.post([self, session] {
@@ -87,7 +87,7 @@ void console_streams::finish(const outcome<void>& how) {
   if (std::exchange(finished_, true)) return;
   watch_.reset();
   for (auto& [name, socket] : open_) socket->close();
-  post(at_.with().find(role::operations), finish_live{operation_, how.has_value(), how ? error{} : how.error(), {}});
+  post(at_.with().find(role::operations), finish_live{operation_, how});
   at_.context.streams.close(operation_);
   pump_.reset();
   open_.clear();

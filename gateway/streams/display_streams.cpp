@@ -67,7 +67,7 @@ void display_streams::finish(const outcome<void>& how) {
   for (auto& socket : std::exchange(viewers_, {})) socket->close();
   if (control_) control_->close();
   control_.reset();
-  post(at_.with().find(role::operations), finish_live{operation_, how.has_value(), how ? error{} : how.error(), {}});
+  post(at_.with().find(role::operations), finish_live{operation_, how});
   at_.context.streams.close(operation_);
 }
 

@@ -194,7 +194,7 @@ void exec_streams::ask_for_session() {
     return got(tl::unexpected{made.error()});
   outlive(*plan_, facts_, {ends_["0"].get(), ends_["1"].get(), ends_["2"].get()});
   plan_->unattended = facts_.interactive && facts_.output != exec_output::streams;
-  ask_through<exec_session_ptr>(
+  ask_through<session_reply>(
       role::rest_door, with(), role::instances,
       [got, &io = with().io](const outcome<exec_session_ptr>& session) { io.post([got, session] { got(session); }); },
       letter_to_instance{to_instance{facts_.project, facts_.instance}, run_exec{head_, plan_}});
@@ -368,14 +368,14 @@ void exec_streams::finish(bool succeeded, error why, int status) {
   for (auto* sockets : {&open_, &arriving_})
     for (auto& [name, socket] : *sockets)
       if (name != "control" || sockets == &arriving_) socket->close();
-  finish_live end{operation_, succeeded, std::move(why), {{"return", std::to_string(status)}}};
+  config_map metadata{{"return", std::to_string(status)}};
   if (facts_.output == exec_output::recording && session_) {
     nlohmann::json urls;
     for (auto stream : {"1", "2"})
       urls[stream] = "/1.0/instances/" + facts_.instance + "/logs/exec-output/" + recording_name(operation_, stream);
-    end.metadata.emplace_back("output", urls.dump());
+    metadata.emplace("output", urls.dump());
   }
-  record_end(std::move(end));
+  record_end({operation_, succeeded, why, metadata});
   context_.streams.close(operation_);
   pumps_.clear();
   open_.clear();

@@ -28,7 +28,7 @@ bool authentication_log::is_news(std::string_view name, const header& head) {
 void authentication_log::tell(message<schema::Event> event) {
   auto told = std::make_shared<batch>();
   told->events.push_back(std::move(event));
-  if (auto store = with_.find(role::store)) post(store, propose{told});
+  if (auto store = with_.find(role::store)) post(store, propose{*told});
 }
 
 void authentication_log::came_in(const header& head) {

@@ -27,7 +27,7 @@ principal unix_principal(uint32_t uid);
 void ask_untyped(role door, const services& with, role whom, letter request, std::function<void(const response&)> then);
 
 template <class Reply, class Then>
-void ask_through(role door, const services& with, role whom, Then then, letter request) {
+void ask_through(role door, const services& with, role whom, Then then, question<Reply> request) {
   ask_untyped(door, with, whom, std::move(request), into_outcome<Reply>(std::move(then)));
 }
 

@@ -10,7 +10,7 @@ void tell_instance_event(const services& with, const header& head, const std::st
   batch what;
   what.events.push_back(
       lifecycle_event(head, "instance", instance, action, "/1.0/instances/" + instance + below, context));
-  post(with.find(role::store), propose{std::make_shared<const batch>(std::move(what))});
+  post(with.find(role::store), propose{what});
 }
 
 void tell_file_event(const services& with, const header& head, const std::string& instance, std::string_view action,

@@ -27,7 +27,7 @@ outcome<propose> change_warning(const snapshot& records, const header& head, con
                                         : seen  ? "warning-acknowledged"
                                                 : "warning-reset",
                                         "/1.0/warnings/" + uuid));
-  return propose{std::move(all)};
+  return propose{*all};
 }
 
 } // namespace troupe

@@ -79,7 +79,7 @@ struct stage {
       enter(who, d.system.spawn([this](caf::event_based_actor* self) { return performer(self); }));
     owner = d.system.spawn([this]() -> caf::behavior {
       return handlers{[this](const operation_ended& end) {
-        history.push_back(end.succeeded ? "succeeded" : "failed: " + end.why.message);
+        history.push_back(end->getSucceeded() ? "succeeded" : "failed: " + text(end->getError()));
       }};
     });
     actors.push_back(owner);
@@ -123,7 +123,7 @@ struct stage {
 
   void pass_on(caf::event_based_actor* self, const propose& what, const sure_promise& promise) {
     if (!around.pass()) return hung.push_back(promise);
-    troupe::ask<committed_ptr>(self, real_store, what, [this, promise](const outcome<committed_ptr>& done) {
+    troupe::ask<void>(self, real_store, what, [this, promise](const outcome<void>& done) {
       if (done && !around.pass()) return hung.push_back(promise);
       answer(promise, done);
     });
@@ -131,7 +131,7 @@ struct stage {
 
   caf::behavior store_gate(caf::event_based_actor* self) {
     return handlers{
-        [this, self](const propose& what) {
+        [this, self](const propose& what) -> reply_promise<void> {
           auto answer = promise_of(self);
           if (store_held)
             proposals.push_back({what, answer});
@@ -182,14 +182,14 @@ struct stage {
     return handlers{
         [this, self](const step_act& request) {
           last_asker = self->current_sender();
-          auto result = std::make_shared<step_result>();
-          result->more.writes.push_back({table::config, request.step.kind, request.step.args.at("arg")});
-          result->metadata.emplace_back(request.step.kind, "\"" + request.step.args.at("arg") + "\"");
-          return perform<step_result_ptr>(self, "do " + request.step.kind, step_result_ptr{result});
+          step_result result;
+          result.more.writes.push_back({table::config, request.kind(), request.step().args.at("arg")});
+          result.metadata.emplace(request.kind(), "\"" + request.step().args.at("arg") + "\"");
+          return perform<step_done>(self, "do " + request.kind(), step_done{result});
         },
-        [this, self](const step_undo& request) { return perform<void>(self, "undo " + request.step.kind, {}); },
+        [this, self](const step_undo& request) { return perform<void>(self, "undo " + request.kind(), {}); },
         [this](const step_interrupt& request) {
-          history.push_back("interrupt " + request.step.kind);
+          history.push_back("interrupt " + request.kind());
           fail_hung({fault::cancelled, "Interrupted"});
         },
         [](const resume& next) { next.run(); },
@@ -210,7 +210,7 @@ struct stage {
     hanging.clear();
     post(with.find(whose), resume{[this] {
            auto all = std::exchange(hung, {});
-           for (auto& each : all) each.deliver(step_result_ptr{std::make_shared<step_result>()});
+           for (auto& each : all) each.deliver(step_done{});
          }});
     d.run();
   }

@@ -89,7 +89,7 @@ class OverTheBus(ClusterTest):
         eventually(lambda: name in leases(""), "its lease")
         self.assertNotIn(name, leases("on(m2)."))
         for one in self.cluster:
-            one.must("POST", "/internal/faults", {"kill": {"kind": "profiles", "name": ""}})
+            one.must("POST", "/internal/faults", {"kill": {"kind": "resources", "name": ""}})
         every = lambda: first.get("/1.0/warnings?recursion=1")
         eventually(lambda: len({one["location"] for one in every()}) == 3, "a warning of each member")
         paged, page = [], {"next": ""}

@@ -183,8 +183,7 @@ class IsoDownloads(HttpsTest):
         self.hold_half_way()
         operation = self.begin()
         eventually(self.spooled, "its file")
-        name = next(each["name"] for each in self.daemon.get("/internal/faults")["actors"] if each["kind"] == "images")
-        self.assertEqual(self.daemon.request("POST", "/internal/faults", {"kill": {"kind": "images", "name": name}})[0], 200)
+        self.assertEqual(self.daemon.request("POST", "/internal/faults", {"kill": {"kind": "images", "name": ""}})[0], 200)
         self.assertEqual(self.daemon.get(operation + "/wait")["status"], "Failure")
         self.assert_nothing_is_left()
 

@@ -554,7 +554,7 @@ class CutTest(HttpsTest):
         restarts = lambda: len(self.daemon.get("/1.0/events/history?entity=actor//events"))
         before = restarts()
         self.assertEqual(self.daemon.outcome("POST", "/internal/faults", {"kill": {"kind": "events", "name": ""}})[0], 200)
-        is_there = lambda: any(actor["kind"] == "events" for actor in self.daemon.get("/internal/faults")["actors"])
+        is_there = lambda: any(actor["id"] == "events" for actor in self.daemon.get("/1.0/actors"))
         eventually(lambda: restarts() > before and is_there(), "the event log's actor")
         monitor = client.popen("monitor", "far:", "--format", "json")
         self.addCleanup(monitor.stdout.close)

@@ -21,7 +21,7 @@ from troupe_e2e import DaemonTest, eventually  # noqa: E402
 
 SETTLE_SECONDS = 20       # bounds the wait for what goes on behind a finished operation
 RESTARTS_AT_ONCE = 3      # a supervisor takes no more within ten seconds; then the test goes on with a new daemon
-KNOWN = {"store", "supervisor", "events", "pools", "archives", "networks", "images", "profiles", "projects", "server", "scheduler", "instances", "operations",
+KNOWN = {"store", "parts", "events", "pools", "archives", "networks", "images", "resources", "server", "scheduler", "instances", "operations",
          "members", "news", "follower", "moves", "lease", "sinks", "certificates", "identities", "doors", "rest_door", "bus_door", "pool", "network", "instance", "operation", "sink"}
 HAVE_A_PARENT = {"pool", "network", "instance", "operation", "sink"}  # of their own, which does not count
 
@@ -103,7 +103,7 @@ class ActorKillTest(DaemonTest):
     # --- one kill
 
     def actors(self):
-        return {(a["kind"], a["name"]) for a in self.daemon.get("/internal/faults")["actors"]}
+        return {a["id"].partition("/")[::2] for a in self.daemon.get("/1.0/actors") if a["parent"]}
 
     def kill(self, kind):
         """Kills one of that kind; returns its name as the event log has it."""
@@ -113,7 +113,7 @@ class ActorKillTest(DaemonTest):
                     return [kind, name]
             return None
         kind, name = eventually(try_it, f"an actor of kind {kind}", 60)
-        return name if kind == "supervisor" else f"{kind}/{name}" if kind in HAVE_A_PARENT else kind
+        return f"{kind}/{name}" if kind in HAVE_A_PARENT else kind
 
     def told_of(self, actor, before):
         """Waits for the event of its restart. False: it was an operation's, which came to its end in that instant."""
@@ -178,7 +178,7 @@ class ActorKillTest(DaemonTest):
     def kill_one(self, kind):
         begin = time.monotonic()
         before = {}
-        known = {f"{k}/{n}" if k in HAVE_A_PARENT else n if k == "supervisor" else k for k, n in self.actors() if k == kind}
+        known = {f"{k}/{n}" if k in HAVE_A_PARENT else k for k, n in self.actors() if k == kind}
         for actor in known:
             before[actor] = self.count(actor)
         actor = self.kill(kind)

@@ -923,7 +923,8 @@ class SagaKillTest(DaemonTest):
 
     def test_every_saga_survives_a_kill_at_each_point(self):
         known = set(self.daemon.get("/internal/faults")["sagas"]) - {"instance.arrive", "instance.depart", "instance.takeover"}  # the tests of clusters have several daemons for them
-        self.assertEqual(known, set(self.CASES), "each saga has a case here")
+        derived = {f"{kind['type']}.{verb}" for kind in self.daemon.get("/1.0/metadata/resources") for verb in ("create", "update", "rename", "delete")}
+        self.assertEqual(known - derived, set(self.CASES) - derived, "each saga has a case here or in resource_contract_test.py")
         report = []
         for kind, cases in list(self.CASES.items())[PART - 1::PARTS]:
             if ONLY and kind not in ONLY:

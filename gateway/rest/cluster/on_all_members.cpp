@@ -26,7 +26,7 @@ void reply_with_all_lists(const rest_request& from) {
   });
 }
 
-void change_on_all(const rest_request& from, role whom, const record_key& thing, letter request) {
+void change_on_all(const rest_request& from, role whom, const record_key& thing, question<operation_record> request) {
   auto url = url_of_shared(thing);
   if (!is_clustered(from.with().db.read()))
     return ask_sync(from, whom, from.http->method == "POST" ? url : "", std::move(request));
@@ -44,7 +44,7 @@ void note_member_keys(const rest_request& from, const record_key& thing, const s
   if (!refuse_planning(from)) management_for(from).prepare(thing, type, config, reply_about(from, thing));
 }
 
-void delete_on_all(const rest_request& from, role whom, const record_key& thing, letter request) {
+void delete_on_all(const rest_request& from, role whom, const record_key& thing, question<operation_record> request) {
   if (!pending_things(from.with().db.read(), thing.first).contains(thing.second))
     return change_on_all(from, whom, thing, std::move(request));
   if (!refuse_planning(from)) management_for(from).abandon(thing, reply_when_done(from));

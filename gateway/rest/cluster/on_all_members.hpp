@@ -11,11 +11,11 @@ namespace troupe {
 void reply_with_all_lists(const rest_request& from);
 
 /// As ask_sync, and the answer waits for the other members.
-void change_on_all(const rest_request& from, role whom, const record_key& thing, letter request);
+void change_on_all(const rest_request& from, role whom, const record_key& thing, question<operation_record> request);
 /// For a creation that names a member: only notes that member's own keys.
 void note_member_keys(const rest_request& from, const record_key& thing, const std::string& type,
                       const config_map& config);
 /// As change_on_all, also of one that has only such notes.
-void delete_on_all(const rest_request& from, role whom, const record_key& thing, letter request);
+void delete_on_all(const rest_request& from, role whom, const record_key& thing, question<operation_record> request);
 
 } // namespace troupe

@@ -386,7 +386,7 @@ TEST_CASE("a part of the daemon that fails is started again, and the log tells i
   tree.on_restart = [&on](const std::string& child, const std::string& why) {
     auto told = std::make_shared<batch>();
     told->events.push_back(restart_event(child, why));
-    post(on.with->find(role::store), propose{told});
+    post(on.with->find(role::store), propose{*told});
   };
   auto root = spawn_supervisor(on.system, std::move(tree));
   caf::scoped_actor self{on.system};

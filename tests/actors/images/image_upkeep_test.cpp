@@ -61,7 +61,7 @@ struct stage {
   void change_a_profile() {
     batch change;
     change.events.push_back(lifecycle_event(header{}, "profile", "p", "profile-updated", "/1.0/profiles/p"));
-    post(with.find(role::store), propose{std::make_shared<const batch>(std::move(change))});
+    post(with.find(role::store), propose{change});
     auto is_told = [this] {
       bool found = false;
       db->read().scan(table::events, "", [&](auto, auto) { return !(found = true); });

@@ -120,11 +120,11 @@ struct scene {
     bool answered = false;
     auto actor = d.system.spawn([this, &answered](caf::event_based_actor* self) -> caf::behavior {
       auto kept = std::make_shared<root_mount_ptr>();
-      ask<root_mount_ptr>(self, with.find(role::pools), borrow_volume{"p", {"containers", "c1"}},
-                          [kept, &answered](const outcome<root_mount_ptr>& lent) {
-                            *kept = lent.value_or(nullptr);
-                            answered = true;
-                          });
+      ask<mount_reply>(self, with.find(role::pools), borrow_volume{"p", {"containers", "c1"}},
+                       [kept, &answered](const outcome<root_mount_ptr>& lent) {
+                         *kept = lent.value_or(nullptr);
+                         answered = true;
+                       });
       return handlers{[kept](const resume& back) { back.run(); }};
     });
     until([&] { return answered; });
@@ -136,8 +136,8 @@ struct scene {
     std::optional<bool> done;
     d.system.spawn([&](caf::event_based_actor* self) {
       step_act act{"an operation", std::make_shared<header>(), {kind, std::move(args)}};
-      ask<step_result_ptr>(self, with.find(role::pools), std::move(act),
-                           [&](const outcome<step_result_ptr>& result) { done = result.has_value(); });
+      ask<step_done>(self, with.find(role::pools), std::move(act),
+                     [&](const outcome<step_done>& result) { done = result.has_value(); });
     });
     until([&] { return done.has_value(); });
     return *done;

@@ -73,11 +73,10 @@ struct scene {
   }
   void act(const std::string& operation, const std::string& volume) {
     d.system.spawn([=, this](caf::event_based_actor* self) {
-      ask<step_result_ptr>(self, subject, step_act{operation, std::make_shared<header>(), clone(volume)},
-                           [=, this](const outcome<step_result_ptr>& done) {
-                             history.push_back(operation + " " +
-                                               (done ? "done" : std::string{to_string(done.error().code)}));
-                           });
+      ask<step_done>(self, subject, step_act{operation, std::make_shared<header>(), clone(volume)},
+                     [=, this](const outcome<step_done>& done) {
+                       history.push_back(operation + " " + (done ? "done" : std::string{to_string(done.error().code)}));
+                     });
     });
     d.run();
   }
