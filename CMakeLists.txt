@@ -21,6 +21,7 @@ enable_testing()
 
 # The order is the order of who may know whom: see docs/architecture.md.
 add_subdirectory(messages)
+add_subdirectory(runtime/base)
 add_subdirectory(persist)
 add_subdirectory(backends)
 add_subdirectory(net)

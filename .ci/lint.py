@@ -22,6 +22,8 @@ MAY_INCLUDE = {
     "cli": "messages",
 }
 
+BASE = "runtime/base/"  # everybody above messages/ may include it
+
 # Folders inside of these, from the ground up: each may include those before it.
 FLOORS = {
     "actors": "records messaging config operations events access projects networks storage images instances archives cluster store daemon",
@@ -50,7 +52,10 @@ RULES = [
 def include_rules():
     for folder, allowed in MAY_INCLUDE.items():
         for other in MAY_INCLUDE.keys() - {folder, *allowed.split()}:
-            yield Rule(f"{folder}/", rf'^\s*#\s*include "{other}/', f"{folder} may not know {other}")
+            yield Rule(f"{folder}/", rf'^\s*#\s*include "(?!{BASE}){other}/', f"{folder} may not know {other}")
+    yield Rule("messages/|cli/libtroupe/", rf'^\s*#\s*include "{BASE}', f"the installed client library does not contain {BASE}")
+    yield Rule(BASE, rf'^\s*#\s*include (?:"(?!{BASE})runtime/|<(?:caf/|uv\.h|capnp/|kj/)|".*\.capnp\.h")',
+               f"{BASE} may not use CAF, libuv, Cap'n Proto or the rest of runtime/")
     for top, order in FLOORS.items():
         floors = order.split()
         for at, folder in enumerate(floors[:-1]):

@@ -21,6 +21,9 @@ BROKEN = {
     "a behaviour of plain functions gets no letters: return handlers{…}":
         ("gateway/a.cpp", "caf::behavior door(caf::event_based_actor* self) {\n  return {\n      // Ends it.\n      [self](const stop&) { self->quit(); }};"),
     "messages may not know persist": ("messages/a.hpp", '#include "persist/store.hpp"'),
+    "cli may not know runtime": ("cli/a.cpp", '#include "runtime/loop.hpp"'),
+    "the installed client library does not contain runtime/base/": ("cli/libtroupe/a.cpp", '#include "runtime/base/text.hpp"'),
+    "runtime/base/ may not use CAF": ("runtime/base/a.cpp", '#include "runtime/base/io.hpp"\n#include <caf/actor.hpp>'),
     "actors/config may know only the folders before it": ("actors/config/a.hpp", '#include "actors/events/sink.hpp"'),
     "ui/src/live may know only the folders before it": ("ui/src/live/a.ts", 'import { go } from "../widgets/router";'),
     f"at most {lint.LINES_MAX} lines": ("net/a.cpp", "int x;\n" * (lint.LINES_MAX + 1)),
@@ -30,6 +33,7 @@ OTHER_BEHAVIOURS = ("auto f = [self]() -> caf::behavior { return {[self](const s
 FINE = {
     "actors/events/a.cpp": '#include "actors/config/keys.hpp"\n#include "messages/error.hpp"\ncaf::behavior sink() {\n  return handlers{[](const stop&) {}};\n}\n',
     "runtime/a.cpp": "caf::behavior supervise() {\n  return {[](caf::get_atom) {}};\n}\n",
+    "cli/a.cpp": '#include "runtime/base/text.hpp"\n',
     "tests/net/a_test.cpp": "std::this_thread::sleep_for(1s);\n",
     "docs/a.md": "It works in the home/office.\n",
 }
