@@ -36,7 +36,7 @@ struct stage {
     log().set_level(before);
   }
 
-  actor_spec child(std::string id, restart rule = restart::permanent, bool stubborn = false) {
+  actor_spec child(std::string id, bool stubborn = false) {
     auto start = [this, id, stubborn](caf::event_based_actor* parent) -> caf::actor {
       if (refuse[id]-- > 0) throw std::runtime_error{"refused by a test"};
       history.push_back("+" + id);
@@ -47,7 +47,7 @@ struct stage {
         return {[self](const caf::error& reason) { self->quit(reason); }, [](caf::ping_atom) { return 1; }};
       });
     };
-    return {id, start, rule, 5s};
+    return {id, start};
   }
 
   void open(supervisor_spec spec) {
@@ -66,14 +66,6 @@ struct stage {
     REQUIRE(d.self->has_next_message());
     outcome<caf::actor> got = fail(fault::internal, "No answer");
     answer.receive([&](caf::actor& a) { got = a; }, [&](caf::error& e) { got = tl::unexpected{from_caf(e)}; });
-    return got;
-  }
-  outcome<void> remove(const std::string& id) {
-    auto answer = d.self->request(root, caf::infinite, remove_child{id});
-    d.run();
-    REQUIRE(d.self->has_next_message());
-    outcome<void> got;
-    answer.receive([] {}, [&](caf::error& e) { got = tl::unexpected{from_caf(e)}; });
     return got;
   }
   outcome<caf::actor> find(const std::string& id) { return ask(caf::get_atom::value, id); }
@@ -115,49 +107,17 @@ TEST_CASE("children start top to bottom and stop bottom to top") {
   CHECK(s.ended() == user_shutdown);
 }
 
-TEST_CASE("each restart rule decides by how the child ended") {
-  struct row {
-    restart rule;
-    caf::error reason;
-    bool restarted;
-  };
-  const row rows[] = {
-      {restart::permanent, failed, true},         {restart::permanent, caf::error{}, true},
-      {restart::permanent, user_shutdown, true},  {restart::permanent, caf::exit_reason::kill, true},
-      {restart::transient, failed, true},         {restart::transient, caf::error{}, false},
-      {restart::transient, user_shutdown, false}, {restart::transient, caf::exit_reason::kill, true},
-      {restart::temporary, failed, false},        {restart::temporary, caf::error{}, false},
-      {restart::temporary, user_shutdown, false}, {restart::temporary, caf::exit_reason::kill, false},
-  };
-  for (auto on_failure : {strategy::one_for_one, strategy::rest_for_one, strategy::one_for_all})
-    for (auto& r : rows) {
+TEST_CASE("a child is restarted however it ended, and the strategy decides which others are") {
+  for (auto on_failure : {strategy::one_for_one, strategy::rest_for_one})
+    for (auto& reason : {failed, caf::error{}, user_shutdown, caf::error{caf::exit_reason::kill}}) {
       stage s;
-      INFO("strategy " << int(on_failure) << ", rule " << int(r.rule) << ", reason " << to_string(r.reason));
-      s.open(on_failure, {s.child("a"), s.child("b", r.rule), s.child("c")});
+      INFO("strategy " << int(on_failure) << ", reason " << to_string(reason));
+      s.open(on_failure, {s.child("a"), s.child("b"), s.child("c")});
       s.take();
-      s.end("b", r.reason);
-      auto history = s.take();
-      if (!r.restarted) {
-        CHECK(history == names{"-b"});
-        CHECK(s.find("b").error().code == (r.rule == restart::temporary ? fault::not_found : fault::busy));
-        continue;
-      }
+      s.end("b", reason);
+      CHECK(s.take() == (on_failure == strategy::one_for_one ? names{"-b", "+b"} : names{"-b", "-c", "+b", "+c"}));
       CHECK(s.find("b").has_value());
-      if (on_failure == strategy::one_for_one) CHECK(history == names{"-b", "+b"});
-      if (on_failure == strategy::rest_for_one) CHECK(history == names{"-b", "-c", "+b", "+c"});
-      if (on_failure == strategy::one_for_all) CHECK(history == names{"-b", "-c", "-a", "+a", "+b", "+c"});
     }
-}
-
-TEST_CASE("a temporary child that falls with the others does not come back, an ended transient one does") {
-  stage s;
-  s.open(strategy::one_for_all, {s.child("a"), s.child("b", restart::temporary), s.child("c", restart::transient)});
-  s.end("c", caf::error{});
-  s.take();
-  s.end("a", failed);
-  CHECK(s.take() == names{"-a", "-b", "+a", "+c"});
-  CHECK(s.find("b").error().code == fault::not_found);
-  CHECK(s.find("c").has_value());
 }
 
 TEST_CASE("a restarted child has a new handle, found by its id") {
@@ -240,7 +200,7 @@ TEST_CASE("a supervisor that gives up is restarted by its own, and in the end ta
 
 TEST_CASE("who does not leave within its grace is killed, the others wait for it") {
   stage s;
-  s.open(strategy::one_for_one, {s.child("a"), s.child("b", restart::permanent, true), s.child("c")});
+  s.open(strategy::one_for_one, {s.child("a"), s.child("b", true), s.child("c")});
   s.take();
   caf::anon_send_exit(s.root, caf::exit_reason::user_shutdown);
   s.d.run();
@@ -249,7 +209,6 @@ TEST_CASE("who does not leave within its grace is killed, the others wait for it
   CHECK(s.take().empty());
   CHECK(s.find("a").has_value()); // those that leave may need those below
   CHECK(s.find("c").error().code == fault::busy);
-  CHECK(s.ask(add_child{s.child("d")}).error().code == fault::wrong_state);
   s.d.advance(1ms);
   CHECK(s.take() == names{"-b", "-a"});
   CHECK(s.ended() == user_shutdown);
@@ -257,7 +216,7 @@ TEST_CASE("who does not leave within its grace is killed, the others wait for it
 
 TEST_CASE("a grace that is over does not hit the child asked after it") {
   stage s;
-  s.open(strategy::one_for_one, {s.child("a", restart::permanent, true), s.child("b", restart::permanent, true)});
+  s.open(strategy::one_for_one, {s.child("a", true), s.child("b", true)});
   s.take();
   caf::anon_send_exit(s.root, caf::exit_reason::user_shutdown);
   s.d.run();
@@ -273,7 +232,7 @@ TEST_CASE("a grace that is over does not hit the child asked after it") {
 
 TEST_CASE("ends seen while others are being stopped are handled afterwards") {
   stage s;
-  s.open(strategy::rest_for_one, {s.child("a"), s.child("b"), s.child("c", restart::permanent, true)});
+  s.open(strategy::rest_for_one, {s.child("a"), s.child("b"), s.child("c", true)});
   auto a = s.find("a").value(), c = s.find("c").value();
   s.end("b", failed); // c has its grace now
   s.take();
@@ -291,11 +250,12 @@ TEST_CASE("ends seen while others are being stopped are handled afterwards") {
 
 TEST_CASE("a start that fails is tried again and counts") {
   stage s;
-  s.open(strategy::one_for_all, {s.child("a"), s.child("b"), s.child("c")}, 3);
+  s.open(strategy::rest_for_one, {s.child("a"), s.child("b"), s.child("c")}, 3);
   s.take();
   s.refuse["b"] = 2;
-  s.end("c", failed);
-  CHECK(s.take() == names{"-c", "-b", "-a", "+a", "-a", "+a", "-a", "+a", "+b", "+c"});
+  s.end("a", failed);
+  CHECK(s.take() == names{"-a", "-c", "-b", "+a", "+b", "+c"});
+  CHECK(s.refuse["b"] < 0);
   CHECK_FALSE(s.ended());
   s.refuse["b"] = 1;
   s.end("b", failed);
@@ -320,55 +280,9 @@ TEST_CASE("two children of one id are refused") {
   CHECK(s.ended());
 }
 
-TEST_CASE("a child is added and removed at run time") {
-  stage s;
-  s.open(strategy::one_for_one, {s.child("a")});
-  s.take();
-  auto added = s.ask(add_child{s.child("b", restart::transient)});
-  REQUIRE(added);
-  CHECK(s.find("b") == added);
-  CHECK(s.ask(add_child{s.child("b")}).error().code == fault::already_exists);
-  s.end("b", failed);
-  CHECK(s.find("b").has_value());
-  CHECK(s.take() == names{"+b", "-b", "+b"});
-  CHECK(s.remove("b").has_value());
-  CHECK(s.take() == names{"-b"});
-  CHECK(s.find("b").error().code == fault::not_found);
-  CHECK(s.remove("b").error().code == fault::not_found);
-  s.refuse["c"] = 1;
-  CHECK(s.ask(add_child{s.child("c")}).error().code == fault::internal);
-  CHECK(s.find("c").error().code == fault::not_found);
-}
-
-TEST_CASE("an added child that ends for good is forgotten") {
-  stage s;
-  s.open(strategy::one_for_one, {});
-  for (auto rule : {restart::temporary, restart::transient}) {
-    REQUIRE(s.ask(add_child{s.child("b", rule)}));
-    s.end("b", caf::error{});
-    CHECK(s.find("b").error().code == fault::not_found);
-  }
-}
-
-TEST_CASE("a removal is answered when the child is gone, and refused when the supervisor stops meanwhile") {
-  stage s;
-  s.open(strategy::one_for_one, {s.child("a"), s.child("b", restart::permanent, true)});
-  auto answer = s.d.self->request(s.root, caf::infinite, remove_child{"b"});
-  s.d.run();
-  CHECK_FALSE(s.d.self->has_next_message());
-  CHECK(s.find("a").has_value());
-  caf::anon_send_exit(s.root, caf::exit_reason::user_shutdown);
-  s.d.run();
-  REQUIRE(s.d.self->has_next_message());
-  answer.receive([] { FAIL("It was removed"); }, [](caf::error& e) { CHECK(from_caf(e).code == fault::wrong_state); });
-  s.take();
-  s.d.advance(5s);
-  CHECK(s.take() == names{"-b", "-a"});
-}
-
 TEST_CASE("a killed supervisor takes its children along") {
   stage s;
-  s.open(strategy::one_for_one, {s.child("a"), s.child("b", restart::permanent, true)});
+  s.open(strategy::one_for_one, {s.child("a"), s.child("b", true)});
   s.take();
   caf::anon_send_exit(s.root, caf::exit_reason::kill);
   s.d.run();
@@ -380,9 +294,9 @@ TEST_CASE("whatever fails in whatever order, what should run runs in the end, on
     INFO("seed " << seed);
     std::minstd_rand dice{seed};
     stage s;
-    auto on_failure = static_cast<strategy>(dice() % 3);
+    auto on_failure = static_cast<strategy>(dice() % 2);
     std::vector<actor_spec> children;
-    for (char id = 'a'; id < 'f'; ++id) children.push_back(s.child({id}, restart::permanent, dice() % 4 == 0));
+    for (char id = 'a'; id < 'f'; ++id) children.push_back(s.child({id}, dice() % 4 == 0));
     s.open(on_failure, std::move(children), 1000);
     for (int step = 0; step < 10; ++step) {
       std::string id(1, static_cast<char>('a' + dice() % 5));
