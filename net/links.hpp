@@ -30,15 +30,6 @@ struct link_facts {
   link_counters counters;
 };
 
-/// What LXD's network state shows of a bridge.
-struct bridge_facts {
-  std::string id; // "8000.00163e010203"
-  bool stp = false, vlan_filtering = false;
-  uint64_t forward_delay = 0; // in hundredths of a second, as the kernel has it
-  uint64_t vlan_default = 0;
-  std::vector<std::string> upper_devices; // its ports, sorted
-};
-
 /// The alias of a link that is a network of ours, also of another daemon.
 inline constexpr char network_mark[] = "troupe-network";
 
@@ -48,8 +39,6 @@ outcome<std::vector<link_facts>> list_links();
 /// own namespace at return.
 outcome<std::vector<link_facts>> list_links_of(pid_t leader);
 outcome<link_facts> get_link(const std::string& name);
-/// By sysfs, so of the namespace sysfs was mounted in. not_found: no such link, or it is no bridge.
-outcome<bridge_facts> get_bridge(const std::string& name);
 /// Says whose a veth end is, where nothing inside an instance can change it: in its alias. At most 255 bytes.
 /// already_exists: it has another's.
 outcome<void> mark_link(const std::string& name, const std::string& mark);

@@ -21,7 +21,6 @@ namespace {
 using netlink::fail_nl;
 using netlink::link_ptr;
 
-constexpr uint32_t ethernet_mtu = 1500;
 constexpr int answers_within = 100; // hundredths of a second, to a question for listeners
 
 tl::unexpected<error> no_bridge(const std::string& name) {

@@ -204,20 +204,6 @@ TEST_CASE("links of a process that is gone are an error") {
   CHECK(list_links_of(4194304).error().code == fault::not_found);
 }
 
-TEST_CASE("a bridge tells its id, its settings and its ports") {
-  named bridge;
-  REQUIRE(apply_bridge(plan_of(bridge.name, {{"bridge.hwaddr", "00:16:3e:0a:0b:0c"}})));
-  guest port{bridge.name, "trnport0", "00:16:3e:00:07:01"};
-  auto facts = get_bridge(bridge.name);
-  REQUIRE(facts);
-  CHECK(facts->id == "8000.00163e0a0b0c");
-  CHECK_FALSE(facts->stp);
-  CHECK(facts->forward_delay == 1500);
-  CHECK(facts->upper_devices == std::vector<std::string>{"trnport0"});
-  CHECK(get_bridge("lo").error().code == fault::not_found);
-  CHECK(get_bridge("../../x").error().code == fault::invalid);
-}
-
 TEST_CASE("veth ends in one namespace know each other, and are removed by name and mark") {
   enter_own_network();
   ip("link add trnend0 type veth peer name trnend1");

@@ -59,11 +59,6 @@ unique_fd try_mount(const signature& what, const std::string& device, bool reado
 
 } // namespace
 
-std::string_view file_system_on(int disk) {
-  auto found = find_signature(disk);
-  return found ? found->type : std::string_view{};
-}
-
 outcome<unique_fd> mount_disk(const std::string& device, bool readonly) {
   unique_fd disk{::open(device.c_str(), O_RDONLY | O_CLOEXEC)};
   if (!disk) return fail_errno(errno, "Cannot read the disk " + device);

@@ -4,12 +4,8 @@
 #include "messages/unique_fd.hpp"
 
 #include <string>
-#include <string_view>
 
 namespace troupe::lxc {
-
-/// What is on a disk, by its first bytes, in the kernel's word for it: "ext4". Empty: none that we know.
-std::string_view file_system_on(int disk);
 
 /// The file system of a block device, mounted and attached nowhere yet. Nodes on it are none, and an error on it never
 /// stops the host, whatever it says itself. A disk that cannot be written to is read only.
