@@ -1,5 +1,7 @@
 #include "backends/program_start.hpp"
 
+#include "runtime/base/text.hpp"
+
 #include <algorithm>
 #include <cerrno>
 #include <csignal>
@@ -32,13 +34,6 @@ struct setup {
   posix_spawnattr_t attributes;
 };
 
-std::vector<char*> pointers(std::vector<std::string>& words) {
-  std::vector<char*> out;
-  for (auto& word : words) out.push_back(word.data());
-  out.push_back(nullptr);
-  return out;
-}
-
 } // namespace
 
 outcome<pid_t> program_start::start(std::vector<std::string> words, std::vector<std::string> environment) const {
@@ -53,8 +48,8 @@ outcome<pid_t> program_start::start(std::vector<std::string> words, std::vector<
   }
   posix_spawn_file_actions_addclosefrom_np(&child.actions, above);
   pid_t pid = -1;
-  int problem = posix_spawn(&pid, words[0].c_str(), &child.actions, &child.attributes, pointers(words).data(),
-                            pointers(environment).data());
+  int problem = posix_spawn(&pid, words[0].c_str(), &child.actions, &child.attributes, c_strings(words).data(),
+                            c_strings(environment).data());
   if (problem != 0) return fail(fault::backend_failed, "Cannot start " + words[0] + ": " + std::strerror(problem));
   return pid;
 }

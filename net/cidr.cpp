@@ -1,8 +1,9 @@
 #include "net/cidr.hpp"
 
+#include "runtime/base/text.hpp"
+
 #include <algorithm>
 #include <arpa/inet.h>
-#include <charconv>
 
 namespace troupe {
 namespace {
@@ -31,11 +32,7 @@ std::optional<cidr> parse_cidr(std::string_view text, int family) {
   auto slash = text.find('/');
   if (slash == text.npos) return {};
   auto out = parse_ip(text.substr(0, slash), family);
-  auto number = text.substr(slash + 1);
-  unsigned prefix = 0;
-  auto [end, code] = std::from_chars(number.data(), number.data() + number.size(), prefix);
-  if (!out || code != std::errc{} || end != number.data() + number.size() || prefix > out->width()) return {};
-  out->prefix = prefix;
+  if (!out || !parse_into(text.substr(slash + 1), out->prefix) || out->prefix > out->width()) return {};
   return out;
 }
 
@@ -77,11 +74,5 @@ bool overlap(const cidr& a, const cidr& b) {
 }
 
 bool contains(const cidr& subnet, const cidr& part) { return subnet.prefix <= part.prefix && overlap(subnet, part); }
-
-bool is_in_subnet(std::string_view address, std::string_view subnet) {
-  auto whole = parse_cidr(subnet);
-  auto one = parse_ip(address);
-  return whole && one && whole->family == one->family && contains(network_of(*whole), *one);
-}
 
 } // namespace troupe

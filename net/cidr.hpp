@@ -33,7 +33,5 @@ cidr network_of(const cidr& value);
 cidr nth_address(const cidr& subnet, int offset);
 bool overlap(const cidr& a, const cidr& b);
 bool contains(const cidr& subnet, const cidr& part);
-/// "10.1.2.7" in "10.1.2.1/24"; what is malformed is in none.
-bool is_in_subnet(std::string_view address, std::string_view subnet);
 
 } // namespace troupe

@@ -39,11 +39,4 @@ bool is_domain(std::string_view text) {
   }
 }
 
-std::string lower(std::string_view text) {
-  std::string out{text};
-  for (char& c : out)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  return out;
-}
-
 } // namespace troupe

@@ -15,6 +15,4 @@ bool is_host_label(std::string_view text);
 /// Labels joined by dots, at most 253 bytes.
 bool is_domain(std::string_view text);
 
-std::string lower(std::string_view text);
-
 } // namespace troupe

@@ -89,6 +89,12 @@ outcome<void> set_alias(nl_sock* socket, int index, const std::string& text) {
   return rc < 0 ? fail_nl(rc, "Cannot mark a link") : outcome<void>{};
 }
 
+outcome<link_ptr> need_link(nl_sock* socket, const std::string& name) {
+  auto link = find_link(socket, name);
+  if (link && !*link) return fail(fault::not_found, "There is no link " + name, name);
+  return link;
+}
+
 bool is_bridge(rtnl_link* link) noexcept {
   const char* type = rtnl_link_get_type(link);
   return type != nullptr && std::strcmp(type, "bridge") == 0;

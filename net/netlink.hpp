@@ -44,6 +44,8 @@ outcome<cache_ptr> dump_addresses(nl_sock* socket);
 outcome<cache_ptr> dump_routes(nl_sock* socket);
 /// The link of that name; null: there is none.
 outcome<link_ptr> find_link(nl_sock* socket, const std::string& name);
+/// The same, but a missing link is `not_found`.
+outcome<link_ptr> need_link(nl_sock* socket, const std::string& name);
 bool is_bridge(rtnl_link* link) noexcept;
 /// Sets a link's alias, which libnl reads and does not write.
 outcome<void> set_alias(nl_sock* socket, int index, const std::string& text);

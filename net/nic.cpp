@@ -1,5 +1,6 @@
 #include "net/nic.hpp"
 
+#include "messages/try.hpp"
 #include "messages/unique_fd.hpp"
 #include "net/links.hpp"
 #include "net/names.hpp"
@@ -37,12 +38,6 @@ using qdisc_ptr = std::unique_ptr<rtnl_qdisc, netlink::freed_by<rtnl_qdisc_put>>
 constexpr uint8_t route_protocol = 116;
 constexpr uint64_t burst_min = 64 << 10, rate_max = INT32_MAX; // bytes; libnl's numbers are ints
 
-outcome<link_ptr> need_link(nl_sock* socket, const std::string& name) {
-  auto link = netlink::find_link(socket, name);
-  if (link && !*link) return fail(fault::not_found, "There is no link " + name, name);
-  return link;
-}
-
 outcome<void> set_hwaddr(rtnl_link* link, const std::string& hwaddr) {
   if (hwaddr.empty()) return {};
   nl_addr* out = nullptr;
@@ -64,67 +59,61 @@ outcome<void> add_veth(nl_sock* socket, const nic_link& nic, pid_t leader) {
   link_ptr pair{rtnl_link_veth_alloc()};
   if (!pair) return fail(fault::backend_failed, "Cannot allocate a link");
   rtnl_link_set_name(pair.get(), nic.host_name.c_str());
-  auto mtu = mtu_of(nic);
-  if (!mtu) return tl::unexpected{mtu.error()};
+  auto mtu = TRY(mtu_of(nic));
   if (nic.what == nic_link::kind::bridged) {
-    auto bridge = need_link(socket, nic.parent);
-    if (!bridge) return tl::unexpected{bridge.error()};
-    rtnl_link_set_master(pair.get(), rtnl_link_get_ifindex(bridge->get()));
+    auto bridge = TRY(netlink::need_link(socket, nic.parent));
+    rtnl_link_set_master(pair.get(), rtnl_link_get_ifindex(bridge.get()));
   }
-  if (*mtu > 0) rtnl_link_set_mtu(pair.get(), *mtu);
+  if (mtu > 0) rtnl_link_set_mtu(pair.get(), mtu);
   link_ptr inside{rtnl_link_veth_get_peer(pair.get())};
   auto card = nic;
-  card.mtu = *mtu;
-  if (auto done = fill_inside(inside.get(), card, leader); !done) return done;
+  card.mtu = mtu;
+  TRY(fill_inside(inside.get(), card, leader));
   if (int rc = rtnl_link_add(socket, pair.get(), NLM_F_CREATE | NLM_F_EXCL); rc < 0)
     return fail_nl(rc, "Cannot make the card " + nic.name + " (" + nic.host_name + " on the host)");
   return {};
 }
 
 outcome<void> add_macvlan(nl_sock* socket, const nic_link& nic, pid_t leader) {
-  auto parent = need_link(socket, nic.parent);
-  if (!parent) return tl::unexpected{parent.error()};
+  auto parent = TRY(netlink::need_link(socket, nic.parent));
   link_ptr card{rtnl_link_macvlan_alloc()};
   if (!card) return fail(fault::backend_failed, "Cannot allocate a link");
-  rtnl_link_set_link(card.get(), rtnl_link_get_ifindex(parent->get()));
+  rtnl_link_set_link(card.get(), rtnl_link_get_ifindex(parent.get()));
   rtnl_link_macvlan_set_mode(card.get(), rtnl_link_macvlan_str2mode("bridge"));
-  if (auto done = fill_inside(card.get(), nic, leader); !done) return done;
+  TRY(fill_inside(card.get(), nic, leader));
   if (int rc = rtnl_link_add(socket, card.get(), NLM_F_CREATE | NLM_F_EXCL); rc < 0)
     return fail_nl(rc, "Cannot make the card " + nic.name + " on " + nic.parent);
   return {};
 }
 
 outcome<void> add_ipvlan(nl_sock* socket, const nic_link& nic, pid_t leader) {
-  auto parent = need_link(socket, nic.parent);
-  if (!parent) return tl::unexpected{parent.error()};
+  auto parent = TRY(netlink::need_link(socket, nic.parent));
   link_ptr card{rtnl_link_ipvlan_alloc()};
   if (!card) return fail(fault::backend_failed, "Cannot allocate a link");
-  rtnl_link_set_link(card.get(), rtnl_link_get_ifindex(parent->get()));
+  rtnl_link_set_link(card.get(), rtnl_link_get_ifindex(parent.get()));
   // libnl's names of the modes are older than l3s.
   rtnl_link_ipvlan_set_mode(card.get(), nic.mode == "l2" ? IPVLAN_MODE_L2 : IPVLAN_MODE_L3S);
-  if (auto done = fill_inside(card.get(), nic, leader); !done) return done;
+  TRY(fill_inside(card.get(), nic, leader));
   int rc = rtnl_link_add(socket, card.get(), NLM_F_CREATE | NLM_F_EXCL);
   if (rc == -NLE_OPNOTSUPP) return fail(fault::unsupported, "The kernel of this host has no ipvlan");
   return rc < 0 ? fail_nl(rc, "Cannot make the card " + nic.name + " on " + nic.parent) : outcome<void>{};
 }
 
 outcome<void> move_in(nl_sock* socket, const nic_link& nic, pid_t leader) {
-  auto card = need_link(socket, nic.parent);
-  if (!card) return tl::unexpected{card.error()};
+  auto card = TRY(netlink::need_link(socket, nic.parent));
   link_ptr change{rtnl_link_alloc()};
   rtnl_link_set_name(change.get(), nic.name.c_str());
   rtnl_link_set_ns_pid(change.get(), leader);
-  if (int rc = rtnl_link_change(socket, card->get(), change.get(), 0); rc < 0)
+  if (int rc = rtnl_link_change(socket, card.get(), change.get(), 0); rc < 0)
     return fail_nl(rc, "Cannot move " + nic.parent + " into the instance");
   return {};
 }
 
 outcome<void> raise(nl_sock* socket, const std::string& name) {
-  auto link = need_link(socket, name);
-  if (!link) return tl::unexpected{link.error()};
+  auto link = TRY(netlink::need_link(socket, name));
   link_ptr change{rtnl_link_alloc()};
   rtnl_link_set_flags(change.get(), IFF_UP);
-  if (int rc = rtnl_link_change(socket, link->get(), change.get(), 0); rc < 0)
+  if (int rc = rtnl_link_change(socket, link.get(), change.get(), 0); rc < 0)
     return fail_nl(rc, "Cannot bring up " + name);
   return {};
 }
@@ -168,21 +157,19 @@ outcome<route_ptr> make_route(const std::string& to, const std::string& via, int
 
 /// Inside an instance, where all routes are its own.
 outcome<void> set_route(nl_sock* socket, const std::string& to, const std::string& via, int index) {
-  auto route = make_route(to, via, index, RT_TABLE_MAIN, RTPROT_STATIC);
-  if (!route) return tl::unexpected{route.error()};
-  int rc = rtnl_route_add(socket, route->get(), NLM_F_REPLACE);
+  auto route = TRY(make_route(to, via, index, RT_TABLE_MAIN, RTPROT_STATIC));
+  int rc = rtnl_route_add(socket, route.get(), NLM_F_REPLACE);
   if (rc < 0 && rc != -NLE_EXIST) return fail_nl(rc, "Cannot set the route to " + to);
   return {};
 }
 
 outcome<bool> has_route(nl_sock* socket, rtnl_route* wanted) {
-  auto routes = netlink::dump_routes(socket);
-  if (!routes) return tl::unexpected{routes.error()};
+  auto routes = TRY(netlink::dump_routes(socket));
   auto link_of = [](rtnl_route* route) {
     return rtnl_route_get_nnexthops(route) == 1 ? rtnl_route_nh_get_ifindex(rtnl_route_nexthop_n(route, 0)) : 0;
   };
   bool found = false;
-  netlink::for_each<rtnl_route>(*routes, [&](rtnl_route* route) {
+  netlink::for_each<rtnl_route>(routes, [&](rtnl_route* route) {
     found = found || (rtnl_route_get_table(route) == rtnl_route_get_table(wanted) &&
                       rtnl_route_get_protocol(route) == route_protocol && link_of(route) == link_of(wanted) &&
                       nl_addr_cmp(rtnl_route_get_dst(route), rtnl_route_get_dst(wanted)) == 0);
@@ -192,13 +179,11 @@ outcome<bool> has_route(nl_sock* socket, rtnl_route* wanted) {
 
 /// On the host, where a route that is there already is somebody's.
 outcome<void> add_route(nl_sock* socket, const std::string& to, int index, uint32_t table = RT_TABLE_MAIN) {
-  auto route = make_route(to, "", index, table, route_protocol);
-  if (!route) return tl::unexpected{route.error()};
-  int rc = rtnl_route_add(socket, route->get(), NLM_F_CREATE | NLM_F_EXCL);
+  auto route = TRY(make_route(to, "", index, table, route_protocol));
+  int rc = rtnl_route_add(socket, route.get(), NLM_F_CREATE | NLM_F_EXCL);
   if (rc == -NLE_EXIST) {
-    auto ours = has_route(socket, route->get());
-    if (!ours) return tl::unexpected{ours.error()};
-    return *ours ? outcome<void>{} : fail(fault::already_exists, "The host has another route to " + to, to);
+    auto ours = TRY(has_route(socket, route.get()));
+    return ours ? outcome<void>{} : fail(fault::already_exists, "The host has another route to " + to, to);
   }
   return rc < 0 ? fail_nl(rc, "Cannot set the route to " + to) : outcome<void>{};
 }
@@ -206,14 +191,13 @@ outcome<void> add_route(nl_sock* socket, const std::string& to, int index, uint3
 /// What is routed to an instance must not be where the host itself, or another network, is.
 /// `bridge`: the index of the NIC's bridge, or 0.
 outcome<void> check_routes(nl_sock* socket, const std::vector<std::string>& routes, int bridge) {
-  auto addresses = netlink::dump_addresses(socket);
-  if (!addresses) return tl::unexpected{addresses.error()};
+  auto addresses = TRY(netlink::dump_addresses(socket));
   outcome<void> good;
   for (auto& text : routes) {
     auto wanted = parse_network(text);
     if (!wanted || wanted->prefix == 0)
       return fail(fault::invalid, "The host does not route " + text + " to an instance");
-    netlink::for_each<rtnl_addr>(*addresses, [&](rtnl_addr* entry) {
+    netlink::for_each<rtnl_addr>(addresses, [&](rtnl_addr* entry) {
       auto there = netlink::from_nl(rtnl_addr_get_local(entry));
       if (good && there && route_conflicts(*wanted, *there, rtnl_addr_get_ifindex(entry) == bridge))
         good = fail(fault::invalid, "The route to " + text + " overlaps with " + cidr_text(network_of(*there)) +
@@ -224,19 +208,17 @@ outcome<void> check_routes(nl_sock* socket, const std::vector<std::string>& rout
 }
 
 outcome<void> set_up_inside(const nic_link& nic, pid_t leader) {
-  auto socket = netlink::open_route_socket_of(leader);
-  if (!socket) return tl::unexpected{socket.error()};
-  if (auto up = raise(socket->get(), nic.name); !up) return up;
-  auto link = need_link(socket->get(), nic.name);
-  if (!link) return tl::unexpected{link.error()};
-  int index = rtnl_link_get_ifindex(link->get());
+  auto socket = TRY(netlink::open_route_socket_of(leader));
+  TRY(raise(socket.get(), nic.name));
+  auto link = TRY(netlink::need_link(socket.get(), nic.name));
+  int index = rtnl_link_get_ifindex(link.get());
   outcome<void> done;
   for (auto& address : nic.addresses)
-    if (done) done = add_address(socket->get(), index, address);
+    if (done) done = add_address(socket.get(), index, address);
   for (auto& gateway : nic.gateways) {
     bool v6 = gateway.find(':') != gateway.npos, itself = gateway == "::" || gateway == "0.0.0.0";
-    if (done && !v6 && !itself) done = set_route(socket->get(), gateway + "/32", "", index);
-    if (done) done = set_route(socket->get(), v6 ? "::/0" : "0.0.0.0/0", itself ? "" : gateway, index);
+    if (done && !v6 && !itself) done = set_route(socket.get(), gateway + "/32", "", index);
+    if (done) done = set_route(socket.get(), v6 ? "::/0" : "0.0.0.0/0", itself ? "" : gateway, index);
   }
   return done;
 }
@@ -245,8 +227,7 @@ outcome<void> set_up_inside(const nic_link& nic, pid_t leader) {
 outcome<void> answer_for(nl_sock* socket, const nic_link& nic, bool add) {
   bool shares = nic.what == nic_link::kind::ipvlan && nic.mode == "l3s";
   if ((nic.what != nic_link::kind::routed && !shares) || nic.parent.empty()) return {};
-  auto parent = need_link(socket, nic.parent);
-  if (!parent) return tl::unexpected{parent.error()};
+  auto parent = TRY(netlink::need_link(socket, nic.parent));
   for (auto& text : nic.addresses) {
     auto value = parse_network(text);
     if (!value) continue;
@@ -257,7 +238,7 @@ outcome<void> answer_for(nl_sock* socket, const nic_link& nic, bool add) {
       if (!done) return done;
     }
     neigh_ptr entry{rtnl_neigh_alloc()};
-    rtnl_neigh_set_ifindex(entry.get(), rtnl_link_get_ifindex(parent->get()));
+    rtnl_neigh_set_ifindex(entry.get(), rtnl_link_get_ifindex(parent.get()));
     rtnl_neigh_set_family(entry.get(), value->family);
     rtnl_neigh_set_flags(entry.get(), NTF_PROXY);
     rtnl_neigh_set_dst(entry.get(), netlink::to_nl(*value).get());
@@ -351,11 +332,10 @@ const std::string& route_link(const nic_link& nic) {
 }
 
 outcome<void> set_host_routes(nl_sock* socket, const nic_link& nic) {
-  auto link = need_link(socket, route_link(nic));
-  if (!link) return tl::unexpected{link.error()};
-  int index = rtnl_link_get_ifindex(link->get());
+  auto link = TRY(netlink::need_link(socket, route_link(nic)));
+  int index = rtnl_link_get_ifindex(link.get());
   auto done = check_routes(socket, nic.routes, nic.what == nic_link::kind::bridged ? index : 0);
-  auto* alias = rtnl_link_get_ifalias(link->get());
+  auto* alias = rtnl_link_get_ifalias(link.get());
   bool managed = alias != nullptr && std::string_view{alias} == network_mark;
   for (auto& route : nic.routes) {
     // IPv6 is disabled on a managed bridge without an IPv6 address, and the kernel takes no route there.
@@ -370,27 +350,24 @@ outcome<void> set_host_routes(nl_sock* socket, const nic_link& nic) {
 
 outcome<uint32_t> mtu_of(const nic_link& nic) {
   if (nic.mtu > 0 || nic.parent.empty()) return nic.mtu;
-  auto socket = netlink::open_route_socket();
-  if (!socket) return tl::unexpected{socket.error()};
-  auto parent = need_link(socket->get(), nic.parent);
-  if (!parent) return tl::unexpected{parent.error()};
-  return std::min<uint32_t>(rtnl_link_get_mtu(parent->get()), UINT16_MAX); // the most that a veth takes
+  auto socket = TRY(netlink::open_route_socket());
+  auto parent = TRY(netlink::need_link(socket.get(), nic.parent));
+  return std::min<uint32_t>(rtnl_link_get_mtu(parent.get()), UINT16_MAX); // the most that a veth takes
 }
 
 outcome<void> plug_nic(const nic_link& nic, pid_t leader) {
-  auto socket = netlink::open_route_socket();
-  if (!socket) return tl::unexpected{socket.error()};
+  auto socket = TRY(netlink::open_route_socket());
   auto make = nic.what == nic_link::kind::macvlan    ? add_macvlan
               : nic.what == nic_link::kind::ipvlan   ? add_ipvlan
               : nic.what == nic_link::kind::physical ? move_in
                                                      : add_veth;
-  if (auto there = prepare_nic(nic); !there) return there;
-  if (auto made = make(socket->get(), nic, leader); !made) {
+  TRY(prepare_nic(nic));
+  if (auto made = make(socket.get(), nic, leader); !made) {
     release_nic(nic);
     return made;
   }
   outcome<void> up = claim_nic(nic);
-  if (up && nic.has_host_end()) up = raise(socket->get(), nic.host_name);
+  if (up && nic.has_host_end()) up = raise(socket.get(), nic.host_name);
   if (up) up = set_up_inside(nic, leader);
   if (up) return up;
   static_cast<void>(unplug_nic(nic, leader));
@@ -401,13 +378,12 @@ outcome<void> plug_nic(const nic_link& nic, pid_t leader) {
 outcome<void> prepare_nic(const nic_link& nic) {
   bool moves = nic.what == nic_link::kind::physical;
   if (nic.vlan.of.empty() && !moves) return {};
-  auto socket = netlink::open_route_socket();
-  if (!socket) return tl::unexpected{socket.error()};
+  auto socket = TRY(netlink::open_route_socket());
   if (nic.vlan.of.empty()) {
-    auto there = need_link(socket->get(), nic.parent); // it may be with another instance
+    auto there = netlink::need_link(socket.get(), nic.parent); // it may be with another instance
     return there ? outcome<void>{} : tl::unexpected{there.error()};
   }
-  return hold_vlan(socket->get(), nic.parent, nic.vlan, nic.mark, moves);
+  return hold_vlan(socket.get(), nic.parent, nic.vlan, nic.mark, moves);
 }
 
 void release_nic(const nic_link& nic) {
@@ -422,19 +398,17 @@ outcome<void> claim_nic(const nic_link& nic) {
 outcome<void> settle_nic(const nic_link& nic) {
   bool shares = nic.what == nic_link::kind::ipvlan;
   if (!nic.has_host_end() && !shares) return {};
-  auto socket = netlink::open_route_socket();
-  if (!socket) return tl::unexpected{socket.error()};
-  if (shares) return settle_shared(socket->get(), nic);
-  auto end = need_link(socket->get(), nic.host_name);
-  if (!end) return tl::unexpected{end.error()};
-  int index = rtnl_link_get_ifindex(end->get());
-  auto done = set_routed(socket->get(), nic, index);
-  if (done) done = set_queue(socket->get(), end->get(), nic.queue_length);
-  if (done) done = shape(socket->get(), index, nic.ingress);
+  auto socket = TRY(netlink::open_route_socket());
+  if (shares) return settle_shared(socket.get(), nic);
+  auto end = TRY(netlink::need_link(socket.get(), nic.host_name));
+  int index = rtnl_link_get_ifindex(end.get());
+  auto done = set_routed(socket.get(), nic, index);
+  if (done) done = set_queue(socket.get(), end.get(), nic.queue_length);
+  if (done) done = shape(socket.get(), index, nic.ingress);
   if (done && nic.what == nic_link::kind::bridged) done = silence(nic).and_then([&] { return isolate(nic); });
-  if (done) done = set_port_vlans(socket->get(), nic.parent, nic.host_name, nic.vlans);
+  if (done) done = set_port_vlans(socket.get(), nic.parent, nic.host_name, nic.vlans);
   if (!done || nic.routes.empty()) return done;
-  return set_host_routes(socket->get(), nic);
+  return set_host_routes(socket.get(), nic);
 }
 
 void unsettle_nic(const nic_link& nic) {

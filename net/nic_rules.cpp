@@ -1,9 +1,11 @@
 #include "net/nic_rules.hpp"
 
+#include "messages/try.hpp"
 #include "net/cidr.hpp"
 #include "net/eui64.hpp"
 #include "net/names.hpp"
 #include "net/nft.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <cstdio>
@@ -13,7 +15,7 @@ namespace {
 
 constexpr uint64_t drop_burst_min = 64 << 10; // bytes
 
-bool is_table_name(const std::string& name) {
+bool is_nic_table_name(const std::string& name) {
   return !name.empty() && name.size() <= 200 &&
          std::all_of(name.begin(), name.end(),
                      [](char c) {
@@ -66,31 +68,29 @@ std::string none_of(const std::string& field, const std::vector<cidr>& allowed) 
 
 outcome<void> add_ipv4(std::string& to, const std::string& in, const nic_rules& nic) {
   to += in + "ether type arp arp saddr ether != " + nic.hwaddr + " drop\n";
-  auto allowed = parse_all(nic.ipv4, AF_INET);
-  if (!allowed) return tl::unexpected{allowed.error()};
-  if (allowed->empty()) {
+  auto allowed = TRY(parse_all(nic.ipv4, AF_INET));
+  if (allowed.empty()) {
     to += in + "ether type arp drop\n" + in + "ether type ip drop\n";
     return {};
   }
-  to += in + "ether type arp" + none_of("arp saddr ip", *allowed) + " arp saddr ip != 0.0.0.0 drop\n";
+  to += in + "ether type arp" + none_of("arp saddr ip", allowed) + " arp saddr ip != 0.0.0.0 drop\n";
   to += in + "ip saddr 0.0.0.0 ip daddr 255.255.255.255 udp dport 67 accept\n";
-  to += in + "ether type ip" + none_of("ip saddr", *allowed) + " drop\n";
+  to += in + "ether type ip" + none_of("ip saddr", allowed) + " drop\n";
   return {};
 }
 
 outcome<void> add_ipv6(std::string& to, const std::string& in, const nic_rules& nic) {
   to += in + "icmpv6 type nd-router-advert drop\n";
-  auto allowed = parse_all(nic.ipv6, AF_INET6);
-  if (!allowed) return tl::unexpected{allowed.error()};
-  if (allowed->empty()) {
+  auto allowed = TRY(parse_all(nic.ipv6, AF_INET6));
+  if (allowed.empty()) {
     to += in + "ether type ip6 drop\n";
     return {};
   }
-  allowed->push_back(link_local(nic.hwaddr));
-  to += in + "ether type ip6" + none_of("ip6 saddr", *allowed) + " ip6 saddr != :: drop\n";
+  allowed.push_back(link_local(nic.hwaddr));
+  to += in + "ether type ip6" + none_of("ip6 saddr", allowed) + " ip6 saddr != :: drop\n";
   // What a neighbour advertisement is about stands behind eight bytes of its header.
   to += in + "icmpv6 type nd-neighbor-advert";
-  for (auto& one : *allowed) to += not_raw(one);
+  for (auto& one : allowed) to += not_raw(one);
   to += " drop\n";
   return {};
 }
@@ -153,7 +153,7 @@ outcome<void> add_nat(texts& to, const nat_rule& nat) {
   return {};
 }
 
-std::string chain(const char* name, const char* hook, const std::string& rules) {
+std::string nic_chain(const char* name, const char* hook, const std::string& rules) {
   return rules.empty()
              ? ""
              : std::string{"  chain "} + name + " {\n    type " + hook + "; policy accept;\n" + rules + "  }\n";
@@ -170,25 +170,22 @@ std::string replace(const std::string& family, const std::string& table, const s
 
 outcome<std::string> rules_text(const std::string& table, const std::vector<nic_rules>& nics,
                                 const std::vector<nat_rule>& nats) {
-  if (!is_table_name(table)) return fail(fault::invalid, "The name of the firewall table is malformed");
+  if (!is_nic_table_name(table)) return fail(fault::invalid, "The name of the firewall table is malformed");
   texts all;
-  for (auto& nic : nics)
-    if (auto done = add_nic(all, nic); !done) return tl::unexpected{done.error()};
-  for (auto& nat : nats)
-    if (auto done = add_nat(all, nat); !done) return tl::unexpected{done.error()};
-  return replace("bridge", table, chain("from", "filter hook prerouting priority -300", all.bridge)) +
+  for (auto& nic : nics) TRY(add_nic(all, nic));
+  for (auto& nat : nats) TRY(add_nat(all, nat));
+  return replace("bridge", table, nic_chain("from", "filter hook prerouting priority -300", all.bridge)) +
          replace("inet", table,
-                 chain("from", "filter hook prerouting priority -300", all.inet) +
-                     chain("natin", "nat hook prerouting priority -100", all.nat_in) +
-                     chain("natout", "nat hook output priority -100", all.nat_out) +
-                     chain("natafter", "nat hook postrouting priority 100", all.nat_after));
+                 nic_chain("from", "filter hook prerouting priority -300", all.inet) +
+                     nic_chain("natin", "nat hook prerouting priority -100", all.nat_in) +
+                     nic_chain("natout", "nat hook output priority -100", all.nat_out) +
+                     nic_chain("natafter", "nat hook postrouting priority 100", all.nat_after));
 }
 
 outcome<void> apply_rules(const std::string& table, const std::vector<nic_rules>& nics,
                           const std::vector<nat_rule>& nats) {
-  auto text = rules_text(table, nics, nats);
-  if (!text) return tl::unexpected{text.error()};
-  return run_nft(*text);
+  auto text = TRY(rules_text(table, nics, nats));
+  return run_nft(text);
 }
 
 } // namespace troupe

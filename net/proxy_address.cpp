@@ -1,9 +1,9 @@
 #include "net/proxy_address.hpp"
 
 #include "net/cidr.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 
 namespace troupe {
@@ -12,10 +12,8 @@ namespace {
 constexpr size_t ports_max = 1024, socket_path_max = 107;
 
 std::optional<uint16_t> parse_port(std::string_view text) {
-  uint16_t port = 0;
-  auto [end, bad] = std::from_chars(text.data(), text.data() + text.size(), port);
-  if (bad != std::errc{} || end != text.data() + text.size() || port == 0) return std::nullopt;
-  return port;
+  auto port = parse_number<uint16_t>(text);
+  return port == 0 ? std::nullopt : port;
 }
 
 bool parse_ports(std::string_view text, std::vector<uint16_t>& out) {

@@ -1,5 +1,6 @@
 #include "net/tap.hpp"
 
+#include "messages/try.hpp"
 #include "net/links.hpp"
 #include "net/netlink.hpp"
 
@@ -17,37 +18,25 @@ using netlink::link_ptr;
 
 constexpr int tap_flags = IFF_TAP | IFF_NO_PI | IFF_VNET_HDR;
 
-outcome<link_ptr> need_link(nl_sock* socket, const std::string& name) {
-  auto link = netlink::find_link(socket, name);
-  if (link && !*link) return fail(fault::not_found, "There is no link " + name, name);
-  return link;
-}
-
 outcome<void> connect(const nic_link& nic) {
-  auto socket = netlink::open_route_socket();
-  if (!socket) return tl::unexpected{socket.error()};
-  auto tap = need_link(socket->get(), nic.host_name);
-  if (!tap) return tl::unexpected{tap.error()};
+  auto socket = TRY(netlink::open_route_socket());
+  auto tap = TRY(netlink::need_link(socket.get(), nic.host_name));
   link_ptr change{rtnl_link_alloc()};
-  auto mtu = mtu_of(nic);
-  if (!mtu) return tl::unexpected{mtu.error()};
+  auto mtu = TRY(mtu_of(nic));
   if (nic.what == nic_link::kind::bridged) {
-    auto bridge = need_link(socket->get(), nic.parent);
-    if (!bridge) return tl::unexpected{bridge.error()};
-    rtnl_link_set_master(change.get(), rtnl_link_get_ifindex(bridge->get()));
+    auto bridge = TRY(netlink::need_link(socket.get(), nic.parent));
+    rtnl_link_set_master(change.get(), rtnl_link_get_ifindex(bridge.get()));
   }
-  if (*mtu > 0) rtnl_link_set_mtu(change.get(), *mtu);
+  if (mtu > 0) rtnl_link_set_mtu(change.get(), mtu);
   rtnl_link_set_flags(change.get(), IFF_UP);
-  if (int rc = rtnl_link_change(socket->get(), tap->get(), change.get(), 0); rc < 0)
+  if (int rc = rtnl_link_change(socket.get(), tap.get(), change.get(), 0); rc < 0)
     return netlink::fail_nl(rc, "Cannot connect " + nic.host_name + " to " + nic.parent);
   return {};
 }
 
 outcome<int> make_macvtap(const nic_link& nic) {
-  auto socket = netlink::open_route_socket();
-  if (!socket) return tl::unexpected{socket.error()};
-  auto parent = need_link(socket->get(), nic.parent);
-  if (!parent) return tl::unexpected{parent.error()};
+  auto socket = TRY(netlink::open_route_socket());
+  auto parent = TRY(netlink::need_link(socket.get(), nic.parent));
   link_ptr card{rtnl_link_macvtap_alloc()};
   nl_addr* address = nullptr;
   if (!card || nl_addr_parse(nic.hwaddr.c_str(), AF_LLC, &address) < 0)
@@ -55,30 +44,28 @@ outcome<int> make_macvtap(const nic_link& nic) {
   netlink::nl_addr_ptr owned{address};
   rtnl_link_set_addr(card.get(), address);
   rtnl_link_set_name(card.get(), nic.host_name.c_str());
-  rtnl_link_set_link(card.get(), rtnl_link_get_ifindex(parent->get()));
+  rtnl_link_set_link(card.get(), rtnl_link_get_ifindex(parent.get()));
   if (nic.mtu > 0) rtnl_link_set_mtu(card.get(), nic.mtu);
   rtnl_link_macvtap_set_mode(card.get(), static_cast<uint32_t>(rtnl_link_macvtap_str2mode("bridge")));
-  if (int rc = rtnl_link_add(socket->get(), card.get(), NLM_F_CREATE | NLM_F_EXCL); rc < 0)
+  if (int rc = rtnl_link_add(socket.get(), card.get(), NLM_F_CREATE | NLM_F_EXCL); rc < 0)
     return netlink::fail_nl(rc, "Cannot make the card " + nic.host_name + " on " + nic.parent);
-  auto made = need_link(socket->get(), nic.host_name);
-  if (!made) return tl::unexpected{made.error()};
-  return rtnl_link_get_ifindex(made->get());
+  auto made = TRY(netlink::need_link(socket.get(), nic.host_name));
+  return rtnl_link_get_ifindex(made.get());
 }
 
 /// One that a machine left which ended while nobody looked goes first.
 outcome<unique_fd> open_macvtap(const nic_link& nic) {
   static_cast<void>(remove_link(nic.host_name, nic.mark));
-  auto index = make_macvtap(nic);
-  if (!index) return tl::unexpected{index.error()};
+  auto index = TRY(make_macvtap(nic));
   auto finish = [&]() -> outcome<unique_fd> {
-    if (auto marked = mark_link(nic.host_name, nic.mark); !marked) return tl::unexpected{marked.error()};
-    auto path = "/dev/tap" + std::to_string(*index);
+    TRY(mark_link(nic.host_name, nic.mark));
+    auto path = "/dev/tap" + std::to_string(index);
     unique_fd tap{open(path.c_str(), O_RDWR | O_CLOEXEC)};
     if (!tap) return fail_errno(errno, "Cannot open " + path);
     ifreq request{};
     request.ifr_flags = static_cast<short>(tap_flags);
     if (ioctl(tap.get(), TUNSETIFF, &request) != 0) return fail_errno(errno, "Cannot use " + path);
-    if (auto up = connect(nic); !up) return tl::unexpected{up.error()};
+    TRY(connect(nic));
     return tap;
   };
   auto tap = finish();
@@ -108,8 +95,8 @@ outcome<unique_fd> open_tap(const nic_link& nic) {
     if (errno == EBUSY || errno == EINVAL) return fail(fault::already_exists, "There is a link " + nic.host_name);
     return fail_errno(errno, "Cannot make the link " + nic.host_name);
   }
-  if (auto marked = mark_link(nic.host_name, nic.mark); !marked) return tl::unexpected{marked.error()};
-  if (auto connected = connect(nic); !connected) return tl::unexpected{connected.error()};
+  TRY(mark_link(nic.host_name, nic.mark));
+  TRY(connect(nic));
   return tap;
 }
 

@@ -1,6 +1,8 @@
 #include "persist/write_ahead_log.hpp"
 
 #include "messages/file_cow.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
 #include <algorithm>
 #include <boost/crc.hpp>
@@ -34,24 +36,13 @@ uint32_t checksum_of(const header& h, std::string_view bytes) {
   return sum.checksum();
 }
 
-outcome<void> write_all(int fd, std::string_view bytes, uint64_t at, const std::string& path) {
-  while (!bytes.empty()) {
-    ssize_t done = ::pwrite(fd, bytes.data(), bytes.size(), static_cast<off_t>(at));
-    if (done < 0 && errno == EINTR) continue;
-    if (done < 0) return fail_errno(errno, "Cannot write " + path);
-    bytes.remove_prefix(static_cast<size_t>(done));
-    at += static_cast<uint64_t>(done);
-  }
-  return {};
-}
-
 // btrfs writes elsewhere each time, and needs room for it, unless the file was told not to while it was empty.
 bool moves_when_written(int fd) {
   struct statfs fs {};
   return ::fstatfs(fd, &fs) == 0 && fs.f_type == BTRFS_SUPER_MAGIC && !is_cow_off(fd);
 }
 
-outcome<std::string> read_all(int fd, const std::string& path) {
+outcome<std::string> read_segment_file(int fd, const std::string& path) {
   struct stat st {};
   if (::fstat(fd, &st) != 0) return fail_errno(errno, "Cannot read " + path);
   std::string bytes(static_cast<size_t>(st.st_size), '\0');
@@ -74,7 +65,7 @@ outcome<write_ahead_log> write_ahead_log::open(const std::string& folder, uint64
     s.path = folder + "/log." + std::to_string(i);
     s.file = unique_fd{::open(s.path.c_str(), O_RDWR | O_CREAT | O_DSYNC | O_CLOEXEC | O_NOFOLLOW, 0600)};
     if (!s.file) return fail_errno(errno, "Cannot open " + s.path);
-    if (auto ok = log.read(s); !ok) return tl::unexpected{ok.error()};
+    TRY(log.read(s));
     s.moves = moves_when_written(s.file.get());
     // Both while there is room. One that is short of it is asked for more when it is needed.
     if (s.last == 0) static_cast<void>(log.make_room(s));
@@ -85,10 +76,9 @@ outcome<write_ahead_log> write_ahead_log::open(const std::string& folder, uint64
 }
 
 outcome<void> write_ahead_log::read(segment& from) {
-  auto bytes = read_all(from.file.get(), from.path);
-  if (!bytes) return tl::unexpected{bytes.error()};
-  from.room = bytes->size();
-  for (std::string_view rest{*bytes}; rest.size() >= sizeof(header);) {
+  auto bytes = TRY(read_segment_file(from.file.get(), from.path));
+  from.room = bytes.size();
+  for (std::string_view rest{bytes}; rest.size() >= sizeof(header);) {
     header h{};
     std::memcpy(&h, rest.data(), sizeof h);
     rest.remove_prefix(sizeof h);
@@ -136,7 +126,7 @@ outcome<void> write_ahead_log::make_room(segment& in) {
     in.room = segment_bytes;
     return {};
   }
-  auto ok = write_all(in.file.get(), std::string(segment_bytes - in.room, '\0'), in.room, in.path);
+  auto ok = write_all(in.file.get(), std::string(segment_bytes - in.room, '\0'), in.path, in.room);
   if (ok) in.room = segment_bytes;
   return ok;
 }
@@ -144,7 +134,7 @@ outcome<void> write_ahead_log::make_room(segment& in) {
 /// So that what failed is not found by the next start.
 outcome<void> write_ahead_log::scrub() {
   segment& active = segments_[active_];
-  auto ok = write_all(active.file.get(), std::string(torn_, '\0'), active.end, active.path);
+  auto ok = write_all(active.file.get(), std::string(torn_, '\0'), active.path, active.end);
   if (ok) torn_ = 0;
   return ok;
 }
@@ -175,8 +165,7 @@ outcome<void> write_ahead_log::sync(uint64_t checkpointed) {
 }
 
 outcome<void> write_ahead_log::write(const std::string& records, uint64_t last, uint64_t checkpointed) {
-  if (torn_ > 0)
-    if (auto ok = scrub(); !ok) return ok;
+  if (torn_ > 0) TRY(scrub());
   segment* active = &segments_[active_];
   bool full = active->end + records.size() > turn_bytes;
   if (full && !is_free(*active, checkpointed) && is_free(segments_[1 - active_], checkpointed)) {
@@ -185,9 +174,9 @@ outcome<void> write_ahead_log::write(const std::string& records, uint64_t last, 
   }
   if (is_free(*active, checkpointed)) {
     active->end = 0;
-    if (auto ok = make_room(*active); !ok) return ok;
+    TRY(make_room(*active));
   }
-  if (auto ok = write_all(active->file.get(), records, active->end, active->path); !ok) {
+  if (auto ok = write_all(active->file.get(), records, active->path, active->end); !ok) {
     torn_ = records.size();
     (void)scrub();
     return ok;

@@ -1,5 +1,8 @@
 #include "runtime/fork_exec.hpp"
 
+#include "messages/try.hpp"
+#include "runtime/base/text.hpp"
+
 #include <algorithm>
 #include <cerrno>
 #include <climits>
@@ -93,22 +96,14 @@ bool has_nul(const std::vector<std::string>& all) {
   return std::any_of(all.begin(), all.end(), [](auto& s) { return s.find('\0') != std::string::npos; });
 }
 
-std::vector<char*> pointers(const std::vector<std::string>& all) {
-  std::vector<char*> made;
-  made.reserve(all.size() + 1);
-  for (auto& s : all) made.push_back(const_cast<char*>(s.c_str())); // execve(2) does not write
-  made.push_back(nullptr);
-  return made;
-}
-
 outcome<plan> make_plan(const child_spec& spec, int null_fd) {
   if (spec.command.empty() || spec.command[0].empty() || spec.command[0][0] != '/')
     return fail(fault::invalid, "A program must be named by its absolute path");
   if (has_nul(spec.command) || has_nul(spec.environment))
     return fail(fault::invalid, "An argument of " + spec.command[0] + " contains a zero byte");
   plan made;
-  made.arguments = pointers(spec.command);
-  made.environment = pointers(spec.environment);
+  made.arguments = c_strings(spec.command);
+  made.environment = c_strings(spec.environment);
   made.new_session = spec.new_session;
   made.daemon = spec.die_with_daemon ? ::getpid() : 0;
   for (auto [ours, theirs] : spec.descriptors) made.moves.push_back({ours, theirs, -1});
@@ -149,8 +144,7 @@ private:
 outcome<started> fork_exec(const child_spec& spec) {
   unique_fd null{::open("/dev/null", O_RDWR | O_CLOEXEC)};
   if (!null) return fail_errno(errno, "Cannot open /dev/null");
-  auto p = make_plan(spec, null.get());
-  if (!p) return tl::unexpected{p.error()};
+  auto p = TRY(make_plan(spec, null.get()));
   constexpr size_t stack_bytes = 64 * 1024;
   std::unique_ptr<char[]> stack{new char[stack_bytes]};
   auto top = reinterpret_cast<uintptr_t>(stack.get() + stack_bytes) & ~uintptr_t{63};
@@ -159,17 +153,17 @@ outcome<started> fork_exec(const child_spec& spec) {
   int number = 0;
   {
     signals_blocked quiet;
-    pid = ::__clone(child_main, reinterpret_cast<void*>(top), CLONE_VM | CLONE_VFORK | CLONE_PIDFD | SIGCHLD, &*p,
+    pid = ::__clone(child_main, reinterpret_cast<void*>(top), CLONE_VM | CLONE_VFORK | CLONE_PIDFD | SIGCHLD, &p,
                     &pidfd, nullptr, nullptr);
     number = errno;
   }
   if (pid < 0) return fail_errno(number, "Cannot make a process for " + spec.command[0]);
   started made{pid, unique_fd{pidfd}};
-  if (!p->failed) return made;
+  if (!p.failed) return made;
   siginfo_t info{};
   while (::waitid(P_PID, static_cast<id_t>(pid), &info, WEXITED) < 0 && errno == EINTR) {
   }
-  return fail_errno(p->number, std::string{"Cannot "} + p->failed + " " + spec.command[0]);
+  return fail_errno(p.number, std::string{"Cannot "} + p.failed + " " + spec.command[0]);
 }
 
 } // namespace troupe

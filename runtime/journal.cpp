@@ -1,7 +1,8 @@
 #include "runtime/journal.hpp"
 
+#include "runtime/base/text.hpp"
+
 #include <algorithm>
-#include <array>
 #include <cstdlib>
 #include <dlfcn.h>
 #include <mutex>
@@ -32,9 +33,7 @@ int priority_of(spdlog::level::level_enum level) {
 }
 
 std::string named(std::string_view name, std::string_view value) {
-  std::string out = "TROUPE_";
-  for (char c : name) out += static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
-  return out.append("=").append(value);
+  return "TROUPE_" + upper(name) + "=" + std::string{value};
 }
 
 // The journal itself escapes what a terminal would obey, and adds the time.

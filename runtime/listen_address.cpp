@@ -1,8 +1,9 @@
 #include "runtime/listen_address.hpp"
 
+#include "runtime/base/text.hpp"
+
 #include <algorithm>
 #include <arpa/inet.h>
-#include <charconv>
 #include <cstring>
 #include <ifaddrs.h>
 #include <memory>
@@ -34,16 +35,8 @@ std::optional<sockaddr_storage> numeric(const std::string& host, uint16_t port) 
 }
 
 std::optional<uint16_t> port_of(std::string_view text) {
-  uint16_t port = 0;
-  auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), port);
-  if (problem != std::errc{} || end != text.data() + text.size() || port == 0) return std::nullopt;
-  return port;
-}
-
-std::string_view trimmed(std::string_view text) {
-  while (text.starts_with(' ')) text.remove_prefix(1);
-  while (text.ends_with(' ')) text.remove_suffix(1);
-  return text;
+  auto port = parse_number<uint16_t>(text);
+  return port == 0 ? std::nullopt : port;
 }
 
 std::optional<listen_address> parse_one(std::string_view text, uint16_t port) {
@@ -79,13 +72,10 @@ uint16_t listen_address::port() const {
 
 outcome<std::vector<listen_address>> parse_listen_addresses(std::string_view list, uint16_t default_port) {
   std::vector<listen_address> out;
-  for (size_t at = 0; !list.empty() && at <= list.size();) {
-    auto comma = std::min(list.find(',', at), list.size());
-    auto text = trimmed(list.substr(at, comma - at));
-    at = comma + 1;
+  for (auto& text : words_of(list)) {
     auto parsed = parse_one(text, default_port);
     if (text.empty() || !parsed)
-      return fail(fault::invalid, "\"" + std::string{text} +
+      return fail(fault::invalid, "\"" + text +
                                       "\" is not an address to listen on: it must be IP:PORT, "
                                       "[IPV6]:PORT or :PORT");
     auto same = [&](const listen_address& other) { return other.text == parsed->text; };

@@ -1,19 +1,11 @@
 #include "runtime/process.hpp"
 
+#include "runtime/base/io.hpp"
+
 #include <filesystem>
-#include <fstream>
-#include <sstream>
 
 namespace troupe {
 namespace {
-
-// Of a process that has just ended nothing can be read: the stream says so, where an iterator of its buffer would
-// throw.
-std::string whole_file(const std::filesystem::path& path) {
-  std::ostringstream out;
-  out << std::ifstream{path, std::ios::binary}.rdbuf();
-  return std::move(out).str();
-}
 
 /// From the program's own name on: its folder may be another one after an upgrade.
 std::string_view without_folder(std::string_view command_line) {
@@ -31,7 +23,7 @@ pid_t find_process(const std::vector<std::string>& command) {
   for (auto& entry : std::filesystem::directory_iterator{"/proc", failed}) {
     auto name = entry.path().filename().string();
     if (name.find_first_not_of("0123456789") == name.npos &&
-        without_folder(whole_file(entry.path() / "cmdline")) == wanted)
+        without_folder(read_whole_file(entry.path() / "cmdline").value_or("")) == wanted)
       return static_cast<pid_t>(std::stol(name));
   }
   return 0;

@@ -1,8 +1,9 @@
 #include "backends/host/subordinate_ids.hpp"
 
+#include "runtime/base/io.hpp"
+
 #include <algorithm>
 #include <cstdio>
-#include <fstream>
 #include <optional>
 #include <sstream>
 
@@ -15,11 +16,7 @@ struct range {
   uint64_t first = 0, count = 0;
 };
 
-std::string content_of(const char* path) {
-  std::ostringstream out;
-  out << std::ifstream{path}.rdbuf();
-  return out.str();
-}
+std::string content_of(const char* path) { return read_whole_file(path).value_or(""); }
 
 std::optional<range> granted_to_root(const std::string& table) {
   std::istringstream lines{table};

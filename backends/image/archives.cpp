@@ -3,10 +3,12 @@
 #include "backends/image/disk_repack.hpp"
 #include "backends/image/helper_call.hpp"
 #include "backends/image/image_files.hpp"
-#include "backends/image/sha256.hpp"
 #include "backends/image/unpack_rules.hpp"
 #include "backends/storage/root_disk.hpp"
 #include "backends/storage/tpm_state.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
+#include "runtime/base/sha256.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -25,19 +27,8 @@ constexpr uint64_t machine_bytes_max = uint64_t{1} << 40; // of a disk, or of a 
 outcome<unique_fd> file_with(const std::string& name, const std::string& content) {
   unique_fd file{memfd_create(name.c_str(), MFD_CLOEXEC)};
   if (!file) return fail_errno(errno, "Cannot make " + name);
-  for (size_t done = 0; done < content.size();) {
-    auto n = ::write(file.get(), content.data() + done, content.size() - done);
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0) return fail_errno(errno, "Cannot make " + name);
-    done += static_cast<size_t>(n);
-  }
+  TRY(write_all(file.get(), content, name));
   return file;
-}
-
-outcome<unique_fd> open_tree_root(const std::string& path) {
-  unique_fd fd{::open(path.c_str(), O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
-  if (!fd) return fail_errno(errno, "Cannot open " + path);
-  return fd;
 }
 
 outcome<void> add_tree(helper_call::order& what, const archive_part& part, int& next) {
@@ -45,9 +36,8 @@ outcome<void> add_tree(helper_call::order& what, const archive_part& part, int& 
   bool overlay = !volume.lower.empty();
   what.words.push_back((overlay ? "overlay=" : part.whole ? "volume=" : "tree=") + part.name);
   for (auto& path : overlay ? std::vector{volume.upper, volume.lower} : std::vector{volume.path}) {
-    auto fd = open_tree_root(path);
-    if (!fd) return tl::unexpected{fd.error()};
-    what.descriptors.push_back({std::move(*fd), next++});
+    auto fd = TRY(open_path(path, O_PATH | O_DIRECTORY | O_NOFOLLOW));
+    what.descriptors.push_back({std::move(fd), next++});
   }
   return {};
 }
@@ -56,19 +46,8 @@ outcome<void> add_tree(helper_call::order& what, const archive_part& part, int& 
 outcome<void> add_part(helper_call::order& what, archive_part& part, int& next) {
   if (part.volume) return add_tree(what, part, next);
   what.words.push_back("file=" + part.name);
-  auto file = part.content ? file_with("part", *part.content) : outcome<unique_fd>{std::move(part.file)};
-  if (!file) return tl::unexpected{file.error()};
-  what.descriptors.push_back({std::move(*file), next++});
-  return {};
-}
-
-outcome<void> write_all(int fd, std::string_view bytes) {
-  while (!bytes.empty()) {
-    auto n = ::write(fd, bytes.data(), bytes.size());
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0) return fail_errno(errno, "Cannot write the archive");
-    bytes.remove_prefix(static_cast<size_t>(n));
-  }
+  auto file = TRY(part.content ? file_with("part", *part.content) : outcome<unique_fd>{std::move(part.file)});
+  what.descriptors.push_back({std::move(file), next++});
   return {};
 }
 
@@ -94,11 +73,9 @@ outcome<void> make_room_for_disk(const unique_fd& volume) {
 }
 
 outcome<std::string> run(helper_call::order what, const progress_sink& progress, const cancel_token* stop) {
-  auto call = helper_call::start(std::move(what));
-  if (!call) return tl::unexpected{call.error()};
-  auto found = call->wait(progress, stop);
-  if (!found) return tl::unexpected{found.error()};
-  return std::move(found->text);
+  auto call = TRY(helper_call::start(std::move(what)));
+  auto found = TRY(call.wait(progress, stop));
+  return std::move(found.text);
 }
 
 } // namespace
@@ -118,9 +95,8 @@ outcome<std::vector<archive_part>> backup_parts(backup_kind kind, const std::str
       return fail_errno(errno, "Cannot open " + from);
   }
   if (kind == backup_kind::disk) return out;
-  auto tpms = layout_of(kind).is_instance ? open_tpm_states(volume.written()) : std::vector<tpm_state>{};
-  if (!tpms) return tl::unexpected{tpms.error()};
-  for (auto& [directory, file] : *tpms) {
+  auto tpms = TRY(layout_of(kind).is_instance ? open_tpm_states(volume.written()) : std::vector<tpm_state>{});
+  for (auto& [directory, file] : tpms) {
     auto path = std::filesystem::path{name} / directory / tpm_state_file;
     out.emplace(out.begin(), archive_part{path.string()})->file = std::move(file);
   }
@@ -131,43 +107,39 @@ outcome<std::vector<archive_part>> backup_parts(backup_kind kind, const std::str
 }
 
 outcome<unique_fd> pack_disk(const root_mount& volume, const progress_sink& progress, const cancel_token* stop) {
-  auto size = root_disk_size(volume.disk);
-  if (!size) return tl::unexpected{size.error()};
-  if (auto most = unpack_limits{}.disk_max; *size > most)
-    return fail(fault::too_large, "The disk has " + std::to_string(*size) + " bytes, and that of an image may have " +
+  auto size = TRY(root_disk_size(volume.disk));
+  if (auto most = unpack_limits{}.disk_max; size > most)
+    return fail(fault::too_large, "The disk has " + std::to_string(size) + " bytes, and that of an image may have " +
                                       std::to_string(most));
   unique_fd disk{::open(volume.disk.c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC)};
   auto beside = volume.path + "/root.qcow2";
   unique_fd packed{::open(beside.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600)};
   if (!disk || !packed) return fail_errno(errno, "Cannot pack the disk " + volume.disk);
-  auto done = to_qcow2(disk, "raw", *size, packed, progress, stop);
+  auto done = to_qcow2(disk, "raw", size, packed, progress, stop);
   return done ? outcome<unique_fd>{std::move(packed)} : tl::unexpected{done.error()};
 }
 
 outcome<packed_archive> pack_archive(std::vector<archive_part> parts, const compression& how, const unique_fd& into,
                                      const progress_sink& progress, const cancel_token* stop) {
-  auto program = helper_program("troupe-pack");
-  if (!program) return tl::unexpected{program.error()};
+  auto program = TRY(helper_program("troupe-pack"));
   packed_archive out;
   sha256_sum sum;
   helper_call::order what;
   what.noun = "packer";
-  what.words = {*program, std::to_string(getpid()), std::to_string(unpack_limits{}.bytes_max), how.algorithm,
+  what.words = {program, std::to_string(getpid()), std::to_string(unpack_limits{}.bytes_max), how.algorithm,
                 std::to_string(how.level)};
-  int ends[2];
-  if (pipe2(ends, O_CLOEXEC) != 0) return fail_errno(errno, "Cannot start the packer");
-  what.output.reset(ends[0]);
-  what.descriptors.push_back({unique_fd{ends[1]}, archive_at});
-  static_cast<void>(fcntl(ends[0], F_SETPIPE_SZ, pipe_bytes)); // a smaller one does as well
+  auto ends = TRY(make_pipe());
+  what.output = std::move(ends.read);
+  what.descriptors.push_back({std::move(ends.write), archive_at});
+  static_cast<void>(fcntl(what.output.get(), F_SETPIPE_SZ, pipe_bytes)); // a smaller one does as well
   what.take = [&](std::string_view bytes) {
-    sum.add(bytes.data(), bytes.size());
+    sum.add(bytes);
     out.size += bytes.size();
-    return write_all(into.get(), bytes);
+    return write_all(into.get(), bytes, "the archive");
   };
   int next = first_part;
-  for (auto& each : parts)
-    if (auto added = add_part(what, each, next); !added) return tl::unexpected{added.error()};
-  if (auto done = run(std::move(what), progress, stop); !done) return tl::unexpected{done.error()};
+  for (auto& each : parts) TRY(add_part(what, each, next));
+  TRY(run(std::move(what), progress, stop));
   if (fsync(into.get()) != 0) return fail_errno(errno, "Cannot write the archive to disk");
   out.sha256 = sum.hex();
   return out;
@@ -182,33 +154,28 @@ outcome<std::string> unpack_backup(backup_kind kind, const unique_fd& archive,
                                    const std::vector<backup_target>& targets, const progress_sink& progress,
                                    const cancel_token* stop) {
   auto& layout = layout_of(kind);
-  auto what = unpacker("unpack", layout.word, archive, layout.has_disk);
-  if (!what) return tl::unexpected{what.error()};
+  auto what = TRY(unpacker("unpack", layout.word, archive, layout.has_disk));
   int next = first_target;
   for (auto& each : targets) {
-    auto fd = open_tree_root(each.directory);
-    if (!fd) return tl::unexpected{fd.error()};
-    if (layout.has_disk)
-      if (auto ready = make_room_for_disk(*fd); !ready) return tl::unexpected{ready.error()};
-    what->words.push_back(each.tree);
-    what->descriptors.push_back({std::move(*fd), next++});
+    auto fd = TRY(open_path(each.directory, O_PATH | O_DIRECTORY | O_NOFOLLOW));
+    if (layout.has_disk) TRY(make_room_for_disk(fd));
+    what.words.push_back(each.tree);
+    what.descriptors.push_back({std::move(fd), next++});
   }
-  return run(std::move(*what), progress, stop);
+  return run(std::move(what), progress, stop);
 }
 
 outcome<std::string> unpack_streams(backup_kind kind, const unique_fd& archive, const std::vector<std::string>& trees,
                                     const std::vector<unique_fd>& files, const progress_sink& progress,
                                     const cancel_token* stop) {
-  auto what = unpacker("streams", layout_of(kind).word, archive, layout_of(kind).has_disk);
-  if (!what) return tl::unexpected{what.error()};
+  auto what = TRY(unpacker("streams", layout_of(kind).word, archive, layout_of(kind).has_disk));
   int next = first_target;
   for (size_t i = 0; i < trees.size(); ++i) {
-    auto file = same_as(files[i].get(), next++);
-    if (!file) return tl::unexpected{file.error()};
-    what->words.push_back(trees[i]);
-    what->descriptors.push_back(std::move(*file));
+    auto file = TRY(same_as(files[i].get(), next++));
+    what.words.push_back(trees[i]);
+    what.descriptors.push_back(std::move(file));
   }
-  return run(std::move(*what), progress, stop);
+  return run(std::move(what), progress, stop);
 }
 
 } // namespace troupe

@@ -3,6 +3,8 @@
 #include "backends/image/disk_formats.hpp"
 #include "backends/image/helper_call.hpp"
 #include "backends/image/image_files.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
 #include <cerrno>
 #include <charconv>
@@ -62,10 +64,9 @@ outcome<helper_call::order> order_for(const unique_fd& source, const unique_fd& 
   out.words = {how.program, std::to_string(getpid()), std::to_string(how.bytes_max), how.from, how.to};
   out.descriptors.push_back(std::move(*from));
   out.descriptors.push_back(std::move(*to));
-  int ends[2];
-  if (pipe2(ends, O_CLOEXEC) != 0) return fail_errno(errno, "Cannot start the disk converter");
-  out.output.reset(ends[0]);
-  out.descriptors.push_back({unique_fd{ends[1]}, 5});
+  auto ends = TRY(make_pipe());
+  out.output = std::move(ends.read);
+  out.descriptors.push_back({std::move(ends.write), 5});
   out.status_tells = true;
   return out;
 }
@@ -87,19 +88,16 @@ outcome<void> convert_disk(const unique_fd& source, const unique_fd& target, con
                            const progress_sink& progress, const cancel_token* stop) {
   if (!can_convert_from(how.from) || !can_convert_to(how.to))
     return fail(fault::unsupported, "A disk cannot be converted from \"" + how.from + "\" to \"" + how.to + "\"");
-  auto total = size_of(source);
-  if (!total) return tl::unexpected{total.error()};
-  if (auto ok = open_to_group(source, S_IRGRP); !ok) return ok;
-  if (auto ok = open_to_group(target, S_IRGRP | S_IWGRP); !ok) return ok;
-  auto order = order_for(source, target, how);
-  if (!order) return tl::unexpected{order.error()};
-  percent_reader percent{*total, progress};
-  order->take = [&](std::string_view bytes) { return percent.take(bytes); };
-  auto call = helper_call::start(std::move(*order));
-  if (!call) return tl::unexpected{call.error()};
-  if (auto done = call->wait(progress, stop); !done) return tl::unexpected{judged(done.error())};
+  auto total = TRY(size_of(source));
+  TRY(open_to_group(source, S_IRGRP));
+  TRY(open_to_group(target, S_IRGRP | S_IWGRP));
+  auto order = TRY(order_for(source, target, how));
+  percent_reader percent{total, progress};
+  order.take = [&](std::string_view bytes) { return percent.take(bytes); };
+  auto call = TRY(helper_call::start(std::move(order)));
+  if (auto done = call.wait(progress, stop); !done) return tl::unexpected{judged(done.error())};
   if (fchmod(target.get(), 0600) != 0 || fsync(target.get()) != 0) return fail_errno(errno, "Cannot write the disk");
-  if (progress) progress(*total, *total);
+  if (progress) progress(total, total);
   return {};
 }
 

@@ -2,6 +2,8 @@
 
 #include "backends/image/unpack_rules.hpp"
 #include "backends/program_start.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
 #include <algorithm>
 #include <array>
@@ -23,17 +25,6 @@ constexpr size_t heard_max = 4 << 20; // bytes the helper may say in all
 constexpr size_t line_max = 4096;
 constexpr size_t complaint_max = 1024;
 constexpr size_t block_size = 1 << 20; // of the output
-
-struct two_ends {
-  unique_fd ours, theirs;
-};
-
-outcome<two_ends> make_pipe() {
-  int fds[2];
-  if (pipe2(fds, O_CLOEXEC) != 0) return fail_errno(errno, "Cannot start a helper");
-  two_ends out{unique_fd{fds[0]}, unique_fd{fds[1]}};
-  return out;
-}
 
 std::string printable(std::string text) {
   std::replace_if(
@@ -65,20 +56,18 @@ outcome<helper_call::given> same_as(int fd, int theirs) {
 }
 
 outcome<helper_call> helper_call::start(order what) {
-  auto report = make_pipe(), complaints = make_pipe();
-  if (!report) return tl::unexpected{report.error()};
-  if (!complaints) return tl::unexpected{complaints.error()};
-  what.descriptors.push_back({std::move(report->theirs), 1});
-  what.descriptors.push_back({std::move(complaints->theirs), 2});
+  auto report = TRY(make_pipe());
+  auto complaints = TRY(make_pipe());
+  what.descriptors.push_back({std::move(report.write), 1});
+  what.descriptors.push_back({std::move(complaints.write), 2});
   program_start child;
   for (auto& each : what.descriptors) child.give(each.ours.get(), each.theirs);
-  auto pid = child.start(std::move(what.words));
-  if (!pid) return tl::unexpected{pid.error()};
+  auto pid = TRY(child.start(std::move(what.words)));
   helper_call out;
   out.noun_ = std::move(what.noun);
-  out.pid_ = *pid;
-  out.report_ = std::move(report->ours);
-  out.complaints_ = std::move(complaints->ours);
+  out.pid_ = pid;
+  out.report_ = std::move(report.read);
+  out.complaints_ = std::move(complaints.read);
   out.output_ = std::move(what.output);
   out.take_ = std::move(what.take);
   out.input_ = std::move(what.input);
@@ -92,9 +81,8 @@ outcome<helper_call> start_unpacker(const std::string& program, const std::vecto
   what.words = {program, target >= 0 ? "unpack" : "check", archives.size() > 1 ? "split" : "unified",
                 std::to_string(getpid()), std::to_string(unpack_limits{}.bytes_max)};
   for (size_t i = 0; i < archives.size() + (target >= 0); ++i) {
-    auto fd = i < archives.size() ? read_only_as(archives[i], 3 + static_cast<int>(i)) : same_as(target, 5);
-    if (!fd) return tl::unexpected{fd.error()};
-    what.descriptors.push_back(std::move(*fd));
+    auto fd = TRY(i < archives.size() ? read_only_as(archives[i], 3 + static_cast<int>(i)) : same_as(target, 5));
+    what.descriptors.push_back(std::move(fd));
   }
   return helper_call::start(std::move(what));
 }
@@ -144,8 +132,7 @@ std::string helper_call::complaint() const {
 outcome<void> helper_call::listen(const progress_sink& progress, const cancel_token* stop) {
   bool reporting = true, complaining = true, filling = static_cast<bool>(output_);
   while (reporting || complaining || filling) {
-    if (input_)
-      if (auto fed = feed_more(); !fed) return fed;
+    if (input_) TRY(feed_more());
     bool stuck = input_ && fed_to_ < fed_.size();
     std::array<pollfd, 6> fds{pollfd{reporting ? report_.get() : -1, POLLIN, 0},
                               pollfd{complaining ? complaints_.get() : -1, POLLIN, 0},
@@ -159,14 +146,12 @@ outcome<void> helper_call::listen(const progress_sink& progress, const cancel_to
     if (ready == 0) return fail(fault::timed_out, "Nothing more comes for the " + noun_);
     if (stop && stop->cancelled()) return fail(fault::cancelled, "The operation was cancelled");
     if (fds[0].revents != 0) {
-      auto more = take_report(progress);
-      if (!more) return tl::unexpected{more.error()};
-      reporting = *more;
+      auto more = TRY(take_report(progress));
+      reporting = more;
     }
     if (fds[3].revents != 0) {
-      auto more = take_output();
-      if (!more) return tl::unexpected{more.error()};
-      filling = *more;
+      auto more = TRY(take_output());
+      filling = more;
     }
     if (fds[1].revents != 0) {
       char text[512];
@@ -184,7 +169,7 @@ outcome<bool> helper_call::take_output() {
   if (n < 0 && errno == EINTR) return true;
   if (n < 0) return fail_errno(errno, "Cannot read from the " + noun_);
   if (n == 0) return false;
-  if (auto taken = take_({block_.data(), static_cast<size_t>(n)}); !taken) return tl::unexpected{taken.error()};
+  TRY(take_({block_.data(), static_cast<size_t>(n)}));
   return true;
 }
 
@@ -192,11 +177,10 @@ outcome<bool> helper_call::take_output() {
 outcome<void> helper_call::feed_more() {
   for (;;) {
     if (fed_to_ == fed_.size()) {
-      auto more = input_->next();
-      if (!more) return tl::unexpected{more.error()};
-      if (!*more) return {};
-      if ((*more)->empty()) return input_.reset(), outcome<void>{}; // its descriptor with it: the end
-      fed_ = std::move(**more);
+      auto more = TRY(input_->next());
+      if (!more) return {};
+      if (more->empty()) return input_.reset(), outcome<void>{}; // its descriptor with it: the end
+      fed_ = std::move(*more);
       fed_to_ = 0;
     }
     auto put = send(input_->into.get(), fed_.data() + fed_to_, fed_.size() - fed_to_, MSG_NOSIGNAL | MSG_DONTWAIT);
@@ -229,7 +213,7 @@ outcome<bool> helper_call::take_report(const progress_sink& progress) {
     }
     auto end = rest.find('\n');
     if (end == rest.npos) break;
-    if (auto ok = obey(rest.substr(0, end), progress); !ok) return tl::unexpected{ok.error()};
+    TRY(obey(rest.substr(0, end), progress));
     rest.remove_prefix(end + 1);
   }
   if (rest.size() > line_max) return nonsense();

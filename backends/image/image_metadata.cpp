@@ -4,9 +4,9 @@
 #include "messages/boolean.hpp"
 #include "messages/far_time.hpp"
 #include "messages/time.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <nlohmann/json.hpp>
 #include <stdexcept>
 
@@ -45,9 +45,8 @@ std::string one_line(const json& node, const std::string& name) {
 
 int64_t seconds(const json& node, const std::string& name) {
   auto text = scalar(node, name);
-  int64_t out = 0;
-  auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), out);
-  if (text.empty() || problem != std::errc{} || end != text.data() + text.size() || out < 0 || out > last_second)
+  auto out = parse_number<int64_t>(text).value_or(-1);
+  if (out < 0 || out > last_second)
     refuse("\"" + name + "\" in the image's metadata.yaml must be a time in seconds since 1970, not \"" +
            text.substr(0, 100) + '"');
   return out;

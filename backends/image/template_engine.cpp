@@ -1,9 +1,9 @@
 #include "backends/image/template_engine.hpp"
 
 #include "backends/image/template_tree.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <cstring>
 #include <variant>
 
@@ -120,11 +120,8 @@ private:
     switch (e.what) {
       case operation::text:
         return e.word;
-      case operation::number: {
-        int64_t n = 0;
-        std::from_chars(e.word.data(), e.word.data() + e.word.size(), n);
-        return n;
-      }
+      case operation::number:
+        return parse_number<int64_t>(e.word).value_or(0);
       case operation::boolean:
         return e.word == "true";
       case operation::name:

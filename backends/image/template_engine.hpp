@@ -8,7 +8,7 @@
 
 namespace troupe {
 
-/// What an image template may see (wire-protocols 5.1). Nothing else is reachable: no files, no includes.
+/// What an image template may see. Nothing else is reachable: no files, no includes.
 struct template_context {
   std::string trigger; // create, copy, rename, start
   std::string path;    // of the target inside the instance

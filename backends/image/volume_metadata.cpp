@@ -3,6 +3,8 @@
 #include "backends/image/bounded_yaml.hpp"
 #include "backends/image/image_store.hpp"
 #include "backends/image/template_engine.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -55,12 +57,7 @@ outcome<void> replace_file(int dir, const std::string& name, std::string_view co
   ::unlinkat(dir, fresh.c_str(), 0);
   unique_fd file{::openat(dir, fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0644)};
   if (!file) return fail_errno(errno, "Cannot write " + name);
-  for (auto left = content; !left.empty();) {
-    auto put = ::write(file.get(), left.data(), left.size());
-    if (put < 0 && errno == EINTR) continue;
-    if (put < 0) return fail_errno(errno, "Cannot write " + name);
-    left.remove_prefix(static_cast<size_t>(put));
-  }
+  TRY(write_all(file.get(), content, name));
   unique_fd folder{::openat(dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC)}; // its new name is on disk with the folder
   if (::fsync(file.get()) != 0 || ::renameat(dir, fresh.c_str(), dir, name.c_str()) != 0 || ::fsync(folder.get()) != 0)
     return fail_errno(errno, "Cannot write " + name);
@@ -151,9 +148,8 @@ outcome<std::string> volume_metadata::read_file(const std::string& folder, const
 }
 
 outcome<volume_metadata::metadata> volume_metadata::read() const {
-  auto yaml = read_file(".", yaml_name);
-  if (!yaml) return tl::unexpected{yaml.error()};
-  return parse_metadata(*yaml);
+  auto yaml = TRY(read_file(".", yaml_name));
+  return parse_metadata(yaml);
 }
 
 outcome<void> volume_metadata::replace(const metadata& with, const metadata* expected) {
@@ -167,7 +163,7 @@ outcome<void> volume_metadata::replace(const metadata& with, const metadata* exp
   }
   auto yaml = with.read([&](auto from) { return to_yaml(from, accepted_triggers(now)); });
   if (!yaml) return tl::unexpected{yaml.error()};
-  if (auto good = parse_metadata(*yaml); !good) return tl::unexpected{good.error()};
+  TRY(parse_metadata(*yaml));
   return replace_file(top(), yaml_name, *yaml);
 }
 
@@ -177,7 +173,7 @@ outcome<std::vector<std::string>> volume_metadata::templates() const {
     auto dir = open_beneath(layer.get(), templates_name, O_PATH | O_DIRECTORY);
     if (!dir && errno != ENOENT) return fail_errno(errno, "Cannot list the templates");
     if (!dir) continue;
-    if (auto listed = list_into(found, dir.get()); !listed) return tl::unexpected{listed.error()};
+    TRY(list_into(found, dir.get()));
   }
   std::vector<std::string> names;
   for (auto& [name, is_there] : found)
@@ -200,9 +196,9 @@ outcome<unique_fd> volume_metadata::own_templates() {
 }
 
 outcome<void> volume_metadata::write_template(const std::string& name, std::string_view content) {
-  if (auto good = check_template_name(name); !good) return good;
+  TRY(check_template_name(name));
   if (content.size() > template_bytes_max) return fail(fault::too_large, "A template has at most 1 MiB");
-  if (auto good = check_template(content); !good) return good;
+  TRY(check_template(content));
   auto held = lock_volume(top());
   if (!held) return tl::unexpected{held.error()};
   auto dir = own_templates();
@@ -210,16 +206,15 @@ outcome<void> volume_metadata::write_template(const std::string& name, std::stri
 }
 
 outcome<void> volume_metadata::remove_template(const std::string& name) {
-  if (auto good = check_template_name(name); !good) return good;
+  TRY(check_template_name(name));
   auto held = lock_volume(top());
   if (!held) return tl::unexpected{held.error()};
-  if (auto there = read_template(name); !there) return tl::unexpected{there.error()};
-  auto dir = own_templates();
-  if (!dir) return tl::unexpected{dir.error()};
-  if (::unlinkat(dir->get(), name.c_str(), 0) != 0 && errno != ENOENT)
+  TRY(read_template(name));
+  auto dir = TRY(own_templates());
+  if (::unlinkat(dir.get(), name.c_str(), 0) != 0 && errno != ENOENT)
     return fail_errno(errno, "Cannot remove the template " + name);
   if (!read_template(name)) return {};
-  if (::mknodat(dir->get(), name.c_str(), S_IFCHR, makedev(0, 0)) != 0) // the image has one, too
+  if (::mknodat(dir.get(), name.c_str(), S_IFCHR, makedev(0, 0)) != 0) // the image has one, too
     return fail_errno(errno, "Cannot remove the template " + name);
   return {};
 }

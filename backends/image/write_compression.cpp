@@ -1,7 +1,7 @@
 #include "backends/image/archives.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <sstream>
 
@@ -25,9 +25,8 @@ constexpr std::string_view tuning_flags[] = {"-c",        "--stdout", "-q",     
 constexpr std::string_view tuning_numbers[] = {"-T", "--threads", "-p", "--processes", "--long"};
 
 std::optional<int> whole_number(std::string_view text) {
-  int out = 0;
-  auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), out);
-  return problem == std::errc{} && end == text.data() + text.size() && out >= 0 ? std::optional{out} : std::nullopt;
+  auto number = parse_number<int>(text);
+  return number >= 0 ? number : std::nullopt;
 }
 
 // "-19", "--best"; also "-9e" and "-0" of xz, for which level 1 stands in.

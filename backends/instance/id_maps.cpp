@@ -1,7 +1,8 @@
 #include "backends/instance/id_maps.hpp"
 
+#include "runtime/base/text.hpp"
+
 #include <algorithm>
-#include <charconv>
 #include <cstdio>
 #include <sstream>
 #include <vector>
@@ -27,10 +28,7 @@ constexpr std::string_view rest_word = "rest";
 // "1000" or "500-510"; false: neither.
 bool parse_range(const std::string& text, uint64_t& first, uint64_t& count) {
   auto dash = text.find('-');
-  auto number = [](std::string_view part, uint64_t& to) {
-    auto [end, bad] = std::from_chars(part.data(), part.data() + part.size(), to);
-    return bad == std::errc{} && end == part.data() + part.size() && to < UINT32_MAX;
-  };
+  auto number = [](std::string_view part, uint64_t& to) { return parse_into(part, to) && to < UINT32_MAX; };
   uint64_t last = 0;
   std::string_view all{text};
   if (dash == text.npos) {

@@ -9,13 +9,6 @@
 
 namespace troupe {
 
-outcome<socket_pair> make_socket_pair() {
-  int ends[2];
-  if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
-    return fail_errno(errno, "Cannot make a pair of sockets");
-  return socket_pair{unique_fd{ends[0]}, unique_fd{ends[1]}};
-}
-
 // It is named through its folder.
 unique_fd connect_to_path(const std::string& path) {
   auto slash = path.rfind('/');

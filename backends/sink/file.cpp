@@ -1,5 +1,7 @@
 #include "backends/sink/writers.hpp"
+#include "messages/try.hpp"
 #include "messages/unique_fd.hpp"
+#include "runtime/base/io.hpp"
 
 #include <atomic>
 #include <cerrno>
@@ -75,12 +77,7 @@ private:
   }
 
   outcome<void> append(std::string_view bytes) {
-    while (!bytes.empty()) {
-      auto written = ::write(file_.get(), bytes.data(), bytes.size());
-      if (written < 0 && errno == EINTR) continue;
-      if (written < 0) return fail_errno(errno, "Cannot write to " + path());
-      bytes.remove_prefix(static_cast<size_t>(written));
-    }
+    TRY(write_all(file_.get(), bytes, "to " + path()));
     if (::fdatasync(file_.get()) != 0) return fail_errno(errno, "Cannot sync " + path());
     return {};
   }

@@ -11,7 +11,7 @@
 namespace troupe {
 namespace {
 
-constexpr off_t sector = 2048;
+constexpr off_t iso_sector = 2048;
 
 outcome<void> fill(const std::string& directory, const unique_fd& file) {
   auto volume = open_directory(directory);
@@ -20,7 +20,8 @@ outcome<void> fill(const std::string& directory, const unique_fd& file) {
   if (!disk) return tl::unexpected{disk.error()};
   if (auto copied = copy_content(file.get(), disk->get()); !copied) return copied;
   struct stat facts {};
-  if (fstat(disk->get(), &facts) != 0 || ftruncate(disk->get(), (facts.st_size + sector - 1) / sector * sector) != 0)
+  if (fstat(disk->get(), &facts) != 0 ||
+      ftruncate(disk->get(), (facts.st_size + iso_sector - 1) / iso_sector * iso_sector) != 0)
     return fail_errno(errno, "Cannot size the disk of the volume");
   return {};
 }

@@ -1,6 +1,7 @@
 #include "backends/storage/mounts.hpp"
 
 #include "backends/storage/pool_layout.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -45,16 +46,13 @@ struct mount_options {
 
 mount_options read_options(std::string_view options) {
   mount_options out;
-  while (!options.empty()) {
-    auto end = std::min(options.find(','), options.size());
-    auto word = options.substr(0, end);
+  for (auto word : split_nonempty(options, ',')) {
     auto row = std::find_if(std::begin(mount_flags), std::end(mount_flags),
                             [word](const mount_flag& f) { return f.option == word; });
     if (row != std::end(mount_flags))
       out.flags |= row->flag;
     else
       out.data.append(out.data.empty() ? "" : ",").append(word);
-    options.remove_prefix(std::min(end + 1, options.size()));
   }
   return out;
 }

@@ -3,9 +3,9 @@
 #include "backends/host/replace_file.hpp"
 #include "backends/storage/pool_config.hpp"
 #include "backends/storage/volume_labels.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <climits>
 #include <cstdio>
@@ -69,7 +69,7 @@ int rename_without_replacing(const std::string& from, const std::string& to) {
 
 // Begins the names of what this process makes. A pid alone may come again.
 std::string process_mark() {
-  static const std::string mark = random_uuid();
+  static const std::string mark = make_uuid_v4();
   return mark + '.' + std::to_string(getpid()) + '.';
 }
 
@@ -234,7 +234,7 @@ outcome<pool_space> pool_layout::space() const {
 
 outcome<staged_volume> pool_layout::stage() const {
   if (auto made = require_made(); !made) return tl::unexpected{made.error()};
-  auto name = process_mark() + random_uuid();
+  auto name = process_mark() + make_uuid_v4();
   return staged_volume{incomplete() + '/' + name, trash() + '/' + name};
 }
 
@@ -291,7 +291,7 @@ outcome<std::string> pool_layout::discard(const volume_id& id) const {
   if (!there) return tl::unexpected{there.error()};
   std::lock_guard lock{moving};
   if (!*there || !is_of(path(id), id.maker)) return std::string{};
-  auto grave = trash() + '/' + random_uuid();
+  auto grave = trash() + '/' + make_uuid_v4();
   if (::rename(path(id).c_str(), grave.c_str()) == 0) return grave;
   return errno == ENOENT ? outcome<std::string>{} : fail_errno(errno, "Cannot move " + path(id));
 }

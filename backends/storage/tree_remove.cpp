@@ -2,6 +2,7 @@
 #include "backends/storage/pool_config.hpp"
 #include "backends/storage/tree.hpp"
 #include "messages/unique_fd.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <cerrno>
 #include <cstdio>
@@ -103,7 +104,7 @@ private:
   int hoist(int here, const char* name) {
     // Also removes the placeholder that a btrfs snapshot has for a nested subvolume, which cannot be renamed.
     if (unlinkat(here, name, AT_REMOVEDIR) == 0) return ++removed_, 0;
-    auto unique = random_uuid();
+    auto unique = make_uuid_v4();
     int error = 0;
     for (size_t to : {size_t{0}, size_t{0}, levels_.back().base}) {
       if (renameat(here, name, dirfd(levels_[to].stream.get()), unique.c_str()) == 0) return ++removed_, 0;

@@ -1,7 +1,7 @@
 #include "gateway/http/certificate_authority.hpp"
 
-#include <cerrno>
-#include <fstream>
+#include "runtime/base/io.hpp"
+
 #include <iterator>
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -22,9 +22,9 @@ bio_ptr reader(const std::string& text) {
 
 /// Nothing: there is no such file. Empty: it cannot be read.
 std::optional<std::string> content_of(const std::string& path) {
-  if (access(path.c_str(), F_OK) != 0 && errno == ENOENT) return std::nullopt;
-  std::ifstream in{path, std::ios::binary};
-  return std::string{std::istreambuf_iterator<char>{in}, {}};
+  auto content = read_whole_file(path);
+  if (!content && content.error().code == fault::not_found) return std::nullopt;
+  return content.value_or("");
 }
 
 size_t add_authorities(X509_STORE* store, const std::string& text) {

@@ -6,12 +6,12 @@
 #include "gateway/http/http_sender.hpp"
 #include "gateway/http/websocket_connection.hpp"
 #include "messages/http_feeder.hpp"
+#include "runtime/base/encoding.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <array>
 #include <boost/beast/http/buffer_body.hpp>
 #include <boost/beast/http/parser.hpp>
-#include <openssl/evp.h>
-#include <openssl/rand.h>
 
 namespace troupe {
 namespace {
@@ -129,13 +129,7 @@ private:
   bool sent_ = false;
 };
 
-std::string make_websocket_key() {
-  std::array<unsigned char, 16> random;
-  std::array<unsigned char, 25> encoded;
-  RAND_bytes(random.data(), static_cast<int>(random.size()));
-  return {encoded.begin(),
-          encoded.begin() + EVP_EncodeBlock(encoded.data(), random.data(), static_cast<int>(random.size()))};
-}
+std::string make_websocket_key() { return to_base64(random_bytes(16)); }
 
 struct websocket_opening final : http_exchange::listener {
   std::string accept_key;

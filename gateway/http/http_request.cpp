@@ -1,13 +1,14 @@
 #include "gateway/http/client_headers.hpp"
 #include "gateway/http/http_parser.hpp"
 #include "messages/percent.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 
 namespace troupe {
 namespace {
 
-char lower(char c) noexcept { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; }
+char lower_letter(char c) noexcept { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; }
 
 bool split_query(http_request& request, std::string_view query) {
   while (!query.empty()) {
@@ -24,12 +25,6 @@ bool split_query(http_request& request, std::string_view query) {
   return true;
 }
 
-std::string_view trimmed(std::string_view text) {
-  while (!text.empty() && (text.front() == ' ' || text.front() == '\t')) text.remove_prefix(1);
-  while (!text.empty() && (text.back() == ' ' || text.back() == '\t')) text.remove_suffix(1);
-  return text;
-}
-
 /// "http://host/path" (as sent to proxies) becomes "/path".
 std::string_view without_authority(std::string_view target) {
   for (std::string_view scheme : {"http://", "https://"}) {
@@ -44,7 +39,7 @@ std::string_view without_authority(std::string_view target) {
 
 bool same_text(std::string_view a, std::string_view b) {
   return a.size() == b.size() &&
-         std::equal(a.begin(), a.end(), b.begin(), [](char x, char y) { return lower(x) == lower(y); });
+         std::equal(a.begin(), a.end(), b.begin(), [](char x, char y) { return lower_letter(x) == lower_letter(y); });
 }
 
 bool has_token(std::string_view list, std::string_view token) {

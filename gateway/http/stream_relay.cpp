@@ -1,6 +1,8 @@
 #include "gateway/http/stream_relay.hpp"
 
 #include "gateway/http/socket_stream.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
 #include <array>
 #include <sys/socket.h>
@@ -55,10 +57,8 @@ void stream_relay::close() {
 }
 
 outcome<std::pair<unique_fd, unique_fd>> relay_sockets() {
-  int ends[2];
-  if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends) != 0)
-    return fail_errno(errno, "Cannot make a pair of sockets");
-  return std::pair{unique_fd{ends[0]}, unique_fd{ends[1]}};
+  auto ends = TRY(make_socket_pair(SOCK_STREAM | SOCK_NONBLOCK));
+  return std::pair{std::move(ends.ours), std::move(ends.theirs)};
 }
 
 } // namespace troupe

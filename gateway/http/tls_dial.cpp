@@ -2,8 +2,8 @@
 
 #include "gateway/http/http_context.hpp"
 #include "gateway/http/tls_stream.hpp"
+#include "runtime/base/sha256.hpp"
 #include "runtime/loop.hpp"
-#include "runtime/sha256.hpp"
 
 #include <array>
 #include <netinet/in.h>

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "runtime/certificate.hpp"
+#include "runtime/base/certificate.hpp"
 
 #include <memory>
 #include <string>

@@ -8,7 +8,7 @@
 #include "gateway/streams/live_streams.hpp"
 #include "messages/architecture_table.hpp"
 #include "messages/may_read.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 namespace troupe {
 namespace {

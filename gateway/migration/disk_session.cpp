@@ -1,5 +1,8 @@
 #include "gateway/migration/disk_session.hpp"
 
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
+
 #include <algorithm>
 #include <cerrno>
 #include <sys/stat.h>
@@ -35,29 +38,17 @@ outcome<uint64_t> size_of(const unique_fd& disk) {
   return static_cast<uint64_t>(facts.st_size);
 }
 
-outcome<void> write_at(const unique_fd& disk, std::string_view data, uint64_t at) {
-  while (!data.empty()) {
-    auto put = ::pwrite(disk.get(), data.data(), data.size(), static_cast<off_t>(at));
-    if (put < 0 && errno == EINTR) continue;
-    if (put <= 0) return fail_errno(errno, "Cannot write the disk");
-    data.remove_prefix(static_cast<size_t>(put));
-    at += static_cast<uint64_t>(put);
-  }
-  return {};
-}
-
 } // namespace
 
 outcome<void> send_disk(message_channel& over, const unique_fd& disk, bool sparse, const disk_progress& moved) {
-  auto size = size_of(disk);
-  if (!size) return tl::unexpected{size.error()};
-  for (uint64_t at = 0; at < *size;) {
+  auto size = TRY(size_of(disk));
+  for (uint64_t at = 0; at < size;) {
     if (sparse) {
       auto data = ::lseek(disk.get(), static_cast<off_t>(at), SEEK_DATA);
       if (data < 0 && errno == ENXIO) break; // a hole up to the end
       if (data > 0) at = static_cast<uint64_t>(data);
     }
-    std::string piece(std::min<uint64_t>(piece_bytes, *size - at), '\0');
+    std::string piece(std::min<uint64_t>(piece_bytes, size - at), '\0');
     auto got = ::pread(disk.get(), piece.data(), piece.size(), static_cast<off_t>(at));
     if (got < 0 && errno == EINTR) continue;
     if (got <= 0) return fail_errno(got < 0 ? errno : EIO, "Cannot read the disk");
@@ -66,30 +57,27 @@ outcome<void> send_disk(message_channel& over, const unique_fd& disk, bool spars
     at += piece.size();
     if (sparse && is_empty(piece)) continue;
     moved(piece.size());
-    if (auto sent = over.push(sparse ? text_of_place(place) + piece : std::move(piece)); !sent) return sent;
+    TRY(over.push(sparse ? text_of_place(place) + piece : std::move(piece)));
   }
   if (over.end_part()) return {};
   return fail(fault::backend_failed, "The other server has closed the connection");
 }
 
 outcome<void> receive_disk(message_channel& over, const unique_fd& disk, bool sparse, const disk_progress& moved) {
-  auto size = size_of(disk);
-  if (!size) return tl::unexpected{size.error()};
+  auto size = TRY(size_of(disk));
   for (uint64_t at = 0;;) {
-    auto piece = over.receive(silence_max);
-    if (!piece) return tl::unexpected{piece.error()};
-    if (piece->ends_part()) return {};
-    std::string_view data{piece->data};
+    auto piece = TRY(over.receive(silence_max));
+    if (piece.ends_part()) return {};
+    std::string_view data{piece.data};
     if (sparse) {
       if (data.size() <= place_bytes)
         return fail(fault::invalid, "The other server sends a piece of a disk without any");
       at = place_of(data);
       data.remove_prefix(place_bytes);
     }
-    if (at > *size || data.size() > *size - at)
+    if (at > size || data.size() > size - at)
       return fail(fault::too_large, "The other server sends more of a disk than it has offered");
-    if (!is_empty(data))
-      if (auto put = write_at(disk, data, at); !put) return put;
+    if (!is_empty(data)) TRY(write_all(disk.get(), data, "the disk", at));
     at += data.size();
     moved(data.size());
   }

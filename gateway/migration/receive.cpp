@@ -5,12 +5,12 @@
 #include "actors/storage/volume_owner.hpp"
 #include "backends/storage/pool_layout.hpp"
 #include "backends/storage/root_disk.hpp"
-#include "backends/storage/size.hpp"
 #include "backends/storage/tree.hpp"
 #include "backends/storage/volume_tree.hpp"
 #include "backends/transfer/received_volume.hpp"
 #include "gateway/migration/disk_session.hpp"
 #include "gateway/migration/stream_session.hpp"
+#include "runtime/base/size.hpp"
 
 #include <fcntl.h>
 #include <nlohmann/json.hpp>

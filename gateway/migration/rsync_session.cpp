@@ -1,6 +1,8 @@
 #include "gateway/migration/rsync_session.hpp"
 
 #include "backends/program_start.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
 #include <algorithm>
 #include <csignal>
@@ -14,7 +16,7 @@ namespace {
 
 constexpr size_t read_bytes = 64 << 10;
 constexpr size_t complaint_max = 4096;
-constexpr std::chrono::seconds end_time{30}; // for the other side's end behind that of our rsync
+constexpr std::chrono::seconds rsync_end_timeout{30}; // for the other side's end behind that of our rsync
 constexpr int exit_vanished = 24, exit_has_attributes = 3;
 
 /// The helper: ends with this object.
@@ -47,9 +49,8 @@ outcome<void> helper::start(std::vector<std::string> words, const unique_fd& tre
   child.give(complaints.get(), 2);
   child.give(tree.get(), 3);
   child.give(wire.get(), 4);
-  auto pid = child.start(std::move(words));
-  if (!pid) return tl::unexpected{pid.error()};
-  pid_ = *pid;
+  auto pid = TRY(child.start(std::move(words)));
+  pid_ = pid;
   return {};
 }
 
@@ -62,8 +63,8 @@ public:
   outcome<void> run() {
     while (!(peer_ended_ && rsync_ended_)) {
       over_.clear();
-      if (auto went = take_from_peer(); !went) return went;
-      if (auto went = wait(); !went) return went;
+      TRY(take_from_peer());
+      TRY(wait());
     }
     return {};
   }
@@ -134,7 +135,7 @@ private:
       return fail(fault::backend_failed, "The other server has closed the connection");
     }
     rsync_ended_ = true;
-    until_ = clock::now() + end_time;
+    until_ = clock::now() + rsync_end_timeout;
     if (over_.end_part()) return {};
     return fail(fault::backend_failed, "The other server has closed the connection");
   }
@@ -173,16 +174,12 @@ struct helper_end {
 /// Runs a verb of the helper, with its wire joined to the channel.
 outcome<helper_end> run_helper(const rsync_session& session, const char* verb, const std::vector<std::string>& options,
                                unique_fd tree, message_channel& over) {
-  int ends[2], said[2];
-  if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) return fail_errno(errno, "Cannot start rsync");
-  unique_fd ours{ends[0]}, theirs{ends[1]};
-  if (pipe2(said, O_CLOEXEC | O_NONBLOCK) != 0) return fail_errno(errno, "Cannot start rsync");
-  unique_fd complaints{said[0]}, complains{said[1]};
+  auto [ours, theirs] = TRY(make_socket_pair());
+  auto [complaints, complains] = TRY(make_pipe(O_NONBLOCK));
   std::vector<std::string> words{session.program, verb, std::to_string(getpid())};
   words.insert(words.end(), options.begin(), options.end());
   helper child;
-  if (auto started = child.start(std::move(words), tree, theirs, complains); !started)
-    return tl::unexpected{started.error()};
+  TRY(child.start(std::move(words), tree, theirs, complains));
   for (auto* each : {&theirs, &complains, &tree}) each->reset();
   joint both{session, ours.get(), complaints.get(), over};
   auto joined = both.run();
@@ -225,8 +222,7 @@ outcome<bool> rsync_session::needs_manifest(unique_fd tree) const {
   unique_fd nowhere{::open("/dev/null", O_RDWR | O_CLOEXEC)};
   if (!nowhere) return fail_errno(errno, "Cannot open /dev/null");
   helper child;
-  if (auto started = child.start({program, "inspect", std::to_string(getpid())}, tree, nowhere, nowhere); !started)
-    return tl::unexpected{started.error()};
+  TRY(child.start({program, "inspect", std::to_string(getpid())}, tree, nowhere, nowhere));
   auto code = child.reap();
   if (code == exit_has_attributes) return true;
   return check_exit("Listing extended attributes", {code, ""}).map([] { return false; });

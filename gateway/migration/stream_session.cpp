@@ -1,5 +1,8 @@
 #include "gateway/migration/stream_session.hpp"
 
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
+
 #include <cerrno>
 #include <fcntl.h>
 #include <poll.h>
@@ -22,7 +25,7 @@ outcome<void> pass_on(int from, message_channel& over, const moved_bytes& moved)
     if (got == 0) return {};
     block.resize(static_cast<size_t>(got));
     if (moved) moved(block.size());
-    if (auto sent = over.push(std::move(block)); !sent) return sent;
+    TRY(over.push(std::move(block)));
   }
 }
 
@@ -30,22 +33,18 @@ outcome<void> pass_on(int from, message_channel& over, const moved_bytes& moved)
 
 outcome<void> send_part(message_channel& over, volume_streams& streams, const root_mount& volume,
                         const root_mount* base, const moved_bytes& moved) {
-  int ends[2];
-  if (pipe2(ends, O_CLOEXEC) != 0) return fail_errno(errno, "Cannot send the volume");
-  unique_fd ours{ends[0]}, theirs{ends[1]};
+  auto [ours, theirs] = TRY(make_pipe());
   auto sending = streams.send(volume, base, theirs.get());
   theirs.reset(); // or its end would never come
   if (!sending) return tl::unexpected{sending.error()};
-  if (auto passed = pass_on(ours.get(), over, moved); !passed) return passed;
-  if (auto ended = (*sending)->finish(); !ended) return ended;
+  TRY(pass_on(ours.get(), over, moved));
+  TRY((*sending)->finish());
   return over.end_part() ? outcome<void>{} : gone();
 }
 
 outcome<void> receive_part_into(stream_series& series, const volume_id& into, message_channel& over,
                                 const moved_bytes& moved) {
-  int ends[2];
-  if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) return fail_errno(errno, "Cannot receive");
-  unique_fd ours{ends[0]}, theirs{ends[1]};
+  auto [ours, theirs] = TRY(make_socket_pair());
   bool ended = false;
   helper_call::feed feed{std::move(ours), over.changed_fd()};
   feed.patience = silence_max;

@@ -6,6 +6,7 @@
 #include "actors/operations/saga_pins.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/names.hpp"
+#include "runtime/base/text.hpp"
 
 #include <caf/scoped_actor.hpp>
 #include <caf/send.hpp>

@@ -2,8 +2,8 @@
 
 #include "gateway/http/http_context.hpp"
 #include "gateway/http/http_exchange.hpp"
-#include "runtime/certificate.hpp"
-#include "runtime/sha256.hpp"
+#include "runtime/base/certificate.hpp"
+#include "runtime/base/sha256.hpp"
 
 #include <algorithm>
 #include <netdb.h>

@@ -9,7 +9,7 @@
 namespace troupe {
 namespace {
 
-constexpr size_t complaint_max = 500;
+constexpr size_t peer_message_max = 500;
 constexpr std::string_view btrfs = "btrfs";        // the only streams that both sides know so far
 constexpr int no_processes = 2, machine_state = 3; // what comes along of what runs
 
@@ -67,7 +67,7 @@ offered_snapshot read_offer(const wire::SnapshotOffer& from) {
 
 /// Their words go into our records and logs.
 std::string harmless(std::string_view text) {
-  std::string out{text.substr(0, complaint_max)};
+  std::string out{text.substr(0, peer_message_max)};
   std::replace_if(
       out.begin(), out.end(), [](unsigned char c) { return c < 0x20 || c >= 0x7f; }, '?');
   return out;

@@ -1,5 +1,8 @@
 #include "gateway/oidc/jwt.hpp"
 
+#include "runtime/base/encoding.hpp"
+#include "runtime/base/text.hpp"
+
 #include <algorithm>
 #include <nlohmann/json.hpp>
 #include <openssl/bn.h>
@@ -62,10 +65,7 @@ json read_object(std::string_view text) {
   return out.is_object() && !too_deep ? out : json{};
 }
 
-std::string bytes_of(const json& key, const char* name) {
-  std::string out;
-  return decode_base64url(text_member(key, name), out) ? out : std::string{};
-}
+std::string bytes_of(const json& key, const char* name) { return from_base64url(text_member(key, name)).value_or(""); }
 
 const unsigned char* bytes(const std::string& from) { return reinterpret_cast<const unsigned char*>(from.data()); }
 
@@ -162,11 +162,6 @@ std::optional<double> time_in(const json& claims, const char* name) {
   return at->get<double>();
 }
 
-std::string lower(std::string text) {
-  std::transform(text.begin(), text.end(), text.begin(), [](char c) { return c >= 'A' && c <= 'Z' ? c | 32 : c; });
-  return text;
-}
-
 bool contains(const auto& list, std::string_view one) {
   return std::find(std::begin(list), std::end(list), one) != std::end(list);
 }
@@ -182,37 +177,6 @@ bool names(const json& audience, const std::string& wanted) {
 std::string text_member(const nlohmann::json& object, const char* name) {
   auto at = object.find(name);
   return at != object.end() && at->is_string() ? at->get<std::string>() : std::string{};
-}
-
-bool decode_base64url(std::string_view text, std::string& into) {
-  constexpr std::string_view digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-  into.clear();
-  if (text.size() % 4 == 1) return false;
-  uint32_t held = 0;
-  int bits = 0;
-  for (char c : text) {
-    auto value = digits.find(c);
-    if (value == digits.npos) return false;
-    held = (held << 6 | static_cast<uint32_t>(value)) & 0xffff;
-    bits += 6;
-    if (bits < 8) continue;
-    bits -= 8;
-    into += static_cast<char>(held >> bits & 0xff);
-  }
-  return (held & ((1u << bits) - 1)) == 0; // one text for one value
-}
-
-std::string encode_base64url(std::string_view bytes_in) {
-  constexpr std::string_view digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-  std::string out;
-  uint32_t held = 0;
-  int bits = 0;
-  for (unsigned char c : bytes_in) {
-    held = (held << 8 | c) & 0xffff;
-    for (bits += 8; bits >= 6;) out += digits[held >> (bits -= 6) & 63];
-  }
-  if (bits > 0) out += digits[held << (6 - bits) & 63];
-  return out;
 }
 
 outcome<std::vector<web_key>> read_key_set(std::string_view text) {
@@ -233,13 +197,12 @@ outcome<signed_token> parse_token(std::string_view text) {
   if (first == text.npos || first == last || text.find('.', first + 1) != last)
     return refuse("This is no signed token");
   signed_token out;
-  std::string head, body;
-  if (!decode_base64url(text.substr(0, first), head) ||
-      !decode_base64url(text.substr(first + 1, last - first - 1), body) ||
-      !decode_base64url(text.substr(last + 1), out.signature))
-    return refuse("The token is not base64url");
-  auto header = read_object(head);
-  out.claims = read_object(body);
+  auto head = from_base64url(text.substr(0, first)), body = from_base64url(text.substr(first + 1, last - first - 1));
+  auto signature = from_base64url(text.substr(last + 1));
+  if (!head || !body || !signature) return refuse("The token is not base64url");
+  out.signature = std::move(*signature);
+  auto header = read_object(*head);
+  out.claims = read_object(*body);
   if (header.is_null() || out.claims.is_null()) return refuse("The token is not JSON");
   if (header.contains("crit")) return refuse("The token wants something that is not understood");
   out.algorithm = text_member(header, "alg");

@@ -53,8 +53,4 @@ outcome<void> check_claims(const nlohmann::json& claims, const expected_claims& 
 /// How far clocks may be apart: a token counts for so much longer.
 inline constexpr int64_t leeway_seconds = 60;
 
-/// Strict base64url without padding; false: anything else.
-bool decode_base64url(std::string_view text, std::string& into);
-std::string encode_base64url(std::string_view bytes);
-
 } // namespace troupe

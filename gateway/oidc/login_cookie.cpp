@@ -1,7 +1,9 @@
 #include "gateway/oidc/login_cookie.hpp"
 
 #include "gateway/oidc/jwt.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/encoding.hpp"
+#include "runtime/base/sha256.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <charconv>
 #include <openssl/crypto.h>
@@ -10,26 +12,24 @@
 namespace troupe {
 namespace {
 
-constexpr size_t random_bytes = 32;
+constexpr size_t cookie_secret_bytes = 32;
 
 const unsigned char* unsigned_bytes(std::string_view of) { return reinterpret_cast<const unsigned char*>(of.data()); }
 
-std::string text_of_bytes(const unsigned char* of, unsigned size) { return {reinterpret_cast<const char*>(of), size}; }
-
 } // namespace
 
-login_cookie::login_cookie() : key_{random_hex(random_bytes)} {}
+login_cookie::login_cookie() : key_{random_hex(cookie_secret_bytes)} {}
 
 std::string login_cookie::derive(std::string_view value, std::string_view purpose) const {
   auto input = std::string{purpose} + ' ' + std::string{value};
   unsigned char out[EVP_MAX_MD_SIZE];
   unsigned size = 0;
   HMAC(EVP_sha256(), key_.data(), static_cast<int>(key_.size()), unsigned_bytes(input), input.size(), out, &size);
-  return encode_base64url(text_of_bytes(out, size));
+  return to_base64url({reinterpret_cast<const char*>(out), size});
 }
 
 std::string login_cookie::make(int64_t now) const {
-  auto value = std::to_string(now) + '.' + random_hex(random_bytes);
+  auto value = std::to_string(now) + '.' + random_hex(cookie_secret_bytes);
   return value + '.' + derive(value, "seal");
 }
 
@@ -41,12 +41,7 @@ bool login_cookie::is_ours(std::string_view value, int64_t now) const {
   return made <= now && now < made + seconds;
 }
 
-std::string challenge_of(const std::string& verifier) {
-  unsigned char out[EVP_MAX_MD_SIZE];
-  unsigned size = 0;
-  EVP_Digest(verifier.data(), verifier.size(), out, &size, EVP_sha256(), nullptr);
-  return encode_base64url(text_of_bytes(out, size));
-}
+std::string challenge_of(const std::string& verifier) { return to_base64url(sha256_sum{}.add(verifier).digest()); }
 
 bool same_secret(std::string_view a, std::string_view b) {
   return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;

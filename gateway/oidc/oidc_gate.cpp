@@ -3,6 +3,7 @@
 #include "gateway/http/http_parser.hpp"
 #include "gateway/trust/door.hpp"
 #include "messages/time.hpp"
+#include "runtime/base/text.hpp"
 
 #include <future>
 
@@ -53,13 +54,9 @@ bool is_news(const identity_record& identity, const oidc_login& login) {
 } // namespace
 
 std::string_view cookie_of(const http_request& request, std::string_view name) {
-  auto rest = request.header("Cookie");
-  while (!rest.empty()) {
-    auto end = std::min(rest.find(';'), rest.size());
-    auto one = rest.substr(0, end);
-    one.remove_prefix(std::min(one.find_first_not_of(' '), one.size()));
+  for (auto one : split(request.header("Cookie"), ';')) {
+    one = trimmed(one);
     if (one.starts_with(name) && one.substr(name.size()).starts_with('=')) return one.substr(name.size() + 1);
-    rest.remove_prefix(std::min(end + 1, rest.size()));
   }
   return {};
 }

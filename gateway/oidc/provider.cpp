@@ -2,7 +2,7 @@
 
 #include "gateway/oidc/jwt.hpp"
 #include "messages/time.hpp"
-#include "runtime/sha256.hpp"
+#include "runtime/base/sha256.hpp"
 
 #include <nlohmann/json.hpp>
 

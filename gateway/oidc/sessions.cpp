@@ -1,7 +1,7 @@
 #include "gateway/oidc/sessions.hpp"
 
-#include "runtime/sha256.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/sha256.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <algorithm>
 

@@ -16,7 +16,7 @@ namespace {
 constexpr std::string_view default_path =
     "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin:/run/current-system/sw/bin";
 
-// What LXD puts into the environment where the client and the instance say nothing (wire-protocols section 2).
+// What LXD puts into the environment where the client and the instance say nothing.
 config_map environment_of(schema::ExecInstance::Reader post, const expansion& effective) {
   config_map out;
   for (auto& [key, value] : effective.config)

@@ -2,7 +2,7 @@
 
 #include "gateway/http/error_response.hpp"
 
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <algorithm>
 #include <atomic>

@@ -1,6 +1,6 @@
 #include "gateway/streams/socket_guard.hpp"
 
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 namespace troupe {
 namespace {

@@ -2,7 +2,7 @@
 
 #include "actors/messaging/commit.hpp"
 #include "actors/records/security_event.hpp"
-#include "runtime/certificate.hpp"
+#include "runtime/base/certificate.hpp"
 #include "runtime/listen_address.hpp"
 
 namespace troupe {

@@ -2,8 +2,8 @@
 
 #include "actors/access/identities.hpp"
 #include "gateway/trust/server_certificate.hpp"
-#include "runtime/sha256.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/sha256.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <algorithm>
 

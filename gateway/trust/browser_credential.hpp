@@ -1,7 +1,7 @@
 #pragma once
 
 #include "persist/store.hpp"
-#include "runtime/certificate.hpp"
+#include "runtime/base/certificate.hpp"
 
 #include <map>
 #include <string>

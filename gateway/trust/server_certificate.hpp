@@ -1,14 +1,10 @@
 #pragma once
 
-#include "messages/error.hpp"
+#include "runtime/base/certificate.hpp"
 
 #include <string>
 
 namespace troupe {
-
-struct key_pair { // PEM texts
-  std::string certificate, key;
-};
 
 /// The server's own certificate and key, FOLDER/server.crt and FOLDER/server.key; made (EC P-384, ten years, with the
 /// host's name and addresses) if neither is there. One without the other is fault::wrong_state: to make a new identity

@@ -8,6 +8,7 @@
 #include "actors/storage/pools.hpp"
 #include "gateway/http/certificate_authority.hpp"
 #include "gateway/trust/server_certificate.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>

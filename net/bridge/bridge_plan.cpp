@@ -5,6 +5,7 @@
 #include "net/names.hpp"
 #include "net/ranges.hpp"
 #include "net/sysctl.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <charconv>

@@ -1,5 +1,7 @@
 #include "net/bridge/dhcp_files.hpp"
 
+#include "messages/try.hpp"
+
 #include <array>
 #include <cerrno>
 #include <fcntl.h>
@@ -48,8 +50,8 @@ std::string lease_path(const std::string& dir) { return dir + "/dnsmasq.leases";
 std::string hosts_path(const std::string& dir) { return dir + "/dnsmasq.hosts"; }
 
 outcome<void> prepare_dhcp_dir(const std::string& dir, const dhcp_account& account) {
-  if (auto fd = open_own_dir(dir, 0710, account.gid); !fd) return tl::unexpected{fd.error()};
-  if (auto fd = open_own_dir(hosts_path(dir), 0750, account.gid); !fd) return tl::unexpected{fd.error()};
+  TRY(open_own_dir(dir, 0710, account.gid));
+  TRY(open_own_dir(hosts_path(dir), 0750, account.gid));
   unique_fd leases{open(lease_path(dir).c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600)};
   if (!leases) return fail_errno(errno, "Cannot create " + lease_path(dir));
   return {};
@@ -80,17 +82,6 @@ std::string from_dnsmasq_name(std::string_view name) {
   for (auto& row : commands)
     if (name == row.written) name = row.plain;
   return std::string{name};
-}
-
-std::vector<std::string_view> split_words(std::string_view text, char separator) {
-  std::vector<std::string_view> out;
-  while (!text.empty()) {
-    auto end = text.find(separator);
-    if (end != 0) out.push_back(text.substr(0, end));
-    if (end == text.npos) break;
-    text.remove_prefix(end + 1);
-  }
-  return out;
 }
 
 } // namespace troupe

@@ -31,7 +31,4 @@ outcome<std::string> read_small_file(int at, const std::string& path);
 std::string to_dnsmasq_name(std::string_view name);
 std::string from_dnsmasq_name(std::string_view name);
 
-/// The non-empty parts of a text.
-std::vector<std::string_view> split_words(std::string_view text, char separator);
-
 } // namespace troupe

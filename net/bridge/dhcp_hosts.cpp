@@ -2,6 +2,7 @@
 #include "net/bridge/dhcp_files.hpp"
 #include "net/cidr.hpp"
 #include "net/names.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -55,7 +56,7 @@ dhcp_host from_line(std::string key, std::string_view line) {
   out.key = std::move(key);
   if (!line.ends_with('\n')) return out; // cut off
   line.remove_suffix(1);
-  for (auto word : split_words(line, ',')) {
+  for (auto word : split_nonempty(line, ',')) {
     if (out.hwaddr.empty())
       out.hwaddr = word;
     else if (word.starts_with('[') && word.ends_with(']'))

@@ -1,17 +1,18 @@
+#include "messages/try.hpp"
 #include "messages/unique_fd.hpp"
 #include "net/bridge/dhcp_files.hpp"
 #include "net/bridge/leases.hpp"
 #include "net/cidr.hpp"
 #include "net/names.hpp"
+#include "runtime/base/text.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <algorithm>
 #include <arpa/inet.h>
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 #include <net/if.h>
 #include <netinet/in.h>
-#include <sys/random.h>
 #include <sys/socket.h>
 
 namespace troupe {
@@ -20,13 +21,12 @@ namespace {
 using octets = std::vector<uint8_t>;
 
 /// "01:ab:..." as bytes; empty if malformed.
-octets from_hex(std::string_view text) {
+octets parse_octets(std::string_view text) {
   octets out;
-  for (auto word : split_words(text, ':')) {
-    uint8_t value = 0;
-    auto [end, code] = std::from_chars(word.data(), word.data() + word.size(), value, 16);
-    if (code != std::errc{} || end != word.data() + word.size()) return {};
-    out.push_back(value);
+  for (auto word : split_nonempty(text, ':')) {
+    auto value = parse_number<uint8_t>(word, 16);
+    if (!value) return {};
+    out.push_back(*value);
   }
   return out;
 }
@@ -56,19 +56,14 @@ void put_option6(octets& to, uint16_t code, const octets& value) {
   put(to, value.data(), value.size());
 }
 
-uint32_t random_id() {
-  uint32_t out = 0;
-  return getrandom(&out, sizeof out, 0) == sizeof out ? out : 0x7465; // it only pairs answers, and there are none
-}
-
 /// RFC 2131: the fixed header, then message type, server and client identifiers.
 octets release_v4(const lease_row& lease, const cidr& client, const cidr& server) {
   octets out{1, 1, 6, 0}; // BOOTREQUEST, Ethernet, six octets, no hops
-  put32(out, random_id());
+  put32(out, random_number());
   put32(out, 0); // seconds, flags
   put(out, client.bytes.data(), 4);
   out.resize(out.size() + 12); // yiaddr, siaddr, giaddr
-  auto hwaddr = from_hex(lease.hwaddr);
+  auto hwaddr = parse_octets(lease.hwaddr);
   hwaddr.resize(16);
   put(out, hwaddr.data(), hwaddr.size());
   out.resize(236);        // sname, file
@@ -76,7 +71,7 @@ octets release_v4(const lease_row& lease, const cidr& client, const cidr& server
   const uint8_t release = 7;
   put_option(out, 53, &release, 1);
   put_option(out, 54, server.bytes.data(), 4);
-  auto id = from_hex(lease.client_id);
+  auto id = parse_octets(lease.client_id);
   if (!id.empty() && id.size() < 256) put_option(out, 61, id.data(), id.size());
   out.push_back(255);
   out.resize(std::max<size_t>(out.size(), 300)); // what BOOTP relays and servers expect at least
@@ -86,9 +81,9 @@ octets release_v4(const lease_row& lease, const cidr& client, const cidr& server
 /// RFC 8415: client and server DUID, elapsed time, and the association with its address.
 octets release_v6(const lease_row& lease, const cidr& client, const octets& server_duid) {
   octets out{8}; // RELEASE
-  auto id = random_id();
+  auto id = random_number();
   put(out, &id, 3);
-  put_option6(out, 1, from_hex(lease.client_id));
+  put_option6(out, 1, parse_octets(lease.client_id));
   put_option6(out, 2, server_duid);
   put_option6(out, 8, {0, 0});
   octets address;
@@ -133,7 +128,8 @@ outcome<void> send_v4(const bridge_plan& plan, const lease_row& lease) {
 outcome<void> send_v6(const bridge_plan& plan, const lease_row& lease, const octets& server_duid) {
   auto client = parse_ip(lease.address, AF_INET6);
   unsigned index = if_nametoindex(plan.name.c_str());
-  if (!client || plan.ipv6.empty() || server_duid.empty() || from_hex(lease.client_id).empty() || index == 0) return {};
+  if (!client || plan.ipv6.empty() || server_duid.empty() || parse_octets(lease.client_id).empty() || index == 0)
+    return {};
   sockaddr_in6 to{};
   to.sin6_family = AF_INET6;
   to.sin6_port = htons(547);
@@ -147,13 +143,11 @@ outcome<void> send_v6(const bridge_plan& plan, const lease_row& lease, const oct
 outcome<void> release_lease(const bridge_plan& plan, const std::string& dir, const std::string& hwaddr) {
   if (!is_interface_name(plan.name)) return fail(fault::invalid, "The bridge's name is malformed");
   if (!is_hwaddr(hwaddr)) return fail(fault::invalid, "The MAC address of a lease is malformed");
-  auto file = read_leases(dir);
-  if (!file) return tl::unexpected{file.error()};
-  auto hosts = list_dhcp_hosts(dir);
-  if (!hosts) return tl::unexpected{hosts.error()};
-  auto server_duid = from_hex(file->server_duid);
-  for (auto& row : file->rows) {
-    if (owner_of(row, *hosts) != lower(hwaddr)) continue;
+  auto file = TRY(read_leases(dir));
+  auto hosts = TRY(list_dhcp_hosts(dir));
+  auto server_duid = parse_octets(file.server_duid);
+  for (auto& row : file.rows) {
+    if (owner_of(row, hosts) != lower(hwaddr)) continue;
     auto ok = row.v6 ? send_v6(plan, row, server_duid) : send_v4(plan, row);
     if (!ok) return ok;
   }

@@ -1,9 +1,11 @@
+#include "messages/try.hpp"
 #include "net/bridge/dhcp.hpp"
 #include "net/bridge/dhcp_files.hpp"
 #include "net/bridge/port_holder.hpp"
 #include "net/cidr.hpp"
 #include "net/names.hpp"
 #include "net/ranges.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -26,12 +28,6 @@ outcome<std::string> find_dnsmasq() {
 bool has_dns(const bridge_plan& plan) { return plan.dns_mode != "none" && !(plan.ipv4.empty() && plan.ipv6.empty()); }
 bool gives_v4(const bridge_plan& plan) { return plan.ipv4_dhcp && !plan.ipv4.empty(); }
 bool is_needed(const bridge_plan& plan) { return has_dns(plan) || gives_v4(plan) || !plan.ipv6.empty(); }
-
-std::string joined(const std::vector<std::string>& parts) {
-  std::string out;
-  for (auto& part : parts) out += (out.empty() ? "" : ",") + part;
-  return out;
-}
 
 /// "first,last" of each range, or of the whole subnet but its first and the bridge's usual address.
 std::vector<std::string> range_pairs(const std::string& ranges, const std::string& address, int last) {
@@ -83,7 +79,8 @@ void add_v4(arguments& to, const bridge_plan& plan) {
     to.push_back("--dhcp-range=" + pair + "," + plan.ipv4_expiry);
   if (!plan.ipv4_gateway.empty()) to.push_back("--dhcp-option-force=option:router," + plan.ipv4_gateway);
   if (plan.mtu != 1500) to.push_back("--dhcp-option-force=option:mtu," + std::to_string(plan.mtu));
-  if (!plan.dns_search.empty()) to.push_back("--dhcp-option-force=option:domain-search," + joined(plan.dns_search));
+  if (!plan.dns_search.empty())
+    to.push_back("--dhcp-option-force=option:domain-search," + joined(plan.dns_search, ","));
 }
 
 /// Router advertisements in every case: without them instances would have no route.
@@ -100,7 +97,8 @@ void add_v6(arguments& to, const bridge_plan& plan) {
     for (auto& pair : range_pairs(plan.ipv6_ranges, plan.ipv6, -1))
       to.push_back("--dhcp-range=" + pair + "," + std::to_string(subnet->prefix) + "," + plan.ipv6_expiry);
   }
-  if (!plan.dns_search.empty()) to.push_back("--dhcp-option-force=option6:domain-search," + joined(plan.dns_search));
+  if (!plan.dns_search.empty())
+    to.push_back("--dhcp-option-force=option6:domain-search," + joined(plan.dns_search, ","));
 }
 
 /// The folder's name becomes part of arguments in which commas and quotes have a meaning to dnsmasq.
@@ -166,13 +164,11 @@ outcome<arguments> dnsmasq_command(const bridge_plan& plan, const std::string& d
   if (!is_needed(plan)) return arguments{};
   if (!is_plain_path(dir))
     return fail(fault::invalid, "The network's folder must be absolute and without spaces and commas");
-  auto program = find_dnsmasq();
-  if (!program) return tl::unexpected{program.error()};
-  auto account = find_dhcp_account();
-  if (!account) return tl::unexpected{account.error()};
-  if (auto ok = prepare_dhcp_dir(dir, *account); !ok) return tl::unexpected{ok.error()};
-  arguments out{*program};
-  add_common(out, plan, dir, *account);
+  auto program = TRY(find_dnsmasq());
+  auto account = TRY(find_dhcp_account());
+  TRY(prepare_dhcp_dir(dir, account));
+  arguments out{program};
+  add_common(out, plan, dir, account);
   add_dns(out, plan);
   add_v4(out, plan);
   add_v6(out, plan);

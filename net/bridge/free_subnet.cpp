@@ -1,6 +1,7 @@
 #include "net/bridge/free_subnet.hpp"
 
 #include "net/netlink.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -15,8 +16,7 @@ bool is_free(const cidr& candidate, const std::vector<cidr>& used) {
 }
 
 outcome<cidr> pick_v4(const std::vector<cidr>& used) {
-  uint16_t start = 0;
-  if (getrandom(&start, sizeof start, 0) != sizeof start) return fail_errno(errno, "Cannot read random bytes");
+  auto start = random_number();
   // A random start and then all of them: a free one is found if there is one.
   for (unsigned i = 0; i < 0x10000; ++i) {
     auto number = static_cast<uint16_t>(start + i * 40503u); // odd, so every value comes once

@@ -1,23 +1,18 @@
 #include "net/bridge/leases.hpp"
 
+#include "messages/try.hpp"
 #include "net/bridge/dhcp_files.hpp"
 #include "net/cidr.hpp"
 #include "net/names.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <ctime>
 #include <fcntl.h>
 #include <optional>
 
 namespace troupe {
 namespace {
-
-template <class Number>
-bool parse_number(std::string_view text, Number& out) {
-  auto [end, code] = std::from_chars(text.data(), text.data() + text.size(), out);
-  return code == std::errc{} && end == text.data() + text.size();
-}
 
 std::string unless_star(std::string_view word) { return word == "*" ? std::string{} : std::string{word}; }
 
@@ -32,7 +27,7 @@ std::string hwaddr_of_duid(std::string_view duid) {
 /// v4: "expiry hwaddr address name client-id"; v6: "expiry [T]iaid address name duid".
 std::optional<lease_row> parse_row(const std::vector<std::string_view>& words) {
   lease_row out;
-  if (words.size() < 5 || !parse_number(words[0], out.expiry_unix_s)) return {};
+  if (words.size() < 5 || !parse_into(words[0], out.expiry_unix_s)) return {};
   auto address = parse_ip(words[2]);
   if (!address) return {};
   out.v6 = address->family == AF_INET6;
@@ -46,7 +41,7 @@ std::optional<lease_row> parse_row(const std::vector<std::string_view>& words) {
     return out;
   }
   out.temporary = words[1].starts_with('T');
-  if (!parse_number(words[1].substr(out.temporary ? 1 : 0), out.iaid)) return {};
+  if (!parse_into(words[1].substr(out.temporary ? 1 : 0), out.iaid)) return {};
   out.hwaddr = hwaddr_of_duid(out.client_id);
   return out;
 }
@@ -55,8 +50,8 @@ std::optional<lease_row> parse_row(const std::vector<std::string_view>& words) {
 
 lease_file parse_leases(std::string_view text) {
   lease_file out;
-  for (auto line : split_words(text, '\n')) {
-    auto words = split_words(line, ' ');
+  for (auto line : split_nonempty(text, '\n')) {
+    auto words = split_nonempty(line, ' ');
     if (words.size() == 2 && words[0] == "duid")
       out.server_duid = words[1];
     else if (auto row = parse_row(words))
@@ -79,29 +74,26 @@ std::string owner_of(const lease_row& row, const std::vector<dhcp_host>& hosts) 
 }
 
 outcome<std::vector<dhcp_lease>> list_leases(const std::string& dir) {
-  auto hosts = list_dhcp_hosts(dir);
-  if (!hosts) return tl::unexpected{hosts.error()};
-  auto file = read_leases(dir);
-  if (!file) return tl::unexpected{file.error()};
+  auto hosts = TRY(list_dhcp_hosts(dir));
+  auto file = TRY(read_leases(dir));
 
   std::vector<dhcp_lease> out;
-  for (auto& host : *hosts)
+  for (auto& host : hosts)
     for (auto* address : {&host.ipv4, &host.ipv6})
       if (!address->empty()) out.push_back({host.hostname, lower(host.hwaddr), *address, lease_kind::fixed});
   auto now = static_cast<int64_t>(std::time(nullptr));
-  for (auto& row : file->rows) {
+  for (auto& row : file.rows) {
     bool known = std::any_of(out.begin(), out.end(), [&](auto& lease) { return lease.address == row.address; });
     bool over = row.expiry_unix_s != 0 && row.expiry_unix_s < now;
-    if (!known && !over) out.push_back({row.hostname, owner_of(row, *hosts), row.address});
+    if (!known && !over) out.push_back({row.hostname, owner_of(row, hosts), row.address});
   }
   return out;
 }
 
 outcome<std::string> find_lease_holder(const std::string& dir, const dhcp_host& host) {
-  auto file = read_leases(dir);
-  if (!file) return tl::unexpected{file.error()};
+  auto file = TRY(read_leases(dir));
   auto now = static_cast<int64_t>(std::time(nullptr));
-  for (auto& row : file->rows) {
+  for (auto& row : file.rows) {
     bool wanted = row.address == host.ipv4 || row.address == host.ipv6,
          over = row.expiry_unix_s != 0 && row.expiry_unix_s < now;
     if (wanted && !over && !row.hwaddr.empty() && row.hwaddr != lower(host.hwaddr)) return row.hwaddr;

@@ -50,6 +50,12 @@ std::string to_hex(std::string_view bytes) { return encode(bytes, hex_alphabet);
 
 std::optional<std::string> from_hex(std::string_view text) { return decode(lower(text), hex_alphabet); }
 
+std::string uuid_text(const void* sixteen_bytes) {
+  auto text = to_hex({static_cast<const char*>(sixteen_bytes), 16});
+  for (size_t at : {8, 13, 18, 23}) text.insert(at, 1, '-');
+  return text;
+}
+
 std::string to_base64(std::string_view bytes) {
   return encode(bytes, base64_alphabet).append((3 - bytes.size() % 3) % 3, '=');
 }

@@ -10,6 +10,8 @@ namespace troupe {
 /// Two lower-case digits for each byte.
 std::string to_hex(std::string_view bytes);
 std::optional<std::string> from_hex(std::string_view text);
+/// In groups of 8, 4, 4, 4 and 12 digits.
+std::string uuid_text(const void* sixteen_bytes);
 
 /// RFC 4648 section 4, with padding.
 std::string to_base64(std::string_view bytes);

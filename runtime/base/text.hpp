@@ -72,4 +72,20 @@ std::optional<Number> parse_number(std::string_view text, int base = 10) {
   return problem == std::errc{} && end == text.data() + text.size() ? std::optional{value} : std::nullopt;
 }
 
+/// The same into `value`, which a failure leaves unchanged.
+template <std::integral Number>
+bool parse_into(std::string_view text, Number& value) {
+  auto parsed = parse_number<Number>(text);
+  value = parsed.value_or(value);
+  return parsed.has_value();
+}
+
+/// The null-terminated array that execve takes, which does not write to it.
+inline std::vector<char*> c_strings(const std::vector<std::string>& texts) {
+  std::vector<char*> out;
+  for (auto& text : texts) out.push_back(const_cast<char*>(text.c_str()));
+  out.push_back(nullptr);
+  return out;
+}
+
 } // namespace troupe

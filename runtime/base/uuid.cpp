@@ -20,9 +20,7 @@ namespace {
 std::string format_uuid(std::string bytes, int version) {
   bytes[6] = static_cast<char>((bytes[6] & 0x0f) | version << 4);
   bytes[8] = static_cast<char>((bytes[8] & 0x3f) | 0x80);
-  auto text = to_hex({bytes.data(), 16});
-  for (size_t at : {8, 13, 18, 23}) text.insert(at, 1, '-');
-  return text;
+  return uuid_text(bytes.data());
 }
 
 /// Milliseconds since 1970 and, below, 12 bits of fraction; each call gives more than the one before, whatever the

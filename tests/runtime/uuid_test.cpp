@@ -1,4 +1,4 @@
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 #include "tests/support/catch.hpp"
 
 #include <algorithm>

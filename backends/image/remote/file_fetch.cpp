@@ -1,7 +1,7 @@
 #include "backends/image/remote/file_fetch.hpp"
 
 #include "backends/image/image_files.hpp"
-#include "backends/image/sha256.hpp"
+#include "runtime/base/sha256.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -77,7 +77,7 @@ private:
       auto n = pwrite(file_.get(), bytes.data(), bytes.size(), static_cast<off_t>(have_));
       if (n < 0 && errno == EINTR) continue;
       if (n < 0) return fail_errno(errno, "Cannot write a downloaded file");
-      sum_.add(bytes.data(), static_cast<size_t>(n));
+      sum_.add(bytes.substr(0, static_cast<size_t>(n)));
       have_ += static_cast<uint64_t>(n);
       bytes.remove_prefix(static_cast<size_t>(n));
     }

@@ -2,7 +2,9 @@
 
 #include "backends/image/image_files.hpp"
 #include "backends/image/remote/file_fetch.hpp"
-#include "backends/image/sha256.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
+#include "runtime/base/sha256.hpp"
 
 #include <cerrno>
 #include <malloc.h>
@@ -24,12 +26,6 @@ std::string key_of_list(const std::string& url, const web_route& by) {
   return out;
 }
 
-std::string sum_of_index(std::string_view index) {
-  sha256_sum sum;
-  sum.add(index.data(), index.size());
-  return sum.hex();
-}
-
 // A modification time of the current second proves nothing: the file can change again within it.
 std::string condition_for(const web_reply& reply) {
   if (auto etag = get(reply.headers, "etag"); !etag.empty()) return "If-None-Match: " + std::string{etag};
@@ -39,14 +35,8 @@ std::string condition_for(const web_reply& reply) {
 }
 
 outcome<void> append_to(list_cache::list& into, std::string_view bytes) {
-  while (!bytes.empty()) {
-    auto n = ::write(into.file.get(), bytes.data(), bytes.size());
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0) return fail_errno(errno, "Cannot write a list of images");
-    into.size += static_cast<uint64_t>(n);
-    bytes.remove_prefix(static_cast<size_t>(n));
-  }
-  return {};
+  into.size += bytes.size();
+  return write_all(into.file.get(), bytes, "a list of images");
 }
 
 } // namespace
@@ -63,7 +53,7 @@ outcome<void> list_cache::list::read(const std::function<void(std::string_view)>
 
 list_cache::list_ptr list_cache::recent(const std::string& url, const web_route& by, std::string_view index) {
   auto kept = find(key_of_list(url, by));
-  bool valid = std::chrono::steady_clock::now() < kept.recent_until && kept.index_sum == sum_of_index(index);
+  bool valid = std::chrono::steady_clock::now() < kept.recent_until && kept.index_sum == sha256_hex(index);
   return valid ? kept.content : nullptr;
 }
 
@@ -74,19 +64,18 @@ outcome<list_cache::list_ptr> list_cache::fetch(const std::string& url, const we
   auto what = text_request(url, by);
   what.bytes_max = list_bytes_max;
   if (content && !content->condition.empty()) what.headers.push_back(content->condition);
-  auto file = unnamed_file(directory_);
-  if (!file) return tl::unexpected{file.error()};
+  auto file = TRY(unnamed_file(directory_));
   auto fresh = std::make_shared<list>();
-  fresh->file = std::move(*file);
+  fresh->file = std::move(file);
   auto reply = transfer_web(what, {{}, [&](std::string_view bytes) { return append_to(*fresh, bytes); }}, stop);
   if (!reply) return tl::unexpected{reply.error()};
   constexpr int not_modified = 304;
   if (reply->status != not_modified || what.headers.empty()) {
-    if (auto good = check_text_status(url, reply->status); !good) return tl::unexpected{good.error()};
+    TRY(check_text_status(url, reply->status));
     fresh->condition = condition_for(*reply);
     content = std::move(fresh);
   }
-  keep({std::move(key), sum_of_index(index), std::chrono::steady_clock::now() + recent_for, content});
+  keep({std::move(key), sha256_hex(index), std::chrono::steady_clock::now() + recent_for, content});
   return content;
 }
 

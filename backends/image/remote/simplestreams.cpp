@@ -8,6 +8,7 @@
 #include "messages/far_time.hpp"
 #include "messages/json_read.hpp"
 #include "messages/time.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <ctime>
@@ -21,17 +22,6 @@ namespace {
 
 constexpr size_t lists_max = 16, requirements_max = 64;
 constexpr size_t items_max = 64; // of one version: its offers are pairs of them
-
-std::vector<std::string> split(std::string_view list) {
-  std::vector<std::string> out;
-  for (size_t at = 0; at <= list.size();) {
-    auto end = std::min(list.find(',', at), list.size());
-    auto first = list.find_first_not_of(' ', at);
-    if (first < end) out.emplace_back(list.substr(first, list.find_last_not_of(' ', end - 1) + 1 - first));
-    at = end + 1;
-  }
-  return out;
-}
 
 // A path below the server's own URL, and nothing that means something else in one.
 bool is_path(std::string_view path) {
@@ -133,7 +123,8 @@ bool is_hex(std::string_view name) {
 }
 
 std::vector<std::string> typed_aliases(const json& product, const wanted_image& wanted) {
-  auto all = split(word(product, "aliases"));
+  auto all = words_of(word(product, "aliases"));
+  std::erase(all, "");
   for (auto& alias : all)
     if (alias.starts_with(wanted.prefix)) alias.erase(0, wanted.prefix.size());
   return all;

@@ -2,6 +2,7 @@
 
 #include "backends/instance/agent/seed_programs.hpp"
 #include "messages/unique_fd.hpp"
+#include "runtime/base/io.hpp"
 
 #include <archive.h>
 #include <archive_entry.h>
@@ -153,12 +154,7 @@ outcome<void> write_shared_file(const std::filesystem::path& path, std::string_v
     return fail_errno(errno, "Cannot create " + parent.string());
   unique_fd file{::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode)};
   if (!file || ::fchmod(file.get(), mode) != 0) return fail_errno(errno, "Cannot create " + path.string());
-  while (!bytes.empty()) {
-    auto written = ::write(file.get(), bytes.data(), bytes.size());
-    if (written < 0 && errno != EINTR) return fail_errno(errno, "Cannot write " + path.string());
-    if (written > 0) bytes.remove_prefix(static_cast<size_t>(written));
-  }
-  return {};
+  return write_all(file.get(), bytes, path.string());
 }
 
 /// The programs that loaders run are separate files and not links, because SELinux policies label them by their paths.

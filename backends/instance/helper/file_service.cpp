@@ -4,6 +4,9 @@
 #include "backends/instance/helper/confined.hpp"
 #include "backends/instance/helper/sftp.hpp"
 #include "messages/config_map.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <array>
@@ -21,21 +24,7 @@ namespace {
 
 /// A symlink's target as an absolute path; "..", "." and "//" are resolved as text, as LXD does.
 std::string absolute_target(const std::string& link, const std::string& target) {
-  auto full = target.starts_with('/') ? target : link.substr(0, link.rfind('/') + 1) + target;
-  std::vector<std::string> parts;
-  for (size_t at = 0; at < full.size();) {
-    auto end = std::min(full.find('/', at), full.size());
-    auto part = full.substr(at, end - at);
-    at = end + 1;
-    if (part.empty() || part == ".") continue;
-    if (part != "..")
-      parts.push_back(std::move(part));
-    else if (!parts.empty())
-      parts.pop_back();
-  }
-  std::string result;
-  for (auto& p : parts) result.append("/").append(p);
-  return result.empty() ? "/" : result;
+  return normal_path(target.starts_with('/') ? target : link.substr(0, link.rfind('/') + 1) + target);
 }
 
 // A listing is one message: a text is a pointer and whole words there, and about as much here before it is sent.
@@ -102,7 +91,7 @@ outcome<void> stream_out(int socket, int from) {
     if (got < 0 && errno == EINTR) continue;
     if (got < 0) ::_exit(1);
     if (got == 0) break;
-    if (!write_all(socket, buffer.data(), static_cast<size_t>(got), "the stream")) ::_exit(1);
+    if (!write_all(socket, {buffer.data(), static_cast<size_t>(got)}, "the stream")) ::_exit(1);
   }
   char byte = 0;
   if (::read(socket, &byte, 1) != 1) return fail_errno(errno, "The daemon has gone");
@@ -119,7 +108,7 @@ outcome<void> stream_in(int socket, unique_fd to, const std::string& path) {
     if (got < 0) return fail_errno(errno, "The upload of " + path + " broke off");
     ::alarm(patience_seconds);
     if (got == 0) break;
-    if (auto put = write_all(to.get(), buffer.data(), static_cast<size_t>(got), path); !put) return put;
+    TRY(write_all(to.get(), {buffer.data(), static_cast<size_t>(got)}, path));
   }
   if (::close(to.release()) != 0) return fail_errno(errno, "Cannot write " + path);
   return send_message(socket, done_answer());
@@ -144,9 +133,8 @@ outcome<void> read_path(int socket, const opened_root& root, const std::string& 
     if (!content) return fail_errno(errno, "Cannot open " + path);
   }
   if (type == 'd') {
-    auto listed = list_entries(content.release(), path);
-    if (!listed) return tl::unexpected{listed.error()};
-    names = std::move(*listed);
+    auto listed = TRY(list_entries(content.release(), path));
+    names = std::move(listed);
   }
   bool streamed = content && may_hang(root, content.get());
   auto told = answer::make([&](schema::HelperAnswer::Builder a) {
@@ -189,7 +177,7 @@ outcome<unique_fd> write_regular(const opened_root& root, const std::string& pat
   struct stat st {};
   if (!fd || ::fstat(fd.get(), &st) < 0) return fail_errno(errno, "Cannot create " + path);
   if (!S_ISREG(st.st_mode)) return fail(fault::invalid, "Not a regular file: " + path);
-  if (auto dressed = dress(root, fd.get(), how, path); !dressed) return tl::unexpected{dressed.error()};
+  TRY(dress(root, fd.get(), how, path));
   return fd;
 }
 
@@ -201,11 +189,10 @@ bool is_link_to(int directory, const char* name, std::string_view target) {
 
 outcome<void> make_other(const opened_root& root, const std::string& path, schema::FileJob::Write::Reader how) {
   if (how.getType() == 'd' && path.find_first_not_of('/') == std::string::npos) return {};
-  auto parts = split(path);
-  if (!parts) return tl::unexpected{parts.error()};
-  auto parent = open_confined(root.directory.get(), parts->parent, O_PATH | O_DIRECTORY);
-  if (!parent) return fail_errno(errno, "Cannot open the directory " + parts->parent);
-  const char* name = parts->name.c_str();
+  auto parts = TRY(split(path));
+  auto parent = open_confined(root.directory.get(), parts.parent, O_PATH | O_DIRECTORY);
+  if (!parent) return fail_errno(errno, "Cannot open the directory " + parts.parent);
+  const char* name = parts.name.c_str();
   int made = how.getType() == 'd' ? ::mkdirat(parent.get(), name, 0755)
                                   : ::symlinkat(text(how.getTarget()).c_str(), parent.get(), name);
   if (made < 0 && errno == EEXIST) {
@@ -226,11 +213,10 @@ outcome<void> write_path(int socket, const opened_root& root, const std::string&
     return fail(fault::invalid,
                 "The instance has no such user or group; its ids end at " + std::to_string(root.ids - 1));
   if (how.getType() == 'f') {
-    auto fd = write_regular(root, path, how);
-    if (!fd) return tl::unexpected{fd.error()};
-    if (!may_hang(root, fd->get())) return send_message(socket, done_answer(), std::array{fd->get()});
-    if (auto sent = send_message(socket, done_answer()); !sent) return sent;
-    return stream_in(socket, std::move(*fd), path);
+    auto fd = TRY(write_regular(root, path, how));
+    if (!may_hang(root, fd.get())) return send_message(socket, done_answer(), std::array{fd.get()});
+    TRY(send_message(socket, done_answer()));
+    return stream_in(socket, std::move(fd), path);
   }
   if (how.getType() != 'd' && how.getType() != 'l')
     return fail(fault::invalid, "Only files, directories and links can be made");
@@ -239,12 +225,11 @@ outcome<void> write_path(int socket, const opened_root& root, const std::string&
 }
 
 outcome<void> remove_path(int socket, const opened_root& root, const std::string& path) {
-  auto parts = split(path);
-  if (!parts) return tl::unexpected{parts.error()};
-  auto parent = open_confined(root.directory.get(), parts->parent, O_PATH | O_DIRECTORY);
-  if (!parent) return fail_errno(errno, "Cannot open the directory " + parts->parent);
-  int gone = ::unlinkat(parent.get(), parts->name.c_str(), 0);
-  if (gone < 0 && errno == EISDIR) gone = ::unlinkat(parent.get(), parts->name.c_str(), AT_REMOVEDIR);
+  auto parts = TRY(split(path));
+  auto parent = open_confined(root.directory.get(), parts.parent, O_PATH | O_DIRECTORY);
+  if (!parent) return fail_errno(errno, "Cannot open the directory " + parts.parent);
+  int gone = ::unlinkat(parent.get(), parts.name.c_str(), 0);
+  if (gone < 0 && errno == EISDIR) gone = ::unlinkat(parent.get(), parts.name.c_str(), AT_REMOVEDIR);
   if (gone < 0 && errno == ENOTEMPTY) return fail(fault::invalid, "The directory is not empty: " + path);
   if (gone < 0) return fail_errno(errno, "Cannot remove " + path);
   return send_message(socket, done_answer());
@@ -265,7 +250,7 @@ outcome<void> serve_file(int socket, const opened_root& root, schema::FileJob::R
       return remove_path(socket, root, path);
     case schema::FileJob::SFTP:
       ::alarm(0); // as long as somebody is at the other end
-      if (auto told = send_message(socket, done_answer(), std::array{own_process().get()}); !told) return told;
+      TRY(send_message(socket, done_answer(), std::array{own_process().get()}));
       return serve_sftp(socket, root.directory.get(), root.proc.get(), {root.base, root.ids});
   }
   return fail(fault::unsupported, "The helper does not know this file job");

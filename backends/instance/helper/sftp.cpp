@@ -2,6 +2,9 @@
 
 #include "backends/instance/helper/confined.hpp"
 #include "backends/instance/helper/sftp_packet.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -78,23 +81,6 @@ status status_of(int number) {
   }
 }
 
-/// "/a/../b" -> "/b", by its text: what a client shows of where it is.
-std::string normal(std::string_view path) {
-  std::vector<std::string_view> parts;
-  while (!path.empty()) {
-    auto part = path.substr(0, path.find('/'));
-    path.remove_prefix(std::min(part.size() + 1, path.size()));
-    if (part == "..") {
-      if (!parts.empty()) parts.pop_back();
-    } else if (!part.empty() && part != ".") {
-      parts.push_back(part);
-    }
-  }
-  std::string out;
-  for (auto part : parts) out.append("/").append(part);
-  return out.empty() ? "/" : out;
-}
-
 /// Where something is to be made or removed: its directory, opened, and its name.
 struct place {
   unique_fd parent;
@@ -109,7 +95,7 @@ public:
   outcome<void> run() {
     for (std::string packet; receive(packet);) {
       ::alarm(patience_seconds); // the client may go away while a file system hangs, and nobody else ends this
-      if (auto sent = answer(packet); !sent) return sent;
+      TRY(answer(packet));
       ::alarm(0);
     }
     return {};
@@ -140,7 +126,7 @@ private:
   outcome<void> send(writer&& what) {
     ::alarm(0); // a client takes its time
     auto bytes = std::move(what).take();
-    return write_all(socket_, bytes.data(), bytes.size(), "to the SFTP client");
+    return write_all(socket_, bytes, "to the SFTP client");
   }
   writer said(uint32_t id, status what) {
     static constexpr const char* words[] = {"Success",           "End of file",     "No such file",
@@ -201,7 +187,7 @@ private:
       case kind::mkdir:
         return make_directory(id, in);
       case kind::realpath:
-        return name(id, normal(in.text()));
+        return name(id, normal_path(in.text()));
       case kind::rename:
         return move(id, in, RENAME_NOREPLACE);
       case kind::readlink:

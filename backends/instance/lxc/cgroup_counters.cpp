@@ -10,7 +10,7 @@ namespace troupe::lxc {
 namespace {
 
 using counters = instance_driver::counters;
-using text = std::optional<std::string>;
+using file_text = std::optional<std::string>;
 
 // What v1 calls otherwise; the hierarchy's sum ("total_") is what counts.
 constexpr std::pair<std::string_view, std::string_view> memory_names_v1[] = {
@@ -29,13 +29,13 @@ constexpr std::pair<std::string_view, std::string_view> memory_names_v1[] = {
 };
 
 /// Calls `visit(name, value)` for each line of two words.
-void each_field(const text& lines, const std::function<void(const std::string&, int64_t)>& visit) {
+void each_field(const file_text& lines, const std::function<void(const std::string&, int64_t)>& visit) {
   std::istringstream in{lines.value_or("")};
   std::string name;
   for (int64_t value = 0; in >> name >> value;) visit(name, value);
 }
 
-std::vector<int64_t> numbers_of(const text& line) {
+std::vector<int64_t> numbers_of(const file_text& line) {
   std::istringstream in{line.value_or("")};
   std::vector<int64_t> numbers;
   for (int64_t number = 0; in >> number;) numbers.push_back(number);

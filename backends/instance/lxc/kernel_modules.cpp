@@ -1,6 +1,7 @@
 #include "backends/instance/lxc/kernel_modules.hpp"
 
 #include "backends/storage/run_program.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <string>
@@ -19,10 +20,7 @@ bool is_there(std::string name) {
 } // namespace
 
 outcome<void> load_modules(std::string_view list) {
-  while (!list.empty()) {
-    auto comma = std::min(list.find(','), list.size());
-    std::string name{list.substr(0, comma)};
-    list.remove_prefix(std::min(comma + 1, list.size()));
+  for (auto name : words_of(list)) {
     std::erase(name, ' ');
     if (!name.empty() && !is_there(name) && !run_program({"modprobe", "-q", "--", name}))
       return fail(fault::backend_failed, "The kernel module " + name + " cannot be loaded");

@@ -2,6 +2,7 @@
 #include "backends/instance/lxc/cgroup_walk.hpp"
 #include "backends/instance/lxc/lxc_limits.hpp"
 #include "backends/instance/lxc/proc_facts.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <climits>
@@ -16,11 +17,6 @@ namespace troupe::lxc {
 namespace {
 
 namespace fs = std::filesystem;
-
-std::string trimmed(std::string text) {
-  while (!text.empty() && (text.back() == '\n' || text.back() == ' ')) text.pop_back();
-  return text;
-}
 
 bool put(const std::string& path, const std::string& value) {
   std::ofstream out{path};
@@ -42,7 +38,7 @@ std::string wanted_of(const cgroup_value& limit, const std::string& group) {
   if (!limit.unset.empty()) return limit.unset;
   // Without a limit a CPU set is its parent's: an empty one is not taken while processes are in it, in v2 neither.
   auto file = limit.controller.empty() ? limit.file + ".effective" : limit.file;
-  return trimmed(read_small(fs::path{group}.parent_path() / file));
+  return std::string{trimmed(read_small(fs::path{group}.parent_path() / file))};
 }
 
 struct write_back {
@@ -74,7 +70,7 @@ std::string whole_disk(dev_t device) {
   auto place = fs::canonical("/sys/dev/block/" + numbers, none);
   if (none) return {};
   if (!fs::exists(place / "partition", none)) return numbers;
-  return trimmed(read_small(place.parent_path() / "dev"));
+  return std::string{trimmed(read_small(place.parent_path() / "dev"))};
 }
 
 /// Some file systems (btrfs, overlay) have device numbers of their own: then the mount says what is below.
@@ -142,7 +138,7 @@ outcome<void> write_limits(const cgroup_tree& groups, const std::string& key, co
   for (auto& limit : limits) {
     auto group = groups.path(key, limit.controller), path = group + "/" + limit.file;
     if (limit.value.empty() && ::access(path.c_str(), F_OK) != 0) continue; // not limited, and nothing to limit it by
-    before.push_back({group, limit.file, trimmed(read_small(path))});
+    before.push_back({group, limit.file, std::string{trimmed(read_small(path))}});
     if (!limit.unheeded.empty() && before.back().value != "default " + limit.value)
       return fail(fault::unsupported, limit.unheeded);
     left.push_back(&limit);

@@ -6,6 +6,8 @@
 #include "backends/instance/lxc/lxcfs_mounts.hpp"
 #include "backends/instance/lxc/proc_facts.hpp"
 #include "messages/architecture_table.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <linux/magic.h>
@@ -168,22 +170,14 @@ void add_passed_keys(settings& out, const boot_plan& plan) {
   }
 }
 
-std::string_view trim(std::string_view text) {
-  auto first = text.find_first_not_of(" \t\r");
-  if (first == std::string_view::npos) return {};
-  return text.substr(first, text.find_last_not_of(" \t\r") - first + 1);
-}
-
 outcome<void> add_raw(settings& out, std::string_view lines) {
-  while (!lines.empty()) {
-    auto end = lines.find('\n');
-    auto line = trim(lines.substr(0, end));
-    lines = end == std::string_view::npos ? std::string_view{} : lines.substr(end + 1);
+  for (auto line : split(lines, '\n')) {
+    line = trimmed(line);
     if (line.empty() || line.front() == '#') continue;
     auto equals = line.find('=');
     if (equals == std::string_view::npos)
       return fail(fault::invalid, "A line of raw.lxc has no \"=\": " + std::string{line});
-    out.emplace_back(trim(line.substr(0, equals)), trim(line.substr(equals + 1)));
+    out.emplace_back(trimmed(line.substr(0, equals)), trimmed(line.substr(equals + 1)));
   }
   return {};
 }
@@ -349,9 +343,9 @@ outcome<settings> make_settings(const boot_plan& plan, const id_maps& maps, cons
   add_mounts(out, plan, host);
   add_devices(out, plan, host);
   add_nics(out, plan);
-  if (auto limits = add_limits(out, plan, host); !limits) return tl::unexpected{limits.error()};
+  TRY(add_limits(out, plan, host));
   add_passed_keys(out, plan);
-  if (auto raw = add_raw(out, get(plan.config, "raw.lxc")); !raw) return tl::unexpected{raw.error()};
+  TRY(add_raw(out, get(plan.config, "raw.lxc")));
   return out;
 }
 

@@ -1,29 +1,15 @@
 #include "backends/instance/lxc/lxc_limits.hpp"
 
+#include "messages/try.hpp"
+#include "runtime/base/size.hpp"
+#include "runtime/base/text.hpp"
+
 #include <algorithm>
 #include <charconv>
 #include <functional>
 
 namespace troupe::lxc {
 namespace {
-
-struct unit {
-  std::string_view name;
-  uint64_t bytes;
-};
-constexpr unit units[] = {
-    {"", 1},
-    {"B", 1},
-    {"kB", 1000},
-    {"MB", 1000 * 1000},
-    {"GB", 1000ull * 1000 * 1000},
-    {"TB", 1000ull * 1000 * 1000 * 1000},
-    {"KiB", 1ull << 10},
-    {"MiB", 1ull << 20},
-    {"GiB", 1ull << 30},
-    {"TiB", 1ull << 40},
-    {"PiB", 1ull << 50},
-};
 
 /// The leading digits; the rest stays in `text`. nullopt: there are none, or too many.
 std::optional<uint64_t> take_number(std::string_view& text) {
@@ -64,9 +50,8 @@ outcome<void> add_memory(collector& to) {
   bool soft = to.get("limits.memory.enforce") == "soft";
   std::string bytes;
   if (!limit.empty()) {
-    auto parsed = parse_size(limit, to.host.memory);
-    if (!parsed) return tl::unexpected{parsed.error()};
-    bytes = std::to_string(*parsed);
+    auto parsed = TRY(parse_size(limit, to.host.memory));
+    bytes = std::to_string(parsed);
   }
   to.add({"", "", "", "memory.swap.max", "max"}, swap ? "" : "0"); // first: what makes room goes by it
   to.add({"memory", "memory.limit_in_bytes", "-1", memory_max, "max"}, soft ? "" : bytes);
@@ -111,9 +96,8 @@ outcome<std::string> cpu_set(std::string_view limit, const std::string& key, con
 }
 
 outcome<void> add_cpus(collector& to) {
-  auto set = cpu_set(to.get("limits.cpu"), to.key, to.host);
-  if (!set) return tl::unexpected{set.error()};
-  to.add({"cpuset", "cpuset.cpus", "", "cpuset.cpus", ""}, *set);
+  auto set = TRY(cpu_set(to.get("limits.cpu"), to.key, to.host));
+  to.add({"cpuset", "cpuset.cpus", "", "cpuset.cpus", ""}, set);
   auto nodes = to.get("limits.cpu.nodes");
   auto wanted = parse_cpu_list(nodes);
   if (!nodes.empty() && wanted.empty()) return fail(fault::invalid, "limits.cpu.nodes is no set of nodes");
@@ -152,9 +136,8 @@ outcome<void> add_shares(collector& to) {
     if (percent == 0 || rest != "%")
       return fail(fault::invalid, "limits.cpu.allowance is not a percentage: " + std::string{allowance});
   } else if (!allowance.empty()) {
-    auto parsed = parse_quota(allowance);
-    if (!parsed) return tl::unexpected{parsed.error()};
-    hard = *parsed;
+    auto parsed = TRY(parse_quota(allowance));
+    hard = parsed;
   }
   bool weighed = percent != 100 || priority != 10;
   auto shares = percent * 1024 / 100 - std::min(percent * 1024 / 100 - 2, 10 - priority);
@@ -195,10 +178,9 @@ outcome<void> add_huge_pages(collector& to) {
     if (!has && limit.empty()) continue;
     if (!has)
       return fail(fault::unsupported, "limits.hugepages." + page + ": this host has no control group for such pages");
-    auto bytes = limit.empty() ? outcome<uint64_t>{0} : parse_size(limit, to.host.memory);
-    if (!bytes) return tl::unexpected{bytes.error()};
+    auto bytes = TRY(limit.empty() ? outcome<uint64_t>{0} : parse_size(limit, to.host.memory));
     auto v1 = "hugetlb." + page + ".limit_in_bytes", v2 = "hugetlb." + page + ".max";
-    to.add({"hugetlb", v1.c_str(), "-1", v2.c_str(), "max"}, limit.empty() ? "" : std::to_string(*bytes));
+    to.add({"hugetlb", v1.c_str(), "-1", v2.c_str(), "max"}, limit.empty() ? "" : std::to_string(bytes));
   }
   return {};
 }
@@ -215,12 +197,8 @@ outcome<void> add_processes(collector& to) {
 } // namespace
 
 outcome<uint64_t> parse_size(std::string_view text, uint64_t whole) {
-  auto rest = text;
-  auto value = take_number(rest);
-  if (value && rest == "%" && *value <= 100) return whole / 100 * *value;
-  for (const auto& u : units)
-    if (value && rest == u.name && *value <= UINT64_MAX / u.bytes) return *value * u.bytes;
-  return fail(fault::invalid, "Not a size: " + std::string{text});
+  auto percent = text.ends_with('%') ? parse_number<uint64_t>(text.substr(0, text.size() - 1)) : std::nullopt;
+  return percent && *percent <= 100 ? whole / 100 * *percent : troupe::parse_size(text);
 }
 
 std::vector<int> parse_cpu_list(std::string_view text) {
@@ -245,18 +223,15 @@ std::vector<int> parse_cpu_list(std::string_view text) {
 
 outcome<std::vector<cgroup_value>> limits_of(const config_map& config, const std::string& key, const host_facts& host) {
   collector to{config, key, host, {}};
-  for (auto* part : {add_memory, add_cpus, add_shares, add_disk_weight, add_huge_pages, add_processes})
-    if (auto done = part(to); !done) return tl::unexpected{done.error()};
+  for (auto* part : {add_memory, add_cpus, add_shares, add_disk_weight, add_huge_pages, add_processes}) TRY(part(to));
   return std::move(to.out);
 }
 
 outcome<void> add_limits(settings& out, const boot_plan& plan, const host_facts& host) {
-  auto limits = limits_of(plan.config, plan.key, host);
-  if (!limits) return tl::unexpected{limits.error()};
-  auto disks = disk_limits_of(plan.disk_limits, host);
-  if (!disks) return tl::unexpected{disks.error()};
-  limits->insert(limits->end(), disks->begin(), disks->end());
-  for (auto& limit : *limits)
+  auto limits = TRY(limits_of(plan.config, plan.key, host));
+  auto disks = TRY(disk_limits_of(plan.disk_limits, host));
+  limits.insert(limits.end(), disks.begin(), disks.end());
+  for (auto& limit : limits)
     if (!limit.value.empty())
       out.emplace_back((host.unified_cgroups ? "lxc.cgroup2." : "lxc.cgroup.") + limit.file, limit.value);
   return {};

@@ -1,5 +1,7 @@
 #include "backends/instance/lxc/lxcfs_mounts.hpp"
 
+#include "runtime/base/text.hpp"
+
 #include <algorithm>
 #include <charconv>
 
@@ -29,8 +31,7 @@ std::string unescaped(std::string_view text) {
 /// "75 27 0:51 / /var/lib/lxcfs rw,nosuid shared:1 - fuse.lxcfs lxcfs rw,allow_other"
 mount_row row_of(std::string_view line) {
   mount_row row;
-  auto id = next_word(line);
-  std::from_chars(id.data(), id.data() + id.size(), row.id);
+  parse_into(next_word(line), row.id);
   next_word(line); // its parent
   row.device = next_word(line);
   next_word(line); // the folder of the file system
@@ -50,11 +51,7 @@ bool is_shown_at(std::string_view path) {
 
 std::vector<mount_row> read_mounts(std::string_view mountinfo) {
   std::vector<mount_row> out;
-  while (!mountinfo.empty()) {
-    auto end = std::min(mountinfo.find('\n'), mountinfo.size());
-    if (end > 0) out.push_back(row_of(mountinfo.substr(0, end)));
-    mountinfo.remove_prefix(std::min(end + 1, mountinfo.size()));
-  }
+  for (auto line : split_nonempty(mountinfo, '\n')) out.push_back(row_of(line));
   return out;
 }
 

@@ -1,6 +1,7 @@
 #include "backends/instance/lxc/proc_facts.hpp"
 
 #include "messages/unique_fd.hpp"
+#include "runtime/base/io.hpp"
 
 #include <cstdio>
 #include <fcntl.h>
@@ -8,16 +9,7 @@
 
 namespace troupe::lxc {
 
-std::string read_small(const std::string& path) {
-  unique_fd fd{::open(path.c_str(), O_RDONLY | O_CLOEXEC)};
-  std::string text;
-  char part[4096];
-  for (ssize_t n = 1; fd && n > 0;) {
-    n = ::read(fd.get(), part, sizeof part);
-    if (n > 0) text.append(part, static_cast<size_t>(n));
-  }
-  return text;
-}
+std::string read_small(const std::string& path) { return read_whole_file(path).value_or(""); }
 
 proc_facts read_proc(pid_t pid) {
   auto text = pid > 0 ? read_small("/proc/" + std::to_string(pid) + "/stat") : std::string{};

@@ -1,8 +1,9 @@
 #include "backends/instance/lxc/raw_lxc.hpp"
 
+#include "messages/try.hpp"
+#include "runtime/base/text.hpp"
+
 #include <algorithm>
-#include <cctype>
-#include <charconv>
 #include <cstdint>
 #include <iterator>
 #include <sstream>
@@ -142,17 +143,7 @@ constexpr std::string_view card_keys[] = {"flags",
                                           "phys.ovs.bridge",
                                           "vlan.id"};
 
-std::string_view trimmed(std::string_view text) {
-  constexpr std::string_view blanks = " \t\r";
-  auto first = text.find_first_not_of(blanks);
-  return first == text.npos ? std::string_view{} : text.substr(first, text.find_last_not_of(blanks) - first + 1);
-}
-
-bool is_number(std::string_view text) {
-  uint32_t number = 0;
-  auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), number);
-  return problem == std::errc{} && end == text.data() + text.size();
-}
+bool is_number(std::string_view text) { return parse_number<uint32_t>(text).has_value(); }
 
 bool is_card_key(std::string_view key) {
   constexpr std::string_view front = "lxc.net.";
@@ -175,11 +166,7 @@ std::vector<std::string> words_in(std::string_view text) {
 }
 
 bool is_one_of(const std::string& word, std::string_view words) {
-  auto padded = ' ' + std::string{words} + ' ';
-  auto same = [](char a, char b) { return std::tolower(static_cast<unsigned char>(a)) == b; };
-  auto wanted = ' ' + word + ' ';
-  return std::search(padded.begin(), padded.end(), wanted.begin(), wanted.end(),
-                     [&](char known, char given) { return same(given, known); }) != padded.end();
+  return (' ' + std::string{words} + ' ').find(' ' + lower(word) + ' ') != std::string::npos;
 }
 
 bool can_be(const raw_key& row, std::string_view value) {
@@ -218,19 +205,15 @@ outcome<void> check_rule(std::string_view line) {
 /// What says something: no blank lines and no comments.
 std::vector<std::string_view> lines_of(std::string_view text) {
   std::vector<std::string_view> out;
-  while (!text.empty()) {
-    auto end = std::min(text.find('\n'), text.size());
-    if (auto line = trimmed(text.substr(0, end)); !line.empty() && line.front() != '#') out.push_back(line);
-    text.remove_prefix(std::min(end + 1, text.size()));
-  }
+  for (auto line : split(text, '\n'))
+    if (line = trimmed(line); !line.empty() && line.front() != '#') out.push_back(line);
   return out;
 }
 
 } // namespace
 
 outcome<void> check_raw_lxc(std::string_view text) {
-  for (auto line : lines_of(text))
-    if (auto good = check_line(line); !good) return good;
+  for (auto line : lines_of(text)) TRY(check_line(line));
   return {};
 }
 
@@ -244,8 +227,7 @@ outcome<void> check_policy(std::string_view text, bool whole) {
                   "A policy of system calls begins with the lines \"2\" and \"allowlist\" or \"denylist\"");
     lines.erase(lines.begin(), lines.begin() + 2);
   }
-  for (auto line : lines)
-    if (auto good = line == "reject_force_umount" ? outcome<void>{} : check_rule(line); !good) return good;
+  for (auto line : lines) TRY(line == "reject_force_umount" ? outcome<void>{} : check_rule(line));
   return {};
 }
 

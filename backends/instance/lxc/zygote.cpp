@@ -2,6 +2,8 @@
 
 #include "backends/instance/sockets.hpp"
 #include "backends/program_start.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
 #include <cerrno>
 #include <csignal>
@@ -50,10 +52,7 @@ void zygote::forget_locked() {
 }
 
 outcome<void> zygote::start_locked() {
-  int ends[2]; // of messages: each wakes one of those that wait for it
-  if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) < 0)
-    return fail_errno(errno, "Cannot make a pair of sockets");
-  unique_fd ours{ends[0]}, theirs{ends[1]};
+  auto [ours, theirs] = TRY(make_socket_pair(SOCK_SEQPACKET)); // each message wakes one of those that wait
   program_start helper;
   helper.give(theirs.get(), helper_socket);
   // liblxc's calls of other libraries are looked up once, not by each child anew.

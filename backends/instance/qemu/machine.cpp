@@ -2,8 +2,11 @@
 
 #include "backends/instance/qemu/machine_devices.hpp"
 #include "backends/instance/qemu/machine_servers.hpp"
+#include "backends/instance/qemu/machine_state.hpp"
 #include "backends/instance/qemu/qmp_values.hpp"
 #include "backends/instance/sockets.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
 #include <atomic>
 #include <chrono>
@@ -20,8 +23,6 @@ namespace {
 
 constexpr std::chrono::seconds guest_patience{10}; // for a guest to let go of a device
 constexpr size_t picture_max = 64 << 20;           // bytes
-
-constexpr const char* peripherals = "/machine/peripheral"; // devices with names
 
 struct news_row {
   const char* event;
@@ -40,11 +41,6 @@ std::string detail_of(const json& data) {
 
 std::string last_part(const std::string& path) { return path.substr(path.rfind('/') + 1); }
 
-outcome<void> only_success(outcome<json> answer) {
-  if (!answer) return tl::unexpected{answer.error()};
-  return {};
-}
-
 error named(const std::string& device, error why) {
   why.message = "Device \"" + device + "\": " + why.message;
   return why;
@@ -60,8 +56,7 @@ struct machine::deletions {
 
 outcome<std::shared_ptr<machine>> machine::open(socket_loop& loop, std::string key, std::string directory,
                                                 machine_process process, news_sink news) {
-  auto socket = connect_in(directory, "qmp");
-  if (!socket) return tl::unexpected{socket.error()};
+  auto socket = TRY(connect_in(directory, "qmp"));
   auto gone = std::make_shared<deletions>();
   auto jobs = std::make_shared<job_watch>();
   auto heard = [key, gone, jobs, news](const std::string& event, const json& data) {
@@ -74,7 +69,7 @@ outcome<std::shared_ptr<machine>> machine::open(socket_loop& loop, std::string k
     for (const auto& row : told)
       if (event == row.event && news) news({key, row.what, detail_of(data)});
   };
-  auto qmp = qmp_client::open(loop, std::move(*socket), heard);
+  auto qmp = qmp_client::open(loop, std::move(socket), heard);
   auto console = std::make_shared<machine_console>(loop, qmp, directory + "/console");
   return std::shared_ptr<machine>{new machine{process, std::move(qmp), std::move(console), std::move(jobs),
                                               std::move(gone), make_qemu_agent(directory + "/" + qemu_agent_name)}};
@@ -90,9 +85,8 @@ std::shared_ptr<basic_agent> machine::anybody_inside() {
 }
 
 outcome<bool> machine::has(const std::string& device) {
-  auto list = qmp->call("qom-list", {{"path", peripherals}});
-  if (!list) return tl::unexpected{list.error()};
-  for (const auto& each : *list)
+  auto list = TRY(qmp->call("qom-list", {{"path", peripherals}}));
+  for (const auto& each : list)
     if (text_of(each, "name") == device) return true;
   return false;
 }
@@ -106,37 +100,31 @@ outcome<hardware_layout> machine::hardware() {
 /// Asks for what is plugged in where, not for what the guest has found of it. Empty: there are no ports, and QEMU finds
 /// a place.
 outcome<std::string> machine::free_port(port_use use) {
-  auto layout = hardware();
-  if (!layout) return tl::unexpected{layout.error()};
-  auto list = qmp->call("qom-list", {{"path", peripherals}});
-  if (!list) return tl::unexpected{list.error()};
+  auto layout = TRY(hardware());
+  auto list = TRY(qmp->call("qom-list", {{"path", peripherals}}));
   int ports = 0;
   std::set<std::string> taken;
-  for (const auto& each : *list) {
+  for (const auto& each : list) {
     auto name = text_of(each, "name");
     if (name.starts_with(port_prefix)) ++ports;
     if (!name.starts_with("dev-")) continue;
-    auto bus = qmp->call("qom-get", {{"path", std::string{peripherals} + "/" + name}, {"property", "parent_bus"}});
-    if (!bus) return tl::unexpected{bus.error()};
-    if (bus->is_string()) taken.insert(last_part(bus->get<std::string>()));
+    auto bus = TRY(qmp->call("qom-get", {{"path", std::string{peripherals} + "/" + name}, {"property", "parent_bus"}}));
+    if (bus.is_string()) taken.insert(last_part(bus.get<std::string>()));
   }
   if (ports == 0) return std::string{};
-  for (int port : port_order(*layout, use, ports))
+  for (int port : port_order(layout, use, ports))
     if (!taken.contains(port_name(port))) return port_name(port);
   return fail(fault::unsupported, "The virtual machine has no free place for another device");
 }
 
 outcome<void> machine::add(const drive_plan& drive) {
-  auto there = has(device_id(drive.device));
-  if (!there) return tl::unexpected{there.error()};
-  if (*there) return {};
+  auto there = TRY(has(device_id(drive.device)));
+  if (there) return {};
   auto port = needs_port(drive) ? free_port(port_use::other) : outcome<std::string>{std::string{}};
   if (!port) return tl::unexpected{named(drive.device, port.error())};
-  auto device = drive_device(drive, *port, std::nullopt);
-  if (!device) return tl::unexpected{device.error()};
-  auto file = open_drive(drive);
-  if (!file) return tl::unexpected{file.error()};
-  auto set = qmp->call("add-fd", json::object(), file->fd.get());
+  auto device = TRY(drive_device(drive, *port, std::nullopt));
+  auto file = TRY(open_drive(drive));
+  auto set = qmp->call("add-fd", json::object(), file.fd.get());
   if (!set) return tl::unexpected{named(drive.device, set.error())};
   auto number = number_of(*set, "fdset-id", -1);
   // What was left by somebody who did not come to an end.
@@ -144,8 +132,8 @@ outcome<void> machine::add(const drive_plan& drive) {
   qmp->post("object-del", {{"id", limit_group(drive.file)}});
   auto path = "/dev/fdset/" + std::to_string(number);
   auto done = only_success(qmp->call("object-add", limit_object(drive)))
-                  .and_then([&] { return only_success(qmp->call("blockdev-add", drive_backend(drive, *file, path))); })
-                  .and_then([&] { return only_success(qmp->call("device_add", *device)); });
+                  .and_then([&] { return only_success(qmp->call("blockdev-add", drive_backend(drive, file, path))); })
+                  .and_then([&] { return only_success(qmp->call("device_add", device)); });
   qmp->post("remove-fd", {{"fdset-id", number}}); // the block node has its own
   if (done) return {};
   qmp->post("blockdev-del", {{"node-name", drive_node(drive.device)}});
@@ -184,15 +172,14 @@ outcome<void> machine::remove(const drive_plan& drive) {
 }
 
 outcome<void> machine::have_processors(unsigned count) {
-  auto slots = qmp->call("query-hotpluggable-cpus");
-  if (!slots) return tl::unexpected{slots.error()};
+  auto slots = TRY(qmp->call("query-hotpluggable-cpus"));
   std::vector<json> free; // the last first, as QEMU tells them
-  for (const auto& slot : *slots)
+  for (const auto& slot : slots)
     if (!slot.contains("qom-path")) free.push_back(slot);
-  auto has = slots->size() - free.size();
-  if (count > slots->size())
+  auto has = slots.size() - free.size();
+  if (count > slots.size())
     return fail(fault::unsupported, "limits.cpu: a running virtual machine cannot have more than " +
-                                        std::to_string(slots->size()) + " CPUs; stop it first");
+                                        std::to_string(slots.size()) + " CPUs; stop it first");
   for (; has < count; ++has, free.pop_back()) {
     auto device = member_of(free.back(), "props");
     device["driver"] = text_of(free.back(), "type");
@@ -211,9 +198,8 @@ outcome<void> machine::limit(const disk_limit& disk) {
   if (!set) return tl::unexpected{set.error()};
   struct stat file {};
   if (::stat(disk.path.c_str(), &file) != 0 || !S_ISREG(file.st_mode)) return {};
-  auto nodes = qmp->call("query-named-block-nodes", {{"flat", true}});
-  if (!nodes) return tl::unexpected{nodes.error()};
-  for (const auto& node : *nodes) {
+  auto nodes = TRY(qmp->call("query-named-block-nodes", {{"flat", true}}));
+  for (const auto& node : nodes) {
     if (text_of(node, "node-name") != drive_node(disk.device)) continue;
     if (file.st_size <= number_of(member_of(node, "image"), "virtual-size")) continue;
     auto grown = qmp->call("block_resize", {{"node-name", drive_node(disk.device)}, {"size", file.st_size}});
@@ -224,15 +210,13 @@ outcome<void> machine::limit(const disk_limit& disk) {
 
 outcome<void> machine::add(const nic_plan& nic) {
   const auto& name = name_of(nic);
-  auto there = has(device_id(name));
-  if (!there) return tl::unexpected{there.error()};
-  if (*there) return {};
+  auto there = TRY(has(device_id(name)));
+  if (there) return {};
   if (nic.queues.empty())
     return fail(fault::unsupported, "Device \"" + name + "\": virtual machines cannot have such a card");
   auto port = free_port(port_use::nic);
   if (!port) return tl::unexpected{named(name, port.error())};
-  auto vhost = open_vhost_net(nic, launched_accelerator(process.pid) == "kvm");
-  if (!vhost) return tl::unexpected{vhost.error()};
+  auto vhost = TRY(open_vhost_net(nic, launched_accelerator(process.pid) == "kvm"));
   qmp->post("netdev_del", {{"id", nic_backend(name)}}); // left by somebody who did not come to an end
   std::vector<std::string> taps, vhosts;
   auto pass = [&](std::vector<std::string>& names, const char* kind, const unique_fd& fd) {
@@ -241,7 +225,7 @@ outcome<void> machine::add(const nic_plan& nic) {
   };
   for (const auto& queue : nic.queues)
     if (auto passed = pass(taps, "queue", *queue); !passed) return tl::unexpected{named(name, passed.error())};
-  for (const auto& each : *vhost)
+  for (const auto& each : vhost)
     if (auto passed = pass(vhosts, "vhost", each); !passed) return tl::unexpected{named(name, passed.error())};
   auto pci = qmp->call("query-pci");
   auto done = only_success(qmp->call("netdev_add", nic_backend_object(nic, taps, vhosts))).and_then([&] {
@@ -283,90 +267,81 @@ outcome<void> machine::add(machine_share share, hardware_layout layout) {
 }
 
 outcome<bool> machine::is_served(const std::string& device) {
-  auto list = qmp->call("query-chardev");
-  if (!list) return tl::unexpected{list.error()};
-  for (const auto& each : *list)
+  auto list = TRY(qmp->call("query-chardev"));
+  for (const auto& each : list)
     if (text_of(each, "label") == share_backend(device)) return !text_of(each, "filename").starts_with("disconnected");
   return false;
 }
 
 outcome<void> machine::show(const share_host& host, const mount_plan& folder, const id_range& ids) {
-  auto layout = hardware();
-  if (!layout) return tl::unexpected{layout.error()};
+  auto layout = TRY(hardware());
   auto there = has(device_id(folder.device)), served = is_served(folder.device);
   if (!there) return tl::unexpected{there.error()};
   if (!served) return tl::unexpected{served.error()};
   if (!*there || !*served) {
-    if (auto gone = hide(folder); !gone) return gone; // left by somebody who did not come to an end
-    auto share = start_share(host, folder, ids);
-    if (!share) return tl::unexpected{share.error()};
-    if (!*share) return {};
-    if (auto done = add(std::move(**share), *layout); !done) return done;
+    TRY(hide(folder)); // left by somebody who did not come to an end
+    auto share = TRY(start_share(host, folder, ids));
+    if (!share) return {};
+    TRY(add(std::move(*share), layout));
   }
   if (!agent || !agent->connected()) return {}; // it will be mounted when somebody is inside
-  auto mounted = agent->mount(share_tag(folder.device, *layout), folder.path, folder.readonly);
+  auto mounted = agent->mount(share_tag(folder.device, layout), folder.path, folder.readonly);
   return mounted ? mounted : tl::unexpected{named(folder.device, mounted.error())};
 }
 
 outcome<void> machine::hide(const mount_plan& folder) {
-  auto layout = hardware();
-  if (!layout) return tl::unexpected{layout.error()};
-  auto served = is_served(folder.device);
-  if (!served) return tl::unexpected{served.error()};
+  auto layout = TRY(hardware());
+  auto served = TRY(is_served(folder.device));
   auto unmount = [&]() -> outcome<void> {
     if (!agent || !agent->connected()) return {};
-    auto done = agent->unmount(share_tag(folder.device, *layout), folder.path);
+    auto done = agent->unmount(share_tag(folder.device, layout), folder.path);
     return done ? done : tl::unexpected{named(folder.device, done.error())};
   };
-  if (*served)
-    if (auto done = unmount(); !done) return done;
+  if (served) TRY(unmount());
   auto let_go = remove_device(device_id(folder.device));
-  if (!let_go && !*served && let_go.error().code == fault::timed_out)
+  if (!let_go && !served && let_go.error().code == fault::timed_out)
     let_go = fail(fault::in_use, "virtiofsd has died, and somebody inside waits for it; restart the virtual machine");
   if (!let_go) return tl::unexpected{named(folder.device, let_go.error())};
-  if (!*served) // only now nobody waits for an answer any more
-    if (auto done = unmount(); !done) return done;
+  if (!served) // only now nobody waits for an answer any more
+    TRY(unmount());
   auto done = qmp->call("chardev-remove", {{"id", share_backend(folder.device)}});
   bool gone = !done && done.error().message.find("not found") != std::string::npos;
   return done || gone ? outcome<void>{} : tl::unexpected{named(folder.device, done.error())};
 }
 
 outcome<void> machine::has_screen() {
-  auto there = has("screen");
-  if (!there) return tl::unexpected{there.error()};
-  if (*there) return {};
+  auto there = TRY(has("screen"));
+  if (there) return {};
   return fail(fault::unsupported, "The virtual machine has no screen (boot.profile=micro)");
 }
 
 outcome<unique_fd> machine::display(std::string_view protocol) {
   if (protocol != "spice" && protocol != "vnc")
     return fail(fault::invalid, "The screen does not speak " + std::string{protocol});
-  if (auto there = has_screen(); !there) return tl::unexpected{there.error()};
+  TRY(has_screen());
   auto has_spice = [&] { return member_of(qmp->call("query-spice").value_or(json{}), "enabled") == true; };
   if (protocol == "spice" && !has_spice())
     return fail(fault::unsupported, "The virtual machine was started without SPICE: install it for QEMU (on Debian 13 "
                                     "the package qemu-system-modules-spice) and start it anew");
-  auto sockets = make_socket_pair();
-  if (!sockets) return tl::unexpected{sockets.error()};
+  auto sockets = TRY(make_socket_pair());
   // A viewer opens several at once: QEMU would take one for another under one name.
   static std::atomic<unsigned> viewers{0};
   auto name = "screen" + std::to_string(++viewers);
-  auto passed = qmp->call("getfd", {{"fdname", name}}, sockets->theirs.get());
+  auto passed = qmp->call("getfd", {{"fdname", name}}, sockets.theirs.get());
   if (!passed) return tl::unexpected{passed.error()};
   auto added = qmp->call("add_client", {{"protocol", protocol}, {"fdname", name}, {"skipauth", true}});
-  if (added) return std::move(sockets->ours);
+  if (added) return std::move(sockets.ours);
   qmp->post("closefd", {{"fdname", name}});
   return tl::unexpected{added.error()};
 }
 
 outcome<std::string> machine::screenshot() {
-  if (auto there = has_screen(); !there) return tl::unexpected{there.error()};
+  TRY(has_screen());
   unique_fd file{::memfd_create("screenshot", MFD_CLOEXEC)};
   unique_fd to_write{file ? ::open(("/proc/self/fd/" + std::to_string(file.get())).c_str(), O_WRONLY | O_CLOEXEC) : -1};
   if (!to_write) return fail_errno(errno, "Cannot make room for a screenshot");
-  auto set = qmp->call("add-fd", json::object(), to_write.get());
-  if (!set) return tl::unexpected{set.error()};
-  auto number = number_of(*set, "fdset-id", -1);
+  auto set = TRY(qmp->call("add-fd", json::object(), to_write.get()));
+  auto number = number_of(set, "fdset-id", -1);
   auto done = qmp->call("screendump", {{"filename", "/dev/fdset/" + std::to_string(number)}, {"format", "png"}});
   qmp->post("remove-fd", {{"fdset-id", number}});
   if (!done) return tl::unexpected{done.error()};

@@ -7,9 +7,9 @@
 #include "backends/instance/qemu/helper/start_order.hpp"
 #include "backends/instance/qemu/machine_devices.hpp"
 #include "backends/instance/qemu/machine_layout.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <fcntl.h>
 #include <span>
 
@@ -400,9 +400,7 @@ outcome<uint64_t> machine_memory(const config_map& config, const machine_host& h
 outcome<machine_cpus> machine_processors(const config_map& config, const machine_host& host) {
   auto text = get(config, "limits.cpu");
   if (text.empty()) return machine_cpus{};
-  unsigned count = 0;
-  auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), count);
-  if (problem == std::errc{} && end == text.data() + text.size()) {
+  if (unsigned count = 0; parse_into(text, count)) {
     if (count == 0 || count > cpus_max) return fail(fault::invalid, "limits.cpu is not within 1 and 255");
     return machine_cpus{count, ""};
   }

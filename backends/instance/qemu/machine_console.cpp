@@ -3,6 +3,9 @@
 #include "backends/instance/lxc/proc_facts.hpp"
 #include "backends/instance/qemu/qmp_values.hpp"
 #include "backends/instance/sockets.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/encoding.hpp"
+#include "runtime/base/io.hpp"
 
 #include <array>
 #include <cerrno>
@@ -20,31 +23,6 @@ constexpr size_t drain_bytes = 64 << 10;
 json ring_buffer() { return {{"type", "ringbuf"}, {"data", {{"size", console_record::bytes_max}}}}; }
 json socket_named(const std::string& name) {
   return {{"type", "socket"}, {"data", {{"addr", {{"type", "fd"}, {"data", {{"str", name}}}}}, {"server", false}}}};
-}
-
-/// QEMU's base64, which is its own and well formed; anything else ends the text.
-std::string decode_base64(std::string_view text) {
-  std::string out;
-  uint32_t bits = 0;
-  int count = 0;
-  for (unsigned char c : text) {
-    uint32_t value = 0;
-    if (c >= 'A' && c <= 'Z')
-      value = c - 'A';
-    else if (c >= 'a' && c <= 'z')
-      value = c - 'a' + 26;
-    else if (c >= '0' && c <= '9')
-      value = c - '0' + 52;
-    else if (c == '+' || c == '/')
-      value = c == '+' ? 62 : 63;
-    else
-      break;
-    bits = bits << 6 | value;
-    if ((count += 6) < 8) continue;
-    count -= 8;
-    out += static_cast<char>(bits >> count & 0xff);
-  }
-  return out;
 }
 
 /// Ours is read and written by the loop.
@@ -181,10 +159,9 @@ machine_console::machine_console(socket_loop& loop, std::shared_ptr<qmp_client> 
 
 outcome<void> machine_console::drain() {
   for (size_t left = console_record::bytes_max; left > 0;) {
-    auto part = qmp_->call("ringbuf-read", {{"device", "console"}, {"size", drain_bytes}, {"format", "base64"}});
-    if (!part) return tl::unexpected{part.error()};
-    if (!part->is_string()) return fail(fault::backend_failed, "QEMU's ring buffer cannot be read");
-    auto bytes = decode_base64(part->get_ref<const std::string&>());
+    auto part = TRY(qmp_->call("ringbuf-read", {{"device", "console"}, {"size", drain_bytes}, {"format", "base64"}}));
+    if (!part.is_string()) return fail(fault::backend_failed, "QEMU's ring buffer cannot be read");
+    auto bytes = from_base64(part.get_ref<const std::string&>()).value_or("");
     record_.append(bytes);
     if (bytes.size() < drain_bytes) return {};
     left -= std::min(left, bytes.size());
@@ -194,8 +171,7 @@ outcome<void> machine_console::drain() {
 
 outcome<std::string> machine_console::log(bool clear) {
   std::lock_guard hold{seat_};
-  if (!taken_)
-    if (auto done = drain(); !done) return tl::unexpected{done.error()};
+  if (!taken_) TRY(drain());
   auto text = record_.read();
   if (clear) record_.clear();
   return text;
@@ -217,7 +193,7 @@ outcome<std::unique_ptr<exec_session>> machine_console::sit_down() {
   auto to_machine = make_pair(), to_reader = make_pair();
   if (!to_machine) return tl::unexpected{to_machine.error()};
   if (!to_reader) return tl::unexpected{to_reader.error()};
-  if (auto done = drain(); !done) return tl::unexpected{done.error()};
+  TRY(drain());
   auto passed = qmp_->call("getfd", {{"fdname", "console"}}, to_machine->theirs.get());
   if (!passed) return tl::unexpected{passed.error()};
   auto changed = qmp_->call("chardev-change", {{"id", "console"}, {"backend", socket_named("console")}});

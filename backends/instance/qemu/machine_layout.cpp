@@ -3,6 +3,7 @@
 #include "backends/instance/qemu/machine_arguments.hpp"
 #include "backends/instance/qemu/qmp_values.hpp"
 #include "messages/json_read.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
@@ -10,9 +11,8 @@
 namespace troupe::qemu {
 namespace {
 
-constexpr const char* peripherals = "/machine/peripheral";
-constexpr std::string_view type_ending = "-machine", device_prefix = "dev-", scsi_bus = "scsi.0";
-constexpr int64_t cpus_max = 255, ports_max = 128, scsi_id_max = 255;
+constexpr std::string_view type_ending = "-machine", device_prefix = "dev-", layout_scsi_bus = "scsi.0";
+constexpr int64_t layout_cpus_max = 255, ports_max = 128, scsi_id_max = 255;
 constexpr int64_t memory_max = int64_t{1} << 46;
 constexpr size_t abilities_max = 1024;
 
@@ -24,14 +24,12 @@ outcome<json> property(qmp_client& of, const std::string& path, const char* name
 
 outcome<std::string> place_of(qmp_client& of, const std::string& device) {
   auto path = std::string{peripherals} + "/" + device;
-  auto bus = property(of, path, "parent_bus");
-  if (!bus) return tl::unexpected{bus.error()};
-  auto name = bus->is_string() ? bus->get<std::string>() : std::string{};
+  auto bus = TRY(property(of, path, "parent_bus"));
+  auto name = bus.is_string() ? bus.get<std::string>() : std::string{};
   name.erase(0, name.rfind('/') + 1);
-  if (name != scsi_bus) return name;
-  auto id = property(of, path, "scsi-id");
-  if (!id) return tl::unexpected{id.error()};
-  return id->dump();
+  if (name != layout_scsi_bus) return name;
+  auto id = TRY(property(of, path, "scsi-id"));
+  return id.dump();
 }
 
 bool is_number(std::string_view text, int64_t most) {
@@ -57,41 +55,34 @@ bool is_type(std::string_view type) { return is_word(type, "-._"); }
 
 outcome<machine_layout> read_layout(qmp_client& of) {
   machine_layout out;
-  auto type = property(of, "/machine", "type");
-  if (!type) return tl::unexpected{type.error()};
-  if (type->is_string()) out.type = type->get<std::string>();
+  auto type = TRY(property(of, "/machine", "type"));
+  if (type.is_string()) out.type = type.get<std::string>();
   if (out.type.ends_with(type_ending)) out.type.resize(out.type.size() - type_ending.size());
-  auto uuid = of.call("query-uuid");
-  if (!uuid) return tl::unexpected{uuid.error()};
-  out.uuid = text_of(*uuid, "UUID");
-  auto memory = of.call("query-memory-size-summary");
-  if (!memory) return tl::unexpected{memory.error()};
-  out.memory = static_cast<uint64_t>(number_of(*memory, "base-memory"));
-  auto cpus = of.call("query-hotpluggable-cpus"); // one in each slot; those that are there have a path
-  if (!cpus) return tl::unexpected{cpus.error()};
-  out.cpus_most = static_cast<unsigned>(cpus->size());
-  for (const auto& slot : *cpus) {
+  auto uuid = TRY(of.call("query-uuid"));
+  out.uuid = text_of(uuid, "UUID");
+  auto memory = TRY(of.call("query-memory-size-summary"));
+  out.memory = static_cast<uint64_t>(number_of(memory, "base-memory"));
+  auto cpus = TRY(of.call("query-hotpluggable-cpus")); // one in each slot; those that are there have a path
+  out.cpus_most = static_cast<unsigned>(cpus.size());
+  for (const auto& slot : cpus) {
     if (!slot.contains("qom-path")) continue;
     ++out.cpus_now;
     if (!text_of(slot, "qom-path").starts_with(peripherals)) ++out.cpus;
   }
-  auto list = of.call("qom-list", {{"path", peripherals}});
-  if (!list) return tl::unexpected{list.error()};
-  for (const auto& each : *list) {
+  auto list = TRY(of.call("qom-list", {{"path", peripherals}}));
+  for (const auto& each : list) {
     auto name = text_of(each, "name");
     if (name.starts_with(port_prefix)) ++out.ports;
     if (name == lxd_layout_marker) out.hardware = hardware_layout::lxd;
     if (!name.starts_with(device_prefix)) continue;
-    auto place = place_of(of, name);
-    if (!place) return tl::unexpected{place.error()};
-    out.places[name] = *place;
+    auto place = TRY(place_of(of, name));
+    out.places[name] = place;
     auto path = std::string{peripherals} + "/" + name;
     if (property(of, path, "netdev") && property(of, path, "queue_reset").value_or(json{}) == false)
       out.vhost_ready.insert(name);
   }
-  auto kvm = of.call("query-kvm");
-  if (!kvm) return tl::unexpected{kvm.error()};
-  out.emulated = member_of(*kvm, "enabled") != true;
+  auto kvm = TRY(of.call("query-kvm"));
+  out.emulated = member_of(kvm, "enabled") != true;
   out.processor = read_abilities(of);
   return parse_layout(to_text(out)); // what QEMU says is judged in one place
 }
@@ -121,7 +112,7 @@ outcome<machine_layout> parse_layout(std::string_view text) {
   auto memory = number_of(*in, "memory"), ports = number_of(*in, "ports", -1);
   auto cpus = number_of(*in, "cpus"), now = number_of(*in, "cpus_now"), most = number_of(*in, "cpus_most");
   if (!is_type(out.type) || memory <= 0 || memory > memory_max || memory % (1 << 20) != 0 || cpus <= 0 || now < cpus ||
-      now > most || most > cpus_max || ports < 0 || ports > ports_max || !member_of(*in, "places").is_object())
+      now > most || most > layout_cpus_max || ports < 0 || ports > ports_max || !member_of(*in, "places").is_object())
     return no_layout();
   out.memory = static_cast<uint64_t>(memory);
   out.cpus = static_cast<unsigned>(cpus);

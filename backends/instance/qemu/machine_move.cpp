@@ -3,6 +3,8 @@
 #include "backends/instance/qemu/machine_state.hpp"
 #include "backends/instance/qemu/qmp_values.hpp"
 #include "backends/instance/sockets.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
 #include <unistd.h>
 
@@ -14,8 +16,8 @@ using std::chrono::seconds;
 
 constexpr const char *disk_stream = "disk", *export_name = "root"; // names in QEMU
 constexpr const char *far_disk = "far-root", *mirror = "mirror";
-constexpr milliseconds look_every{500};
-constexpr seconds stall_patience{120}, connect_patience{30}; // of the disk's mirror
+constexpr milliseconds mirror_poll_period{500};
+constexpr seconds mirror_stall_timeout{120}, connect_patience{30}; // of the disk's mirror
 
 /// Of the job that mirrors the disk; nothing: it is over.
 std::optional<int64_t> bytes_mirrored(machine& it) {
@@ -35,7 +37,7 @@ outcome<void> await_mirror(machine& it, const machine_states::moved_bytes& moved
   int64_t known = 0;
   auto since = std::chrono::steady_clock::now();
   for (;;) {
-    auto state = it.jobs->await(mirror, {"ready", "aborting", "concluded"}, look_every);
+    auto state = it.jobs->await(mirror, {"ready", "aborting", "concluded"}, mirror_poll_period);
     auto now = std::chrono::steady_clock::now();
     if (auto bytes = bytes_mirrored(it).value_or(known); bytes != known) {
       if (bytes > known) moved(static_cast<uint64_t>(bytes - known));
@@ -45,7 +47,7 @@ outcome<void> await_mirror(machine& it, const machine_states::moved_bytes& moved
     if (state == "ready") return {};
     if (!state.empty()) return mirror_failed();
     if (it.qmp->over()) return fail(fault::wrong_state, "The virtual machine is not running");
-    if (now - since > stall_patience) return fail(fault::timed_out, "The virtual machine's disk cannot be sent");
+    if (now - since > mirror_stall_timeout) return fail(fault::timed_out, "The virtual machine's disk cannot be sent");
   }
 }
 
@@ -70,16 +72,15 @@ outcome<void> begin_mirror(machine& it, const unique_fd& disk) {
 outcome<void> end_mirror(machine& it) {
   auto asked = it.qmp->call("block-job-cancel", {{"device", mirror}});
   if (!asked) return tl::unexpected{asked.error()};
-  auto state = it.jobs->await(mirror, {"aborting", "concluded"}, stall_patience);
+  auto state = it.jobs->await(mirror, {"aborting", "concluded"}, mirror_stall_timeout);
   return state == "concluded" ? outcome<void>{} : mirror_failed();
 }
 
 /// QEMU before 9.0 misses some of what an emulated processor writes while memory is sent: in one of some hundred moves
 /// a page arrives as it was before, and the guest crashes. So such a machine does not run meanwhile.
 outcome<void> hold_if_emulated(machine& it) {
-  auto kvm = it.qmp->call("query-kvm");
-  if (!kvm) return tl::unexpected{kvm.error()};
-  return member_of(*kvm, "enabled") == true ? outcome<void>{} : stand_still(it);
+  auto kvm = TRY(it.qmp->call("query-kvm"));
+  return member_of(kvm, "enabled") == true ? outcome<void>{} : stand_still(it);
 }
 
 outcome<void> send_memory(machine& it, const unique_fd& memory, const machine_states::moved_bytes& moved) {
@@ -107,7 +108,7 @@ outcome<void> serve_disk(machine& it, const json& place) {
 /// The sender says how long it takes; if it goes, so does this QEMU.
 outcome<void> await_arrival(machine& it) {
   for (;;) {
-    auto state = it.jobs->await(job_watch::migration, {"completed", "failed", "cancelled"}, look_every);
+    auto state = it.jobs->await(job_watch::migration, {"completed", "failed", "cancelled"}, mirror_poll_period);
     if (state == "completed") return {};
     if (!state.empty() || it.qmp->over())
       return fail(fault::backend_failed, "The virtual machine has not arrived whole");
@@ -118,7 +119,7 @@ outcome<void> await_arrival(machine& it) {
 void clear_mirror(machine& it) {
   if (bytes_mirrored(it)) {
     it.qmp->post("block-job-cancel", {{"device", mirror}, {"force", true}});
-    it.jobs->await(mirror, {"concluded"}, stall_patience);
+    it.jobs->await(mirror, {"concluded"}, mirror_stall_timeout);
   }
   it.qmp->post("blockdev-del", {{"node-name", far_disk}});
 }
@@ -136,10 +137,8 @@ outcome<void> send_machine(machine& it, const unique_fd& disk, const unique_fd& 
 }
 
 outcome<void> receive_machine(machine& it, const std::string& directory, const machine_arrival& from) {
-  auto door = listen_in(directory, disk_stream);
-  if (!door) return tl::unexpected{door.error()};
-  auto memory = make_socket_pair();
-  if (!memory) return tl::unexpected{memory.error()};
+  auto door = TRY(listen_in(directory, disk_stream));
+  auto memory = TRY(make_socket_pair());
   json place{{"type", "fd"}, {"data", {{"str", disk_stream}}}};
   json root{{"type", "nbd"},
             {"id", export_name},
@@ -147,10 +146,10 @@ outcome<void> receive_machine(machine& it, const std::string& directory, const m
             {"name", export_name},
             {"writable", true}};
   auto waits =
-      only_success(it.qmp->call("getfd", {{"fdname", disk_stream}}, door->get()))
+      only_success(it.qmp->call("getfd", {{"fdname", disk_stream}}, door.get()))
           .and_then([&] { return serve_disk(it, place); })
           .and_then([&] { return only_success(it.qmp->call("block-export-add", root)); })
-          .and_then([&] { return prepare_migration(it, memory->theirs, false); })
+          .and_then([&] { return prepare_migration(it, memory.theirs, false); })
           .and_then([&] {
             return only_success(it.qmp->call("migrate-incoming", {{"uri", std::string{"fd:"} + memory_stream}}));
           });
@@ -158,10 +157,10 @@ outcome<void> receive_machine(machine& it, const std::string& directory, const m
   auto disk = connect_in(directory, disk_stream);
   ::unlink((directory + "/" + disk_stream).c_str());
   if (!disk) return tl::unexpected{disk.error()};
-  memory->theirs.reset();
-  return from.ready(std::move(*disk), std::move(memory->ours))
-      .and_then([&] { return await_arrival(it); })
-      .and_then([&] { return only_success(it.qmp->call("nbd-server-stop")); });
+  memory.theirs.reset();
+  return from.ready(std::move(*disk), std::move(memory.ours)).and_then([&] { return await_arrival(it); }).and_then([&] {
+    return only_success(it.qmp->call("nbd-server-stop"));
+  });
 }
 
 } // namespace troupe::qemu

@@ -2,9 +2,9 @@
 
 #include "backends/instance/lxc/proc_facts.hpp"
 #include "backends/instance/qemu/launch.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <filesystem>
 #include <map>
 #include <sched.h>
@@ -17,12 +17,8 @@ namespace fs = std::filesystem;
 std::vector<pid_t> threads_of(pid_t process) {
   std::vector<pid_t> out;
   std::error_code gone;
-  for (auto& each : fs::directory_iterator{"/proc/" + std::to_string(process) + "/task", gone}) {
-    auto name = each.path().filename().string();
-    pid_t thread = 0;
-    std::from_chars(name.data(), name.data() + name.size(), thread);
-    out.push_back(thread);
-  }
+  for (auto& each : fs::directory_iterator{"/proc/" + std::to_string(process) + "/task", gone})
+    out.push_back(parse_number<pid_t>(each.path().filename().string()).value_or(0));
   return out;
 }
 

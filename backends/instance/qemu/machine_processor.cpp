@@ -4,6 +4,7 @@
 #include "backends/instance/sockets.hpp"
 #include "backends/storage/run_program.hpp"
 #include "messages/json_read.hpp"
+#include "runtime/base/io.hpp"
 
 #include <nlohmann/json.hpp>
 #include <sys/socket.h>
@@ -29,7 +30,7 @@ abilities abilities_in(const json& answer) {
   return out;
 }
 
-std::string read_all(int socket) {
+std::string receive_waiting(int socket) {
   std::string text(answer_max, '\0');
   size_t size = 0;
   for (ssize_t n = 1; n > 0 && size < text.size(); size += static_cast<size_t>(std::max<ssize_t>(n, 0)))
@@ -73,7 +74,7 @@ abilities probe_abilities(const architecture& arch, bool kvm) {
                            "-chardev", "socket,id=qmp,fd=3", "-mon", "chardev=qmp,mode=control"},
                           sockets->theirs.get());
   if (!done) return {};
-  auto text = read_all(sockets->ours.get());
+  auto text = receive_waiting(sockets->ours.get());
   for (size_t at = 0, end = 0; at < text.size(); at = end + 1) {
     end = std::min(text.find('\n', at), text.size());
     auto line = parse_json_text(std::string_view{text}.substr(at, end - at));

@@ -10,7 +10,9 @@
 #include "backends/instance/qemu/helper/sandbox.hpp"
 #include "backends/instance/qemu/helper/share.hpp"
 #include "backends/instance/qemu/helper/start_order.hpp"
+#include "messages/try.hpp"
 #include "messages/unique_fd.hpp"
+#include "runtime/base/io.hpp"
 
 #include <array>
 #include <cerrno>
@@ -60,16 +62,6 @@ outcome<void> enter_groups(const std::vector<std::string>& groups) {
   return {};
 }
 
-struct two_ends {
-  unique_fd out, in;
-};
-outcome<two_ends> make_pipe() {
-  int fds[2];
-  if (::pipe2(fds, O_CLOEXEC) != 0) return fail_errno(errno, "Cannot make a pipe");
-  two_ends ends{unique_fd{fds[0]}, unique_fd{fds[1]}};
-  return ends;
-}
-
 outcome<void> note_process(pid_t pid) {
   auto boot = lxc::read_small("/proc/sys/kernel/random/boot_id");
   auto text = std::to_string(pid) + " " + std::to_string(lxc::read_proc(pid).start) + " " + boot;
@@ -97,13 +89,13 @@ error become_program(const start_order& order, pid_t own_pid, const shared_folde
 }
 
 /// The number is the one that the host knows: in its own namespace the process is the first.
-[[noreturn]] void run_child(const start_order& order, const shared_folder& folder, const two_ends& number,
-                            const two_ends& failure) {
+[[noreturn]] void run_child(const start_order& order, const shared_folder& folder, const pipe_ends& number,
+                            const pipe_ends& failure) {
   pid_t own_pid = 0;
-  if (::read(number.out.get(), &own_pid, sizeof own_pid) != sizeof own_pid) ::_exit(1); // whoever noted us is gone
+  if (::read(number.read.get(), &own_pid, sizeof own_pid) != sizeof own_pid) ::_exit(1); // whoever noted us is gone
   auto why = become_program(order, own_pid, folder);
   auto text = std::to_string(static_cast<int>(why.code)) + " " + why.message.substr(0, sentence_max);
-  if (::write(failure.in.get(), text.data(), text.size()) < 0) ::_exit(2);
+  if (::write(failure.write.get(), text.data(), text.size()) < 0) ::_exit(2);
   ::_exit(1);
 }
 
@@ -121,11 +113,9 @@ outcome<void> await_execution(int failure, pid_t child) {
 }
 
 outcome<void> start(int count, char** words, bool shares) {
-  auto order = read_order(count, words, shares);
-  if (!order) return tl::unexpected{order.error()};
-  if (auto done = enter_groups(order->groups); !done) return done;
-  auto folder = shares ? open_shared(*order) : outcome<shared_folder>{shared_folder{}};
-  if (!folder) return tl::unexpected{folder.error()};
+  auto order = TRY(read_order(count, words, shares));
+  TRY(enter_groups(order.groups));
+  auto folder = TRY(shares ? open_shared(order) : outcome<shared_folder>{shared_folder{}});
   auto number = make_pipe(), failure = make_pipe();
   if (!number) return tl::unexpected{number.error()};
   if (!failure) return tl::unexpected{failure.error()};
@@ -133,17 +123,17 @@ outcome<void> start(int count, char** words, bool shares) {
   pid_t child = ::fork();
   if (child < 0) return fail_errno(errno, "Cannot fork");
   if (child == 0) {
-    number->in.reset();
-    run_child(*order, *folder, *number, *failure);
+    number->write.reset();
+    run_child(order, folder, *number, *failure);
   }
-  failure->in.reset();
-  number->out.reset();
+  failure->write.reset();
+  number->read.reset();
   auto noted = shares ? outcome<void>{} : note_process(child);
-  if (noted && ::write(number->in.get(), &child, sizeof child) != sizeof child)
+  if (noted && ::write(number->write.get(), &child, sizeof child) != sizeof child)
     noted = fail_errno(errno, "Cannot start the program");
-  number->in.reset();
+  number->write.reset();
   if (!noted) return ::waitpid(child, nullptr, 0), noted;
-  return await_execution(failure->out.get(), child);
+  return await_execution(failure->read.get(), child);
 }
 
 } // namespace

@@ -6,6 +6,8 @@
 
 namespace troupe::qemu {
 
+constexpr const char* peripherals = "/machine/peripheral"; // the QOM path of devices with names
+
 // Members of what QEMU says, which may have been taken over by its guest: any type may come in place of the right one.
 
 /// The member, or null.

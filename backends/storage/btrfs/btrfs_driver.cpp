@@ -8,8 +8,9 @@
 #include "backends/storage/pool_config.hpp"
 #include "backends/storage/pool_volumes.hpp"
 #include "backends/storage/root_disk.hpp"
-#include "backends/storage/size.hpp"
 #include "backends/storage/volume_labels.hpp"
+#include "runtime/base/size.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -54,7 +55,7 @@ outcome<void> btrfs_driver::complete_loop(config_map& config) const {
     config.insert_or_assign("size", std::to_string(std::clamp<uint64_t>(free_gib / 5, 5, 30)) + "GiB");
   }
   config.insert_or_assign("source", loop_file());
-  config.try_emplace("volatile.fs_uuid", random_uuid());
+  config.try_emplace("volatile.fs_uuid", make_uuid_v4());
   return {};
 }
 
@@ -65,7 +66,7 @@ outcome<void> btrfs_driver::complete_source(config_map& config) const {
   struct stat found;
   if (stat(source.c_str(), &found) != 0) return refuse("The source " + source + " does not exist");
   if (S_ISBLK(found.st_mode)) {
-    config.try_emplace("volatile.fs_uuid", random_uuid());
+    config.try_emplace("volatile.fs_uuid", make_uuid_v4());
   } else if (S_ISDIR(found.st_mode)) {
     if (btrfs_uuid_at(source).empty()) return refuse("The source " + source + " is not on a btrfs");
     if (config.contains("btrfs.mount_options"))

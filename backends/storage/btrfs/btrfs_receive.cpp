@@ -4,6 +4,8 @@
 #include "backends/storage/pool_layout.hpp"
 #include "backends/transfer/received_volume.hpp"
 #include "messages/file_cow.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
 #include <cerrno>
 #include <fcntl.h>
@@ -15,14 +17,8 @@ namespace {
 
 constexpr int stream_at = 3, tree_at = 5, base_at = 6; // the helper's descriptors
 
-outcome<unique_fd> open_tree_root(const std::string& path) {
-  unique_fd fd{::open(path.c_str(), O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
-  if (!fd) return fail_errno(errno, "Cannot open " + path);
-  return fd;
-}
-
 outcome<helper_call::order> order_of(stream_input stream, const std::string& directory, uint64_t bytes_max) {
-  auto tree = open_tree_root(directory);
+  auto tree = open_path(directory, O_PATH | O_DIRECTORY | O_NOFOLLOW);
   std::error_code problem;
   auto self = std::filesystem::read_symlink("/proc/self/exe", problem);
   if (!tree) return tl::unexpected{tree.error()};
@@ -57,19 +53,16 @@ public:
                                               const cancel_token* stop) override {
     std::optional<std::string> id, description;
     auto fill = [&](const std::string& directory) -> outcome<void> {
-      auto found = read_stream(std::move(stream), directory, progress, stop);
-      if (!found) return tl::unexpected{found.error()};
-      id = std::move(*found);
-      auto settled = settle_received(directory, machine_);
-      if (!settled) return tl::unexpected{settled.error()};
-      description = std::move(*settled);
+      auto found = TRY(read_stream(std::move(stream), directory, progress, stop));
+      id = std::move(found);
+      auto settled = TRY(settle_received(directory, machine_));
+      description = std::move(settled);
       return {};
     };
-    if (auto done = driver_.fill_volume(into, fill); !done) return tl::unexpected{done.error()};
+    TRY(driver_.fill_volume(into, fill));
     if (!id) return fail(fault::already_exists, "The volume " + into.kind + "/" + into.name + " is there already");
-    auto base = driver_.use(into);
-    if (!base) return tl::unexpected{base.error()};
-    last_ = received{std::move(*base), std::move(*id)};
+    auto base = TRY(driver_.use(into));
+    last_ = received{std::move(base), std::move(*id)};
     return description;
   }
 
@@ -82,23 +75,18 @@ private:
   // Returns the id of what has come.
   outcome<std::string> read_stream(stream_input stream, const std::string& directory, const progress_sink& progress,
                                    const cancel_token* stop) {
-    if (last_)
-      if (auto begun = begin_as(last_->volume.path, directory); !begun) return tl::unexpected{begun.error()};
+    if (last_) TRY(begin_as(last_->volume.path, directory));
     if (auto volume = open_directory(directory); volume && machine_ && !last_)
       turn_off_cow(volume->get()); // for the disk that is made in it
-    auto what = order_of(std::move(stream), directory, bytes_max_);
-    if (!what) return tl::unexpected{what.error()};
-    what->words.push_back(last_ ? last_->id : "-");
+    auto what = TRY(order_of(std::move(stream), directory, bytes_max_));
+    what.words.push_back(last_ ? last_->id : "-");
     if (last_) {
-      auto base = open_tree_root(last_->volume.path);
-      if (!base) return tl::unexpected{base.error()};
-      what->descriptors.push_back({std::move(*base), base_at});
+      auto base = TRY(open_path(last_->volume.path, O_PATH | O_DIRECTORY | O_NOFOLLOW));
+      what.descriptors.push_back({std::move(base), base_at});
     }
-    auto call = helper_call::start(std::move(*what));
-    if (!call) return tl::unexpected{call.error()};
-    auto found = call->wait(progress, stop);
-    if (!found) return tl::unexpected{found.error()};
-    return std::move(found->text);
+    auto call = TRY(helper_call::start(std::move(what)));
+    auto found = TRY(call.wait(progress, stop));
+    return std::move(found.text);
   }
 
   storage_driver& driver_;

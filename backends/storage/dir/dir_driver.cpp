@@ -12,6 +12,7 @@
 #include "backends/storage/tree.hpp"
 #include "backends/storage/volume_labels.hpp"
 #include "backends/storage/volume_tree.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <cerrno>
 #include <fcntl.h>
@@ -42,7 +43,7 @@ outcome<config_map> dir_driver::complete(config_map config) {
     if (source == place_.directory || !read_names(source))
       return fail(fault::invalid,
                   "A storage pool with dir.shared needs a source: a folder that all members have mounted");
-    config.insert_or_assign(std::string{holder_key}, random_uuid());
+    config.insert_or_assign(std::string{holder_key}, make_uuid_v4());
   } else if (source.empty()) {
     config.insert_or_assign("source", place_.directory);
   } else if (source != place_.directory) {
@@ -85,7 +86,7 @@ outcome<void> dir_driver::bring_up() {
 
 // A trash entry: removed here and now, or with the trash if we die.
 void dir_driver::probe() {
-  auto name = random_uuid();
+  auto name = make_uuid_v4();
   auto works = can_overlay_idmapped(layout_.trash() + '/' + name);
   probed_ = works.has_value();
   overlays_ = works.value_or(false);

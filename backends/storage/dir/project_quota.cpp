@@ -2,6 +2,7 @@
 
 #include "backends/storage/tree.hpp"
 #include "backends/storage/tree_walk.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <cerrno>
 #include <fcntl.h>
@@ -9,7 +10,6 @@
 #include <linux/fs.h>
 #include <linux/quota.h>
 #include <sys/ioctl.h>
-#include <sys/random.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -40,9 +40,7 @@ bool join_project(int file, uint32_t project, bool is_directory = true) noexcept
 /// nothing belongs to and nothing was said of will do.
 outcome<uint32_t> free_project(int directory) {
   for (int tries = 0; tries < 100; ++tries) {
-    uint32_t project = 0;
-    if (getrandom(&project, sizeof project, 0) != sizeof project) continue;
-    project = (project >> 1) | 1 << 16; // small ones are people's own
+    uint32_t project = (random_number() >> 1) | 1 << 16; // small ones are people's own
     if_dqblk known{};
     if (control(directory, Q_GETQUOTA, project, &known) != 0 && errno != ENOENT && errno != ESRCH)
       return fail_errno(errno, "Cannot ask for the quota of a project");

@@ -1,5 +1,8 @@
 #include "backends/transfer/stream/send_stream.hpp"
 
+#include "messages/try.hpp"
+#include "runtime/base/encoding.hpp"
+
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
@@ -186,16 +189,7 @@ outcome<send_command> command_of(uint16_t number, const attributes& all) {
 
 } // namespace
 
-std::string text_of(const subvolume_id& id) {
-  constexpr char digits[] = "0123456789abcdef";
-  std::string out;
-  for (size_t i = 0; i < id.size(); ++i) {
-    if (i == 4 || i == 6 || i == 8 || i == 10) out += '-';
-    out += digits[id[i] >> 4];
-    out += digits[id[i] & 15];
-  }
-  return out;
-}
+std::string text_of(const subvolume_id& id) { return uuid_text(id.data()); }
 
 std::optional<subvolume_id> parse_subvolume_id(std::string_view text) {
   subvolume_id out{};
@@ -225,7 +219,7 @@ outcome<void> send_stream::read(char* into, size_t size) {
 
 outcome<void> send_stream::read_head() {
   char head[sizeof magic + 4];
-  if (auto done = read(head, sizeof head); !done) return done;
+  TRY(read(head, sizeof head));
   if (std::memcmp(head, magic, sizeof magic) != 0) return fail(fault::invalid, "This is no stream of btrfs send");
   auto of = number_at<uint32_t>(head + sizeof magic);
   if (of != version) return fail(fault::unsupported, "Streams of version " + std::to_string(of) + " are not supported");
@@ -234,20 +228,18 @@ outcome<void> send_stream::read_head() {
 }
 
 outcome<send_command> send_stream::next() {
-  if (!begun_)
-    if (auto done = read_head(); !done) return tl::unexpected{done.error()};
+  if (!begun_) TRY(read_head());
   frame_.resize(frame_max);
-  if (auto done = read(frame_.data(), head_size); !done) return tl::unexpected{done.error()};
+  TRY(read(frame_.data(), head_size));
   size_t size = number_at<uint32_t>(frame_.data());
   auto number = number_at<uint16_t>(frame_.data() + 4);
   auto sum = number_at<uint32_t>(frame_.data() + sum_at);
   if (size > frame_max - head_size) return broken("a command is too long");
-  if (auto done = read(frame_.data() + head_size, size); !done) return tl::unexpected{done.error()};
+  TRY(read(frame_.data() + head_size, size));
   std::memset(frame_.data() + sum_at, 0, sizeof sum);
   if (sum_of(frame_.data(), head_size + size) != sum) return broken("a checksum is wrong");
-  auto all = attributes_in({frame_.data() + head_size, size});
-  if (!all) return tl::unexpected{all.error()};
-  return command_of(number, *all);
+  auto all = TRY(attributes_in({frame_.data() + head_size, size}));
+  return command_of(number, all);
 }
 
 } // namespace troupe

@@ -1,5 +1,7 @@
 #pragma once
 
+#include "runtime/base/text.hpp"
+
 #include <algorithm>
 #include <arpa/inet.h>
 #include <cctype>
@@ -18,9 +20,7 @@ inline std::string bare_host(std::string_view host) {
     host = host.substr(0, host.find(':'));
   if (host.starts_with('.')) host.remove_prefix(1);
   if (host.ends_with('.')) host.remove_suffix(1);
-  std::string out{host};
-  std::transform(out.begin(), out.end(), out.begin(), [](unsigned char c) { return std::tolower(c); });
-  return out;
+  return lower(host);
 }
 
 /// The 4 or 16 bytes of an IP address; empty for anything else.

@@ -1,6 +1,7 @@
 #include "backends/web/module/entry.hpp"
 #include "backends/web/module/proxy_exemptions.hpp"
 #include "backends/web/public_address.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <cstdlib>
@@ -55,10 +56,9 @@ void read_head(exchange& of) {
   of.reply.total = length > 0 ? static_cast<uint64_t>(length) : 0;
   size_t bytes = 0;
   for (curl_header* each = nullptr; (each = curl_easy_nextheader(of.curl, CURLH_HEADER, -1, each));) {
-    std::string name{each->name}, value{each->value};
+    std::string name = lower(each->name), value{each->value};
     bytes += name.size() + value.size();
     if (bytes > header_bytes_max) break;
-    std::transform(name.begin(), name.end(), name.begin(), [](unsigned char c) { return std::tolower(c); });
     of.reply.headers.emplace(std::move(name), std::move(value));
   }
   read_range(of.reply);

@@ -1,7 +1,7 @@
 #include "tests/gateway/tls_raw_client.hpp"
 
 #include "gateway/http/proxy_header.hpp"
-#include "runtime/certificate.hpp"
+#include "runtime/base/certificate.hpp"
 
 #include <fcntl.h>
 #include <future>

@@ -1,4 +1,5 @@
 #include "gateway/oidc/jwt.hpp"
+#include "runtime/base/encoding.hpp"
 #include "tests/support/catch.hpp"
 
 #include <openssl/ec.h>
@@ -17,7 +18,7 @@ std::string number(EVP_PKEY* key, const char* name, size_t size = 0) {
   std::string out(size ? size : static_cast<size_t>(BN_num_bytes(value)), '\0');
   BN_bn2binpad(value, reinterpret_cast<unsigned char*>(out.data()), static_cast<int>(out.size()));
   BN_free(value);
-  return encode_base64url(out);
+  return to_base64url(out);
 }
 
 /// A provider's key pair, which signs as an algorithm says.
@@ -55,7 +56,7 @@ struct signer {
       EVP_PKEY_get_raw_public_key(key.get(), reinterpret_cast<unsigned char*>(raw.data()), &size);
       out["kty"] = "OKP";
       out["crv"] = "Ed25519";
-      out["x"] = encode_base64url(raw);
+      out["x"] = to_base64url(raw);
     }
     return out;
   }
@@ -74,7 +75,7 @@ struct signer {
   std::string sign(const json& claims, json header = json::object()) const {
     header.emplace("alg", algorithm);
     header.emplace("kid", id);
-    auto text = encode_base64url(header.dump()) + '.' + encode_base64url(claims.dump());
+    auto text = to_base64url(header.dump()) + '.' + to_base64url(claims.dump());
     auto* context = EVP_MD_CTX_new();
     EVP_PKEY_CTX* details = nullptr;
     REQUIRE(EVP_DigestSignInit_ex(context, &details, digest.empty() ? nullptr : digest.c_str(), nullptr, nullptr,
@@ -90,7 +91,7 @@ struct signer {
     REQUIRE(EVP_DigestSign(context, reinterpret_cast<unsigned char*>(out.data()), &size, data, text.size()) == 1);
     out.resize(size);
     EVP_MD_CTX_free(context);
-    return text + '.' + encode_base64url(half ? raw(out) : out);
+    return text + '.' + to_base64url(half ? raw(out) : out);
   }
 };
 
@@ -152,22 +153,12 @@ TEST_CASE("a token chooses neither a weaker algorithm nor another key") {
   only["alg"] = "RS512";
   CHECK_FALSE(verify(rsa.sign(claims), keys_of({only})));
   // A public key is no shared secret.
-  auto text = encode_base64url(json{{"alg", "HS256"}, {"kid", "a"}}.dump()) + '.' + encode_base64url(claims.dump());
+  auto text = to_base64url(json{{"alg", "HS256"}, {"kid", "a"}}.dump()) + '.' + to_base64url(claims.dump());
   auto secret = number(rsa.key.get(), "n");
   unsigned char mac[32];
   HMAC(EVP_sha256(), secret.data(), static_cast<int>(secret.size()),
        reinterpret_cast<const unsigned char*>(text.data()), text.size(), mac, nullptr);
-  CHECK_FALSE(verify(text + '.' + encode_base64url({reinterpret_cast<char*>(mac), sizeof mac}), keys));
-}
-
-TEST_CASE("base64url there and back; what is not exactly that is refused") {
-  for (std::string_view plain : {"", "a", "ab", "abc", "\xff\xfe\xfd\xfc"}) {
-    std::string back;
-    CHECK(decode_base64url(encode_base64url(plain), back));
-    CHECK(back == plain);
-  }
-  std::string nothing;
-  for (auto bad : {"a", "ab=", "a+b/", "ab cd", "AB"}) CHECK_FALSE(decode_base64url(bad, nothing));
+  CHECK_FALSE(verify(text + '.' + to_base64url({reinterpret_cast<char*>(mac), sizeof mac}), keys));
 }
 
 TEST_CASE("what is no token is refused") {
@@ -175,10 +166,10 @@ TEST_CASE("what is no token is refused") {
   auto keys = keys_of({ec.jwk()});
   auto good = ec.sign(claims);
   std::string deep(40, '[');
-  for (auto bad : {std::string{}, std::string{"."}, std::string{".."}, std::string{"a.b"}, std::string{"a.b.c.d"},
-                   std::string{"e30.e30.e30"}, good + ".", good + "=", " " + good, "!" + good, std::string(20'000, 'a'),
-                   encode_base64url(deep) + ".e30.AA", encode_base64url("\"x\"") + ".e30.AA",
-                   encode_base64url("{\"alg\":7}") + ".e30.AA"}) {
+  for (auto bad :
+       {std::string{}, std::string{"."}, std::string{".."}, std::string{"a.b"}, std::string{"a.b.c.d"},
+        std::string{"e30.e30.e30"}, good + ".", good + "=", " " + good, "!" + good, std::string(20'000, 'a'),
+        to_base64url(deep) + ".e30.AA", to_base64url("\"x\"") + ".e30.AA", to_base64url("{\"alg\":7}") + ".e30.AA"}) {
     CAPTURE(bad.substr(0, 50));
     CHECK_FALSE(verify(bad, keys));
   }
@@ -190,7 +181,7 @@ TEST_CASE("sets of keys: bad ones are left out, and nonsense is none") {
   off_curve["y"] = off_curve["x"];
   small["x"] = "AA";
   for_encryption["use"] = "enc";
-  json weak{{"kty", "RSA"}, {"n", encode_base64url(std::string(128, '\x81'))}, {"e", "AQAB"}};
+  json weak{{"kty", "RSA"}, {"n", to_base64url(std::string(128, '\x81'))}, {"e", "AQAB"}};
   CHECK(keys_of({off_curve, small, for_encryption, weak, json{{"kty", "oct"}, {"k", "AAAA"}}, 7, json::object()})
             .empty());
   for (auto bad : {"", "[]", "{}", "{\"keys\":7}", "nonsense"}) CHECK_FALSE(read_key_set(bad));

@@ -1,6 +1,8 @@
 #include "backends/instance/agent/guest/command.hpp"
 
 #include "messages/config_map.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
 #include <cerrno>
 #include <csignal>
@@ -48,15 +50,6 @@ struct command_line {
     envp.push_back(nullptr);
   }
 };
-
-struct pipe_ends {
-  unique_fd read, write;
-};
-outcome<pipe_ends> make_pipe() {
-  int ends[2];
-  if (::pipe2(ends, O_CLOEXEC) < 0) return fail_errno(errno, "Cannot make a pipe");
-  return pipe_ends{unique_fd{ends[0]}, unique_fd{ends[1]}};
-}
 
 /// The other ends: what the command has as 0, 1, 2.
 struct command_ends {
@@ -135,15 +128,13 @@ outcome<begun_command> begin_command(kj::UnixEventPort& port, Plan::Reader plan)
   if (plan.getCommand().size() == 0) return fail(fault::invalid, "The command is empty");
   command_line line{plan};
   begun_command ours;
-  auto theirs = plan.getInteractive() ? open_terminal(ours, plan) : open_pipes(ours);
-  if (!theirs) return tl::unexpected{theirs.error()};
-  auto report = make_pipe();
-  if (!report) return tl::unexpected{report.error()};
+  auto theirs = TRY(plan.getInteractive() ? open_terminal(ours, plan) : open_pipes(ours));
+  auto report = TRY(make_pipe());
   pid_t pid = ::fork();
   if (pid < 0) return fail_errno(errno, "Cannot fork");
-  if (pid == 0) become_command(line, *theirs, plan.getInteractive(), report->write.get());
+  if (pid == 0) become_command(line, theirs, plan.getInteractive(), report.write.get());
   ours.process = kj::heap<child>(port, pid);
-  ours.report = std::move(report->read);
+  ours.report = std::move(report.read);
   return ours;
 }
 

@@ -3,6 +3,8 @@
 #include "backends/instance/helper/answer.hpp"
 #include "backends/instance/helper/confined.hpp"
 #include "backends/instance/helper/file_service.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
 #include <cerrno>
 #include <csignal>
@@ -47,10 +49,7 @@ file_process::file_process(kj::UnixEventPort& port, kj::Own<child> process, uniq
 
 outcome<ByteStream::Client> start_file_process(kj::UnixEventPort& port, schema::FileJob::Reader job,
                                                ByteStream::Client output) {
-  int ends[2];
-  if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
-    return fail_errno(errno, "Cannot make a socketpair");
-  unique_fd ours{ends[0]}, theirs{ends[1]};
+  auto [ours, theirs] = TRY(make_socket_pair());
   // Taken by the process when all is sent: one that dies before breaks the stream instead of ending it.
   if (job.isRead() && ::send(ours.get(), "?", 1, MSG_NOSIGNAL) != 1)
     return fail_errno(errno, "Cannot write to a socketpair");

@@ -2,7 +2,9 @@
 
 #include "messages/config_map.hpp"
 #include "messages/preparation.capnp.h"
+#include "messages/try.hpp"
 #include "messages/unique_fd.hpp"
+#include "runtime/base/io.hpp"
 
 #include <capnp/serialize.h>
 #include <cerrno>
@@ -37,16 +39,10 @@ outcome<void> make_parents(const std::string& path) {
 }
 
 outcome<void> write_file(const std::string& path, kj::ArrayPtr<const kj::byte> content) {
-  if (auto made = make_parents(path); !made) return made;
+  TRY(make_parents(path));
   unique_fd file{::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NONBLOCK | O_CLOEXEC, 0644)};
   if (!file) return fail_errno(errno, "Cannot write " + path);
-  while (content.size() > 0) {
-    auto put = ::write(file.get(), content.begin(), content.size());
-    if (put < 0 && errno == EINTR) continue;
-    if (put < 0) return fail_errno(errno, "Cannot write " + path);
-    content = content.slice(static_cast<size_t>(put), content.size());
-  }
-  return {};
+  return write_all(file.get(), {content.asChars().begin(), content.size()}, path);
 }
 
 std::string read_word(const std::string& path) {

@@ -1,6 +1,7 @@
 #include "backends/instance/agent/guest/report.hpp"
 
 #include "messages/unique_fd.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <arpa/inet.h>
@@ -35,11 +36,8 @@ std::string read_small(const std::string& path) {
 
 /// What stands behind `key` at the begin of a line, up to that line's end.
 std::string_view value_of(std::string_view text, std::string_view key) {
-  while (!text.empty()) {
-    auto line = text.substr(0, text.find('\n'));
-    text.remove_prefix(std::min(line.size() + 1, text.size()));
+  for (auto line : split(text, '\n'))
     if (line.starts_with(key)) return line.substr(key.size());
-  }
   return {};
 }
 

@@ -1,5 +1,8 @@
 #include "backends/instance/agent/guest/write_hold.hpp"
 
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
+
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
@@ -70,9 +73,7 @@ void say(int wire, char word) { static_cast<void>(::send(wire, &word, 1, MSG_NOS
 } // namespace
 
 outcome<kj::Own<write_hold>> write_hold::begin(kj::UnixEventPort& port, unsigned seconds_max) {
-  int ends[2];
-  if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) return fail_errno(errno, "Cannot make a socket");
-  unique_fd ours{ends[0]}, theirs{ends[1]};
+  auto [ours, theirs] = TRY(make_socket_pair());
   auto pid = ::fork();
   if (pid < 0) return fail_errno(errno, "Cannot fork");
   if (pid == 0) hold(theirs.get(), seconds_max);

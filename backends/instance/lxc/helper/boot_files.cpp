@@ -5,6 +5,9 @@
 #include "backends/instance/lxc/helper/isolation.hpp"
 #include "messages/config_map.hpp"
 #include "messages/descriptors.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
+#include "runtime/base/text.hpp"
 
 #include <array>
 #include <cerrno>
@@ -22,9 +25,8 @@ using boot_files = capnp::List<schema::StartJob::BootFile>::Reader;
 /// A template never changes the mode of what is there, and is never written into anything but a regular file.
 outcome<void> write_boot_file(int root, int proc, schema::StartJob::BootFile::Reader file) {
   auto path = text(file.getPath());
-  auto parts = split(path);
-  if (!parts) return tl::unexpected{parts.error()};
-  auto directory = make_directories(root, parts->parent);
+  auto parts = TRY(split(path));
+  auto directory = make_directories(root, parts.parent);
   if (!directory) return tl::unexpected{directory.error()};
   unique_fd target;
   if (auto there = open_confined(root, path, O_PATH)) {
@@ -37,21 +39,17 @@ outcome<void> write_boot_file(int root, int proc, schema::StartJob::BootFile::Re
     target = open_confined(root, path, O_WRONLY | O_CREAT | O_NONBLOCK, 0644);
   }
   if (!target) return fail_errno(errno, "Cannot write the template " + path);
-  return write_all(target.get(), reinterpret_cast<const char*>(file.getContent().begin()), file.getContent().size(),
-                   path);
+  return write_all(target.get(), {file.getContent().asChars().begin(), file.getContent().size()}, path);
 }
 
 outcome<void> write_confined(const root_view& view, boot_files files, pid_t job) {
-  auto proc = own_descriptors();
-  if (!proc) return tl::unexpected{proc.error()};
-  auto root = change_root(view.path);
-  if (!root) return tl::unexpected{root.error()};
+  auto proc = TRY(own_descriptors());
+  auto root = TRY(change_root(view.path));
   file_identity as_owner{view.owner};
   ::prctl(PR_SET_PDEATHSIG, SIGKILL); // a change of ids clears it
   if (::getppid() != job) ::_exit(1);
   ::umask(022);
-  for (auto file : files)
-    if (auto done = write_boot_file(root->get(), proc->get(), file); !done) return done;
+  for (auto file : files) TRY(write_boot_file(root.get(), proc.get(), file));
   return {};
 }
 
@@ -68,10 +66,7 @@ outcome<void> receive_result(int socket) {
 
 outcome<void> write_boot_files(const root_view& view, boot_files files) {
   if (files.size() == 0) return {};
-  int ends[2];
-  if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
-    return fail_errno(errno, "Cannot create a socket");
-  unique_fd ours{ends[0]}, theirs{ends[1]};
+  auto [ours, theirs] = TRY(make_socket_pair());
   auto job = ::getpid();
   auto writer = ::fork();
   if (writer < 0) return fail_errno(errno, "Cannot start the process that writes the templates");

@@ -2,6 +2,9 @@
 
 #include "messages/config_map.hpp"
 #include "messages/descriptors.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <array>
@@ -18,14 +21,6 @@ namespace {
 constexpr std::string_view default_path = "/bin:/usr/bin"; // of a command without PATH
 constexpr int not_found = 127, not_executable = 126;
 char shell[] = "/bin/sh";
-
-std::vector<char*> pointers(std::vector<std::string>& words) {
-  std::vector<char*> out;
-  out.reserve(words.size() + 1);
-  for (auto& word : words) out.push_back(word.data());
-  out.push_back(nullptr);
-  return out;
-}
 
 /// As execvp looks for it, but in the environment that the command is going to have.
 std::vector<std::string> places_of(const std::string& program, const std::vector<std::string>& variables) {
@@ -52,10 +47,8 @@ bool goes_on(int number) {
 } // namespace
 
 outcome<start_report> make_report() {
-  int ends[2];
-  if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends) < 0)
-    return fail_errno(errno, "Cannot make a socket");
-  return start_report{unique_fd{ends[0]}, unique_fd{ends[1]}};
+  auto ends = TRY(make_socket_pair(SOCK_STREAM | SOCK_NONBLOCK));
+  return start_report{std::move(ends.ours), std::move(ends.theirs)};
 }
 
 command_line::command_line(schema::ExecJob::Reader request, const start_report& report)
@@ -63,8 +56,8 @@ command_line::command_line(schema::ExecJob::Reader request, const start_report& 
   for (auto variable : request.getEnvironment())
     variables_.push_back(text(variable.getKey()) + "=" + text(variable.getValue()));
   if (!words_.empty()) places_ = places_of(words_.front(), variables_);
-  argv_ = pointers(words_);
-  envp_ = pointers(variables_);
+  argv_ = c_strings(words_);
+  envp_ = c_strings(variables_);
   shell_ = argv_;
   shell_.insert(shell_.begin(), shell);
 }

@@ -1,4 +1,6 @@
 #include "backends/instance/lxc/helper/jobs.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
 #include <array>
 #include <cerrno>
@@ -125,10 +127,7 @@ outcome<void> run_console(job_context& job, schema::ConsoleJob::Reader request) 
   auto made = open_terminal();
   if (!made) return tl::unexpected{made.error()};
   set_size(made->master.get(), request.getWidth(), request.getHeight());
-  int ends[2];
-  if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
-    return fail_errno(errno, "Cannot make a socketpair");
-  unique_fd ours{ends[0]}, theirs{ends[1]};
+  auto [ours, theirs] = TRY(make_socket_pair());
   pid_t sitter = ::fork();
   if (sitter < 0) return fail_errno(errno, "Cannot fork");
   if (sitter == 0) sit_down(job, made->slave.get());

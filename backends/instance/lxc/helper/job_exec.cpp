@@ -4,6 +4,8 @@
 #include "backends/instance/lxc/helper/newcomer.hpp"
 #include "backends/instance/lxc/helper/root_view.hpp"
 #include "messages/config_map.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
 #include <array>
 #include <cerrno>
@@ -32,9 +34,8 @@ struct pty_pair {
 };
 
 outcome<pty_pair> open_pty(const job_context& job, schema::ExecJob::Reader request) {
-  auto c = open_container(job);
-  if (!c) return tl::unexpected{c.error()};
-  unique_fd devpts{(*c)->devpts_fd(c->get())};
+  auto c = TRY(open_container(job));
+  unique_fd devpts{c->devpts_fd(c.get())};
   if (!devpts) return fail(fault::backend_failed, "liblxc does not give the instance's devpts");
   pty_pair pty;
   pty.master = unique_fd{::openat(devpts.get(), "ptmx", O_RDWR | O_NOCTTY | O_CLOEXEC)};
@@ -56,10 +57,9 @@ outcome<pty_pair> open_pty(const job_context& job, schema::ExecJob::Reader reque
 /// The ends of what records, and what the command writes into instead of the files.
 outcome<void> connect_recordings(job_context& job, kept_command& kept) {
   for (int stream : {1, 2}) {
-    int ends[2];
-    if (::pipe2(ends, O_CLOEXEC) < 0) return fail_errno(errno, "Cannot make a pipe");
-    kept.ends[stream].reset(ends[0]);
-    kept.recordings[stream] = std::exchange(job.fds[stream], unique_fd{ends[1]});
+    auto ends = TRY(make_pipe());
+    kept.ends[stream] = std::move(ends.read);
+    kept.recordings[stream] = std::exchange(job.fds[stream], std::move(ends.write));
   }
   return {};
 }
@@ -75,8 +75,7 @@ outcome<kept_command> what_is_kept(job_context& job, schema::ExecJob::Reader req
   size_t next = 3;
   for (int stream = 0; stream < 3; ++stream)
     if ((request.getEnds() & (1 << stream)) && next < job.fds.size()) kept.ends[stream] = std::move(job.fds[next++]);
-  if (kept.record > 0)
-    if (auto made = connect_recordings(job, kept); !made) return tl::unexpected{made.error()};
+  if (kept.record > 0) TRY(connect_recordings(job, kept));
   return kept;
 }
 
@@ -107,8 +106,7 @@ int begin_guided(void* data) {
 /// becomes the command.
 outcome<pid_t> enter_guided(const job_context& job, command_line& line, const newcomer::person& who,
                             const process_settings& settings) {
-  auto c = open_container(job);
-  if (!c) return tl::unexpected{c.error()};
+  auto c = TRY(open_container(job));
   lxc_attach_options_t options = LXC_ATTACH_OPTIONS_DEFAULT;
   options.env_policy = LXC_ATTACH_CLEAR_ENV;
   options.uid = who.uid;
@@ -123,7 +121,7 @@ outcome<pid_t> enter_guided(const job_context& job, command_line& line, const ne
     if (::pipe2(me.go, O_CLOEXEC) < 0) return fail_errno(errno, "Cannot make a pipe");
     unique_fd read_end{me.go[0]}, write_end{me.go[1]};
     pid_t command = -1;
-    if ((*c)->attach(c->get(), begin_guided, &me, &options, &command) < 0 || command <= 0) continue;
+    if (c->attach(c.get(), begin_guided, &me, &options, &command) < 0 || command <= 0) continue;
     if (!settings.apply_to(("/proc/" + std::to_string(command)).c_str(), command))
       return fail_errno(errno, "Cannot set the limits of the command");
     if (::write(write_end.get(), "g", 1) == 1) return command;
@@ -168,18 +166,15 @@ outcome<void> run_exec(job_context& job, schema::ExecJob::Reader request) {
   bool interactive = request.getInteractive();
   if (request.getCommand().size() == 0) return fail(fault::invalid, "The command is empty");
   if (!interactive && job.fds.size() < 3) return fail(fault::internal, "The command's descriptors are missing");
-  auto kept = what_is_kept(job, request);
-  if (!kept) return tl::unexpected{kept.error()};
-  auto report = make_report();
-  if (!report) return tl::unexpected{report.error()};
-  command_line line{request, *report};
+  auto kept = TRY(what_is_kept(job, request));
+  auto report = TRY(make_report());
+  command_line line{request, report};
   newcomer::person who{request.getUid(), request.getGid(), {}, interactive};
   unique_fd terminal;
   if (interactive) {
-    auto made = open_pty(job, request);
-    if (!made) return tl::unexpected{made.error()};
-    kept->pty = std::move(made->master);
-    terminal = std::move(made->slave);
+    auto made = TRY(open_pty(job, request));
+    kept.pty = std::move(made.master);
+    terminal = std::move(made.slave);
     who.streams.fill(terminal.get());
   } else {
     for (size_t i = 0; i < who.streams.size(); ++i) who.streams[i] = job.fds[i].get();
@@ -187,21 +182,20 @@ outcome<void> run_exec(job_context& job, schema::ExecJob::Reader request) {
   }
   auto known = find_entrance(job);
   auto way = known ? newcomer::prepare(job, *known, request.getLeader()) : std::nullopt;
-  if (auto isolated = isolate_next_process(); !isolated) return isolated;
-  exec_keeper keeper{job, std::move(*kept)};
-  if (auto opened = keeper.open_socket(); !opened) return opened;
+  TRY(isolate_next_process());
+  exec_keeper keeper{job, std::move(kept)};
+  TRY(keeper.open_socket());
   bool is_held = request.getHeld();
   if (is_held && !await_go(job, keeper.terminal())) return {};
-  auto entered =
-      way ? way->start(line, who) : enter_guided(job, line, who, known ? process_settings{*known} : process_settings{});
-  if (!entered) return tl::unexpected{entered.error()};
+  auto entered = TRY(way ? way->start(line, who)
+                         : enter_guided(job, line, who, known ? process_settings{*known} : process_settings{}));
   // From here only the command holds its descriptors: their end must be its end.
-  report->process.reset();
+  report.process.reset();
   job.fds.clear();
   terminal.reset();
-  if (auto started = check_started(report->job.get(), line); !started) {
-    ::kill(*entered, SIGKILL);
-    ::waitpid(*entered, nullptr, 0);
+  if (auto started = check_started(report.job.get(), line); !started) {
+    ::kill(entered, SIGKILL);
+    ::waitpid(entered, nullptr, 0);
     return started;
   }
   bool is_revocable = way && way->is_revocable();
@@ -209,7 +203,7 @@ outcome<void> run_exec(job_context& job, schema::ExecJob::Reader request) {
   ::alarm(0); // only its beginning is bounded
   // A daemon that has gone meanwhile is noticed as at any other time.
   if (!is_held) static_cast<void>(tell_running(job, keeper.terminal()));
-  auto over = keeper.run(*entered);
+  auto over = keeper.run(entered);
   job.is_reusable = is_revocable && keeper.is_dismissed() && newcomer::revoke();
   return over;
 }

@@ -3,6 +3,8 @@
 #include "backends/instance/lxc/helper/jobs.hpp"
 #include "backends/instance/lxc/proc_facts.hpp"
 #include "messages/config_map.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
 #include <algorithm>
 #include <array>
@@ -32,14 +34,8 @@ std::string real_path(const std::string& path) {
 }
 
 std::string read_again(int file) {
-  std::string text;
-  std::array<char, 65536> part;
   ::lseek(file, 0, SEEK_SET);
-  for (ssize_t n = 1; n > 0;) {
-    n = ::read(file, part.data(), part.size());
-    if (n > 0) text.append(part.data(), static_cast<size_t>(n));
-  }
-  return text;
+  return read_all(file, "the mount table").value_or("");
 }
 
 } // namespace
@@ -167,7 +163,7 @@ void lxcfs_watcher::tell(const std::string& problem) {
 
 outcome<void> run_watch_lxcfs(job_context& job, const std::string& path) {
   lxcfs_watcher watcher{job.socket, job.stage, path};
-  if (auto opened = watcher.open_shelf(); !opened) return opened;
+  TRY(watcher.open_shelf());
   auto begun = send_message(job.socket, done_answer(), std::array{watcher.shelf()});
   if (begun) watcher.run();
   return {};
