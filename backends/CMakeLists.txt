@@ -1,4 +1,4 @@
-troupe_library(backends USES troupe_messages CapnProto::capnp-rpc PkgConfig::yaml OpenSSL::Crypto
+troupe_library(backends USES troupe_base CapnProto::capnp-rpc PkgConfig::yaml
   btrfsutil::btrfsutil cap::cap Threads::Threads)
 troupe_compile_fast(troupe_backends)
 troupe_prelude(troupe_backends messages/prelude.hpp)
@@ -38,7 +38,7 @@ set_source_files_properties(instance/qemu/qemu_host.cpp PROPERTIES
   COMPILE_DEFINITIONS "TROUPE_HOST_ARCHITECTURE=\"${CMAKE_SYSTEM_PROCESSOR}\"")
 file(GLOB qemu_helper CONFIGURE_DEPENDS instance/qemu/helper/*.cpp)
 add_executable(troupe-qemu instance/qemu/main_troupe_qemu.cpp instance/lxc/proc_facts.cpp image/helper/report.cpp
-  instance/helper/user_namespace.cpp
+  instance/helper/user_namespace.cpp helper/confinement.cpp
   ${CMAKE_SOURCE_DIR}/messages/error.cpp ${qemu_helper})
 add_dependencies(troupe-qemu troupe_messages) # schemas that headers include
 target_link_libraries(troupe-qemu PRIVATE troupe_flags)
@@ -60,7 +60,7 @@ find_library(archive_static libarchive.a REQUIRED)
 find_library(squashfs_static libsquashfs.a REQUIRED)
 file(GLOB archive_helper CONFIGURE_DEPENDS image/helper/*.cpp)
 add_library(archive_helper STATIC ${archive_helper} image/backup_layout.cpp image/unpack_rules.cpp image/image_format.cpp image/qcow2_header.cpp
-  storage/root_disk.cpp
+  storage/root_disk.cpp helper/confinement.cpp
   ${CMAKE_SOURCE_DIR}/messages/error.cpp)
 target_link_libraries(archive_helper PUBLIC troupe_flags ${archive_static} ${squashfs_static} lzma zstd bz2 z lz4)
 foreach(helper unpack pack convert)
@@ -71,7 +71,8 @@ endforeach()
 
 # Reads streams of btrfs send, confined to the new volume.
 file(GLOB stream_helper CONFIGURE_DEPENDS transfer/stream/helper/*.cpp)
-add_executable(troupe-receive transfer/main_troupe_receive.cpp transfer/stream/send_stream.cpp ${stream_helper})
+add_executable(troupe-receive transfer/main_troupe_receive.cpp transfer/stream/send_stream.cpp ${stream_helper}
+  ${CMAKE_SOURCE_DIR}/runtime/base/encoding.cpp)
 target_link_libraries(troupe-receive PRIVATE archive_helper)
 target_link_options(troupe-receive PRIVATE -Wl,--gc-sections)
 
@@ -90,5 +91,6 @@ set_target_properties(troupe_messages PROPERTIES POSITION_INDEPENDENT_CODE ON) #
 
 # Runs rsync confined to one volume.
 file(GLOB transfer_helper CONFIGURE_DEPENDS transfer/helper/*.cpp)
-add_executable(troupe-rsync transfer/main_troupe_rsync.cpp ${CMAKE_SOURCE_DIR}/messages/error.cpp ${transfer_helper})
+add_executable(troupe-rsync transfer/main_troupe_rsync.cpp helper/confinement.cpp ${CMAKE_SOURCE_DIR}/messages/error.cpp
+  ${transfer_helper})
 target_link_libraries(troupe-rsync PRIVATE troupe_flags)

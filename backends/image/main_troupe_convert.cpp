@@ -6,9 +6,10 @@
 #include "backends/image/helper/confine.hpp"
 #include "backends/image/helper/confine_program.hpp"
 #include "backends/image/helper/report.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/text.hpp"
 
 #include <cerrno>
-#include <charconv>
 #include <fcntl.h>
 #include <unistd.h>
 #include <vector>
@@ -18,16 +19,8 @@ namespace {
 
 enum { source_fd = 3, target_fd = 4, progress_fd = 5 };
 
-template <class Number>
-bool parse(std::string_view text, Number& out) {
-  auto [end, e] = std::from_chars(text.data(), text.data() + text.size(), out);
-  return e == std::errc{} && end == text.data() + text.size();
-}
-
 outcome<void> execute(std::vector<std::string> words) {
-  std::vector<char*> argv;
-  for (auto& word : words) argv.push_back(word.data());
-  argv.push_back(nullptr);
+  auto argv = c_strings(words);
   char locale[] = "LC_ALL=C", arenas[] = "MALLOC_ARENA_MAX=2"; // many arenas would use up the memory that it may have
   char* environment[] = {locale, arenas, nullptr};
   const int report_fd = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 10);
@@ -42,12 +35,12 @@ outcome<void> execute(std::vector<std::string> words) {
 outcome<void> run(int count, char** words) {
   pid_t parent = 0;
   uint64_t bytes_max = 0;
-  if (count != 5 || !parse(words[1], parent) || !parse(words[2], bytes_max) || !can_convert_from(words[3]) ||
+  if (count != 5 || !parse_into(words[1], parent) || !parse_into(words[2], bytes_max) || !can_convert_from(words[3]) ||
       !can_convert_to(words[4]))
     return fail(fault::invalid, "troupe-convert is started by the daemon only");
   const std::string from = words[3], to = words[4];
-  if (auto ok = die_with(parent); !ok) return ok;
-  if (auto ok = confine_converter(unique_fd{source_fd}, unique_fd{target_fd}, bytes_max); !ok) return ok;
+  TRY(confinement::die_with(parent));
+  TRY(confine_converter(unique_fd{source_fd}, unique_fd{target_fd}, bytes_max));
   // No backing file, whatever the disk says, and no driver but these two.
   auto source = R"(json:{"driver":")" + from + R"(","backing":null,"file":{"driver":"file","filename":")" +
                 source_path + R"("}})";

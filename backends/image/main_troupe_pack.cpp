@@ -7,12 +7,12 @@
 // directory, or two directories, the upper one first.
 #include "backends/image/helper/confine.hpp"
 #include "backends/image/helper/tree_reader.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/text.hpp"
 
 #include <cerrno>
-#include <charconv>
 #include <clocale>
 #include <deque>
-#include <new>
 #include <unistd.h>
 
 namespace troupe::unpack {
@@ -33,16 +33,10 @@ struct order {
   std::vector<visible_tree> trees; // of the parts that have one, in order
 };
 
-template <class Number>
-bool parse(std::string_view text, Number& out) {
-  auto [end, e] = std::from_chars(text.data(), text.data() + text.size(), out);
-  return e == std::errc{} && end == text.data() + text.size();
-}
-
 outcome<order> parse_order(int count, char** words) {
   auto refused = [] { return fail(fault::invalid, "troupe-pack is started by the daemon only"); };
   order out;
-  if (count < 6 || !parse(words[1], out.parent) || !parse(words[2], out.bytes_max)) return refused();
+  if (count < 6 || !parse_into(words[1], out.parent) || !parse_into(words[2], out.bytes_max)) return refused();
   out.compression = words[3];
   out.level = words[4];
   int next = first_part;
@@ -73,35 +67,32 @@ outcome<void> pack_file(const part& from, tar_writer& to) {
 }
 
 outcome<void> pack(order& what, report& told) {
-  auto to = tar_writer::open(archive_fd, what.compression, what.level);
-  if (!to) return tl::unexpected{to.error()};
+  auto to = TRY(tar_writer::open(archive_fd, what.compression, what.level));
   unpack_limits limits;
   limits.bytes_max = what.bytes_max;
   std::set<std::string> files;
   for (auto& each : what.parts) {
     if (each.kind == "file") {
       files.insert(each.name);
-      if (auto ok = pack_file(each, *to); !ok) return ok;
+      TRY(pack_file(each, to));
     } else {
-      tree_reader reader{std::move(each.fd), each.name, limits, files, *to, told};
-      if (auto ok = each.kind == "volume" ? reader.run_whole() : reader.run(); !ok) return ok;
+      tree_reader reader{std::move(each.fd), each.name, limits, files, to, told};
+      TRY(each.kind == "volume" ? reader.run_whole() : reader.run());
     }
   }
-  return to->finish();
+  return to.finish();
 }
 
 outcome<void> run(int count, char** words) {
-  auto what = parse_order(count, words);
-  if (!what) return tl::unexpected{what.error()};
-  if (auto ok = die_with(what->parent); !ok) return ok;
+  auto what = TRY(parse_order(count, words));
+  TRY(confinement::die_with(what.parent));
   std::setlocale(LC_CTYPE, "C.UTF-8"); // names in archives
-  auto roots = confine(std::move(what->trees), tree_access::read, what->bytes_max);
-  if (!roots) return tl::unexpected{roots.error()};
-  auto root = roots->begin();
-  for (auto& each : what->parts)
+  auto roots = TRY(confine(std::move(what.trees), tree_access::read, what.bytes_max));
+  auto root = roots.begin();
+  for (auto& each : what.parts)
     if (each.kind != "file") each.fd = std::move(*root++);
   report told{0};
-  if (auto ok = pack(*what, told); !ok) return ok;
+  TRY(pack(what, told));
   told.done();
   return {};
 }
@@ -110,16 +101,6 @@ outcome<void> run(int count, char** words) {
 } // namespace troupe::unpack
 
 int main(int count, char** words) {
-  using namespace troupe;
-  int code = 0;
-  try {
-    if (auto ok = unpack::run(count, words); !ok) {
-      unpack::report::failed(ok.error());
-      code = 1;
-    }
-  } catch (const std::bad_alloc&) {
-    unpack::report::failed({fault::too_large, "The archive needs more memory to pack than it may have"});
-    code = 1;
-  }
-  _exit(code);
+  troupe::unpack::run_and_exit(troupe::unpack::run, count, words,
+                               "The archive needs more memory to pack than it may have");
 }

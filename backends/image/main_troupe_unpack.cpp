@@ -13,11 +13,11 @@
 #include "backends/image/helper/stream_judge.hpp"
 #include "backends/image/image_format.hpp"
 #include "backends/image/qcow2_header.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/text.hpp"
 
 #include <cerrno>
-#include <charconv>
 #include <clocale>
-#include <new>
 #include <optional>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -39,12 +39,6 @@ struct order {
   size_t targets() const { return !to_disk ? 0 : backup ? trees.size() : 1; }
 };
 
-template <class Number>
-bool parse(std::string_view text, Number& out) {
-  auto [end, e] = std::from_chars(text.data(), text.data() + text.size(), out);
-  return e == std::errc{} && end == text.data() + text.size();
-}
-
 outcome<order> parse_order(int count, char** words) {
   auto refused = [] { return fail(fault::invalid, "troupe-unpack is started by the daemon only"); };
   order out;
@@ -57,7 +51,7 @@ outcome<order> parse_order(int count, char** words) {
   out.streams = mode == "streams" && out.backup;
   if (!out.to_disk && !out.streams && !out.index && mode != "check") return refused();
   if (!out.backup && !out.index && !out.split() && form != "unified") return refused();
-  if (!parse(words[3], out.parent) || !parse(words[4], out.bytes_max)) return refused();
+  if (!parse_into(words[3], out.parent) || !parse_into(words[4], out.bytes_max)) return refused();
   out.trees.assign(words + 5, words + count);
   if (out.trees.empty() != !(out.streams || (out.backup && out.to_disk))) return refused();
   return out;
@@ -77,49 +71,42 @@ outcome<image_format> format_at(const archive_file& file) {
 }
 
 outcome<void> walk_root(const archive_file& file, unpack_rules& rules, tree_sink& sink, report& to) {
-  auto format = format_at(file);
-  if (!format) return tl::unexpected{format.error()};
-  if (*format == image_format::squashfs) return walk_squashfs(file, rules, sink, to);
+  auto format = TRY(format_at(file));
+  if (format == image_format::squashfs) return walk_squashfs(file, rules, sink, to);
   image_judge judge{archive_form::rootfs, rules, sink};
-  if (is_tar(*format)) return walk_tar(file, judge, to);
+  if (is_tar(format)) return walk_tar(file, judge, to);
   return fail(fault::unsupported, "The root file system of the image is neither a tarball nor a squashfs");
 }
 
 outcome<void> tell(const check_sink& found, report& to) {
   if (auto size = found.disk_size()) {
-    auto disk = judge_disk(found.disk_head(), *size, unpack_limits{}.disk_max);
-    if (!disk) return tl::unexpected{disk.error()};
-    to.disk(disk->size);
+    auto disk = TRY(judge_disk(found.disk_head(), *size, unpack_limits{}.disk_max));
+    to.disk(disk.size);
   }
   to.text(found.text());
   return {};
 }
 
 outcome<void> walk_image(const order& what, tree_sink& sink, unpack_rules& rules) {
-  auto first = open_archive(first_archive, 0);
-  if (!first) return tl::unexpected{first.error()};
+  auto first = TRY(open_archive(first_archive, 0));
   archive_file second;
   if (what.split()) {
-    auto opened = open_archive(root_archive, first->size);
-    if (!opened) return tl::unexpected{opened.error()};
-    second = *opened;
+    auto opened = TRY(open_archive(root_archive, first.size));
+    second = opened;
   }
-  report to{first->size + second.size};
+  report to{first.size + second.size};
   image_judge judge{what.form, rules, sink};
-  if (auto ok = walk_tar(*first, judge, to); !ok) return ok;
+  TRY(walk_tar(first, judge, to));
   bool vm_root = false;
   if (what.split()) {
-    auto format = format_at(second);
-    if (!format) return tl::unexpected{format.error()};
-    vm_root = *format == image_format::qcow2;
-    if (!vm_root)
-      if (auto ok = walk_root(second, rules, sink, to); !ok) return ok;
+    auto format = TRY(format_at(second));
+    vm_root = format == image_format::qcow2;
+    if (!vm_root) TRY(walk_root(second, rules, sink, to));
   }
-  if (auto ok = rules.finish(!vm_root); !ok) return ok;
-  if (auto ok = sink.finish(); !ok) return ok;
+  TRY(rules.finish(!vm_root));
+  TRY(sink.finish());
   to.kind(vm_root || rules.virtual_machine());
-  if (auto* checked = dynamic_cast<check_sink*>(&sink))
-    if (auto ok = tell(*checked, to); !ok) return ok;
+  if (auto* checked = dynamic_cast<check_sink*>(&sink)) TRY(tell(*checked, to));
   to.done();
   return {};
 }
@@ -137,17 +124,15 @@ outcome<void> take_image(const order& what, std::vector<unique_fd> roots) {
 }
 
 outcome<void> walk_backup(backup_judge& judge, report& to, const archive_file& file) {
-  auto format = format_at(file);
-  if (!format) return tl::unexpected{format.error()};
-  if (!is_tar(*format)) return fail(fault::invalid, "The file is no backup: it is no tarball");
-  if (auto ok = walk_tar(file, judge, to); !ok) return ok;
+  auto format = TRY(format_at(file));
+  if (!is_tar(format)) return fail(fault::invalid, "The file is no backup: it is no tarball");
+  TRY(walk_tar(file, judge, to));
   return judge.finish();
 }
 
 outcome<void> take_backup(const order& what, std::vector<unique_fd> roots) {
-  auto file = open_archive(first_archive, 0);
-  if (!file) return tl::unexpected{file.error()};
-  report to{file->size};
+  auto file = TRY(open_archive(first_archive, 0));
+  report to{file.size};
   unpack_limits limits;
   limits.bytes_max = what.bytes_max;
   limits.keeps_devices = true;
@@ -156,59 +141,44 @@ outcome<void> take_backup(const order& what, std::vector<unique_fd> roots) {
   all.reserve(roots.size());
   for (auto& root : roots) all.push_back(&sinks.emplace_back(std::move(root), false));
   auto judge = what.backup ? backup_judge{*what.backup, what.trees, all, limits} : backup_judge{};
-  if (auto ok = walk_backup(judge, to, *file); !ok) return ok;
-  for (auto& sink : sinks)
-    if (auto ok = sink.finish(); !ok) return ok;
+  TRY(walk_backup(judge, to, file));
+  for (auto& sink : sinks) TRY(sink.finish());
   to.text(judge.text());
   to.done();
   return {};
 }
 
 outcome<void> take_streams(const order& what) {
-  auto file = open_archive(first_archive, 0);
-  if (!file) return tl::unexpected{file.error()};
-  auto format = format_at(*file);
-  if (!format) return tl::unexpected{format.error()};
-  if (!is_tar(*format)) return fail(fault::invalid, "The file is no backup: it is no tarball");
-  report to{file->size};
+  auto file = TRY(open_archive(first_archive, 0));
+  auto format = TRY(format_at(file));
+  if (!is_tar(format)) return fail(fault::invalid, "The file is no backup: it is no tarball");
+  report to{file.size};
   unpack_limits limits;
   limits.bytes_max = what.bytes_max;
   stream_judge judge{what.trees, first_target, limits};
-  if (auto ok = walk_tar(*file, judge, to); !ok) return ok;
-  if (auto ok = judge.finish(); !ok) return ok;
+  TRY(walk_tar(file, judge, to));
+  TRY(judge.finish());
   to.text(judge.text());
   to.done();
   return {};
 }
 
 outcome<void> run(int count, char** words) {
-  auto what = parse_order(count, words);
-  if (!what) return tl::unexpected{what.error()};
-  if (auto ok = die_with(what->parent); !ok) return ok;
+  auto what = TRY(parse_order(count, words));
+  TRY(confinement::die_with(what.parent));
   std::setlocale(LC_CTYPE, "C.UTF-8"); // names in archives
   std::vector<visible_tree> trees;
-  for (size_t i = 0; i < what->targets(); ++i) trees.push_back({unique_fd{first_target + static_cast<int>(i)}});
-  auto access = what->backup && what->to_disk ? tree_access::restore : tree_access::write;
-  auto roots = confine(std::move(trees), access, what->bytes_max);
-  if (!roots) return tl::unexpected{roots.error()};
-  if (what->streams) return take_streams(*what);
-  return what->backup || what->index ? take_backup(*what, std::move(*roots)) : take_image(*what, std::move(*roots));
+  for (size_t i = 0; i < what.targets(); ++i) trees.push_back({unique_fd{first_target + static_cast<int>(i)}});
+  auto access = what.backup && what.to_disk ? tree_access::restore : tree_access::write;
+  auto roots = TRY(confine(std::move(trees), access, what.bytes_max));
+  if (what.streams) return take_streams(what);
+  return what.backup || what.index ? take_backup(what, std::move(roots)) : take_image(what, std::move(roots));
 }
 
 } // namespace
 } // namespace troupe::unpack
 
 int main(int count, char** words) {
-  using namespace troupe;
-  int code = 0;
-  try {
-    if (auto ok = unpack::run(count, words); !ok) {
-      unpack::report::failed(ok.error());
-      code = 1;
-    }
-  } catch (const std::bad_alloc&) {
-    unpack::report::failed({fault::too_large, "The archive needs more memory to unpack than it may have"});
-    code = 1;
-  }
-  _exit(code); // nothing to tidy, and a sanitizer's leak check could not run in here
+  troupe::unpack::run_and_exit(troupe::unpack::run, count, words,
+                               "The archive needs more memory to unpack than it may have");
 }

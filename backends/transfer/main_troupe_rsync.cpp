@@ -110,8 +110,8 @@ constexpr verb verbs[] = {
 };
 
 int work(const verb& what, int parent, const option_list& options) {
-  auto ready = transfer::die_with(parent).and_then([&] { return transfer::confine(unique_fd{tree_fd}, what.use); });
-  if (ready) ready = transfer::die_with(parent); // a change of identity clears the death signal
+  auto ready = confinement::die_with(parent).and_then([&] { return transfer::confine(unique_fd{tree_fd}, what.use); });
+  if (ready) ready = confinement::die_with(parent); // a change of identity clears the death signal
   return ready ? what.run(options) : refuse(ready.error());
 }
 

@@ -1,16 +1,8 @@
 #pragma once
 
-#include "messages/error.hpp"
-#include "messages/unique_fd.hpp"
-
-#include <cstdint>
-#include <sys/types.h>
-#include <vector>
+#include "backends/helper/confinement.hpp"
 
 namespace troupe::unpack {
-
-/// Dies with `parent`, also if it is gone already.
-outcome<void> die_with(pid_t parent);
 
 /// What a helper may do with the trees it sees.
 /// restore: writes, device nodes too. receive: the same by commands of a foreign system, which rename, remove

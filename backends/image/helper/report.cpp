@@ -1,7 +1,8 @@
 #include "backends/image/helper/report.hpp"
 
+#include "runtime/base/io.hpp"
+
 #include <algorithm>
-#include <cerrno>
 #include <unistd.h>
 
 namespace troupe::unpack {
@@ -11,12 +12,7 @@ constexpr uint64_t told_again = 8 << 20; // bytes
 constexpr uint64_t steps = 200;          // few enough lines to fit a pipe that nobody reads yet
 
 void say(std::string_view text) {
-  while (!text.empty()) {
-    auto n = ::write(STDOUT_FILENO, text.data(), text.size());
-    if (n < 0 && errno == EINTR) continue;
-    if (n <= 0) _exit(1); // nobody listens: the daemon is gone
-    text.remove_prefix(static_cast<size_t>(n));
-  }
+  if (!write_all(STDOUT_FILENO, text, "the report")) _exit(1); // the daemon is gone
 }
 
 } // namespace
@@ -48,6 +44,17 @@ void report::failed(const error& why) {
   std::replace_if(
       text.begin(), text.end(), [](unsigned char c) { return c < 0x20 || c == 0x7f; }, '?');
   say("e " + std::to_string(static_cast<unsigned>(why.code)) + " " + text + "\n");
+}
+
+void run_and_exit(outcome<void> (*run)(int, char**), int count, char** words, const char* out_of_memory) {
+  outcome<void> result;
+  try {
+    result = run(count, words);
+  } catch (const std::bad_alloc&) {
+    result = fail(fault::too_large, out_of_memory);
+  }
+  if (!result) report::failed(result.error());
+  _exit(result ? 0 : 1); // a sanitizer's leak check could not run in the sandbox
 }
 
 } // namespace troupe::unpack

@@ -31,4 +31,7 @@ private:
   uint64_t told_ = 0;
 };
 
+/// The `main` of a helper: reports the error of `run`, or `out_of_memory` if it exceeds its memory limit.
+[[noreturn]] void run_and_exit(outcome<void> (*run)(int, char**), int count, char** words, const char* out_of_memory);
+
 } // namespace troupe::unpack

@@ -26,7 +26,7 @@ outcome<split_path> split(const std::string& path);
 /// Makes the missing directories of `path` (mode 0755) and opens the last as O_PATH.
 outcome<unique_fd> make_directories(int root, const std::string& path);
 
-/// Writes it all.
-outcome<void> write_all(int fd, const char* data, size_t size, const std::string& what);
+/// The absolute path with "..", "." and "//" resolved as text: "/a/../b" -> "/b".
+std::string normal_path(std::string_view path);
 
 } // namespace troupe::files

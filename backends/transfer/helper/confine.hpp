@@ -1,14 +1,8 @@
 #pragma once
 
-#include "messages/error.hpp"
-#include "messages/unique_fd.hpp"
-
-#include <sys/types.h>
+#include "backends/helper/confinement.hpp"
 
 namespace troupe::transfer {
-
-/// Dies with `parent`, also if it is gone already.
-outcome<void> die_with(pid_t parent);
 
 /// What a process may do with its tree. The last two are for our own code only, never for rsync: they keep
 /// CAP_SYS_ADMIN, which trusted.* attributes need.
