@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""The rules of `./dev lint` that need no compiler: who may include whom, words that may not be there, files that grow too long.
+"""The rules of `./dev lint` that need no compiler: who may include whom, words that may not be there, files that grow too long,
+names that can break a unity build (unity.py).
 Prints a line for each place that breaks one, and fails if there are any. tests/ci/lint_test.py has an example of each."""
 
 import os
@@ -7,6 +8,8 @@ import re
 import subprocess
 import sys
 from collections import namedtuple
+
+import unity
 
 LINES_MAX = 500
 
@@ -78,14 +81,18 @@ def broken(path, text, rules):
 def main():
     rules = [*RULES, *include_rules()]
     listed = subprocess.run(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"], stdout=subprocess.PIPE, check=True)
-    found = []
+    found, sources = [], {}
     for path in sorted(set(os.fsdecode(listed.stdout).split("\0")) - {""}):
         if not os.path.isfile(path):
             continue
         with open(path, "rb") as file:
             content = file.read()
         if b"\0" not in content:
-            found += broken(path, content.decode(errors="replace"), [rule for rule in rules if re.match(rule.files, path)])
+            text = content.decode(errors="replace")
+            found += broken(path, text, [rule for rule in rules if re.match(rule.files, path)])
+            if re.match(PRODUCT, path):
+                sources[path] = text
+    found += unity.clashes(sources)
     print("\n".join(found), end="\n" if found else "")
     return 1 if found else 0
 

@@ -8,6 +8,7 @@ import tempfile
 import unittest
 
 PROGRAM = pathlib.Path(__file__).resolve().parents[2] / ".ci/lint.py"
+sys.path.insert(0, str(PROGRAM.parent))
 spec = importlib.util.spec_from_file_location("lint", PROGRAM)
 lint = importlib.util.module_from_spec(spec)
 spec.loader.exec_module(lint)
@@ -69,6 +70,42 @@ class LintTest(unittest.TestCase):
 
     def test_what_keeps_the_rules_is_left_alone(self):
         self.assertEqual(self.found(FINE), (0, []))
+
+
+class UnityTest(unittest.TestCase):
+    found = LintTest.found
+
+    def clashes(self, first, second, second_path="net/b.cpp"):
+        def source(text):
+            return f"namespace troupe {{\nnamespace {{\n{text}\n}} // namespace\n}} // namespace troupe\n"
+        return self.found({"net/a.cpp": source(first), second_path: source(second)})[1]
+
+    def test_a_file_local_name_is_unique_in_its_directory(self):
+        for first, second in [("constexpr int a = 1, x = f(2, 3);", "constexpr std::chrono::seconds b{1}, x{2};"),
+                              ("struct x {\n  int a;\n};", "void x(int) {}"),
+                              ("enum { a, x };", "const char* x[] = {};"),
+                              ("using x = int;", "using x = long;"),
+                              ("int x(const std::string& name, int size = 0) { return 1; }", "void x(const std::string& key,\n       int) {}")]:
+            with self.subTest(first):
+                self.assertEqual(self.clashes(first, second), ["net/b.cpp:3: x is also in net/a.cpp, and they may be compiled together"])
+
+    def test_names_that_compile_together_are_left_alone(self):
+        for first, second in [("void x(int a) {}", "void x(long a) {}"),
+                              ("using x = int;", "using x = int;"),
+                              ("struct a {\n  int x;\n};\nvoid f() { int x; }", "int x; // struct a {};"),
+                              ("enum class a { x };", "int x = 1 << 20;"),
+                              ("int x;", "using enum a;\nint x;")]:
+            with self.subTest(first):
+                self.assertEqual(self.clashes(first, second), [])
+        for alone in ("net/bridge/b.cpp", "net/main_b.cpp"):
+            self.assertEqual(self.clashes("int x;", "int x;", alone), [])
+
+    def test_a_file_local_name_does_not_disturb_a_header_of_its_neighbours(self):
+        files = {"messages/x.hpp": "namespace troupe {\nint x(int a);\n}\n", "net/b.cpp": '#include "messages/x.hpp"\nint y = x(1);\n'}
+        for namespace, complaint in [("troupe", "x is also in messages/x.hpp"), ("troupe::inner", "x hides that of messages/x.hpp from net/b.cpp")]:
+            lines = self.found({**files, "net/a.cpp": f"namespace {namespace} {{\nstatic int x;\n}}\n"})[1]
+            self.assertEqual(len(lines), 1, lines)
+            self.assertIn(complaint, lines[0])
 
 
 class ManualTest(unittest.TestCase):
