@@ -51,3 +51,10 @@ TEST_CASE("a weight of disk I/O says so where nobody weighs", "[limits]") {
     if (each.file == "io.bfq.weight") CHECK(each.value == (who.bfq ? "700" : ""));
   }
 }
+
+TEST_CASE("a memory limit takes a percentage or any unit of other sizes", "[limits]") {
+  CHECK(files_of({{"limits.memory", "1PB"}})["memory.max"] == "1000000000000000");
+  CHECK(files_of({{"limits.memory", "1048576 bytes"}})["memory.max"] == "1048576");
+  CHECK(lxc::parse_size("50%", 1000) == 500);
+  CHECK_FALSE(lxc::parse_size("101%", 1000));
+}
