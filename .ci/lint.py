@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""The rules of `./dev lint` that need no compiler: who may include whom, words that may not be there, files that grow too long.
+"""The rules of `./dev lint` that need no compiler: who may include whom, words that may not be there, files that grow too long,
+names that can break a unity build (unity.py).
 Prints a line for each place that breaks one, and fails if there are any. tests/ci/lint_test.py has an example of each."""
 
 import os
@@ -7,6 +8,8 @@ import re
 import subprocess
 import sys
 from collections import namedtuple
+
+import unity
 
 LINES_MAX = 500
 
@@ -21,6 +24,8 @@ MAY_INCLUDE = {
     "gateway": "messages persist backends net runtime actors",
     "cli": "messages",
 }
+
+BASE = "runtime/base/"  # everybody above messages/ may include it
 
 # Folders inside of these, from the ground up: each may include those before it.
 FLOORS = {
@@ -50,7 +55,10 @@ RULES = [
 def include_rules():
     for folder, allowed in MAY_INCLUDE.items():
         for other in MAY_INCLUDE.keys() - {folder, *allowed.split()}:
-            yield Rule(f"{folder}/", rf'^\s*#\s*include "{other}/', f"{folder} may not know {other}")
+            yield Rule(f"{folder}/", rf'^\s*#\s*include "(?!{BASE}){other}/', f"{folder} may not know {other}")
+    yield Rule("messages/|cli/libtroupe/", rf'^\s*#\s*include "{BASE}', f"the installed client library does not contain {BASE}")
+    yield Rule(BASE, rf'^\s*#\s*include (?:"(?!{BASE})runtime/|<(?:caf/|uv\.h|capnp/|kj/)|".*\.capnp\.h")',
+               f"{BASE} may not use CAF, libuv, Cap'n Proto or the rest of runtime/")
     for top, order in FLOORS.items():
         floors = order.split()
         for at, folder in enumerate(floors[:-1]):
@@ -73,14 +81,18 @@ def broken(path, text, rules):
 def main():
     rules = [*RULES, *include_rules()]
     listed = subprocess.run(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"], stdout=subprocess.PIPE, check=True)
-    found = []
+    found, sources = [], {}
     for path in sorted(set(os.fsdecode(listed.stdout).split("\0")) - {""}):
         if not os.path.isfile(path):
             continue
         with open(path, "rb") as file:
             content = file.read()
         if b"\0" not in content:
-            found += broken(path, content.decode(errors="replace"), [rule for rule in rules if re.match(rule.files, path)])
+            text = content.decode(errors="replace")
+            found += broken(path, text, [rule for rule in rules if re.match(rule.files, path)])
+            if re.match(PRODUCT, path):
+                sources[path] = text
+    found += unity.clashes(sources)
     print("\n".join(found), end="\n" if found else "")
     return 1 if found else 0
 

@@ -1,4 +1,4 @@
-#include "backends/storage/size.hpp"
+#include "runtime/base/size.hpp"
 
 #include <algorithm>
 #include <charconv>

@@ -1,11 +1,13 @@
-#include "runtime/certificate.hpp"
+#include "runtime/base/certificate.hpp"
 
-#include "runtime/sha256.hpp"
+#include "runtime/base/encoding.hpp"
+#include "runtime/base/sha256.hpp"
 
 #include <algorithm>
 #include <array>
 #include <ctime>
 #include <memory>
+#include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
@@ -83,17 +85,46 @@ bool is_strong(X509* from) {
   return EVP_PKEY_bits(key) >= (EVP_PKEY_get_base_id(key) == EVP_PKEY_RSA ? rsa_bits_min : curve_bits_min);
 }
 
-outcome<std::string> from_base64(std::string_view text) {
-  std::string packed;
-  for (char c : text)
-    if (!std::isspace(static_cast<unsigned char>(c))) packed += c;
-  std::string out(packed.size() / 4 * 3 + 3, '\0');
-  auto size = EVP_DecodeBlock(reinterpret_cast<unsigned char*>(out.data()),
-                              reinterpret_cast<const unsigned char*>(packed.data()), static_cast<int>(packed.size()));
-  if (size < 0) return fail(fault::invalid, "The certificate is not base64");
-  auto padding = std::count(packed.end() - std::min<std::ptrdiff_t>(2, std::ssize(packed)), packed.end(), '=');
-  out.resize(static_cast<size_t>(size) - static_cast<size_t>(padding));
-  return out;
+/// What `write` puts into a BIO; empty if it fails.
+template <class Write>
+std::string pem_of(Write write) {
+  bio_ptr out{BIO_new(BIO_s_mem())};
+  if (!out || write(out.get()) != 1) return {};
+  char* text = nullptr;
+  auto size = BIO_get_mem_data(out.get(), &text);
+  return {text, static_cast<size_t>(size)};
+}
+
+bool add_extension(X509* to, int kind, const std::string& value) {
+  if (value.empty()) return true;
+  std::unique_ptr<X509_EXTENSION, freed_by<X509_EXTENSION_free>> made{
+      X509V3_EXT_conf_nid(nullptr, nullptr, kind, value.c_str())};
+  return made && X509_add_ext(to, made.get(), -1) == 1;
+}
+
+bool add_name(X509* to, const char* field, const std::string& value) {
+  auto* bytes = reinterpret_cast<const unsigned char*>(value.c_str());
+  return value.empty() ||
+         X509_NAME_add_entry_by_txt(X509_get_subject_name(to), field, MBSTRING_UTF8, bytes, -1, -1, 0) == 1;
+}
+
+bool set_serial_number(X509* of) {
+  std::unique_ptr<BIGNUM, freed_by<BN_free>> number{BN_new()};
+  return number && BN_rand(number.get(), 127, BN_RAND_TOP_ANY, BN_RAND_BOTTOM_ANY) == 1 &&
+         BN_to_ASN1_INTEGER(number.get(), X509_get_serialNumber(of));
+}
+
+bool fill_and_sign(X509* x, EVP_PKEY* key, const certificate_options& options) {
+  return X509_set_version(x, X509_VERSION_3) == 1 && set_serial_number(x) && add_name(x, "O", options.organization) &&
+         add_name(x, "CN", options.common_name.substr(0, ub_common_name)) &&
+         X509_set_issuer_name(x, X509_get_subject_name(x)) == 1 &&
+         X509_gmtime_adj(X509_getm_notBefore(x), options.valid_from) &&
+         X509_gmtime_adj(X509_getm_notAfter(x), options.valid_until) && X509_set_pubkey(x, key) == 1 &&
+         add_extension(x, NID_basic_constraints, "critical,CA:FALSE") &&
+         add_extension(x, NID_key_usage, "critical," + options.key_usage) &&
+         add_extension(x, NID_ext_key_usage, options.usage) &&
+         add_extension(x, NID_subject_alt_name, options.alternative_names) &&
+         X509_sign(x, key, EVP_get_digestbyname(options.digest)) > 0;
 }
 
 } // namespace
@@ -117,18 +148,31 @@ outcome<certificate> parse_certificate(std::string_view bytes) {
 outcome<certificate> decode_certificate(std::string_view text) {
   if (text.find(pem_begin) != text.npos) return parse_certificate(text);
   if (text.size() > bytes_max) return fail(fault::invalid, "The certificate is too large");
-  auto der = from_base64(text);
-  if (!der) return tl::unexpected{der.error()};
+  std::string packed{text};
+  std::erase_if(packed, [](unsigned char c) { return std::isspace(c); });
+  auto der = from_base64(packed);
+  if (!der) return fail(fault::invalid, "The certificate is not base64");
   return parse_certificate(*der);
 }
 
 std::string to_pem(const certificate& from) {
   auto x509 = read(from.der);
-  bio_ptr out{BIO_new(BIO_s_mem())};
-  if (!x509 || PEM_write_bio_X509(out.get(), x509.get()) != 1) return {};
-  char* text = nullptr;
-  auto size = BIO_get_mem_data(out.get(), &text);
-  return {text, static_cast<size_t>(size)};
+  return x509 ? pem_of([&](BIO* to) { return PEM_write_bio_X509(to, x509.get()); }) : "";
+}
+
+outcome<key_pair> make_self_signed(const certificate_options& options) {
+  std::unique_ptr<EVP_PKEY, freed_by<EVP_PKEY_free>> key{EVP_EC_gen(options.curve)};
+  x509_ptr x509{X509_new()};
+  key_pair out;
+  if (key && x509 && fill_and_sign(x509.get(), key.get(), options)) {
+    out.certificate = pem_of([&](BIO* to) { return PEM_write_bio_X509(to, x509.get()); });
+    out.key =
+        pem_of([&](BIO* to) { return PEM_write_bio_PrivateKey(to, key.get(), nullptr, nullptr, 0, nullptr, nullptr); });
+  }
+  ERR_clear_error();
+  if (out.certificate.empty() || out.key.empty())
+    return fail(fault::internal, "Cannot create a certificate for " + options.common_name);
+  return out;
 }
 
 outcome<void> judge_client_certificate(const certificate& shown, int64_t now) {

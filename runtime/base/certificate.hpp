@@ -29,4 +29,22 @@ std::string to_pem(const certificate& from);
 /// May somebody prove with it who he is, at that time? fault::forbidden, with the reason.
 outcome<void> judge_client_certificate(const certificate& shown, int64_t now);
 
+struct key_pair { // PEM
+  std::string certificate, key;
+};
+
+struct certificate_options {
+  std::string common_name;       // cut to X.509's 64 characters
+  std::string organization;      // empty: none
+  std::string usage;             // "serverAuth" or "clientAuth"
+  std::string alternative_names; // "DNS:a,IP:10.0.0.5"; empty: none
+  std::string key_usage = "digitalSignature";
+  const char* curve = "P-256";
+  const char* digest = "SHA256";
+  long valid_from = 0, valid_until = 10L * 365 * 24 * 3600; // seconds from now
+};
+
+/// A new elliptic-curve key and a certificate that it signs.
+outcome<key_pair> make_self_signed(const certificate_options& options);
+
 } // namespace troupe
