@@ -1,3 +1,3 @@
-#include "cli/command_line.hpp"
+#include "cli/usage/command_line.hpp"
 
 int main(int argc, char** argv) { return troupe::run_command_line(argc, argv); }

@@ -1,5 +1,5 @@
 #include "cli/audit/audit.hpp"
-#include "cli/server.hpp"
+#include "cli/http/server.hpp"
 #include "messages/config_map.hpp"
 
 namespace troupe::audit {

@@ -1,6 +1,6 @@
 #include "cli/audit/audit.hpp"
 
-#include "cli/certificate_file.hpp"
+#include "cli/base/certificate_file.hpp"
 #include "messages/config_map.hpp"
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 #include "cli/cluster/kinds.hpp"
 #include "cli/cluster/runs.hpp"
-#include "cli/things/verbs.hpp"
+#include "cli/resources/verbs.hpp"
 
 namespace troupe {
 namespace {

@@ -1,6 +1,6 @@
 #include "cli/cluster/member_address.hpp"
 
-#include "cli/things/kinds.hpp"
+#include "cli/resources/kinds.hpp"
 #include "cli/web/address.hpp"
 
 #include <algorithm>

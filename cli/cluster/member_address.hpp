@@ -1,6 +1,6 @@
 #pragma once
 
-#include "cli/server.hpp"
+#include "cli/http/server.hpp"
 
 namespace troupe {
 

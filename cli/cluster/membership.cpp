@@ -1,10 +1,10 @@
 #include "cli/cluster/membership.hpp"
 
-#include "cli/certificate_file.hpp"
+#include "cli/base/certificate_file.hpp"
 #include "cli/cluster/kinds.hpp"
 #include "cli/cluster/member_address.hpp"
 #include "cli/list/text.hpp"
-#include "cli/self_signed.hpp"
+#include "cli/base/self_signed.hpp"
 
 namespace troupe {
 

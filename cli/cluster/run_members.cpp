@@ -1,10 +1,10 @@
-#include "cli/chosen_server.hpp"
+#include "cli/remote/chosen_server.hpp"
 #include "cli/cluster/confirm.hpp"
 #include "cli/cluster/kinds.hpp"
 #include "cli/cluster/runs.hpp"
-#include "cli/interrupt.hpp"
-#include "cli/task.hpp"
-#include "cli/things/verbs.hpp"
+#include "cli/base/interrupt.hpp"
+#include "cli/tasks/task.hpp"
+#include "cli/resources/verbs.hpp"
 
 namespace troupe {
 namespace {

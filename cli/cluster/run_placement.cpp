@@ -1,4 +1,4 @@
-#include "cli/chosen_server.hpp"
+#include "cli/remote/chosen_server.hpp"
 #include "cli/cluster/runs.hpp"
 #include "cli/list/text.hpp"
 #include "cli/remote/image_source.hpp"

@@ -1,4 +1,4 @@
-#include "cli/chosen_server.hpp"
+#include "cli/remote/chosen_server.hpp"
 #include "cli/cluster/kinds.hpp"
 #include "cli/cluster/membership.hpp"
 #include "cli/cluster/runs.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "cli/things/kinds.hpp"
+#include "cli/resources/kinds.hpp"
 
 namespace troupe {
 

@@ -1,7 +1,7 @@
 #include "cli/files/place.hpp"
 #include "cli/files/transfer.hpp"
 #include "cli/instances/runs.hpp"
-#include "cli/interrupt.hpp"
+#include "cli/base/interrupt.hpp"
 
 #include <cerrno>
 #include <fcntl.h>

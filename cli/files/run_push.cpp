@@ -1,8 +1,8 @@
-#include "cli/editor.hpp"
+#include "cli/base/editor.hpp"
 #include "cli/files/place.hpp"
 #include "cli/files/transfer.hpp"
 #include "cli/instances/runs.hpp"
-#include "cli/interrupt.hpp"
+#include "cli/base/interrupt.hpp"
 
 #include <algorithm>
 #include <cerrno>

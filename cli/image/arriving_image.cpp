@@ -1,8 +1,8 @@
 #include "cli/image/arriving_image.hpp"
 
-#include "cli/progress.hpp"
-#include "cli/server.hpp"
-#include "cli/tree/form_reader.hpp"
+#include "cli/base/progress.hpp"
+#include "cli/http/server.hpp"
+#include "cli/image/form_reader.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>

@@ -1,8 +1,8 @@
-#include "cli/child.hpp"
+#include "cli/base/child.hpp"
 #include "cli/image/recipe.hpp"
-#include "cli/interrupt.hpp"
-#include "cli/progress.hpp"
-#include "cli/tar_file.hpp"
+#include "cli/base/interrupt.hpp"
+#include "cli/base/progress.hpp"
+#include "cli/base/tar_file.hpp"
 
 #include <algorithm>
 #include <cerrno>

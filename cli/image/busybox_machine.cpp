@@ -1,7 +1,7 @@
 #include "cli/image/boot_disk.hpp"
-#include "cli/interrupt.hpp"
-#include "cli/progress.hpp"
-#include "cli/tar_file.hpp"
+#include "cli/base/interrupt.hpp"
+#include "cli/base/progress.hpp"
+#include "cli/base/tar_file.hpp"
 
 #include <algorithm>
 #include <cerrno>

@@ -1,7 +1,7 @@
 #include "cli/image/boot_disk.hpp"
 #include "cli/image/debian.hpp"
-#include "cli/interrupt.hpp"
-#include "cli/progress.hpp"
+#include "cli/base/interrupt.hpp"
+#include "cli/base/progress.hpp"
 
 #include <algorithm>
 #include <filesystem>

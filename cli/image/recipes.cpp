@@ -1,6 +1,6 @@
 #include "cli/image/recipe.hpp"
 
-#include "cli/child.hpp"
+#include "cli/base/child.hpp"
 
 #include <sys/utsname.h>
 

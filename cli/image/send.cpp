@@ -1,9 +1,9 @@
 #include "cli/image/send.hpp"
 
-#include "cli/progress.hpp"
-#include "cli/quiet.hpp"
+#include "cli/base/progress.hpp"
+#include "cli/base/quiet.hpp"
 #include "cli/remote/remote.hpp"
-#include "cli/sha256.hpp"
+#include "cli/base/sha256.hpp"
 
 #include <cerrno>
 #include <fcntl.h>

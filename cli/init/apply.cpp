@@ -1,9 +1,9 @@
 #include "cli/cluster/membership.hpp"
-#include "cli/http_client.hpp"
+#include "cli/http/http_client.hpp"
 #include "cli/init/cluster_setup.hpp"
 #include "cli/init/lxd_dump.hpp"
 #include "cli/init/preseed.hpp"
-#include "cli/server.hpp"
+#include "cli/http/server.hpp"
 
 #include <nlohmann/json.hpp>
 #include <vector>

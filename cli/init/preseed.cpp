@@ -1,6 +1,6 @@
 #include "cli/init/preseed.hpp"
 
-#include "cli/typed_yaml.hpp"
+#include "cli/yaml/typed_yaml.hpp"
 #include "messages/config_map.hpp"
 
 #include <algorithm>

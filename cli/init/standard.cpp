@@ -1,6 +1,6 @@
 #include "cli/init/standard.hpp"
 
-#include "cli/server.hpp"
+#include "cli/http/server.hpp"
 
 #include <nlohmann/json.hpp>
 #include <unistd.h>

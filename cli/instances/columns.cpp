@@ -1,7 +1,7 @@
 #include "cli/instances/columns.hpp"
 
 #include "cli/list/local_time.hpp"
-#include "cli/progress.hpp"
+#include "cli/base/progress.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>

@@ -1,7 +1,7 @@
 #include "cli/instances/migration.hpp"
 
-#include "cli/interrupt.hpp"
-#include "cli/task.hpp"
+#include "cli/base/interrupt.hpp"
+#include "cli/tasks/task.hpp"
 
 #include <fstream>
 #include <iterator>

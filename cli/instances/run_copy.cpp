@@ -1,9 +1,9 @@
 #include "cli/instances/migration.hpp"
 #include "cli/instances/runs.hpp"
 #include "cli/instances/wishes.hpp"
-#include "cli/interrupt.hpp"
+#include "cli/base/interrupt.hpp"
 #include "cli/remote/configuration.hpp"
-#include "cli/task.hpp"
+#include "cli/tasks/task.hpp"
 #include "messages/config_map.hpp"
 
 namespace troupe {

@@ -2,9 +2,9 @@
 #include "cli/instances/runs.hpp"
 #include "cli/instances/wait_for_state.hpp"
 #include "cli/instances/wishes.hpp"
-#include "cli/interrupt.hpp"
+#include "cli/base/interrupt.hpp"
 #include "cli/remote/image_source.hpp"
-#include "cli/task.hpp"
+#include "cli/tasks/task.hpp"
 
 #include <iostream>
 

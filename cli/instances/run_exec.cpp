@@ -1,7 +1,7 @@
 #include "cli/instances/runs.hpp"
 #include "cli/instances/streams.hpp"
 #include "cli/list/text.hpp"
-#include "cli/task.hpp"
+#include "cli/tasks/task.hpp"
 
 #include <iostream>
 #include <unistd.h>

@@ -5,10 +5,10 @@
 #include "cli/list/location.hpp"
 #include "cli/list/table.hpp"
 #include "cli/list/text.hpp"
-#include "cli/output.hpp"
-#include "cli/progress.hpp"
+#include "cli/list/output.hpp"
+#include "cli/base/progress.hpp"
 #include "cli/remote/remote.hpp"
-#include "cli/runs.hpp"
+#include "cli/server/runs.hpp"
 
 #include <iostream>
 #include <nlohmann/json.hpp>

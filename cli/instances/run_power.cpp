@@ -2,7 +2,7 @@
 #include "cli/instances/runs.hpp"
 #include "cli/instances/targets.hpp"
 #include "cli/instances/wait_for_state.hpp"
-#include "cli/interrupt.hpp"
+#include "cli/base/interrupt.hpp"
 
 #include <set>
 

@@ -1,8 +1,8 @@
 #include "cli/instances/runs.hpp"
-#include "cli/interrupt.hpp"
+#include "cli/base/interrupt.hpp"
 #include "cli/list/list.hpp"
 #include "cli/list/local_time.hpp"
-#include "cli/task.hpp"
+#include "cli/tasks/task.hpp"
 
 #include <algorithm>
 

@@ -1,7 +1,7 @@
 #include "cli/instances/streams.hpp"
 
-#include "cli/raw_terminal.hpp"
-#include "cli/websocket.hpp"
+#include "cli/base/raw_terminal.hpp"
+#include "cli/http/websocket.hpp"
 
 #include <array>
 #include <cerrno>

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "cli/task.hpp"
+#include "cli/tasks/task.hpp"
 
 namespace troupe {
 

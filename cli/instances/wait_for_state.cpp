@@ -1,8 +1,8 @@
 #include "cli/instances/wait_for_state.hpp"
 
-#include "cli/event_stream.hpp"
-#include "cli/interrupt.hpp"
-#include "cli/task.hpp"
+#include "cli/http/event_stream.hpp"
+#include "cli/base/interrupt.hpp"
+#include "cli/tasks/task.hpp"
 #include "messages/far_time.hpp"
 
 #include <nlohmann/json.hpp>

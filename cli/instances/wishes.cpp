@@ -1,6 +1,6 @@
 #include "cli/instances/wishes.hpp"
 
-#include "cli/interrupt.hpp"
+#include "cli/base/interrupt.hpp"
 #include "cli/remote/yaml_reader.hpp"
 #include "cli/yaml/syntax.hpp"
 

@@ -3,7 +3,7 @@
 #include "cli/list/table.hpp"
 #include "cli/list/terminal.hpp"
 #include "cli/list/text.hpp"
-#include "cli/output.hpp"
+#include "cli/list/output.hpp"
 
 #include <algorithm>
 #include <functional>

@@ -1,7 +1,7 @@
 #include "cli/remote/configuration.hpp"
 
-#include "cli/arriving_file.hpp"
-#include "cli/output.hpp"
+#include "cli/base/arriving_file.hpp"
+#include "cli/list/output.hpp"
 #include "cli/remote/yaml_reader.hpp"
 #include "cli/yaml/syntax.hpp"
 

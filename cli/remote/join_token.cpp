@@ -1,6 +1,6 @@
 #include "cli/remote/join_token.hpp"
 
-#include "cli/certificate_file.hpp"
+#include "cli/base/certificate_file.hpp"
 
 #include <nlohmann/json.hpp>
 

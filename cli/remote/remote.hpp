@@ -1,7 +1,7 @@
 #pragma once
 
-#include "cli/command.hpp"
-#include "cli/server.hpp"
+#include "cli/base/command.hpp"
+#include "cli/http/server.hpp"
 
 namespace troupe {
 

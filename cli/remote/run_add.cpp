@@ -1,11 +1,11 @@
-#include "cli/arriving_file.hpp"
-#include "cli/interrupt.hpp"
+#include "cli/base/arriving_file.hpp"
+#include "cli/base/interrupt.hpp"
 #include "cli/remote/configuration.hpp"
 #include "cli/remote/join_token.hpp"
 #include "cli/remote/remote.hpp"
 #include "cli/remote/runs.hpp"
-#include "cli/self_signed.hpp"
-#include "cli/tls_connection.hpp"
+#include "cli/base/self_signed.hpp"
+#include "cli/http/tls_connection.hpp"
 
 #include <filesystem>
 #include <iostream>

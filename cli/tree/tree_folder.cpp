@@ -1,6 +1,6 @@
 #include "cli/tree/tree_folder.hpp"
 
-#include "cli/arriving_file.hpp"
+#include "cli/base/arriving_file.hpp"
 #include "cli/tree/product_list.hpp"
 
 #include <algorithm>

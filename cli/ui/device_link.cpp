@@ -1,4 +1,4 @@
-#include "cli/certificate_file.hpp"
+#include "cli/base/certificate_file.hpp"
 #include "cli/remote/join_token.hpp"
 #include "cli/remote/remote.hpp"
 #include "cli/ui/runs.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "cli/connection.hpp"
+#include "cli/http/connection.hpp"
 #include "cli/ui/message_scanner.hpp"
 
 #include <memory>

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "cli/connection.hpp"
+#include "cli/http/connection.hpp"
 #include "messages/unique_fd.hpp"
 
 #include <optional>

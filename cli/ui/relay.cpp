@@ -1,6 +1,6 @@
 #include "cli/ui/relay.hpp"
 
-#include "cli/interrupt.hpp"
+#include "cli/base/interrupt.hpp"
 #include "cli/ui/gate.hpp"
 #include "cli/ui/lane.hpp"
 #include "cli/ui/loopback.hpp"

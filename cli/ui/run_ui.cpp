@@ -1,5 +1,5 @@
-#include "cli/chosen_server.hpp"
-#include "cli/interrupt.hpp"
+#include "cli/remote/chosen_server.hpp"
+#include "cli/base/interrupt.hpp"
 #include "cli/ui/desktop.hpp"
 #include "cli/ui/gate.hpp"
 #include "cli/ui/loopback.hpp"

@@ -1,4 +1,4 @@
-#include "cli/arriving_file.hpp"
+#include "cli/base/arriving_file.hpp"
 #include "cli/usage/help_text.hpp"
 #include "cli/usage/parser.hpp"
 #include "cli/usage/runs.hpp"

@@ -1,6 +1,6 @@
 #include "cli/web/client_stream.hpp"
 
-#include "cli/interrupt.hpp"
+#include "cli/base/interrupt.hpp"
 
 #include <algorithm>
 #include <array>

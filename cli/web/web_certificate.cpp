@@ -1,6 +1,6 @@
 #include "cli/web/web_certificate.hpp"
 
-#include "cli/self_signed.hpp"
+#include "cli/base/self_signed.hpp"
 #include "cli/web/address.hpp"
 
 #include <filesystem>

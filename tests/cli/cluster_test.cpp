@@ -1,4 +1,4 @@
-#include "cli/certificate_file.hpp"
+#include "cli/base/certificate_file.hpp"
 #include "cli/cluster/member_address.hpp"
 
 #include "client_configuration.hpp"

@@ -1,4 +1,4 @@
-#include "cli/command_line.hpp"
+#include "cli/usage/command_line.hpp"
 #include "cli/usage/parser.hpp"
 #include "tests/support/scratch.hpp"
 

@@ -1,8 +1,8 @@
 #include "cli/cluster/form/candidate.hpp"
 #include "cli/cluster/form/channel.hpp"
 #include "cli/cluster/form/passphrase.hpp"
-#include "cli/interrupt.hpp"
-#include "cli/self_signed.hpp"
+#include "cli/base/interrupt.hpp"
+#include "cli/base/self_signed.hpp"
 #include "tests/support/scratch.hpp"
 
 #include <future>

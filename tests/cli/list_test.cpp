@@ -3,8 +3,8 @@
 #include "cli/list/local_time.hpp"
 #include "cli/list/table.hpp"
 #include "cli/list/text.hpp"
-#include "cli/output.hpp"
-#include "cli/things/stream_images.hpp"
+#include "cli/list/output.hpp"
+#include "cli/resources/stream_images.hpp"
 #include "tests/support/catch.hpp"
 
 #include <algorithm>

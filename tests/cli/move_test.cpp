@@ -1,5 +1,5 @@
-#include "cli/interrupt.hpp"
-#include "cli/task.hpp"
+#include "cli/base/interrupt.hpp"
+#include "cli/tasks/task.hpp"
 
 #include "client_configuration.hpp"
 #include "fake_server.hpp"

@@ -2,8 +2,8 @@
 #include "tests/support/catch.hpp"
 
 #include "cli/init/lxd_dump.hpp"
-#include "cli/output.hpp"
-#include "cli/server.hpp"
+#include "cli/list/output.hpp"
+#include "cli/http/server.hpp"
 #include "fake_server.hpp"
 
 using namespace troupe;

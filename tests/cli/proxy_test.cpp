@@ -1,4 +1,4 @@
-#include "cli/proxy/proxy_settings.hpp"
+#include "cli/http/proxy_settings.hpp"
 #include "tests/support/catch.hpp"
 
 using namespace troupe;

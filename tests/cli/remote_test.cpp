@@ -1,6 +1,6 @@
 #include "cli/remote/remote.hpp"
 
-#include "cli/certificate_file.hpp"
+#include "cli/base/certificate_file.hpp"
 #include "cli/remote/configuration.hpp"
 #include "cli/remote/join_token.hpp"
 #include "cli/usage/parser.hpp"

@@ -1,4 +1,4 @@
-#include "cli/server.hpp"
+#include "cli/http/server.hpp"
 #include "tests/support/catch.hpp"
 
 #include "fake_server.hpp"

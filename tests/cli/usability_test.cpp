@@ -1,5 +1,5 @@
 #include "cli/instances/filter.hpp"
-#include "cli/things/stream_images.hpp"
+#include "cli/resources/stream_images.hpp"
 #include "cli/usage/parser.hpp"
 #include "client_configuration.hpp"
 #include "fake_server.hpp"

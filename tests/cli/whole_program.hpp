@@ -1,6 +1,6 @@
 #pragma once
 
-#include "cli/command_line.hpp"
+#include "cli/usage/command_line.hpp"
 
 #include <iostream>
 #include <sstream>

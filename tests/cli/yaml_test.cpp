@@ -1,8 +1,8 @@
 #include "cli/init/preseed.hpp"
-#include "cli/output.hpp"
+#include "cli/list/output.hpp"
 #include "cli/remote/configuration.hpp"
 #include "cli/remote/yaml_reader.hpp"
-#include "cli/typed_yaml.hpp"
+#include "cli/yaml/typed_yaml.hpp"
 #include "tests/support/catch.hpp"
 
 #include <nlohmann/json.hpp>

@@ -2,8 +2,8 @@
 
 #include "cli/cluster/form/channel.hpp"
 #include "cli/cluster/membership.hpp"
-#include "cli/things/kinds.hpp"
-#include "cli/tls_connection.hpp"
+#include "cli/resources/kinds.hpp"
+#include "cli/http/tls_connection.hpp"
 
 #include <algorithm>
 #include <set>

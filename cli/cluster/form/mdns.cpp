@@ -1,6 +1,6 @@
 #include "cli/cluster/form/mdns.hpp"
 
-#include "cli/interrupt.hpp"
+#include "cli/base/interrupt.hpp"
 
 #include <array>
 #include <avahi-common/error.h>

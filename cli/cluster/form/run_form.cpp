@@ -4,7 +4,7 @@
 #include "cli/cluster/member_address.hpp"
 #include "cli/cluster/membership.hpp"
 #include "cli/cluster/runs.hpp"
-#include "cli/interrupt.hpp"
+#include "cli/base/interrupt.hpp"
 #include "cli/list/text.hpp"
 
 #include <algorithm>

@@ -6,8 +6,8 @@
 #include "cli/cluster/member_address.hpp"
 #include "cli/cluster/membership.hpp"
 #include "cli/init/questions.hpp"
-#include "cli/interrupt.hpp"
-#include "cli/things/kinds.hpp"
+#include "cli/base/interrupt.hpp"
+#include "cli/resources/kinds.hpp"
 #include "cli/web/listener.hpp"
 
 #include <iostream>

@@ -1,0 +1,201 @@
+#include "cli/base/certificate_file.hpp"
+#include "cli/remote/chosen_server.hpp"
+#include "cli/list/list.hpp"
+#include "cli/list/output.hpp"
+#include "cli/server/runs.hpp"
+#include "cli/http/server.hpp"
+
+#include <algorithm>
+#include <iostream>
+#include <nlohmann/json.hpp>
+#include <sstream>
+
+namespace troupe {
+
+using nlohmann::json;
+
+namespace {
+
+constexpr const char* groups = "/1.0/auth/groups";
+constexpr const char* mappings = "/1.0/auth/identity-provider-groups";
+constexpr const char* identities = "/1.0/auth/identities";
+
+std::string path_of(const char* collection, const invocation& call, const char* argument) {
+  return std::string{collection} + "/" + url_encode(call.text(argument));
+}
+
+/// "tls/laptop" or "oidc/alice@example.org".
+outcome<std::string> identity_path(const invocation& call) {
+  auto& typed = call.text("IDENTITY");
+  auto slash = typed.find('/');
+  if (slash == typed.npos) return fail(fault::invalid, "An identity is named METHOD/NAME, like tls/laptop");
+  return std::string{identities} + "/" + url_encode(typed.substr(0, slash)) + "/" + url_encode(typed.substr(slash + 1));
+}
+
+std::string joined(const json& list) {
+  std::string out;
+  for (auto& one : list) out += (out.empty() ? "" : " ") + one.get<std::string>();
+  return out;
+}
+
+outcome<void> list(const invocation& call, const std::string& path, std::span<const column> columns) {
+  auto all = get_there(call, path);
+  return all ? print_old_list(call, columns, *all) : tl::unexpected{all.error()};
+}
+
+std::string members_cell(const json& group) {
+  size_t members = 0;
+  auto methods = group.value("identities", json::object());
+  for (auto& [method, ids] : methods.items()) members += ids.size();
+  return std::to_string(members);
+}
+
+constexpr column group_columns[] = {
+    {'n', "NAME", [](const json& one) { return one.value("name", ""); }},
+    {'d', "DESCRIPTION", [](const json& one) { return one.value("description", ""); }},
+    {'p', "PERMISSIONS",
+     [](const json& one) { return std::to_string(one.value("permissions", json::array()).size()); }},
+    {'i', "IDENTITIES", members_cell},
+    {'g', "PROVIDER GROUPS",
+     [](const json& one) { return joined(one.value("identity_provider_groups", json::array())); }},
+};
+
+constexpr column identity_columns[] = {
+    {'m', "METHOD", [](const json& one) { return one.value("authentication_method", ""); }},
+    {'t', "TYPE", [](const json& one) { return one.value("type", ""); }},
+    {'n', "NAME", [](const json& one) { return one.value("name", ""); }},
+    {'i', "ID", [](const json& one) { return one.value("id", "").substr(0, 12); }, true,
+     [](const json& one) { return one.value("id", "").substr(0, 40); }},
+    {'g', "GROUPS", [](const json& one) { return joined(one.value("groups", json::array())); }},
+};
+
+constexpr column mapping_columns[] = {
+    {'n', "NAME", [](const json& one) { return one.value("name", ""); }},
+    {'g', "GROUPS", [](const json& one) { return joined(one.value("groups", json::array())); }},
+};
+
+constexpr column permission_columns[] = {
+    {'t', "TYPE", [](const json& one) { return one.value("entity_type", ""); }},
+    {'u', "URL", [](const json& one) { return one.value("url", ""); }},
+    {'e', "ENTITLEMENT", [](const json& one) { return one.value("entitlement", ""); }},
+    {'g', "GROUPS", [](const json& one) { return joined(one.value("groups", json::array())); }},
+};
+
+outcome<void> show(const invocation& call, const std::string& path) {
+  auto one = get_there(call, path);
+  if (!one) return tl::unexpected{one.error()};
+  std::cout << to_yaml(*one);
+  return {};
+}
+
+outcome<void> change(const invocation& call, const char* method, const std::string& path, const json& body) {
+  return change_there(call, method, path, body);
+}
+
+/// Puts one entry into a list of the thing at `path`, or takes it out.
+outcome<void> change_list(const invocation& call, const std::string& path, const char* field, const json& entry,
+                          bool add) {
+  auto there = chosen_server(call);
+  if (!there) return tl::unexpected{there.error()};
+  auto& daemon = there->at;
+  auto thing = daemon.get(path);
+  if (!thing) return tl::unexpected{thing.error()};
+  auto list = (*thing)[field];
+  auto at = std::find(list.begin(), list.end(), entry);
+  if (add == (at != list.end()))
+    return fail(add ? fault::already_exists : fault::not_found, add ? "It is there already" : "It is not there");
+  add ? list.push_back(entry) : void(list.erase(at));
+  return change(call, "PATCH", path, {{field, list}});
+}
+
+outcome<void> change_permission(const invocation& call, bool add) {
+  json permission{
+      {"entity_type", call.text("TYPE")}, {"url", call.text("URL")}, {"entitlement", call.text("ENTITLEMENT")}};
+  return change_list(call, path_of(groups, call, "GROUP"), "permissions", permission, add);
+}
+
+outcome<void> change_identity_group(const invocation& call, bool add) {
+  auto path = identity_path(call);
+  if (!path) return tl::unexpected{path.error()};
+  return change_list(call, *path, "groups", call.text("GROUP"), add);
+}
+
+} // namespace
+
+outcome<void> run_group_list(const invocation& call) {
+  return list(call, std::string{groups} + "?recursion=1", group_columns);
+}
+outcome<void> run_group_show(const invocation& call) { return show(call, path_of(groups, call, "GROUP")); }
+outcome<void> run_group_create(const invocation& call) {
+  return change(call, "POST", groups, {{"name", call.text("GROUP")}, {"description", call.text("--description")}});
+}
+outcome<void> run_group_rename(const invocation& call) {
+  return change(call, "POST", path_of(groups, call, "GROUP"), {{"name", call.text("NAME")}});
+}
+outcome<void> run_group_delete(const invocation& call) {
+  return change(call, "DELETE", path_of(groups, call, "GROUP"), nullptr);
+}
+outcome<void> run_group_permission_add(const invocation& call) { return change_permission(call, true); }
+outcome<void> run_group_permission_remove(const invocation& call) { return change_permission(call, false); }
+
+outcome<void> run_identity_list(const invocation& call) {
+  return list(call, std::string{identities} + "?recursion=1", identity_columns);
+}
+outcome<void> run_identity_show(const invocation& call) {
+  auto path = identity_path(call);
+  if (!path) return tl::unexpected{path.error()};
+  return show(call, *path);
+}
+outcome<void> run_identity_create(const invocation& call) {
+  auto& typed = call.text("IDENTITY");
+  if (!typed.starts_with("tls/"))
+    return fail(fault::invalid, "Identities of other methods than tls come by themselves, at their first login");
+  json body{{"name", typed.substr(4)}, {"groups", json::array()}};
+  std::istringstream words{call.text("--groups")};
+  for (std::string word; std::getline(words, word, ',');)
+    if (!word.empty()) body["groups"].push_back(word);
+  if (call.text("FILE").empty()) {
+    body["token"] = true;
+    auto there = chosen_server(call);
+    if (!there) return tl::unexpected{there.error()};
+    auto token = there->at.change("POST", std::string{identities} + "/tls", body);
+    if (!token) return tl::unexpected{token.error()};
+    std::cout << to_base64(token->dump()) << '\n';
+    return {};
+  }
+  auto facts = load_certificate(call.text("FILE"));
+  if (!facts) return tl::unexpected{facts.error()};
+  body["certificate"] = facts->base64;
+  return change(call, "POST", std::string{identities} + "/tls", body);
+}
+outcome<void> run_identity_delete(const invocation& call) {
+  auto path = identity_path(call);
+  if (!path) return tl::unexpected{path.error()};
+  return change(call, "DELETE", *path, nullptr);
+}
+outcome<void> run_identity_group_add(const invocation& call) { return change_identity_group(call, true); }
+outcome<void> run_identity_group_remove(const invocation& call) { return change_identity_group(call, false); }
+
+outcome<void> run_mapping_list(const invocation& call) {
+  return list(call, std::string{mappings} + "?recursion=1", mapping_columns);
+}
+outcome<void> run_mapping_create(const invocation& call) {
+  return change(call, "POST", mappings, {{"name", call.text("PROVIDER-GROUP")}});
+}
+outcome<void> run_mapping_delete(const invocation& call) {
+  return change(call, "DELETE", path_of(mappings, call, "PROVIDER-GROUP"), nullptr);
+}
+outcome<void> run_mapping_group_add(const invocation& call) {
+  return change_list(call, path_of(mappings, call, "PROVIDER-GROUP"), "groups", call.text("GROUP"), true);
+}
+outcome<void> run_mapping_group_remove(const invocation& call) {
+  return change_list(call, path_of(mappings, call, "PROVIDER-GROUP"), "groups", call.text("GROUP"), false);
+}
+
+outcome<void> run_permission_list(const invocation& call) {
+  auto path = "/1.0/auth/permissions?recursion=1&entity-type=" + url_encode(call.text("--type"));
+  if (!call.text("--project").empty()) path += "&project=" + url_encode(call.text("--project"));
+  return list(call, path, permission_columns);
+}
+
+} // namespace troupe

@@ -1,0 +1,190 @@
+#include "cli/base/certificate_file.hpp"
+#include "cli/remote/chosen_server.hpp"
+#include "cli/base/editor.hpp"
+#include "cli/list/list.hpp"
+#include "cli/list/local_time.hpp"
+#include "cli/list/output.hpp"
+#include "cli/remote/join_token.hpp"
+#include "cli/server/runs.hpp"
+#include "cli/http/server.hpp"
+#include "cli/yaml/typed_yaml.hpp"
+
+#include <iostream>
+#include <nlohmann/json.hpp>
+#include <sstream>
+#include <yaml-cpp/yaml.h>
+
+namespace troupe {
+
+using nlohmann::json;
+
+namespace {
+
+constexpr const char* certificates = "/1.0/certificates";
+
+std::string certificate_path(const invocation& call) {
+  return std::string{certificates} + "/" + url_encode(call.text("FINGERPRINT"));
+}
+
+json words_of(const std::string& list) {
+  auto out = json::array();
+  std::istringstream words{list};
+  for (std::string word; std::getline(words, word, ',');)
+    if (!word.empty()) out.push_back(word);
+  return out;
+}
+
+json request_of(const invocation& call) {
+  json body{{"type", call.text("--type")}, {"name", call.text("--name")}, {"restricted", call.flag("--restricted")}};
+  body["projects"] = words_of(call.text("--projects"));
+  return body;
+}
+
+outcome<void> issue_token(const invocation& call) {
+  if (call.text("--name").empty()) return fail(fault::invalid, "A token needs --name, or give a certificate's file");
+  auto body = request_of(call);
+  body["token"] = true;
+  http_call post;
+  post.method = "POST";
+  post.target = certificates;
+  post.body.emplace_back(body.dump());
+  auto there = chosen_server(call);
+  auto envelope = there ? there->at.request(post) : tl::unexpected{there.error()};
+  if (!envelope) return tl::unexpected{envelope.error()};
+  std::cout << token_text((*envelope)["metadata"]) << '\n';
+  return {};
+}
+
+/// The tokens that can still be used, as operations.
+outcome<std::vector<json>> tokens_of(const server& daemon) {
+  auto all = daemon.get("/1.0/operations?recursion=1");
+  if (!all) return tl::unexpected{all.error()};
+  std::vector<json> out;
+  for (auto& operation : all->value("running", json::array()))
+    if (operation.value("class", "") == "token" && operation["metadata"].contains("request")) out.push_back(operation);
+  return out;
+}
+
+/// What `edit` may change. Other keys, such as the fingerprint that `show` prints, are ignored.
+constexpr yaml_field certificate_fields[] = {{"name", yaml_shape::text},
+                                             {"type", yaml_shape::text},
+                                             {"certificate", yaml_shape::text},
+                                             {"restricted", yaml_shape::flag},
+                                             {"projects", yaml_shape::list}};
+
+outcome<json> read_certificate_yaml(const std::string& text) {
+  constexpr typed_yaml yaml{"This is not the YAML of a certificate: line "};
+  auto root = yaml.document(text);
+  if (!root) return tl::unexpected{root.error()};
+  json out{{"name", ""}, {"type", ""}, {"certificate", ""}, {"restricted", false}, {"projects", json::array()}};
+  auto done = yaml.members(*root, "the text", [&](const std::string& key, const YAML::Node& value) -> outcome<void> {
+    for (auto& field : certificate_fields)
+      if (key == field.name)
+        return yaml.value(value, field.form, key).map([&](json read) { out[key] = std::move(read); });
+    return {};
+  });
+  if (!done) return tl::unexpected{done.error()};
+  return out;
+}
+
+std::string name_of(const json& token) { return token["metadata"]["request"].value("name", ""); }
+
+template <std::string certificate_facts::*Part>
+std::string fact_cell(const json& one) {
+  auto facts = read_certificate(one.value("certificate", ""));
+  return facts ? (*facts).*Part : std::string{};
+}
+
+std::string projects_cell(const json& one) {
+  std::string out;
+  for (auto& project : one.value("projects", json::array()))
+    out += (out.empty() ? "" : " ") + project.get<std::string>();
+  return out;
+}
+
+constexpr column certificate_columns[] = {
+    {'t', "TYPE", [](const json& one) { return one.value("type", ""); }},
+    {'n', "NAME", [](const json& one) { return one.value("name", ""); }},
+    {'c', "COMMON NAME", fact_cell<&certificate_facts::common_name>},
+    {'f', "FINGERPRINT", [](const json& one) { return one.value("fingerprint", "").substr(0, 12); }},
+    {'i', "ISSUE DATE", fact_cell<&certificate_facts::from>},
+    {'e', "EXPIRY DATE", fact_cell<&certificate_facts::until>},
+    {'r', "RESTRICTED", [](const json& one) { return std::string{one.value("restricted", false) ? "YES" : "NO"}; }},
+    {'p', "PROJECTS", projects_cell},
+    {'F', "FINGERPRINT", [](const json& one) { return one.value("fingerprint", ""); }, false},
+};
+
+constexpr column token_columns[] = {
+    {'n', "NAME", name_of},
+    {'e', "EXPIRES AT", [](const json& one) { return local_time(one["metadata"].value("expiresAt", "")); }, true,
+     [](const json& one) { return one["metadata"].value("expiresAt", ""); }},
+};
+
+} // namespace
+
+outcome<void> run_trust_list(const invocation& call) {
+  auto all = get_there(call, std::string{certificates} + "?recursion=1");
+  if (!all) return tl::unexpected{all.error()};
+  return print_old_list(call, certificate_columns, *all);
+}
+
+outcome<void> run_trust_add(const invocation& call) {
+  if (call.text("FILE").empty()) return issue_token(call);
+  auto facts = load_certificate(call.text("FILE"));
+  if (!facts) return tl::unexpected{facts.error()};
+  auto body = request_of(call);
+  body["certificate"] = facts->base64;
+  return change_there(call, "POST", certificates, body);
+}
+
+outcome<void> run_trust_remove(const invocation& call) {
+  return change_there(call, "DELETE", certificate_path(call), nullptr);
+}
+
+outcome<void> run_trust_show(const invocation& call) {
+  auto one = get_there(call, certificate_path(call));
+  if (!one) return tl::unexpected{one.error()};
+  std::cout << to_yaml(*one);
+  return {};
+}
+
+outcome<void> run_trust_edit(const invocation& call) {
+  auto there = chosen_server(call);
+  if (!there) return tl::unexpected{there.error()};
+  auto& daemon = there->at;
+  auto one = daemon.get(certificate_path(call));
+  if (!one) return tl::unexpected{one.error()};
+  one->erase("fingerprint");
+  auto text = edit_text(to_yaml(*one));
+  if (!text) return tl::unexpected{text.error()};
+  auto wanted = read_certificate_yaml(*text);
+  if (!wanted) return tl::unexpected{wanted.error()};
+  auto done = daemon.change("PUT", certificate_path(call), *wanted);
+  if (!done) return tl::unexpected{done.error()};
+  return {};
+}
+
+outcome<void> run_trust_list_tokens(const invocation& call) {
+  auto there = chosen_server(call);
+  if (!there) return tl::unexpected{there.error()};
+  auto tokens = tokens_of(there->at);
+  if (!tokens) return tl::unexpected{tokens.error()};
+  return print_old_list(call, token_columns, *tokens);
+}
+
+outcome<void> run_trust_revoke_token(const invocation& call) {
+  auto there = chosen_server(call);
+  if (!there) return tl::unexpected{there.error()};
+  auto& daemon = there->at;
+  auto tokens = tokens_of(daemon);
+  if (!tokens) return tl::unexpected{tokens.error()};
+  for (auto& token : *tokens) {
+    if (name_of(token) != call.text("NAME")) continue;
+    auto done = daemon.change("DELETE", "/1.0/operations/" + token.value("id", ""), nullptr);
+    if (!done) return tl::unexpected{done.error()};
+    return {};
+  }
+  return fail(fault::not_found, "There is no token of that name");
+}
+
+} // namespace troupe

@@ -1,0 +1,68 @@
+#include "cli/resources/entity_name.hpp"
+#include "cli/events/event_line.hpp"
+#include "cli/list/list.hpp"
+#include "cli/list/local_time.hpp"
+#include "cli/list/output.hpp"
+#include "cli/remote/remote.hpp"
+#include "cli/server/runs.hpp"
+
+#include <iostream>
+#include <nlohmann/json.hpp>
+
+namespace troupe {
+
+using nlohmann::json;
+
+namespace {
+
+json event_part(const json& event, const char* part) {
+  auto metadata = event.value("metadata", json::object());
+  auto at = metadata.find(part);
+  return at != metadata.end() && at->is_object() ? *at : json::object();
+}
+
+std::string context_cell(const json& event) {
+  std::string out;
+  auto context = event_part(event, "context");
+  for (auto& [key, value] : context.items())
+    out += (out.empty() ? "" : " ") + key + "=" + (value.is_string() ? value.get<std::string>() : value.dump());
+  return out;
+}
+
+std::string requestor_cell(const json& event) { return event_part(event, "requestor").value("username", ""); }
+
+/// Certificates ask under their fingerprint, which nobody reads to its end.
+std::string short_requestor_cell(const json& event) {
+  auto who = requestor_cell(event);
+  constexpr size_t fingerprint = 64, shown = 12;
+  return who.size() == fingerprint ? who.substr(0, shown) : who;
+}
+
+constexpr column history_columns[] = {
+    {'t', "TIME", [](const json& event) { return local_time(event.value("timestamp", ""), time_detail::seconds); },
+     true, [](const json& event) { return event.value("timestamp", "").substr(0, 23); }},
+    {'e', "EVENT", event_headline},
+    {'c', "CONTEXT", context_cell},
+    {'b', "BY", short_requestor_cell, true, requestor_cell},
+    {'p', "CURSOR", [](const json& event) { return event.value("cursor", ""); }, false},
+};
+
+} // namespace
+
+outcome<void> run_history(const invocation& call) {
+  auto there = find_remote(call, call.text("ENTITY"));
+  if (!there) return tl::unexpected{there.error()};
+  auto& daemon = there->on.at;
+  auto entity = find_entity(daemon, there->name, there->on.project);
+  if (!entity) return tl::unexpected{entity.error()};
+  auto events = daemon.get("/1.0/events/history?entity=" + url_encode(entity->of_events()) +
+                           "&limit=" + url_encode(call.text("--limit")));
+  if (!events) return tl::unexpected{events.error()};
+  if (events->empty())
+    if (auto known = check_entity(daemon, *entity); !known) return known;
+  if (call.text("--format") != "json") return print_old_list(call, history_columns, *events, "tecbp");
+  for (auto& event : *events) std::cout << event.dump() << '\n'; // one a line, as `monitor` has them
+  return {};
+}
+
+} // namespace troupe

@@ -1,0 +1,159 @@
+#include "cli/remote/chosen_server.hpp"
+#include "cli/list/list.hpp"
+#include "cli/list/output.hpp"
+#include "cli/server/runs.hpp"
+#include "cli/http/server.hpp"
+
+#include <fstream>
+#include <iostream>
+#include <iterator>
+#include <nlohmann/json.hpp>
+#include <sstream>
+
+namespace troupe {
+
+using nlohmann::json;
+
+namespace {
+
+constexpr const char* sinks = "/1.0/sinks";
+
+std::string sink_path(const invocation& call) { return std::string{sinks} + "/" + url_encode(call.text("NAME")); }
+
+json split(const std::string& list) {
+  auto out = json::array();
+  std::istringstream words{list};
+  for (std::string word; std::getline(words, word, ',');)
+    if (!word.empty()) out.push_back(word);
+  return out;
+}
+
+// A secret on a command line is seen by everybody on the machine: hence the file.
+outcome<std::string> value_of(const std::string& typed) {
+  if (!typed.starts_with('@')) return typed;
+  std::ifstream in{typed.substr(1), std::ios::binary};
+  std::string text{std::istreambuf_iterator<char>{in}, {}};
+  if (!in) return fail(fault::not_found, "Cannot read " + typed.substr(1));
+  while (text.ends_with('\n') || text.ends_with('\r')) text.pop_back();
+  return text;
+}
+
+outcome<json> config_of(const invocation& call) {
+  auto out = json::object();
+  for (auto& word : call.words) {
+    auto equals = word.find('=');
+    if (equals == 0 || equals == word.npos) return fail(fault::invalid, "\"" + word + "\" is not KEY=VALUE");
+    auto value = value_of(word.substr(equals + 1));
+    if (!value) return tl::unexpected{value.error()};
+    out[word.substr(0, equals)] = *value;
+  }
+  return out;
+}
+
+// What the two commands that write have in common; what was not typed is left out.
+outcome<json> body_of(const invocation& call) {
+  auto config = config_of(call);
+  if (!config) return config;
+  json body{{"config", *config}};
+  if (auto& typed = call.text("--filter"); !typed.empty()) body["filter"] = split(typed);
+  if (auto& typed = call.text("--type"); !typed.empty()) body["types"] = split(typed);
+  if (auto& typed = call.text("--description"); !typed.empty()) body["description"] = typed;
+  return body;
+}
+
+outcome<void> change(const invocation& call, const std::string& method, const std::string& path, const json& body) {
+  return change_there(call, method, path, body);
+}
+
+const json& state_of(const json& sink) {
+  static const json none = json::object();
+  auto at = sink.find("state");
+  return at == sink.end() ? none : *at;
+}
+
+template <const char* Field>
+std::string count_cell(const json& sink) {
+  return std::to_string(state_of(sink).value(Field, uint64_t{0}));
+}
+constexpr char lag_field[] = "lag", delivered_field[] = "delivered", dead_letters_field[] = "dead_letters";
+
+std::string filter_cell(const json& sink) {
+  std::string out;
+  for (auto& subject : sink.value("filter", json::array()))
+    out += (out.empty() ? "" : " ") + subject.get<std::string>();
+  return out.empty() ? ">" : out;
+}
+
+std::string sink_state_cell(const json& sink) {
+  auto& state = state_of(sink);
+  return state.value("stopped", false) ? "STOPPED" : state.value("failing", false) ? "RETRYING" : "RUNNING";
+}
+
+std::string error_cell(const json& sink) { return state_of(sink).value("last_error", ""); }
+
+std::string old_error_cell(const json& sink) {
+  constexpr size_t bytes_max = 60;
+  auto text = error_cell(sink);
+  if (text.size() > bytes_max) text = text.substr(0, bytes_max - 3) + "...";
+  return text;
+}
+
+constexpr column sink_columns[] = {
+    {'n', "NAME", [](const json& one) { return one.value("name", ""); }},
+    {'t', "TYPE", [](const json& one) { return one.value("type", ""); }},
+    {'f', "FILTER", filter_cell},
+    {'s', "STATE", sink_state_cell},
+    {'l', "LAG", count_cell<lag_field>},
+    {'d', "DELIVERED", count_cell<delivered_field>},
+    {'D', "DEAD LETTERS", count_cell<dead_letters_field>},
+    {'e', "LAST ERROR", error_cell, true, old_error_cell},
+};
+
+} // namespace
+
+outcome<void> run_sink_list(const invocation& call) {
+  auto all = get_there(call, std::string{sinks} + "?recursion=2");
+  if (!all) return tl::unexpected{all.error()};
+  return print_old_list(call, sink_columns, *all);
+}
+
+outcome<void> run_sink_show(const invocation& call) {
+  auto there = chosen_server(call);
+  if (!there) return tl::unexpected{there.error()};
+  auto& daemon = there->at;
+  auto sink = daemon.get(sink_path(call));
+  if (!sink) return tl::unexpected{sink.error()};
+  auto state = daemon.get(sink_path(call) + "/state");
+  if (!state) return tl::unexpected{state.error()};
+  (*sink)["state"] = *state;
+  std::cout << to_yaml(*sink);
+  return {};
+}
+
+outcome<void> run_sink_create(const invocation& call) {
+  auto body = body_of(call);
+  if (!body) return tl::unexpected{body.error()};
+  (*body)["name"] = call.text("NAME");
+  (*body)["type"] = call.text("TYPE");
+  (*body)["start"] = call.text("--start");
+  return change(call, "POST", sinks, *body);
+}
+
+outcome<void> run_sink_set(const invocation& call) {
+  auto body = body_of(call);
+  if (!body) return tl::unexpected{body.error()};
+  return change(call, "PATCH", sink_path(call), *body);
+}
+
+outcome<void> run_sink_delete(const invocation& call) { return change(call, "DELETE", sink_path(call), nullptr); }
+
+outcome<void> run_sink_dead_letters(const invocation& call) {
+  auto path = sink_path(call) + "/dead-letters";
+  if (call.flag("--delete")) return change(call, "DELETE", path, nullptr);
+  auto letters = get_there(call, path);
+  if (!letters) return tl::unexpected{letters.error()};
+  for (auto& letter : *letters) std::cout << letter.dump() << '\n';
+  return {};
+}
+
+} // namespace troupe

@@ -1,0 +1,54 @@
+#include "cli/remote/chosen_server.hpp"
+#include "cli/list/list.hpp"
+#include "cli/list/output.hpp"
+#include "cli/server/runs.hpp"
+#include "cli/http/server.hpp"
+
+#include <iostream>
+#include <nlohmann/json.hpp>
+
+namespace troupe {
+
+using nlohmann::json;
+
+namespace {
+
+std::string subscription_path(const invocation& call) {
+  return "/1.0/events/subscriptions/" + url_encode(call.text("NAME"));
+}
+
+std::string subjects_cell(const json& one) {
+  std::string out;
+  for (auto& subject : one["filter"]["subjects"]) out += (out.empty() ? "" : " ") + subject.get<std::string>();
+  return out.empty() ? ">" : out;
+}
+
+constexpr column subscription_columns[] = {
+    {'n', "NAME", [](const json& one) { return one.value("name", ""); }},
+    {'s', "SUBJECTS", subjects_cell},
+    {'a', "ACKNOWLEDGED", [](const json& one) { return one.value("acknowledged", ""); }},
+    {'l', "LAG", [](const json& one) { return std::to_string(one.value("lag", uint64_t{0})); }},
+    {'c', "CONNECTED", [](const json& one) { return std::string{one.value("connected", false) ? "YES" : "NO"}; }},
+    {'o', "OWNER", [](const json& one) { return one.value("owner", ""); }},
+};
+
+} // namespace
+
+outcome<void> run_subscription_list(const invocation& call) {
+  auto all = get_there(call, "/1.0/events/subscriptions?recursion=1");
+  if (!all) return tl::unexpected{all.error()};
+  return print_old_list(call, subscription_columns, *all);
+}
+
+outcome<void> run_subscription_show(const invocation& call) {
+  auto one = get_there(call, subscription_path(call));
+  if (!one) return tl::unexpected{one.error()};
+  std::cout << to_yaml(*one);
+  return {};
+}
+
+outcome<void> run_subscription_delete(const invocation& call) {
+  return change_there(call, "DELETE", subscription_path(call), nullptr);
+}
+
+} // namespace troupe

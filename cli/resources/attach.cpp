@@ -1,0 +1,41 @@
+#include "cli/resources/attach.hpp"
+
+#include <nlohmann/json.hpp>
+
+namespace troupe {
+
+using nlohmann::json;
+
+outcome<void> attach(const thing& owner, const attachment& what) {
+  return change_thing(owner, [&](json& writable) -> outcome<void> {
+    auto& devices = writable["devices"];
+    if (devices.contains(what.name))
+      return fail(fault::already_exists, "There is a device \"" + what.name + "\" in " + owner.title() +
+                                             " already: give the new one another name");
+    devices[what.name] = what.device;
+    return {};
+  });
+}
+
+outcome<void> detach(const thing& owner, const std::string& name, const std::string& what,
+                     const std::function<bool(const json& device)>& is_it) {
+  return change_thing(owner, [&](json& writable) -> outcome<void> {
+    auto& devices = writable["devices"];
+    std::string found;
+    for (auto& [key, device] : devices.items()) {
+      if (!is_it(device) || (!name.empty() && name != key)) continue;
+      if (!found.empty())
+        return fail(fault::invalid,
+                    what + " is in the devices " + found + " and " + key + " of " + owner.title() + ": say which");
+      found = key;
+    }
+    if (found.empty())
+      return fail(fault::not_found, name.empty()
+                                        ? what + " is in no device of " + owner.title() + "'s own"
+                                        : "There is no device \"" + name + "\" with " + what + " in " + owner.title());
+    devices.erase(found);
+    return {};
+  });
+}
+
+} // namespace troupe

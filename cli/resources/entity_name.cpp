@@ -1,0 +1,78 @@
+#include "cli/resources/entity_name.hpp"
+
+#include "cli/http/server.hpp"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+#include <string_view>
+
+namespace troupe {
+namespace {
+
+struct entity_kind {
+  std::string_view kind;
+  const char* collection;
+  bool in_project;        // operations are named with it
+  bool by_fingerprint;    // its name is one
+  bool strangers = false; // also of those whom nobody knows
+};
+constexpr entity_kind entity_kinds[] = {
+    {"instance", "/1.0/instances/", true, false},
+    {"network", "/1.0/networks/", true, false},
+    {"profile", "/1.0/profiles/", true, false},
+    {"image", "/1.0/images/", false, true},
+    {"storage-pool", "/1.0/storage-pools/", false, false},
+    {"project", "/1.0/projects/", false, false},
+    {"security", "/1.0/certificates/", true, true, true},
+    {"certificate", "/1.0/certificates/", true, true},
+};
+
+const entity_kind* find_kind(std::string_view kind) {
+  auto at = std::find_if(std::begin(entity_kinds), std::end(entity_kinds), [&](auto& row) { return row.kind == kind; });
+  return at == std::end(entity_kinds) ? nullptr : at;
+}
+
+outcome<nlohmann::json> get_entity(const server& daemon, const entity_kind& known, const entity_name& of) {
+  auto project = of.project.empty() ? "" : "?project=" + url_encode(of.project);
+  return daemon.get(known.collection + url_encode(of.name) + project);
+}
+
+} // namespace
+
+std::string entity_name::of_operations() const {
+  auto* known = find_kind(kind);
+  return known && !known->in_project ? kind + "/" + name : of_events();
+}
+
+outcome<entity_name> find_entity(const server& daemon, const std::string& typed, const std::string& project) {
+  entity_name out{"instance", project.empty() ? "default" : project, typed};
+  auto first = typed.find('/');
+  if (first != typed.npos) {
+    out.kind = typed.substr(0, first);
+    out.name = typed.substr(first + 1);
+    if (auto second = typed.find('/', first + 1); second != typed.npos) {
+      out.project = typed.substr(first + 1, second - first - 1);
+      out.name = typed.substr(second + 1);
+    }
+  }
+  if (out.kind.empty() || out.name.empty())
+    return fail(fault::invalid,
+                "\"" + typed + "\" names nothing: it is NAME of an instance, KIND/NAME or KIND/PROJECT/NAME");
+  auto* known = find_kind(out.kind);
+  if (!known) out.as_typed = typed;
+  if (!known || !known->by_fingerprint) return out;
+  if (auto found = get_entity(daemon, *known, out)) out.name = found->value("fingerprint", out.name);
+  return out;
+}
+
+outcome<void> check_entity(const server& daemon, const entity_name& of) {
+  auto* known = find_kind(of.kind);
+  if (!known) return {};
+  auto found = get_entity(daemon, *known, of);
+  if (found || found.error().code != fault::not_found || known->strangers) return {};
+  return fail(fault::not_found, "There is no " + of.kind + " " + of.name +
+                                    (of.project.empty() ? "" : " in project " + of.project) +
+                                    ", and nothing is kept of one");
+}
+
+} // namespace troupe

@@ -1,0 +1,165 @@
+#include "cli/resources/resource.hpp"
+
+#include "cli/base/editor.hpp"
+#include "cli/list/text.hpp"
+#include "cli/list/output.hpp"
+#include "messages/json_read.hpp"
+
+#include <algorithm>
+#include <iostream>
+#include <iterator>
+#include <nlohmann/json.hpp>
+#include <unistd.h>
+#include <yaml-cpp/yaml.h>
+
+namespace troupe {
+
+using nlohmann::json;
+
+namespace {
+
+constexpr int changes_max = 10; // by others, while we try ours
+constexpr typed_yaml reader{"Line "};
+
+/// A thing as the server has it, and which version of it that is.
+struct version {
+  json value;
+  std::string etag;
+};
+
+/// "Profile not found" does not say which.
+error with_name(const thing& one, error refused) {
+  if (refused.message.ends_with(" not found") && !refused.message.ends_with("\" not found"))
+    refused.message += ": " + one.name;
+  return refused;
+}
+
+outcome<version> read_version(const thing& one) {
+  http_call call{.target = one.url()};
+  auto reply = one.on.at.http().send(call);
+  if (!reply) return tl::unexpected{reply.error()};
+  auto envelope = parse_json_text(reply->body).value_or(json{});
+  if (reply->status != 200 || !envelope.is_object() || !envelope.contains("metadata")) {
+    auto again = one.on.at.request(call); // which knows what to say of it
+    if (!again) return tl::unexpected{with_name(one, again.error())};
+    envelope = std::move(*again);
+  }
+  auto etag = reply->headers.find("etag");
+  return version{std::move(envelope["metadata"]), etag == reply->headers.end() ? "" : etag->second};
+}
+
+json writable_part(const thing& one, const json& all) {
+  json out = json::object();
+  for (auto& field : one.writable)
+    if (auto at = all.find(field.name); at != all.end() && !at->is_null()) out[field.name] = *at;
+  return out;
+}
+
+outcome<void> put(const thing& one, const json& wanted, const std::string& etag) {
+  http_call call{.method = "PUT", .target = one.url()};
+  call.headers.emplace_back("Content-Type", "application/json");
+  if (!etag.empty()) call.headers.emplace_back("If-Match", etag);
+  call.body.emplace_back(wanted.dump());
+  auto envelope = one.on.at.request(call);
+  if (!envelope) return tl::unexpected{envelope.error()};
+  if (envelope->value("type", "") != "async") return {};
+  auto done = one.on.at.finish(*envelope);
+  return done ? outcome<void>{} : tl::unexpected{done.error()};
+}
+
+/// What cannot be changed may stand in the text, as `show` prints it; what nobody knows may not.
+outcome<json> read_text(const thing& one, const json& present, const std::string& text) {
+  auto root = reader.document(text);
+  if (!root) return tl::unexpected{root.error()};
+  if (root->IsNull()) return fail(fault::invalid, "The text is empty: nothing was changed");
+  json out = json::object();
+  auto done = reader.members(*root, "the text", [&](const std::string& key, const YAML::Node& value) -> outcome<void> {
+    auto field = std::find_if(one.writable.begin(), one.writable.end(), [&](auto& f) { return key == f.name; });
+    if (field == one.writable.end()) {
+      if (present.contains(key)) return {};
+      return reader.wrong(value, "There is no \"" + key + "\" in a " + one.noun);
+    }
+    auto read = reader.value(value, field->form, key);
+    if (!read) return tl::unexpected{read.error()};
+    out[key] = std::move(*read);
+    return {};
+  });
+  if (!done) return tl::unexpected{done.error()};
+  return out;
+}
+
+/// After a mistake in an editor: whether the user wants to go on with his text.
+bool edits_again(const error& mistake) {
+  if (!isatty(STDIN_FILENO)) return false;
+  std::cerr << "Error: " << printable(mistake.message) << "\nPress Enter to edit the text again, or Ctrl+C to give up"
+            << std::endl;
+  std::string line;
+  return static_cast<bool>(std::getline(std::cin, line));
+}
+
+} // namespace
+
+outcome<json> read_thing(const thing& one) {
+  return one.on.at.get(one.url()).map_error([&](error refused) { return with_name(one, std::move(refused)); });
+}
+
+outcome<void> change_thing(const thing& one, const thing_change& change) {
+  for (int left = changes_max;; --left) {
+    auto present = read_version(one);
+    if (!present) return tl::unexpected{present.error()};
+    auto before = writable_part(one, present->value), after = before;
+    if (auto fine = change(after); !fine) return fine;
+    if (after == before) return {};
+    auto done = put(one, after, present->etag);
+    if (done || done.error().code != fault::precondition || left == 0) return done;
+  }
+}
+
+outcome<void> request_change(const thing& one, const std::string& method, const json& body) {
+  auto done = one.on.at.change(method, one.url(), body);
+  return done ? outcome<void>{} : tl::unexpected{with_name(one, done.error())};
+}
+
+outcome<void> create_thing(const remote& on, const std::string& collection, const json& body) {
+  auto done = on.at.change("POST", on.url(collection), body);
+  return done ? outcome<void>{} : tl::unexpected{done.error()};
+}
+
+outcome<void> edit_thing(const thing& one) {
+  auto present = read_version(one);
+  if (!present) return tl::unexpected{present.error()};
+  auto before = writable_part(one, present->value);
+  auto shown = "# The " + one.title() + ", as YAML. Lines that begin with # are passed over.\n" + to_yaml(before);
+  for (;;) {
+    auto text = edit_text(shown);
+    if (!text) return tl::unexpected{text.error()};
+    auto wanted = read_text(one, present->value, *text);
+    if (wanted && *wanted == before) return {};
+    auto done = wanted ? put(one, *wanted, present->etag) : tl::unexpected{wanted.error()};
+    if (done || !edits_again(done.error())) return done;
+    // Told that somebody else has changed it, the user may still want it as he has written it.
+    if (done.error().code == fault::precondition)
+      if (auto newer = read_version(one)) present = std::move(newer);
+    shown = std::move(*text);
+  }
+}
+
+outcome<json> read_pairs(std::span<const std::string> words) {
+  json out = json::object();
+  auto add = [&](const std::string& key, std::string value) {
+    if (value == "-") value.assign(std::istreambuf_iterator<char>{std::cin}, {});
+    out[key] = std::move(value);
+  };
+  if (words.size() == 2 && words[0].find('=') == std::string::npos) {
+    add(words[0], words[1]);
+    return out;
+  }
+  for (auto& word : words) {
+    auto equals = word.find('=');
+    if (equals == 0 || equals == word.npos) return fail(fault::invalid, "\"" + word + "\" is not KEY=VALUE");
+    add(word.substr(0, equals), word.substr(equals + 1));
+  }
+  return out;
+}
+
+} // namespace troupe

@@ -1,0 +1,42 @@
+#pragma once
+
+#include "cli/remote/remote.hpp"
+#include "cli/yaml/typed_yaml.hpp"
+
+#include <functional>
+#include <nlohmann/json_fwd.hpp>
+#include <span>
+#include <string>
+
+namespace troupe {
+
+/// One thing of the API that a command works on.
+struct thing {
+  remote on;
+  std::string path;                     // "/1.0/profiles/web"
+  std::string noun, name;               // "profile", "web"
+  std::span<const yaml_field> writable; // what a PUT takes
+
+  std::string url(const std::string& query = "") const { return on.url(path, query); }
+  std::string title() const { return noun + " " + name; }
+};
+
+/// Gets the writable part and changes it; an error is passed on, and nothing is changed.
+using thing_change = std::function<outcome<void>(nlohmann::json& writable)>;
+
+outcome<nlohmann::json> read_thing(const thing& one);
+
+/// Applies a change, anew if somebody else has changed the thing in the meantime.
+outcome<void> change_thing(const thing& one, const thing_change& change);
+
+/// Sends a request without or with a body (null: none), and waits for what it begins.
+outcome<void> request_change(const thing& one, const std::string& method, const nlohmann::json& body);
+outcome<void> create_thing(const remote& on, const std::string& collection, const nlohmann::json& body);
+
+/// In an editor, or as YAML on stdin says.
+outcome<void> edit_thing(const thing& one);
+
+/// "limits.cpu=2 user.x=a=b", also "limits.cpu 2"; a value "-" is read from stdin.
+outcome<nlohmann::json> read_pairs(std::span<const std::string> words);
+
+} // namespace troupe

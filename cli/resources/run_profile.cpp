@@ -1,0 +1,75 @@
+#include "cli/resources/kinds.hpp"
+#include "cli/resources/runs.hpp"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+#include <sstream>
+
+namespace troupe {
+
+using nlohmann::json;
+
+namespace {
+
+using profile_list = std::vector<std::string>;
+
+/// Changes which profiles an instance has.
+outcome<void> change_profiles(const invocation& call, const std::function<outcome<void>(profile_list&)>& change) {
+  auto one = find_typed(instance_kind, call, call.text("INSTANCE"));
+  if (!one) return tl::unexpected{one.error()};
+  return change_thing(*one, [&](json& writable) -> outcome<void> {
+    auto names = writable.value("profiles", profile_list{});
+    if (auto done = change(names); !done) return done;
+    writable["profiles"] = names;
+    return {};
+  });
+}
+
+} // namespace
+
+outcome<void> run_profile_create(const invocation& call) { return create_named(profile_kind, call, json::object()); }
+
+outcome<void> run_profile_copy(const invocation& call) {
+  auto from = find_named(profile_kind, call);
+  if (!from) return tl::unexpected{from.error()};
+  auto to = find_remote(call, call.text("NEW-NAME"));
+  if (!to) return tl::unexpected{to.error()};
+  if (auto& project = call.text("--target-project"); !project.empty()) to->on.project = project;
+  auto all = read_thing(*from);
+  if (!all) return tl::unexpected{all.error()};
+  json body{{"name", to->name.empty() ? from->name : to->name}};
+  for (auto& field : profile_kind.writable) body[field.name] = (*all)[field.name];
+  return create_thing(to->on, profile_kind.collection, body);
+}
+
+outcome<void> run_profile_add(const invocation& call) {
+  auto& profile = call.text("PROFILE");
+  return change_profiles(call, [&](profile_list& names) -> outcome<void> {
+    if (std::find(names.begin(), names.end(), profile) != names.end())
+      return fail(fault::already_exists, call.text("INSTANCE") + " has the profile " + profile + " already");
+    names.push_back(profile);
+    return {};
+  });
+}
+
+outcome<void> run_profile_remove(const invocation& call) {
+  auto& profile = call.text("PROFILE");
+  return change_profiles(call, [&](profile_list& names) -> outcome<void> {
+    auto at = std::find(names.begin(), names.end(), profile);
+    if (at == names.end()) return fail(fault::not_found, call.text("INSTANCE") + " has no profile " + profile);
+    names.erase(at);
+    return {};
+  });
+}
+
+outcome<void> run_profile_assign(const invocation& call) {
+  return change_profiles(call, [&](profile_list& names) -> outcome<void> {
+    names.clear();
+    std::istringstream typed{call.text("PROFILES")};
+    for (std::string name; std::getline(typed, name, ',');)
+      if (!name.empty()) names.push_back(name);
+    return {};
+  });
+}
+
+} // namespace troupe

@@ -1,0 +1,70 @@
+#include "cli/list/list.hpp"
+#include "cli/base/progress.hpp"
+#include "cli/remote/configuration.hpp"
+#include "cli/resources/kinds.hpp"
+#include "cli/resources/runs.hpp"
+
+#include <nlohmann/json.hpp>
+
+namespace troupe {
+
+using nlohmann::json;
+
+namespace {
+
+std::string amount_of(const json& row, const char* key) {
+  auto value = row.value(key, int64_t{-1});
+  bool bytes = row.value("name", "") == "memory" || row.value("name", "") == "disk";
+  return value < 0 ? "UNLIMITED" : bytes ? human_size(static_cast<uint64_t>(value)) : std::to_string(value);
+}
+
+constexpr column resource_columns[] = {
+    {'r', "RESOURCE", [](const json& row) { return upper_case(text_of(row, "name")); }},
+    {'l', "LIMIT", [](const json& row) { return amount_of(row, "Limit"); }},
+    {'u', "USAGE", [](const json& row) { return amount_of(row, "Usage"); }},
+};
+
+} // namespace
+
+outcome<void> run_project_list(const invocation& call) {
+  auto found = find_remote(call, call.text("REMOTE"));
+  if (!found) return tl::unexpected{found.error()};
+  auto all = read_collection(call, project_kind.collection);
+  if (!all) return tl::unexpected{all.error()};
+  if (auto& format = call.text("--format"); format == "table" || format == "compact")
+    for (auto& one : *all)
+      if (one["name"] == found->on.project) one["name"] = found->on.project + " (current)";
+  return print_list(call, project_kind.columns, *all);
+}
+
+outcome<void> run_project_create(const invocation& call) { return create_named(project_kind, call, json::object()); }
+
+outcome<void> run_project_switch(const invocation& call) {
+  auto one = find_named(project_kind, call);
+  if (!one) return tl::unexpected{one.error()};
+  if (auto there = read_thing(*one); !there) return tl::unexpected{there.error()};
+  return client_configuration::update([&](client_configuration& known) -> outcome<void> {
+    auto entry = known.find(one->on.name);
+    if (!entry) return tl::unexpected{entry.error()};
+    entry->project = one->name;
+    known.put(*entry);
+    return {};
+  });
+}
+
+outcome<void> run_project_info(const invocation& call) {
+  auto one = find_named(project_kind, call);
+  if (!one) return tl::unexpected{one.error()};
+  one->path += "/state";
+  auto state = read_thing(*one);
+  if (!state) return tl::unexpected{state.error()};
+  auto rows = json::array();
+  auto resources = state->value("resources", json::object());
+  for (auto& [name, row] : resources.items()) {
+    rows.push_back(row);
+    rows.back()["name"] = name;
+  }
+  return print_list(call, resource_columns, rows);
+}
+
+} // namespace troupe

@@ -1,0 +1,235 @@
+#include "cli/list/location.hpp"
+#include "cli/list/terminal.hpp"
+#include "cli/base/progress.hpp"
+#include "cli/resources/attach.hpp"
+#include "cli/resources/kinds.hpp"
+#include "cli/resources/runs.hpp"
+#include "cli/resources/verbs.hpp"
+#include "cli/resources/volume.hpp"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+
+namespace troupe {
+
+using nlohmann::json;
+
+namespace {
+
+constexpr yaml_field volume_fields[] = {{"config", yaml_shape::map}, {"description", yaml_shape::text}};
+constexpr yaml_field snapshot_fields[] = {{"description", yaml_shape::text}, {"expires_at", yaml_shape::text}};
+constexpr std::string_view volume_types[] = {"custom", "container", "virtual-machine", "image"};
+
+/// Volumes of images are called by fingerprints, which fill half a terminal.
+std::string volume_cell(const json& one) {
+  constexpr size_t short_fingerprint = 12;
+  auto name = text_of(one, "name");
+  return text_of(one, "type") == "image" && is_terminal() ? name.substr(0, short_fingerprint) : name;
+}
+
+constexpr column volume_columns[] = {
+    {'p', "POOL", [](const json& one) { return text_of(one, "pool"); }, false},
+    {'e', "PROJECT", [](const json& one) { return text_of(one, "project"); }, false},
+    {'t', "TYPE", [](const json& one) { return text_of(one, "type"); }},
+    {'n', "NAME", volume_cell},
+    {'d', "DESCRIPTION", [](const json& one) { return text_of(one, "description"); }},
+    {'c', "CONTENT-TYPE", [](const json& one) { return text_of(one, "content_type"); }},
+    {'s', "SIZE", [](const json& one) { return config_of(one, "size"); }, false},
+    {'u', "USED BY", users_of},
+};
+
+/// "custom/data/snap0", "data/snap0" and "data" in their parts.
+struct volume_name {
+  std::string type = "custom", name, snapshot;
+};
+
+volume_name split_volume(std::string typed) {
+  volume_name out;
+  auto slash = typed.find('/');
+  if (slash != typed.npos &&
+      std::find(std::begin(volume_types), std::end(volume_types), typed.substr(0, slash)) != std::end(volume_types)) {
+    out.type = typed.substr(0, slash);
+    typed.erase(0, slash + 1);
+    slash = typed.find('/');
+  }
+  out.name = typed.substr(0, slash);
+  if (slash != typed.npos) out.snapshot = typed.substr(slash + 1);
+  return out;
+}
+
+outcome<thing> find_volume(const invocation& call, const std::string& pool, const std::string& typed) {
+  auto found = find_typed(pool_kind, call, pool);
+  if (!found) return found;
+  auto volume = split_volume(typed);
+  if (volume.name.empty()) return fail(fault::invalid, "The name of the storage volume is missing");
+  found->path += "/volumes/" + volume.type + "/" + url_encode(volume.name);
+  found->noun = "storage volume";
+  found->name = typed;
+  found->writable = volume_fields;
+  if (volume.snapshot.empty()) return found;
+  found->path += "/snapshots/" + url_encode(volume.snapshot);
+  found->writable = snapshot_fields;
+  return found;
+}
+
+/// "office:pool/volume", as copies and moves take it.
+struct place {
+  std::string pool, volume;
+};
+
+outcome<place> split_place(const std::string& typed) {
+  auto slash = typed.find('/');
+  if (slash == typed.npos || slash == 0 || slash + 1 == typed.size())
+    return fail(fault::invalid, "\"" + typed + "\" is not POOL/VOLUME");
+  return place{typed.substr(0, slash), typed.substr(slash + 1)};
+}
+
+struct route {
+  thing from;
+  thing to; // a volume that may not be there yet
+  std::string from_pool, to_pool;
+};
+
+outcome<route> find_route(const invocation& call) {
+  auto from = split_place(call.text("POOL/VOLUME"));
+  if (!from) return tl::unexpected{from.error()};
+  auto to = split_place(call.text("TARGET"));
+  if (!to) return tl::unexpected{to.error()};
+  auto server_of = [](const std::string& pool) { return pool.substr(0, pool.rfind(':') + 1); };
+  if (server_of(from->pool) != server_of(to->pool))
+    return fail(fault::unsupported,
+                "Volumes go to another server with lxc, or as a backup: see `lxc storage volume export`");
+  auto source = find_volume(call, from->pool, from->volume);
+  if (!source) return tl::unexpected{source.error()};
+  auto target = find_volume(call, to->pool, to->volume);
+  if (!target) return tl::unexpected{target.error()};
+  auto bare = [](const std::string& pool) { return pool.substr(pool.rfind(':') + 1); };
+  return route{std::move(*source), std::move(*target), bare(from->pool), bare(to->pool)};
+}
+
+/// The volume, and the instance or profile on its server that it is for.
+struct volume_and_owner {
+  thing volume, owner;
+  std::string pool;
+};
+
+outcome<volume_and_owner> find_with_owner(const invocation& call, bool profile) {
+  auto volume = find_named_volume(call);
+  if (!volume) return tl::unexpected{volume.error()};
+  auto owner =
+      make_thing(profile ? profile_kind : instance_kind, volume->on, call.text(profile ? "PROFILE" : "INSTANCE"));
+  auto& pool = call.text("POOL");
+  return volume_and_owner{std::move(*volume), std::move(owner), pool.substr(pool.rfind(':') + 1)};
+}
+
+/// After the instance: PATH, or DEVICE PATH.
+outcome<void> attach_volume(const invocation& call, bool profile) {
+  auto both = find_with_owner(call, profile);
+  if (!both) return tl::unexpected{both.error()};
+  auto facts = read_thing(both->volume);
+  if (!facts) return tl::unexpected{facts.error()};
+  auto device_name = call.text("DEVICE"), path = call.text("PATH");
+  if (device_name.starts_with('/') && path.empty()) std::swap(device_name, path);
+  if (path.empty() && facts->value("content_type", "") == "filesystem")
+    return fail(fault::invalid, "Say where " + both->owner.title() + " shall see the volume: a path like /data");
+  json device{{"type", "disk"}, {"pool", both->pool}, {"source", both->volume.name}};
+  if (!path.empty()) device["path"] = path;
+  return attach(both->owner, {device_name.empty() ? both->volume.name : device_name, device});
+}
+
+outcome<void> detach_volume(const invocation& call, bool profile) {
+  auto both = find_with_owner(call, profile);
+  if (!both) return tl::unexpected{both.error()};
+  auto& name = both->volume.name;
+  return detach(both->owner, call.text("DEVICE"), "the volume " + name, [&](const json& device) {
+    return device.value("type", "") == "disk" && device.value("pool", "") == both->pool &&
+           device.value("source", "") == name;
+  });
+}
+
+} // namespace
+
+outcome<thing> find_named_volume(const invocation& call) {
+  return find_volume(call, call.text("POOL"), typed_thing(call, "VOLUME"));
+}
+
+outcome<void> run_volume_list(const invocation& call) {
+  auto found = find_remote(call, call.text("POOL"));
+  if (!found) return tl::unexpected{found.error()};
+  bool all_pools = found->name.empty();
+  auto path = all_pools ? "/1.0/storage-volumes" : "/1.0/storage-pools/" + url_encode(found->name) + "/volumes";
+  auto all = found->on.at.get(found->on.url(path, "recursion=1"));
+  if (!all) return tl::unexpected{all.error()};
+  auto columns = with_location(volume_columns, *all);
+  columns[0].usual = all_pools;
+  return print_list(call, columns, *all);
+}
+
+outcome<void> run_volume_create(const invocation& call) {
+  auto one = find_named_volume(call);
+  if (!one) return tl::unexpected{one.error()};
+  auto config = read_pairs(call.words);
+  if (!config) return tl::unexpected{config.error()};
+  auto collection = one->path.substr(0, one->path.rfind('/'));
+  return create_thing(one->on, collection,
+                      {{"name", split_volume(one->name).name},
+                       {"config", *config},
+                       {"description", call.text("--description")},
+                       {"content_type", call.text("--type")}});
+}
+
+outcome<void> run_volume_attach(const invocation& call) { return attach_volume(call, false); }
+outcome<void> run_volume_detach(const invocation& call) { return detach_volume(call, false); }
+outcome<void> run_volume_attach_profile(const invocation& call) { return attach_volume(call, true); }
+outcome<void> run_volume_detach_profile(const invocation& call) { return detach_volume(call, true); }
+
+outcome<void> run_volume_rename(const invocation& call) {
+  auto one = find_named_volume(call);
+  if (!one) return tl::unexpected{one.error()};
+  auto before = split_volume(one->name), after = split_volume(call.text("NEW-NAME"));
+  // "data/snap0" becomes "data/snap1", or just "snap1".
+  auto name = before.snapshot.empty() || after.snapshot.empty() ? after.name : after.snapshot;
+  return request_change(*one, "POST", {{"name", name}});
+}
+
+outcome<void> run_volume_copy(const invocation& call) {
+  auto both = find_route(call);
+  if (!both) return tl::unexpected{both.error()};
+  auto config = read_pairs(call.words);
+  if (!config) return tl::unexpected{config.error()};
+  auto to = both->to.on;
+  json source{{"type", "copy"},
+              {"pool", both->from_pool},
+              {"name", both->from.name},
+              {"project", to.project},
+              {"volume_only", call.flag("--volume-only")}};
+  if (auto& project = call.text("--target-project"); !project.empty()) to.project = project;
+  json body{{"name", both->to.name}, {"source", source}};
+  if (!config->empty()) body["config"] = *config;
+  return create_thing(to, both->to.path.substr(0, both->to.path.rfind('/')), body);
+}
+
+outcome<void> run_volume_move(const invocation& call) {
+  auto both = find_route(call);
+  if (!both) return tl::unexpected{both.error()};
+  json body{{"name", both->to.name}};
+  if (both->from_pool != both->to_pool) body["pool"] = both->to_pool;
+  if (auto& project = call.text("--target-project"); !project.empty()) body["project"] = project;
+  return request_change(both->from, "POST", body);
+}
+
+outcome<void> run_volume_snapshot(const invocation& call) {
+  auto one = find_named_volume(call);
+  if (!one) return tl::unexpected{one.error()};
+  json body{{"name", call.text("SNAPSHOT")}};
+  if (call.flag("--no-expiry")) body["expires_at"] = "0001-01-01T00:00:00Z";
+  one->path += "/snapshots";
+  return request_change(*one, "POST", body);
+}
+
+outcome<void> run_volume_restore(const invocation& call) {
+  auto one = find_named_volume(call);
+  return one ? request_change(*one, "PUT", {{"restore", call.text("SNAPSHOT")}}) : tl::unexpected{one.error()};
+}
+
+} // namespace troupe

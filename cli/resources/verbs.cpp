@@ -1,0 +1,132 @@
+#include "cli/resources/verbs.hpp"
+
+#include "cli/list/terminal.hpp"
+#include "cli/list/text.hpp"
+#include "cli/list/output.hpp"
+
+#include <algorithm>
+#include <iostream>
+#include <map>
+#include <nlohmann/json.hpp>
+
+namespace troupe {
+
+using nlohmann::json;
+
+namespace {
+
+constexpr const char* each_name = "(one of the names)"; // no argument is called so
+
+/// Images have properties where other things have a configuration.
+const char* map_of(const thing& one) {
+  bool has_config = std::any_of(one.writable.begin(), one.writable.end(),
+                                [](auto& field) { return std::string_view{field.name} == "config"; });
+  return has_config ? "config" : "properties";
+}
+
+std::string shown(const json& value) { return value.is_string() ? value.get<std::string>() : value.dump(); }
+
+outcome<const yaml_field*> find_property(const thing& one, const std::string& name) {
+  std::string known;
+  for (auto& field : one.writable) {
+    if (field.form != yaml_shape::text && field.form != yaml_shape::flag) continue;
+    if (field.name == name) return &field;
+    known += (known.empty() ? "" : ", ") + std::string{field.name};
+  }
+  return fail(fault::invalid, "There is no property \"" + name + "\" to set: there are " + known);
+}
+
+outcome<void> set_property(const thing& one, const std::string& name, const std::string& value, json& writable) {
+  auto field = find_property(one, name);
+  if (!field) return tl::unexpected{field.error()};
+  if ((*field)->form == yaml_shape::text) {
+    writable[name] = value;
+  } else {
+    if (value != "true" && value != "false") return fail(fault::invalid, name + " must be true or false");
+    writable[name] = value == "true";
+  }
+  return {};
+}
+
+} // namespace
+
+outcome<void> show_thing(const thing& one, const invocation&) {
+  auto all = read_thing(one);
+  if (!all) return tl::unexpected{all.error()};
+  std::cout << to_yaml(*all);
+  return {};
+}
+
+outcome<void> edit_thing(const thing& one, const invocation&) { return edit_thing(one); }
+
+outcome<void> get_key(const thing& one, const invocation& call) {
+  auto all = read_thing(one);
+  if (!all) return tl::unexpected{all.error()};
+  auto& key = call.text("KEY");
+  auto section = std::string{call.flag("--expanded") ? "expanded_" : ""} + map_of(one);
+  auto& from = call.flag("--property") ? *all : (*all)[section];
+  auto at = from.find(key);
+  if (call.flag("--property") && at == from.end())
+    return fail(fault::not_found, "There is no property \"" + key + "\" in a " + one.noun);
+  std::cout << (at == from.end() ? "" : for_reader(shown(*at))) << '\n';
+  return {};
+}
+
+outcome<void> set_keys(const thing& one, const invocation& call) {
+  auto pairs = read_pairs(call.words);
+  if (!pairs) return tl::unexpected{pairs.error()};
+  if (pairs->empty()) return fail(fault::invalid, "Say what to set: KEY=VALUE");
+  return change_thing(one, [&](json& writable) -> outcome<void> {
+    for (auto& [key, value] : pairs->get<std::map<std::string, std::string>>()) {
+      if (call.flag("--property")) {
+        if (auto done = set_property(one, key, value, writable); !done) return done;
+      } else if (value.empty()) {
+        writable[map_of(one)].erase(key);
+      } else {
+        writable[map_of(one)][key] = value;
+      }
+    }
+    return {};
+  });
+}
+
+outcome<void> unset_key(const thing& one, const invocation& call) {
+  auto& key = call.text("KEY");
+  return change_thing(one, [&](json& writable) -> outcome<void> {
+    if (call.flag("--property")) {
+      auto field = find_property(one, key);
+      if (!field) return tl::unexpected{field.error()};
+      writable[key] = (*field)->form == yaml_shape::text ? json("") : json(false);
+    } else if (writable[map_of(one)].erase(key) == 0) {
+      return fail(fault::not_found, key + " is not set in " + one.title());
+    }
+    return {};
+  });
+}
+
+outcome<void> rename_thing(const thing& one, const invocation& call) {
+  return request_change(one, "POST", {{"name", call.text("NEW-NAME")}});
+}
+
+outcome<void> delete_thing(const thing& one, const invocation&) { return request_change(one, "DELETE", nullptr); }
+
+const std::string& typed_thing(const invocation& call, std::string_view argument) {
+  auto& one_of_many = call.text(each_name);
+  return one_of_many.empty() ? call.text(argument) : one_of_many;
+}
+
+outcome<void> for_each_name(const invocation& call, outcome<void> (*run)(const invocation& call)) {
+  outcome<void> last;
+  for (auto& name : call.words) {
+    auto one = call;
+    one.values[each_name] = name;
+    auto done = run(one);
+    if (done) continue;
+    if (!last) std::cerr << "Error: " << printable(last.error().message) << '\n'; // the caller tells of the last
+    auto& why = done.error();
+    last = call.words.size() == 1 ? done : fail(why.code, name + ": " + why.message);
+  }
+  return last;
+}
+
+} // namespace troupe

@@ -1,0 +1,140 @@
+#include "cli/tasks/task.hpp"
+
+#include "cli/http/event_stream.hpp"
+#include "cli/base/interrupt.hpp"
+#include "cli/tasks/operation_text.hpp"
+#include "cli/base/progress.hpp"
+#include "messages/json_read.hpp"
+
+#include <unistd.h>
+
+namespace troupe {
+
+using nlohmann::json;
+
+namespace {
+
+constexpr int quiet_ms = 1000;    // what is over sooner shows nothing
+constexpr int running = 200;      // a status below it
+constexpr int farewell_ms = 5000; // for what became of an interrupted operation
+
+/// Of a Troupe the step that runs, of an LXD the text that it gives.
+std::string how_far(const json& operation) {
+  if (auto text = progress_text(operation); !text.empty()) return text;
+  auto at = operation.find("metadata");
+  if (at == operation.end() || !at->is_object()) return {};
+  for (auto& [key, value] : at->items())
+    if (key.ends_with("_progress") && value.is_string()) return value;
+  return {};
+}
+
+bool has_ended(const json& operation) { return operation.value("status_code", 0) >= running; }
+
+} // namespace
+
+task::task(const remote& on, const interrupt& stop, std::string subject, json envelope)
+    : on_{server{on.at.http().where()}, on.project, on.name}, stop_{&stop}, subject_{std::move(subject)} {
+  if (envelope.value("type", "") == "async") {
+    path_ = envelope.value("operation", "");
+    path_.resize(std::min(path_.size(), path_.find('?')));
+  }
+  answer_ = std::move(envelope["metadata"]);
+}
+
+outcome<task> task::begin(const remote& on, const interrupt& stop, std::string subject, const std::string& method,
+                          const std::string& target, const json& body) {
+  http_call call{.method = method, .target = target};
+  if (!body.is_null()) {
+    call.headers.emplace_back("Content-Type", "application/json");
+    call.body.emplace_back(body.dump());
+  }
+  auto envelope = on.at.until(stop).request(call);
+  if (!envelope) return tl::unexpected{envelope.error()};
+  return task{on, stop, std::move(subject), std::move(*envelope)};
+}
+
+outcome<json> task::wait(std::optional<int> timeout_ms) {
+  http_call call{.target = path_ + "/wait"};
+  if (timeout_ms) call.timeout_ms = *timeout_ms;
+  auto envelope = on_.at.until(*stop_).request(call);
+  if (!envelope) return tl::unexpected{envelope.error()};
+  return std::move((*envelope)["metadata"]);
+}
+
+/// Whatever the events tell of it is a reason to look: nothing is asked for in between.
+outcome<void> task::watch() {
+  auto here = on_.at.until(*stop_);
+  auto id = path_.substr(path_.rfind('/') + 1);
+  progress line{subject_};
+  std::string shown;
+  auto look = [&] {
+    auto now = here.get(path_ + "?recursion=1");
+    if (!now || has_ended(*now)) return false;
+    if (auto text = how_far(*now); !text.empty() && text != shown) line.step(shown = text);
+    return true;
+  };
+  return read_messages(here.http(), "/1.0/events?type=operation&project=" + url_encode(on_.project), look,
+                       [&](const std::string& text) {
+                         auto event = parse_json_text(text).value_or(json{});
+                         return event.is_discarded() || event.value("/metadata/id"_json_pointer, "") != id || look();
+                       });
+}
+
+tl::unexpected<error> task::give_up() {
+  stop_->let_go();
+  auto follow = "troupe operation follow " + on_.prefix() + path_.substr(path_.rfind('/') + 1);
+  auto goes_on = "Interrupted. It goes on at the server: " + follow;
+  auto looked = on_.at.http().send({.target = path_ + "?recursion=1", .timeout_ms = farewell_ms});
+  if (!looked)
+    return fail(fault::cancelled, "Interrupted. Whether it goes on at the server is not known (" +
+                                      looked.error().message + "): " + follow);
+  auto envelope = parse_json_text(looked->body).value_or(json{});
+  auto before = envelope.is_object() && envelope["metadata"].is_object() ? envelope["metadata"] : json::object();
+  if (looked->status == 404 || has_ended(before))
+    return fail(fault::cancelled, "Interrupted, but it had ended already");
+  if (!before.value("may_cancel", false)) return fail(fault::cancelled, goes_on);
+  if (!on_.at.request({.method = "DELETE", .target = path_, .timeout_ms = farewell_ms}))
+    return fail(fault::cancelled, goes_on);
+  auto meaning = before.contains("cancel_effect") ? meaning_of_cancel(before.value("cancel_effect", "")) : "it stops";
+  return fail(fault::cancelled, "Cancelled: " + std::string{meaning});
+}
+
+outcome<json> task::finish() {
+  if (path_.empty()) return std::move(answer_);
+  bool shows = isatty(STDERR_FILENO) == 1;
+  auto operation = wait(shows ? std::optional{quiet_ms} : std::nullopt);
+  if (!operation && operation.error().code == fault::timed_out) {
+    auto watched = watch(); // if the events cannot be had, it is waited for without them
+    operation =
+        watched || watched.error().code != fault::cancelled ? wait(std::nullopt) : tl::unexpected{watched.error()};
+  }
+  if (!operation && operation.error().code == fault::cancelled) return give_up();
+  if (!operation) return operation;
+  if (!operation->is_object()) return fail(fault::backend_failed, "The server's operation is not a JSON object");
+  auto code = operation->value("status_code", 0);
+  if (code < 400) return operation;
+  auto why = operation->value("err", "");
+  return fail(fault_of_status(code), why.empty() ? "It ended as " + operation->value("status", "failed") : why);
+}
+
+outcome<json> do_task(const remote& on, const interrupt& stop, const std::string& subject, const std::string& method,
+                      const std::string& target, const json& body) {
+  auto begun = task::begin(on, stop, subject, method, target, body);
+  if (!begun) return tl::unexpected{begun.error()};
+  return begun->finish();
+}
+
+error about(const std::string& name, error why) {
+  if (why.message.find(name) == std::string::npos) why.message = name + ": " + why.message;
+  return why;
+}
+
+std::string made_name(const json& operation, const std::string& kind) {
+  auto urls = operation.value(json::json_pointer{"/resources/" + kind}, json::array());
+  if (urls.empty() || !urls[0].is_string()) return {};
+  auto url = urls[0].get<std::string>();
+  url.resize(std::min(url.size(), url.find('?')));
+  return url.substr(url.rfind('/') + 1);
+}
+
+} // namespace troupe

@@ -1,0 +1,106 @@
+#include "cli/yaml/typed_yaml.hpp"
+
+#include "cli/text/words.hpp"
+#include "cli/yaml/syntax.hpp"
+#include "messages/config_map.hpp"
+
+#include <algorithm>
+#include <kj/encoding.h>
+#include <nlohmann/json.hpp>
+#include <set>
+#include <yaml-cpp/yaml.h>
+
+namespace troupe {
+
+using nlohmann::json;
+
+namespace {
+
+constexpr std::string_view untrue[] = {"false", "no", "off", "0", "n", ""};
+
+tl::unexpected<error> syntax_error(const char* place, const YAML::Exception& problem) {
+  return fail(fault::invalid, place + std::to_string(problem.mark.line + 1) + ": " + problem.msg);
+}
+
+} // namespace
+
+tl::unexpected<error> typed_yaml::wrong(const YAML::Node& node, const std::string& sentence) const {
+  return fail(fault::invalid, place_ + std::to_string(node.Mark().line + 1) + ": " + sentence +
+                                  (node.IsScalar() ? whitespace_hint(node.Scalar()) : ""));
+}
+
+outcome<YAML::Node> typed_yaml::document(const std::string& typed) const {
+  try {
+    auto all = load_yaml(typed);
+    all.erase(std::remove_if(all.begin(), all.end(), [](auto& one) { return one.IsNull(); }), all.end());
+    if (all.size() > 1) return wrong(all[1], "A second document begins, but there can be only one");
+    return all.empty() ? YAML::Node{} : all[0];
+  } catch (const YAML::Exception& problem) {
+    return syntax_error(place_, problem);
+  }
+}
+
+// Which of the old encodings it is cannot be told from the bytes, so nothing is guessed.
+outcome<std::string> typed_yaml::text(const YAML::Node& scalar, const std::string& what) const {
+  auto& typed = scalar.Scalar();
+  if (!kj::encodeUtf32(kj::arrayPtr(typed.data(), typed.size())).hadErrors) return typed;
+  return wrong(scalar, "The text in " + what +
+                           " is not in UTF-8, but perhaps in Latin-1 or Windows-1252: save the file in UTF-8, or "
+                           "convert it with iconv -f WINDOWS-1252 -t UTF-8");
+}
+
+outcome<void> typed_yaml::members(const YAML::Node& node, const std::string& what, const member_taker& each) const {
+  if (node.IsNull()) return {};
+  if (!node.IsMap()) return wrong(node, what + " must be a map");
+  std::set<std::string> seen;
+  std::vector<yaml_member> all;
+  try {
+    all = yaml_members(node);
+  } catch (const YAML::Exception& problem) {
+    return syntax_error(place_, problem);
+  }
+  for (auto& member : all) {
+    if (!member.first.IsScalar()) return wrong(member.first, "A key in " + what + " must be text");
+    auto key = text(member.first, what);
+    if (!key) return tl::unexpected{key.error()};
+    if (!seen.insert(*key).second) return wrong(member.first, "A key occurs twice in " + what + ": " + *key);
+    if (auto done = each(*key, member.second); !done) return done;
+  }
+  return {};
+}
+
+outcome<json> typed_yaml::value(const YAML::Node& node, yaml_shape form, const std::string& what) const {
+  if (form == yaml_shape::map || form == yaml_shape::map_of_maps) {
+    json out = json::object();
+    auto inner = form == yaml_shape::map ? yaml_shape::text : yaml_shape::map;
+    auto done = members(node, what, [&](const std::string& key, const YAML::Node& member) -> outcome<void> {
+      auto read = value(member, inner, what + "." + key);
+      if (!read) return tl::unexpected{read.error()};
+      out[key] = std::move(*read);
+      return {};
+    });
+    if (!done) return tl::unexpected{done.error()};
+    return out;
+  }
+  if (form == yaml_shape::list) {
+    json out = json::array();
+    if (node.IsNull()) return out;
+    if (!node.IsSequence()) return wrong(node, what + " must be a list");
+    for (auto entry : node) {
+      auto read = value(entry, yaml_shape::text, what);
+      if (!read) return read;
+      out.push_back(std::move(*read));
+    }
+    return out;
+  }
+  if (!node.IsNull() && !node.IsScalar()) return wrong(node, "The value of " + what + " must be a single value");
+  auto typed = node.IsNull() ? outcome<std::string>{""} : text(node, what);
+  if (!typed) return tl::unexpected{typed.error()};
+  if (form == yaml_shape::text) return json(*typed);
+  bool yes = is_true(*typed);
+  if (!yes && std::find(std::begin(untrue), std::end(untrue), to_lower(*typed)) == std::end(untrue))
+    return wrong(node, "The value of " + what + " must be true or false");
+  return json(yes);
+}
+
+} // namespace troupe
