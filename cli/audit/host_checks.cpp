@@ -14,18 +14,18 @@ struct setting {
 };
 constexpr long any = 1 << 20;
 constexpr setting settings[] = {
-    {"kernel.unprivileged_bpf_disabled", 1, any, "everybody may load BPF programs"},
-    {"kernel.yama.ptrace_scope", 1, any, "a process may read the memory of its user's others"},
-    {"kernel.kptr_restrict", 1, any, "everybody may read where the kernel lies"},
-    {"kernel.dmesg_restrict", 1, any, "everybody, in containers too, may read the kernel's log"},
-    {"kernel.perf_event_paranoid", 2, any, "everybody may measure the kernel"},
-    {"kernel.randomize_va_space", 2, any, "programs lie at addresses that can be known"},
-    {"kernel.kexec_load_disabled", 1, any, "root may replace the running kernel"},
-    {"fs.protected_hardlinks", 1, any, "links to files of others can be made"},
-    {"fs.protected_symlinks", 1, any, "links in shared folders are followed for others"},
-    {"fs.protected_fifos", 1, any, "pipes of others in shared folders are written to"},
-    {"fs.protected_regular", 1, any, "files of others in shared folders are written to"},
-    {"fs.suid_dumpable", 0, 0, "programs that change their user leave memory dumps"},
+    {"kernel.unprivileged_bpf_disabled", 1, any, "any user can load BPF programs"},
+    {"kernel.yama.ptrace_scope", 1, any, "a process can read the memory of other processes of its user"},
+    {"kernel.kptr_restrict", 1, any, "any user can read kernel addresses"},
+    {"kernel.dmesg_restrict", 1, any, "any user, also in containers, can read the kernel log"},
+    {"kernel.perf_event_paranoid", 2, any, "any user can profile the kernel"},
+    {"kernel.randomize_va_space", 2, any, "programs are loaded at predictable addresses"},
+    {"kernel.kexec_load_disabled", 1, any, "root can replace the running kernel"},
+    {"fs.protected_hardlinks", 1, any, "users can create hard links to other users' files"},
+    {"fs.protected_symlinks", 1, any, "other users' symbolic links in shared directories are followed"},
+    {"fs.protected_fifos", 1, any, "other users' FIFOs in shared directories can be written to"},
+    {"fs.protected_regular", 1, any, "other users' files in shared directories can be written to"},
+    {"fs.suid_dumpable", 0, 0, "setuid programs write core dumps"},
 };
 
 // Its first line; empty: it cannot be read.
@@ -51,7 +51,7 @@ std::vector<finding> kernel_settings(const facts& of) {
     auto text = first_line(of.host + path_of(row.key));
     if (text.empty()) continue;
     auto value = std::strtol(text.c_str(), nullptr, 10);
-    if (value < row.least || value > row.most) out.push_back({row.key, "It is " + text + ": " + row.why});
+    if (value < row.least || value > row.most) out.push_back({row.key, "The value is " + text + ": " + row.why});
   }
   return out;
 }
@@ -67,7 +67,7 @@ std::vector<finding> vulnerable_processor(const facts& of) {
 
 std::vector<finding> no_apparmor(const facts& of) {
   if (first_line(of.host + "/sys/module/apparmor/parameters/enabled") != "Y")
-    return {{"apparmor", "It is not in force"}};
+    return {{"apparmor", "AppArmor is not enabled"}};
   if (std::filesystem::exists(of.host + "/sbin/apparmor_parser")) return {};
   return {{"apparmor", "apparmor_parser is not installed: containers have no profile"}};
 }

@@ -62,7 +62,7 @@ void print_summary(const json& findings) {
   constexpr size_t named_max = 4, indent = 8, usual_width = 80;
   auto width = terminal_look(table_form::boxed).width_max;
   if (width == 0) width = usual_width;
-  if (findings.empty()) std::cout << "Nothing was found\n";
+  if (findings.empty()) std::cout << "No findings\n";
   for (size_t i = 0; i < findings.size();) {
     auto check = findings[i]["check"];
     std::string subjects;
@@ -77,7 +77,7 @@ void print_summary(const json& findings) {
     std::cout << how << wrap(printable(headline), indent, width) << '\n'
               << std::string(indent, ' ') << wrap(printable(remedy_cell(last)), indent, width) << '\n';
   }
-  if (!findings.empty()) std::cout << "Each finding by itself: troupe audit --each\n";
+  if (!findings.empty()) std::cout << "To list each finding: troupe audit --each\n";
 }
 
 } // namespace
@@ -100,7 +100,7 @@ outcome<void> run_audit(const invocation& call) {
     return done;
   for (auto& one : *waivers)
     if (!one.used)
-      std::cerr << "Nothing is waived by \"" << one.check << ' ' << one.subject << "\" in " << path << '\n';
+      std::cerr << "No finding matches the waiver \"" << one.check << ' ' << one.subject << "\" in " << path << '\n';
   return {};
 }
 

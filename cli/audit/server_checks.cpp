@@ -22,9 +22,9 @@ std::string date_in(std::time_t seconds) {
 // Empty: not before long. Dates of this form are ordered as texts.
 std::string ends_when(const std::string& pem) {
   auto read = read_certificate(pem);
-  if (!read) return "It cannot be read";
-  if (read->until < date_in(0)) return "It ended on " + read->until;
-  if (read->until < date_in(soon)) return "It ends on " + read->until;
+  if (!read) return "The certificate cannot be read";
+  if (read->until < date_in(0)) return "The certificate expired on " + read->until;
+  if (read->until < date_in(soon)) return "The certificate expires on " + read->until;
   return {};
 }
 
@@ -47,7 +47,7 @@ std::vector<finding> listeners_everywhere(const facts& of) {
       auto comma = std::min(list.find(',', at), list.size());
       auto address = list.substr(at, comma - at);
       address.erase(0, address.find_first_not_of(' '));
-      if (is_everywhere(address)) out.push_back({key, "It listens on every address of the host: " + address});
+      if (is_everywhere(address)) out.push_back({key, "The server listens on every address of the host: " + address});
       at = comma + 1;
     }
   }
@@ -56,35 +56,35 @@ std::vector<finding> listeners_everywhere(const facts& of) {
 
 std::vector<finding> trust_password(const facts& of) {
   if (of.config("core.trust_password").empty()) return {};
-  return {{"core.trust_password", "Whoever knows or guesses one password becomes an administrator"}};
+  return {{"core.trust_password", "Anyone who knows or guesses the password becomes an administrator"}};
 }
 
 std::vector<finding> tokens_for_ever(const facts& of) {
   if (!of.config("core.remote_token_expiry").empty()) return {};
-  return {{"core.remote_token_expiry", "A token that nobody uses is good until the daemon ends"}};
+  return {{"core.remote_token_expiry", "An unused token stays valid until the daemon stops"}};
 }
 
 std::vector<finding> trusted_authority(const facts& of) {
   if (!is_true(of.config("core.trust_ca_certificates"))) return {};
-  return {{"core.trust_ca_certificates", "Everybody the authority vouches for is an administrator"}};
+  return {{"core.trust_ca_certificates", "Every client with a certificate from the CA is an administrator"}};
 }
 
 std::vector<finding> foreign_origins(const facts& of) {
   if (of.config("core.https_allowed_origin") != "*") return {};
-  return {{"core.https_allowed_origin", "Pages of every origin may use the certificate in a browser"}};
+  return {{"core.https_allowed_origin", "Web pages of any origin can use a browser's client certificate"}};
 }
 
 std::vector<finding> metrics_for_everybody(const facts& of) {
   auto wanted = of.config("core.metrics_authentication"); // unless it says otherwise
   if (wanted.empty() || is_true(wanted)) return {};
-  return {{"core.metrics_authentication", "Whoever reaches a listener learns of every instance and what it uses"}};
+  return {{"core.metrics_authentication", "Anyone who reaches a listener can read the metrics of every instance"}};
 }
 
 std::vector<finding> unrestricted_certificates(const facts& of) {
   std::vector<finding> out;
   for (auto& one : of.certificates)
     if (one.value("type", "") == "client" && !one.value("restricted", false))
-      out.push_back({short_name(one), "It may do everything"});
+      out.push_back({short_name(one), "The certificate has full access"});
   return out;
 }
 
@@ -107,7 +107,7 @@ std::vector<finding> public_images(const facts& of) {
   if (of.config("core.https_address").empty()) return out;
   for (auto& one : of.images)
     if (one.value("public", false))
-      out.push_back({one.value("fingerprint", "").substr(0, 12), "Strangers may have it, over the network"});
+      out.push_back({one.value("fingerprint", "").substr(0, 12), "Untrusted clients can download the image"});
   return out;
 }
 
@@ -116,7 +116,7 @@ std::vector<finding> plain_sinks(const facts& of) {
   for (auto& one : of.sinks) {
     auto url = one.value("config", nlohmann::json::object()).value("url", "");
     if (url.starts_with("http://") || url.starts_with("nats://"))
-      out.push_back({one.value("name", ""), "It sends events unencrypted"});
+      out.push_back({one.value("name", ""), "The sink sends events unencrypted"});
   }
   return out;
 }

@@ -23,7 +23,7 @@ std::string octal(int mode) {
 
 void look_at(std::vector<finding>& out, const std::string& path, mode_t forbidden) {
   auto mode = mode_of(path);
-  if (mode >= 0 && (static_cast<mode_t>(mode) & forbidden)) out.push_back({path, "Its mode is " + octal(mode)});
+  if (mode >= 0 && (static_cast<mode_t>(mode) & forbidden)) out.push_back({path, "The mode is " + octal(mode)});
 }
 
 } // namespace
@@ -63,7 +63,7 @@ std::vector<finding> files_for_everybody(const facts& of) {
 std::vector<finding> authority_without_revocations(const facts& of) {
   auto path = of.dir + "/server.ca";
   if (mode_of(path) < 0 || mode_of(of.dir + "/ca.crl") >= 0) return {};
-  return {{path, "It has no revocation list: what it once vouched for stays good until it ends"}};
+  return {{path, "The CA has no revocation list: its certificates stay valid until they expire"}};
 }
 
 } // namespace troupe::audit

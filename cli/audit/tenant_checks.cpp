@@ -53,8 +53,9 @@ bool has_tenants(const facts& of, const std::string& project) {
 } // namespace
 
 std::vector<finding> privileged_instances(const facts& of) {
-  return of_instances(
-      of, [](const json& one) -> std::string { return is_set(one, "security.privileged") ? "It is privileged" : ""; });
+  return of_instances(of, [](const json& one) -> std::string {
+    return is_set(one, "security.privileged") ? "The container is privileged" : "";
+  });
 }
 
 std::vector<finding> raw_keys(const facts& of) {
@@ -62,28 +63,28 @@ std::vector<finding> raw_keys(const facts& of) {
     std::string keys;
     auto config = one.value("expanded_config", json::object());
     for (auto& [key, value] : config.items())
-      if (key.starts_with("raw.") && value != "") keys += (keys.empty() ? "It has " : ", ") + key;
+      if (key.starts_with("raw.") && value != "") keys += (keys.empty() ? "The instance sets " : ", ") + key;
     return keys;
   });
 }
 
 std::vector<finding> nested_instances(const facts& of) {
   return of_instances(of, [](const json& one) -> std::string {
-    return is_set(one, "security.nesting") ? "It may hold containers of its own" : "";
+    return is_set(one, "security.nesting") ? "The container allows nested containers" : "";
   });
 }
 
 std::vector<finding> shared_ids(const facts& of) {
   return of_instances(of, [](const json& one) -> std::string {
     bool own = is_set(one, "security.idmap.isolated") || is_set(one, "security.privileged"); // that is said elsewhere
-    return own ? "" : "Its user ids are those of other instances";
+    return own ? "" : "The container shares its user IDs with other instances";
   });
 }
 
 std::vector<finding> unlimited_instances(const facts& of) {
   return of_instances(of, [](const json& one) -> std::string {
     auto none = missing({"limits.memory", "limits.processes"}, [&](auto key) { return setting(one, key); });
-    return none.empty() ? "" : "It has no " + none;
+    return none.empty() ? "" : "Not set: " + none;
   });
 }
 
@@ -91,7 +92,7 @@ std::vector<finding> unrestricted_projects(const facts& of) {
   std::vector<finding> out;
   for (auto& one : of.projects)
     if (auto name = one.value("name", ""); has_tenants(of, name) && !is_true(config_of(one, "restricted")))
-      out.push_back({name, "It is not restricted"});
+      out.push_back({name, "The project is not restricted"});
   return out;
 }
 
@@ -101,7 +102,7 @@ std::vector<finding> unlimited_projects(const facts& of) {
     auto name = one.value("name", "");
     auto none = missing({"limits.instances", "limits.memory", "limits.processes"},
                         [&](auto key) { return config_of(one, key); });
-    if (has_tenants(of, name) && !none.empty()) out.push_back({name, "It has no " + none});
+    if (has_tenants(of, name) && !none.empty()) out.push_back({name, "Not set: " + none});
   }
   return out;
 }

@@ -16,10 +16,10 @@ outcome<waiver> parse(const std::string& line, const std::string& where) {
   std::istringstream in{line};
   in >> out.check >> std::quoted(out.subject) >> std::ws;
   std::getline(in, out.reason);
-  if (out.reason.empty()) return fail(fault::invalid, where + ": a waiver is CHECK SUBJECT REASON");
+  if (out.reason.empty()) return fail(fault::invalid, where + ": expected CHECK SUBJECT REASON");
   auto known = checks();
   if (std::none_of(known.begin(), known.end(), [&](auto& each) { return each.id == out.check; }))
-    return fail(fault::invalid, where + ": there is no check \"" + out.check + '"');
+    return fail(fault::invalid, where + ": unknown check \"" + out.check + '"');
   return out;
 }
 
@@ -29,7 +29,7 @@ outcome<std::vector<waiver>> load_waivers(const std::string& path) {
   std::vector<waiver> out;
   struct stat found {};
   if (::stat(path.c_str(), &found) != 0) return out;
-  if (found.st_mode & 022) return fail(fault::forbidden, path + " can be written to by others than its owner");
+  if (found.st_mode & 022) return fail(fault::forbidden, path + " is writable by users other than its owner");
   std::ifstream in{path};
   int number = 0;
   for (std::string line; std::getline(in, line);) {

@@ -1,9 +1,9 @@
 #include "cli/base/certificate_file.hpp"
-#include "cli/remote/chosen_server.hpp"
+#include "cli/http/server.hpp"
 #include "cli/list/list.hpp"
 #include "cli/list/output.hpp"
+#include "cli/remote/chosen_server.hpp"
 #include "cli/server/runs.hpp"
-#include "cli/http/server.hpp"
 
 #include <algorithm>
 #include <iostream>
@@ -149,7 +149,7 @@ outcome<void> run_identity_show(const invocation& call) {
 outcome<void> run_identity_create(const invocation& call) {
   auto& typed = call.text("IDENTITY");
   if (!typed.starts_with("tls/"))
-    return fail(fault::invalid, "Identities of other methods than tls come by themselves, at their first login");
+    return fail(fault::invalid, "Only tls identities can be created; others are added at their first login");
   json body{{"name", typed.substr(4)}, {"groups", json::array()}};
   std::istringstream words{call.text("--groups")};
   for (std::string word; std::getline(words, word, ',');)

@@ -1,12 +1,12 @@
 #include "cli/base/certificate_file.hpp"
-#include "cli/remote/chosen_server.hpp"
 #include "cli/base/editor.hpp"
+#include "cli/http/server.hpp"
 #include "cli/list/list.hpp"
 #include "cli/list/local_time.hpp"
 #include "cli/list/output.hpp"
+#include "cli/remote/chosen_server.hpp"
 #include "cli/remote/join_token.hpp"
 #include "cli/server/runs.hpp"
-#include "cli/http/server.hpp"
 #include "cli/yaml/typed_yaml.hpp"
 
 #include <iostream>
@@ -41,7 +41,8 @@ json request_of(const invocation& call) {
 }
 
 outcome<void> issue_token(const invocation& call) {
-  if (call.text("--name").empty()) return fail(fault::invalid, "A token needs --name, or give a certificate's file");
+  if (call.text("--name").empty())
+    return fail(fault::invalid, "Specify a certificate file, or --name to create a token");
   auto body = request_of(call);
   body["token"] = true;
   http_call post;
@@ -73,7 +74,7 @@ constexpr yaml_field certificate_fields[] = {{"name", yaml_shape::text},
                                              {"projects", yaml_shape::list}};
 
 outcome<json> read_certificate_yaml(const std::string& text) {
-  constexpr typed_yaml yaml{"This is not the YAML of a certificate: line "};
+  constexpr typed_yaml yaml{"Invalid certificate YAML: line "};
   auto root = yaml.document(text);
   if (!root) return tl::unexpected{root.error()};
   json out{{"name", ""}, {"type", ""}, {"certificate", ""}, {"restricted", false}, {"projects", json::array()}};
@@ -184,7 +185,7 @@ outcome<void> run_trust_revoke_token(const invocation& call) {
     if (!done) return tl::unexpected{done.error()};
     return {};
   }
-  return fail(fault::not_found, "There is no token of that name");
+  return fail(fault::not_found, "There is no token with that name: see troupe config trust list-tokens");
 }
 
 } // namespace troupe

@@ -11,7 +11,7 @@ outcome<arriving_file> arriving_file::create(const std::string& folder, const st
   auto hidden = folder + "/." + name;
   ::unlink(hidden.c_str()); // with the mode it may have
   unique_fd file{::open(hidden.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode)};
-  if (!file) return fail_errno(errno, "Cannot make " + hidden);
+  if (!file) return fail_errno(errno, "Cannot create " + hidden);
   return arriving_file{folder, std::move(hidden), std::move(file)};
 }
 
@@ -31,7 +31,7 @@ outcome<void> arriving_file::write(std::string_view bytes) {
 
 outcome<void> arriving_file::resemble(const std::string& path) {
   struct stat was {};
-  if (::stat(path.c_str(), &was) != 0) return fail_errno(errno, "Cannot look at " + path);
+  if (::stat(path.c_str(), &was) != 0) return fail_errno(errno, "Cannot stat " + path);
   bool given = ::fchown(file_.get(), was.st_uid, was.st_gid) == 0; // first: it takes bits of the mode away
   if (::fchmod(file_.get(), was.st_mode & (given ? 07777 : 0700)) == 0) return {};
   return fail_errno(errno, "Cannot change the mode of " + hidden_);

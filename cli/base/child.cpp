@@ -23,7 +23,7 @@ struct pipe_pair {
 
 outcome<pipe_pair> make_pipe() {
   int ends[2];
-  if (::pipe2(ends, O_CLOEXEC) != 0) return fail_errno(errno, "Cannot make a pipe");
+  if (::pipe2(ends, O_CLOEXEC) != 0) return fail_errno(errno, "Cannot create a pipe");
   ::fcntl(ends[0], F_SETFL, O_NONBLOCK); // ours only; the child's end blocks as it expects
   return pipe_pair{unique_fd{ends[0]}, unique_fd{ends[1]}};
 }

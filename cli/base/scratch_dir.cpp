@@ -11,7 +11,7 @@ outcome<scratch_dir> scratch_dir::make(const std::string& purpose) {
   const char* set = std::getenv("TMPDIR");
   std::string path = set && *set == '/' ? set : "/var/tmp";
   path += "/troupe-" + purpose + "-XXXXXX";
-  if (!::mkdtemp(path.data())) return fail_errno(errno, "Cannot make the folder " + path);
+  if (!::mkdtemp(path.data())) return fail_errno(errno, "Cannot create the directory " + path);
   return scratch_dir{std::move(path)};
 }
 

@@ -80,7 +80,7 @@ outcome<void> tar_file::link(const std::string& name, const std::string& target)
 
 outcome<void> tar_file::copy(const std::string& name, int fd, int mode) {
   struct stat facts {};
-  if (::fstat(fd, &facts) != 0) return fail_errno(errno, "Cannot look at the source of " + name);
+  if (::fstat(fd, &facts) != 0) return fail_errno(errno, "Cannot stat the source of " + name);
   if (auto done = data_->header(name, AE_IFREG, mode, 0, facts.st_size, {}); !done) return done;
   std::vector<char> buffer(256 << 10);
   for (off_t at = 0; at < facts.st_size;) {

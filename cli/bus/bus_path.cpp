@@ -10,10 +10,10 @@ outcome<std::vector<bus_step>> parse_bus_path(const std::string& path) {
   while (at <= path.size()) {
     bus_step step;
     while (at < path.size() && std::isalnum(static_cast<unsigned char>(path[at]))) step.method += path[at++];
-    if (step.method.empty()) return fail(fault::invalid, "A method's name is missing in \"" + path + "\"");
+    if (step.method.empty()) return fail(fault::invalid, "Missing method name in \"" + path + "\"");
     if (at < path.size() && path[at] == '(') {
       auto end = path.find(')', at);
-      if (end == path.npos) return fail(fault::invalid, "A bracket is not closed in \"" + path + "\"");
+      if (end == path.npos) return fail(fault::invalid, "Unclosed parenthesis in \"" + path + "\"");
       for (auto from = at + 1; from < end;) {
         auto comma = std::min(path.find(',', from), end);
         step.words.push_back(path.substr(from, comma - from));
@@ -23,7 +23,7 @@ outcome<std::vector<bus_step>> parse_bus_path(const std::string& path) {
     }
     out.push_back(std::move(step));
     if (at == path.size()) return out;
-    if (path[at] != '.') return fail(fault::invalid, "There must be a dot between methods in \"" + path + "\"");
+    if (path[at] != '.') return fail(fault::invalid, "Missing dot between methods in \"" + path + "\"");
     ++at;
   }
   return out;

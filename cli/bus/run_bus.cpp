@@ -63,7 +63,7 @@ outcome<capnp::DynamicCapability::Client> lead_on(capnp::RemotePromise<capnp::Dy
                                                   capnp::StructSchema results, const std::string& method) {
   for (auto field : results.getFields())
     if (field.getType().isInterface()) return promise.get(field).releaseAs<capnp::DynamicCapability>();
-  return fail(fault::invalid, method + " does not lead to a handle");
+  return fail(fault::invalid, method + " does not return a handle");
 }
 
 json to_shown(capnp::DynamicStruct::Reader results) {
@@ -125,7 +125,7 @@ outcome<void> run_path(bus_client& client, const std::vector<bus_step>& steps, c
 }
 
 outcome<std::string> read_file_named_by(const invocation& call, const char* option) {
-  if (call.text(option).empty()) return fail(fault::invalid, "With --server goes " + std::string{option});
+  if (call.text(option).empty()) return fail(fault::invalid, "--server requires " + std::string{option});
   std::ifstream in{call.text(option), std::ios::binary};
   std::string text{std::istreambuf_iterator<char>{in}, {}};
   if (!in) return fail(fault::not_found, "Cannot read " + call.text(option));
@@ -226,7 +226,7 @@ outcome<void> run_bus_call(const invocation& call) {
   if (!steps) return tl::unexpected{steps.error()};
   auto& typed = call.text("ARGUMENTS");
   auto arguments = parse_json_text(typed.empty() ? "{}" : typed);
-  if (!arguments) return fail(fault::invalid, "The arguments are not JSON");
+  if (!arguments) return fail(fault::invalid, "The arguments are not valid JSON");
   auto first = steps->begin() + (steps->size() > 1 && steps->front().method == "on" ? 1 : 0);
   auto own = capnp::Schema::from<bus::Bus>().findMethodByName(first->method) != nullptr;
   auto& project = call.text("--project");

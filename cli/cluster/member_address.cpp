@@ -22,10 +22,9 @@ outcome<std::string> only_address(const server& daemon) {
   if (all.size() == 1) return all[0].ip;
   std::string known;
   for (auto& one : all) known += (known.empty() ? "" : ", ") + one.ip;
-  return fail(
-      fault::invalid,
-      "Say at which address the other members reach this server (--address, or server_address in a preseed): it has " +
-          (known.empty() ? "none" : known));
+  return fail(fault::invalid, "Specify the address at which the other members reach this server (--address, or "
+                              "server_address in a preseed): it has " +
+                                  (known.empty() ? "none" : known));
 }
 
 outcome<std::string> likely_host(const server& daemon, const std::vector<std::string>& peers) {
@@ -42,7 +41,7 @@ outcome<std::string> likely_host(const server& daemon, const std::vector<std::st
 std::string check_member_address(const std::string& typed) {
   auto address = split_address(typed, usual_member_port);
   if (!address.is_wildcard() && is_port(address.port)) return {};
-  return "\"" + typed + "\" is no address that other members can reach: give IP or IP:PORT";
+  return "\"" + typed + "\" is not an address that other members can reach: use IP or IP:PORT";
 }
 
 outcome<std::string> member_address(const server& daemon, const std::string& typed,

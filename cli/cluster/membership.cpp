@@ -1,10 +1,10 @@
 #include "cli/cluster/membership.hpp"
 
 #include "cli/base/certificate_file.hpp"
+#include "cli/base/self_signed.hpp"
 #include "cli/cluster/kinds.hpp"
 #include "cli/cluster/member_address.hpp"
 #include "cli/list/text.hpp"
-#include "cli/base/self_signed.hpp"
 
 namespace troupe {
 
@@ -25,7 +25,7 @@ std::string usual_member_name() {
 outcome<join_token> read_member_token(const std::string& text) {
   auto token = read_join_token(text);
   if (token && !token->server_name.empty()) return *token;
-  return fail(fault::invalid, std::string{token ? "This is a token for a client" : "This is no join token"} +
+  return fail(fault::invalid, std::string{token ? "This is a client token" : "This is not a join token"} +
                                   ": `troupe cluster add NAME` on a member prints the right one");
 }
 
@@ -54,7 +54,7 @@ outcome<invitation> invite_member(const server& daemon, const std::string& name)
                                   .body = {json{{"server_name", name}}.dump()}});
   if (!envelope) return tl::unexpected{envelope.error()};
   auto& made = (*envelope)["metadata"]["metadata"];
-  if (text_of(made, "secret").empty()) return fail(fault::backend_failed, "The server's answer has no token");
+  if (text_of(made, "secret").empty()) return fail(fault::backend_failed, "The server's response contains no token");
   json token{{"server_name", name}, {"expires_at", made["expiresAt"]}};
   for (auto* key : {"fingerprint", "addresses", "secret"}) token[key] = made[key];
   return invitation{to_base64(token.dump()), text_of(*envelope, "operation")};

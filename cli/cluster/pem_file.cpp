@@ -10,7 +10,7 @@ outcome<std::string> read_pem_file(const std::string& path) {
   if (!file) return fail_errno(errno, "Cannot read " + path);
   std::ostringstream text;
   text << file.rdbuf();
-  if (text.view().find("-----BEGIN ") == std::string::npos) return fail(fault::invalid, path + " is no PEM file");
+  if (text.view().find("-----BEGIN ") == std::string::npos) return fail(fault::invalid, path + " is not a PEM file");
   return text.str();
 }
 

@@ -1,17 +1,17 @@
-#include "cli/remote/chosen_server.hpp"
+#include "cli/base/interrupt.hpp"
 #include "cli/cluster/confirm.hpp"
 #include "cli/cluster/kinds.hpp"
 #include "cli/cluster/runs.hpp"
-#include "cli/base/interrupt.hpp"
-#include "cli/tasks/task.hpp"
+#include "cli/remote/chosen_server.hpp"
 #include "cli/resources/verbs.hpp"
+#include "cli/tasks/task.hpp"
 
 namespace troupe {
 namespace {
 
 constexpr const char* about_force =
-    "A member that is removed by force is shut out for good. The cluster forgets its instances and volumes,\n"
-    "and nothing stops those that still run there.\n";
+    "A member that is removed by force is excluded permanently. The cluster forgets its instances and volumes,\n"
+    "and does not stop those that still run there.\n";
 
 outcome<void> change_member_state(const thing& member, const std::string& doing, const nlohmann::json& body) {
   interrupt stop;
@@ -24,7 +24,7 @@ outcome<void> run_cluster_list(const invocation& call) {
   auto cluster = get_there(call, "/1.0/cluster");
   if (!cluster) return tl::unexpected{cluster.error()};
   if (cluster->value("enabled", false)) return list_things<member_kind>(call);
-  return fail(fault::wrong_state, "The server is in no cluster: `troupe cluster enable NAME` founds one");
+  return fail(fault::wrong_state, "The server is not in a cluster: `troupe cluster enable NAME` creates one");
 }
 
 outcome<void> show_member_state(const thing& member, const invocation& call) {

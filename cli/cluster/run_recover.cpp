@@ -11,9 +11,9 @@ namespace {
 constexpr const char* recovery_path = "/internal/cluster/recover";
 
 constexpr const char* about_recovery =
-    "If enough of the lost members can be started or connected again, do that instead: the cluster then\n"
-    "goes on by itself. Otherwise the reachable members can go on alone, and this cannot be undone:\n"
-    "  - The lost members are shut out for good, and have to be removed with --force afterwards.\n"
+    "If enough of the lost members can be started or reconnected, do that instead: the cluster then\n"
+    "recovers by itself. Otherwise the reachable members can continue alone. This cannot be undone:\n"
+    "  - The lost members are excluded permanently, and must be removed with --force afterwards.\n"
     "  - Changes that only they had are lost.\n"
     "  - They must be switched off. If they still run and reach each other, there will be two clusters.\n";
 
@@ -26,12 +26,12 @@ outcome<void> run_cluster_recover(const invocation& call) {
   std::cout << "The cluster has no leader.\n  Reachable: " << printable(listed(*plan, "reachable", ", "))
             << "\n  Lost:      " << printable(listed(*plan, "lost", ", ")) << "\n\n"
             << about_recovery << std::endl;
-  if (auto agreed = confirm(call, "Go on without the lost members?"); !agreed) return agreed;
+  if (auto agreed = confirm(call, "Continue without the lost members?"); !agreed) return agreed;
   // The names go along, so that the daemon shuts out nobody whom the user has not seen.
   auto& lost = (*plan)["lost"];
   auto done = daemon.change("POST", recovery_path, {{"confirm", true}, {"lost", lost}});
   if (!done) return tl::unexpected{done.error()};
-  std::cout << "The cluster goes on without them. Remove them now:\n";
+  std::cout << "The cluster continues without the lost members. Remove them now:\n";
   for (auto& name : lost) std::cout << "  troupe cluster remove --force " << printable(name.get<std::string>()) << '\n';
   return {};
 }

@@ -44,8 +44,9 @@ outcome<void> run_cluster_enable(const invocation& call) {
 
 outcome<void> run_cluster_join(const invocation& call) {
   auto token = call.text("TOKEN");
-  if (token.empty() != call.flag("--wait")) return call.misuse("Give either TOKEN or --wait");
-  if (!token.empty() && call.flag("--name")) return call.misuse("--name goes with --wait: a token has the name in it");
+  if (token.empty() != call.flag("--wait")) return call.misuse("Specify either TOKEN or --wait");
+  if (!token.empty() && call.flag("--name"))
+    return call.misuse("--name requires --wait: a token already contains the name");
   auto config = typed_member_config(call);
   if (!config) return tl::unexpected{config.error()};
   server daemon{call.dir};
@@ -62,7 +63,7 @@ outcome<void> run_cluster_join(const invocation& call) {
 outcome<void> run_cluster_update_certificate(const invocation& call) {
   auto& words = call.words;
   size_t first_file = words[0].ends_with(':') ? 1 : 0;
-  if (words.size() != first_file + 2) return call.misuse("Give two files: the certificate and its key");
+  if (words.size() != first_file + 2) return call.misuse("Specify two files: the certificate and its key");
   auto found = find_remote(call, first_file == 0 ? "" : words[0]);
   if (!found) return tl::unexpected{found.error()};
   auto certificate = read_pem_file(words[first_file]), key = read_pem_file(words[first_file + 1]);

@@ -43,7 +43,7 @@ std::string resources_of(const json& operation) {
 
 std::string own_frame(const std::string& type, const json& frame) {
   if (type == "gap")
-    return "-- events " + number(frame, "from") + " to " + number(frame, "to") + " are not kept any more";
+    return "-- events " + number(frame, "from") + " to " + number(frame, "to") + " are no longer stored";
   if (type == "snapshot") return "== " + text(frame, "kind") + ' ' + text(frame, "project") + '/' + text(frame, "name");
   if (type == "error") return "-- " + text(frame, "error");
   return "-- " + type + ' ' + text(frame, "cursor");

@@ -34,7 +34,7 @@ outcome<place> find_place(const invocation& call, const std::string& typed) {
   if (!found) return tl::unexpected{found.error()};
   auto slash = found->name.find('/');
   if (slash == std::string::npos || slash == 0)
-    return call.misuse("\"" + typed + "\" is no file of an instance: say INSTANCE/PATH, like web/etc/hosts");
+    return call.misuse("\"" + typed + "\" is not a path in an instance: use INSTANCE/PATH, like web/etc/hosts");
   auto path = found->name.substr(slash);
   bool ends = path.ends_with('/');
   while (path.size() > 1 && path.ends_with('/')) path.pop_back();

@@ -1,7 +1,7 @@
+#include "cli/base/interrupt.hpp"
 #include "cli/files/place.hpp"
 #include "cli/files/transfer.hpp"
 #include "cli/instances/runs.hpp"
-#include "cli/base/interrupt.hpp"
 
 #include <cerrno>
 #include <fcntl.h>
@@ -57,7 +57,7 @@ private:
     if (got->type == "directory") return fetch_folder(path, to, got->mode);
     if (got->type != "symlink") return {};
     if (inside_) return make_link(target_here(path, text), to);
-    if (links_left == 0) return fail(fault::invalid, from_.instance + path + ": too many links");
+    if (links_left == 0) return fail(fault::invalid, from_.instance + path + ": too many symbolic links");
     return fetch(text.starts_with('/') ? text : joined(path.substr(0, path.rfind('/') + 1), text), to, links_left - 1);
   }
 
@@ -74,12 +74,12 @@ private:
   }
 
   outcome<void> fetch_folder(const std::string& path, const std::string& to, mode_t mode) {
-    if (!recursive_) return fail(fault::invalid, from_.instance + path + " is a folder: --recursive fetches it");
-    if (to == "-") return fail(fault::invalid, from_.instance + path + " is a folder, which has no content to print");
+    if (!recursive_) return fail(fault::invalid, from_.instance + path + " is a directory: use --recursive");
+    if (to == "-") return fail(fault::invalid, from_.instance + path + " is a directory, which cannot be printed");
     if (::mkdir(to.c_str(), (mode & 0777) | 0700) != 0) {
       struct stat info {};
       if (errno != EEXIST || ::lstat(to.c_str(), &info) != 0 || (inside_ && !S_ISDIR(info.st_mode)))
-        return fail_errno(errno, "Cannot make the folder " + to);
+        return fail_errno(errno, "Cannot create the directory " + to);
     }
     auto listed = fetch_small(from_, path);
     if (!listed) return tl::unexpected{listed.error()};
@@ -102,7 +102,7 @@ private:
     struct stat info {};
     if (::lstat(to.c_str(), &info) == 0 && S_ISLNK(info.st_mode)) ::unlink(to.c_str());
     if (::symlink(where.c_str(), to.c_str()) == 0) return {};
-    return fail_errno(errno, "Cannot make the link " + to);
+    return fail_errno(errno, "Cannot create the symbolic link " + to);
   }
 
   const place& from_;
@@ -113,7 +113,7 @@ private:
 } // namespace
 
 outcome<void> run_file_pull(const invocation& call) {
-  if (call.words.size() < 2) return call.misuse("TARGET is missing: a file or folder of this host, or - to print it");
+  if (call.words.size() < 2) return call.misuse("TARGET is missing: a local file or directory, or - for stdout");
   std::vector<std::string> sources{call.words.begin(), call.words.end() - 1};
   auto target = call.words.back();
   std::error_code ignored;
@@ -122,10 +122,11 @@ outcome<void> run_file_pull(const invocation& call) {
     auto folder = into ? fs::path{target} : fs::path{target}.parent_path();
     std::error_code problem;
     if (!folder.empty()) fs::create_directories(folder, problem);
-    if (problem) return fail(fault::invalid, "Cannot make the folder " + folder.string() + ": " + problem.message());
+    if (problem)
+      return fail(fault::invalid, "Cannot create the directory " + folder.string() + ": " + problem.message());
   }
   if (into && !fs::is_directory(target, ignored))
-    return fail(fault::not_found, "There is no folder " + target + ": --create-dirs makes it");
+    return fail(fault::not_found, "There is no directory " + target + ": use --create-dirs to create it");
   interrupt stop;
   transfer shown{"Fetching"};
   for (auto& typed : sources) {

@@ -1,8 +1,8 @@
 #include "cli/base/editor.hpp"
+#include "cli/base/interrupt.hpp"
 #include "cli/files/place.hpp"
 #include "cli/files/transfer.hpp"
 #include "cli/instances/runs.hpp"
-#include "cli/base/interrupt.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -32,7 +32,7 @@ public:
     if (S_ISLNK(info.st_mode)) {
       std::error_code problem;
       auto where = fs::read_symlink(from, problem).string();
-      if (problem) return fail(fault::invalid, "Cannot read the link " + from);
+      if (problem) return fail(fault::invalid, "Cannot read the symbolic link " + from);
       return send_file(to_, path, "symlink", rights_of(info), {where});
     }
     unique_fd file{::open(from.c_str(), O_RDONLY | O_CLOEXEC)};
@@ -48,7 +48,7 @@ public:
   outcome<void> send_stream(int from, const std::string& path, const file_rights& rights) {
     const char* folder = std::getenv("TMPDIR");
     unique_fd file{::open(folder && *folder ? folder : "/var/tmp", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600)};
-    if (!file) return fail_errno(errno, "Cannot make a temporary file");
+    if (!file) return fail_errno(errno, "Cannot create a temporary file");
     std::string buffer(256 << 10, '\0');
     uint64_t size = 0;
     for (;;) {
@@ -57,7 +57,7 @@ public:
       auto got = ::read(from, buffer.data(), buffer.size());
       if (got == 0) break;
       if (got < 0 && errno == EINTR) continue;
-      if (got < 0) return fail_errno(errno, "Cannot read what to send");
+      if (got < 0) return fail_errno(errno, "Cannot read the data to send");
       if (::write(file.get(), buffer.data(), static_cast<size_t>(got)) != got)
         return fail_errno(errno, "Cannot write a temporary file");
       size += static_cast<uint64_t>(got);
@@ -76,13 +76,13 @@ private:
   }
 
   outcome<void> send_folder(const std::string& from, const std::string& path, const struct stat& info) {
-    if (!recursive_) return fail(fault::invalid, from + " is a folder: --recursive sends it");
+    if (!recursive_) return fail(fault::invalid, from + " is a directory: use --recursive");
     if (auto made = send_file(to_, path, "directory", rights_of(info), {}); !made) return made;
     std::error_code problem;
     std::vector<std::string> names;
     for (fs::directory_iterator each{from, problem}, end; !problem && each != end; each.increment(problem))
       names.push_back(each->path().filename());
-    if (problem) return fail(fault::invalid, "Cannot read the folder " + from + ": " + problem.message());
+    if (problem) return fail(fault::invalid, "Cannot read the directory " + from + ": " + problem.message());
     std::sort(names.begin(), names.end());
     inside_ = true;
     for (auto& name : names)
@@ -114,7 +114,7 @@ outcome<file_rights> wanted_rights(const invocation& call) {
 } // namespace
 
 outcome<void> run_file_push(const invocation& call) {
-  if (call.words.size() < 2) return call.misuse("INSTANCE/PATH is missing: where to, like web/etc/hosts");
+  if (call.words.size() < 2) return call.misuse("INSTANCE/PATH is missing: the destination, like web/etc/hosts");
   std::vector<std::string> sources{call.words.begin(), call.words.end() - 1};
   auto to = find_place(call, call.words.back());
   if (!to) return tl::unexpected{to.error()};
@@ -135,7 +135,7 @@ outcome<void> run_file_push(const invocation& call) {
   transfer shown{"Sending"};
   for (auto& from : sources) {
     pusher each{*to, *rights, call.flag("--recursive"), shown};
-    if (from == "-" && into) return call.misuse("What comes by the standard input needs a name: web/etc/hosts, say");
+    if (from == "-" && into) return call.misuse("Data from stdin needs a file name, like web/etc/hosts");
     auto name = last_part(fs::absolute(from).lexically_normal());
     auto done = from == "-" ? each.send_stream(STDIN_FILENO, to->path, *rights)
                             : each.send(from, into ? joined(to->path, name) : to->path);
@@ -149,7 +149,7 @@ outcome<void> run_file_edit(const invocation& call) {
   if (!at) return tl::unexpected{at.error()};
   auto file = fetch_small(*at, at->path);
   if (!file) return tl::unexpected{file.error()};
-  if (file->facts.type == "directory") return fail(fault::invalid, at->instance + at->path + " is a folder");
+  if (file->facts.type == "directory") return fail(fault::invalid, at->instance + at->path + " is a directory");
   auto path = file->facts.type == "symlink" ? file->content : at->path;
   if (file->facts.type == "symlink") file = fetch_small(*at, path);
   if (!file) return tl::unexpected{file.error()};
@@ -182,7 +182,7 @@ outcome<void> run_file_delete(const invocation& call) {
   for (auto& typed : call.words) {
     auto at = find_place(call, typed);
     if (!at) return tl::unexpected{at.error()};
-    if (at->path == "/") return fail(fault::invalid, "The whole file system of " + at->instance + " is not deleted");
+    if (at->path == "/") return fail(fault::invalid, "Refusing to delete the root directory of " + at->instance);
     if (auto done = remove(*at, at->path, call.flag("--recursive")); !done) return done;
   }
   return {};

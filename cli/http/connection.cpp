@@ -34,14 +34,15 @@ outcome<std::unique_ptr<connection>> connect_here(const std::string& path) {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   if (path.size() >= sizeof address.sun_path)
-    return fail(fault::invalid, "The socket's path " + path + " is longer than the kernel allows");
+    return fail(fault::invalid, "The socket path " + path + " is longer than the kernel allows");
   path.copy(address.sun_path, path.size());
   unique_fd socket{::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
-  if (!socket) return fail_errno(errno, "Cannot make a socket");
+  if (!socket) return fail_errno(errno, "Cannot create a socket");
   if (::connect(socket.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) == 0)
     return std::make_unique<local_connection>(std::move(socket));
   int number = errno;
-  if (number == ECONNREFUSED) return fail(fault::wrong_state, "The daemon is not running: nobody listens on " + path);
+  if (number == ECONNREFUSED)
+    return fail(fault::wrong_state, "The daemon is not running: no process listens on " + path);
   if (number == ENOENT) return fail(fault::not_found, "The daemon is not running: there is no " + path);
   return fail_errno(number, "Cannot connect to " + path);
 }

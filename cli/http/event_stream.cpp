@@ -23,7 +23,7 @@ outcome<void> read_messages(const http_client& http, const std::string& target, 
   while (wanted) {
     if (!stream.is_ready()) {
       auto left = timeout_ms < 0 ? -1 : duration_cast<milliseconds>(deadline - steady_clock::now()).count();
-      if (timeout_ms >= 0 && left <= 0) return fail(fault::timed_out, "Nothing came in time");
+      if (timeout_ms >= 0 && left <= 0) return fail(fault::timed_out, "Timed out waiting for an event");
       auto came = wait_for(stream.fd(), stream.wants(), static_cast<int>(std::min<long>(left, INT_MAX)), http.stop());
       if (!came) return tl::unexpected{came.error()};
       if (!*came) continue;

@@ -109,7 +109,7 @@ public:
       if (got == 0) {
         if (parser_.got_some()) parser_.put_eof(problem);
         if (problem || !parser_.got_some() || !parser_.is_done())
-          return fail(fault::backend_failed, "The server closed the connection without an answer");
+          return fail(fault::backend_failed, "The server closed the connection without a response");
         break;
       }
       input_.commit(static_cast<size_t>(got));
@@ -154,7 +154,7 @@ private:
         if (auto taken = offer_body(); !taken) return taken;
       if (problem == http::error::need_more) return {};
       if (auto& taken = parser_.get().body().taken; !taken) return taken;
-      if (problem) return fail(fault::backend_failed, "The server's answer is not HTTP: " + problem.message());
+      if (problem) return fail(fault::backend_failed, "The server's response is not HTTP: " + problem.message());
       if (used == 0) return {};
     }
     return {};

@@ -57,9 +57,10 @@ error server::explain(error refused) const {
   auto envelope = about ? parse_json_text(about->body).value_or(json{}) : json{};
   if (!envelope.is_object() || envelope.value("/metadata/auth"_json_pointer, "") != "untrusted") return refused;
   auto name = where.remote.empty() ? "NAME" : where.remote;
-  refused.message = "We are not trusted by the remote \"" + name + "\" at " + where.text() +
-                    ". Have a token made there (troupe config trust add --name US), then here: troupe remote remove " +
-                    name + ", troupe remote add " + name + " TOKEN";
+  refused.message =
+      "This client is not trusted by the remote \"" + name + "\" at " + where.text() +
+      ". Create a token there (troupe config trust add --name NAME), then run here: troupe remote remove " + name +
+      ", troupe remote add " + name + " TOKEN";
   return refused;
 }
 
@@ -75,7 +76,8 @@ outcome<void> server::download(const http_call& call) const {
   if (!reply) return tl::unexpected{reply.error()};
   if (reply->status == 200) return {};
   auto refused = open_envelope(call, *reply);
-  return refused ? fail(fault::backend_failed, call.target + " is no file") : tl::unexpected{explain(refused.error())};
+  return refused ? fail(fault::backend_failed, call.target + " is not a file")
+                 : tl::unexpected{explain(refused.error())};
 }
 
 outcome<json> server::get(const std::string& target) const {

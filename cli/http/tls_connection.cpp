@@ -118,7 +118,7 @@ private:
 
 outcome<unique_fd> connect_address(const addrinfo& at, const interrupt* stop) {
   unique_fd socket{::socket(at.ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
-  if (!socket) return fail_errno(errno, "Cannot make a socket");
+  if (!socket) return fail_errno(errno, "Cannot create a socket");
   if (::connect(socket.get(), at.ai_addr, at.ai_addrlen) != 0) {
     if (errno != EINPROGRESS) return fail_errno(errno, "Cannot connect");
     auto ready = wait_for(socket.get(), POLLOUT, connect_ms_max, stop);
@@ -145,9 +145,9 @@ outcome<ssl_ctx_ptr> make_context(const endpoint& where) {
   if (where.server_certificate.empty()) SSL_CTX_set_default_verify_paths(context.get());
   if (where.client_certificate.empty()) return context;
   if (SSL_CTX_use_certificate_chain_file(context.get(), where.client_certificate.c_str()) != 1)
-    return fail(fault::invalid, "Cannot use our certificate " + where.client_certificate + ": " + reason());
+    return fail(fault::invalid, "Cannot use the client certificate " + where.client_certificate + ": " + reason());
   if (SSL_CTX_use_PrivateKey_file(context.get(), where.client_key.c_str(), SSL_FILETYPE_PEM) != 1)
-    return fail(fault::invalid, "Cannot use our key " + where.client_key + ": " + reason());
+    return fail(fault::invalid, "Cannot use the client key " + where.client_key + ": " + reason());
   return context;
 }
 
@@ -158,7 +158,7 @@ outcome<void> shake_hands(SSL* tls, int fd, const endpoint& where, const interru
     if (done == 1) return {};
     int wanted = SSL_get_error(tls, done);
     if (wanted != SSL_ERROR_WANT_READ && wanted != SSL_ERROR_WANT_WRITE)
-      return fail(fault::backend_failed, "No TLS with " + subject(where) + ": " + reason());
+      return fail(fault::backend_failed, "TLS handshake failed with " + subject(where) + ": " + reason());
     auto ready = wait_for(fd, wanted == SSL_ERROR_WANT_READ ? POLLIN : POLLOUT, handshake_ms_max, stop);
     if (!ready) return tl::unexpected{ready.error()};
     if (!*ready) return fail(fault::timed_out, "Cannot reach " + subject(where) + ": it does not answer");
@@ -172,16 +172,16 @@ outcome<void> judge(SSL* tls, const endpoint& where) {
   certificate_ptr shown{SSL_get1_peer_certificate(tls)};
   if (!where.server_certificate.empty()) {
     auto known = fingerprint_of_file(where.server_certificate);
-    if (known.empty()) return fail(fault::invalid, where.server_certificate + " holds no certificate");
+    if (known.empty()) return fail(fault::invalid, where.server_certificate + " contains no certificate");
     auto now = fingerprint(shown.get());
     if (now == known) return {};
-    return fail(fault::forbidden, "Another certificate than the accepted one is shown by " + subject(where) + ": " +
-                                      now.substr(0, 12) + " instead of " + known.substr(0, 12) +
+    return fail(fault::forbidden, "A certificate other than the accepted one was presented by " + subject(where) +
+                                      ": " + now.substr(0, 12) + " instead of " + known.substr(0, 12) +
                                       ". If the server has a new one: " + again);
   }
   auto verdict = SSL_get_verify_result(tls);
   if (verdict == X509_V_OK) return {};
-  return fail(fault::forbidden, "No authority vouches for " + subject(where) + " (" +
+  return fail(fault::forbidden, "No trusted CA signed the certificate of " + subject(where) + " (" +
                                     X509_verify_cert_error_string(verdict) + "). To accept its certificate: " + again);
 }
 
@@ -262,7 +262,7 @@ outcome<shown_certificate> look_at_certificate(endpoint where, const interrupt* 
   certificate_ptr shown{SSL_get1_peer_certificate((*opened)->tls())};
   text_ptr text{BIO_new(BIO_s_mem())};
   if (!shown || PEM_write_bio_X509(text.get(), shown.get()) != 1)
-    return fail(fault::backend_failed, "No certificate is shown by " + subject(where));
+    return fail(fault::backend_failed, "No certificate was presented by " + subject(where));
   char* data = nullptr;
   auto size = BIO_get_mem_data(text.get(), &data);
   return shown_certificate{{data, static_cast<size_t>(size)},

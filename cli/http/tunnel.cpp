@@ -64,9 +64,9 @@ outcome<void> http_tunnel(const proxy_socket& with, const proxy_server& proxy, c
     request += "Proxy-Authorization: Basic " + to_base64(proxy.user + ":" + proxy.password) + "\r\n";
   auto head = with.ask(request + "\r\n", sizeof "HTTP/" - 1);
   if (!head) return tl::unexpected{head.error()};
-  if (*head != "HTTP/") return fail(fault::backend_failed, "its answer is not HTTP");
+  if (*head != "HTTP/") return fail(fault::backend_failed, "its response is not HTTP");
   while (!head->ends_with("\r\n\r\n") && !head->ends_with("\n\n")) {
-    if (head->size() > head_max) return fail(fault::backend_failed, "its answer is too long");
+    if (head->size() > head_max) return fail(fault::backend_failed, "its response is too long");
     auto next = with.read(1);
     if (!next) return tl::unexpected{next.error()};
     *head += *next;
@@ -86,7 +86,7 @@ outcome<void> socks_login(const proxy_socket& with, const proxy_server& proxy) {
   constexpr char no_login = 0, by_password = 2;
   auto chosen = with.ask(proxy.user.empty() ? std::string{5, 1, 0} : std::string{5, 2, 0, 2}, 2);
   if (!chosen) return tl::unexpected{chosen.error()};
-  if ((*chosen)[0] != 5) return fail(fault::backend_failed, "its answer is not SOCKS5");
+  if ((*chosen)[0] != 5) return fail(fault::backend_failed, "its response is not SOCKS5");
   if ((*chosen)[1] == no_login) return {};
   if ((*chosen)[1] != by_password) return fail(fault::wrong_state, "it requires authentication");
   auto verdict = with.ask("\1" + with_length(proxy.user) + with_length(proxy.password), 2);

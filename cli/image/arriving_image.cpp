@@ -46,7 +46,7 @@ outcome<std::vector<arriving_part>> receive_image(const server& daemon, const st
   auto sum = whole.finish();
   if (!sum) return tl::unexpected{sum.error()};
   if (parts.empty() || *sum != fingerprint)
-    return fail(fault::corrupt, "The server sent other files than those of image " + fingerprint);
+    return fail(fault::corrupt, "The files that the server sent do not match the fingerprint of image " + fingerprint);
   return parts;
 }
 

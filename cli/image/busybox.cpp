@@ -1,8 +1,8 @@
 #include "cli/base/child.hpp"
-#include "cli/image/recipe.hpp"
 #include "cli/base/interrupt.hpp"
 #include "cli/base/progress.hpp"
 #include "cli/base/tar_file.hpp"
+#include "cli/image/recipe.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -183,7 +183,7 @@ outcome<image_files> cook_busybox(const kitchen& in) {
   auto banner = run_child({.arguments = {source}}, in.stop);
   if (!banner) return tl::unexpected{banner.error()};
   struct stat facts {};
-  if (::fstat(busybox.get(), &facts) != 0) return fail_errno(errno, "Cannot look at /bin/busybox");
+  if (::fstat(busybox.get(), &facts) != 0) return fail_errno(errno, "Cannot stat /bin/busybox");
   image_files made{.metadata = in.folder + "/busybox.tar.gz", .rootfs = {}};
   auto tar = tar_file::create(made.metadata, tar_file::compression::gzip, facts.st_mtime);
   if (!tar) return tl::unexpected{tar.error()};

@@ -1,7 +1,7 @@
-#include "cli/image/boot_disk.hpp"
 #include "cli/base/interrupt.hpp"
 #include "cli/base/progress.hpp"
 #include "cli/base/tar_file.hpp"
+#include "cli/image/boot_disk.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -225,14 +225,13 @@ outcome<void> write_metadata(const std::string& path, int64_t made, const std::s
 } // namespace
 
 outcome<image_files> cook_busybox_machine(const kitchen& in) {
-  if (machine_architecture() != "x86_64")
-    return fail(fault::unsupported, "This recipe is for machines of the architecture x86_64");
-  in.shown.step("fetching a kernel");
+  if (machine_architecture() != "x86_64") return fail(fault::unsupported, "This recipe requires an x86_64 host");
+  in.shown.step("downloading a kernel");
   auto kernel = newest_kernel(in);
   if (!kernel) return tl::unexpected{kernel.error()};
   auto unpacked = fetch(in, *kernel);
   if (!unpacked) return tl::unexpected{unpacked.error()};
-  in.shown.step("making a disk");
+  in.shown.step("creating a disk");
   auto version = kernel->substr(std::string{"linux-image-"}.size());
   auto image = *unpacked + "/boot/vmlinuz-" + version, initrd = in.folder + "/initrd";
   struct stat facts {};

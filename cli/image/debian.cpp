@@ -140,7 +140,7 @@ outcome<void> bootstrap_debian(const kitchen& in, int64_t made, const std::strin
   if (auto done = write_overlay(overlay_path, made, more); !done) return done;
   // apt downloads as its own user, who must be able to walk to the folder that mmdebstrap makes in here.
   ::chmod(in.folder.c_str(), 0711);
-  in.shown.step("fetching and unpacking packages");
+  in.shown.step("downloading and unpacking packages");
   child_request request{.arguments = arguments_of(in, packages, overlay_path, target)};
   request.environment = {"SOURCE_DATE_EPOCH=" + std::to_string(made), "TMPDIR=" + in.folder, "LC_ALL=C"};
   request.on_error_line = [&in](const std::string& line) {
@@ -152,7 +152,7 @@ outcome<void> bootstrap_debian(const kitchen& in, int64_t made, const std::strin
   if (!result) return tl::unexpected{result.error()};
   if (result->exit_code != 0)
     return fail(fault::backend_failed,
-                "mmdebstrap ended with exit code " + std::to_string(result->exit_code) + ":\n" + result->last_errors);
+                "mmdebstrap exited with code " + std::to_string(result->exit_code) + ":\n" + result->last_errors);
   return {};
 }
 

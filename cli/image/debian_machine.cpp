@@ -1,7 +1,7 @@
-#include "cli/image/boot_disk.hpp"
-#include "cli/image/debian.hpp"
 #include "cli/base/interrupt.hpp"
 #include "cli/base/progress.hpp"
+#include "cli/image/boot_disk.hpp"
+#include "cli/image/debian.hpp"
 
 #include <algorithm>
 #include <filesystem>
@@ -72,8 +72,7 @@ outcome<void> make_disk(const kitchen& in, const std::string& root, const std::s
 } // namespace
 
 outcome<image_files> cook_debian_machine(const kitchen& in) {
-  if (machine_architecture() != "x86_64")
-    return fail(fault::unsupported, "This recipe is for machines of the architecture x86_64");
+  if (machine_architecture() != "x86_64") return fail(fault::unsupported, "This recipe requires an x86_64 host");
   auto made = debian_serial();
   auto root = in.folder + "/root", raw = in.folder + "/disk.raw";
   image_files files{.metadata = in.folder + "/metadata.tar.gz", .rootfs = in.folder + "/disk.qcow2"};
@@ -81,7 +80,7 @@ outcome<image_files> cook_debian_machine(const kitchen& in) {
   if (auto done = bootstrap_debian(in, made, root, packages + std::string{in.wanted.machine_packages}, machine_overlay);
       !done)
     return tl::unexpected{done.error()};
-  in.shown.step("making a disk");
+  in.shown.step("creating a disk");
   if (auto done = make_disk(in, root, raw); !done) return tl::unexpected{done.error()};
   auto packed = run_tool(
       in, {"qemu-img", "convert", "-f", "raw", "-O", "qcow2", "-c", "-m", "4", "-W", raw, files.rootfs}, "qemu-utils");

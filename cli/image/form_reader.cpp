@@ -21,7 +21,7 @@ outcome<void> form_reader::take(std::string_view bytes) {
     } else {
       goes_on = now_ == place::first_line ? read_first_line() : now_ == place::head && read_head();
       if (!goes_on && rest_.size() > head_bytes_max)
-        return fail(fault::backend_failed, "The server sent a form that cannot be read");
+        return fail(fault::backend_failed, "The server sent invalid multipart data");
     }
   }
   return {};

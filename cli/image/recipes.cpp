@@ -24,7 +24,7 @@ outcome<std::string> run_tool(const kitchen& in, std::vector<std::string> argume
   if (!done) return tl::unexpected{done.error()};
   if (done->exit_code != 0)
     return fail(fault::backend_failed,
-                program + " ended with exit code " + std::to_string(done->exit_code) + ":\n" + done->last_errors);
+                program + " exited with code " + std::to_string(done->exit_code) + ":\n" + done->last_errors);
   return std::move(done->output);
 }
 

@@ -2,8 +2,8 @@
 
 #include "cli/base/progress.hpp"
 #include "cli/base/quiet.hpp"
-#include "cli/remote/remote.hpp"
 #include "cli/base/sha256.hpp"
+#include "cli/remote/remote.hpp"
 
 #include <cerrno>
 #include <fcntl.h>
@@ -88,7 +88,7 @@ http_call upload_call(const remote& to, const std::vector<part>& parts, const st
 outcome<std::string> upload(const remote& to, const std::vector<part>& parts, const std::string& fingerprint,
                             const std::string& disk_format, progress& shown) {
   if (to.at.get(to.url("/1.0/images/" + fingerprint))) {
-    if (!quiet_mode) shown.say("the server has this image already");
+    if (!quiet_mode) shown.say("the server already has this image");
     return fingerprint;
   }
   shown.step("sending");

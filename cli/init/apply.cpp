@@ -1,9 +1,9 @@
 #include "cli/cluster/membership.hpp"
 #include "cli/http/http_client.hpp"
+#include "cli/http/server.hpp"
 #include "cli/init/cluster_setup.hpp"
 #include "cli/init/lxd_dump.hpp"
 #include "cli/init/preseed.hpp"
-#include "cli/http/server.hpp"
 
 #include <nlohmann/json.hpp>
 #include <vector>
@@ -95,8 +95,7 @@ public:
 
   ~applier() {
     for (auto made = created_.rbegin(); made != created_.rend(); ++made)
-      if (daemon_.change("DELETE", made->path, nullptr))
-        say_("Deleted " + made->title + " again, as not all could be done");
+      if (daemon_.change("DELETE", made->path, nullptr)) say_("Deleted " + made->title + ", because the setup failed");
   }
   applier(const applier&) = delete;
   applier& operator=(const applier&) = delete;

@@ -20,7 +20,7 @@ outcome<std::string> ask_member_address(questions& ask, const server& daemon, co
 }
 
 outcome<void> ask_member_keys(questions& ask, const member_key_owner& of, json& keys) {
-  auto question = std::string{"This member's own key of a "} + of.noun + " (" + of.form + "; empty: no more)";
+  auto question = std::string{"Member-specific key of a "} + of.noun + " (" + of.form + "; empty: no more)";
   for (;;) {
     auto typed =
         ask.text(question, "", [&](auto& text) { return text.empty() ? "" : problem_of(read_member_key(of, text)); });

@@ -17,7 +17,7 @@ using line_taker = std::function<void(const std::string&)>;
 void pass_over_others(json& object, bool (*is_kept)(const std::string& key), const line_taker& say) {
   for (auto at = object.begin(); at != object.end();) {
     bool kept = is_kept(at.key());
-    if (!kept) say("Passed over " + at.key() + ", which a joining server gets from the cluster");
+    if (!kept) say("Skipped " + at.key() + ", which a joining server gets from the cluster");
     at = kept ? std::next(at) : object.erase(at);
   }
 }
@@ -34,7 +34,7 @@ outcome<void> add_present_members(const server& daemon, const json& group, json&
     auto known = daemon.get(member_kind.collection + ("/" + url_encode(name)));
     if (!known && known.error().code != fault::not_found) return tl::unexpected{known.error()};
     if (!known)
-      say("Passed over " + name + " in cluster group " + text_of(group, "name") + ": it is no member");
+      say("Skipped " + name + " in cluster group " + text_of(group, "name") + ": it is not a member");
     else if (std::find(members.begin(), members.end(), json(name)) == members.end())
       members.push_back(name);
   }
@@ -77,7 +77,7 @@ outcome<void> apply_cluster(const server& daemon, json wish, const line_taker& s
   if (!present) return tl::unexpected{present.error()};
   auto name = wanted_member_name(wish);
   if (*present == name) {
-    say("This server is in a cluster already, as " + name);
+    say("This server is already in a cluster, as " + name);
     return {};
   }
   wish["server_name"] = name;
@@ -94,7 +94,7 @@ outcome<void> apply_cluster_groups(const server& daemon, const json& groups, con
   auto name = member_name(daemon);
   if (!name) return tl::unexpected{name.error()};
   if (name->empty()) {
-    say("Passed over cluster_groups, which cannot be set up this way");
+    say("Ignored cluster_groups, which cannot be set up this way");
     return {};
   }
   for (auto& group : groups)

@@ -82,7 +82,7 @@ void adapt_lxd_dump(json& setup, const std::set<std::string>& known,
     for (const char* key : lxd_server_keys)
       if (config->contains(key) && !known.contains(key)) {
         config->erase(key);
-        say(std::string{"Passed over "} + key + ", which this server does not have");
+        say(std::string{"Skipped "} + key + ", which this server does not have");
       }
   for (auto* section : {"storage_pools", "networks"})
     if (setup.contains(section))
@@ -94,7 +94,7 @@ void adapt_lxd_dump(json& setup, const std::set<std::string>& known,
         auto name = object.value("name", ""), source = config.value("source", "");
         if (!is_others_choice(source, name)) continue;
         config.erase("source");
-        say("Passed over the source of storage pool " + name + ": " + source + " was chosen by the other server");
+        say("Ignored the source of storage pool " + name + ": " + source + " was chosen by the other server");
       }
 }
 

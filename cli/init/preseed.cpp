@@ -121,7 +121,7 @@ outcome<json> to_cluster(const YAML::Node& node) {
 outcome<void> check_networks(const json& setup) {
   for (auto& network : setup.value("networks", json::array()))
     if (auto project = network.value("project", ""); !project.empty() && project != "default")
-      return fail(fault::unsupported, "Networks can only be in the project \"default\" yet");
+      return fail(fault::unsupported, "Networks are supported only in the project \"default\"");
   return {};
 }
 
@@ -141,7 +141,7 @@ outcome<json> to_setup(const YAML::Node& root, const std::function<void(const st
   auto done =
       reader.members(root, "the preseed", [&](const std::string& key, const YAML::Node& value) -> outcome<void> {
         if (is_absent_section(key)) {
-          if (!value.IsNull() && value.size() > 0) say("Passed over " + key + ", which cannot be set up this way");
+          if (!value.IsNull() && value.size() > 0) say("Skipped " + key + ", which cannot be set up this way");
           return {};
         }
         auto read = to_part(key, value);

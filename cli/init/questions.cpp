@@ -14,7 +14,7 @@ namespace {
 constexpr uint64_t gib = 1ull << 30;
 
 std::string check_bridge_name(const std::string& name) {
-  if (name.size() < 2 || name.size() > 15) return "an interface's name has 2 to 15 characters";
+  if (name.size() < 2 || name.size() > 15) return "an interface name has 2 to 15 characters";
   return check_name(name);
 }
 
@@ -43,9 +43,10 @@ outcome<pool_wish> ask_pool(questions& ask, const surroundings& found, const std
   wish.name = *name;
   std::string known;
   for (auto& each : found.drivers) known += (known.empty() ? "" : ", ") + each;
-  auto driver = ask.text(
-      "Name of the storage backend to use (" + known + ")", found.drivers.contains("btrfs") ? "btrfs" : "dir",
-      [&](const std::string& typed) { return found.drivers.contains(typed) ? std::string{} : "known are " + known; });
+  auto driver = ask.text("Name of the storage backend to use (" + known + ")",
+                         found.drivers.contains("btrfs") ? "btrfs" : "dir", [&](const std::string& typed) {
+                           return found.drivers.contains(typed) ? std::string{} : "choose one of " + known;
+                         });
   if (!driver) return tl::unexpected{driver.error()};
   wish.driver = *driver;
   if (wish.driver == "dir") return wish;

@@ -1,11 +1,11 @@
 #include "cli/cluster/membership.hpp"
+#include "cli/http/server.hpp"
 #include "cli/init/cluster_questions.hpp"
 #include "cli/init/cluster_setup.hpp"
 #include "cli/init/preseed.hpp"
 #include "cli/init/questions.hpp"
 #include "cli/list/output.hpp"
 #include "cli/server/runs.hpp"
-#include "cli/http/server.hpp"
 
 #include <algorithm>
 #include <iostream>
@@ -72,7 +72,7 @@ outcome<pool_wish> pool_of(const invocation& call) {
   if (!size_gib || *size_gib < 0) return fail(fault::invalid, "--storage-create-loop must be a number of GiB");
   if (*size_gib > 0) wish.size = std::to_string(*size_gib) + "GiB";
   if (!wish.size.empty() && !wish.source.empty())
-    return fail(fault::invalid, "Give only one of --storage-create-loop and --storage-create-device");
+    return fail(fault::invalid, "Specify only one of --storage-create-loop and --storage-create-device");
   if (wish.driver == "dir" && !(wish.size + wish.source).empty())
     return fail(fault::invalid, "A dir pool takes no loop file or device");
   return wish;
@@ -96,8 +96,7 @@ outcome<void> without_questions(const server& daemon, const invocation& call) {
   auto wish = pool_of(call);
   if (!wish) return tl::unexpected{wish.error()};
   if (!found->pool.empty() && !found->bridge.empty() && found->profile_has_root && found->profile_has_nic) {
-    say("All is there already: storage pool " + found->pool + ", network " + found->bridge +
-        " and the default profile");
+    say("Already set up: storage pool " + found->pool + ", network " + found->bridge + " and the default profile");
     return {};
   }
   auto pool = found->pool.empty() ? wish->name : found->pool;
@@ -114,9 +113,9 @@ outcome<void> without_questions(const server& daemon, const invocation& call) {
 
 outcome<void> run_init(const invocation& call) {
   auto chosen = std::count_if(std::begin(modes), std::end(modes), [&](const char* mode) { return call.flag(mode); });
-  if (chosen > 1) return fail(fault::invalid, "Give only one of --auto, --minimal, --preseed and --dump");
+  if (chosen > 1) return fail(fault::invalid, "Specify only one of --auto, --minimal, --preseed and --dump");
   if (chosen > 0 && call.flag("--cluster"))
-    return call.misuse("--cluster asks questions; without them, use a preseed or `troupe cluster enable`");
+    return call.misuse("--cluster is interactive; in scripts, use a preseed or `troupe cluster enable`");
   server daemon{call.dir};
   if (call.flag("--preseed")) return from_stdin(daemon);
   if (call.flag("--auto") || call.flag("--minimal")) return without_questions(daemon, call);

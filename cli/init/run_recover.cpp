@@ -1,6 +1,6 @@
+#include "cli/http/server.hpp"
 #include "cli/init/questions.hpp"
 #include "cli/server/runs.hpp"
-#include "cli/http/server.hpp"
 
 #include <algorithm>
 #include <iostream>
@@ -41,7 +41,7 @@ outcome<json> pool_of(const std::string& given) {
     from = end + 1;
   }
   if (parts.size() < 3 || std::any_of(parts.begin(), parts.begin() + 3, [](auto& part) { return part.empty(); }))
-    return fail(fault::invalid, "A pool is given as NAME,DRIVER,SOURCE, not as \"" + given + '"');
+    return fail(fault::invalid, "--pool expects NAME,DRIVER,SOURCE, not \"" + given + '"');
   json pool{{"name", parts[0]}, {"driver", parts[1]}, {"config", {{"source", parts[2]}}}};
   for (size_t i = 3; i < parts.size(); ++i)
     if (auto set = set_key(pool, parts[i]); !set) return tl::unexpected{set.error()};
@@ -53,7 +53,7 @@ std::string not_empty(const std::string& typed) { return typed.empty() ? "this c
 outcome<json> ask_pool(questions& ask, const json& known) {
   auto name = ask.text("Name of the storage pool", "", [&](const std::string& typed) -> std::string {
     for (auto& each : known)
-      if (word_of(each, "name") == typed) return "this storage pool is on the list already";
+      if (word_of(each, "name") == typed) return "this storage pool is already on the list";
     return not_empty(typed);
   });
   if (!name) return tl::unexpected{name.error()};
@@ -96,8 +96,8 @@ bool show(const json& found) {
                     std::to_string(each.value("snapshotCount", 0)) + " snapshots)");
   }
   list("The following unknown volumes have been found:", lines);
-  list("These come back with them:", found.value("Restored", json::array()));
-  list("These stay as they are:", found.value("Left", json::array()));
+  list("These are recovered with them:", found.value("Restored", json::array()));
+  list("These are not recovered:", found.value("Left", json::array()));
   list("You are currently missing the following:", found.value("DependencyErrors", json::array()));
   if (!any && lines.empty()) std::cout << "No unknown storage pools or volumes found. Nothing to do.\n";
   return any || !lines.empty();
@@ -133,7 +133,7 @@ outcome<bool> ask_pools(questions& ask, const server& daemon, json& wanted) {
   std::cout << "The recovery process will be scanning the following storage pools:\n";
   for (auto& pool : *existing) std::cout << " - EXISTING: \"" << word_of(pool, "name") << '"' << shown(pool) << '\n';
   for (auto& pool : wanted["pools"]) std::cout << " - NEW: \"" << word_of(pool, "name") << '"' << shown(pool) << '\n';
-  std::cout << " - and those that lie in the server's state folder\n";
+  std::cout << " - and those in the server's state directory\n";
   return ask.yes_no("Would you like to continue with scanning for lost volumes?", true);
 }
 

@@ -92,7 +92,7 @@ outcome<void> copy_between(const remote& from, const std::string& name, const re
   bool pulls = mode == "pull" || (mode.empty() && !source->url.empty());
   auto& reached = pulls ? *source : *target;
   if (reached.url.empty())
-    return fail(fault::wrong_state, "Neither server can reach the other: give one an address (core.https_address)");
+    return fail(fault::wrong_state, "Neither server can reach the other: set core.https_address on one of them");
   return (pulls ? pull : push)(from, name, to, stop, wanted, reached, instance_only);
 }
 

@@ -29,7 +29,7 @@ outcome<void> open_console(const remote& on, const std::string& instance) {
   post.body.emplace_back(json{{"type", "console"}, {"width", size.width}, {"height", size.height}}.dump());
   auto begun = on.at.request(post);
   if (!begun) return tl::unexpected{begun.error()};
-  std::cerr << "To leave the console, press Ctrl-a q.\n";
+  std::cerr << "To detach from the console, press Ctrl-a q.\n";
   auto tied = tie_streams(on, *begun, {true, true, true});
   std::cerr << '\n';
   if (!tied) return tl::unexpected{tied.error()};

@@ -1,7 +1,7 @@
+#include "cli/base/interrupt.hpp"
 #include "cli/instances/migration.hpp"
 #include "cli/instances/runs.hpp"
 #include "cli/instances/wishes.hpp"
-#include "cli/base/interrupt.hpp"
 #include "cli/remote/configuration.hpp"
 #include "cli/tasks/task.hpp"
 #include "messages/config_map.hpp"
@@ -22,7 +22,8 @@ struct copy_plan {
   std::string instance() const { return source.substr(0, source.find('/')); }
 };
 
-constexpr const char* refused_change = " works on the way to another server; here: troupe config, troupe profile";
+constexpr const char* refused_change =
+    " applies only to a move to another server; on one server, use troupe config or troupe profile";
 
 /// Keys that belong to the one instance that has them.
 bool is_own(const std::string& key) {
@@ -40,7 +41,7 @@ outcome<void> change_devices(const invocation& call, const json& instance, json&
   for (auto& typed : call.all("--device")) {
     auto comma = typed.find(','), equals = typed.find('=');
     if (comma == std::string::npos || equals == std::string::npos || equals < comma)
-      return call.misuse("--device wants DEVICE,KEY=VALUE, not \"" + typed + "\"");
+      return call.misuse("--device expects DEVICE,KEY=VALUE, not \"" + typed + "\"");
     change(typed.substr(0, comma), typed.substr(comma + 1, equals - comma - 1), typed.substr(equals + 1));
   }
   if (auto& pool = call.text("--storage"); !pool.empty()) {
@@ -82,7 +83,7 @@ bool goes_elsewhere(const invocation& call, const copy_plan& plan) {
 outcome<copy_plan> make_plan(const invocation& call, bool stays = false) {
   auto from = find_remote(call, call.text("SOURCE"));
   if (!from) return tl::unexpected{from.error()};
-  if (from->name.empty()) return call.misuse("SOURCE names no instance");
+  if (from->name.empty()) return call.misuse("SOURCE has no instance name");
   auto typed = call.text("TARGET");
   auto source = split_name(call.text("SOURCE"));
   if ((stays || typed.empty()) && source.has_remote && !split_name(typed).has_remote)
@@ -131,7 +132,7 @@ outcome<void> copy(const invocation& call, const interrupt& stop, const copy_pla
         .map([](auto&&) {});
   }
   if (call.flag("--refresh"))
-    return fail(fault::unsupported, "--refresh works between pools and projects of one server only; use lxc");
+    return fail(fault::unsupported, "--refresh is supported only between pools and projects of one server; use lxc");
   auto whole = whole_of(instance, moves);
   whole.merge_patch(*body);
   return copy_between(plan.from, plan.source, plan.to, stop, whole, call.text("--mode"), instance_only);
@@ -177,15 +178,13 @@ outcome<void> move_away(const invocation& call, const interrupt& stop, const cop
   auto instance = look_at_source(plan, stop);
   if (!instance) return tl::unexpected{instance.error()};
   if (instance->value("status", "") != "Stopped")
-    return fail(fault::wrong_state, plan.source +
-                                        " is not stopped, and moves to another server only then: troupe stop " +
-                                        call.text("SOURCE"));
+    return fail(fault::wrong_state,
+                plan.source + " must be stopped before it moves to another server: troupe stop " + call.text("SOURCE"));
   auto config = instance->value("expanded_config", json::object());
   if (auto kept = config.value("security.protection.delete", ""); kept == "true" || kept == "1")
-    return fail(fault::wrong_state,
-                plan.source + " is protected by security.protection.delete, so it cannot move away");
+    return fail(fault::wrong_state, plan.source + " is protected by security.protection.delete, so it cannot be moved");
   if (auto done = copy(call, stop, plan, *instance, true); !done) return done;
-  return do_task(plan.from, stop, "Deleting the old one", "DELETE",
+  return do_task(plan.from, stop, "Deleting the source instance", "DELETE",
                  plan.from.url("/1.0/instances/" + url_encode(plan.source)), nullptr)
       .map([](auto&&) {});
 }
@@ -193,13 +192,12 @@ outcome<void> move_away(const invocation& call, const interrupt& stop, const cop
 outcome<void> rename_snapshot(const invocation& call, const interrupt& stop, const copy_plan& plan) {
   if (auto fine = want_no_changes(call); !fine) return fine;
   if (goes_elsewhere(call, plan) || split_name(call.text("TARGET")).name.empty())
-    return call.misuse("A snapshot stays with its instance, and only its name can change. To make an instance of it: "
-                       "troupe copy " +
+    return call.misuse("A snapshot can be renamed, but not moved. To create an instance from it: troupe copy " +
                        call.text("SOURCE") + " TARGET");
   auto from = plan.source.substr(plan.source.find('/') + 1), to = plan.name;
   if (auto slash = to.find('/'); slash != std::string::npos) {
     if (to.substr(0, slash) != plan.instance())
-      return call.misuse("A snapshot stays with its instance: " + plan.instance() + "/NEWNAME");
+      return call.misuse("A snapshot cannot be moved to another instance: " + plan.instance() + "/NEWNAME");
     to = to.substr(slash + 1);
   }
   auto path = "/1.0/instances/" + url_encode(plan.instance()) + "/snapshots/" + url_encode(from);
@@ -229,7 +227,7 @@ outcome<void> run_move(const invocation& call) {
 outcome<void> run_rename(const invocation& call) {
   auto plan = make_plan(call, true);
   if (!plan) return tl::unexpected{plan.error()};
-  if (!plan->same_server) return call.misuse("rename stays on one server; `troupe move` goes to others");
+  if (!plan->same_server) return call.misuse("rename works on one server only: use `troupe move` for another server");
   interrupt stop;
   return plan->source.find('/') == std::string::npos ? move_here(call, stop, *plan)
                                                      : rename_snapshot(call, stop, *plan);

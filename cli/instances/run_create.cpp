@@ -1,8 +1,8 @@
+#include "cli/base/interrupt.hpp"
 #include "cli/instances/console.hpp"
 #include "cli/instances/runs.hpp"
 #include "cli/instances/wait_for_state.hpp"
 #include "cli/instances/wishes.hpp"
-#include "cli/base/interrupt.hpp"
 #include "cli/remote/image_source.hpp"
 #include "cli/tasks/task.hpp"
 
@@ -29,7 +29,7 @@ outcome<new_instance> create(const invocation& call, const interrupt& stop) {
     if (!typed.empty()) return call.misuse("--empty takes no image, only a name");
     typed = std::exchange(image, "");
   } else if (image.empty()) {
-    return call.misuse("IMAGE is missing: ubuntu:24.04, say, or one that `troupe image list` shows");
+    return call.misuse("IMAGE is missing: for example ubuntu:24.04, or one from `troupe image list`");
   }
   auto to = find_remote(call, typed);
   if (!to) return tl::unexpected{to.error()};
@@ -75,7 +75,7 @@ outcome<void> run_launch(const invocation& call) {
   auto started = do_task(made->on, stop, "Starting " + made->name, "PUT", path, {{"action", "start"}, {"timeout", -1}});
   if (!started) {
     auto why = started.error();
-    why.message = made->name + " was created, but does not start: " + why.message;
+    why.message = made->name + " was created, but failed to start: " + why.message;
     return tl::unexpected{why};
   }
   if (auto waited = wait_as_asked(call, stop, *made); !waited) return waited;

@@ -20,7 +20,7 @@ constexpr const char* login = R"(if command -v su >/dev/null 2>&1; then exec su 
 outcome<bool> is_interactive(const invocation& call) {
   auto& mode = call.text("--mode");
   bool forced = call.flag("--force-interactive"), refused = call.flag("--force-noninteractive");
-  if (forced && refused) return call.misuse("-t and -T exclude each other");
+  if (forced && refused) return call.misuse("Cannot combine -t with -T");
   if (forced || mode == "interactive") return true;
   if (refused || mode == "non-interactive") return false;
   return !call.flag("--disable-stdin") && isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
@@ -39,7 +39,7 @@ outcome<json> request_of(const invocation& call, const std::vector<std::string>&
     auto id = call.number(std::string{"--"} + who, 0);
     if (!id) return tl::unexpected{id.error()};
     if (*id < 0 || *id > UINT32_MAX)
-      return call.misuse(std::string{"--"} + who + " must be an id from 0 to 4294967295");
+      return call.misuse(std::string{"--"} + who + " must be an ID from 0 to 4294967295");
     body[who] = *id;
   }
   body["cwd"] = call.text("--cwd");

@@ -1,12 +1,12 @@
+#include "cli/base/progress.hpp"
 #include "cli/instances/columns.hpp"
 #include "cli/instances/runs.hpp"
 #include "cli/list/list.hpp"
 #include "cli/list/local_time.hpp"
 #include "cli/list/location.hpp"
+#include "cli/list/output.hpp"
 #include "cli/list/table.hpp"
 #include "cli/list/text.hpp"
-#include "cli/list/output.hpp"
-#include "cli/base/progress.hpp"
 #include "cli/remote/remote.hpp"
 #include "cli/server/runs.hpp"
 
@@ -91,7 +91,7 @@ outcome<void> run_instance_info(const invocation& call) {
   auto found = find_remote(call, typed);
   if (!found) return tl::unexpected{found.error()};
   if (found->name.empty()) return run_info(call);
-  if (call.flag("--target")) return call.misuse("--target is for the server's facts, not for an instance's");
+  if (call.flag("--target")) return call.misuse("--target applies to the server's information, not to an instance");
   auto path = "/1.0/instances/" + url_encode(found->name);
   auto instance = found->on.at.get(found->on.url(path, "recursion=1"));
   if (!instance) return tl::unexpected{instance.error()};

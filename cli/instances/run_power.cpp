@@ -1,8 +1,8 @@
+#include "cli/base/interrupt.hpp"
 #include "cli/instances/console.hpp"
 #include "cli/instances/runs.hpp"
 #include "cli/instances/targets.hpp"
 #include "cli/instances/wait_for_state.hpp"
-#include "cli/base/interrupt.hpp"
 
 #include <set>
 
@@ -42,7 +42,7 @@ outcome<void> change_power(const invocation& call, const power_verb& verb) {
   if (!timeout) return tl::unexpected{timeout.error()};
   auto targets = find_targets(call, verb.from);
   if (!targets) return tl::unexpected{targets.error()};
-  if (call.flag("--console") && targets->size() != 1) return call.misuse("--console is for one instance");
+  if (call.flag("--console") && targets->size() != 1) return call.misuse("--console requires a single instance");
   interrupt stop;
   do_all(*targets, stop, verb.doing, [&](const target& each) -> outcome<std::optional<step>> {
     if (std::string_view{verb.action} == "start") return plan_start(call, stop, each);

@@ -37,7 +37,9 @@ outcome<void> run_retention_show(const invocation& call) {
   auto all = found->on.at.get(found->on.url("/1.0/instances/" + url_encode(found->name) + "/retention", query));
   if (!all) return tl::unexpected{all.error()};
   if (all->empty())
-    std::cerr << found->name << " has no scheduled snapshots; snapshots.schedule makes them, and others stay\n";
+    std::cerr
+        << found->name
+        << " has no scheduled snapshots; snapshots.schedule creates them, and retention ignores other snapshots\n";
   return print_old_list(call, retention_columns, *all);
 }
 

@@ -1,5 +1,5 @@
-#include "cli/instances/runs.hpp"
 #include "cli/base/interrupt.hpp"
+#include "cli/instances/runs.hpp"
 #include "cli/list/list.hpp"
 #include "cli/list/local_time.hpp"
 #include "cli/tasks/task.hpp"
@@ -62,7 +62,7 @@ outcome<void> run_snapshot_create(const invocation& call) {
   }
   json body{{"name", at->snapshot}, {"stateful", call.flag("--stateful")}};
   if (call.flag("--no-expiry")) body["expires_at"] = never;
-  return do_task(at->on, stop, "Taking a snapshot of " + at->instance, "POST", at->on.url(at->path()), body)
+  return do_task(at->on, stop, "Creating a snapshot of " + at->instance, "POST", at->on.url(at->path()), body)
       .map([](auto&&) {});
 }
 

@@ -17,11 +17,11 @@ outcome<std::vector<target>> find_targets(const invocation& call, std::initializ
     auto found = find_remote(call, word);
     if (!found) return tl::unexpected{found.error()};
     if (!all) {
-      if (found->name.empty()) return call.misuse("\"" + word + "\" names no instance");
+      if (found->name.empty()) return call.misuse("\"" + word + "\" has no instance name");
       out.push_back({word, found->on, found->name});
       continue;
     }
-    if (!found->name.empty()) return call.misuse("--all and the name \"" + word + "\" exclude each other");
+    if (!found->name.empty()) return call.misuse("Cannot combine --all with the name \"" + word + "\"");
     auto there = found->on.at.get(found->on.url("/1.0/instances", "recursion=1"));
     if (!there) return tl::unexpected{there.error()};
     for (auto& instance : *there)

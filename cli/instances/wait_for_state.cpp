@@ -1,7 +1,7 @@
 #include "cli/instances/wait_for_state.hpp"
 
-#include "cli/http/event_stream.hpp"
 #include "cli/base/interrupt.hpp"
+#include "cli/http/event_stream.hpp"
 #include "cli/tasks/task.hpp"
 #include "messages/far_time.hpp"
 
@@ -66,7 +66,7 @@ outcome<void> wait_for_state(const remote& on, const interrupt& stop, const std:
                              timeout_s < 0 ? -1 : bounded_wait(timeout_s).count() * 1000);
   if (!there) return tl::unexpected{about(instance, there.error())};
   if (*there) return {};
-  if (heard) return fail(fault::internal, "The events ended");
+  if (heard) return fail(fault::internal, "The event stream ended");
   if (heard.error().code != fault::timed_out) return heard;
   return fail(fault::timed_out, instance + " is not " + (state == "agent" ? "ready for commands" : state) + " after " +
                                     std::to_string(timeout_s) + " seconds");

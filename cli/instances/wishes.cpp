@@ -57,7 +57,7 @@ json as_texts(const json& value) {
 outcome<void> add_device_key(const invocation& call, const std::string& typed, json& devices) {
   auto comma = typed.find(','), equals = typed.find('=');
   if (comma == std::string::npos || equals == std::string::npos || equals < comma)
-    return call.misuse("--device wants DEVICE,KEY=VALUE, not \"" + typed + "\"");
+    return call.misuse("--device expects DEVICE,KEY=VALUE, not \"" + typed + "\"");
   devices[typed.substr(0, comma)][typed.substr(comma + 1, equals - comma - 1)] = typed.substr(equals + 1);
   return {};
 }
@@ -92,8 +92,8 @@ outcome<void> complete_devices(const remote& on, const json& profiles, json& dev
       device = whole;
     }
     if (!device.contains("type"))
-      return fail(fault::invalid,
-                  "No profile has a device \"" + name + "\": say its type as well (--device " + name + ",type=...)");
+      return fail(fault::invalid, "No profile has a device \"" + name + "\": specify its type as well (--device " +
+                                      name + ",type=...)");
   }
   return {};
 }
@@ -105,7 +105,7 @@ outcome<json> read_pairs(const invocation& call, const std::string& option) {
   for (auto& typed : call.all(option)) {
     auto equals = typed.find('=');
     if (equals == std::string::npos || equals == 0)
-      return call.misuse(option + " wants KEY=VALUE, not \"" + typed + "\"");
+      return call.misuse(option + " expects KEY=VALUE, not \"" + typed + "\"");
     out[typed.substr(0, equals)] = typed.substr(equals + 1);
   }
   return out;
@@ -119,9 +119,10 @@ outcome<json> read_stdin_config(const interrupt* stop) {
   if (!read) return read;
   if (read->is_null()) return json::object();
   if (!read->is_object())
-    return fail(fault::invalid, "The standard input holds no configuration of an instance (if it is not meant for this "
-                                "command, add </dev/null)" +
-                                    whitespace_hint(*text));
+    return fail(
+        fault::invalid,
+        "The standard input is not an instance configuration (if it is not meant for this command, add </dev/null)" +
+            whitespace_hint(*text));
   for (std::string key : {"config", "devices"}) {
     auto at = read->find(key);
     if (at == read->end()) continue;

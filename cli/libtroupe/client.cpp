@@ -190,7 +190,7 @@ error error_of(const kj::Exception& why) {
       if (to_string(code) == text.substr(0, colon)) return {code, std::string{text.substr(colon + 2)}};
   // The second is what KJ says to whoever waited for something that went with the connection.
   if (why.getType() == kj::Exception::Type::DISCONNECTED || text.starts_with("PromiseFulfiller was destroyed"))
-    return {fault::backend_failed, "The daemon has gone, or has closed the connection"};
+    return {fault::backend_failed, "The daemon has stopped, or has closed the connection"};
   return {fault::backend_failed, std::string{text}};
 }
 

@@ -89,9 +89,10 @@ private:
 
 void tell_gap(const subscription_filter& filter, bus::Delivery::Gap::Reader gap) {
   if (filter.on_gap) return filter.on_gap(gap.getFrom(), gap.getTo());
-  auto what = gap.getFrom() == 0 ? std::string{"The cursor is of another event log: what came after it is not known"}
-                                 : "The events " + std::to_string(gap.getFrom()) + " to " +
-                                       std::to_string(gap.getTo()) + " are not kept any more";
+  auto what = gap.getFrom() == 0
+                  ? std::string{"The cursor belongs to another event log: the events after it are unknown"}
+                  : "The events " + std::to_string(gap.getFrom()) + " to " + std::to_string(gap.getTo()) +
+                        " are no longer stored";
   kj::throwFatalException(KJ_EXCEPTION(FAILED, "not_found: " + what));
 }
 

@@ -1,9 +1,9 @@
 #include "cli/list/list.hpp"
 
+#include "cli/list/output.hpp"
 #include "cli/list/table.hpp"
 #include "cli/list/terminal.hpp"
 #include "cli/list/text.hpp"
-#include "cli/list/output.hpp"
 
 #include <algorithm>
 #include <functional>
@@ -39,13 +39,13 @@ outcome<chosen_column> config_column(std::string typed) {
   size_t width = std::string::npos;
   if (parts.size() > 2 && parts[2] != "-1") {
     if (parts[2].empty() || parts[2].find_first_not_of("0123456789") != std::string::npos || parts[2].size() > 4)
-      return fail(fault::invalid, "The width of the column \"" + typed + "\" is no number");
+      return fail(fault::invalid, "The width of the column \"" + typed + "\" is not a number");
     width = std::stoul(parts[2]);
     if (width == 0) width = width_of(title);
   }
   auto dot = key.find('.');
   if (of_device && dot == key.npos)
-    return fail(fault::invalid, "A column of a device is called devices:DEVICE.KEY, not devices:" + key);
+    return fail(fault::invalid, "A device column has the form devices:DEVICE.KEY, not devices:" + key);
   return chosen_column{title, [=](const json& object) {
                          auto section = [&](const std::string& name) {
                            return object.contains("expanded_" + name) ? "expanded_" + name : name;
@@ -81,7 +81,7 @@ outcome<chosen_column> column_of_letter(std::span<const column> columns, char le
     if (each.letter == letter) return chosen(each, is_terminal());
     known += std::string{known.empty() ? "" : ", "} + each.letter + " " + each.title;
   }
-  return fail(fault::invalid, std::string{"There is no column \""} + letter + "\": there are " + known);
+  return fail(fault::invalid, std::string{"There is no column \""} + letter + "\": the columns are " + known);
 }
 
 outcome<std::vector<chosen_column>> typed_columns(std::span<const column> columns, const std::string& typed) {

@@ -22,7 +22,7 @@ inline constexpr argument list_format{"-f,--format", argument::kind::text, "tabl
                                       "table compact csv json yaml"};
 inline constexpr argument list_columns{
     "-c,--columns", argument::kind::text,
-    "letters of the columns, in order (a wrong one is answered with all), and keys like limits.memory after a comma"};
+    "column letters, in order (an unknown letter lists them all), and keys like limits.memory after a comma"};
 
 /// Prints objects as --format and --columns of the call say; a command that lists has both among its arguments. Tables
 /// are sorted by their first columns and fit the terminal; files and pipes get all.

@@ -103,7 +103,7 @@ std::optional<int> attend(bus_client& client, bus::Operation::Client operation) 
   std::optional<raw_terminal> raw;
   kj::Promise<void> resized = kj::NEVER_DONE;
   if (typed) {
-    std::cerr << "To leave it running, press Ctrl-a q.\n";
+    std::cerr << "To detach and leave the command running, press Ctrl-a q.\n";
     raw.emplace(STDIN_FILENO);
     resized = follow_window(port, process).eagerlyEvaluate(nullptr);
   }

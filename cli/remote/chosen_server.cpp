@@ -8,7 +8,7 @@ outcome<remote> chosen_server(const invocation& call) {
   auto found = find_remote(call, call.text("REMOTE"));
   if (!found) return tl::unexpected{found.error()};
   if (found->name.empty()) return std::move(found->on);
-  return call.misuse("\"" + found->name + "\" is no server: a remote is named with a colon, like office:");
+  return call.misuse("\"" + found->name + "\" is not a remote: a remote ends with a colon, like office:");
 }
 
 outcome<nlohmann::json> get_there(const invocation& call, const std::string& target) {

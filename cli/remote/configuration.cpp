@@ -149,7 +149,7 @@ outcome<remote_entry> client_configuration::find(const std::string& name) const 
     if (each.name == name) return each;
     known += (known.empty() ? "" : ", ") + each.name;
   }
-  return fail(fault::not_found, "There is no remote \"" + name + "\": known are " + known +
+  return fail(fault::not_found, "There is no remote \"" + name + "\": the remotes are " + known +
                                     ". To add it: troupe remote add " + name + " ADDRESS-OR-TOKEN");
 }
 
@@ -184,7 +184,7 @@ outcome<void> client_configuration::save() const {
 outcome<unique_fd> lock_configuration(const std::string& folder) {
   std::error_code problem;
   fs::create_directories(folder, problem);
-  if (problem) return fail(fault::backend_failed, "Cannot make the folder " + folder + ": " + problem.message());
+  if (problem) return fail(fault::backend_failed, "Cannot create the directory " + folder + ": " + problem.message());
   unique_fd lock{::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
   int failed = lock ? ::flock(lock.get(), LOCK_EX) : -1;
   while (failed != 0 && errno == EINTR) failed = ::flock(lock.get(), LOCK_EX);

@@ -25,12 +25,12 @@ outcome<json> find_here(const remote& on, const std::string& name, const client_
   auto image = on.at.get(on.url("/1.0/images/" + url_encode(name)));
   if (image) return json{{"type", "image"}, {"fingerprint", image->value("fingerprint", name)}};
   if (image.error().code != fault::not_found) return image;
-  std::string hint = "troupe image list shows those that there are";
+  std::string hint = "troupe image list shows the available images";
   if (auto other = known.find(name); other && other->protocol == "simplestreams")
-    hint = "\"" + name + "\" is a server of images: " + name + ":24.04";
+    hint = "\"" + name + "\" is an image server: " + name + ":24.04";
   else if (known.find("images"))
-    hint += "; images:" + name + " is fetched from another server";
-  return fail(fault::not_found, "There is no image \"" + name + "\" here: " + hint);
+    hint += "; images:" + name + " downloads it from the public image server";
+  return fail(fault::not_found, "There is no image \"" + name + "\" on this server: " + hint);
 }
 
 /// Where the other server can be reached from elsewhere, and by which certificate it is known.
@@ -46,8 +46,8 @@ outcome<void> add_address(json& source, const remote& from, const client_configu
   auto& environment = (*about)["environment"];
   auto addresses = environment.value("addresses", json::array());
   if (addresses.empty())
-    return fail(fault::wrong_state, "Other servers cannot reach the remote \"" + entry.name +
-                                        "\": give it an address (core.https_address) first");
+    return fail(fault::wrong_state,
+                "Other servers cannot reach the remote \"" + entry.name + "\": set core.https_address on it first");
   source["server"] = "https://" + addresses[0].get<std::string>();
   source["certificate"] = environment.value("certificate", "");
   return {};

@@ -24,7 +24,7 @@ void set_host(endpoint& at, std::string_view authority) {
 outcome<endpoint> endpoint_of(const client_configuration& known, const remote_entry& entry, const std::string& dir) {
   auto subject = "The remote \"" + entry.name + "\" ";
   if (entry.protocol == "simplestreams")
-    return fail(fault::unsupported, subject + "has nothing but images; the other remotes: troupe remote list");
+    return fail(fault::unsupported, subject + "is an image server; to see the other remotes: troupe remote list");
   if (entry.address.starts_with("unix:")) {
     auto path = entry.address.substr(5);
     if (path.starts_with("//")) path.erase(0, 2);
@@ -33,8 +33,9 @@ outcome<endpoint> endpoint_of(const client_configuration& known, const remote_en
   if (!entry.address.starts_with(https))
     return fail(fault::invalid, subject + "has no https:// or unix:// address, but \"" + entry.address + "\"");
   if (!entry.auth_type.empty() && entry.auth_type != "tls")
-    return fail(fault::unsupported, subject + "logs in by " + entry.auth_type +
-                                        ", which this client cannot: use lxc, or add it again with a token");
+    return fail(fault::unsupported,
+                subject + "authenticates with " + entry.auth_type +
+                    ", which this client does not support: use lxc, or add the remote again with a token");
   endpoint at;
   at.remote = entry.name;
   set_host(at, std::string_view{entry.address}.substr(https.size()));

@@ -1,11 +1,11 @@
 #include "cli/base/arriving_file.hpp"
 #include "cli/base/interrupt.hpp"
+#include "cli/base/self_signed.hpp"
+#include "cli/http/tls_connection.hpp"
 #include "cli/remote/configuration.hpp"
 #include "cli/remote/join_token.hpp"
 #include "cli/remote/remote.hpp"
 #include "cli/remote/runs.hpp"
-#include "cli/base/self_signed.hpp"
-#include "cli/http/tls_connection.hpp"
 
 #include <filesystem>
 #include <iostream>
@@ -62,14 +62,14 @@ outcome<addition> understand(const invocation& call) {
     out.secret = address;
     out.fingerprint = token->fingerprint;
     for (auto& each : token->addresses) out.addresses.push_back(full_address(each));
-    if (out.addresses.empty()) return fail(fault::invalid, "The token names no address of its server");
+    if (out.addresses.empty()) return fail(fault::invalid, "The token contains no server address");
   } else if (out.entry.protocol == "simplestreams") {
     if (!address.starts_with("https://"))
-      return call.misuse("A server of images has an https:// address, not \"" + address + "\"");
+      return call.misuse("An image server needs an https:// address, not \"" + address + "\"");
     out.entry.is_public = true;
     out.addresses.push_back(address);
   } else {
-    if (address.starts_with("http://")) return call.misuse("Servers are reached by https://, not http://");
+    if (address.starts_with("http://")) return call.misuse("A server address must use https://, not http://");
     out.addresses.push_back(full_address(address));
   }
   if (out.entry.name.empty()) out.entry.name = host_of(out.addresses.front());
@@ -107,12 +107,12 @@ outcome<void> accept_certificate(const invocation& call, const client_configurat
   auto shown = look_at_certificate(at, nullptr);
   if (!shown) return tl::unexpected{shown.error()};
   if (!wish.fingerprint.empty() && shown->fingerprint != wish.fingerprint)
-    return fail(fault::forbidden, "The token is of another server than the one at " + at.text());
+    return fail(fault::forbidden, "The token does not belong to the server at " + at.text());
   if (shown->vouched_for) return {};
   if (wish.fingerprint.empty() && !call.flag("--accept-certificate") && !user_accepts(*shown))
-    return fail(fault::cancelled, "The certificate of " + at.text() +
-                                      " was not accepted, so nothing was added; without questions: "
-                                      "--accept-certificate, or a token");
+    return fail(fault::cancelled,
+                "The certificate of " + at.text() +
+                    " was not accepted, so the remote was not added; in scripts, use --accept-certificate or a token");
   std::error_code problem;
   fs::create_directories(known.folder() + "/servercerts", problem);
   return replace_file(known.folder() + "/servercerts", wish.entry.name + ".crt", shown->pem);
@@ -138,8 +138,8 @@ outcome<void> join(const server& at, addition& wish) {
     wish.secret = *typed;
   }
   if (wish.secret.empty())
-    return fail(fault::forbidden, "The server does not know us: have a token made there (troupe config trust add "
-                                  "--name US), then troupe remote add " +
+    return fail(fault::forbidden, "The server does not trust this client: create a token there (troupe config trust "
+                                  "add --name NAME), then run troupe remote add " +
                                       wish.entry.name + " TOKEN");
   auto abilities = about->value("api_extensions", json::array());
   bool has_tokens = std::find(abilities.begin(), abilities.end(), "explicit_trust_token") != abilities.end();
@@ -147,9 +147,10 @@ outcome<void> join(const server& at, addition& wish) {
   auto done = at.change("POST", "/1.0/certificates", body);
   if (done) return {};
   if (done.error().code != fault::forbidden) return tl::unexpected{done.error()};
-  return fail(fault::forbidden, "The token or password is not taken by " + at.http().where().text() +
-                                    ": it is wrong, used already or too old. A new one is made there: troupe config "
-                                    "trust add --name US");
+  return fail(
+      fault::forbidden,
+      "The token or password was refused by " + at.http().where().text() +
+          ": it is wrong, already used or expired. Create a new token there: troupe config trust add --name NAME");
 }
 
 /// Tries one address; what it stores of a server that does not take us is removed again.
@@ -166,7 +167,7 @@ outcome<void> add_at(const invocation& call, const client_configuration& known, 
 }
 
 tl::unexpected<error> already_there(const remote_entry& entry) {
-  return fail(fault::already_exists, "There is a remote \"" + entry.name + "\" already, at " + entry.address +
+  return fail(fault::already_exists, "The remote \"" + entry.name + "\" already exists, at " + entry.address +
                                          ". To replace it: troupe remote remove " + entry.name);
 }
 

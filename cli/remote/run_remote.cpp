@@ -27,7 +27,7 @@ constexpr column remote_columns[] = {
 outcome<void> want_changeable(const client_configuration& known, const std::string& name) {
   auto entry = known.find(name);
   if (!entry) return tl::unexpected{entry.error()};
-  if (entry->is_built_in) return fail(fault::invalid, "The remote \"" + name + "\" is always there");
+  if (entry->is_built_in) return fail(fault::invalid, "The remote \"" + name + "\" is built in and cannot be changed");
   return {};
 }
 
@@ -61,7 +61,7 @@ outcome<void> run_remote_switch(const invocation& call) {
     auto entry = known.find(name);
     if (!entry) return tl::unexpected{entry.error()};
     if (entry->protocol == "simplestreams")
-      return fail(fault::invalid, "The remote \"" + name + "\" has nothing but images and cannot be the default");
+      return fail(fault::invalid, "The remote \"" + name + "\" is an image server and cannot be the default");
     known.set_default(name);
     return {};
   });
@@ -71,9 +71,9 @@ outcome<void> run_remote_rename(const invocation& call) {
   auto &from = call.text("REMOTE"), &to = call.text("NAME");
   return client_configuration::update([&](client_configuration& known) -> outcome<void> {
     if (auto fine = want_changeable(known, from); !fine) return fine;
-    if (known.find(to)) return fail(fault::already_exists, "There is a remote \"" + to + "\" already");
+    if (known.find(to)) return fail(fault::already_exists, "The remote \"" + to + "\" already exists");
     if (to.empty() || to.find_first_of(":/") != std::string::npos)
-      return call.misuse("A remote's name has neither : nor /");
+      return call.misuse("A remote's name must not contain : or /");
     std::error_code none;
     std::filesystem::rename(known.server_certificate(from), known.server_certificate(to), none);
     known.rename(from, to);
@@ -97,7 +97,8 @@ outcome<void> run_remote_remove(const invocation& call) {
   return client_configuration::update([&](client_configuration& known) -> outcome<void> {
     if (auto fine = want_changeable(known, name); !fine) return fine;
     if (known.default_remote() == name)
-      return fail(fault::in_use, "The remote \"" + name + "\" is the default: troupe remote switch local");
+      return fail(fault::in_use,
+                  "The remote \"" + name + "\" is the default; change that first: troupe remote switch local");
     std::error_code none;
     std::filesystem::remove(known.server_certificate(name), none);
     known.remove(name);

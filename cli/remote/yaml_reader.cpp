@@ -13,7 +13,7 @@ namespace {
 constexpr int depth_max = 100;
 
 json to_json(const YAML::Node& node, int depth) {
-  if (depth > depth_max) throw YAML::ParserException{node.Mark(), "this is nested too deeply"};
+  if (depth > depth_max) throw YAML::ParserException{node.Mark(), "the nesting is too deep"};
   if (node.IsMap()) {
     auto out = json::object();
     for (auto& [key, value] : yaml_members(node)) out[key.Scalar()] = to_json(value, depth + 1);

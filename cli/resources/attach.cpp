@@ -11,7 +11,7 @@ outcome<void> attach(const thing& owner, const attachment& what) {
     auto& devices = writable["devices"];
     if (devices.contains(what.name))
       return fail(fault::already_exists, "There is a device \"" + what.name + "\" in " + owner.title() +
-                                             " already: give the new one another name");
+                                             " already: choose another name for the new device");
     devices[what.name] = what.device;
     return {};
   });
@@ -25,13 +25,13 @@ outcome<void> detach(const thing& owner, const std::string& name, const std::str
     for (auto& [key, device] : devices.items()) {
       if (!is_it(device) || (!name.empty() && name != key)) continue;
       if (!found.empty())
-        return fail(fault::invalid,
-                    what + " is in the devices " + found + " and " + key + " of " + owner.title() + ": say which");
+        return fail(fault::invalid, what + " is used by the devices " + found + " and " + key + " of " + owner.title() +
+                                        ": specify one");
       found = key;
     }
     if (found.empty())
       return fail(fault::not_found, name.empty()
-                                        ? what + " is in no device of " + owner.title() + "'s own"
+                                        ? what + " is not attached to " + owner.title() + " by a device of its own"
                                         : "There is no device \"" + name + "\" with " + what + " in " + owner.title());
     devices.erase(found);
     return {};

@@ -13,33 +13,35 @@ namespace {
 using kind = argument::kind;
 
 namespace arg {
-constexpr argument remote{"REMOTE", kind::positional, "another server, with a colon: office:"};
-constexpr argument new_name{"NEW-NAME", kind::required_positional, "its new name"};
-constexpr argument key{"KEY", kind::required_positional, "the key"};
+constexpr argument remote{"REMOTE", kind::positional, "remote server, with a colon: office:"};
+constexpr argument new_name{"NEW-NAME", kind::required_positional, "new name"};
+constexpr argument key{"KEY", kind::required_positional, "name of the key"};
 constexpr argument settings{"SETTINGS", kind::words,
                             "KEY=VALUE; KEY=- reads the value from stdin, KEY= removes the key"};
-constexpr argument property{"-p,--property", kind::flag, "a property like description, not a key of the configuration"};
-constexpr argument expanded{"-e,--expanded", kind::flag, "with what comes from profiles"};
-constexpr argument description{"-d,--description", kind::text, "what it is for"};
-constexpr argument instance{"INSTANCE", kind::required_positional, "its name, or REMOTE:NAME"};
-constexpr argument profile{"PROFILE", kind::required_positional, "its name, or REMOTE:NAME"};
-constexpr argument network{"NETWORK", kind::required_positional, "its name, or REMOTE:NAME"};
-constexpr argument project{"PROJECT", kind::required_positional, "its name, or REMOTE:NAME"};
-constexpr argument device{"DEVICE", kind::required_positional, "the device's name"};
-constexpr argument any_device{"DEVICE", kind::positional, "the device's name (default: that of what is in it)"};
+constexpr argument property{"-p,--property", kind::flag,
+                            "use a property such as description instead of a configuration key"};
+constexpr argument expanded{"-e,--expanded", kind::flag, "include what is inherited from profiles"};
+constexpr argument description{"-d,--description", kind::text, "description"};
+constexpr argument instance{"INSTANCE", kind::required_positional, "name, or REMOTE:NAME"};
+constexpr argument profile{"PROFILE", kind::required_positional, "name, or REMOTE:NAME"};
+constexpr argument network{"NETWORK", kind::required_positional, "name, or REMOTE:NAME"};
+constexpr argument project{"PROJECT", kind::required_positional, "name, or REMOTE:NAME"};
+constexpr argument device{"DEVICE", kind::required_positional, "name of the device"};
+constexpr argument any_device{"DEVICE", kind::positional,
+                              "name of the device (default: that of the network or volume)"};
 constexpr argument device_type{"TYPE", kind::required_positional, "disk, nic, proxy, gpu, usb, unix-char, ..."};
-constexpr argument target_project{"--target-project", kind::text, "the project of the copy"};
-constexpr argument member{"--target", kind::text, "in a cluster: the member that is meant"};
-constexpr argument pool{"POOL", kind::required_positional, "the storage pool, or REMOTE:POOL"};
-constexpr argument volume{"VOLUME", kind::required_positional, "its name; VOLUME/SNAPSHOT for a snapshot of it"};
+constexpr argument target_project{"--target-project", kind::text, "destination project"};
+constexpr argument member{"--target", kind::text, "in a cluster: member to use"};
+constexpr argument pool{"POOL", kind::required_positional, "storage pool, or REMOTE:POOL"};
+constexpr argument volume{"VOLUME", kind::required_positional, "name of the volume; VOLUME/SNAPSHOT for a snapshot"};
 constexpr argument configured{"INSTANCE", kind::positional,
-                              "an instance, INSTANCE/SNAPSHOT, or REMOTE: (default: the server here)"};
-constexpr argument card{"CARD", kind::positional, "what the instance calls the card, like eth0"};
-constexpr argument path{"PATH", kind::positional, "where the instance sees it; DEVICE may be left out"};
-constexpr argument from_volume{"POOL/VOLUME", kind::required_positional, "the volume, or a snapshot of it"};
+                              "instance, INSTANCE/SNAPSHOT, or REMOTE: (default: the server)"};
+constexpr argument nic{"NIC", kind::positional, "interface name inside the instance, like eth0"};
+constexpr argument path{"PATH", kind::positional, "mount path inside the instance; DEVICE may be omitted"};
+constexpr argument from_volume{"POOL/VOLUME", kind::required_positional, "volume, or a snapshot of it"};
 constexpr argument to_volume{"TARGET", kind::required_positional, "POOL/VOLUME"};
-constexpr argument image{"IMAGE", kind::required_positional, "an alias, a fingerprint or how one begins; REMOTE:IMAGE"};
-constexpr argument alias{"ALIAS", kind::required_positional, "the image's name, or REMOTE:NAME"};
+constexpr argument image{"IMAGE", kind::required_positional, "alias, fingerprint or fingerprint prefix; REMOTE:IMAGE"};
+constexpr argument alias{"ALIAS", kind::required_positional, "alias, or REMOTE:ALIAS"};
 
 /// The same for several things.
 constexpr argument several(argument one) {
@@ -65,7 +67,7 @@ constexpr argument create_arguments[] = {Name, arg::settings, arg::description};
 constexpr argument config_show_arguments[] = {arg::configured, arg::expanded, arg::member};
 constexpr argument config_edit_arguments[] = {arg::configured, arg::member};
 constexpr argument config_get_arguments[] = {
-    {"WORDS", kind::required_words, "[INSTANCE] KEY; without an instance, the server's"},
+    {"WORDS", kind::required_words, "[INSTANCE] KEY; without an instance, a key of the server"},
     arg::expanded,
     arg::property,
     arg::member};
@@ -81,7 +83,7 @@ constexpr argument device_show_arguments[] = {Name, arg::expanded};
 template <const argument& Name>
 constexpr argument device_add_arguments[] = {Name, arg::device, arg::device_type, arg::settings};
 template <const argument& Name>
-constexpr argument device_remove_arguments[] = {Name, {"DEVICES", kind::required_words, "the devices' names"}};
+constexpr argument device_remove_arguments[] = {Name, {"DEVICES", kind::required_words, "names of the devices"}};
 template <const argument& Name>
 constexpr argument device_set_arguments[] = {Name, arg::device, arg::settings};
 template <const argument& Name>
@@ -89,8 +91,7 @@ constexpr argument device_get_arguments[] = {Name, arg::device, arg::key};
 
 constexpr argument profile_of_instance_arguments[] = {arg::instance, arg::profile};
 constexpr argument assign_arguments[] = {
-    arg::instance,
-    {"PROFILES", kind::required_positional, "the profiles it shall have (comma-separated), and no others"}};
+    arg::instance, {"PROFILES", kind::required_positional, "complete list of profiles (comma-separated)"}};
 constexpr argument profile_copy_arguments[] = {arg::profile, arg::new_name, arg::target_project};
 
 constexpr argument network_create_arguments[] = {arg::network,
@@ -98,8 +99,8 @@ constexpr argument network_create_arguments[] = {arg::network,
                                                  {"-t,--type", kind::text, "bridge, macvlan or physical", "bridge"},
                                                  arg::description,
                                                  arg::member};
-constexpr argument network_attach_arguments[] = {arg::network, arg::instance, arg::any_device, arg::card};
-constexpr argument network_attach_profile_arguments[] = {arg::network, arg::profile, arg::any_device, arg::card};
+constexpr argument network_attach_arguments[] = {arg::network, arg::instance, arg::any_device, arg::nic};
+constexpr argument network_attach_profile_arguments[] = {arg::network, arg::profile, arg::any_device, arg::nic};
 constexpr argument network_detach_arguments[] = {arg::network, arg::instance, arg::any_device};
 constexpr argument network_detach_profile_arguments[] = {arg::network, arg::profile, arg::any_device};
 template <const argument& Name>
@@ -107,10 +108,10 @@ constexpr argument table_arguments[] = {Name, list_format, list_columns};
 
 constexpr argument pool_create_arguments[] = {
     arg::pool, {"DRIVER", kind::required_positional, "btrfs or dir"}, arg::settings, arg::description, arg::member};
-constexpr argument pool_info_arguments[] = {arg::pool, {"--bytes", kind::flag, "sizes in bytes"}, arg::member};
+constexpr argument pool_info_arguments[] = {arg::pool, {"--bytes", kind::flag, "show sizes in bytes"}, arg::member};
 
 constexpr argument volume_list_arguments[] = {
-    {"POOL", kind::positional, "only those of this pool, or REMOTE:POOL"}, list_format, list_columns};
+    {"POOL", kind::positional, "only the volumes of this pool, or REMOTE:POOL"}, list_format, list_columns};
 constexpr argument volume_arguments[] = {arg::pool, arg::volume, arg::member};
 constexpr argument volume_many_arguments[] = {arg::pool, arg::several(arg::volume), arg::member};
 constexpr argument volume_get_arguments[] = {arg::pool, arg::volume, arg::key, arg::property, arg::member};
@@ -118,25 +119,25 @@ constexpr argument volume_set_arguments[] = {arg::pool, arg::volume, arg::settin
 constexpr argument volume_rename_arguments[] = {arg::pool, arg::volume, arg::new_name, arg::member};
 constexpr argument volume_create_arguments[] = {
     arg::pool,        arg::volume,
-    arg::settings,    {"--type", kind::text, "block: a disk for virtual machines", "filesystem", "filesystem block"},
+    arg::settings,    {"--type", kind::text, "filesystem, or block for a VM disk", "filesystem", "filesystem block"},
     arg::description, arg::member};
 constexpr argument volume_attach_arguments[] = {arg::pool, arg::volume, arg::instance, arg::any_device, arg::path};
 constexpr argument volume_attach_profile_arguments[] = {arg::pool, arg::volume, arg::profile, arg::any_device,
                                                         arg::path};
 constexpr argument volume_detach_arguments[] = {arg::pool, arg::volume, arg::instance, arg::any_device};
 constexpr argument volume_detach_profile_arguments[] = {arg::pool, arg::volume, arg::profile, arg::any_device};
-constexpr argument volume_copy_arguments[] = {
-    arg::from_volume,    arg::to_volume, arg::settings, {"--volume-only", kind::flag, "without its snapshots"},
-    arg::target_project, arg::member};
+constexpr argument volume_copy_arguments[] = {arg::from_volume,    arg::to_volume,
+                                              arg::settings,       {"--volume-only", kind::flag, "omit the snapshots"},
+                                              arg::target_project, arg::member};
 constexpr argument volume_move_arguments[] = {arg::from_volume, arg::to_volume, arg::target_project, arg::member};
 constexpr argument volume_snapshot_arguments[] = {
     arg::pool,
     arg::volume,
-    {"SNAPSHOT", kind::positional, "its name (default: the server's choice)"},
-    {"--no-expiry", kind::flag, "it stays, whatever snapshots.expiry says"},
+    {"SNAPSHOT", kind::positional, "name of the snapshot (default: the next numbered name)"},
+    {"--no-expiry", kind::flag, "never expire, regardless of snapshots.expiry"},
     arg::member};
 constexpr argument volume_restore_arguments[] = {
-    arg::pool, arg::volume, {"SNAPSHOT", kind::required_positional, "the snapshot's name"}, arg::member};
+    arg::pool, arg::volume, {"SNAPSHOT", kind::required_positional, "name of the snapshot"}, arg::member};
 
 constexpr argument image_arguments[] = {arg::image};
 constexpr argument vm_image{"--vm", kind::flag, "on an image server: the VM image of that alias"};
@@ -147,21 +148,21 @@ constexpr argument image_list_arguments[] = {
     {"FILTERS", kind::words, "REMOTE:, a part of an alias or fingerprint, KEY=VALUE like type=container or os=Debian"},
     list_format,
     list_columns,
-    {"--all-projects", kind::flag, "those of all projects"}};
+    {"--all-projects", kind::flag, "list the images of all projects"}};
 constexpr argument alias_list_arguments[] = {
     {"FILTERS", kind::words, "REMOTE:, and parts of aliases"}, list_format, list_columns};
 constexpr argument alias_create_arguments[] = {
-    arg::alias, {"IMAGE", kind::required_positional, "the image's fingerprint or another alias"}, arg::description};
+    arg::alias, {"IMAGE", kind::required_positional, "fingerprint or another alias of the image"}, arg::description};
 constexpr argument image_export_arguments[] = {
-    arg::image, {"TARGET", kind::positional, "a folder, or how the files shall be called, without endings", "."}};
+    arg::image, {"TARGET", kind::positional, "directory, or a file name without extension", "."}};
 constexpr argument image_copy_arguments[] = {
     arg::image,
-    {"TARGET", kind::required_positional, "the server, with a colon: office:"},
-    {"--alias", kind::text, "its name there"},
+    {"TARGET", kind::required_positional, "destination server, with a colon: office:"},
+    {"--alias", kind::text, "alias on the destination"},
     {"--copy-aliases", kind::flag, "also create the aliases that it has at the source"},
-    {"--public", kind::flag, "for everybody there"},
-    {"--auto-update", kind::flag, "keep it up to date, from images: and the like"},
-    {"--vm", kind::flag, "of images: and the like, that for virtual machines"},
+    {"--public", kind::flag, "allow untrusted clients to download the copy"},
+    {"--auto-update", kind::flag, "keep the copy up to date with its image server"},
+    {"--vm", kind::flag, "on an image server: the VM image of that alias"},
     arg::target_project};
 constexpr argument image_get_arguments[] = {arg::image, arg::key};
 constexpr argument image_set_arguments[] = {arg::image, arg::settings};
@@ -185,32 +186,33 @@ constexpr auto of_alias = with<find_named_alias, Do>;
 
 constexpr command table[] = {
     {"config show", "Show the configuration of an instance or of the server", config_show_arguments, run_config_show},
-    {"config edit", "Change it in an editor, or by YAML on stdin", config_edit_arguments, run_config_edit,
+    {"config edit", "Edit the configuration in an editor, or from YAML on stdin", config_edit_arguments,
+     run_config_edit,
      "    troupe config show web >web.yaml\n"
      "    troupe config edit web <web.yaml\n"
-     "    troupe config edit                                  the server's\n"},
-    {"config get", "Print a key of an instance or of the server", config_get_arguments, run_config_get},
-    {"config set", "Set keys of an instance or of the server", config_set_arguments, run_config_set,
+     "    troupe config edit                                  server configuration\n"},
+    {"config get", "Print a configuration key of an instance or of the server", config_get_arguments, run_config_get},
+    {"config set", "Set configuration keys of an instance or of the server", config_set_arguments, run_config_set,
      "    troupe config set web limits.memory=2GiB limits.cpu=2\n"
      "    troupe config set web cloud-init.user-data=- <user-data.yaml\n"
-     "    troupe config set core.https_address=:8443         of the server\n"},
-    {"config unset", "Remove a key of an instance or of the server", config_get_arguments, run_config_unset},
+     "    troupe config set core.https_address=:8443         a server key\n"},
+    {"config unset", "Unset a configuration key of an instance or of the server", config_get_arguments,
+     run_config_unset},
     {"config device list", "List an instance's own devices", device_list_arguments<arg::instance>,
      of_instance<list_devices>},
     {"config device show", "Show an instance's own devices", device_show_arguments<arg::instance>,
      of_instance<show_devices>},
-    {"config device add", "Give an instance a device", device_add_arguments<arg::instance>, of_instance<add_device>,
+    {"config device add", "Add a device to an instance", device_add_arguments<arg::instance>, of_instance<add_device>,
      "    troupe config device add web data disk source=/srv/data path=/data\n"
      "    troupe config device add web http proxy listen=tcp:0.0.0.0:80 connect=tcp:127.0.0.1:80\n"},
-    {"config device remove", "Take devices away from an instance", device_remove_arguments<arg::instance>,
+    {"config device remove", "Remove devices from an instance", device_remove_arguments<arg::instance>,
      of_instance<remove_devices>},
     {"config device get", "Print a key of a device", device_get_arguments<arg::instance>, of_instance<get_device_key>},
     {"config device set", "Set keys of a device", device_set_arguments<arg::instance>, of_instance<set_device_keys>},
-    {"config device unset", "Remove a key of a device", device_get_arguments<arg::instance>,
+    {"config device unset", "Unset a key of a device", device_get_arguments<arg::instance>,
      of_instance<unset_device_key>},
-    {"config device override", "Change a device that comes from a profile, for one instance",
-     device_set_arguments<arg::instance>, of_instance<override_device>,
-     "    troupe config device override web root size=20GiB\n"},
+    {"config device override", "Override a device from a profile for one instance", device_set_arguments<arg::instance>,
+     of_instance<override_device>, "    troupe config device override web root size=20GiB\n"},
 
     {"profile list", "List profiles", list_arguments, list_things<profile_kind>},
     {"profile show", "Show a profile", one_arguments<arg::profile>, of_profile<show_thing>},
@@ -223,50 +225,50 @@ constexpr command table[] = {
     {"profile rename", "Give a profile another name", rename_arguments<arg::profile>, of_profile<rename_thing>},
     {"profile copy", "Copy a profile", profile_copy_arguments, run_profile_copy},
     {"profile delete", "Delete profiles", many_arguments<arg::profile>, with_each<named<profile_kind>, delete_thing>},
-    {"profile add", "Give an instance one more profile", profile_of_instance_arguments, run_profile_add},
-    {"profile remove", "Take a profile away from an instance", profile_of_instance_arguments, run_profile_remove},
-    {"profile assign", "Say which profiles an instance has", assign_arguments, run_profile_assign,
+    {"profile add", "Add a profile to an instance", profile_of_instance_arguments, run_profile_add},
+    {"profile remove", "Remove a profile from an instance", profile_of_instance_arguments, run_profile_remove},
+    {"profile assign", "Replace the profiles of an instance", assign_arguments, run_profile_assign,
      "    troupe profile assign web default,public\n"},
     {"profile device list", "List a profile's devices", device_list_arguments<arg::profile>, of_profile<list_devices>},
     {"profile device show", "Show a profile's devices", device_list_arguments<arg::profile>, of_profile<show_devices>},
-    {"profile device add", "Give a profile a device", device_add_arguments<arg::profile>, of_profile<add_device>},
-    {"profile device remove", "Take devices away from a profile", device_remove_arguments<arg::profile>,
+    {"profile device add", "Add a device to a profile", device_add_arguments<arg::profile>, of_profile<add_device>},
+    {"profile device remove", "Remove devices from a profile", device_remove_arguments<arg::profile>,
      of_profile<remove_devices>},
     {"profile device get", "Print a key of a device", device_get_arguments<arg::profile>, of_profile<get_device_key>},
     {"profile device set", "Set keys of a device", device_set_arguments<arg::profile>, of_profile<set_device_keys>},
-    {"profile device unset", "Remove a key of a device", device_get_arguments<arg::profile>,
+    {"profile device unset", "Unset a key of a device", device_get_arguments<arg::profile>,
      of_profile<unset_device_key>},
 
     {"image list", "List images", image_list_arguments, run_image_list,
-     "    troupe image list images: debian                    what a server of images offers\n"
+     "    troupe image list images: debian                    images on an image server\n"
      "    troupe image list images:debian/12 amd64\n"
      "    troupe image list type=virtual-machine -c lsu\n"},
-    {"image show", "Show all of an image's facts", image_show_arguments, run_image_show},
-    {"image info", "Show an image in brief", image_show_arguments, run_image_info,
+    {"image show", "Show an image as YAML", image_show_arguments, run_image_show},
+    {"image info", "Show a summary of an image", image_show_arguments, run_image_info,
      "    troupe image info images:debian/12\n    troupe image info ubuntu:24.04 --vm\n"},
-    {"image edit", "Change an image's properties in an editor, or by YAML on stdin", image_arguments,
+    {"image edit", "Edit an image's properties in an editor, or from YAML on stdin", image_arguments,
      of_image<edit_thing>},
     {"image get-property", "Print a property of an image", image_property_arguments, run_image_get_property},
     {"image set-property", "Set properties of an image", image_set_arguments, of_image<set_keys>},
-    {"image unset-property", "Remove a property of an image", image_get_arguments, of_image<unset_key>},
-    {"image export", "Write an image into files", image_export_arguments, run_image_export},
+    {"image unset-property", "Unset a property of an image", image_get_arguments, of_image<unset_key>},
+    {"image export", "Export an image to files", image_export_arguments, run_image_export},
     {"image copy", "Copy an image to another server or project", image_copy_arguments, run_image_copy,
      "    troupe image copy images:debian/12 local: --copy-aliases --auto-update\n"
      "    troupe image copy mine office: --alias mine\n"},
-    {"image refresh", "Fetch images anew that have changed where they came from", images_arguments, run_image_refresh},
+    {"image refresh", "Download images again if their source has changed", images_arguments, run_image_refresh},
     {"image delete", "Delete images", images_arguments, with_each<find_named_image, delete_thing>},
-    {"image alias list", "List the names of images", alias_list_arguments, run_alias_list},
-    {"image alias create", "Give an image one more name", alias_create_arguments, run_alias_create},
-    {"image alias rename", "Change the name of an image", rename_arguments<arg::alias>, of_alias<rename_thing>},
-    {"image alias delete", "Take names away from images, which stay", many_arguments<arg::alias>,
+    {"image alias list", "List image aliases", alias_list_arguments, run_alias_list},
+    {"image alias create", "Create an image alias", alias_create_arguments, run_alias_create},
+    {"image alias rename", "Rename an image alias", rename_arguments<arg::alias>, of_alias<rename_thing>},
+    {"image alias delete", "Delete image aliases, keeping the images", many_arguments<arg::alias>,
      with_each<find_named_alias, delete_thing>},
 
-    {"network list", "List networks, also those of the host", list_arguments, run_network_list},
+    {"network list", "List networks, including the host's interfaces", list_arguments, run_network_list},
     {"network show", "Show a network", one_arguments<arg::network, arg::member>, of_network<show_thing>},
     {"network info", "Show a network's addresses and traffic", one_arguments<arg::network, arg::member>,
      run_network_info},
-    {"network list-leases", "List who has which address", table_arguments<arg::network>, run_network_leases},
-    {"network create", "Make a network", network_create_arguments, run_network_create},
+    {"network list-leases", "List DHCP leases", table_arguments<arg::network>, run_network_leases},
+    {"network create", "Create a network", network_create_arguments, run_network_create},
     {"network edit", "Change a network in an editor, or by YAML on stdin", one_arguments<arg::network, arg::member>,
      of_network<edit_thing>},
     {"network get", "Print a key of a network", get_arguments<arg::network, arg::member>, of_network<get_key>},
@@ -274,19 +276,19 @@ constexpr command table[] = {
     {"network unset", "Remove a key of a network", get_arguments<arg::network, arg::member>, of_network<unset_key>},
     {"network rename", "Give a network another name", rename_arguments<arg::network>, of_network<rename_thing>},
     {"network delete", "Delete networks", many_arguments<arg::network>, with_each<named<network_kind>, delete_thing>},
-    {"network attach", "Connect an instance to a network", network_attach_arguments, run_network_attach,
+    {"network attach", "Attach a network to an instance", network_attach_arguments, run_network_attach,
      "    troupe network attach br0 web\n"
      "    troupe network attach br0 web eth1 eth1\n"},
-    {"network attach-profile", "Connect the instances of a profile to a network", network_attach_profile_arguments,
+    {"network attach-profile", "Attach a network to a profile", network_attach_profile_arguments,
      run_network_attach_profile},
-    {"network detach", "Disconnect an instance from a network", network_detach_arguments, run_network_detach},
-    {"network detach-profile", "Disconnect the instances of a profile from a network", network_detach_profile_arguments,
+    {"network detach", "Detach a network from an instance", network_detach_arguments, run_network_detach},
+    {"network detach-profile", "Detach a network from a profile", network_detach_profile_arguments,
      run_network_detach_profile},
 
     {"storage list", "List storage pools", list_arguments, list_things<pool_kind>},
     {"storage show", "Show a storage pool", one_arguments<arg::pool, arg::member>, of_pool<show_thing>},
-    {"storage info", "Show how full a storage pool is, and who uses it", pool_info_arguments, run_storage_info},
-    {"storage create", "Make a storage pool", pool_create_arguments, run_storage_create},
+    {"storage info", "Show a storage pool's space usage and users", pool_info_arguments, run_storage_info},
+    {"storage create", "Create a storage pool", pool_create_arguments, run_storage_create},
     {"storage edit", "Change a storage pool in an editor, or by YAML on stdin", one_arguments<arg::pool, arg::member>,
      of_pool<edit_thing>},
     {"storage get", "Print a key of a storage pool", get_arguments<arg::pool, arg::member>, of_pool<get_key>},
@@ -295,39 +297,39 @@ constexpr command table[] = {
     {"storage delete", "Delete storage pools", many_arguments<arg::pool>, with_each<named<pool_kind>, delete_thing>},
     {"storage volume list", "List storage volumes", volume_list_arguments, run_volume_list},
     {"storage volume show", "Show a storage volume", volume_arguments, of_volume<show_thing>},
-    {"storage volume create", "Make a storage volume", volume_create_arguments, run_volume_create},
-    {"storage volume edit", "Change a storage volume in an editor, or by YAML on stdin", volume_arguments,
+    {"storage volume create", "Create a storage volume", volume_create_arguments, run_volume_create},
+    {"storage volume edit", "Edit a storage volume in an editor, or from YAML on stdin", volume_arguments,
      of_volume<edit_thing>},
-    {"storage volume get", "Print a key of a storage volume", volume_get_arguments, of_volume<get_key>},
-    {"storage volume set", "Set keys of a storage volume", volume_set_arguments, of_volume<set_keys>},
-    {"storage volume unset", "Remove a key of a storage volume", volume_get_arguments, of_volume<unset_key>},
-    {"storage volume rename", "Give a storage volume or a snapshot another name", volume_rename_arguments,
-     run_volume_rename},
-    {"storage volume copy", "Copy a storage volume, also to another pool", volume_copy_arguments, run_volume_copy,
+    {"storage volume get", "Print a configuration key of a storage volume", volume_get_arguments, of_volume<get_key>},
+    {"storage volume set", "Set configuration keys of a storage volume", volume_set_arguments, of_volume<set_keys>},
+    {"storage volume unset", "Unset a configuration key of a storage volume", volume_get_arguments,
+     of_volume<unset_key>},
+    {"storage volume rename", "Rename a storage volume or snapshot", volume_rename_arguments, run_volume_rename},
+    {"storage volume copy", "Copy a storage volume, within a pool or to another", volume_copy_arguments,
+     run_volume_copy,
      "    troupe storage volume copy default/data fast/data\n"
      "    troupe storage volume copy default/data/snap0 default/old\n"
-     "    troupe storage volume copy default/data plain/data size=     to a pool that limits no sizes\n"},
+     "    troupe storage volume copy default/data plain/data size=     to a pool without quotas\n"},
     {"storage volume move", "Move a storage volume to another pool or name", volume_move_arguments, run_volume_move},
-    {"storage volume delete", "Delete storage volumes or snapshots of them", volume_many_arguments,
+    {"storage volume delete", "Delete storage volumes or their snapshots", volume_many_arguments,
      with_each<find_named_volume, delete_thing>},
-    {"storage volume attach", "Give an instance a storage volume", volume_attach_arguments, run_volume_attach,
+    {"storage volume attach", "Attach a storage volume to an instance", volume_attach_arguments, run_volume_attach,
      "    troupe storage volume create default data size=10GiB\n"
      "    troupe storage volume attach default data web /data\n"},
-    {"storage volume attach-profile", "Give the instances of a profile a storage volume",
-     volume_attach_profile_arguments, run_volume_attach_profile},
-    {"storage volume detach", "Take a storage volume away from an instance", volume_detach_arguments,
-     run_volume_detach},
-    {"storage volume detach-profile", "Take a storage volume away from the instances of a profile",
-     volume_detach_profile_arguments, run_volume_detach_profile},
-    {"storage volume snapshot", "Make a snapshot of a storage volume", volume_snapshot_arguments, run_volume_snapshot},
-    {"storage volume restore", "Put a storage volume back to a snapshot", volume_restore_arguments, run_volume_restore},
+    {"storage volume attach-profile", "Attach a storage volume to a profile", volume_attach_profile_arguments,
+     run_volume_attach_profile},
+    {"storage volume detach", "Detach a storage volume from an instance", volume_detach_arguments, run_volume_detach},
+    {"storage volume detach-profile", "Detach a storage volume from a profile", volume_detach_profile_arguments,
+     run_volume_detach_profile},
+    {"storage volume snapshot", "Create a snapshot of a storage volume", volume_snapshot_arguments,
+     run_volume_snapshot},
+    {"storage volume restore", "Restore a storage volume from a snapshot", volume_restore_arguments,
+     run_volume_restore},
 
     {"project list", "List projects", list_arguments, run_project_list},
     {"project show", "Show a project", one_arguments<arg::project>, of_project<show_thing>},
-    {"project info", "Show a project's limits and what it uses of them", table_arguments<arg::project>,
-     run_project_info},
-    {"project switch", "Work in a project from now on: names are there", one_arguments<arg::project>,
-     run_project_switch},
+    {"project info", "Show a project's limits and usage", table_arguments<arg::project>, run_project_info},
+    {"project switch", "Set the current project", one_arguments<arg::project>, run_project_switch},
     {"project create", "Make a project", create_arguments<arg::project>, run_project_create},
     {"project edit", "Change a project in an editor, or by YAML on stdin", one_arguments<arg::project>,
      of_project<edit_thing>},

@@ -1,5 +1,5 @@
-#include "cli/list/terminal.hpp"
 #include "cli/list/output.hpp"
+#include "cli/list/terminal.hpp"
 #include "cli/resources/verbs.hpp"
 
 #include <iostream>
@@ -51,7 +51,7 @@ outcome<void> add_device(const thing& owner, const invocation& call) {
 }
 
 outcome<void> remove_devices(const thing& owner, const invocation& call) {
-  if (call.words.empty()) return fail(fault::invalid, "Say which device to remove");
+  if (call.words.empty()) return fail(fault::invalid, "Specify the device to remove");
   auto all = read_thing(owner);
   if (!all) return tl::unexpected{all.error()};
   for (auto& name : call.words)
@@ -111,7 +111,7 @@ outcome<void> override_device(const thing& owner, const invocation& call) {
   auto& name = call.text("DEVICE");
   if (all->value("devices", json::object()).contains(name))
     return fail(fault::already_exists,
-                "The device \"" + name + "\" is the instance's own already: use `config device set`");
+                "The device \"" + name + "\" is already defined in the instance: use `config device set`");
   auto inherited = all->value("expanded_devices", json::object());
   if (!inherited.contains(name))
     return fail(fault::not_found, "No profile of the instance has a device \"" + name + "\"");

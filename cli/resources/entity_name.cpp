@@ -57,7 +57,7 @@ outcome<entity_name> find_entity(const server& daemon, const std::string& typed,
   }
   if (out.kind.empty() || out.name.empty())
     return fail(fault::invalid,
-                "\"" + typed + "\" names nothing: it is NAME of an instance, KIND/NAME or KIND/PROJECT/NAME");
+                "\"" + typed + "\" is not a resource name: use an instance name, KIND/NAME or KIND/PROJECT/NAME");
   auto* known = find_kind(out.kind);
   if (!known) out.as_typed = typed;
   if (!known || !known->by_fingerprint) return out;
@@ -72,7 +72,7 @@ outcome<void> check_entity(const server& daemon, const entity_name& of) {
   if (found || found.error().code != fault::not_found || known->strangers) return {};
   return fail(fault::not_found, "There is no " + of.kind + " " + of.name +
                                     (of.project.empty() ? "" : " in project " + of.project) +
-                                    ", and nothing is kept of one");
+                                    ", and no history of one");
 }
 
 } // namespace troupe

@@ -1,8 +1,8 @@
 #include "cli/resources/resource.hpp"
 
 #include "cli/base/editor.hpp"
-#include "cli/list/text.hpp"
 #include "cli/list/output.hpp"
+#include "cli/list/text.hpp"
 #include "messages/json_read.hpp"
 
 #include <algorithm>
@@ -91,7 +91,7 @@ outcome<json> read_text(const thing& one, const json& present, const std::string
 /// After a mistake in an editor: whether the user wants to go on with his text.
 bool edits_again(const error& mistake) {
   if (!isatty(STDIN_FILENO)) return false;
-  std::cerr << "Error: " << printable(mistake.message) << "\nPress Enter to edit the text again, or Ctrl+C to give up"
+  std::cerr << "Error: " << printable(mistake.message) << "\nPress Enter to edit the text again, or Ctrl+C to cancel"
             << std::endl;
   std::string line;
   return static_cast<bool>(std::getline(std::cin, line));
@@ -129,7 +129,7 @@ outcome<void> edit_thing(const thing& one) {
   auto present = read_version(one);
   if (!present) return tl::unexpected{present.error()};
   auto before = writable_part(one, present->value);
-  auto shown = "# The " + one.title() + ", as YAML. Lines that begin with # are passed over.\n" + to_yaml(before);
+  auto shown = "# The " + one.title() + ", as YAML. Lines that start with # are ignored.\n" + to_yaml(before);
   for (;;) {
     auto text = edit_text(shown);
     if (!text) return tl::unexpected{text.error()};

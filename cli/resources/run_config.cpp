@@ -21,7 +21,7 @@ outcome<thing> find_configured(const invocation& call, const std::string& typed)
   auto found = find_remote(call, typed);
   if (!found) return tl::unexpected{found.error()};
   if (found->name.empty()) return thing{found->on.targeted(call), "/1.0", "server", "configuration", server_fields};
-  if (call.flag("--target")) return call.misuse("--target is for the server's keys, not for an instance's");
+  if (call.flag("--target")) return call.misuse("--target applies to the server's keys, not to an instance's");
   auto slash = found->name.find('/');
   if (slash == std::string::npos) return find_typed(instance_kind, call, typed);
   return thing{std::move(found->on),
@@ -52,7 +52,7 @@ invocation with_name_apart(const invocation& call) {
 outcome<void> with_key(const invocation& call, thing_verb run) {
   auto typed = call.words.size() > 1 ? with_name_apart(call) : call;
   if (typed.words.size() != 1 || (!typed.flag("--property") && is_name(typed.words[0])))
-    return fail(fault::invalid, "Give one key, and before it the name of the instance, unless it is the server's");
+    return fail(fault::invalid, "Expected INSTANCE KEY, or only KEY for the server");
   typed.values["KEY"] = typed.words[0];
   auto one = find_configured_thing(typed);
   return one ? run(*one, typed) : tl::unexpected{one.error()};

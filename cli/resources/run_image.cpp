@@ -1,11 +1,11 @@
+#include "cli/base/progress.hpp"
 #include "cli/image/recipe.hpp"
 #include "cli/image/send.hpp"
 #include "cli/list/list.hpp"
 #include "cli/list/local_time.hpp"
+#include "cli/list/output.hpp"
 #include "cli/list/terminal.hpp"
 #include "cli/list/text.hpp"
-#include "cli/list/output.hpp"
-#include "cli/base/progress.hpp"
 #include "cli/remote/configuration.hpp"
 #include "cli/resources/image.hpp"
 #include "cli/resources/image_filter.hpp"
@@ -158,7 +158,8 @@ outcome<thing> find_image(const invocation& call, const std::string& typed) {
   auto name = alias ? text_of(*alias, "target") : found->name;
   auto image = found->on.at.get(found->on.url("/1.0/images/" + url_encode(name)));
   if (!image && image.error().code == fault::not_found)
-    return fail(fault::not_found, "There is no image \"" + found->name + "\"; those that there are: troupe image list");
+    return fail(fault::not_found,
+                "There is no image \"" + found->name + "\"; to see the available images: troupe image list");
   if (!image) return tl::unexpected{image.error()};
   auto fingerprint = text_of(*image, "fingerprint");
   return thing{std::move(found->on), "/1.0/images/" + fingerprint, "image", fingerprint, image_fields};
@@ -232,7 +233,7 @@ outcome<void> run_image_refresh(const invocation& call) {
     auto done = one->on.at.change("POST", one->on.url(one->path + "/refresh"), nullptr);
     if (!done) return tl::unexpected{done.error()};
     bool newer = done->value(json::json_pointer{"/metadata/refreshed"}, false);
-    std::cout << typed_thing(one_call, "IMAGE") << (newer ? " is refreshed\n" : " is up to date\n");
+    std::cout << typed_thing(one_call, "IMAGE") << (newer ? " was refreshed\n" : " is up to date\n");
     return {};
   });
 }

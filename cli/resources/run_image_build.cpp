@@ -1,10 +1,10 @@
-#include "cli/image/recipe.hpp"
-#include "cli/image/send.hpp"
 #include "cli/base/interrupt.hpp"
 #include "cli/base/progress.hpp"
+#include "cli/base/scratch_dir.hpp"
+#include "cli/image/recipe.hpp"
+#include "cli/image/send.hpp"
 #include "cli/remote/remote.hpp"
 #include "cli/server/runs.hpp"
-#include "cli/base/scratch_dir.hpp"
 
 #include <iostream>
 
@@ -17,7 +17,7 @@ outcome<const recipe*> find_recipe(const std::string& name) {
     if (name == row.name) return &row;
     known += (known.empty() ? "" : ", ") + std::string{row.name};
   }
-  return fail(fault::invalid, "There is no recipe \"" + name + "\"; known are " + known);
+  return fail(fault::invalid, "There is no recipe \"" + name + "\"; the recipes are " + known);
 }
 
 } // namespace
@@ -27,7 +27,7 @@ outcome<void> run_image_build(const invocation& call) {
   if (!chosen) return tl::unexpected{chosen.error()};
   bool machine = call.flag("--vm");
   auto cook = machine ? (*chosen)->cook_machine : (*chosen)->cook;
-  if (!cook) return fail(fault::unsupported, "The recipe " + call.text("RECIPE") + " makes no virtual machines");
+  if (!cook) return fail(fault::unsupported, "The recipe " + call.text("RECIPE") + " cannot build a VM image");
   auto alias = call.text("--alias").empty() ? call.text("RECIPE") + (machine ? "-vm" : "") : call.text("--alias");
   interrupt stop;
   auto found = find_remote(call, "");

@@ -1,10 +1,10 @@
-#include "cli/image/send.hpp"
 #include "cli/base/interrupt.hpp"
 #include "cli/base/progress.hpp"
-#include "cli/server/runs.hpp"
 #include "cli/base/scratch_dir.hpp"
 #include "cli/base/tar_file.hpp"
+#include "cli/image/send.hpp"
 #include "cli/resources/resource.hpp"
+#include "cli/server/runs.hpp"
 #include "messages/architectures.hpp"
 
 #include <cerrno>
@@ -27,7 +27,7 @@ outcome<std::string> format_of(const invocation& call, const std::string& extens
   if (auto said = call.text("--format"); !said.empty()) return said;
   for (auto& row : endings)
     if (extension == row.of_name) return std::string{row.format};
-  return fail(fault::invalid, "The name of the disk does not say what it is: use --format");
+  return fail(fault::invalid, "Cannot detect the disk format from the file name: use --format");
 }
 
 /// JSON is YAML, too.
@@ -58,7 +58,7 @@ outcome<wishes> read_wishes(const invocation& call) {
     else if (out.rootfs.empty())
       out.rootfs = word;
     else
-      return fail(fault::invalid, "An image has no third file: " + word);
+      return fail(fault::invalid, "An image has at most two files; unexpected: " + word);
   }
   return out;
 }
@@ -101,8 +101,8 @@ outcome<void> run_image_import(const invocation& call) {
   if (!wanted) return tl::unexpected{wanted.error()};
   bool ready = call.text("--format").empty() && is_image_file(first);
   if (!ready && !wanted->rootfs.empty())
-    return fail(fault::invalid,
-                "A disk is one file; the metadata of an image is a tarball, " + first.string() + " is none");
+    return fail(fault::invalid, "A disk is a single file, and the metadata of a split image must be a tarball: " +
+                                    first.string() + " is not one");
   auto format = ready ? outcome<std::string>{""} : format_of(call, first.extension());
   if (!format) return tl::unexpected{format.error()};
   auto to = find_remote(call, wanted->remote);

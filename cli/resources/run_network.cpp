@@ -1,5 +1,5 @@
-#include "cli/list/location.hpp"
 #include "cli/base/progress.hpp"
+#include "cli/list/location.hpp"
 #include "cli/resources/attach.hpp"
 #include "cli/resources/kinds.hpp"
 #include "cli/resources/runs.hpp"
@@ -47,7 +47,7 @@ outcome<void> attach_network(const invocation& call, bool profile) {
     device["nictype"] = facts->value("type", "") == "bridge" ? "bridged" : "macvlan";
     device["parent"] = name;
   }
-  if (auto& card = call.text("CARD"); !card.empty()) device["name"] = card;
+  if (auto& card = call.text("NIC"); !card.empty()) device["name"] = card;
   return attach(both->owner, {call.text("DEVICE").empty() ? name : call.text("DEVICE"), device});
 }
 

@@ -1,16 +1,16 @@
+#include "cli/base/interrupt.hpp"
+#include "cli/base/progress.hpp"
+#include "cli/base/scratch_dir.hpp"
 #include "cli/image/arriving_image.hpp"
 #include "cli/image/recipe.hpp"
 #include "cli/image/send.hpp"
-#include "cli/base/interrupt.hpp"
 #include "cli/list/text.hpp"
-#include "cli/base/progress.hpp"
 #include "cli/remote/configuration.hpp"
 #include "cli/remote/image_source.hpp"
-#include "cli/base/scratch_dir.hpp"
-#include "cli/tasks/task.hpp"
 #include "cli/resources/image.hpp"
 #include "cli/resources/runs.hpp"
 #include "cli/resources/stream_images.hpp"
+#include "cli/tasks/task.hpp"
 
 #include <filesystem>
 #include <iostream>
@@ -153,7 +153,7 @@ outcome<void> run_image_copy(const invocation& call) {
   auto to = find_remote(call, call.text("TARGET"));
   if (!to) return tl::unexpected{to.error()};
   if (!to->name.empty())
-    return call.misuse("Say to which server, with a colon, like office: (and --alias for a name there)");
+    return call.misuse("Specify the destination server with a colon, like office: (and --alias for a name there)");
   if (auto& project = call.text("--target-project"); !project.empty()) to->on.project = project;
   interrupt stop;
   auto there = to->on.until(stop);

@@ -1,6 +1,6 @@
+#include "cli/base/progress.hpp"
 #include "cli/list/location.hpp"
 #include "cli/list/terminal.hpp"
-#include "cli/base/progress.hpp"
 #include "cli/resources/attach.hpp"
 #include "cli/resources/kinds.hpp"
 #include "cli/resources/runs.hpp"
@@ -98,7 +98,7 @@ outcome<route> find_route(const invocation& call) {
   auto server_of = [](const std::string& pool) { return pool.substr(0, pool.rfind(':') + 1); };
   if (server_of(from->pool) != server_of(to->pool))
     return fail(fault::unsupported,
-                "Volumes go to another server with lxc, or as a backup: see `lxc storage volume export`");
+                "Copying a volume to another server is not supported: use lxc, or `lxc storage volume export`");
   auto source = find_volume(call, from->pool, from->volume);
   if (!source) return tl::unexpected{source.error()};
   auto target = find_volume(call, to->pool, to->volume);
@@ -131,7 +131,7 @@ outcome<void> attach_volume(const invocation& call, bool profile) {
   auto device_name = call.text("DEVICE"), path = call.text("PATH");
   if (device_name.starts_with('/') && path.empty()) std::swap(device_name, path);
   if (path.empty() && facts->value("content_type", "") == "filesystem")
-    return fail(fault::invalid, "Say where " + both->owner.title() + " shall see the volume: a path like /data");
+    return fail(fault::invalid, "Specify where " + both->owner.title() + " should mount the volume: a path like /data");
   json device{{"type", "disk"}, {"pool", both->pool}, {"source", both->volume.name}};
   if (!path.empty()) device["path"] = path;
   return attach(both->owner, {device_name.empty() ? both->volume.name : device_name, device});

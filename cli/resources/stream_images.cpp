@@ -129,7 +129,7 @@ public:
       }
       auto out = json::parse(reply->body, nullptr, false);
       if (reply->status == 200 && out.is_object()) return out;
-      return fail(fault::backend_failed, url + " is no list of images (status " + std::to_string(reply->status) + ")");
+      return fail(fault::backend_failed, url + " is not an image index (status " + std::to_string(reply->status) + ")");
     }
     return fail(fault::backend_failed, entry_.address + "/" + path + " redirects too often");
   }
@@ -146,7 +146,7 @@ private:
 
   outcome<http_reply> get(const std::string& url) const {
     constexpr int silence_ms_max = 120'000;
-    if (!url.starts_with("https://")) return fail(fault::invalid, "An image server needs https://, unlike " + url);
+    if (!url.starts_with("https://")) return fail(fault::invalid, "An image server must use https://, not " + url);
     auto at = endpoint_of(known_, {.name = entry_.name, .address = url, .is_public = true}, "");
     if (!at) return tl::unexpected{at.error()};
     // The stored certificate is that of the remote itself. The host's authorities verify a mirror.

@@ -1,8 +1,8 @@
 #include "cli/resources/verbs.hpp"
 
+#include "cli/list/output.hpp"
 #include "cli/list/terminal.hpp"
 #include "cli/list/text.hpp"
-#include "cli/list/output.hpp"
 
 #include <algorithm>
 #include <iostream>
@@ -33,7 +33,7 @@ outcome<const yaml_field*> find_property(const thing& one, const std::string& na
     if (field.name == name) return &field;
     known += (known.empty() ? "" : ", ") + std::string{field.name};
   }
-  return fail(fault::invalid, "There is no property \"" + name + "\" to set: there are " + known);
+  return fail(fault::invalid, "There is no property \"" + name + "\" to set: the properties are " + known);
 }
 
 outcome<void> set_property(const thing& one, const std::string& name, const std::string& value, json& writable) {
@@ -75,7 +75,7 @@ outcome<void> get_key(const thing& one, const invocation& call) {
 outcome<void> set_keys(const thing& one, const invocation& call) {
   auto pairs = read_pairs(call.words);
   if (!pairs) return tl::unexpected{pairs.error()};
-  if (pairs->empty()) return fail(fault::invalid, "Say what to set: KEY=VALUE");
+  if (pairs->empty()) return fail(fault::invalid, "Specify what to set: KEY=VALUE");
   return change_thing(one, [&](json& writable) -> outcome<void> {
     for (auto& [key, value] : pairs->get<std::map<std::string, std::string>>()) {
       if (call.flag("--property")) {

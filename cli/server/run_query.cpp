@@ -1,6 +1,6 @@
+#include "cli/http/server.hpp"
 #include "cli/remote/chosen_server.hpp"
 #include "cli/server/runs.hpp"
-#include "cli/http/server.hpp"
 #include "messages/json_read.hpp"
 
 #include <cctype>
@@ -18,9 +18,9 @@ outcome<void> run_query(const invocation& call) {
   for (auto* text : {&request.method, &request.target})
     for (unsigned char c : *text)
       if (c <= ' ' || c == 0x7f)
-        return fail(fault::invalid, "Blanks and control characters must be percent-encoded in a path");
+        return fail(fault::invalid, "Spaces and control characters must be percent-encoded in a path");
   if (auto& data = call.text("--data"); !data.empty()) {
-    if (!json::accept(data)) return fail(fault::invalid, "The data is not JSON");
+    if (!json::accept(data)) return fail(fault::invalid, "The data is not valid JSON");
     request.headers.emplace_back("Content-Type", "application/json");
     request.body.emplace_back(data);
   }

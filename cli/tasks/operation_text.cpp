@@ -1,9 +1,9 @@
 #include "cli/tasks/operation_text.hpp"
 
-#include "cli/list/local_time.hpp"
-#include "cli/list/terminal.hpp"
-#include "cli/list/output.hpp"
 #include "cli/base/progress.hpp"
+#include "cli/list/local_time.hpp"
+#include "cli/list/output.hpp"
+#include "cli/list/terminal.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
@@ -21,8 +21,8 @@ struct effect_row {
 constexpr effect_row effects[] = {
     {"no", "it cannot be cancelled"},
     {"now", "it stops now"},
-    {"after_step", "it stops after the running step, and is undone"},
-    {"will_undo", "it stops now, and what it has done is undone"},
+    {"after_step", "it stops after the running step, and is rolled back"},
+    {"will_undo", "it stops now, and its changes are rolled back"},
 };
 
 struct state_row {

@@ -1,9 +1,9 @@
 #include "cli/tasks/task.hpp"
 
-#include "cli/http/event_stream.hpp"
 #include "cli/base/interrupt.hpp"
-#include "cli/tasks/operation_text.hpp"
 #include "cli/base/progress.hpp"
+#include "cli/http/event_stream.hpp"
+#include "cli/tasks/operation_text.hpp"
 #include "messages/json_read.hpp"
 
 #include <unistd.h>
@@ -83,15 +83,15 @@ outcome<void> task::watch() {
 tl::unexpected<error> task::give_up() {
   stop_->let_go();
   auto follow = "troupe operation follow " + on_.prefix() + path_.substr(path_.rfind('/') + 1);
-  auto goes_on = "Interrupted. It goes on at the server: " + follow;
+  auto goes_on = "Interrupted. The operation continues on the server: " + follow;
   auto looked = on_.at.http().send({.target = path_ + "?recursion=1", .timeout_ms = farewell_ms});
   if (!looked)
-    return fail(fault::cancelled, "Interrupted. Whether it goes on at the server is not known (" +
+    return fail(fault::cancelled, "Interrupted. It is unknown whether the operation continues on the server (" +
                                       looked.error().message + "): " + follow);
   auto envelope = parse_json_text(looked->body).value_or(json{});
   auto before = envelope.is_object() && envelope["metadata"].is_object() ? envelope["metadata"] : json::object();
   if (looked->status == 404 || has_ended(before))
-    return fail(fault::cancelled, "Interrupted, but it had ended already");
+    return fail(fault::cancelled, "Interrupted, but the operation had already finished");
   if (!before.value("may_cancel", false)) return fail(fault::cancelled, goes_on);
   if (!on_.at.request({.method = "DELETE", .target = path_, .timeout_ms = farewell_ms}))
     return fail(fault::cancelled, goes_on);
@@ -114,7 +114,8 @@ outcome<json> task::finish() {
   auto code = operation->value("status_code", 0);
   if (code < 400) return operation;
   auto why = operation->value("err", "");
-  return fail(fault_of_status(code), why.empty() ? "It ended as " + operation->value("status", "failed") : why);
+  return fail(fault_of_status(code),
+              why.empty() ? "The operation ended as " + operation->value("status", "failed") : why);
 }
 
 outcome<json> do_task(const remote& on, const interrupt& stop, const std::string& subject, const std::string& method,

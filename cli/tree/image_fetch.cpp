@@ -25,7 +25,7 @@ private:
   outcome<json> keep_unified(bool machine) {
     if (machine)
       return fail(fault::unsupported, "Image " + fingerprint_.substr(0, 12) +
-                                          " is a virtual machine in one file, which simplestreams has no word for");
+                                          " is a unified VM image, which simplestreams does not support");
     return keep_part(parts_[0], "lxd_combined.tar.gz").map([](json item) {
       return json{{"lxd_combined.tar.gz", item}, {"incus_combined.tar.gz", renamed(item, "incus_combined.tar.gz")}};
     });

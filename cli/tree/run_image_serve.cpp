@@ -28,13 +28,13 @@ outcome<tls_ptr> load_tls(const web_certificate& files) {
               SSL_CTX_use_PrivateKey_file(out.get(), files.key.c_str(), SSL_FILETYPE_PEM) == 1;
   ERR_clear_error();
   if (!good)
-    return fail(fault::invalid, files.certificate + " and " + files.key + " are no certificate (PEM) with its key");
+    return fail(fault::invalid, files.certificate + " and " + files.key + " are not a PEM certificate and its key");
   return out;
 }
 
 outcome<unique_fd> open_tree(const std::string& path) {
   if (::access((path + "/streams/v1/index.json").c_str(), R_OK) != 0)
-    return fail_errno(errno, path + " is no tree that `troupe image tree` has made");
+    return fail_errno(errno, path + " was not created by `troupe image tree`");
   unique_fd out{::open(path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC)};
   if (!out) return fail_errno(errno, "Cannot open " + path);
   return out;
@@ -42,19 +42,19 @@ outcome<unique_fd> open_tree(const std::string& path) {
 
 outcome<void> check_options(const invocation& call) {
   bool certificate = !call.text("--certificate").empty(), key = !call.text("--key").empty();
-  if (certificate != key) return fail(fault::invalid, "--certificate and --key need each other");
-  if (certificate && call.flag("--http")) return fail(fault::invalid, "With --http there is no certificate");
+  if (certificate != key) return fail(fault::invalid, "--certificate and --key must be used together");
+  if (certificate && call.flag("--http")) return fail(fault::invalid, "Cannot combine --http with a certificate");
   return {};
 }
 
 /// What makes stock clients know the server. `own_certificate`: of our own making, so that nobody vouches for it; or
 /// empty.
 void explain(const std::string& url, const std::string& own_certificate) {
-  std::cout << "On a client, for images as room:ALIAS:\n";
+  std::cout << "On a client, to use the images as mirror:ALIAS:\n";
   if (!own_certificate.empty())
     std::cout << "  install -D " << own_certificate
-              << " ~/.config/lxc/servercerts/room.crt  # a copy of the file here; Incus: ~/.config/incus\n";
-  std::cout << "  lxc remote add room " << url << " --protocol=simplestreams\n";
+              << " ~/.config/lxc/servercerts/mirror.crt  # copy the file to the client first; Incus: ~/.config/incus\n";
+  std::cout << "  lxc remote add mirror " << url << " --protocol=simplestreams\n";
 }
 
 } // namespace

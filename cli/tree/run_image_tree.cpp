@@ -21,8 +21,7 @@ outcome<std::vector<json>> public_images(const server& daemon) {
   std::vector<json> out;
   for (auto& image : *all)
     if (image.value("public", false)) out.push_back(image);
-  if (out.empty())
-    return fail(fault::not_found, "The server has no public images: name those that the tree shall have");
+  if (out.empty()) return fail(fault::not_found, "The server has no public images: name the images to include");
   return out;
 }
 
@@ -70,7 +69,7 @@ public:
     shown_.step("fetching " + title_of(image));
     auto items = fetch_image(daemon_, image, tree_.images(), shown_);
     if (!items && items.error().code == fault::unsupported && all_) {
-      shown_.say("left out: " + items.error().message);
+      shown_.say("skipped: " + items.error().message);
       return {};
     }
     if (!items) return tl::unexpected{items.error()};

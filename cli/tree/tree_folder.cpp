@@ -54,7 +54,7 @@ outcome<json> read_products(const std::string& path) {
   std::ifstream file{path};
   auto out = json::parse(file, nullptr, false);
   if (!out.is_object() || out.value("content_id", json{}) != tree_content_id)
-    return fail(fault::wrong_state, path + " was not made by this command: choose another folder");
+    return fail(fault::wrong_state, path + " was not created by this command: choose another directory");
   return out;
 }
 
@@ -65,12 +65,12 @@ outcome<tree_folder> tree_folder::open(const std::string& path) {
   for (auto* folder : {lists_folder, "/images"}) {
     fs::create_directories(path + folder, problem);
     if (problem)
-      return fail(fault::backend_failed, "Cannot make the folder " + path + folder + ": " + problem.message());
+      return fail(fault::backend_failed, "Cannot create the directory " + path + folder + ": " + problem.message());
   }
   unique_fd lock{::open((path + "/images").c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
   if (!lock) return fail_errno(errno, "Cannot open " + path);
   if (::flock(lock.get(), LOCK_EX | LOCK_NB) != 0)
-    return errno == EWOULDBLOCK ? fail(fault::busy, "Another process writes " + path)
+    return errno == EWOULDBLOCK ? fail(fault::busy, "Another process is writing to " + path)
                                 : fail_errno(errno, "Cannot lock " + path);
   auto products = read_products(path + lists_folder + "/" + products_name);
   if (!products) return tl::unexpected{products.error()};

@@ -45,11 +45,11 @@ outcome<std::string> token_with_groups(const server& daemon, const std::string& 
 void explain_link(const std::string& groups, const std::vector<std::string>& addresses,
                   const std::string& fingerprint) {
   std::cerr << "This link works once, and gives a browser "
-            << (groups.empty() ? "all rights" : "the rights of " + groups) << " for 30 days.\n"
+            << (groups.empty() ? "all permissions" : "the permissions of " + groups) << " for 30 days.\n"
             << "The server's certificate has the SHA-256 fingerprint " << fingerprint << ".\n";
   if (is_of_loopback(addresses.front()))
-    std::cerr << "The server listens on its loopback only (core.https_address): no other device can reach it.\n";
-  for (size_t i = 1; i < addresses.size(); ++i) std::cerr << "It is also at " << addresses[i] << ".\n";
+    std::cerr << "The server listens on loopback only (core.https_address): no other device can reach it.\n";
+  for (size_t i = 1; i < addresses.size(); ++i) std::cerr << "The server is also at " << addresses[i] << ".\n";
 }
 
 } // namespace

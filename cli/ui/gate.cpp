@@ -86,14 +86,14 @@ std::optional<std::string> relay_gate::judge(const message_head& request, moment
   auto hosts = request.all("host");
   auto host = hosts.size() == 1 ? lower_case(hosts.front()) : std::string{};
   if (!is_own_host(host) || !request.target.starts_with('/'))
-    return refusal_of(request, 403, "This relay answers only by the name in its link, localhost and 127.0.0.1");
+    return refusal_of(request, 403, "This relay accepts only the host name in its link, localhost and 127.0.0.1");
   for (auto origin : request.all("origin"))
     if (lower_case(origin) != "http://" + host)
       return refusal_of(request, 403, "Requests from this origin are not allowed");
   if (request.method == "GET" && request.target.starts_with(link_target))
     return redeem(request, std::string_view{request.target}.substr(link_target.size()), now, sent_by);
   if (has_cookie(request)) return std::nullopt;
-  return refusal_of(request, 403, std::string{"This browser has not come by a link that is still good: "} + remedy);
+  return refusal_of(request, 403, std::string{"This browser has not logged in with a valid link: "} + remedy);
 }
 
 } // namespace troupe

@@ -58,8 +58,8 @@ outcome<loopback_port> listen_on_loopback(const std::string& address) {
   constexpr int tries_max = 10; // a port that is free at one address may be taken at the other
   auto [host, port] = split_address(address.empty() ? "127.0.0.1" : address, "0");
   if (!is_port(port) || (host != "127.0.0.1" && host != "::1" && host != "localhost"))
-    return fail(fault::invalid, "Plain HTTP is for this host alone: --listen takes 127.0.0.1:PORT. Other hosts come "
-                                "by `ssh -L`, or by `troupe ui --link NAME`");
+    return fail(fault::invalid, "Plain HTTP is limited to this host: --listen takes 127.0.0.1:PORT. From other hosts, "
+                                "use `ssh -L` or `troupe ui --link NAME`");
   auto out = listen_at_both(port);
   for (int tries = 1; !out && port == "0" && tries < tries_max; ++tries) out = listen_at_both(port);
   return out;

@@ -45,7 +45,7 @@ public:
     head_bytes_ += in_head ? used : 0;
     size_t unfinished = problem == http::error::need_more ? bytes.size() - used : 0;
     if (problem == http::error::header_limit || (in_head ? head_bytes_ : 0) + unfinished > head_bytes_max)
-      return fail(fault::too_large, "The head is too large");
+      return fail(fault::too_large, "The HTTP header is too large");
     if (problem && problem != http::error::need_more)
       return fail(fault::invalid, "This is not HTTP: " + problem.message());
     return used;

@@ -92,7 +92,7 @@ private:
     for (;;) {
       bool moved = up_.pass(*browser_, *daemon_);
       auto whole = down_.read_head(*daemon_);
-      if (!whole) say(refusal_of(request, 503, "The daemon has not answered: " + whole.error().message));
+      if (!whole) say(refusal_of(request, 503, "The daemon did not answer: " + whole.error().message));
       if (whole && *whole) break;
       if (!whole || !go_on(moved, POLLIN)) return std::nullopt;
     }

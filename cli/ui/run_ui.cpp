@@ -1,5 +1,5 @@
-#include "cli/remote/chosen_server.hpp"
 #include "cli/base/interrupt.hpp"
+#include "cli/remote/chosen_server.hpp"
 #include "cli/ui/desktop.hpp"
 #include "cli/ui/gate.hpp"
 #include "cli/ui/loopback.hpp"
@@ -20,8 +20,8 @@ namespace {
 
 outcome<void> check_ui_options(const invocation& call) {
   bool link = !call.text("--link").empty();
-  if (!link && !call.text("--groups").empty()) return call.misuse("--groups goes with --link");
-  if (link && !call.text("--listen").empty()) return call.misuse("With --link nothing listens here");
+  if (!link && !call.text("--groups").empty()) return call.misuse("--groups requires --link");
+  if (link && !call.text("--listen").empty()) return call.misuse("Cannot combine --link with --listen");
   return {};
 }
 

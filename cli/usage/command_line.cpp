@@ -1,7 +1,7 @@
 #include "cli/usage/command_line.hpp"
 
-#include "cli/list/text.hpp"
 #include "cli/base/quiet.hpp"
+#include "cli/list/text.hpp"
 #include "cli/usage/help_text.hpp"
 #include "cli/usage/hints.hpp"
 #include "cli/usage/parser.hpp"
@@ -39,13 +39,13 @@ bool is_utf8(const std::string& text) {
 /// What was typed in another encoding cannot be sent.
 std::string not_utf8(const invocation& call) {
   for (auto& [name, value] : call.values)
-    if (!is_utf8(value)) return name + " is not in UTF-8";
+    if (!is_utf8(value)) return name + " is not valid UTF-8";
   for (auto& [name, values] : call.lists)
     for (auto& value : values)
-      if (!is_utf8(value)) return name + " is not in UTF-8";
+      if (!is_utf8(value)) return name + " is not valid UTF-8";
   for (size_t i = 0; i < call.words.size(); ++i)
-    if (!is_utf8(call.words[i])) return "Argument " + std::to_string(i + 1) + " is not in UTF-8";
-  return "The input is not in UTF-8: save the file in that encoding";
+    if (!is_utf8(call.words[i])) return "Argument " + std::to_string(i + 1) + " is not valid UTF-8";
+  return "The input is not valid UTF-8: save the file in that encoding";
 }
 
 outcome<void> run(const command& what, invocation& call) {

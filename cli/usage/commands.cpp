@@ -9,16 +9,17 @@ constexpr argument help_arguments[] = {{"COMMAND", kind::words, "e.g. image buil
 constexpr argument completion_arguments[] = {
     {"SHELL", kind::required_positional, "bash, zsh or fish", "", "bash zsh fish"}};
 constexpr argument complete_arguments[] = {{"WORDS", kind::command_line, "the command line so far", "none"}};
-constexpr argument manual_arguments[] = {{"DIR", kind::required_positional, "the folder, e.g. /usr/share/man/man1"}};
+constexpr argument manual_arguments[] = {
+    {"DIR", kind::required_positional, "output directory, e.g. /usr/share/man/man1"}};
 
 constexpr command table[] = {
-    {"help", "Show what a command does and takes", help_arguments, run_help},
+    {"help", "Show the help of a command", help_arguments, run_help},
     {"completion", "Print a script that completes commands, options and names", completion_arguments, run_completion,
      "    troupe completion bash >/etc/bash_completion.d/troupe\n"
      "    troupe completion zsh >\"${fpath[1]}/_troupe\"\n"
      "    troupe completion fish >~/.config/fish/completions/troupe.fish\n"},
-    {"manual", "Write the man pages into a directory: one for each command and group", manual_arguments, run_manual},
-    {"_complete", "What may come next on a command line; for the scripts of `completion`", complete_arguments,
+    {"manual", "Write the man pages of all commands to a directory", manual_arguments, run_manual},
+    {"_complete", "Print the completions of a command line, for the scripts of `completion`", complete_arguments,
      run_complete},
 };
 

@@ -105,7 +105,7 @@ std::string help_of_all() {
   for (auto& each : common_options()) options.push_back(option_row(each));
   return out + "\nOptions of all commands:\n" + columns(options) +
          "\nMore, with examples: troupe help COMMAND\n"
-         "For a start: troupe init, then troupe launch ubuntu:24.04 first\n";
+         "To get started: troupe init, then troupe launch ubuntu:24.04 first\n";
 }
 
 } // namespace

@@ -11,9 +11,8 @@ using kind = argument::kind;
 namespace {
 
 constexpr argument common[] = {
-    {"--dir", kind::text,
-     "the state folder of the daemon on this host (or TROUPE_DIR); it goes before the default remote"},
-    {"--project", kind::text, "the project (default: the remote's)"},
+    {"--dir", kind::text, "state directory of the local daemon (or TROUPE_DIR); overrides the default remote"},
+    {"--project", kind::text, "project to use (default: the remote's)"},
     {"-q,--quiet", kind::flag, "show no progress or status messages"},
     {"-h,--help", kind::flag, "show this help"},
 };
@@ -126,7 +125,7 @@ private:
     if (choices.empty() || std::find(choices.begin(), choices.end(), value) != choices.end()) return;
     std::string known;
     for (auto& choice : choices) known += (known.empty() ? "" : ", ") + choice;
-    refuse(name + " cannot be \"" + value + "\": it is one of " + known);
+    refuse(name + " cannot be \"" + value + "\": choose one of " + known);
   }
 
   void refuse_option(const std::string& name) {
@@ -165,7 +164,7 @@ private:
 
   void take_positional(const std::string& word) {
     auto* next = next_positional();
-    if (!next) return refuse("\"" + word + "\" is one word too many");
+    if (!next) return refuse("\"" + word + "\" is an unexpected argument");
     ++positionals_;
     if (next->what == kind::command_line) {
       --at_;

@@ -122,18 +122,18 @@ outcome<void> write_pages_below(const std::string& directory, const std::string&
 constexpr const char* tail = R"(.SH ENVIRONMENT
 .TP
 .B TROUPE_DIR, LXD_DIR
-The state folder of the daemon on this host, usually /var/lib/troupe. It goes before the default remote.
+The state directory of the local daemon, usually /var/lib/troupe. It overrides the default remote.
 .TP
 .B LXD_CONF
-The folder of the configuration.
+The configuration directory.
 .TP
 .B VISUAL, EDITOR
-The editor of commands that let you change something.
+The editor that the edit commands start.
 .SH FILES
 .TP
 .B ~/.config/lxc/config.yml
-Remotes, shared with the client of LXD. Beside it lie our certificate (client.crt, client.key) and those that were accepted
-(servercerts/REMOTE.crt).
+Remotes, shared with lxc. Its directory also holds the client certificate (client.crt, client.key) and the accepted
+server certificates (servercerts/REMOTE.crt).
 .TP
 .B /usr/share/doc/troupe/README.md
 The first page of the manual, in the package troupe.
@@ -146,7 +146,7 @@ Done.
 Failed; the reason is on the standard error.
 .TP
 .B 2
-The command line makes no sense.
+The command line is invalid.
 .PP
 .B troupe exec
 and
@@ -156,8 +156,13 @@ end as the command inside did.
 
 std::string main_page() {
   auto out = head_of("troupe", "system containers and virtual machines") +
-             ".SH SYNOPSIS\n.B troupe\n.I COMMAND\n[\\fIOPTIONS\\fR] [\\fIARGUMENTS\\fR]\n.SH DESCRIPTION\n"
-             "The client of the Troupe daemon. It also speaks to LXD.\n.SH COMMANDS\n";
+             ".SH SYNOPSIS\n"
+             ".B troupe\n"
+             ".I COMMAND\n"
+             "[\\fIOPTIONS\\fR] [\\fIARGUMENTS\\fR]\n"
+             ".SH DESCRIPTION\n"
+             "The client of the Troupe daemon. It also works with LXD.\n"
+             ".SH COMMANDS\n";
   std::string see;
   for (auto& each : words_below("")) {
     if (each.row && words_below(each.word).empty()) {
@@ -179,7 +184,7 @@ outcome<void> run_manual(const invocation& call) {
   auto& folder = call.text("DIR");
   std::error_code problem;
   std::filesystem::create_directories(folder, problem);
-  if (problem) return fail(fault::invalid, "Cannot make the folder " + folder + ": " + problem.message());
+  if (problem) return fail(fault::invalid, "Cannot create the directory " + folder + ": " + problem.message());
   if (auto done = replace_file(folder, "troupe.1", main_page()); !done) return done;
   return write_pages_below(folder, "");
 }

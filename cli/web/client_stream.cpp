@@ -57,7 +57,7 @@ outcome<void> client_stream::write(std::string_view bytes, deadline until) {
   while (!bytes.empty()) {
     auto put = repeat([&](BIO* way) { return BIO_write(way, bytes.data(), static_cast<int>(bytes.size())); }, until);
     if (!put) return tl::unexpected{put.error()};
-    if (*put == 0) return fail(fault::backend_failed, "The client is gone");
+    if (*put == 0) return fail(fault::backend_failed, "The client has disconnected");
     bytes.remove_prefix(*put);
   }
   return {};

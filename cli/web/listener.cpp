@@ -26,7 +26,7 @@ outcome<unique_fd> bind_to(const addrinfo& where, const std::string& shown) {
   if (out) ::setsockopt(out.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
   if (out && where.ai_family == AF_INET6) ::setsockopt(out.get(), IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
   if (!out || ::bind(out.get(), where.ai_addr, where.ai_addrlen) != 0 || ::listen(out.get(), SOMAXCONN) != 0)
-    return fail_errno(errno, "Cannot listen at " + shown);
+    return fail_errno(errno, "Cannot listen on " + shown);
   return out;
 }
 
@@ -38,7 +38,7 @@ outcome<listener> listen_at(const std::string& address, const std::string& defau
   wish.ai_flags = AI_PASSIVE | AI_NUMERICHOST | AI_NUMERICSERV;
   wish.ai_socktype = SOCK_STREAM;
   if (!is_port(port) || ::getaddrinfo(host.empty() ? "::" : host.c_str(), port.c_str(), &wish, &found) != 0)
-    return fail(fault::invalid, "\"" + address + "\" is no address to listen at: IP:PORT, IP or :PORT is");
+    return fail(fault::invalid, "\"" + address + "\" is not a listen address: use IP:PORT, IP or :PORT");
   std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> all{found, ::freeaddrinfo};
   auto socket = bind_to(*found, address);
   if (!socket && host.empty()) return listen_at("0.0.0.0:" + port, default_port); // a host without IPv6

@@ -33,7 +33,7 @@ outcome<YAML::Node> typed_yaml::document(const std::string& typed) const {
   try {
     auto all = load_yaml(typed);
     all.erase(std::remove_if(all.begin(), all.end(), [](auto& one) { return one.IsNull(); }), all.end());
-    if (all.size() > 1) return wrong(all[1], "A second document begins, but there can be only one");
+    if (all.size() > 1) return wrong(all[1], "Found a second YAML document, but only one is allowed");
     return all.empty() ? YAML::Node{} : all[0];
   } catch (const YAML::Exception& problem) {
     return syntax_error(place_, problem);
@@ -63,7 +63,7 @@ outcome<void> typed_yaml::members(const YAML::Node& node, const std::string& wha
     if (!member.first.IsScalar()) return wrong(member.first, "A key in " + what + " must be text");
     auto key = text(member.first, what);
     if (!key) return tl::unexpected{key.error()};
-    if (!seen.insert(*key).second) return wrong(member.first, "A key occurs twice in " + what + ": " + *key);
+    if (!seen.insert(*key).second) return wrong(member.first, "Duplicate key in " + what + ": " + *key);
     if (auto done = each(*key, member.second); !done) return done;
   }
   return {};

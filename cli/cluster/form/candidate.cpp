@@ -2,8 +2,8 @@
 
 #include "cli/cluster/form/channel.hpp"
 #include "cli/cluster/membership.hpp"
-#include "cli/resources/kinds.hpp"
 #include "cli/http/tls_connection.hpp"
+#include "cli/resources/kinds.hpp"
 
 #include <algorithm>
 #include <set>
@@ -22,13 +22,13 @@ struct open_call {
 
 outcome<open_call> call_place(const host_and_port& place, const std::string& passphrase, const interrupt& stop) {
   auto socket = connect_tcp({.host = place.host, .port = place.port}, &stop);
-  if (!socket) return fail(socket.error().code, "It cannot be reached at TCP port " + place.port);
+  if (!socket) return fail(socket.error().code, "The server is unreachable on TCP port " + place.port);
   auto channel = passphrase_channel::open(std::move(*socket), client_stream::side::client, passphrase, stop);
   if (!channel) return tl::unexpected{channel.error()};
   // It answers one caller at a time, and another one may be before us.
   auto greeting = channel->receive(2 * passphrase_channel::short_wait);
   if (!greeting && greeting.error().code == fault::unavailable)
-    return fail(fault::forbidden, "It does not know the passphrase");
+    return fail(fault::forbidden, "The server does not know the passphrase");
   if (!greeting) return tl::unexpected{greeting.error()};
   return open_call{{text_of(*greeting, "id"), text_of(*greeting, "name"), place}, std::move(*channel)};
 }
@@ -62,7 +62,7 @@ outcome<void> admit_candidate(const server& daemon, const candidate& picked, con
                               const interrupt& stop) {
   auto call = call_place(picked.place, passphrase, stop);
   if (!call) return tl::unexpected{call.error()};
-  if (call->with.id != picked.id) return fail(fault::forbidden, "Another server answers in its place");
+  if (call->with.id != picked.id) return fail(fault::forbidden, "A different server answers at this address");
   auto made = invite_member(daemon.until(stop), picked.name);
   if (!made) return tl::unexpected{made.error()};
   auto joined = hand_over(call->channel, made->token);
@@ -88,7 +88,7 @@ outcome<std::vector<candidate>> pick_candidates(const std::vector<candidate>& al
   for (auto i : picked) {
     if (!names.insert(all[i].name).second)
       return fail(fault::invalid,
-                  "Two servers are called " + all[i].name + ": pick one by its number, or let one wait with --name");
+                  "Two servers are named " + all[i].name + ": select one by its number, or restart one with --name");
     out.push_back(all[i]);
   }
   return out;

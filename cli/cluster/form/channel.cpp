@@ -57,12 +57,12 @@ outcome<json> passphrase_channel::receive(std::chrono::seconds patience) {
   std::string line;
   for (char next = 0; next != '\n' && line.size() < message_bytes_max; line += next) {
     auto got = stream_.read(&next, 1, until);
-    if (!got && got.error().code == fault::timed_out) return fail(fault::timed_out, "It does not answer");
+    if (!got && got.error().code == fault::timed_out) return fail(fault::timed_out, "The peer does not answer");
     if (!got) return tl::unexpected{got.error()};
-    if (*got == 0) return fail(fault::unavailable, "It has hung up");
+    if (*got == 0) return fail(fault::unavailable, "The peer closed the connection");
   }
   auto message = json::parse(line, nullptr, false);
-  if (!message.is_object()) return fail(fault::invalid, "Its message makes no sense");
+  if (!message.is_object()) return fail(fault::invalid, "The peer sent an invalid message");
   return message;
 }
 

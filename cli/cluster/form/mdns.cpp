@@ -107,7 +107,7 @@ outcome<void> mdns::announce(const std::string& id, const host_and_port& bound) 
   auto host = id + ".local";
   bool published = false;
   for (auto& own : addresses_to_announce(bound)) published |= publish_address(responder, host, own);
-  if (!published) return fail(fault::wrong_state, "This server has no address at which others could find it");
+  if (!published) return fail(fault::wrong_state, "This server has no address that other servers can reach");
   int problem = avahi_server_add_service_strlst(responder, nullptr, AVAHI_IF_UNSPEC, AVAHI_PROTO_UNSPEC, {}, id.c_str(),
                                                 service_type, nullptr, host.c_str(),
                                                 static_cast<uint16_t>(std::stoi(bound.port)), nullptr);

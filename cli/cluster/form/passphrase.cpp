@@ -26,7 +26,7 @@ std::string in_groups(const std::string& letters) {
 outcome<std::string> random_letters(size_t count) {
   std::string out(count, '\0');
   if (RAND_bytes(reinterpret_cast<unsigned char*>(out.data()), static_cast<int>(count)) != 1)
-    return fail(fault::backend_failed, "This host gives no random numbers");
+    return fail(fault::backend_failed, "Cannot get random numbers from the kernel");
   for (auto& each : out) each = alphabet[static_cast<unsigned char>(each) % alphabet.size()];
   return out;
 }

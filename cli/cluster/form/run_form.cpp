@@ -1,10 +1,10 @@
+#include "cli/base/interrupt.hpp"
 #include "cli/cluster/form/candidate.hpp"
 #include "cli/cluster/form/mdns.hpp"
 #include "cli/cluster/form/passphrase.hpp"
 #include "cli/cluster/member_address.hpp"
 #include "cli/cluster/membership.hpp"
 #include "cli/cluster/runs.hpp"
-#include "cli/base/interrupt.hpp"
 #include "cli/list/text.hpp"
 
 #include <algorithm>
@@ -33,7 +33,7 @@ public:
   }
 
   outcome<candidates> picked_by_user() {
-    std::cout << "They appear below. Then type the numbers or names of those that shall join, or \"all\".\n"
+    std::cout << "Servers appear below. Type the numbers or names of those that should join, or \"all\".\n"
               << std::endl;
     for (;;) {
       auto line = next_line();
@@ -54,7 +54,7 @@ private:
       if (!places->empty()) continue;
       char next = 0;
       if (::read(STDIN_FILENO, &next, 1) != 1)
-        return fail(fault::invalid, "The input ended before servers were picked: scripts give --expect");
+        return fail(fault::invalid, "The input ended before servers were selected: use --expect in scripts");
       if (next == '\n') return line;
       line += next;
     }
@@ -63,7 +63,7 @@ private:
   void look_at(const host_and_port& place) {
     auto found = greet_candidate(place, passphrase_, stop_);
     if (!found) {
-      std::cerr << "Passed over " << place.host << ": " << found.error().message << '\n';
+      std::cerr << "Skipped " << place.host << ": " << found.error().message << '\n';
       return;
     }
     // A server is found once for each of its addresses.
@@ -115,7 +115,7 @@ outcome<void> admit_all(const server& daemon, const candidates& picked, const st
       failed += (failed.empty() ? "" : ", ") + one.name;
     }
   }
-  return failed.empty() ? outcome<void>{} : fail(fault::backend_failed, "Joining went wrong for " + failed);
+  return failed.empty() ? outcome<void>{} : fail(fault::backend_failed, "Joining failed for " + failed);
 }
 
 } // namespace

@@ -1,12 +1,12 @@
 #include "cli/cluster/form/wait.hpp"
 
+#include "cli/base/interrupt.hpp"
 #include "cli/cluster/form/channel.hpp"
 #include "cli/cluster/form/mdns.hpp"
 #include "cli/cluster/form/passphrase.hpp"
 #include "cli/cluster/member_address.hpp"
 #include "cli/cluster/membership.hpp"
 #include "cli/init/questions.hpp"
-#include "cli/base/interrupt.hpp"
 #include "cli/resources/kinds.hpp"
 #include "cli/web/listener.hpp"
 
@@ -30,7 +30,7 @@ struct handed_token {
 
 outcome<std::string> ask_passphrase() {
   auto check = [](const std::string& typed) {
-    return read_passphrase(typed).empty() ? "it has five groups of four letters and digits" : "";
+    return read_passphrase(typed).empty() ? "a passphrase has five groups of four letters and digits" : "";
   };
   return questions{std::cin, std::cout}
       .text("Passphrase that `troupe cluster form` shows", "", check)
@@ -43,7 +43,8 @@ outcome<handed_token> answer_call(unique_fd socket, const json& greeting, const 
   auto channel = passphrase_channel::open(std::move(socket), client_stream::side::server, passphrase, stop);
   if (!channel) return tl::unexpected{channel.error()};
   if (!channel->send(greeting))
-    return fail(fault::forbidden, "A caller with another passphrase was refused. If you have mistyped it, start again");
+    return fail(fault::forbidden,
+                "Refused a connection with a different passphrase. If you mistyped the passphrase, start again");
   auto message = channel->receive(token_wait);
   if (!message) return tl::unexpected{message.error()};
   auto token = text_of(*message, "token");
@@ -59,7 +60,7 @@ outcome<handed_token> wait_for_token(const listener& door, const std::string& na
   if (!network) return tl::unexpected{network.error()};
   if (auto done = network->announce("troupe-" + *id, address_of_socket(door.socket.get())); !done)
     return tl::unexpected{done.error()};
-  std::cout << "Waiting as " << name << " until `troupe cluster form` picks this server" << std::endl;
+  std::cout << "Waiting as " << name << " until `troupe cluster form` selects this server" << std::endl;
   for (bool warned = false;;) {
     if (auto woken = network->wait(door.socket.get()); !woken) return tl::unexpected{woken.error()};
     unique_fd caller{::accept4(door.socket.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK)};
@@ -77,7 +78,7 @@ outcome<void> check_can_join(const server& daemon, const std::string& address) {
     return fail(fault::invalid, problem);
   auto name = member_name(daemon);
   if (!name) return tl::unexpected{name.error()};
-  return name->empty() ? outcome<void>{} : fail(fault::wrong_state, "This server is in a cluster already, as " + *name);
+  return name->empty() ? outcome<void>{} : fail(fault::wrong_state, "This server is already in a cluster, as " + *name);
 }
 
 } // namespace
