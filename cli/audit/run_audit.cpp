@@ -1,10 +1,9 @@
 #include "cli/audit/audit.hpp"
+#include "cli/audit/runs.hpp"
 #include "cli/audit/waivers.hpp"
 #include "cli/list/list.hpp"
 #include "cli/list/terminal.hpp"
 #include "cli/list/text.hpp"
-#include "cli/server/runs.hpp"
-#include "cli/usage/help_text.hpp"
 
 #include <algorithm>
 #include <iostream>

@@ -1,9 +1,9 @@
+#include "cli/auth/runs.hpp"
 #include "cli/base/certificate_file.hpp"
 #include "cli/http/server.hpp"
 #include "cli/list/list.hpp"
 #include "cli/list/output.hpp"
 #include "cli/remote/chosen_server.hpp"
-#include "cli/server/runs.hpp"
 
 #include <algorithm>
 #include <iostream>

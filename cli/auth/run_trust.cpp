@@ -1,3 +1,4 @@
+#include "cli/auth/runs.hpp"
 #include "cli/base/certificate_file.hpp"
 #include "cli/base/editor.hpp"
 #include "cli/http/server.hpp"
@@ -6,7 +7,6 @@
 #include "cli/list/output.hpp"
 #include "cli/remote/chosen_server.hpp"
 #include "cli/remote/join_token.hpp"
-#include "cli/server/runs.hpp"
 #include "cli/yaml/typed_yaml.hpp"
 
 #include <iostream>

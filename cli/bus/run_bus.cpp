@@ -1,7 +1,7 @@
 #include "cli/bus/bus_path.hpp"
+#include "cli/bus/runs.hpp"
 #include "cli/list/list.hpp"
 #include "cli/list/output.hpp"
-#include "cli/server/runs.hpp"
 #include "messages/json.hpp"
 #include "messages/json_plan.hpp"
 #include "messages/json_read.hpp"

@@ -1,6 +1,6 @@
 #include "cli/cluster/confirm.hpp"
 
-#include "cli/init/questions.hpp"
+#include "cli/base/questions.hpp"
 
 #include <iostream>
 

@@ -1,10 +1,10 @@
-#include "cli/resources/entity_name.hpp"
 #include "cli/events/event_line.hpp"
+#include "cli/events/runs.hpp"
 #include "cli/list/list.hpp"
 #include "cli/list/local_time.hpp"
 #include "cli/list/output.hpp"
 #include "cli/remote/remote.hpp"
-#include "cli/server/runs.hpp"
+#include "cli/resources/entity_name.hpp"
 
 #include <iostream>
 #include <nlohmann/json.hpp>

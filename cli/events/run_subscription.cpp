@@ -1,8 +1,8 @@
-#include "cli/remote/chosen_server.hpp"
+#include "cli/events/runs.hpp"
+#include "cli/http/server.hpp"
 #include "cli/list/list.hpp"
 #include "cli/list/output.hpp"
-#include "cli/server/runs.hpp"
-#include "cli/http/server.hpp"
+#include "cli/remote/chosen_server.hpp"
 
 #include <iostream>
 #include <nlohmann/json.hpp>

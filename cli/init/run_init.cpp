@@ -4,8 +4,8 @@
 #include "cli/init/cluster_setup.hpp"
 #include "cli/init/preseed.hpp"
 #include "cli/init/questions.hpp"
+#include "cli/init/runs.hpp"
 #include "cli/list/output.hpp"
-#include "cli/server/runs.hpp"
 
 #include <algorithm>
 #include <iostream>

@@ -1,6 +1,6 @@
 #include "cli/http/server.hpp"
 #include "cli/init/questions.hpp"
-#include "cli/server/runs.hpp"
+#include "cli/init/runs.hpp"
 
 #include <algorithm>
 #include <iostream>

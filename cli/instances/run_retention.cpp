@@ -1,7 +1,7 @@
+#include "cli/instances/runs.hpp"
 #include "cli/list/list.hpp"
 #include "cli/list/local_time.hpp"
 #include "cli/remote/remote.hpp"
-#include "cli/server/runs.hpp"
 
 #include <iostream>
 #include <nlohmann/json.hpp>

@@ -31,5 +31,7 @@ outcome<void> run_restore(const invocation& call);
 outcome<void> run_copy(const invocation& call);
 outcome<void> run_move(const invocation& call);
 outcome<void> run_rename(const invocation& call);
+outcome<void> run_retention_show(const invocation& call);
+outcome<void> run_retention_apply(const invocation& call);
 
 } // namespace troupe

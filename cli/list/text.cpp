@@ -4,6 +4,7 @@
 #include <clocale>
 #include <cstdio>
 #include <cwchar>
+#include <sstream>
 
 namespace troupe {
 namespace {
@@ -127,6 +128,23 @@ bool natural_less(std::string_view a, std::string_view b) {
   }
   if (a.empty() != b.empty()) return a.empty();
   return whole_a < whole_b; // "c01" and "c1" differ
+}
+
+std::string wrap(const std::string& text, size_t indent, size_t width) {
+  std::istringstream words{text};
+  std::string out;
+  size_t column = indent;
+  for (std::string word; words >> word;) {
+    auto size = static_cast<size_t>(std::count_if(word.begin(), word.end(), [](char c) { return (c & 0xc0) != 0x80; }));
+    if (column > indent && column + 1 + size > width) {
+      out += "\n" + std::string(indent, ' ');
+      column = indent;
+    }
+    if (column > indent) out += ' ', ++column;
+    out += word;
+    column += size;
+  }
+  return out;
 }
 
 } // namespace troupe

@@ -21,4 +21,7 @@ std::string shortened(std::string_view text, size_t width);
 /// Numbers in it count as numbers: "c2" comes before "c10".
 bool natural_less(std::string_view a, std::string_view b);
 
+/// Words in lines of at most `width` columns, all but the first after `indent` blanks.
+std::string wrap(const std::string& text, size_t indent, size_t width = 80);
+
 } // namespace troupe

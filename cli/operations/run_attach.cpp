@@ -1,5 +1,5 @@
 #include "cli/base/raw_terminal.hpp"
-#include "cli/server/runs.hpp"
+#include "cli/operations/runs.hpp"
 #include <troupe/client.hpp>
 
 #include <csignal>

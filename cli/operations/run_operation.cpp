@@ -1,15 +1,15 @@
-#include "cli/remote/chosen_server.hpp"
-#include "cli/resources/entity_name.hpp"
+#include "cli/base/progress.hpp"
 #include "cli/http/event_stream.hpp"
+#include "cli/http/server.hpp"
 #include "cli/list/list.hpp"
 #include "cli/list/local_time.hpp"
+#include "cli/list/output.hpp"
 #include "cli/list/terminal.hpp"
 #include "cli/list/text.hpp"
+#include "cli/operations/runs.hpp"
+#include "cli/remote/chosen_server.hpp"
+#include "cli/resources/entity_name.hpp"
 #include "cli/tasks/operation_text.hpp"
-#include "cli/list/output.hpp"
-#include "cli/base/progress.hpp"
-#include "cli/server/runs.hpp"
-#include "cli/http/server.hpp"
 
 #include <algorithm>
 #include <iostream>

@@ -4,7 +4,7 @@
 #include "cli/image/recipe.hpp"
 #include "cli/image/send.hpp"
 #include "cli/remote/remote.hpp"
-#include "cli/server/runs.hpp"
+#include "cli/resources/runs.hpp"
 
 #include <iostream>
 

@@ -4,7 +4,7 @@
 #include "cli/base/tar_file.hpp"
 #include "cli/image/send.hpp"
 #include "cli/resources/resource.hpp"
-#include "cli/server/runs.hpp"
+#include "cli/resources/runs.hpp"
 #include "messages/architectures.hpp"
 
 #include <cerrno>

@@ -55,5 +55,7 @@ outcome<void> run_image_copy(const invocation& call);
 outcome<void> run_image_refresh(const invocation& call);
 outcome<void> run_alias_list(const invocation& call);
 outcome<void> run_alias_create(const invocation& call);
+outcome<void> run_image_build(const invocation& call);
+outcome<void> run_image_import(const invocation& call);
 
 } // namespace troupe

@@ -1,8 +1,8 @@
-#include "cli/remote/chosen_server.hpp"
-#include "cli/list/terminal.hpp"
-#include "cli/list/output.hpp"
-#include "cli/server/runs.hpp"
 #include "cli/http/server.hpp"
+#include "cli/list/output.hpp"
+#include "cli/list/terminal.hpp"
+#include "cli/remote/chosen_server.hpp"
+#include "cli/server/runs.hpp"
 
 #include <iostream>
 #include <nlohmann/json.hpp>

@@ -1,5 +1,5 @@
-#include "cli/server/runs.hpp"
 #include "cli/http/server.hpp"
+#include "cli/server/runs.hpp"
 #include "messages/far_time.hpp"
 
 #include <algorithm>

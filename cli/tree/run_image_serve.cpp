@@ -1,5 +1,5 @@
 #include "cli/base/interrupt.hpp"
-#include "cli/server/runs.hpp"
+#include "cli/tree/runs.hpp"
 #include "cli/web/file_server.hpp"
 #include "cli/web/listener.hpp"
 #include "cli/web/web_certificate.hpp"

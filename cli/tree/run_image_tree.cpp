@@ -1,9 +1,9 @@
 #include "cli/base/interrupt.hpp"
 #include "cli/base/progress.hpp"
 #include "cli/remote/remote.hpp"
-#include "cli/server/runs.hpp"
 #include "cli/tree/image_fetch.hpp"
 #include "cli/tree/product_list.hpp"
+#include "cli/tree/runs.hpp"
 #include "cli/tree/tree_folder.hpp"
 
 #include <algorithm>

@@ -1,9 +1,9 @@
 #include "cli/usage/help_text.hpp"
 
+#include "cli/list/text.hpp"
 #include "cli/usage/parser.hpp"
 
 #include <algorithm>
-#include <sstream>
 
 namespace troupe {
 namespace {
@@ -109,23 +109,6 @@ std::string help_of_all() {
 }
 
 } // namespace
-
-std::string wrap(const std::string& text, size_t indent, size_t width) {
-  std::istringstream words{text};
-  std::string out;
-  size_t column = indent;
-  for (std::string word; words >> word;) {
-    auto size = static_cast<size_t>(std::count_if(word.begin(), word.end(), [](char c) { return (c & 0xc0) != 0x80; }));
-    if (column > indent && column + 1 + size > width) {
-      out += "\n" + std::string(indent, ' ');
-      column = indent;
-    }
-    if (column > indent) out += ' ', ++column;
-    out += word;
-    column += size;
-  }
-  return out;
-}
 
 std::string usage_line(const command& row) {
   std::string out = std::string{"troupe "} + row.name, rest;

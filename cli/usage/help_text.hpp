@@ -10,7 +10,4 @@ std::string help_text(const tree_place& at);
 /// "troupe image build [OPTIONS] RECIPE".
 std::string usage_line(const command& row);
 
-/// Words in lines of at most `width` columns, all but the first after `indent` blanks.
-std::string wrap(const std::string& text, size_t indent, size_t width = 80);
-
 } // namespace troupe

@@ -1,7 +1,16 @@
 #include "cli/base/command.hpp"
 
+#include "cli/audit/runs.hpp"
+#include "cli/auth/runs.hpp"
+#include "cli/bus/runs.hpp"
+#include "cli/events/runs.hpp"
+#include "cli/init/runs.hpp"
+#include "cli/instances/runs.hpp"
 #include "cli/list/list.hpp"
+#include "cli/operations/runs.hpp"
+#include "cli/resources/runs.hpp"
 #include "cli/server/runs.hpp"
+#include "cli/tree/runs.hpp"
 #include "cli/ui/runs.hpp"
 
 namespace troupe {

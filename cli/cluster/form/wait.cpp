@@ -1,12 +1,12 @@
 #include "cli/cluster/form/wait.hpp"
 
 #include "cli/base/interrupt.hpp"
+#include "cli/base/questions.hpp"
 #include "cli/cluster/form/channel.hpp"
 #include "cli/cluster/form/mdns.hpp"
 #include "cli/cluster/form/passphrase.hpp"
 #include "cli/cluster/member_address.hpp"
 #include "cli/cluster/membership.hpp"
-#include "cli/init/questions.hpp"
 #include "cli/resources/kinds.hpp"
 #include "cli/web/listener.hpp"
 
