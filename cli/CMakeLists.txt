@@ -1,7 +1,7 @@
 add_subdirectory(libtroupe)
 # Static, as in backends/: the shared libarchive drags XML and ICU in, and so would formats that are not written here.
 find_library(archive_static libarchive.a REQUIRED)
-troupe_library(cli USES troupe_client Boost::headers wslay::wslay yaml-cpp nlohmann_json::nlohmann_json
+troupe_library(cli USES troupe_base troupe_client Boost::headers wslay::wslay yaml-cpp nlohmann_json::nlohmann_json
   ${archive_static} z OpenSSL::SSL OpenSSL::Crypto avahi::avahi)
 target_link_options(troupe_cli PUBLIC -Wl,--gc-sections)
 target_precompile_headers(troupe_cli PRIVATE <nlohmann/json.hpp> <string> <vector> <functional>)
@@ -13,5 +13,5 @@ foreach(lib capnp-rpc capnp kj-tls kj-async kj yaml-cpp)
   list(APPEND static_libraries ${${lib}_static})
 endforeach()
 add_executable(troupe main_troupe.cpp)
-target_link_libraries(troupe PRIVATE troupe_cli troupe_client troupe_messages ${static_libraries})
+target_link_libraries(troupe PRIVATE troupe_cli troupe_base troupe_client troupe_messages ${static_libraries})
 target_link_options(troupe PRIVATE -Wl,--as-needed)

@@ -28,7 +28,7 @@ outcome<facts> gather(const std::string& dir) {
     auto name = project.value("name", "");
     auto own = project.value("config", nlohmann::json::object()).value("features.images", "");
     if (name != "default" && !is_true(own)) continue;
-    auto images = daemon.get("/1.0/images?recursion=1&project=" + url_encode(name));
+    auto images = daemon.get("/1.0/images?recursion=1&project=" + percent_encoded(name));
     if (!images) return tl::unexpected{images.error()};
     for (auto& one : *images) out.images.push_back(one);
   }

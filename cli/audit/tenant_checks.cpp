@@ -1,4 +1,5 @@
 #include "cli/audit/audit.hpp"
+#include "cli/base/fields.hpp"
 #include "messages/config_map.hpp"
 
 #include <algorithm>
@@ -18,10 +19,6 @@ std::string setting(const json& instance, const std::string& key) {
 }
 
 bool is_set(const json& instance, const std::string& key) { return is_true(setting(instance, key)); }
-
-std::string config_of(const json& project, const std::string& key) {
-  return project.value("config", json::object()).value(key, "");
-}
 
 // Of those that are not set.
 std::string missing(std::initializer_list<const char*> keys, const auto& value_of) {

@@ -1,14 +1,15 @@
 #include "cli/auth/runs.hpp"
 #include "cli/base/certificate_file.hpp"
+#include "cli/base/fields.hpp"
 #include "cli/http/server.hpp"
 #include "cli/list/list.hpp"
 #include "cli/list/output.hpp"
 #include "cli/remote/chosen_server.hpp"
+#include "runtime/base/encoding.hpp"
 
 #include <algorithm>
 #include <iostream>
 #include <nlohmann/json.hpp>
-#include <sstream>
 
 namespace troupe {
 
@@ -21,7 +22,7 @@ constexpr const char* mappings = "/1.0/auth/identity-provider-groups";
 constexpr const char* identities = "/1.0/auth/identities";
 
 std::string path_of(const char* collection, const invocation& call, const char* argument) {
-  return std::string{collection} + "/" + url_encode(call.text(argument));
+  return std::string{collection} + "/" + percent_encoded(call.text(argument));
 }
 
 /// "tls/laptop" or "oidc/alice@example.org".
@@ -29,13 +30,8 @@ outcome<std::string> identity_path(const invocation& call) {
   auto& typed = call.text("IDENTITY");
   auto slash = typed.find('/');
   if (slash == typed.npos) return fail(fault::invalid, "An identity is named METHOD/NAME, like tls/laptop");
-  return std::string{identities} + "/" + url_encode(typed.substr(0, slash)) + "/" + url_encode(typed.substr(slash + 1));
-}
-
-std::string joined(const json& list) {
-  std::string out;
-  for (auto& one : list) out += (out.empty() ? "" : " ") + one.get<std::string>();
-  return out;
+  return std::string{identities} + "/" + percent_encoded(typed.substr(0, slash)) + "/" +
+         percent_encoded(typed.substr(slash + 1));
 }
 
 outcome<void> list(const invocation& call, const std::string& path, std::span<const column> columns) {
@@ -56,8 +52,7 @@ constexpr column group_columns[] = {
     {'p', "PERMISSIONS",
      [](const json& one) { return std::to_string(one.value("permissions", json::array()).size()); }},
     {'i', "IDENTITIES", members_cell},
-    {'g', "PROVIDER GROUPS",
-     [](const json& one) { return joined(one.value("identity_provider_groups", json::array())); }},
+    {'g', "PROVIDER GROUPS", [](const json& one) { return listed(one, "identity_provider_groups", " "); }},
 };
 
 constexpr column identity_columns[] = {
@@ -66,19 +61,19 @@ constexpr column identity_columns[] = {
     {'n', "NAME", [](const json& one) { return one.value("name", ""); }},
     {'i', "ID", [](const json& one) { return one.value("id", "").substr(0, 12); }, true,
      [](const json& one) { return one.value("id", "").substr(0, 40); }},
-    {'g', "GROUPS", [](const json& one) { return joined(one.value("groups", json::array())); }},
+    {'g', "GROUPS", [](const json& one) { return listed(one, "groups", " "); }},
 };
 
 constexpr column mapping_columns[] = {
     {'n', "NAME", [](const json& one) { return one.value("name", ""); }},
-    {'g', "GROUPS", [](const json& one) { return joined(one.value("groups", json::array())); }},
+    {'g', "GROUPS", [](const json& one) { return listed(one, "groups", " "); }},
 };
 
 constexpr column permission_columns[] = {
     {'t', "TYPE", [](const json& one) { return one.value("entity_type", ""); }},
     {'u', "URL", [](const json& one) { return one.value("url", ""); }},
     {'e', "ENTITLEMENT", [](const json& one) { return one.value("entitlement", ""); }},
-    {'g', "GROUPS", [](const json& one) { return joined(one.value("groups", json::array())); }},
+    {'g', "GROUPS", [](const json& one) { return listed(one, "groups", " "); }},
 };
 
 outcome<void> show(const invocation& call, const std::string& path) {
@@ -150,10 +145,7 @@ outcome<void> run_identity_create(const invocation& call) {
   auto& typed = call.text("IDENTITY");
   if (!typed.starts_with("tls/"))
     return fail(fault::invalid, "Only tls identities can be created; others are added at their first login");
-  json body{{"name", typed.substr(4)}, {"groups", json::array()}};
-  std::istringstream words{call.text("--groups")};
-  for (std::string word; std::getline(words, word, ',');)
-    if (!word.empty()) body["groups"].push_back(word);
+  json body{{"name", typed.substr(4)}, {"groups", split_nonempty(call.text("--groups"), ',')}};
   if (call.text("FILE").empty()) {
     body["token"] = true;
     auto there = chosen_server(call);
@@ -193,8 +185,8 @@ outcome<void> run_mapping_group_remove(const invocation& call) {
 }
 
 outcome<void> run_permission_list(const invocation& call) {
-  auto path = "/1.0/auth/permissions?recursion=1&entity-type=" + url_encode(call.text("--type"));
-  if (!call.text("--project").empty()) path += "&project=" + url_encode(call.text("--project"));
+  auto path = "/1.0/auth/permissions?recursion=1&entity-type=" + percent_encoded(call.text("--type"));
+  if (!call.text("--project").empty()) path += "&project=" + percent_encoded(call.text("--project"));
   return list(call, path, permission_columns);
 }
 

@@ -1,6 +1,7 @@
 #include "cli/auth/runs.hpp"
 #include "cli/base/certificate_file.hpp"
 #include "cli/base/editor.hpp"
+#include "cli/base/fields.hpp"
 #include "cli/http/server.hpp"
 #include "cli/list/list.hpp"
 #include "cli/list/local_time.hpp"
@@ -11,7 +12,6 @@
 
 #include <iostream>
 #include <nlohmann/json.hpp>
-#include <sstream>
 #include <yaml-cpp/yaml.h>
 
 namespace troupe {
@@ -23,20 +23,12 @@ namespace {
 constexpr const char* certificates = "/1.0/certificates";
 
 std::string certificate_path(const invocation& call) {
-  return std::string{certificates} + "/" + url_encode(call.text("FINGERPRINT"));
-}
-
-json words_of(const std::string& list) {
-  auto out = json::array();
-  std::istringstream words{list};
-  for (std::string word; std::getline(words, word, ',');)
-    if (!word.empty()) out.push_back(word);
-  return out;
+  return std::string{certificates} + "/" + percent_encoded(call.text("FINGERPRINT"));
 }
 
 json request_of(const invocation& call) {
   json body{{"type", call.text("--type")}, {"name", call.text("--name")}, {"restricted", call.flag("--restricted")}};
-  body["projects"] = words_of(call.text("--projects"));
+  body["projects"] = split_nonempty(call.text("--projects"), ',');
   return body;
 }
 
@@ -96,12 +88,7 @@ std::string fact_cell(const json& one) {
   return facts ? (*facts).*Part : std::string{};
 }
 
-std::string projects_cell(const json& one) {
-  std::string out;
-  for (auto& project : one.value("projects", json::array()))
-    out += (out.empty() ? "" : " ") + project.get<std::string>();
-  return out;
-}
+std::string projects_cell(const json& one) { return listed(one, "projects", " "); }
 
 constexpr column certificate_columns[] = {
     {'t', "TYPE", [](const json& one) { return one.value("type", ""); }},

@@ -16,8 +16,5 @@ struct certificate_facts {
 
 outcome<certificate_facts> read_certificate(std::string_view pem);
 outcome<certificate_facts> load_certificate(const std::string& path);
-std::string to_base64(std::string_view bytes);
-/// Empty if the text is no base64.
-std::string from_base64(std::string_view text);
 
 } // namespace troupe

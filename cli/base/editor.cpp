@@ -1,6 +1,7 @@
 #include "cli/base/editor.hpp"
 
 #include "cli/base/scratch_dir.hpp"
+#include "runtime/base/io.hpp"
 
 #include <cerrno>
 #include <cstdlib>
@@ -48,9 +49,7 @@ outcome<std::string> edit_text(const std::string& text) {
   if (!(out << text) || !out.flush()) return fail_errno(errno, "Cannot write the text to edit to " + file);
   out.close();
   if (auto done = run_editor(file); !done) return tl::unexpected{done.error()};
-  std::ifstream in{file, std::ios::binary};
-  if (!in) return fail_errno(errno, "Cannot read the edited text in " + file);
-  return std::string{std::istreambuf_iterator<char>{in}, {}};
+  return read_whole_file(file);
 }
 
 } // namespace troupe

@@ -5,13 +5,12 @@
 #include "messages/json.hpp"
 #include "messages/json_plan.hpp"
 #include "messages/json_read.hpp"
+#include "runtime/base/io.hpp"
 #include <troupe/client.hpp>
 
 #include <algorithm>
 #include <capnp/schema-loader.h>
-#include <fstream>
 #include <iostream>
-#include <iterator>
 #include <nlohmann/json.hpp>
 #include <unistd.h>
 
@@ -126,10 +125,7 @@ outcome<void> run_path(bus_client& client, const std::vector<bus_step>& steps, c
 
 outcome<std::string> read_file_named_by(const invocation& call, const char* option) {
   if (call.text(option).empty()) return fail(fault::invalid, "--server requires " + std::string{option});
-  std::ifstream in{call.text(option), std::ios::binary};
-  std::string text{std::istreambuf_iterator<char>{in}, {}};
-  if (!in) return fail(fault::not_found, "Cannot read " + call.text(option));
-  return text;
+  return read_whole_file(call.text(option));
 }
 
 // The daemon here, or with --server the one there.

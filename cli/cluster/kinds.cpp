@@ -1,5 +1,7 @@
 #include "cli/cluster/kinds.hpp"
 
+#include "cli/base/fields.hpp"
+
 namespace troupe {
 
 using nlohmann::json;
@@ -20,7 +22,7 @@ constexpr column member_columns[] = {
     {'a', "ARCHITECTURE", [](const json& one) { return text_of(one, "architecture"); }},
     {'f', "FAILURE DOMAIN", [](const json& one) { return text_of(one, "failure_domain"); }},
     {'d', "DESCRIPTION", [](const json& one) { return text_of(one, "description"); }},
-    {'s', "STATE", [](const json& one) { return upper_case(text_of(one, "status")); }},
+    {'s', "STATE", [](const json& one) { return upper(text_of(one, "status")); }},
     {'m', "MESSAGE", [](const json& one) { return text_of(one, "message"); }},
     {'g', "GROUPS", [](const json& one) { return listed(one, "groups", "\n"); }, false},
     {'v', "VERSION", [](const json& one) { return text_of(one, "version"); }, false},
@@ -36,11 +38,5 @@ constexpr column group_columns[] = {
 
 const thing_kind member_kind{"member", "MEMBER", "/1.0/cluster/members", member_fields, member_columns};
 const thing_kind member_group_kind{"cluster group", "GROUP", "/1.0/cluster/groups", group_fields, group_columns};
-
-std::string listed(const json& object, const char* key, const char* between) {
-  std::string out;
-  for (auto& each : object.value(key, json::array())) out += (out.empty() ? "" : between) + each.get<std::string>();
-  return out;
-}
 
 } // namespace troupe

@@ -1,9 +1,8 @@
 #include "cli/cluster/member_address.hpp"
 
+#include "cli/base/fields.hpp"
 #include "cli/resources/kinds.hpp"
 #include "cli/web/address.hpp"
-
-#include <algorithm>
 
 namespace troupe {
 namespace {

@@ -1,10 +1,11 @@
 #include "cli/cluster/membership.hpp"
 
-#include "cli/base/certificate_file.hpp"
+#include "cli/base/fields.hpp"
 #include "cli/base/self_signed.hpp"
 #include "cli/cluster/kinds.hpp"
 #include "cli/cluster/member_address.hpp"
 #include "cli/list/text.hpp"
+#include "runtime/base/encoding.hpp"
 
 namespace troupe {
 

@@ -1,17 +1,14 @@
 #include "cli/cluster/pem_file.hpp"
 
-#include <fstream>
-#include <sstream>
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
 namespace troupe {
 
 outcome<std::string> read_pem_file(const std::string& path) {
-  std::ifstream file{path, std::ios::binary};
-  if (!file) return fail_errno(errno, "Cannot read " + path);
-  std::ostringstream text;
-  text << file.rdbuf();
-  if (text.view().find("-----BEGIN ") == std::string::npos) return fail(fault::invalid, path + " is not a PEM file");
-  return text.str();
+  auto text = TRY(read_whole_file(path));
+  if (text.find("-----BEGIN ") == std::string::npos) return fail(fault::invalid, path + " is not a PEM file");
+  return text;
 }
 
 } // namespace troupe

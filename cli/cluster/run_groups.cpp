@@ -1,8 +1,8 @@
 #include "cli/cluster/kinds.hpp"
 #include "cli/cluster/runs.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
-#include <sstream>
 
 namespace troupe {
 
@@ -17,13 +17,7 @@ struct name_list {
 constexpr name_list groups_of_member{"groups", "GROUPS", " is not in the group "};
 constexpr name_list roles_of_member{"roles", "ROLES", " does not have the role "};
 
-json typed_names(const name_list& of, const invocation& call) {
-  auto out = json::array();
-  std::istringstream typed{call.text(of.argument)};
-  for (std::string name; std::getline(typed, name, ',');)
-    if (!name.empty()) out.push_back(name);
-  return out;
-}
+json typed_names(const name_list& of, const invocation& call) { return split_nonempty(call.text(of.argument), ','); }
 
 outcome<void> add_names(const name_list& of, const thing& member, const invocation& call) {
   return change_thing(member, [&](json& writable) -> outcome<void> {

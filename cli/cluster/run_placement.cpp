@@ -1,6 +1,7 @@
-#include "cli/remote/chosen_server.hpp"
+#include "cli/base/fields.hpp"
 #include "cli/cluster/runs.hpp"
 #include "cli/list/text.hpp"
+#include "cli/remote/chosen_server.hpp"
 #include "cli/remote/image_source.hpp"
 
 #include <iostream>

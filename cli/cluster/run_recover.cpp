@@ -1,3 +1,4 @@
+#include "cli/base/fields.hpp"
 #include "cli/cluster/confirm.hpp"
 #include "cli/cluster/kinds.hpp"
 #include "cli/cluster/runs.hpp"

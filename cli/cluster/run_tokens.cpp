@@ -1,9 +1,10 @@
-#include "cli/remote/chosen_server.hpp"
+#include "cli/base/fields.hpp"
 #include "cli/cluster/kinds.hpp"
 #include "cli/cluster/membership.hpp"
 #include "cli/cluster/runs.hpp"
 #include "cli/list/local_time.hpp"
 #include "cli/list/terminal.hpp"
+#include "cli/remote/chosen_server.hpp"
 
 #include <iostream>
 

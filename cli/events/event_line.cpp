@@ -1,5 +1,6 @@
 #include "cli/events/event_line.hpp"
 
+#include "cli/base/fields.hpp"
 #include "cli/list/local_time.hpp"
 #include "cli/list/text.hpp"
 
@@ -10,11 +11,6 @@ namespace troupe {
 using nlohmann::json;
 
 namespace {
-
-std::string text(const json& object, const char* key) {
-  auto at = object.find(key);
-  return at == object.end() || !at->is_string() ? "" : at->get<std::string>();
-}
 
 std::string number(const json& object, const char* key) { return object.contains(key) ? object[key].dump() : "?"; }
 
@@ -44,36 +40,37 @@ std::string resources_of(const json& operation) {
 std::string own_frame(const std::string& type, const json& frame) {
   if (type == "gap")
     return "-- events " + number(frame, "from") + " to " + number(frame, "to") + " are no longer stored";
-  if (type == "snapshot") return "== " + text(frame, "kind") + ' ' + text(frame, "project") + '/' + text(frame, "name");
-  if (type == "error") return "-- " + text(frame, "error");
-  return "-- " + type + ' ' + text(frame, "cursor");
+  if (type == "snapshot")
+    return "== " + text_of(frame, "kind") + ' ' + text_of(frame, "project") + '/' + text_of(frame, "name");
+  if (type == "error") return "-- " + text_of(frame, "error");
+  return "-- " + type + ' ' + text_of(frame, "cursor");
 }
 
 } // namespace
 
 std::string event_headline(const json& event) {
   auto& metadata = metadata_of(event);
-  auto type = text(event, "type");
-  if (type == "operation") return text(metadata, "description") + ": " + text(metadata, "status");
-  if (type == "logging") return text(metadata, "level") + ": " + text(metadata, "message");
-  if (type == "security") return text(metadata, "name") + ": " + text(metadata, "description");
-  return text(metadata, "action");
+  auto type = text_of(event, "type");
+  if (type == "operation") return text_of(metadata, "description") + ": " + text_of(metadata, "status");
+  if (type == "logging") return text_of(metadata, "level") + ": " + text_of(metadata, "message");
+  if (type == "security") return text_of(metadata, "name") + ": " + text_of(metadata, "description");
+  return text_of(metadata, "action");
 }
 
 std::string event_line(const json& frame) {
-  auto type = text(frame, "type");
+  auto type = text_of(frame, "type");
   if (type != "lifecycle" && type != "operation" && type != "logging" && type != "security")
     return own_frame(type, frame);
   auto& metadata = metadata_of(frame);
-  auto out = local_time(text(frame, "timestamp"), time_detail::seconds) + "  " + event_headline(frame);
+  auto out = local_time(text_of(frame, "timestamp"), time_detail::seconds) + "  " + event_headline(frame);
   if (type == "operation") {
-    out += resources_of(metadata) + "  " + text(metadata, "id");
-    if (auto why = text(metadata, "err"); !why.empty()) out += "  " + why;
-  } else if (auto source = text(metadata, "source"); !source.empty()) {
+    out += resources_of(metadata) + "  " + text_of(metadata, "id");
+    if (auto why = text_of(metadata, "err"); !why.empty()) out += "  " + why;
+  } else if (auto source = text_of(metadata, "source"); !source.empty()) {
     out += "  " + source;
   }
   out += context_of(metadata);
-  if (auto who = metadata.find("requestor"); who != metadata.end()) out += "  by " + text(*who, "username");
+  if (auto who = metadata.find("requestor"); who != metadata.end()) out += "  by " + text_of(*who, "username");
   return printable(out);
 }
 

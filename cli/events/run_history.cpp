@@ -55,8 +55,8 @@ outcome<void> run_history(const invocation& call) {
   auto& daemon = there->on.at;
   auto entity = find_entity(daemon, there->name, there->on.project);
   if (!entity) return tl::unexpected{entity.error()};
-  auto events = daemon.get("/1.0/events/history?entity=" + url_encode(entity->of_events()) +
-                           "&limit=" + url_encode(call.text("--limit")));
+  auto events = daemon.get("/1.0/events/history?entity=" + percent_encoded(entity->of_events()) +
+                           "&limit=" + percent_encoded(call.text("--limit")));
   if (!events) return tl::unexpected{events.error()};
   if (events->empty())
     if (auto known = check_entity(daemon, *entity); !known) return known;

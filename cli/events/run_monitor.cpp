@@ -15,7 +15,7 @@ std::string target_of(const invocation& call, const std::string& project) {
   auto add = [&](const char* name, const std::string& value) {
     if (value.empty()) return;
     target += target.find('?') == std::string::npos ? '?' : '&';
-    target += std::string{name} + '=' + url_encode(value);
+    target += std::string{name} + '=' + percent_encoded(value);
   };
   add("type", call.text("--type"));
   add("filter", call.text("--filter"));

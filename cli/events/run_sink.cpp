@@ -1,14 +1,14 @@
+#include "cli/base/fields.hpp"
 #include "cli/events/runs.hpp"
 #include "cli/http/server.hpp"
 #include "cli/list/list.hpp"
 #include "cli/list/output.hpp"
 #include "cli/remote/chosen_server.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
-#include <fstream>
 #include <iostream>
-#include <iterator>
 #include <nlohmann/json.hpp>
-#include <sstream>
 
 namespace troupe {
 
@@ -18,27 +18,17 @@ namespace {
 
 constexpr const char* sinks = "/1.0/sinks";
 
-std::string sink_path(const invocation& call) { return std::string{sinks} + "/" + url_encode(call.text("NAME")); }
-
-json split(const std::string& list) {
-  auto out = json::array();
-  std::istringstream words{list};
-  for (std::string word; std::getline(words, word, ',');)
-    if (!word.empty()) out.push_back(word);
-  return out;
-}
+std::string sink_path(const invocation& call) { return std::string{sinks} + "/" + percent_encoded(call.text("NAME")); }
 
 // A secret on a command line is seen by everybody on the machine: hence the file.
 outcome<std::string> value_of(const std::string& typed) {
   if (!typed.starts_with('@')) return typed;
-  std::ifstream in{typed.substr(1), std::ios::binary};
-  std::string text{std::istreambuf_iterator<char>{in}, {}};
-  if (!in) return fail(fault::not_found, "Cannot read " + typed.substr(1));
+  auto text = TRY(read_whole_file(typed.substr(1)));
   while (text.ends_with('\n') || text.ends_with('\r')) text.pop_back();
   return text;
 }
 
-outcome<json> config_of(const invocation& call) {
+outcome<json> typed_config(const invocation& call) {
   auto out = json::object();
   for (auto& word : call.words) {
     auto equals = word.find('=');
@@ -52,11 +42,11 @@ outcome<json> config_of(const invocation& call) {
 
 // What the two commands that write have in common; what was not typed is left out.
 outcome<json> body_of(const invocation& call) {
-  auto config = config_of(call);
+  auto config = typed_config(call);
   if (!config) return config;
   json body{{"config", *config}};
-  if (auto& typed = call.text("--filter"); !typed.empty()) body["filter"] = split(typed);
-  if (auto& typed = call.text("--type"); !typed.empty()) body["types"] = split(typed);
+  if (auto& typed = call.text("--filter"); !typed.empty()) body["filter"] = split_nonempty(typed, ',');
+  if (auto& typed = call.text("--type"); !typed.empty()) body["types"] = split_nonempty(typed, ',');
   if (auto& typed = call.text("--description"); !typed.empty()) body["description"] = typed;
   return body;
 }
@@ -78,9 +68,7 @@ std::string count_cell(const json& sink) {
 constexpr char lag_field[] = "lag", delivered_field[] = "delivered", dead_letters_field[] = "dead_letters";
 
 std::string filter_cell(const json& sink) {
-  std::string out;
-  for (auto& subject : sink.value("filter", json::array()))
-    out += (out.empty() ? "" : " ") + subject.get<std::string>();
+  auto out = listed(sink, "filter", " ");
   return out.empty() ? ">" : out;
 }
 

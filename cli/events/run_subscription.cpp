@@ -1,3 +1,4 @@
+#include "cli/base/fields.hpp"
 #include "cli/events/runs.hpp"
 #include "cli/http/server.hpp"
 #include "cli/list/list.hpp"
@@ -14,12 +15,11 @@ using nlohmann::json;
 namespace {
 
 std::string subscription_path(const invocation& call) {
-  return "/1.0/events/subscriptions/" + url_encode(call.text("NAME"));
+  return "/1.0/events/subscriptions/" + percent_encoded(call.text("NAME"));
 }
 
 std::string subjects_cell(const json& one) {
-  std::string out;
-  for (auto& subject : one["filter"]["subjects"]) out += (out.empty() ? "" : " ") + subject.get<std::string>();
+  auto out = listed(one["filter"], "subjects", " ");
   return out.empty() ? ">" : out;
 }
 

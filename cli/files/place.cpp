@@ -2,7 +2,6 @@
 
 #include "messages/json_read.hpp"
 
-#include <algorithm>
 #include <nlohmann/json.hpp>
 
 namespace troupe {
@@ -26,7 +25,7 @@ file_facts facts_of(const http_reply& head) {
 } // namespace
 
 std::string place::target(const std::string& at) const {
-  return on.url("/1.0/instances/" + url_encode(instance) + "/files", "path=" + url_encode(at));
+  return on.url("/1.0/instances/" + percent_encoded(instance) + "/files", "path=" + percent_encoded(at));
 }
 
 outcome<place> find_place(const invocation& call, const std::string& typed) {
@@ -41,7 +40,7 @@ outcome<place> find_place(const invocation& call, const std::string& typed) {
   return place{found->on, found->name.substr(0, slash), path, ends};
 }
 
-std::string joined(const std::string& folder, const std::string& name) {
+std::string join_path(const std::string& folder, const std::string& name) {
   return folder.ends_with('/') ? folder + name : folder + "/" + name;
 }
 

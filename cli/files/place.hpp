@@ -18,7 +18,7 @@ struct place {
 outcome<place> find_place(const invocation& call, const std::string& typed);
 
 /// "/srv" and "a" make "/srv/a".
-std::string joined(const std::string& folder, const std::string& name);
+std::string join_path(const std::string& folder, const std::string& name);
 std::string last_part(const std::string& path);
 
 struct file_facts {

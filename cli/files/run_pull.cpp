@@ -2,6 +2,7 @@
 #include "cli/files/place.hpp"
 #include "cli/files/transfer.hpp"
 #include "cli/instances/runs.hpp"
+#include "runtime/base/io.hpp"
 
 #include <cerrno>
 #include <fcntl.h>
@@ -15,16 +16,6 @@ namespace fs = std::filesystem;
 namespace {
 
 constexpr int links_max = 40;
-
-outcome<void> write_all(int fd, std::string_view bytes) {
-  while (!bytes.empty()) {
-    auto put = ::write(fd, bytes.data(), bytes.size());
-    if (put < 0 && errno == EINTR) continue;
-    if (put < 0) return fail_errno(errno, "Cannot write the file");
-    bytes.remove_prefix(static_cast<size_t>(put));
-  }
-  return {};
-}
 
 /// Fetches files to here. Within a folder links are made as links, and none is followed.
 class puller {
@@ -48,7 +39,7 @@ private:
         },
         [&](std::string_view, std::string_view bytes) -> outcome<void> {
           shown_.amount(done += bytes.size(), total);
-          if (file) return write_all(file.get(), bytes);
+          if (file) return write_all(file.get(), bytes, to);
           text += bytes;
           return {};
         });
@@ -58,7 +49,8 @@ private:
     if (got->type != "symlink") return {};
     if (inside_) return make_link(target_here(path, text), to);
     if (links_left == 0) return fail(fault::invalid, from_.instance + path + ": too many symbolic links");
-    return fetch(text.starts_with('/') ? text : joined(path.substr(0, path.rfind('/') + 1), text), to, links_left - 1);
+    return fetch(text.starts_with('/') ? text : join_path(path.substr(0, path.rfind('/') + 1), text), to,
+                 links_left - 1);
   }
 
   outcome<void> open(const std::string& to, mode_t mode, unique_fd& file) const {
@@ -85,7 +77,7 @@ private:
     if (!listed) return tl::unexpected{listed.error()};
     auto outside = !std::exchange(inside_, true);
     for (auto& name : listed->names)
-      if (auto done = fetch(joined(path, name), joined(to, name), 0); !done) return done;
+      if (auto done = fetch(join_path(path, name), join_path(to, name), 0); !done) return done;
     if (outside) inside_ = false;
     return {};
   }
@@ -134,7 +126,7 @@ outcome<void> run_file_pull(const invocation& call) {
     if (!from) return tl::unexpected{from.error()};
     from->on = from->on.until(stop);
     puller each{*from, call.flag("--recursive"), shown};
-    auto done = target == "-" ? each.to_stdout() : each.to(into ? joined(target, last_part(from->path)) : target);
+    auto done = target == "-" ? each.to_stdout() : each.to(into ? join_path(target, last_part(from->path)) : target);
     if (!done) return done;
   }
   return {};

@@ -86,7 +86,7 @@ private:
     std::sort(names.begin(), names.end());
     inside_ = true;
     for (auto& name : names)
-      if (auto done = send(joined(from, name), joined(path, name)); !done) return done;
+      if (auto done = send(join_path(from, name), join_path(path, name)); !done) return done;
     return {};
   }
 
@@ -138,7 +138,7 @@ outcome<void> run_file_push(const invocation& call) {
     if (from == "-" && into) return call.misuse("Data from stdin needs a file name, like web/etc/hosts");
     auto name = last_part(fs::absolute(from).lexically_normal());
     auto done = from == "-" ? each.send_stream(STDIN_FILENO, to->path, *rights)
-                            : each.send(from, into ? joined(to->path, name) : to->path);
+                            : each.send(from, into ? join_path(to->path, name) : to->path);
     if (!done) return done;
   }
   return {};
@@ -168,7 +168,7 @@ outcome<void> remove(const place& at, const std::string& path, bool recursive) {
       auto listed = fetch_small(at, path);
       if (!listed) return tl::unexpected{listed.error()};
       for (auto& name : listed->names)
-        if (auto done = remove(at, joined(path, name), true); !done) return done;
+        if (auto done = remove(at, join_path(path, name), true); !done) return done;
     }
   }
   auto done = at.on.at.request({.method = "DELETE", .target = at.target(path)});

@@ -2,17 +2,18 @@
 
 #include "cli/base/interrupt.hpp"
 #include "messages/http_feeder.hpp"
+#include "runtime/base/encoding.hpp"
+#include "runtime/base/text.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <algorithm>
 #include <array>
 #include <boost/beast/core/buffers_range.hpp>
-#include <boost/beast/core/detail/base64.hpp>
 #include <boost/beast/core/flat_buffer.hpp>
 #include <boost/beast/http/parser.hpp>
 #include <cerrno>
 #include <nlohmann/json.hpp>
 #include <poll.h>
-#include <sys/random.h>
 
 namespace troupe {
 namespace {
@@ -138,7 +139,7 @@ private:
     http_reply out{static_cast<int>(message.result_int()), {}, {}};
     for (auto& field : message.base()) {
       std::string name{field.name_string()};
-      std::transform(name.begin(), name.end(), name.begin(), [](unsigned char c) { return std::tolower(c); });
+      name = lower(name);
       out.headers.insert_or_assign(std::move(name), std::string{field.value()});
     }
     return out;
@@ -221,14 +222,6 @@ private:
   boost::beast::flat_buffer input_;
 };
 
-std::string websocket_key() {
-  std::array<unsigned char, 16> random{};
-  if (getrandom(random.data(), random.size(), 0) < 0) random.fill('t');
-  std::string key(boost::beast::detail::base64::encoded_size(random.size()), '\0');
-  key.resize(boost::beast::detail::base64::encode(key.data(), random.data(), random.size()));
-  return key;
-}
-
 } // namespace
 
 outcome<http_reply> http_client::send(const http_call& call) const {
@@ -261,7 +254,7 @@ outcome<http_client::upgraded> http_client::upgrade(const std::string& target) c
   call.headers = {{"Upgrade", "websocket"},
                   {"Connection", "Upgrade"},
                   {"Sec-WebSocket-Version", "13"},
-                  {"Sec-WebSocket-Key", websocket_key()}};
+                  {"Sec-WebSocket-Key", to_base64(random_bytes(16))}};
   auto opened = connect();
   if (!opened) return tl::unexpected{opened.error()};
   exchange talk{**opened, *this, call};
@@ -277,18 +270,6 @@ outcome<http_client::upgraded> http_client::upgrade(const std::string& target) c
   }
   auto first_bytes = talk.rest();
   return upgraded{std::move(*opened), std::move(first_bytes)};
-}
-
-std::string url_encode(std::string_view text) {
-  constexpr char hex[] = "0123456789ABCDEF";
-  std::string out;
-  for (unsigned char c : text) {
-    if (std::isalnum(c) || c == '-' || c == '.' || c == '_' || c == '~')
-      out += static_cast<char>(c);
-    else
-      (out += '%', out += hex[c >> 4], out += hex[c & 15]);
-  }
-  return out;
 }
 
 } // namespace troupe

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "cli/http/connection.hpp"
+#include "messages/percent.hpp"
 #include "messages/unique_fd.hpp"
 
 #include <cstdint>
@@ -69,8 +70,5 @@ private:
   const interrupt* stop_;
   std::shared_ptr<std::unique_ptr<connection>> idle_ = std::make_shared<std::unique_ptr<connection>>();
 };
-
-/// Percent-encodes everything but unreserved characters; for one path segment or query value.
-std::string url_encode(std::string_view text);
 
 } // namespace troupe

@@ -51,7 +51,7 @@ std::string proxy_server::text() const {
 outcome<proxy_server> parse_proxy(std::string_view url) {
   proxy_server out;
   if (auto end = url.find("://"); end != url.npos) {
-    auto scheme = to_lower(url.substr(0, end));
+    auto scheme = lower(url.substr(0, end));
     out.socks = scheme == "socks5" || scheme == "socks5h";
     if (!out.socks && scheme != "http")
       return fail(fault::unsupported, "HTTPS_PROXY has the scheme " + scheme + "://; use http:// or socks5://");
@@ -71,9 +71,9 @@ outcome<proxy_server> parse_proxy(std::string_view url) {
 }
 
 bool bypasses_proxy(std::string_view host, std::string_view no_proxy) {
-  auto name = to_lower(host);
+  auto name = lower(host);
   if (name == "localhost" || in_subnet(name, "127.0.0.0/8") || in_subnet(name, "::1")) return true;
-  return std::ranges::any_of(comma_list(to_lower(no_proxy)), [&](auto& entry) { return is_listed(name, entry); });
+  return std::ranges::any_of(comma_list(lower(no_proxy)), [&](auto& entry) { return is_listed(name, entry); });
 }
 
 outcome<std::optional<proxy_server>> proxy_for(const endpoint& where) {

@@ -1,5 +1,6 @@
 #include "cli/http/server.hpp"
 
+#include "cli/base/fields.hpp"
 #include "messages/json_read.hpp"
 
 #include <nlohmann/json.hpp>
@@ -11,11 +12,6 @@ using nlohmann::json;
 namespace {
 
 constexpr int status_failure = 400;
-
-std::string text_of(const json& object, const char* key) {
-  auto at = object.find(key);
-  return at != object.end() && at->is_string() ? at->get<std::string>() : std::string{};
-}
 
 /// The envelope of a reply; an error envelope, and what is none, as an error.
 outcome<json> open_envelope(const http_call& call, const http_reply& reply) {

@@ -2,6 +2,7 @@
 
 #include "cli/base/interrupt.hpp"
 #include "cli/http/tunnel.hpp"
+#include "runtime/base/encoding.hpp"
 
 #include <arpa/inet.h>
 #include <array>
@@ -55,13 +56,10 @@ std::string reason() {
 }
 
 std::string fingerprint(const X509* certificate) {
-  constexpr char hex[] = "0123456789abcdef";
   std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
   unsigned size = 0;
   if (!certificate || X509_digest(certificate, EVP_sha256(), digest.data(), &size) != 1) return {};
-  std::string out;
-  for (unsigned i = 0; i < size; ++i) (out += hex[digest[i] >> 4]) += hex[digest[i] & 15];
-  return out;
+  return to_hex({reinterpret_cast<const char*>(digest.data()), size});
 }
 
 class tls_connection final : public connection {

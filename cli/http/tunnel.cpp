@@ -1,7 +1,7 @@
 #include "cli/http/tunnel.hpp"
 
-#include "cli/base/certificate_file.hpp"
 #include "cli/base/interrupt.hpp"
+#include "runtime/base/encoding.hpp"
 
 #include <algorithm>
 #include <cerrno>

@@ -43,9 +43,7 @@ outcome<std::vector<arriving_part>> receive_image(const server& daemon, const st
     return type.starts_with("multipart/") ? form.take(bytes) : write(0, bytes);
   };
   if (auto done = daemon.download(call); !done) return tl::unexpected{done.error()};
-  auto sum = whole.finish();
-  if (!sum) return tl::unexpected{sum.error()};
-  if (parts.empty() || *sum != fingerprint)
+  if (parts.empty() || whole.hex() != fingerprint)
     return fail(fault::corrupt, "The files that the server sent do not match the fingerprint of image " + fingerprint);
   return parts;
 }

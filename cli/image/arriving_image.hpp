@@ -1,7 +1,7 @@
 #pragma once
 
 #include "cli/base/arriving_file.hpp"
-#include "cli/base/sha256.hpp"
+#include "runtime/base/sha256.hpp"
 
 #include <nlohmann/json_fwd.hpp>
 #include <string>

@@ -2,12 +2,12 @@
 
 #include "cli/base/progress.hpp"
 #include "cli/base/quiet.hpp"
-#include "cli/base/sha256.hpp"
 #include "cli/remote/remote.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/sha256.hpp"
 
 #include <cerrno>
 #include <fcntl.h>
-#include <fstream>
 #include <nlohmann/json.hpp>
 #include <sys/stat.h>
 
@@ -51,10 +51,9 @@ outcome<std::vector<part>> open_parts(const image_files& files, bool machine) {
 }
 
 outcome<std::string> fingerprint_of(const std::vector<part>& parts) {
-  std::vector<int> fds;
-  fds.reserve(parts.size());
-  for (auto& each : parts) fds.push_back(each.fd.get());
-  return sha256_of_files(fds);
+  sha256_sum sum;
+  for (auto& each : parts) TRY(sum.add_file(each.fd.get(), "the image"));
+  return sum.hex();
 }
 
 /// One part is sent as it is, two as a form: metadata first.
@@ -110,7 +109,7 @@ outcome<std::string> upload(const remote& to, const std::vector<part>& parts, co
 } // namespace
 
 outcome<void> point_alias(const remote& to, const std::string& alias, const std::string& fingerprint) {
-  auto path = to.url("/1.0/images/aliases/" + url_encode(alias));
+  auto path = to.url("/1.0/images/aliases/" + percent_encoded(alias));
   auto present = to.at.get(path);
   if (!present && present.error().code != fault::not_found) return tl::unexpected{present.error()};
   if (present && present->value("target", "") == fingerprint) return {};

@@ -63,7 +63,7 @@ void merge_map(json& into, const json& wanted) {
 }
 
 std::string collection_of(const kind& of, const json& wanted) {
-  return of.path ? of.path : "/1.0/storage-pools/" + url_encode(wanted.value("pool", "")) + "/volumes/custom";
+  return of.path ? of.path : "/1.0/storage-pools/" + percent_encoded(wanted.value("pool", "")) + "/volumes/custom";
 }
 
 std::string shown_value(const json& object, const std::string& key) {
@@ -117,9 +117,9 @@ public:
   outcome<void> object(const kind& of, json wanted) {
     const auto name = wanted.value("name", "");
     const auto project = wanted.value("project", "");
-    const auto where = project.empty() || project == "default" ? "" : "?project=" + url_encode(project);
+    const auto where = project.empty() || project == "default" ? "" : "?project=" + percent_encoded(project);
     const auto collection = collection_of(of, wanted);
-    const auto path = collection + "/" + url_encode(name) + where;
+    const auto path = collection + "/" + percent_encoded(name) + where;
     const auto title = std::string{of.noun} + " " + name;
     for (auto* of_the_path : {"project", "pool"}) wanted.erase(of_the_path);
     if (of.fallback && wanted.value(of.fixed, "").empty()) wanted[of.fixed] = of.fallback;
@@ -149,7 +149,7 @@ private:
   /// A cluster shows a member's own keys only to a query that names the member.
   std::string this_member() const {
     auto name = member_name(daemon_).value_or("");
-    return name.empty() ? name : "?target=" + url_encode(name);
+    return name.empty() ? name : "?target=" + percent_encoded(name);
   }
 
   /// The server's sentence may not say which of the many things it is about.

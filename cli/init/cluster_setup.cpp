@@ -1,5 +1,6 @@
 #include "cli/init/cluster_setup.hpp"
 
+#include "cli/base/fields.hpp"
 #include "cli/cluster/kinds.hpp"
 #include "cli/cluster/membership.hpp"
 #include "cli/cluster/pem_file.hpp"
@@ -31,7 +32,7 @@ std::string wanted_member_name(const json& wish) {
 /// The first member's preseed may name members that join later.
 outcome<void> add_present_members(const server& daemon, const json& group, json& members, const line_taker& say) {
   for (auto& name : group.value("members", std::vector<std::string>{})) {
-    auto known = daemon.get(member_kind.collection + ("/" + url_encode(name)));
+    auto known = daemon.get(member_kind.collection + ("/" + percent_encoded(name)));
     if (!known && known.error().code != fault::not_found) return tl::unexpected{known.error()};
     if (!known)
       say("Skipped " + name + " in cluster group " + text_of(group, "name") + ": it is not a member");

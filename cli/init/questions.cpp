@@ -1,5 +1,7 @@
 #include "cli/init/questions.hpp"
 
+#include "runtime/base/text.hpp"
+
 #include <algorithm>
 #include <iostream>
 #include <nlohmann/json.hpp>
@@ -41,8 +43,7 @@ outcome<pool_wish> ask_pool(questions& ask, const surroundings& found, const std
   auto name = ask.text("Name of the new storage pool", "default", check_name);
   if (!name) return tl::unexpected{name.error()};
   wish.name = *name;
-  std::string known;
-  for (auto& each : found.drivers) known += (known.empty() ? "" : ", ") + each;
+  auto known = joined(found.drivers, ", ");
   auto driver = ask.text("Name of the storage backend to use (" + known + ")",
                          found.drivers.contains("btrfs") ? "btrfs" : "dir", [&](const std::string& typed) {
                            return found.drivers.contains(typed) ? std::string{} : "choose one of " + known;

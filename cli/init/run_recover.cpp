@@ -1,3 +1,4 @@
+#include "cli/base/fields.hpp"
 #include "cli/http/server.hpp"
 #include "cli/init/questions.hpp"
 #include "cli/init/runs.hpp"
@@ -17,12 +18,8 @@ namespace {
 constexpr const char* scan_path = "/internal/recover/validate";
 constexpr const char* import_path = "/internal/recover/import";
 
-std::string word_of(const json& from, const char* name) { return from.value(name, ""); }
-
-std::string source_of(const json& pool) { return word_of(pool.value("config", json::object()), "source"); }
-
 std::string shown(const json& pool) {
-  return " (backend=\"" + word_of(pool, "driver") + "\", source=\"" + source_of(pool) + "\")";
+  return " (backend=\"" + text_of(pool, "driver") + "\", source=\"" + config_of(pool, "source") + "\")";
 }
 
 outcome<void> set_key(json& pool, const std::string& setting) {
@@ -53,7 +50,7 @@ std::string not_empty(const std::string& typed) { return typed.empty() ? "this c
 outcome<json> ask_pool(questions& ask, const json& known) {
   auto name = ask.text("Name of the storage pool", "", [&](const std::string& typed) -> std::string {
     for (auto& each : known)
-      if (word_of(each, "name") == typed) return "this storage pool is already on the list";
+      if (text_of(each, "name") == typed) return "this storage pool is already on the list";
     return not_empty(typed);
   });
   if (!name) return tl::unexpected{name.error()};
@@ -84,15 +81,15 @@ void list(const char* title, const json& lines) {
 bool show(const json& found) {
   auto lines = json::array();
   for (auto& pool : found.value("Pools", json::array()))
-    lines.push_back("Storage pool \"" + word_of(pool, "name") + "\" of type \"" + word_of(pool, "driver") + '"');
+    lines.push_back("Storage pool \"" + text_of(pool, "name") + "\" of type \"" + text_of(pool, "driver") + '"');
   list("The following unknown storage pools have been found:", lines);
   bool any = !lines.empty();
   lines = json::array();
   for (auto& each : found.value("UnknownVolumes", json::array())) {
-    auto type = word_of(each, "type");
+    auto type = text_of(each, "type");
     if (!type.empty()) type[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(type[0])));
-    lines.push_back(type + " \"" + word_of(each, "name") + "\" on pool \"" + word_of(each, "pool") +
-                    "\" in project \"" + word_of(each, "project") + "\" (includes " +
+    lines.push_back(type + " \"" + text_of(each, "name") + "\" on pool \"" + text_of(each, "pool") +
+                    "\" in project \"" + text_of(each, "project") + "\" (includes " +
                     std::to_string(each.value("snapshotCount", 0)) + " snapshots)");
   }
   list("The following unknown volumes have been found:", lines);
@@ -121,7 +118,7 @@ outcome<bool> ask_pools(questions& ask, const server& daemon, json& wanted) {
   auto existing = daemon.get("/1.0/storage-pools?recursion=1");
   if (!existing) return tl::unexpected{existing.error()};
   std::cout << "This server currently has the following storage pools:\n";
-  for (auto& pool : *existing) std::cout << " - " << word_of(pool, "name") << shown(pool) << '\n';
+  for (auto& pool : *existing) std::cout << " - " << text_of(pool, "name") << shown(pool) << '\n';
   for (;;) {
     auto another = ask.yes_no("Would you like to recover another storage pool?", false);
     if (!another) return another;
@@ -131,8 +128,8 @@ outcome<bool> ask_pools(questions& ask, const server& daemon, json& wanted) {
     wanted["pools"].push_back(*pool);
   }
   std::cout << "The recovery process will be scanning the following storage pools:\n";
-  for (auto& pool : *existing) std::cout << " - EXISTING: \"" << word_of(pool, "name") << '"' << shown(pool) << '\n';
-  for (auto& pool : wanted["pools"]) std::cout << " - NEW: \"" << word_of(pool, "name") << '"' << shown(pool) << '\n';
+  for (auto& pool : *existing) std::cout << " - EXISTING: \"" << text_of(pool, "name") << '"' << shown(pool) << '\n';
+  for (auto& pool : wanted["pools"]) std::cout << " - NEW: \"" << text_of(pool, "name") << '"' << shown(pool) << '\n';
   std::cout << " - and those in the server's state directory\n";
   return ask.yes_no("Would you like to continue with scanning for lost volumes?", true);
 }

@@ -1,9 +1,9 @@
 #include "cli/instances/columns.hpp"
 
-#include "cli/list/local_time.hpp"
+#include "cli/base/fields.hpp"
 #include "cli/base/progress.hpp"
+#include "cli/list/local_time.hpp"
 
-#include <algorithm>
 #include <nlohmann/json.hpp>
 
 namespace troupe {
@@ -11,16 +11,6 @@ namespace troupe {
 using nlohmann::json;
 
 namespace {
-
-std::string upper(std::string text) {
-  std::transform(text.begin(), text.end(), text.begin(), [](unsigned char c) { return std::toupper(c); });
-  return text;
-}
-
-std::string text_at(const json& object, const char* key) {
-  auto at = object.find(key);
-  return at != object.end() && at->is_string() ? at->get<std::string>() : std::string{};
-}
 
 /// A figure of the state; negative if there is none.
 int64_t figure(const json& instance, const char* path) {
@@ -33,14 +23,14 @@ std::string size_cell(int64_t bytes) { return bytes > 0 ? human_size(static_cast
 
 std::string config_at(const json& instance, const char* key) {
   auto config = instance.find(instance.contains("expanded_config") ? "expanded_config" : "config");
-  return config == instance.end() || !config->is_object() ? std::string{} : text_at(*config, key);
+  return config == instance.end() || !config->is_object() ? std::string{} : text_of(*config, key);
 }
 
 std::string pool_of(const json& instance) {
   auto devices = instance.find(instance.contains("expanded_devices") ? "expanded_devices" : "devices");
   if (devices == instance.end() || !devices->is_object()) return {};
   for (auto& device : *devices)
-    if (text_at(device, "type") == "disk" && text_at(device, "path") == "/") return text_at(device, "pool");
+    if (text_of(device, "type") == "disk" && text_of(device, "path") == "/") return text_of(device, "pool");
   return {};
 }
 
@@ -62,27 +52,27 @@ std::string count_of_snapshots(const json& instance) {
 }
 
 std::string moment(const json& instance, const char* key) {
-  auto time = text_at(instance, key);
+  auto time = text_of(instance, key);
   return time.starts_with("1970") ? "" : local_time(time); // never
 }
 
 constexpr column table_of_instances[] = {
-    {'n', "NAME", [](const json& each) { return text_at(each, "name"); }},
+    {'n', "NAME", [](const json& each) { return text_of(each, "name"); }},
     {'s', "STATE", upper_status},
     {'4', "IPV4", [](const json& each) { return addresses_of(each, "inet"); }},
     {'6', "IPV6", [](const json& each) { return addresses_of(each, "inet6"); }},
     {'t', "TYPE", kind_of},
     {'S', "SNAPSHOTS", count_of_snapshots},
-    {'a', "ARCHITECTURE", [](const json& each) { return text_at(each, "architecture"); }, false},
+    {'a', "ARCHITECTURE", [](const json& each) { return text_of(each, "architecture"); }, false},
     {'b', "STORAGE POOL", pool_of, false},
     {'c', "CREATED AT", [](const json& each) { return moment(each, "created_at"); }, false},
-    {'d', "DESCRIPTION", [](const json& each) { return text_at(each, "description"); }, false},
+    {'d', "DESCRIPTION", [](const json& each) { return text_of(each, "description"); }, false},
     {'D', "DISK USAGE", [](const json& each) { return size_cell(figure(each, "/state/disk/root/usage")); }, false},
-    {'e', "PROJECT", [](const json& each) { return text_at(each, "project"); }, false},
+    {'e', "PROJECT", [](const json& each) { return text_of(each, "project"); }, false},
     {'f', "BASE IMAGE", [](const json& each) { return config_at(each, "volatile.base_image").substr(0, 12); }, false},
     {'F', "BASE IMAGE", [](const json& each) { return config_at(each, "volatile.base_image"); }, false},
     {'l', "LAST USED AT", [](const json& each) { return moment(each, "last_used_at"); }, false},
-    {'L', "LOCATION", [](const json& each) { return text_at(each, "location"); }, false},
+    {'L', "LOCATION", [](const json& each) { return text_of(each, "location"); }, false},
     {'m', "MEMORY USAGE", [](const json& each) { return size_cell(figure(each, "/state/memory/usage")); }, false},
     {'M', "MEMORY USAGE%", memory_share, false},
     {'N', "PROCESSES",
@@ -112,10 +102,10 @@ std::span<const column> instance_columns() { return table_of_instances; }
 
 bool wants_state(std::string_view letters) { return letters.find_first_of("46DmMNpuS") != std::string_view::npos; }
 
-std::string upper_status(const json& instance) { return upper(text_at(instance, "status")); }
+std::string upper_status(const json& instance) { return upper(text_of(instance, "status")); }
 
 std::string kind_of(const json& instance) {
-  return upper(text_at(instance, "type")) + (instance.value("ephemeral", false) ? " (EPHEMERAL)" : "");
+  return upper(text_of(instance, "type")) + (instance.value("ephemeral", false) ? " (EPHEMERAL)" : "");
 }
 
 std::string addresses_of(const json& instance, std::string_view family) {
@@ -124,10 +114,10 @@ std::string addresses_of(const json& instance, std::string_view family) {
   if (!cards.is_object()) return out;
   for (auto& [name, card] : cards.items()) {
     auto addresses = card.value("addresses", json::array());
-    if (text_at(card, "type") == "loopback" || !addresses.is_array()) continue;
+    if (text_of(card, "type") == "loopback" || !addresses.is_array()) continue;
     for (auto& address : addresses)
-      if (text_at(address, "family") == family && text_at(address, "scope") == "global")
-        out += (out.empty() ? "" : "\n") + text_at(address, "address") + " (" + name + ")";
+      if (text_of(address, "family") == family && text_of(address, "scope") == "global")
+        out += (out.empty() ? "" : "\n") + text_of(address, "address") + " (" + name + ")";
   }
   return out;
 }

@@ -84,7 +84,7 @@ bool is_address_key(const std::string& key) { return key == "ipv4" || key == "ip
 outcome<instance_test> parse_test(const std::string& word) {
   auto equals = word.find('=');
   if (equals == word.npos) return name_test(word);
-  auto key = word.substr(0, equals), field = to_lower(key), value = word.substr(equals + 1);
+  auto key = word.substr(0, equals), field = lower(key), value = word.substr(equals + 1);
   if (is_address_key(field)) return address_test(field, value);
   if (std::ranges::find(filter_fields, field) != std::end(filter_fields)) return field_test(field, value);
   return config_test(key, value);
@@ -98,7 +98,7 @@ outcome<instance_filter> instance_filter::parse(const std::vector<std::string>& 
     auto parsed = parse_test(word);
     if (!parsed) return tl::unexpected{parsed.error()};
     out.tests_.push_back(std::move(*parsed));
-    out.needs_state_ = out.needs_state_ || is_address_key(to_lower(word.substr(0, word.find('='))));
+    out.needs_state_ = out.needs_state_ || is_address_key(lower(word.substr(0, word.find('='))));
   }
   return out;
 }

@@ -3,9 +3,6 @@
 #include "cli/base/interrupt.hpp"
 #include "cli/tasks/task.hpp"
 
-#include <fstream>
-#include <iterator>
-
 namespace troupe {
 
 using nlohmann::json;
@@ -14,8 +11,8 @@ namespace {
 
 std::string path_of(const std::string& name) {
   auto slash = name.find('/');
-  auto path = "/1.0/instances/" + url_encode(name.substr(0, slash));
-  return slash == std::string::npos ? path : path + "/snapshots/" + url_encode(name.substr(slash + 1));
+  auto path = "/1.0/instances/" + percent_encoded(name.substr(0, slash));
+  return slash == std::string::npos ? path : path + "/snapshots/" + percent_encoded(name.substr(slash + 1));
 }
 
 struct address {

@@ -24,7 +24,7 @@ outcome<void> print_file(const server& at, const std::string& target) {
 
 outcome<void> open_console(const remote& on, const std::string& instance) {
   auto size = size_of_terminal();
-  http_call post{.method = "POST", .target = on.url("/1.0/instances/" + url_encode(instance) + "/console")};
+  http_call post{.method = "POST", .target = on.url("/1.0/instances/" + percent_encoded(instance) + "/console")};
   post.headers.emplace_back("Content-Type", "application/json");
   post.body.emplace_back(json{{"type", "console"}, {"width", size.width}, {"height", size.height}}.dump());
   auto begun = on.at.request(post);
@@ -42,16 +42,16 @@ outcome<void> run_console(const invocation& call) {
   auto found = find_remote(call, call.text("INSTANCE"));
   if (!found) return tl::unexpected{found.error()};
   if (!call.flag("--show-log")) return open_console(found->on, found->name);
-  return print_file(found->on.at, found->on.url("/1.0/instances/" + url_encode(found->name) + "/console"));
+  return print_file(found->on.at, found->on.url("/1.0/instances/" + percent_encoded(found->name) + "/console"));
 }
 
 outcome<void> run_logs(const invocation& call) {
   auto found = find_remote(call, call.text("INSTANCE"));
   if (!found) return tl::unexpected{found.error()};
   auto& on = found->on;
-  auto path = "/1.0/instances/" + url_encode(found->name);
+  auto path = "/1.0/instances/" + percent_encoded(found->name);
   if (auto& file = call.text("FILE"); !file.empty())
-    return print_file(on.at, on.url(path + "/logs/" + url_encode(file)));
+    return print_file(on.at, on.url(path + "/logs/" + percent_encoded(file)));
   if (!call.flag("--list")) return print_file(on.at, on.url(path + "/console"));
   auto urls = on.at.get(on.url(path + "/logs"));
   if (!urls) return tl::unexpected{urls.error()};

@@ -69,8 +69,8 @@ outcome<json> changes_of(const invocation& call, const json& instance) {
 
 outcome<json> look_at_source(const copy_plan& plan, const interrupt& stop) {
   auto slash = plan.source.find('/');
-  auto path = "/1.0/instances/" + url_encode(plan.instance());
-  if (slash != std::string::npos) path += "/snapshots/" + url_encode(plan.source.substr(slash + 1));
+  auto path = "/1.0/instances/" + percent_encoded(plan.instance());
+  if (slash != std::string::npos) path += "/snapshots/" + percent_encoded(plan.source.substr(slash + 1));
   return plan.from.at.until(stop).get(plan.from.url(path));
 }
 
@@ -169,7 +169,7 @@ outcome<void> move_here(const invocation& call, const interrupt& stop, const cop
     body["live"] = !call.flag("--stateless") && can_move_live(*instance);
   }
   return do_task(plan.from, stop, "Moving " + plan.source, "POST",
-                 plan.from.targeted(call).url("/1.0/instances/" + url_encode(plan.source)), body)
+                 plan.from.targeted(call).url("/1.0/instances/" + percent_encoded(plan.source)), body)
       .map([](auto&&) {});
 }
 
@@ -185,7 +185,7 @@ outcome<void> move_away(const invocation& call, const interrupt& stop, const cop
     return fail(fault::wrong_state, plan.source + " is protected by security.protection.delete, so it cannot be moved");
   if (auto done = copy(call, stop, plan, *instance, true); !done) return done;
   return do_task(plan.from, stop, "Deleting the source instance", "DELETE",
-                 plan.from.url("/1.0/instances/" + url_encode(plan.source)), nullptr)
+                 plan.from.url("/1.0/instances/" + percent_encoded(plan.source)), nullptr)
       .map([](auto&&) {});
 }
 
@@ -200,7 +200,7 @@ outcome<void> rename_snapshot(const invocation& call, const interrupt& stop, con
       return call.misuse("A snapshot cannot be moved to another instance: " + plan.instance() + "/NEWNAME");
     to = to.substr(slash + 1);
   }
-  auto path = "/1.0/instances/" + url_encode(plan.instance()) + "/snapshots/" + url_encode(from);
+  auto path = "/1.0/instances/" + percent_encoded(plan.instance()) + "/snapshots/" + percent_encoded(from);
   return do_task(plan.from, stop, "Renaming " + plan.source, "POST", plan.from.url(path), {{"name", to}})
       .map([](auto&&) {});
 }

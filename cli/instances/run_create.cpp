@@ -71,7 +71,7 @@ outcome<void> run_launch(const invocation& call) {
   auto made = create(call, stop);
   if (!made) return tl::unexpected{made.error()};
   say(call, "Starting " + made->name);
-  auto path = made->on.url("/1.0/instances/" + url_encode(made->name) + "/state");
+  auto path = made->on.url("/1.0/instances/" + percent_encoded(made->name) + "/state");
   auto started = do_task(made->on, stop, "Starting " + made->name, "PUT", path, {{"action", "start"}, {"timeout", -1}});
   if (!started) {
     auto why = started.error();

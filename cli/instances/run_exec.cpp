@@ -61,7 +61,7 @@ outcome<void> run_inside(const invocation& call, const std::vector<std::string>&
   auto found = find_remote(call, call.text("INSTANCE"));
   if (!found) return tl::unexpected{found.error()};
   auto& on = found->on;
-  http_call post{.method = "POST", .target = on.url("/1.0/instances/" + url_encode(found->name) + "/exec")};
+  http_call post{.method = "POST", .target = on.url("/1.0/instances/" + percent_encoded(found->name) + "/exec")};
   post.headers.emplace_back("Content-Type", "application/json");
   post.body.emplace_back(body->dump());
   auto begun = on.at.request(post);

@@ -92,7 +92,7 @@ outcome<void> run_instance_info(const invocation& call) {
   if (!found) return tl::unexpected{found.error()};
   if (found->name.empty()) return run_info(call);
   if (call.flag("--target")) return call.misuse("--target applies to the server's information, not to an instance");
-  auto path = "/1.0/instances/" + url_encode(found->name);
+  auto path = "/1.0/instances/" + percent_encoded(found->name);
   auto instance = found->on.at.get(found->on.url(path, "recursion=1"));
   if (!instance) return tl::unexpected{instance.error()};
   auto& format = call.text("--format");

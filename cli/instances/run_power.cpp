@@ -94,8 +94,8 @@ outcome<void> run_delete(const invocation& call) {
   do_all(*targets, stop, "Deleting", [&](const target& each) -> outcome<std::optional<step>> {
     if (gone.contains(each.typed)) return std::nullopt;
     auto slash = each.name.find('/');
-    auto path = "/1.0/instances/" + url_encode(each.name.substr(0, slash));
-    if (is_snapshot(each)) path += "/snapshots/" + url_encode(each.name.substr(slash + 1));
+    auto path = "/1.0/instances/" + percent_encoded(each.name.substr(0, slash));
+    if (is_snapshot(each)) path += "/snapshots/" + percent_encoded(each.name.substr(slash + 1));
     return step{"DELETE", each.on.url(path)};
   });
   return report(call, *targets, "deleted");

@@ -1,3 +1,4 @@
+#include "cli/base/fields.hpp"
 #include "cli/instances/runs.hpp"
 #include "cli/list/list.hpp"
 #include "cli/list/local_time.hpp"
@@ -13,8 +14,7 @@ using nlohmann::json;
 namespace {
 
 std::string tiers_cell(const json& one) {
-  std::string out;
-  for (auto& tier : one.value("kept_by", json::array())) out += (out.empty() ? "" : " ") + tier.get<std::string>();
+  auto out = listed(one, "kept_by", " ");
   return out.empty() ? "(goes)" : out;
 }
 
@@ -33,8 +33,8 @@ outcome<void> run_retention_show(const invocation& call) {
   std::string query;
   for (std::string tier : {"hourly", "daily", "weekly", "monthly"})
     if (auto count = call.text("--keep-" + tier); !count.empty())
-      query += (query.empty() ? "keep-" : "&keep-") + tier + "=" + url_encode(count);
-  auto all = found->on.at.get(found->on.url("/1.0/instances/" + url_encode(found->name) + "/retention", query));
+      query += (query.empty() ? "keep-" : "&keep-") + tier + "=" + percent_encoded(count);
+  auto all = found->on.at.get(found->on.url("/1.0/instances/" + percent_encoded(found->name) + "/retention", query));
   if (!all) return tl::unexpected{all.error()};
   if (all->empty())
     std::cerr
@@ -46,7 +46,7 @@ outcome<void> run_retention_show(const invocation& call) {
 outcome<void> run_retention_apply(const invocation& call) {
   auto found = find_remote(call, call.text("INSTANCE"));
   if (!found) return tl::unexpected{found.error()};
-  auto url = found->on.url("/1.0/instances/" + url_encode(found->name) + "/retention");
+  auto url = found->on.url("/1.0/instances/" + percent_encoded(found->name) + "/retention");
   auto done = found->on.at.change("POST", url, nullptr);
   return done ? outcome<void>{} : tl::unexpected{done.error()};
 }

@@ -19,8 +19,8 @@ struct snapshot_place {
   remote on;
   std::string instance, snapshot;
 
-  std::string path() const { return "/1.0/instances/" + url_encode(instance) + "/snapshots"; }
-  std::string url() const { return on.url(path() + "/" + url_encode(snapshot)); }
+  std::string path() const { return "/1.0/instances/" + percent_encoded(instance) + "/snapshots"; }
+  std::string url() const { return on.url(path() + "/" + percent_encoded(snapshot)); }
 };
 
 outcome<snapshot_place> find_snapshot(const invocation& call, const std::string& typed, const std::string& snapshot) {
@@ -104,7 +104,7 @@ outcome<void> run_restore(const invocation& call) {
   interrupt stop;
   json body{{"restore", at->instance + "/" + at->snapshot}, {"stateful", call.flag("--stateful")}};
   return do_task(at->on, stop, "Restoring " + at->instance, "PUT",
-                 at->on.url("/1.0/instances/" + url_encode(at->instance)), body)
+                 at->on.url("/1.0/instances/" + percent_encoded(at->instance)), body)
       .map([](auto&&) {});
 }
 

@@ -51,7 +51,8 @@ private:
   sigset_t before_{};
 };
 
-bool write_all(int fd, std::string_view bytes) {
+/// Unlike write_all, it also works if another process has made the terminal non-blocking.
+bool write_waiting(int fd, std::string_view bytes) {
   while (!bytes.empty()) {
     auto put = ::write(fd, bytes.data(), bytes.size());
     if (put > 0) {
@@ -130,7 +131,7 @@ private:
     if (name == "control") return;
     if (kind == websocket::frame::text && bytes.empty()) {
       if (finished_.insert(name).second) --outputs_;
-    } else if (!write_all(name == "2" ? STDERR_FILENO : STDOUT_FILENO, bytes)) {
+    } else if (!write_waiting(name == "2" ? STDERR_FILENO : STDOUT_FILENO, bytes)) {
       deaf_ = true;
     }
   }

@@ -11,7 +11,7 @@ struct target {
   std::string name;
   std::optional<error> problem = {};
 
-  std::string path() const { return "/1.0/instances/" + url_encode(name); }
+  std::string path() const { return "/1.0/instances/" + percent_encoded(name); }
 };
 
 /// Those that were named; with --all, those of the named remotes (or the default one) whose status is among `from`.

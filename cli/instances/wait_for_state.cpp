@@ -20,7 +20,7 @@ bool has_agent(const remote& on, const std::string& path, const json& instance) 
   if (state && state->value("processes", -1) > 0) return true; // only an agent tells their number
   // It may keep its figures to itself.
   auto entity = "instance/" + on.project + "/" + instance.value("name", "");
-  auto history = on.at.get("/1.0/events/history?limit=100&entity=" + url_encode(entity));
+  auto history = on.at.get("/1.0/events/history?limit=100&entity=" + percent_encoded(entity));
   if (!history || !history->is_array()) return false;
   bool there = false;
   for (auto& event : *history) {
@@ -50,7 +50,7 @@ outcome<bool> is_in_state(const remote& on, const std::string& path, const std::
 outcome<void> wait_for_state(const remote& on, const interrupt& stop, const std::string& instance,
                              const std::string& state, long timeout_s) {
   auto here = on.until(stop);
-  auto path = "/1.0/instances/" + url_encode(instance);
+  auto path = "/1.0/instances/" + percent_encoded(instance);
   outcome<bool> there = false;
   auto look = [&] {
     there = is_in_state(here, path, state);
@@ -62,8 +62,8 @@ outcome<void> wait_for_state(const remote& on, const interrupt& stop, const std:
     source.resize(std::min(source.size(), source.find('?')));
     return source != path || look();
   };
-  auto heard = read_messages(here.at.http(), "/1.0/events?type=lifecycle&project=" + url_encode(on.project), look, take,
-                             timeout_s < 0 ? -1 : bounded_wait(timeout_s).count() * 1000);
+  auto heard = read_messages(here.at.http(), "/1.0/events?type=lifecycle&project=" + percent_encoded(on.project), look,
+                             take, timeout_s < 0 ? -1 : bounded_wait(timeout_s).count() * 1000);
   if (!there) return tl::unexpected{about(instance, there.error())};
   if (*there) return {};
   if (heard) return fail(fault::internal, "The event stream ended");

@@ -65,7 +65,7 @@ outcome<void> add_device_key(const invocation& call, const std::string& typed, j
 outcome<void> add_network(const invocation& call, const remote& on, json& devices) {
   auto& name = call.text("--network");
   if (name.empty()) return {};
-  auto network = on.at.get(on.url("/1.0/networks/" + url_encode(name)));
+  auto network = on.at.get(on.url("/1.0/networks/" + percent_encoded(name)));
   if (!network) return tl::unexpected{error{network.error().code, "Network " + name + ": " + network.error().message}};
   json card{{"type", "nic"}, {"name", "eth0"}};
   if (network->value("managed", false)) {
@@ -83,7 +83,7 @@ outcome<void> complete_devices(const remote& on, const json& profiles, json& dev
   for (auto& [name, device] : devices.items()) {
     if (device.contains("type")) continue;
     for (auto& profile : profiles) {
-      auto known = on.at.get(on.url("/1.0/profiles/" + url_encode(profile.get<std::string>())));
+      auto known = on.at.get(on.url("/1.0/profiles/" + percent_encoded(profile.get<std::string>())));
       if (!known) return tl::unexpected{known.error()};
       auto there = (*known)["devices"].find(name);
       if (there == (*known)["devices"].end()) continue;

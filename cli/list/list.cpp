@@ -1,5 +1,6 @@
 #include "cli/list/list.hpp"
 
+#include "cli/base/fields.hpp"
 #include "cli/list/output.hpp"
 #include "cli/list/table.hpp"
 #include "cli/list/terminal.hpp"
@@ -23,9 +24,7 @@ struct chosen_column {
 
 std::string value_at(const json& object, const std::string& section, const std::string& key) {
   auto map = object.find(section);
-  if (map == object.end() || !map->is_object()) return {};
-  auto value = map->find(key);
-  return value == map->end() || !value->is_string() ? std::string{} : value->get<std::string>();
+  return map == object.end() ? "" : text_of(*map, key);
 }
 
 /// "limits.memory", "user.owner:OWNER", "devices:eth0.network", "limits.cpu:CPU:5".

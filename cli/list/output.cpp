@@ -2,6 +2,7 @@
 
 #include "cli/list/table.hpp"
 #include "cli/list/text.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
@@ -16,10 +17,10 @@ namespace {
 /// True for text that YAML would read back as something else than text.
 bool needs_quotes(const std::string& text) {
   static const char* words[] = {"true", "false", "yes", "no", "on", "off", "null", "~", "y", "n"};
-  auto lower = text;
-  std::transform(lower.begin(), lower.end(), lower.begin(), [](unsigned char c) { return std::tolower(c); });
-  if (text.empty() || std::find(std::begin(words), std::end(words), lower) != std::end(words)) return true;
-  if (lower.starts_with("0x") || lower.ends_with(".inf") || lower == ".nan" || text == "=" || text == "<<") return true;
+  auto folded = lower(text);
+  if (text.empty() || std::find(std::begin(words), std::end(words), folded) != std::end(words)) return true;
+  if (folded.starts_with("0x") || folded.ends_with(".inf") || folded == ".nan" || text == "=" || text == "<<")
+    return true;
   bool begins_so = text.find_first_of("0123456789+-.") == 0;
   return begins_so && text.find_first_not_of("0123456789+-.eExX_:") == std::string::npos;
 }

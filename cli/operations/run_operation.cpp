@@ -26,7 +26,7 @@ std::string operation_path(const remote_name& found) {
   const std::string collection = "/1.0/operations/";
   auto& typed = found.name;
   constexpr size_t whole = 36, least = 6;
-  if (typed.size() < least || typed.size() >= whole) return collection + url_encode(typed);
+  if (typed.size() < least || typed.size() >= whole) return collection + percent_encoded(typed);
   std::vector<std::string> ids;
   if (auto all = found.on.at.get(found.on.url("/1.0/operations", "all=1")))
     for (auto& urls : *all)
@@ -36,7 +36,7 @@ std::string operation_path(const remote_name& found) {
         if (id.starts_with(typed) || id.ends_with(typed)) ids.push_back(id);
       }
   if (ids.size() == 1) return collection + ids[0];
-  return collection + url_encode(typed);
+  return collection + percent_encoded(typed);
 }
 
 std::string id_cell(const json& operation) { return operation.value("id", ""); }
@@ -102,7 +102,7 @@ outcome<void> run_operation_list(const invocation& call) {
     entity =
         typed == "server" ? entity_name{.kind = typed, .as_typed = typed} : find_entity(daemon, typed, there->project);
     if (!entity) return tl::unexpected{entity.error()};
-    target += "&entity=" + url_encode(entity->of_operations());
+    target += "&entity=" + percent_encoded(entity->of_operations());
   }
   auto by_status = daemon.get(target);
   if (!by_status) return tl::unexpected{by_status.error()};

@@ -1,9 +1,7 @@
 #include "cli/remote/image_source.hpp"
 
 #include "cli/remote/configuration.hpp"
-
-#include <fstream>
-#include <iterator>
+#include "runtime/base/io.hpp"
 
 namespace troupe {
 
@@ -13,16 +11,11 @@ namespace {
 
 constexpr std::string_view usual_image = "default"; // of "ubuntu:"
 
-std::string file_text(const std::string& path) {
-  std::ifstream file{path, std::ios::binary};
-  return {std::istreambuf_iterator<char>{file}, {}};
-}
-
 /// An alias, or the beginning of a fingerprint.
 outcome<json> find_here(const remote& on, const std::string& name, const client_configuration& known) {
-  auto path = on.url("/1.0/images/aliases/" + url_encode(name));
+  auto path = on.url("/1.0/images/aliases/" + percent_encoded(name));
   if (on.at.get(path)) return json{{"type", "image"}, {"alias", name}};
-  auto image = on.at.get(on.url("/1.0/images/" + url_encode(name)));
+  auto image = on.at.get(on.url("/1.0/images/" + percent_encoded(name)));
   if (image) return json{{"type", "image"}, {"fingerprint", image->value("fingerprint", name)}};
   if (image.error().code != fault::not_found) return image;
   std::string hint = "troupe image list shows the available images";
@@ -38,7 +31,7 @@ outcome<void> add_address(json& source, const remote& from, const client_configu
                           const remote_entry& entry) {
   if (entry.address.starts_with("https://")) {
     source["server"] = entry.address;
-    source["certificate"] = file_text(known.server_certificate(entry.name));
+    source["certificate"] = read_whole_file(known.server_certificate(entry.name)).value_or("");
     return {};
   }
   auto about = from.at.get("/1.0");
@@ -55,9 +48,9 @@ outcome<void> add_address(json& source, const remote& from, const client_configu
 
 outcome<json> find_elsewhere(const remote& from, const std::string& name, const client_configuration& known,
                              const remote_entry& entry) {
-  auto alias = from.at.get(from.url("/1.0/images/aliases/" + url_encode(name)));
+  auto alias = from.at.get(from.url("/1.0/images/aliases/" + percent_encoded(name)));
   auto wanted = alias ? alias->value("target", name) : name;
-  auto image = from.at.get(from.url("/1.0/images/" + url_encode(wanted)));
+  auto image = from.at.get(from.url("/1.0/images/" + percent_encoded(wanted)));
   if (!image) return tl::unexpected{image.error()};
   json source{{"type", "image"}, {"mode", "pull"}, {"protocol", "lxd"}};
   auto fingerprint = image->value("fingerprint", "");
@@ -85,7 +78,7 @@ outcome<json> image_source(const invocation& call, const std::string& typed, con
                   {"mode", "pull"},
                   {"protocol", "simplestreams"},
                   {"server", entry->address},
-                  {"certificate", file_text(known->server_certificate(entry->name))},
+                  {"certificate", read_whole_file(known->server_certificate(entry->name)).value_or("")},
                   {"alias", words.name.empty() ? std::string{usual_image} : words.name}};
   auto from = find_remote(call, typed);
   if (!from) return tl::unexpected{from.error()};

@@ -1,23 +1,20 @@
 #include "cli/remote/join_token.hpp"
 
-#include "cli/base/certificate_file.hpp"
+#include "cli/base/fields.hpp"
+#include "runtime/base/encoding.hpp"
 
 #include <nlohmann/json.hpp>
 
 namespace troupe {
 
 std::optional<join_token> read_join_token(std::string_view text) {
-  auto content = nlohmann::json::parse(from_base64(text), nullptr, false);
+  auto content = nlohmann::json::parse(from_base64(text).value_or(""), nullptr, false);
   if (!content.is_object()) return std::nullopt;
-  auto text_of = [&](const char* key) {
-    auto at = content.find(key);
-    return at != content.end() && at->is_string() ? at->get<std::string>() : std::string{};
-  };
-  join_token out{text_of("client_name"), text_of("fingerprint"), {}, text_of("server_name")};
+  join_token out{text_of(content, "client_name"), text_of(content, "fingerprint"), {}, text_of(content, "server_name")};
   if (auto at = content.find("addresses"); at != content.end() && at->is_array())
     for (auto& address : *at)
       if (address.is_string()) out.addresses.push_back(address);
-  if (text_of("secret").empty() || out.fingerprint.empty()) return std::nullopt;
+  if (text_of(content, "secret").empty() || out.fingerprint.empty()) return std::nullopt;
   return out;
 }
 

@@ -49,7 +49,7 @@ outcome<endpoint> endpoint_of(const client_configuration& known, const remote_en
 }
 
 std::string remote::url(const std::string& path, const std::string& query) const {
-  return path + "?project=" + url_encode(project) + (member.empty() ? "" : "&target=" + url_encode(member)) +
+  return path + "?project=" + percent_encoded(project) + (member.empty() ? "" : "&target=" + percent_encoded(member)) +
          (query.empty() ? "" : "&" + query);
 }
 

@@ -12,7 +12,7 @@ struct remote {
   std::string name = {};   // what the user calls the server; empty: he has named a folder of this host
   std::string member = {}; // of a cluster, or @GROUP; empty: the server chooses
 
-  /// A path of this project: url("/1.0/instances/" + url_encode(name), "recursion=1").
+  /// A path of this project: url("/1.0/instances/" + percent_encoded(name), "recursion=1").
   std::string url(const std::string& path, const std::string& query = "") const;
   /// What to type before a thing there, for hints: "office:", or nothing on this host.
   std::string prefix() const { return name.empty() || name == "local" ? "" : name + ":"; }

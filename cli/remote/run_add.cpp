@@ -124,8 +124,8 @@ outcome<void> want_own_certificate(const client_configuration& known) {
   std::error_code unseen;
   if (fs::exists(known.client_certificate(), unseen)) return {};
   const char* user = std::getenv("USER");
-  certificate_wish wish{(user && *user ? user : "user") + ("@" + host_name()), "troupe", "clientAuth", ""};
-  return make_self_signed(known.folder(), "client", wish);
+  certificate_options options{(user && *user ? user : "user") + ("@" + host_name()), "troupe", "clientAuth", ""};
+  return write_self_signed(known.folder(), "client", options);
 }
 
 outcome<void> join(const server& at, addition& wish) {

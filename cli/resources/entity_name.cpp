@@ -33,8 +33,8 @@ const entity_kind* find_kind(std::string_view kind) {
 }
 
 outcome<nlohmann::json> get_entity(const server& daemon, const entity_kind& known, const entity_name& of) {
-  auto project = of.project.empty() ? "" : "?project=" + url_encode(of.project);
-  return daemon.get(known.collection + url_encode(of.name) + project);
+  auto project = of.project.empty() ? "" : "?project=" + percent_encoded(of.project);
+  return daemon.get(known.collection + percent_encoded(of.name) + project);
 }
 
 } // namespace

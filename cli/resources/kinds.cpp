@@ -1,9 +1,9 @@
 #include "cli/resources/kinds.hpp"
 
+#include "cli/base/fields.hpp"
 #include "cli/remote/chosen_server.hpp"
 #include "cli/resources/verbs.hpp"
 
-#include <algorithm>
 #include <nlohmann/json.hpp>
 
 namespace troupe {
@@ -24,7 +24,7 @@ constexpr yaml_field instance_fields[] = {{"architecture", shape::text}, {"confi
 
 std::string name_of(const json& one) { return text_of(one, "name"); }
 std::string description_of(const json& one) { return text_of(one, "description"); }
-std::string state_of(const json& one) { return upper_case(text_of(one, "status")); }
+std::string state_of(const json& one) { return upper(text_of(one, "status")); }
 std::string yes_or_no(bool yes) { return yes ? "YES" : "NO"; }
 
 template <const char* Feature>
@@ -80,28 +80,13 @@ const thing_kind network_kind{"network", "NETWORK", "/1.0/networks", plain_field
 const thing_kind pool_kind{"storage pool", "POOL", "/1.0/storage-pools", plain_fields, pool_columns};
 const thing_kind project_kind{"project", "PROJECT", "/1.0/projects", plain_fields, project_columns};
 
-std::string text_of(const json& object, const char* key) {
-  auto at = object.find(key);
-  return at != object.end() && at->is_string() ? at->get<std::string>() : std::string{};
-}
-
-std::string config_of(const json& object, const char* key) {
-  auto config = object.find("config");
-  return config != object.end() && config->is_object() ? text_of(*config, key) : std::string{};
-}
-
 std::string users_of(const json& object) {
   auto at = object.find("used_by");
   return std::to_string(at != object.end() && at->is_array() ? at->size() : 0);
 }
 
-std::string upper_case(std::string text) {
-  std::transform(text.begin(), text.end(), text.begin(), [](unsigned char c) { return std::toupper(c); });
-  return text;
-}
-
 thing make_thing(const thing_kind& of, remote on, const std::string& name) {
-  return {std::move(on), std::string{of.collection} + "/" + url_encode(name), of.noun, name, of.writable};
+  return {std::move(on), std::string{of.collection} + "/" + percent_encoded(name), of.noun, name, of.writable};
 }
 
 outcome<thing> find_typed(const thing_kind& of, const invocation& call, const std::string& typed) {

@@ -42,10 +42,6 @@ outcome<void> list_things(const invocation& call) {
 /// Makes the thing that is named, with the KEY=VALUEs that were typed, --description, and `more` fields.
 outcome<void> create_named(const thing_kind& of, const invocation& call, nlohmann::json more);
 
-/// Cells that many columns have.
-std::string text_of(const nlohmann::json& object, const char* key);
-std::string config_of(const nlohmann::json& object, const char* key);
-std::string users_of(const nlohmann::json& object); // how many
-std::string upper_case(std::string text);
+std::string users_of(const nlohmann::json& object); // the length of its used_by
 
 } // namespace troupe

@@ -25,8 +25,8 @@ outcome<thing> find_configured(const invocation& call, const std::string& typed)
   auto slash = found->name.find('/');
   if (slash == std::string::npos) return find_typed(instance_kind, call, typed);
   return thing{std::move(found->on),
-               "/1.0/instances/" + url_encode(found->name.substr(0, slash)) + "/snapshots/" +
-                   url_encode(found->name.substr(slash + 1)),
+               "/1.0/instances/" + percent_encoded(found->name.substr(0, slash)) + "/snapshots/" +
+                   percent_encoded(found->name.substr(slash + 1)),
                "snapshot", found->name, instance_snapshot_fields};
 }
 

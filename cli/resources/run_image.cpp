@@ -1,3 +1,4 @@
+#include "cli/base/fields.hpp"
 #include "cli/base/progress.hpp"
 #include "cli/image/recipe.hpp"
 #include "cli/image/send.hpp"
@@ -64,7 +65,7 @@ constexpr column image_columns[] = {
     {'p', "PUBLIC", [](const json& one) { return std::string{one.value("public", false) ? "yes" : "no"}; }},
     {'d', "DESCRIPTION", [](const json& one) { return property_of(one, "description"); }},
     {'a', "ARCHITECTURE", [](const json& one) { return text_of(one, "architecture"); }},
-    {'t', "TYPE", [](const json& one) { return upper_case(text_of(one, "type")); }},
+    {'t', "TYPE", [](const json& one) { return upper(text_of(one, "type")); }},
     {'s', "SIZE", [](const json& one) { return human_size(one.value("size", uint64_t{0})); }},
     {'u', "UPLOAD DATE", [](const json& one) { return local_time(text_of(one, "uploaded_at")); }},
     {'e', "PROJECT", [](const json& one) { return text_of(one, "project"); }, false},
@@ -73,7 +74,7 @@ constexpr column image_columns[] = {
 constexpr column alias_columns[] = {
     {'a', "ALIAS", [](const json& one) { return text_of(one, "name"); }},
     {'f', "FINGERPRINT", [](const json& one) { return text_of(one, "target").substr(0, short_fingerprint); }},
-    {'t', "TYPE", [](const json& one) { return upper_case(text_of(one, "type")); }},
+    {'t', "TYPE", [](const json& one) { return upper(text_of(one, "type")); }},
     {'d', "DESCRIPTION", [](const json& one) { return text_of(one, "description"); }},
 };
 
@@ -153,10 +154,10 @@ outcome<thing> find_image(const invocation& call, const std::string& typed) {
   auto found = find_remote(call, typed);
   if (!found) return tl::unexpected{found.error()};
   if (found->name.empty()) return fail(fault::invalid, "The alias or fingerprint of the image is missing");
-  auto alias = found->on.at.get(found->on.url("/1.0/images/aliases/" + url_encode(found->name)));
+  auto alias = found->on.at.get(found->on.url("/1.0/images/aliases/" + percent_encoded(found->name)));
   if (!alias && alias.error().code != fault::not_found) return tl::unexpected{alias.error()};
   auto name = alias ? text_of(*alias, "target") : found->name;
-  auto image = found->on.at.get(found->on.url("/1.0/images/" + url_encode(name)));
+  auto image = found->on.at.get(found->on.url("/1.0/images/" + percent_encoded(name)));
   if (!image && image.error().code == fault::not_found)
     return fail(fault::not_found,
                 "There is no image \"" + found->name + "\"; to see the available images: troupe image list");
@@ -171,7 +172,7 @@ outcome<thing> find_named_alias(const invocation& call) {
   auto found = find_remote(call, typed_thing(call, "ALIAS"));
   if (!found) return tl::unexpected{found.error()};
   if (found->name.empty()) return fail(fault::invalid, "The alias is missing");
-  return thing{std::move(found->on), "/1.0/images/aliases/" + url_encode(found->name), "alias", found->name,
+  return thing{std::move(found->on), "/1.0/images/aliases/" + percent_encoded(found->name), "alias", found->name,
                alias_fields};
 }
 

@@ -1,3 +1,4 @@
+#include "cli/base/fields.hpp"
 #include "cli/base/progress.hpp"
 #include "cli/list/location.hpp"
 #include "cli/resources/attach.hpp"
@@ -18,7 +19,7 @@ constexpr column lease_columns[] = {
     {'h', "HOSTNAME", [](const json& one) { return text_of(one, "hostname"); }},
     {'m', "MAC ADDRESS", [](const json& one) { return text_of(one, "hwaddr"); }},
     {'i', "IP ADDRESS", [](const json& one) { return text_of(one, "address"); }},
-    {'t', "TYPE", [](const json& one) { return upper_case(text_of(one, "type")); }},
+    {'t', "TYPE", [](const json& one) { return upper(text_of(one, "type")); }},
 };
 
 /// The network, and the instance or profile on its server that it is for.

@@ -1,9 +1,9 @@
 #include "cli/resources/kinds.hpp"
 #include "cli/resources/runs.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
-#include <sstream>
 
 namespace troupe {
 
@@ -64,10 +64,8 @@ outcome<void> run_profile_remove(const invocation& call) {
 
 outcome<void> run_profile_assign(const invocation& call) {
   return change_profiles(call, [&](profile_list& names) -> outcome<void> {
-    names.clear();
-    std::istringstream typed{call.text("PROFILES")};
-    for (std::string name; std::getline(typed, name, ',');)
-      if (!name.empty()) names.push_back(name);
+    auto typed = split_nonempty(call.text("PROFILES"), ',');
+    names.assign(typed.begin(), typed.end());
     return {};
   });
 }

@@ -1,5 +1,6 @@
-#include "cli/list/list.hpp"
+#include "cli/base/fields.hpp"
 #include "cli/base/progress.hpp"
+#include "cli/list/list.hpp"
 #include "cli/remote/configuration.hpp"
 #include "cli/resources/kinds.hpp"
 #include "cli/resources/runs.hpp"
@@ -19,7 +20,7 @@ std::string amount_of(const json& row, const char* key) {
 }
 
 constexpr column resource_columns[] = {
-    {'r', "RESOURCE", [](const json& row) { return upper_case(text_of(row, "name")); }},
+    {'r', "RESOURCE", [](const json& row) { return upper(text_of(row, "name")); }},
     {'l', "LIMIT", [](const json& row) { return amount_of(row, "Limit"); }},
     {'u', "USAGE", [](const json& row) { return amount_of(row, "Usage"); }},
 };

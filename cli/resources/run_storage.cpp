@@ -1,5 +1,6 @@
-#include "cli/list/output.hpp"
+#include "cli/base/fields.hpp"
 #include "cli/base/progress.hpp"
+#include "cli/list/output.hpp"
 #include "cli/resources/kinds.hpp"
 #include "cli/resources/runs.hpp"
 

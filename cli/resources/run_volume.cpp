@@ -1,3 +1,4 @@
+#include "cli/base/fields.hpp"
 #include "cli/base/progress.hpp"
 #include "cli/list/location.hpp"
 #include "cli/list/terminal.hpp"
@@ -62,12 +63,12 @@ outcome<thing> find_volume(const invocation& call, const std::string& pool, cons
   if (!found) return found;
   auto volume = split_volume(typed);
   if (volume.name.empty()) return fail(fault::invalid, "The name of the storage volume is missing");
-  found->path += "/volumes/" + volume.type + "/" + url_encode(volume.name);
+  found->path += "/volumes/" + volume.type + "/" + percent_encoded(volume.name);
   found->noun = "storage volume";
   found->name = typed;
   found->writable = volume_fields;
   if (volume.snapshot.empty()) return found;
-  found->path += "/snapshots/" + url_encode(volume.snapshot);
+  found->path += "/snapshots/" + percent_encoded(volume.snapshot);
   found->writable = snapshot_fields;
   return found;
 }
@@ -157,7 +158,7 @@ outcome<void> run_volume_list(const invocation& call) {
   auto found = find_remote(call, call.text("POOL"));
   if (!found) return tl::unexpected{found.error()};
   bool all_pools = found->name.empty();
-  auto path = all_pools ? "/1.0/storage-volumes" : "/1.0/storage-pools/" + url_encode(found->name) + "/volumes";
+  auto path = all_pools ? "/1.0/storage-volumes" : "/1.0/storage-pools/" + percent_encoded(found->name) + "/volumes";
   auto all = found->on.at.get(found->on.url(path, "recursion=1"));
   if (!all) return tl::unexpected{all.error()};
   auto columns = with_location(volume_columns, *all);

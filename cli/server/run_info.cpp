@@ -23,7 +23,7 @@ bool is_for_people(const invocation& call) {
 
 outcome<void> run_info(const invocation& call) {
   auto found = find_remote(call, call.text("INSTANCE")); // "office:"
-  auto member = call.flag("--target") ? "?target=" + url_encode(call.text("--target")) : "";
+  auto member = call.flag("--target") ? "?target=" + percent_encoded(call.text("--target")) : "";
   auto facts = found ? found->on.at.get("/1.0" + member) : tl::unexpected{found.error()};
   if (!facts) return tl::unexpected{facts.error()};
   if (call.text("--format") == "json") {

@@ -2,6 +2,7 @@
 #include "cli/remote/chosen_server.hpp"
 #include "cli/server/runs.hpp"
 #include "messages/json_read.hpp"
+#include "runtime/base/text.hpp"
 
 #include <cctype>
 #include <iostream>
@@ -14,7 +15,7 @@ using nlohmann::json;
 outcome<void> run_query(const invocation& call) {
   http_call request{.method = call.text("--request"), .target = call.text("PATH")};
   if (!request.target.starts_with('/')) return fail(fault::invalid, "The path must start with /");
-  for (auto& letter : request.method) letter = static_cast<char>(std::toupper(static_cast<unsigned char>(letter)));
+  request.method = upper(request.method);
   for (auto* text : {&request.method, &request.target})
     for (unsigned char c : *text)
       if (c <= ' ' || c == 0x7f)

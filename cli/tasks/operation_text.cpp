@@ -4,6 +4,7 @@
 #include "cli/list/local_time.hpp"
 #include "cli/list/output.hpp"
 #include "cli/list/terminal.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
@@ -29,11 +30,6 @@ struct state_row {
   std::string_view state, shown;
 };
 constexpr state_row states[] = {{"rolledBack", "ROLLED BACK"}};
-
-std::string upper(std::string text) {
-  std::transform(text.begin(), text.end(), text.begin(), [](unsigned char c) { return std::toupper(c); });
-  return text;
-}
 
 std::string amount(const json& step, const char* field) {
   auto value = step.value(field, uint64_t{0});

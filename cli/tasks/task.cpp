@@ -73,7 +73,7 @@ outcome<void> task::watch() {
     if (auto text = how_far(*now); !text.empty() && text != shown) line.step(shown = text);
     return true;
   };
-  return read_messages(here.http(), "/1.0/events?type=operation&project=" + url_encode(on_.project), look,
+  return read_messages(here.http(), "/1.0/events?type=operation&project=" + percent_encoded(on_.project), look,
                        [&](const std::string& text) {
                          auto event = parse_json_text(text).value_or(json{});
                          return event.is_discarded() || event.value("/metadata/id"_json_pointer, "") != id || look();

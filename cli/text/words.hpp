@@ -1,15 +1,14 @@
 #pragma once
 
-#include <string>
-#include <string_view>
-#include <vector>
+#include "runtime/base/text.hpp"
 
 namespace troupe {
 
-/// Changes ASCII letters only.
-std::string to_lower(std::string_view text);
-
 /// The entries of "a, b,c" without the spaces around them. Empty entries are left out.
-std::vector<std::string> comma_list(std::string_view text);
+inline std::vector<std::string> comma_list(std::string_view text) {
+  auto out = words_of(text);
+  std::erase(out, "");
+  return out;
+}
 
 } // namespace troupe

@@ -42,10 +42,8 @@ private:
 
   outcome<json> keep_part(arriving_part& part, const std::string& type) {
     auto name = fingerprint_ + '.' + type;
-    auto sum = part.sum.finish();
-    if (!sum) return tl::unexpected{sum.error()};
     if (auto kept = part.file.keep(name); !kept) return tl::unexpected{kept.error()};
-    return json{{"ftype", type}, {"path", tree_folder::path_of(name)}, {"size", part.size}, {"sha256", *sum}};
+    return json{{"ftype", type}, {"path", tree_folder::path_of(name)}, {"size", part.size}, {"sha256", part.sum.hex()}};
   }
 
   /// Incus looks for names of its own, for the same files.

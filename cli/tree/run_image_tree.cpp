@@ -27,9 +27,9 @@ outcome<std::vector<json>> public_images(const server& daemon) {
 
 /// `name`: an alias or a fingerprint, or how one begins.
 outcome<json> find_image(const server& daemon, const std::string& name) {
-  auto alias = daemon.get("/1.0/images/aliases/" + url_encode(name));
+  auto alias = daemon.get("/1.0/images/aliases/" + percent_encoded(name));
   if (!alias && alias.error().code != fault::not_found) return alias;
-  auto image = daemon.get("/1.0/images/" + (alias ? alias->value("target", "") : url_encode(name)));
+  auto image = daemon.get("/1.0/images/" + (alias ? alias->value("target", "") : percent_encoded(name)));
   if (!image) return fail(image.error().code, name + ": " + image.error().message);
   return image;
 }

@@ -1,13 +1,13 @@
-#include "cli/base/certificate_file.hpp"
 #include "cli/remote/join_token.hpp"
 #include "cli/remote/remote.hpp"
 #include "cli/ui/runs.hpp"
 #include "cli/web/address.hpp"
+#include "runtime/base/encoding.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <iostream>
 #include <nlohmann/json.hpp>
-#include <sstream>
 
 namespace troupe {
 namespace {
@@ -33,10 +33,7 @@ outcome<std::string> token_with_all_rights(const server& daemon, const std::stri
 }
 
 outcome<std::string> token_with_groups(const server& daemon, const std::string& name, const std::string& groups) {
-  nlohmann::json body{{"name", name}, {"token", true}, {"groups", nlohmann::json::array()}};
-  std::istringstream words{groups};
-  for (std::string word; std::getline(words, word, ',');)
-    if (!word.empty()) body["groups"].push_back(word);
+  nlohmann::json body{{"name", name}, {"token", true}, {"groups", split_nonempty(groups, ',')}};
   return daemon.change("POST", "/1.0/auth/identities/tls", body).map([](auto token) {
     return to_base64(token.dump());
   });
@@ -68,7 +65,7 @@ outcome<void> print_device_link(const invocation& call, const remote& there) {
   auto token = groups.empty() ? token_with_all_rights(there.at, name) : token_with_groups(there.at, name, groups);
   if (!token) return tl::unexpected{token.error()};
   explain_link(groups, addresses, environment.value("certificate_fingerprint", ""));
-  std::cout << "https://" << addresses.front() << "/ui/#token=" << url_encode(*token) << '\n';
+  std::cout << "https://" << addresses.front() << "/ui/#token=" << percent_encoded(*token) << '\n';
   return {};
 }
 

@@ -3,6 +3,7 @@
 #include "cli/cluster/form/passphrase.hpp"
 #include "cli/ui/own_answers.hpp"
 #include "cli/web/address.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <openssl/crypto.h>
@@ -84,12 +85,11 @@ bool relay_gate::has_cookie(const message_head& request) const {
 
 std::optional<std::string> relay_gate::judge(const message_head& request, moment now, const sender& sent_by) {
   auto hosts = request.all("host");
-  auto host = hosts.size() == 1 ? lower_case(hosts.front()) : std::string{};
+  auto host = hosts.size() == 1 ? lower(hosts.front()) : std::string{};
   if (!is_own_host(host) || !request.target.starts_with('/'))
     return refusal_of(request, 403, "This relay accepts only the host name in its link, localhost and 127.0.0.1");
   for (auto origin : request.all("origin"))
-    if (lower_case(origin) != "http://" + host)
-      return refusal_of(request, 403, "Requests from this origin are not allowed");
+    if (lower(origin) != "http://" + host) return refusal_of(request, 403, "Requests from this origin are not allowed");
   if (request.method == "GET" && request.target.starts_with(link_target))
     return redeem(request, std::string_view{request.target}.substr(link_target.size()), now, sent_by);
   if (has_cookie(request)) return std::nullopt;

@@ -1,6 +1,7 @@
 #include "cli/ui/message_scanner.hpp"
 
 #include "messages/http_feeder.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <boost/beast/http/parser.hpp>
@@ -66,7 +67,7 @@ public:
     out.version_1_0 = message.version() == 10;
     out.keep_alive = parser_.keep_alive();
     for (auto& field : message)
-      out.headers.emplace_back(lower_case(std::string{field.name_string()}), std::string{field.value()});
+      out.headers.emplace_back(lower(std::string{field.name_string()}), std::string{field.value()});
     return out;
   }
 
@@ -87,12 +88,6 @@ std::vector<std::string_view> message_head::all(std::string_view name) const {
   std::vector<std::string_view> out;
   for (auto& [key, value] : headers)
     if (key == name) out.emplace_back(value);
-  return out;
-}
-
-std::string lower_case(std::string_view text) {
-  std::string out{text};
-  std::ranges::transform(out, out.begin(), [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
   return out;
 }
 

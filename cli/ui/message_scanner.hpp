@@ -37,6 +37,4 @@ public:
   virtual message_head head() const = 0;
 };
 
-std::string lower_case(std::string_view text);
-
 } // namespace troupe

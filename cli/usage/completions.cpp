@@ -45,7 +45,7 @@ completions names_in(const remote& on, const std::string& collection, const std:
 }
 
 json read_resource(const remote_name& found, std::string_view collection) {
-  return get_or_null(found.on, std::string{collection} + (found.name.empty() ? "" : "/" + url_encode(found.name)));
+  return get_or_null(found.on, std::string{collection} + (found.name.empty() ? "" : "/" + percent_encoded(found.name)));
 }
 
 completions keys_of_map(const json& resource, const char* field) {
@@ -97,7 +97,7 @@ completions complete_path(const invocation& call, const std::string& typed) {
   for (auto& name : listing->names)
     if (name.starts_with(typed.substr(slash + 1))) out.push_back(parent + name);
   // A listing has no types. Only a single match needs its type: the shell would end the word with a space.
-  if (out.size() == 1 && is_directory_in(*at, joined(at->path, out[0].substr(parent.size())))) out[0] += '/';
+  if (out.size() == 1 && is_directory_in(*at, join_path(at->path, out[0].substr(parent.size())))) out[0] += '/';
   return out;
 }
 
@@ -142,7 +142,8 @@ completions complete_device(const invocation& call, std::string_view collection,
 
 completions complete_snapshot(const invocation& call, const std::string& instance) {
   auto found = find_remote(call, instance);
-  return found ? names_in(found->on, "/1.0/instances/" + url_encode(found->name) + "/snapshots", "") : completions{};
+  return found ? names_in(found->on, "/1.0/instances/" + percent_encoded(found->name) + "/snapshots", "")
+               : completions{};
 }
 
 } // namespace troupe

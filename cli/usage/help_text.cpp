@@ -2,6 +2,7 @@
 
 #include "cli/list/text.hpp"
 #include "cli/usage/parser.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 
@@ -26,16 +27,10 @@ std::string columns(const std::vector<std::pair<std::string, std::string>>& rows
   return out;
 }
 
-std::string value_name(const argument& option) {
-  auto name = long_name(option).substr(2);
-  std::transform(name.begin(), name.end(), name.begin(), [](unsigned char c) { return std::toupper(c); });
-  return name;
-}
-
 std::pair<std::string, std::string> option_row(const argument& option) {
   auto brief = short_name(option);
   auto left = (brief.empty() ? "    " : brief + ", ") + long_name(option);
-  if (takes_value(option)) left += " " + value_name(option);
+  if (takes_value(option)) left += " " + upper(long_name(option).substr(2));
   std::string right = option.help;
   if (*option.fallback) right += std::string{" (default: "} + option.fallback + ")";
   if (option.what == kind::texts) right += "; may be repeated";

@@ -1,5 +1,7 @@
 #include "cli/usage/parser.hpp"
 
+#include "runtime/base/text.hpp"
+
 #include <algorithm>
 #include <iterator>
 #include <sstream>
@@ -18,7 +20,7 @@ constexpr argument common[] = {
 };
 constexpr argument version_option{"--version", kind::flag, "print the client's version"};
 
-std::vector<std::string> words_of(const char* list) {
+std::vector<std::string> choices_of(const char* list) {
   std::istringstream in{list};
   return {std::istream_iterator<std::string>{in}, {}};
 }
@@ -121,11 +123,9 @@ private:
   }
 
   void check_choice(const argument& each, const std::string& name, const std::string& value) {
-    auto choices = words_of(each.choices);
+    auto choices = choices_of(each.choices);
     if (choices.empty() || std::find(choices.begin(), choices.end(), value) != choices.end()) return;
-    std::string known;
-    for (auto& choice : choices) known += (known.empty() ? "" : ", ") + choice;
-    refuse(name + " cannot be \"" + value + "\": choose one of " + known);
+    refuse(name + " cannot be \"" + value + "\": choose one of " + joined(choices, ", "));
   }
 
   void refuse_option(const std::string& name) {

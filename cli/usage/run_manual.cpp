@@ -2,6 +2,7 @@
 #include "cli/usage/help_text.hpp"
 #include "cli/usage/parser.hpp"
 #include "cli/usage/runs.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <filesystem>
@@ -85,7 +86,7 @@ std::string see_also(std::string path) {
 
 std::string head_of(const std::string& name, const std::string& summary) {
   std::string title = name;
-  std::transform(title.begin(), title.end(), title.begin(), [](unsigned char c) { return std::toupper(c); });
+  title = upper(title);
   return ".TH " + escaped(title) + " 1 \"\" \"troupe " TROUPE_VERSION "\" \"User Commands\"\n.SH NAME\n" +
          escaped(name) + " \\- " + escaped(summary) + "\n";
 }

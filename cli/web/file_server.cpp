@@ -1,5 +1,6 @@
 #include "cli/web/file_server.hpp"
 
+#include "cli/base/fields.hpp"
 #include "cli/base/interrupt.hpp"
 #include "cli/web/client_stream.hpp"
 #include "cli/web/crowd.hpp"

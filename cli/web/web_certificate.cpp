@@ -23,8 +23,9 @@ outcome<web_certificate> own_certificate(const std::string& path) {
   std::error_code ignored;
   if (fs::exists(out.certificate, ignored)) return out;
   fs::path at{path};
-  certificate_wish wish{"Troupe image server", "", "serverAuth", alternative_names()};
-  if (auto made = make_self_signed(at.parent_path(), at.filename(), wish); !made) return tl::unexpected{made.error()};
+  certificate_options options{"Troupe image server", "", "serverAuth", alternative_names()};
+  if (auto made = write_self_signed(at.parent_path(), at.filename(), options); !made)
+    return tl::unexpected{made.error()};
   return out;
 }
 

@@ -1,8 +1,8 @@
 #include "cli/yaml/typed_yaml.hpp"
 
-#include "cli/text/words.hpp"
 #include "cli/yaml/syntax.hpp"
 #include "messages/config_map.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <kj/encoding.h>
@@ -98,7 +98,7 @@ outcome<json> typed_yaml::value(const YAML::Node& node, yaml_shape form, const s
   if (!typed) return tl::unexpected{typed.error()};
   if (form == yaml_shape::text) return json(*typed);
   bool yes = is_true(*typed);
-  if (!yes && std::find(std::begin(untrue), std::end(untrue), to_lower(*typed)) == std::end(untrue))
+  if (!yes && std::find(std::begin(untrue), std::end(untrue), lower(*typed)) == std::end(untrue))
     return wrong(node, "The value of " + what + " must be true or false");
   return json(yes);
 }

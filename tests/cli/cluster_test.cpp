@@ -1,5 +1,5 @@
-#include "cli/base/certificate_file.hpp"
 #include "cli/cluster/member_address.hpp"
+#include "runtime/base/encoding.hpp"
 
 #include "client_configuration.hpp"
 #include "fake_server.hpp"

@@ -1,8 +1,8 @@
+#include "cli/base/interrupt.hpp"
+#include "cli/base/self_signed.hpp"
 #include "cli/cluster/form/candidate.hpp"
 #include "cli/cluster/form/channel.hpp"
 #include "cli/cluster/form/passphrase.hpp"
-#include "cli/base/interrupt.hpp"
-#include "cli/base/self_signed.hpp"
 #include "tests/support/scratch.hpp"
 
 #include <future>
@@ -51,7 +51,7 @@ TEST_CASE("nothing passes between ends with different passphrases", "[cli][form]
 
 TEST_CASE("a certificate does not replace the passphrase", "[cli][form]") {
   scratch folder;
-  REQUIRE(make_self_signed(folder.path, "other", {"other", "other", "serverAuth", ""}));
+  REQUIRE(write_self_signed(folder.path, "other", {"other", "other", "serverAuth", ""}));
   std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)> tls{SSL_CTX_new(TLS_server_method()), SSL_CTX_free};
   REQUIRE(SSL_CTX_use_certificate_chain_file(tls.get(), (folder / "other.crt").c_str()) == 1);
   REQUIRE(SSL_CTX_use_PrivateKey_file(tls.get(), (folder / "other.key").c_str(), SSL_FILETYPE_PEM) == 1);

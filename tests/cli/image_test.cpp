@@ -1,10 +1,10 @@
 #include "cli/base/child.hpp"
-#include "cli/image/recipe.hpp"
 #include "cli/base/interrupt.hpp"
 #include "cli/base/progress.hpp"
 #include "cli/base/scratch_dir.hpp"
-#include "cli/base/sha256.hpp"
+#include "cli/image/recipe.hpp"
 #include "messages/unique_fd.hpp"
+#include "runtime/base/sha256.hpp"
 #include "tests/support/catch.hpp"
 
 #include <fcntl.h>
@@ -20,7 +20,9 @@ namespace {
 std::string hash_of(const std::string& path) {
   unique_fd file{::open(path.c_str(), O_RDONLY | O_CLOEXEC)};
   int fds[] = {file.get()};
-  return sha256_of_files(fds).value();
+  sha256_sum sum;
+  for (int fd : fds) REQUIRE(sum.add_file(fd, "the file"));
+  return sum.hex();
 }
 
 } // namespace

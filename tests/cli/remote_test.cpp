@@ -1,11 +1,11 @@
 #include "cli/remote/remote.hpp"
 
-#include "cli/base/certificate_file.hpp"
 #include "cli/remote/configuration.hpp"
 #include "cli/remote/join_token.hpp"
 #include "cli/usage/parser.hpp"
 #include "client_configuration.hpp"
 #include "fake_server.hpp"
+#include "runtime/base/encoding.hpp"
 #include "whole_program.hpp"
 
 #include <sys/stat.h>

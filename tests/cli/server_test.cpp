@@ -83,4 +83,6 @@ TEST_CASE("an absent and a deaf socket are told apart", "[cli]") {
   std::filesystem::remove(deaf);
 }
 
-TEST_CASE("url_encode keeps only what needs no escape", "[cli]") { CHECK(url_encode("a/b c%~") == "a%2Fb%20c%25~"); }
+TEST_CASE("url_encode keeps only what needs no escape", "[cli]") {
+  CHECK(percent_encoded("a/b c%~") == "a%2Fb%20c%25~");
+}

@@ -1,16 +1,15 @@
+#include "cli/base/fields.hpp"
 #include "cli/base/interrupt.hpp"
 #include "cli/base/progress.hpp"
 #include "cli/http/server.hpp"
-#include "cli/base/sha256.hpp"
 #include "cli/image/form_reader.hpp"
 #include "cli/tree/image_fetch.hpp"
 #include "cli/tree/product_list.hpp"
 #include "cli/tree/tree_folder.hpp"
+#include "runtime/base/sha256.hpp"
 #include "tests/support/catch.hpp"
 
 #include "fake_server.hpp"
-
-#include <fstream>
 
 using namespace troupe;
 using namespace troupe::test;
@@ -21,7 +20,7 @@ namespace {
 std::string sum_of(const std::string& text) {
   sha256_sum sum;
   sum.add(text);
-  return sum.finish().value();
+  return sum.hex();
 }
 
 json image_of(const std::string& fingerprint, const std::vector<std::string>& aliases, const json& more = {}) {

@@ -1,5 +1,6 @@
 #include "cli/cluster/form/candidate.hpp"
 
+#include "cli/base/fields.hpp"
 #include "cli/cluster/form/channel.hpp"
 #include "cli/cluster/membership.hpp"
 #include "cli/http/tls_connection.hpp"

@@ -1,5 +1,6 @@
 #include "cli/cluster/form/wait.hpp"
 
+#include "cli/base/fields.hpp"
 #include "cli/base/interrupt.hpp"
 #include "cli/base/questions.hpp"
 #include "cli/cluster/form/channel.hpp"
