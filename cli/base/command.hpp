@@ -76,7 +76,8 @@ struct command {
 /// one name the first counts.
 std::span<const command> commands();
 std::span<const command> instance_commands() noexcept; // instances/commands.cpp
-std::span<const command> thing_commands() noexcept;  // things/commands.cpp: images, profiles, networks, pools, projects
+std::span<const command>
+resource_commands() noexcept; // resources/commands.cpp: images, profiles, networks, pools, projects
 std::span<const command> server_commands() noexcept; // commands.cpp
 
 } // namespace troupe

@@ -62,9 +62,9 @@ constexpr argument placement_arguments[] = {
     list_columns,
 };
 
-template <thing_verb Do>
+template <resource_verb Do>
 constexpr auto of_member = with<named<member_kind>, Do>;
-template <thing_verb Do>
+template <resource_verb Do>
 constexpr auto of_group = with<named<member_group_kind>, Do>;
 
 constexpr auto here = usual_server::this_host;
@@ -89,9 +89,9 @@ constexpr command table[] = {
     {"cluster form", "Find servers on the local network and add them to the cluster", form_arguments, run_cluster_form,
      about_form, here},
     {"cluster list", "List cluster members", list_arguments, run_cluster_list},
-    {"cluster show", "Show a cluster member", member_arguments, of_member<show_thing>},
+    {"cluster show", "Show a cluster member", member_arguments, of_member<show_resource>},
     {"cluster info", "Show a member's load, memory and storage", member_arguments, of_member<show_member_state>},
-    {"cluster edit", "Edit a member in an editor, or from YAML on stdin", member_arguments, of_member<edit_thing>},
+    {"cluster edit", "Edit a member in an editor, or from YAML on stdin", member_arguments, of_member<edit_resource>},
     {"cluster get", "Print a configuration key of a member", get_arguments, of_member<get_key>},
     {"cluster set", "Set configuration keys of a member", set_arguments, of_member<set_keys>,
      "    troupe cluster set m2 scheduler.instance=manual\n"
@@ -110,12 +110,13 @@ constexpr command table[] = {
      run_cluster_recover, "", here},
     {"cluster role add", "Add roles to a member", roles_arguments, of_member<add_roles>},
     {"cluster role remove", "Remove roles from a member", roles_arguments, of_member<remove_roles>},
-    {"cluster group list", "List cluster groups", list_arguments, list_things<member_group_kind>},
-    {"cluster group show", "Show a group", group_arguments, of_group<show_thing>},
+    {"cluster group list", "List cluster groups", list_arguments, list_resources<member_group_kind>},
+    {"cluster group show", "Show a group", group_arguments, of_group<show_resource>},
     {"cluster group create", "Create a group", group_create_arguments, of_group<create_member_group>},
-    {"cluster group edit", "Edit a group in an editor, or from YAML on stdin", group_arguments, of_group<edit_thing>},
-    {"cluster group rename", "Rename a group", group_rename_arguments, of_group<rename_thing>},
-    {"cluster group delete", "Delete a group", group_arguments, of_group<delete_thing>},
+    {"cluster group edit", "Edit a group in an editor, or from YAML on stdin", group_arguments,
+     of_group<edit_resource>},
+    {"cluster group rename", "Rename a group", group_rename_arguments, of_group<rename_resource>},
+    {"cluster group delete", "Delete a group", group_arguments, of_group<delete_resource>},
     {"cluster group add", "Add a member to groups", groups_arguments, of_member<add_to_groups>},
     {"cluster group remove", "Remove a member from groups", groups_arguments, of_member<remove_from_groups>},
     {"cluster group assign", "Replace the groups of a member", groups_arguments, of_member<assign_groups>},

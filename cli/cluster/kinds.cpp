@@ -36,7 +36,7 @@ constexpr column group_columns[] = {
 
 } // namespace
 
-const thing_kind member_kind{"member", "MEMBER", "/1.0/cluster/members", member_fields, member_columns};
-const thing_kind member_group_kind{"cluster group", "GROUP", "/1.0/cluster/groups", group_fields, group_columns};
+const client_kind member_kind{"member", "MEMBER", "/1.0/cluster/members", member_fields, member_columns};
+const client_kind member_group_kind{"cluster group", "GROUP", "/1.0/cluster/groups", group_fields, group_columns};
 
 } // namespace troupe

@@ -4,6 +4,6 @@
 
 namespace troupe {
 
-extern const thing_kind member_kind, member_group_kind;
+extern const client_kind member_kind, member_group_kind;
 
 } // namespace troupe

@@ -19,8 +19,8 @@ constexpr name_list roles_of_member{"roles", "ROLES", " does not have the role "
 
 json typed_names(const name_list& of, const invocation& call) { return split_nonempty(call.text(of.argument), ','); }
 
-outcome<void> add_names(const name_list& of, const thing& member, const invocation& call) {
-  return change_thing(member, [&](json& writable) -> outcome<void> {
+outcome<void> add_names(const name_list& of, const resource& member, const invocation& call) {
+  return change_resource(member, [&](json& writable) -> outcome<void> {
     auto& names = writable[of.field];
     for (auto& name : typed_names(of, call))
       if (std::find(names.begin(), names.end(), name) == names.end()) names.push_back(name);
@@ -28,8 +28,8 @@ outcome<void> add_names(const name_list& of, const thing& member, const invocati
   });
 }
 
-outcome<void> remove_names(const name_list& of, const thing& member, const invocation& call) {
-  return change_thing(member, [&](json& writable) -> outcome<void> {
+outcome<void> remove_names(const name_list& of, const resource& member, const invocation& call) {
+  return change_resource(member, [&](json& writable) -> outcome<void> {
     auto& names = writable[of.field];
     for (auto& name : typed_names(of, call)) {
       auto at = std::find(names.begin(), names.end(), name);
@@ -42,31 +42,31 @@ outcome<void> remove_names(const name_list& of, const thing& member, const invoc
 
 } // namespace
 
-outcome<void> create_member_group(const thing& group, const invocation& call) {
-  return create_thing(group.on, member_group_kind.collection,
-                      {{"name", group.name}, {"description", call.text("--description")}});
+outcome<void> create_member_group(const resource& group, const invocation& call) {
+  return create_resource(group.on, member_group_kind.collection,
+                         {{"name", group.name}, {"description", call.text("--description")}});
 }
 
-outcome<void> add_to_groups(const thing& member, const invocation& call) {
+outcome<void> add_to_groups(const resource& member, const invocation& call) {
   return add_names(groups_of_member, member, call);
 }
 
-outcome<void> remove_from_groups(const thing& member, const invocation& call) {
+outcome<void> remove_from_groups(const resource& member, const invocation& call) {
   return remove_names(groups_of_member, member, call);
 }
 
-outcome<void> assign_groups(const thing& member, const invocation& call) {
-  return change_thing(member, [&](json& writable) -> outcome<void> {
+outcome<void> assign_groups(const resource& member, const invocation& call) {
+  return change_resource(member, [&](json& writable) -> outcome<void> {
     writable[groups_of_member.field] = typed_names(groups_of_member, call);
     return {};
   });
 }
 
-outcome<void> add_roles(const thing& member, const invocation& call) {
+outcome<void> add_roles(const resource& member, const invocation& call) {
   return add_names(roles_of_member, member, call);
 }
 
-outcome<void> remove_roles(const thing& member, const invocation& call) {
+outcome<void> remove_roles(const resource& member, const invocation& call) {
   return remove_names(roles_of_member, member, call);
 }
 

@@ -18,19 +18,19 @@ outcome<void> run_cluster_revoke_token(const invocation& call);
 
 // run_members.cpp
 outcome<void> run_cluster_list(const invocation& call);
-outcome<void> show_member_state(const thing& member, const invocation& call);
-outcome<void> rename_member(const thing& member, const invocation& call);
-outcome<void> remove_member(const thing& member, const invocation& call);
-outcome<void> evacuate_member(const thing& member, const invocation& call);
-outcome<void> restore_member(const thing& member, const invocation& call);
+outcome<void> show_member_state(const resource& member, const invocation& call);
+outcome<void> rename_member(const resource& member, const invocation& call);
+outcome<void> remove_member(const resource& member, const invocation& call);
+outcome<void> evacuate_member(const resource& member, const invocation& call);
+outcome<void> restore_member(const resource& member, const invocation& call);
 
 // run_groups.cpp
-outcome<void> create_member_group(const thing& group, const invocation& call);
-outcome<void> add_to_groups(const thing& member, const invocation& call);
-outcome<void> remove_from_groups(const thing& member, const invocation& call);
-outcome<void> assign_groups(const thing& member, const invocation& call);
-outcome<void> add_roles(const thing& member, const invocation& call);
-outcome<void> remove_roles(const thing& member, const invocation& call);
+outcome<void> create_member_group(const resource& group, const invocation& call);
+outcome<void> add_to_groups(const resource& member, const invocation& call);
+outcome<void> remove_from_groups(const resource& member, const invocation& call);
+outcome<void> assign_groups(const resource& member, const invocation& call);
+outcome<void> add_roles(const resource& member, const invocation& call);
+outcome<void> remove_roles(const resource& member, const invocation& call);
 
 outcome<void> run_cluster_form(const invocation& call);
 outcome<void> run_cluster_recover(const invocation& call);

@@ -43,11 +43,11 @@ outcome<void> add_present_members(const server& daemon, const json& group, json&
 }
 
 outcome<void> apply_group(const server& daemon, const json& wanted, const line_taker& say) {
-  auto group = make_thing(member_group_kind, {daemon, "default"}, text_of(wanted, "name"));
-  bool is_new = !read_thing(group), differs = false;
+  auto group = make_resource(member_group_kind, {daemon, "default"}, text_of(wanted, "name"));
+  bool is_new = !read_resource(group), differs = false;
   if (is_new)
-    if (auto made = create_thing(group.on, member_group_kind.collection, {{"name", group.name}}); !made) return made;
-  auto done = change_thing(group, [&](json& writable) {
+    if (auto made = create_resource(group.on, member_group_kind.collection, {{"name", group.name}}); !made) return made;
+  auto done = change_resource(group, [&](json& writable) {
     auto before = writable;
     if (auto description = text_of(wanted, "description"); !description.empty()) writable["description"] = description;
     auto added = add_present_members(daemon, wanted, writable["members"], say);

@@ -14,7 +14,7 @@ struct remote {
 
   /// A path of this project: url("/1.0/instances/" + percent_encoded(name), "recursion=1").
   std::string url(const std::string& path, const std::string& query = "") const;
-  /// What to type before a thing there, for hints: "office:", or nothing on this host.
+  /// What to type before a resource there, for hints: "office:", or nothing on this host.
   std::string prefix() const { return name.empty() || name == "local" ? "" : name + ":"; }
   /// The same server, whose calls end when a signal comes.
   remote until(const interrupt& stop) const { return {at.until(stop), project, name, member}; }

@@ -6,8 +6,8 @@ namespace troupe {
 
 using nlohmann::json;
 
-outcome<void> attach(const thing& owner, const attachment& what) {
-  return change_thing(owner, [&](json& writable) -> outcome<void> {
+outcome<void> attach(const resource& owner, const attachment& what) {
+  return change_resource(owner, [&](json& writable) -> outcome<void> {
     auto& devices = writable["devices"];
     if (devices.contains(what.name))
       return fail(fault::already_exists, "There is a device \"" + what.name + "\" in " + owner.title() +
@@ -17,9 +17,9 @@ outcome<void> attach(const thing& owner, const attachment& what) {
   });
 }
 
-outcome<void> detach(const thing& owner, const std::string& name, const std::string& what,
+outcome<void> detach(const resource& owner, const std::string& name, const std::string& what,
                      const std::function<bool(const json& device)>& is_it) {
-  return change_thing(owner, [&](json& writable) -> outcome<void> {
+  return change_resource(owner, [&](json& writable) -> outcome<void> {
     auto& devices = writable["devices"];
     std::string found;
     for (auto& [key, device] : devices.items()) {

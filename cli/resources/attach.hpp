@@ -12,10 +12,11 @@ struct attachment {
   nlohmann::json device;
 };
 
-outcome<void> attach(const thing& owner, const attachment& what);
+outcome<void> attach(const resource& owner, const attachment& what);
 
-/// Removes the device `name`, or without a name the only one that `is_it` says yes to. `what` names the attached thing.
-outcome<void> detach(const thing& owner, const std::string& name, const std::string& what,
+/// Removes the device `name`, or without a name the only one that `is_it` says yes to. `what` names the attached
+/// resource.
+outcome<void> detach(const resource& owner, const std::string& name, const std::string& what,
                      const std::function<bool(const nlohmann::json& device)>& is_it);
 
 } // namespace troupe

@@ -43,7 +43,7 @@ constexpr argument to_volume{"TARGET", kind::required_positional, "POOL/VOLUME"}
 constexpr argument image{"IMAGE", kind::required_positional, "alias, fingerprint or fingerprint prefix; REMOTE:IMAGE"};
 constexpr argument alias{"ALIAS", kind::required_positional, "alias, or REMOTE:ALIAS"};
 
-/// The same for several things.
+/// The same for several resources.
 constexpr argument several(argument one) {
   one.what = kind::required_words;
   return one;
@@ -167,21 +167,21 @@ constexpr argument image_copy_arguments[] = {
 constexpr argument image_get_arguments[] = {arg::image, arg::key};
 constexpr argument image_set_arguments[] = {arg::image, arg::settings};
 
-template <thing_verb Do>
+template <resource_verb Do>
 constexpr auto of_instance = with<named<instance_kind>, Do>;
-template <thing_verb Do>
+template <resource_verb Do>
 constexpr auto of_profile = with<named<profile_kind>, Do>;
-template <thing_verb Do>
+template <resource_verb Do>
 constexpr auto of_network = with<named<network_kind>, Do>;
-template <thing_verb Do>
+template <resource_verb Do>
 constexpr auto of_pool = with<named<pool_kind>, Do>;
-template <thing_verb Do>
+template <resource_verb Do>
 constexpr auto of_project = with<named<project_kind>, Do>;
-template <thing_verb Do>
+template <resource_verb Do>
 constexpr auto of_volume = with<find_named_volume, Do>;
-template <thing_verb Do>
+template <resource_verb Do>
 constexpr auto of_image = with<find_named_image, Do>;
-template <thing_verb Do>
+template <resource_verb Do>
 constexpr auto of_alias = with<find_named_alias, Do>;
 
 constexpr command table[] = {
@@ -214,17 +214,18 @@ constexpr command table[] = {
     {"config device override", "Override a device from a profile for one instance", device_set_arguments<arg::instance>,
      of_instance<override_device>, "    troupe config device override web root size=20GiB\n"},
 
-    {"profile list", "List profiles", list_arguments, list_things<profile_kind>},
-    {"profile show", "Show a profile", one_arguments<arg::profile>, of_profile<show_thing>},
+    {"profile list", "List profiles", list_arguments, list_resources<profile_kind>},
+    {"profile show", "Show a profile", one_arguments<arg::profile>, of_profile<show_resource>},
     {"profile create", "Make a profile", create_arguments<arg::profile>, run_profile_create},
     {"profile edit", "Change a profile in an editor, or by YAML on stdin", one_arguments<arg::profile>,
-     of_profile<edit_thing>},
+     of_profile<edit_resource>},
     {"profile get", "Print a key of a profile", get_arguments<arg::profile>, of_profile<get_key>},
     {"profile set", "Set keys of a profile", set_arguments<arg::profile>, of_profile<set_keys>},
     {"profile unset", "Remove a key of a profile", get_arguments<arg::profile>, of_profile<unset_key>},
-    {"profile rename", "Give a profile another name", rename_arguments<arg::profile>, of_profile<rename_thing>},
+    {"profile rename", "Give a profile another name", rename_arguments<arg::profile>, of_profile<rename_resource>},
     {"profile copy", "Copy a profile", profile_copy_arguments, run_profile_copy},
-    {"profile delete", "Delete profiles", many_arguments<arg::profile>, with_each<named<profile_kind>, delete_thing>},
+    {"profile delete", "Delete profiles", many_arguments<arg::profile>,
+     with_each<named<profile_kind>, delete_resource>},
     {"profile add", "Add a profile to an instance", profile_of_instance_arguments, run_profile_add},
     {"profile remove", "Remove a profile from an instance", profile_of_instance_arguments, run_profile_remove},
     {"profile assign", "Replace the profiles of an instance", assign_arguments, run_profile_assign,
@@ -247,7 +248,7 @@ constexpr command table[] = {
     {"image info", "Show a summary of an image", image_show_arguments, run_image_info,
      "    troupe image info images:debian/12\n    troupe image info ubuntu:24.04 --vm\n"},
     {"image edit", "Edit an image's properties in an editor, or from YAML on stdin", image_arguments,
-     of_image<edit_thing>},
+     of_image<edit_resource>},
     {"image get-property", "Print a property of an image", image_property_arguments, run_image_get_property},
     {"image set-property", "Set properties of an image", image_set_arguments, of_image<set_keys>},
     {"image unset-property", "Unset a property of an image", image_get_arguments, of_image<unset_key>},
@@ -256,26 +257,27 @@ constexpr command table[] = {
      "    troupe image copy images:debian/12 local: --copy-aliases --auto-update\n"
      "    troupe image copy mine office: --alias mine\n"},
     {"image refresh", "Download images again if their source has changed", images_arguments, run_image_refresh},
-    {"image delete", "Delete images", images_arguments, with_each<find_named_image, delete_thing>},
+    {"image delete", "Delete images", images_arguments, with_each<find_named_image, delete_resource>},
     {"image alias list", "List image aliases", alias_list_arguments, run_alias_list},
     {"image alias create", "Create an image alias", alias_create_arguments, run_alias_create},
-    {"image alias rename", "Rename an image alias", rename_arguments<arg::alias>, of_alias<rename_thing>},
+    {"image alias rename", "Rename an image alias", rename_arguments<arg::alias>, of_alias<rename_resource>},
     {"image alias delete", "Delete image aliases, keeping the images", many_arguments<arg::alias>,
-     with_each<find_named_alias, delete_thing>},
+     with_each<find_named_alias, delete_resource>},
 
     {"network list", "List networks, including the host's interfaces", list_arguments, run_network_list},
-    {"network show", "Show a network", one_arguments<arg::network, arg::member>, of_network<show_thing>},
+    {"network show", "Show a network", one_arguments<arg::network, arg::member>, of_network<show_resource>},
     {"network info", "Show a network's addresses and traffic", one_arguments<arg::network, arg::member>,
      run_network_info},
     {"network list-leases", "List DHCP leases", table_arguments<arg::network>, run_network_leases},
     {"network create", "Create a network", network_create_arguments, run_network_create},
     {"network edit", "Change a network in an editor, or by YAML on stdin", one_arguments<arg::network, arg::member>,
-     of_network<edit_thing>},
+     of_network<edit_resource>},
     {"network get", "Print a key of a network", get_arguments<arg::network, arg::member>, of_network<get_key>},
     {"network set", "Set keys of a network", set_arguments<arg::network, arg::member>, of_network<set_keys>},
     {"network unset", "Remove a key of a network", get_arguments<arg::network, arg::member>, of_network<unset_key>},
-    {"network rename", "Give a network another name", rename_arguments<arg::network>, of_network<rename_thing>},
-    {"network delete", "Delete networks", many_arguments<arg::network>, with_each<named<network_kind>, delete_thing>},
+    {"network rename", "Give a network another name", rename_arguments<arg::network>, of_network<rename_resource>},
+    {"network delete", "Delete networks", many_arguments<arg::network>,
+     with_each<named<network_kind>, delete_resource>},
     {"network attach", "Attach a network to an instance", network_attach_arguments, run_network_attach,
      "    troupe network attach br0 web\n"
      "    troupe network attach br0 web eth1 eth1\n"},
@@ -285,21 +287,21 @@ constexpr command table[] = {
     {"network detach-profile", "Detach a network from a profile", network_detach_profile_arguments,
      run_network_detach_profile},
 
-    {"storage list", "List storage pools", list_arguments, list_things<pool_kind>},
-    {"storage show", "Show a storage pool", one_arguments<arg::pool, arg::member>, of_pool<show_thing>},
+    {"storage list", "List storage pools", list_arguments, list_resources<pool_kind>},
+    {"storage show", "Show a storage pool", one_arguments<arg::pool, arg::member>, of_pool<show_resource>},
     {"storage info", "Show a storage pool's space usage and users", pool_info_arguments, run_storage_info},
     {"storage create", "Create a storage pool", pool_create_arguments, run_storage_create},
     {"storage edit", "Change a storage pool in an editor, or by YAML on stdin", one_arguments<arg::pool, arg::member>,
-     of_pool<edit_thing>},
+     of_pool<edit_resource>},
     {"storage get", "Print a key of a storage pool", get_arguments<arg::pool, arg::member>, of_pool<get_key>},
     {"storage set", "Set keys of a storage pool", set_arguments<arg::pool, arg::member>, of_pool<set_keys>},
     {"storage unset", "Remove a key of a storage pool", get_arguments<arg::pool, arg::member>, of_pool<unset_key>},
-    {"storage delete", "Delete storage pools", many_arguments<arg::pool>, with_each<named<pool_kind>, delete_thing>},
+    {"storage delete", "Delete storage pools", many_arguments<arg::pool>, with_each<named<pool_kind>, delete_resource>},
     {"storage volume list", "List storage volumes", volume_list_arguments, run_volume_list},
-    {"storage volume show", "Show a storage volume", volume_arguments, of_volume<show_thing>},
+    {"storage volume show", "Show a storage volume", volume_arguments, of_volume<show_resource>},
     {"storage volume create", "Create a storage volume", volume_create_arguments, run_volume_create},
     {"storage volume edit", "Edit a storage volume in an editor, or from YAML on stdin", volume_arguments,
-     of_volume<edit_thing>},
+     of_volume<edit_resource>},
     {"storage volume get", "Print a configuration key of a storage volume", volume_get_arguments, of_volume<get_key>},
     {"storage volume set", "Set configuration keys of a storage volume", volume_set_arguments, of_volume<set_keys>},
     {"storage volume unset", "Unset a configuration key of a storage volume", volume_get_arguments,
@@ -312,7 +314,7 @@ constexpr command table[] = {
      "    troupe storage volume copy default/data plain/data size=     to a pool without quotas\n"},
     {"storage volume move", "Move a storage volume to another pool or name", volume_move_arguments, run_volume_move},
     {"storage volume delete", "Delete storage volumes or their snapshots", volume_many_arguments,
-     with_each<find_named_volume, delete_thing>},
+     with_each<find_named_volume, delete_resource>},
     {"storage volume attach", "Attach a storage volume to an instance", volume_attach_arguments, run_volume_attach,
      "    troupe storage volume create default data size=10GiB\n"
      "    troupe storage volume attach default data web /data\n"},
@@ -327,21 +329,22 @@ constexpr command table[] = {
      run_volume_restore},
 
     {"project list", "List projects", list_arguments, run_project_list},
-    {"project show", "Show a project", one_arguments<arg::project>, of_project<show_thing>},
+    {"project show", "Show a project", one_arguments<arg::project>, of_project<show_resource>},
     {"project info", "Show a project's limits and usage", table_arguments<arg::project>, run_project_info},
     {"project switch", "Set the current project", one_arguments<arg::project>, run_project_switch},
     {"project create", "Make a project", create_arguments<arg::project>, run_project_create},
     {"project edit", "Change a project in an editor, or by YAML on stdin", one_arguments<arg::project>,
-     of_project<edit_thing>},
+     of_project<edit_resource>},
     {"project get", "Print a key of a project", get_arguments<arg::project>, of_project<get_key>},
     {"project set", "Set keys of a project", set_arguments<arg::project>, of_project<set_keys>},
     {"project unset", "Remove a key of a project", get_arguments<arg::project>, of_project<unset_key>},
-    {"project rename", "Give a project another name", rename_arguments<arg::project>, of_project<rename_thing>},
-    {"project delete", "Delete projects", many_arguments<arg::project>, with_each<named<project_kind>, delete_thing>},
+    {"project rename", "Give a project another name", rename_arguments<arg::project>, of_project<rename_resource>},
+    {"project delete", "Delete projects", many_arguments<arg::project>,
+     with_each<named<project_kind>, delete_resource>},
 };
 
 } // namespace
 
-std::span<const command> thing_commands() noexcept { return table; }
+std::span<const command> resource_commands() noexcept { return table; }
 
 } // namespace troupe

@@ -13,7 +13,7 @@ using nlohmann::json;
 namespace {
 
 /// not_found says where the device is instead.
-outcome<json> find_device(const thing& owner, const json& all, const std::string& name) {
+outcome<json> find_device(const resource& owner, const json& all, const std::string& name) {
   auto devices = all.value("devices", json::object());
   if (devices.contains(name)) return devices[name];
   if (all.value("expanded_devices", json::object()).contains(name))
@@ -23,11 +23,11 @@ outcome<json> find_device(const thing& owner, const json& all, const std::string
 }
 
 /// Changes one device, which must be there.
-outcome<void> change_device(const thing& owner, const std::string& name, const thing_change& change) {
-  auto all = read_thing(owner);
+outcome<void> change_device(const resource& owner, const std::string& name, const resource_change& change) {
+  auto all = read_resource(owner);
   if (!all) return tl::unexpected{all.error()};
   if (auto found = find_device(owner, *all, name); !found) return tl::unexpected{found.error()};
-  return change_thing(owner, [&](json& writable) { return change(writable["devices"][name]); });
+  return change_resource(owner, [&](json& writable) { return change(writable["devices"][name]); });
 }
 
 void lay_over(json& device, const json& pairs) {
@@ -37,12 +37,12 @@ void lay_over(json& device, const json& pairs) {
 
 } // namespace
 
-outcome<void> add_device(const thing& owner, const invocation& call) {
+outcome<void> add_device(const resource& owner, const invocation& call) {
   auto pairs = read_pairs(call.words);
   if (!pairs) return tl::unexpected{pairs.error()};
   auto& name = call.text("DEVICE");
   (*pairs)["type"] = call.text("TYPE");
-  return change_thing(owner, [&](json& writable) -> outcome<void> {
+  return change_resource(owner, [&](json& writable) -> outcome<void> {
     if (writable["devices"].contains(name))
       return fail(fault::already_exists, "There is a device \"" + name + "\" in " + owner.title() + " already");
     writable["devices"][name] = *pairs;
@@ -50,35 +50,35 @@ outcome<void> add_device(const thing& owner, const invocation& call) {
   });
 }
 
-outcome<void> remove_devices(const thing& owner, const invocation& call) {
+outcome<void> remove_devices(const resource& owner, const invocation& call) {
   if (call.words.empty()) return fail(fault::invalid, "Specify the device to remove");
-  auto all = read_thing(owner);
+  auto all = read_resource(owner);
   if (!all) return tl::unexpected{all.error()};
   for (auto& name : call.words)
     if (auto found = find_device(owner, *all, name); !found) return tl::unexpected{found.error()};
-  return change_thing(owner, [&](json& writable) -> outcome<void> {
+  return change_resource(owner, [&](json& writable) -> outcome<void> {
     for (auto& name : call.words) writable["devices"].erase(name);
     return {};
   });
 }
 
-outcome<void> list_devices(const thing& owner, const invocation&) {
-  auto all = read_thing(owner);
+outcome<void> list_devices(const resource& owner, const invocation&) {
+  auto all = read_resource(owner);
   if (!all) return tl::unexpected{all.error()};
   auto devices = all->value("devices", json::object());
   for (auto& [name, device] : devices.items()) std::cout << for_reader(name) << '\n';
   return {};
 }
 
-outcome<void> show_devices(const thing& owner, const invocation& call) {
-  auto all = read_thing(owner);
+outcome<void> show_devices(const resource& owner, const invocation& call) {
+  auto all = read_resource(owner);
   if (!all) return tl::unexpected{all.error()};
   std::cout << to_yaml(all->value(call.flag("--expanded") ? "expanded_devices" : "devices", json::object()));
   return {};
 }
 
-outcome<void> get_device_key(const thing& owner, const invocation& call) {
-  auto all = read_thing(owner);
+outcome<void> get_device_key(const resource& owner, const invocation& call) {
+  auto all = read_resource(owner);
   if (!all) return tl::unexpected{all.error()};
   auto device = find_device(owner, *all, call.text("DEVICE"));
   if (!device) return tl::unexpected{device.error()};
@@ -86,7 +86,7 @@ outcome<void> get_device_key(const thing& owner, const invocation& call) {
   return {};
 }
 
-outcome<void> set_device_keys(const thing& owner, const invocation& call) {
+outcome<void> set_device_keys(const resource& owner, const invocation& call) {
   auto pairs = read_pairs(call.words);
   if (!pairs) return tl::unexpected{pairs.error()};
   return change_device(owner, call.text("DEVICE"), [&](json& device) -> outcome<void> {
@@ -95,7 +95,7 @@ outcome<void> set_device_keys(const thing& owner, const invocation& call) {
   });
 }
 
-outcome<void> unset_device_key(const thing& owner, const invocation& call) {
+outcome<void> unset_device_key(const resource& owner, const invocation& call) {
   auto& key = call.text("KEY");
   return change_device(owner, call.text("DEVICE"), [&](json& device) -> outcome<void> {
     if (device.erase(key) > 0) return {};
@@ -103,10 +103,10 @@ outcome<void> unset_device_key(const thing& owner, const invocation& call) {
   });
 }
 
-outcome<void> override_device(const thing& owner, const invocation& call) {
+outcome<void> override_device(const resource& owner, const invocation& call) {
   auto pairs = read_pairs(call.words);
   if (!pairs) return tl::unexpected{pairs.error()};
-  auto all = read_thing(owner);
+  auto all = read_resource(owner);
   if (!all) return tl::unexpected{all.error()};
   auto& name = call.text("DEVICE");
   if (all->value("devices", json::object()).contains(name))
@@ -116,7 +116,7 @@ outcome<void> override_device(const thing& owner, const invocation& call) {
   if (!inherited.contains(name))
     return fail(fault::not_found, "No profile of the instance has a device \"" + name + "\"");
   lay_over(inherited[name], *pairs);
-  return change_thing(owner, [&](json& writable) -> outcome<void> {
+  return change_resource(owner, [&](json& writable) -> outcome<void> {
     writable["devices"][name] = inherited[name];
     return {};
   });

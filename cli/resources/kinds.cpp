@@ -74,39 +74,39 @@ constexpr column project_columns[] = {
 
 } // namespace
 
-const thing_kind instance_kind{"instance", "INSTANCE", "/1.0/instances", instance_fields, {}};
-const thing_kind profile_kind{"profile", "PROFILE", "/1.0/profiles", profile_fields, profile_columns};
-const thing_kind network_kind{"network", "NETWORK", "/1.0/networks", plain_fields, network_columns};
-const thing_kind pool_kind{"storage pool", "POOL", "/1.0/storage-pools", plain_fields, pool_columns};
-const thing_kind project_kind{"project", "PROJECT", "/1.0/projects", plain_fields, project_columns};
+const client_kind instance_kind{"instance", "INSTANCE", "/1.0/instances", instance_fields, {}};
+const client_kind profile_kind{"profile", "PROFILE", "/1.0/profiles", profile_fields, profile_columns};
+const client_kind network_kind{"network", "NETWORK", "/1.0/networks", plain_fields, network_columns};
+const client_kind pool_kind{"storage pool", "POOL", "/1.0/storage-pools", plain_fields, pool_columns};
+const client_kind project_kind{"project", "PROJECT", "/1.0/projects", plain_fields, project_columns};
 
 std::string users_of(const json& object) {
   auto at = object.find("used_by");
   return std::to_string(at != object.end() && at->is_array() ? at->size() : 0);
 }
 
-thing make_thing(const thing_kind& of, remote on, const std::string& name) {
+resource make_resource(const client_kind& of, remote on, const std::string& name) {
   return {std::move(on), std::string{of.collection} + "/" + percent_encoded(name), of.noun, name, of.writable};
 }
 
-outcome<thing> find_typed(const thing_kind& of, const invocation& call, const std::string& typed) {
+outcome<resource> find_typed(const client_kind& of, const invocation& call, const std::string& typed) {
   auto found = find_remote(call, typed);
   if (!found) return tl::unexpected{found.error()};
   if (found->name.empty()) return fail(fault::invalid, std::string{"The name of the "} + of.noun + " is missing");
-  return make_thing(of, found->on.targeted(call), found->name);
+  return make_resource(of, found->on.targeted(call), found->name);
 }
 
-outcome<thing> find_named(const thing_kind& of, const invocation& call) {
-  return find_typed(of, call, typed_thing(call, of.argument));
+outcome<resource> find_named(const client_kind& of, const invocation& call) {
+  return find_typed(of, call, typed_resource(call, of.argument));
 }
 
-outcome<void> create_named(const thing_kind& of, const invocation& call, json more) {
+outcome<void> create_named(const client_kind& of, const invocation& call, json more) {
   auto one = find_named(of, call);
   if (!one) return tl::unexpected{one.error()};
   auto config = read_pairs(call.words);
   if (!config) return tl::unexpected{config.error()};
   more.update({{"name", one->name}, {"description", call.text("--description")}, {"config", *config}});
-  return create_thing(one->on, of.collection, more);
+  return create_resource(one->on, of.collection, more);
 }
 
 outcome<json> read_collection(const invocation& call, const std::string& path, const std::string& query) {

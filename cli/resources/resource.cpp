@@ -21,20 +21,20 @@ namespace {
 constexpr int changes_max = 10; // by others, while we try ours
 constexpr typed_yaml reader{"Line "};
 
-/// A thing as the server has it, and which version of it that is.
+/// A resource as the server has it, and which version of it that is.
 struct version {
   json value;
   std::string etag;
 };
 
 /// "Profile not found" does not say which.
-error with_name(const thing& one, error refused) {
+error with_name(const resource& one, error refused) {
   if (refused.message.ends_with(" not found") && !refused.message.ends_with("\" not found"))
     refused.message += ": " + one.name;
   return refused;
 }
 
-outcome<version> read_version(const thing& one) {
+outcome<version> read_version(const resource& one) {
   http_call call{.target = one.url()};
   auto reply = one.on.at.http().send(call);
   if (!reply) return tl::unexpected{reply.error()};
@@ -48,14 +48,14 @@ outcome<version> read_version(const thing& one) {
   return version{std::move(envelope["metadata"]), etag == reply->headers.end() ? "" : etag->second};
 }
 
-json writable_part(const thing& one, const json& all) {
+json writable_part(const resource& one, const json& all) {
   json out = json::object();
   for (auto& field : one.writable)
     if (auto at = all.find(field.name); at != all.end() && !at->is_null()) out[field.name] = *at;
   return out;
 }
 
-outcome<void> put(const thing& one, const json& wanted, const std::string& etag) {
+outcome<void> put(const resource& one, const json& wanted, const std::string& etag) {
   http_call call{.method = "PUT", .target = one.url()};
   call.headers.emplace_back("Content-Type", "application/json");
   if (!etag.empty()) call.headers.emplace_back("If-Match", etag);
@@ -68,7 +68,7 @@ outcome<void> put(const thing& one, const json& wanted, const std::string& etag)
 }
 
 /// What cannot be changed may stand in the text, as `show` prints it; what nobody knows may not.
-outcome<json> read_text(const thing& one, const json& present, const std::string& text) {
+outcome<json> read_text(const resource& one, const json& present, const std::string& text) {
   auto root = reader.document(text);
   if (!root) return tl::unexpected{root.error()};
   if (root->IsNull()) return fail(fault::invalid, "The text is empty: nothing was changed");
@@ -99,11 +99,11 @@ bool edits_again(const error& mistake) {
 
 } // namespace
 
-outcome<json> read_thing(const thing& one) {
+outcome<json> read_resource(const resource& one) {
   return one.on.at.get(one.url()).map_error([&](error refused) { return with_name(one, std::move(refused)); });
 }
 
-outcome<void> change_thing(const thing& one, const thing_change& change) {
+outcome<void> change_resource(const resource& one, const resource_change& change) {
   for (int left = changes_max;; --left) {
     auto present = read_version(one);
     if (!present) return tl::unexpected{present.error()};
@@ -115,17 +115,17 @@ outcome<void> change_thing(const thing& one, const thing_change& change) {
   }
 }
 
-outcome<void> request_change(const thing& one, const std::string& method, const json& body) {
+outcome<void> request_change(const resource& one, const std::string& method, const json& body) {
   auto done = one.on.at.change(method, one.url(), body);
   return done ? outcome<void>{} : tl::unexpected{with_name(one, done.error())};
 }
 
-outcome<void> create_thing(const remote& on, const std::string& collection, const json& body) {
+outcome<void> create_resource(const remote& on, const std::string& collection, const json& body) {
   auto done = on.at.change("POST", on.url(collection), body);
   return done ? outcome<void>{} : tl::unexpected{done.error()};
 }
 
-outcome<void> edit_thing(const thing& one) {
+outcome<void> edit_resource(const resource& one) {
   auto present = read_version(one);
   if (!present) return tl::unexpected{present.error()};
   auto before = writable_part(one, present->value);

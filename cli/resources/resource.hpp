@@ -10,8 +10,8 @@
 
 namespace troupe {
 
-/// One thing of the API that a command works on.
-struct thing {
+/// One resource of the API that a command works on.
+struct resource {
   remote on;
   std::string path;                     // "/1.0/profiles/web"
   std::string noun, name;               // "profile", "web"
@@ -22,19 +22,19 @@ struct thing {
 };
 
 /// Gets the writable part and changes it; an error is passed on, and nothing is changed.
-using thing_change = std::function<outcome<void>(nlohmann::json& writable)>;
+using resource_change = std::function<outcome<void>(nlohmann::json& writable)>;
 
-outcome<nlohmann::json> read_thing(const thing& one);
+outcome<nlohmann::json> read_resource(const resource& one);
 
-/// Applies a change, anew if somebody else has changed the thing in the meantime.
-outcome<void> change_thing(const thing& one, const thing_change& change);
+/// Applies a change, anew if somebody else has changed the resource in the meantime.
+outcome<void> change_resource(const resource& one, const resource_change& change);
 
 /// Sends a request without or with a body (null: none), and waits for what it begins.
-outcome<void> request_change(const thing& one, const std::string& method, const nlohmann::json& body);
-outcome<void> create_thing(const remote& on, const std::string& collection, const nlohmann::json& body);
+outcome<void> request_change(const resource& one, const std::string& method, const nlohmann::json& body);
+outcome<void> create_resource(const remote& on, const std::string& collection, const nlohmann::json& body);
 
 /// In an editor, or as YAML on stdin says.
-outcome<void> edit_thing(const thing& one);
+outcome<void> edit_resource(const resource& one);
 
 /// "limits.cpu=2 user.x=a=b", also "limits.cpu 2"; a value "-" is read from stdin.
 outcome<nlohmann::json> read_pairs(std::span<const std::string> words);

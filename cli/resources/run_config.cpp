@@ -17,20 +17,22 @@ constexpr yaml_field server_fields[] = {{"config", yaml_shape::map}};
 constexpr yaml_field instance_snapshot_fields[] = {{"expires_at", yaml_shape::text}};
 
 /// "c1", "c1/snap0", "office:c1", "office:" and nothing: an instance, its snapshot or the server.
-outcome<thing> find_configured(const invocation& call, const std::string& typed) {
+outcome<resource> find_configured(const invocation& call, const std::string& typed) {
   auto found = find_remote(call, typed);
   if (!found) return tl::unexpected{found.error()};
-  if (found->name.empty()) return thing{found->on.targeted(call), "/1.0", "server", "configuration", server_fields};
+  if (found->name.empty()) return resource{found->on.targeted(call), "/1.0", "server", "configuration", server_fields};
   if (call.flag("--target")) return call.misuse("--target applies to the server's keys, not to an instance's");
   auto slash = found->name.find('/');
   if (slash == std::string::npos) return find_typed(instance_kind, call, typed);
-  return thing{std::move(found->on),
-               "/1.0/instances/" + percent_encoded(found->name.substr(0, slash)) + "/snapshots/" +
-                   percent_encoded(found->name.substr(slash + 1)),
-               "snapshot", found->name, instance_snapshot_fields};
+  return resource{std::move(found->on),
+                  "/1.0/instances/" + percent_encoded(found->name.substr(0, slash)) + "/snapshots/" +
+                      percent_encoded(found->name.substr(slash + 1)),
+                  "snapshot", found->name, instance_snapshot_fields};
 }
 
-outcome<thing> find_configured_thing(const invocation& call) { return find_configured(call, call.text("INSTANCE")); }
+outcome<resource> find_configured_resource(const invocation& call) {
+  return find_configured(call, call.text("INSTANCE"));
+}
 
 /// Names of instances have no dot, and keys have one: so the first word tells which of the two it is. That of a remote
 /// may have dots, and ends with a colon.
@@ -49,21 +51,21 @@ invocation with_name_apart(const invocation& call) {
   return out;
 }
 
-outcome<void> with_key(const invocation& call, thing_verb run) {
+outcome<void> with_key(const invocation& call, resource_verb run) {
   auto typed = call.words.size() > 1 ? with_name_apart(call) : call;
   if (typed.words.size() != 1 || (!typed.flag("--property") && is_name(typed.words[0])))
     return fail(fault::invalid, "Expected INSTANCE KEY, or only KEY for the server");
   typed.values["KEY"] = typed.words[0];
-  auto one = find_configured_thing(typed);
+  auto one = find_configured_resource(typed);
   return one ? run(*one, typed) : tl::unexpected{one.error()};
 }
 
 } // namespace
 
 outcome<void> run_config_show(const invocation& call) {
-  auto one = find_configured_thing(call);
+  auto one = find_configured_resource(call);
   if (!one) return tl::unexpected{one.error()};
-  auto all = read_thing(*one);
+  auto all = read_resource(*one);
   if (!all) return tl::unexpected{all.error()};
   if (one->noun == "snapshot") {
     std::cout << to_yaml(*all);
@@ -79,8 +81,8 @@ outcome<void> run_config_show(const invocation& call) {
 }
 
 outcome<void> run_config_edit(const invocation& call) {
-  auto one = find_configured_thing(call);
-  return one ? edit_thing(*one) : tl::unexpected{one.error()};
+  auto one = find_configured_resource(call);
+  return one ? edit_resource(*one) : tl::unexpected{one.error()};
 }
 
 outcome<void> run_config_get(const invocation& call) { return with_key(call, get_key); }
@@ -88,7 +90,7 @@ outcome<void> run_config_unset(const invocation& call) { return with_key(call, u
 
 outcome<void> run_config_set(const invocation& call) {
   auto typed = with_name_apart(call);
-  auto one = find_configured_thing(typed);
+  auto one = find_configured_resource(typed);
   return one ? set_keys(*one, typed) : tl::unexpected{one.error()};
 }
 

@@ -138,7 +138,7 @@ outcome<json> read_filtered(const invocation& call, const char* collection,
 /// The image that IMAGE names, as the API describes it, also if it is on a simplestreams server.
 outcome<json> read_named_image(const invocation& call) {
   auto& typed = call.text("IMAGE");
-  if (!is_stream_remote(typed)) return find_named_image(call).and_then(read_thing);
+  if (!is_stream_remote(typed)) return find_named_image(call).and_then(read_resource);
   return read_stream_images(typed).and_then([&](const json& images) {
     return find_stream_image(images, split_name(typed).name, machine_architecture(), call.flag("--vm"));
   });
@@ -146,7 +146,7 @@ outcome<json> read_named_image(const invocation& call) {
 
 } // namespace
 
-outcome<thing> find_image(const invocation& call, const std::string& typed) {
+outcome<resource> find_image(const invocation& call, const std::string& typed) {
   if (is_stream_remote(typed))
     return fail(fault::unsupported,
                 "This command does not work on an image server. Copy the image first: troupe image copy " + typed +
@@ -163,17 +163,17 @@ outcome<thing> find_image(const invocation& call, const std::string& typed) {
                 "There is no image \"" + found->name + "\"; to see the available images: troupe image list");
   if (!image) return tl::unexpected{image.error()};
   auto fingerprint = text_of(*image, "fingerprint");
-  return thing{std::move(found->on), "/1.0/images/" + fingerprint, "image", fingerprint, image_fields};
+  return resource{std::move(found->on), "/1.0/images/" + fingerprint, "image", fingerprint, image_fields};
 }
 
-outcome<thing> find_named_image(const invocation& call) { return find_image(call, typed_thing(call, "IMAGE")); }
+outcome<resource> find_named_image(const invocation& call) { return find_image(call, typed_resource(call, "IMAGE")); }
 
-outcome<thing> find_named_alias(const invocation& call) {
-  auto found = find_remote(call, typed_thing(call, "ALIAS"));
+outcome<resource> find_named_alias(const invocation& call) {
+  auto found = find_remote(call, typed_resource(call, "ALIAS"));
   if (!found) return tl::unexpected{found.error()};
   if (found->name.empty()) return fail(fault::invalid, "The alias is missing");
-  return thing{std::move(found->on), "/1.0/images/aliases/" + percent_encoded(found->name), "alias", found->name,
-               alias_fields};
+  return resource{std::move(found->on), "/1.0/images/aliases/" + percent_encoded(found->name), "alias", found->name,
+                  alias_fields};
 }
 
 outcome<void> run_image_list(const invocation& call) {
@@ -195,8 +195,8 @@ outcome<void> run_alias_create(const invocation& call) {
   auto& typed = call.text("ALIAS");
   auto image = find_image(call, typed.substr(0, typed.size() - alias->name.size()) + call.text("IMAGE"));
   if (!image) return tl::unexpected{image.error()};
-  return create_thing(alias->on, "/1.0/images/aliases",
-                      {{"name", alias->name}, {"target", image->name}, {"description", call.text("--description")}});
+  return create_resource(alias->on, "/1.0/images/aliases",
+                         {{"name", alias->name}, {"target", image->name}, {"description", call.text("--description")}});
 }
 
 outcome<void> run_image_show(const invocation& call) {
@@ -234,7 +234,7 @@ outcome<void> run_image_refresh(const invocation& call) {
     auto done = one->on.at.change("POST", one->on.url(one->path + "/refresh"), nullptr);
     if (!done) return tl::unexpected{done.error()};
     bool newer = done->value(json::json_pointer{"/metadata/refreshed"}, false);
-    std::cout << typed_thing(one_call, "IMAGE") << (newer ? " was refreshed\n" : " is up to date\n");
+    std::cout << typed_resource(one_call, "IMAGE") << (newer ? " was refreshed\n" : " is up to date\n");
     return {};
   });
 }

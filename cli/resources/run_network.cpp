@@ -23,22 +23,22 @@ constexpr column lease_columns[] = {
 };
 
 /// The network, and the instance or profile on its server that it is for.
-struct pair_of_things {
-  thing network, owner;
+struct network_and_owner {
+  resource network, owner;
 };
 
-outcome<pair_of_things> find_pair(const invocation& call, bool profile) {
+outcome<network_and_owner> find_pair(const invocation& call, bool profile) {
   auto network = find_named(network_kind, call);
   if (!network) return tl::unexpected{network.error()};
   auto owner =
-      make_thing(profile ? profile_kind : instance_kind, network->on, call.text(profile ? "PROFILE" : "INSTANCE"));
-  return pair_of_things{std::move(*network), std::move(owner)};
+      make_resource(profile ? profile_kind : instance_kind, network->on, call.text(profile ? "PROFILE" : "INSTANCE"));
+  return network_and_owner{std::move(*network), std::move(owner)};
 }
 
 outcome<void> attach_network(const invocation& call, bool profile) {
   auto both = find_pair(call, profile);
   if (!both) return tl::unexpected{both.error()};
-  auto facts = read_thing(both->network);
+  auto facts = read_resource(both->network);
   if (!facts) return tl::unexpected{facts.error()};
   auto& name = both->network.name;
   json device{{"type", "nic"}};
@@ -93,7 +93,7 @@ outcome<void> run_network_leases(const invocation& call) {
   auto one = find_named(network_kind, call);
   if (!one) return tl::unexpected{one.error()};
   one->path += "/leases";
-  auto all = read_thing(*one);
+  auto all = read_resource(*one);
   return all ? print_list(call, with_location(lease_columns, *all), *all) : tl::unexpected{all.error()};
 }
 
@@ -101,7 +101,7 @@ outcome<void> run_network_info(const invocation& call) {
   auto one = find_named(network_kind, call);
   if (!one) return tl::unexpected{one.error()};
   one->path += "/state";
-  auto state = read_thing(*one);
+  auto state = read_resource(*one);
   if (!state) return tl::unexpected{state.error()};
   say("Name", one->name);
   say("MAC address", text_of(*state, "hwaddr"));

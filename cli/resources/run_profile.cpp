@@ -17,7 +17,7 @@ using profile_list = std::vector<std::string>;
 outcome<void> change_profiles(const invocation& call, const std::function<outcome<void>(profile_list&)>& change) {
   auto one = find_typed(instance_kind, call, call.text("INSTANCE"));
   if (!one) return tl::unexpected{one.error()};
-  return change_thing(*one, [&](json& writable) -> outcome<void> {
+  return change_resource(*one, [&](json& writable) -> outcome<void> {
     auto names = writable.value("profiles", profile_list{});
     if (auto done = change(names); !done) return done;
     writable["profiles"] = names;
@@ -35,11 +35,11 @@ outcome<void> run_profile_copy(const invocation& call) {
   auto to = find_remote(call, call.text("NEW-NAME"));
   if (!to) return tl::unexpected{to.error()};
   if (auto& project = call.text("--target-project"); !project.empty()) to->on.project = project;
-  auto all = read_thing(*from);
+  auto all = read_resource(*from);
   if (!all) return tl::unexpected{all.error()};
   json body{{"name", to->name.empty() ? from->name : to->name}};
   for (auto& field : profile_kind.writable) body[field.name] = (*all)[field.name];
-  return create_thing(to->on, profile_kind.collection, body);
+  return create_resource(to->on, profile_kind.collection, body);
 }
 
 outcome<void> run_profile_add(const invocation& call) {

@@ -43,7 +43,7 @@ outcome<void> run_project_create(const invocation& call) { return create_named(p
 outcome<void> run_project_switch(const invocation& call) {
   auto one = find_named(project_kind, call);
   if (!one) return tl::unexpected{one.error()};
-  if (auto there = read_thing(*one); !there) return tl::unexpected{there.error()};
+  if (auto there = read_resource(*one); !there) return tl::unexpected{there.error()};
   return client_configuration::update([&](client_configuration& known) -> outcome<void> {
     auto entry = known.find(one->on.name);
     if (!entry) return tl::unexpected{entry.error()};
@@ -57,7 +57,7 @@ outcome<void> run_project_info(const invocation& call) {
   auto one = find_named(project_kind, call);
   if (!one) return tl::unexpected{one.error()};
   one->path += "/state";
-  auto state = read_thing(*one);
+  auto state = read_resource(*one);
   if (!state) return tl::unexpected{state.error()};
   auto rows = json::array();
   auto resources = state->value("resources", json::object());

@@ -40,10 +40,10 @@ outcome<void> run_storage_create(const invocation& call) {
 outcome<void> run_storage_info(const invocation& call) {
   auto pool = find_named(pool_kind, call);
   if (!pool) return tl::unexpected{pool.error()};
-  auto facts = read_thing(*pool);
+  auto facts = read_resource(*pool);
   if (!facts) return tl::unexpected{facts.error()};
   pool->path += "/resources";
-  auto resources = read_thing(*pool);
+  auto resources = read_resource(*pool);
   if (!resources) return tl::unexpected{resources.error()};
   json info{{"name", text_of(*facts, "name")},
             {"driver", text_of(*facts, "driver")},

@@ -37,9 +37,9 @@ std::string ending_of(const std::string& start) {
 }
 
 /// An image's files in a folder, under the names that they got there. The root file system is first, or the only one.
-outcome<std::vector<std::string>> fetch_files(const thing& image, const std::string& folder, const std::string& name,
+outcome<std::vector<std::string>> fetch_files(const resource& image, const std::string& folder, const std::string& name,
                                               progress& shown) {
-  auto facts = read_thing(image);
+  auto facts = read_resource(image);
   if (!facts) return tl::unexpected{facts.error()};
   auto parts = receive_image(image.on.at, image.on.url(image.path + "/export"), *facts, folder, shown);
   if (!parts) return tl::unexpected{parts.error()};
@@ -102,8 +102,8 @@ outcome<void> copy_from_streams(const invocation& call, const remote& to, const 
 }
 
 /// Neither server has to reach the other.
-outcome<void> copy_by_way_of_here(const thing& from, const remote& to, const invocation& call) {
-  auto facts = read_thing(from);
+outcome<void> copy_by_way_of_here(const resource& from, const remote& to, const invocation& call) {
+  auto facts = read_resource(from);
   if (!facts) return tl::unexpected{facts.error()};
   auto folder = scratch_dir::make("copy");
   if (!folder) return tl::unexpected{folder.error()};
@@ -120,7 +120,7 @@ outcome<void> copy_by_way_of_here(const thing& from, const remote& to, const inv
       if (auto done = point_alias(to, alias.value("name", ""), *sent); !done) return done;
   auto there = from;
   there.on = to;
-  return change_thing(there, [&](json& writable) -> outcome<void> {
+  return change_resource(there, [&](json& writable) -> outcome<void> {
     writable["properties"] = (*facts)["properties"];
     if (call.flag("--public")) writable["public"] = true;
     return {};

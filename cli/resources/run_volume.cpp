@@ -58,7 +58,7 @@ volume_name split_volume(std::string typed) {
   return out;
 }
 
-outcome<thing> find_volume(const invocation& call, const std::string& pool, const std::string& typed) {
+outcome<resource> find_volume(const invocation& call, const std::string& pool, const std::string& typed) {
   auto found = find_typed(pool_kind, call, pool);
   if (!found) return found;
   auto volume = split_volume(typed);
@@ -86,8 +86,8 @@ outcome<place> split_place(const std::string& typed) {
 }
 
 struct route {
-  thing from;
-  thing to; // a volume that may not be there yet
+  resource from;
+  resource to; // a volume that may not be there yet
   std::string from_pool, to_pool;
 };
 
@@ -110,7 +110,7 @@ outcome<route> find_route(const invocation& call) {
 
 /// The volume, and the instance or profile on its server that it is for.
 struct volume_and_owner {
-  thing volume, owner;
+  resource volume, owner;
   std::string pool;
 };
 
@@ -118,7 +118,7 @@ outcome<volume_and_owner> find_with_owner(const invocation& call, bool profile) 
   auto volume = find_named_volume(call);
   if (!volume) return tl::unexpected{volume.error()};
   auto owner =
-      make_thing(profile ? profile_kind : instance_kind, volume->on, call.text(profile ? "PROFILE" : "INSTANCE"));
+      make_resource(profile ? profile_kind : instance_kind, volume->on, call.text(profile ? "PROFILE" : "INSTANCE"));
   auto& pool = call.text("POOL");
   return volume_and_owner{std::move(*volume), std::move(owner), pool.substr(pool.rfind(':') + 1)};
 }
@@ -127,7 +127,7 @@ outcome<volume_and_owner> find_with_owner(const invocation& call, bool profile) 
 outcome<void> attach_volume(const invocation& call, bool profile) {
   auto both = find_with_owner(call, profile);
   if (!both) return tl::unexpected{both.error()};
-  auto facts = read_thing(both->volume);
+  auto facts = read_resource(both->volume);
   if (!facts) return tl::unexpected{facts.error()};
   auto device_name = call.text("DEVICE"), path = call.text("PATH");
   if (device_name.starts_with('/') && path.empty()) std::swap(device_name, path);
@@ -150,8 +150,8 @@ outcome<void> detach_volume(const invocation& call, bool profile) {
 
 } // namespace
 
-outcome<thing> find_named_volume(const invocation& call) {
-  return find_volume(call, call.text("POOL"), typed_thing(call, "VOLUME"));
+outcome<resource> find_named_volume(const invocation& call) {
+  return find_volume(call, call.text("POOL"), typed_resource(call, "VOLUME"));
 }
 
 outcome<void> run_volume_list(const invocation& call) {
@@ -172,11 +172,11 @@ outcome<void> run_volume_create(const invocation& call) {
   auto config = read_pairs(call.words);
   if (!config) return tl::unexpected{config.error()};
   auto collection = one->path.substr(0, one->path.rfind('/'));
-  return create_thing(one->on, collection,
-                      {{"name", split_volume(one->name).name},
-                       {"config", *config},
-                       {"description", call.text("--description")},
-                       {"content_type", call.text("--type")}});
+  return create_resource(one->on, collection,
+                         {{"name", split_volume(one->name).name},
+                          {"config", *config},
+                          {"description", call.text("--description")},
+                          {"content_type", call.text("--type")}});
 }
 
 outcome<void> run_volume_attach(const invocation& call) { return attach_volume(call, false); }
@@ -207,7 +207,7 @@ outcome<void> run_volume_copy(const invocation& call) {
   if (auto& project = call.text("--target-project"); !project.empty()) to.project = project;
   json body{{"name", both->to.name}, {"source", source}};
   if (!config->empty()) body["config"] = *config;
-  return create_thing(to, both->to.path.substr(0, both->to.path.rfind('/')), body);
+  return create_resource(to, both->to.path.substr(0, both->to.path.rfind('/')), body);
 }
 
 outcome<void> run_volume_move(const invocation& call) {

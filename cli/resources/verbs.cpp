@@ -17,8 +17,8 @@ namespace {
 
 constexpr const char* each_name = "(one of the names)"; // no argument is called so
 
-/// Images have properties where other things have a configuration.
-const char* map_of(const thing& one) {
+/// Images have properties where other resources have a configuration.
+const char* map_of(const resource& one) {
   bool has_config = std::any_of(one.writable.begin(), one.writable.end(),
                                 [](auto& field) { return std::string_view{field.name} == "config"; });
   return has_config ? "config" : "properties";
@@ -26,7 +26,7 @@ const char* map_of(const thing& one) {
 
 std::string shown(const json& value) { return value.is_string() ? value.get<std::string>() : value.dump(); }
 
-outcome<const yaml_field*> find_property(const thing& one, const std::string& name) {
+outcome<const yaml_field*> find_property(const resource& one, const std::string& name) {
   std::string known;
   for (auto& field : one.writable) {
     if (field.form != yaml_shape::text && field.form != yaml_shape::flag) continue;
@@ -36,7 +36,7 @@ outcome<const yaml_field*> find_property(const thing& one, const std::string& na
   return fail(fault::invalid, "There is no property \"" + name + "\" to set: the properties are " + known);
 }
 
-outcome<void> set_property(const thing& one, const std::string& name, const std::string& value, json& writable) {
+outcome<void> set_property(const resource& one, const std::string& name, const std::string& value, json& writable) {
   auto field = find_property(one, name);
   if (!field) return tl::unexpected{field.error()};
   if ((*field)->form == yaml_shape::text) {
@@ -50,17 +50,17 @@ outcome<void> set_property(const thing& one, const std::string& name, const std:
 
 } // namespace
 
-outcome<void> show_thing(const thing& one, const invocation&) {
-  auto all = read_thing(one);
+outcome<void> show_resource(const resource& one, const invocation&) {
+  auto all = read_resource(one);
   if (!all) return tl::unexpected{all.error()};
   std::cout << to_yaml(*all);
   return {};
 }
 
-outcome<void> edit_thing(const thing& one, const invocation&) { return edit_thing(one); }
+outcome<void> edit_resource(const resource& one, const invocation&) { return edit_resource(one); }
 
-outcome<void> get_key(const thing& one, const invocation& call) {
-  auto all = read_thing(one);
+outcome<void> get_key(const resource& one, const invocation& call) {
+  auto all = read_resource(one);
   if (!all) return tl::unexpected{all.error()};
   auto& key = call.text("KEY");
   auto section = std::string{call.flag("--expanded") ? "expanded_" : ""} + map_of(one);
@@ -72,11 +72,11 @@ outcome<void> get_key(const thing& one, const invocation& call) {
   return {};
 }
 
-outcome<void> set_keys(const thing& one, const invocation& call) {
+outcome<void> set_keys(const resource& one, const invocation& call) {
   auto pairs = read_pairs(call.words);
   if (!pairs) return tl::unexpected{pairs.error()};
   if (pairs->empty()) return fail(fault::invalid, "Specify what to set: KEY=VALUE");
-  return change_thing(one, [&](json& writable) -> outcome<void> {
+  return change_resource(one, [&](json& writable) -> outcome<void> {
     for (auto& [key, value] : pairs->get<std::map<std::string, std::string>>()) {
       if (call.flag("--property")) {
         if (auto done = set_property(one, key, value, writable); !done) return done;
@@ -90,9 +90,9 @@ outcome<void> set_keys(const thing& one, const invocation& call) {
   });
 }
 
-outcome<void> unset_key(const thing& one, const invocation& call) {
+outcome<void> unset_key(const resource& one, const invocation& call) {
   auto& key = call.text("KEY");
-  return change_thing(one, [&](json& writable) -> outcome<void> {
+  return change_resource(one, [&](json& writable) -> outcome<void> {
     if (call.flag("--property")) {
       auto field = find_property(one, key);
       if (!field) return tl::unexpected{field.error()};
@@ -104,13 +104,13 @@ outcome<void> unset_key(const thing& one, const invocation& call) {
   });
 }
 
-outcome<void> rename_thing(const thing& one, const invocation& call) {
+outcome<void> rename_resource(const resource& one, const invocation& call) {
   return request_change(one, "POST", {{"name", call.text("NEW-NAME")}});
 }
 
-outcome<void> delete_thing(const thing& one, const invocation&) { return request_change(one, "DELETE", nullptr); }
+outcome<void> delete_resource(const resource& one, const invocation&) { return request_change(one, "DELETE", nullptr); }
 
-const std::string& typed_thing(const invocation& call, std::string_view argument) {
+const std::string& typed_resource(const invocation& call, std::string_view argument) {
   auto& one_of_many = call.text(each_name);
   return one_of_many.empty() ? call.text(argument) : one_of_many;
 }

@@ -5,6 +5,6 @@
 namespace troupe {
 
 /// The storage volume that POOL and NAME name: "data", "container/c1", or a snapshot "data/snap0".
-outcome<thing> find_named_volume(const invocation& call);
+outcome<resource> find_named_volume(const invocation& call);
 
 } // namespace troupe

@@ -87,7 +87,7 @@ size_t distance(const std::string& a, const std::string& b) { // two letters tha
 
 std::span<const section> sections() {
   static const section all[] = {
-      {"Instances", instance_commands()}, {"Images, networks, storage and settings", thing_commands()},
+      {"Instances", instance_commands()}, {"Images, networks, storage and settings", resource_commands()},
       {"The server", server_commands()},  {"Clusters", cluster_commands()},
       {"This client", remote_commands()}, {"", usage_commands()}};
   return all;
