@@ -5,6 +5,7 @@
 #include "cli/list/list.hpp"
 #include "cli/list/output.hpp"
 #include "cli/remote/chosen_server.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/encoding.hpp"
 
 #include <algorithm>
@@ -76,31 +77,19 @@ constexpr column permission_columns[] = {
     {'g', "GROUPS", [](const json& one) { return listed(one, "groups", " "); }},
 };
 
-outcome<void> show(const invocation& call, const std::string& path) {
-  auto one = get_there(call, path);
-  if (!one) return tl::unexpected{one.error()};
-  std::cout << to_yaml(*one);
-  return {};
-}
-
-outcome<void> change(const invocation& call, const char* method, const std::string& path, const json& body) {
-  return change_there(call, method, path, body);
-}
-
-/// Puts one entry into a list of the thing at `path`, or takes it out.
+/// Puts one entry into a list of the resource at `path`, or takes it out.
 outcome<void> change_list(const invocation& call, const std::string& path, const char* field, const json& entry,
                           bool add) {
-  auto there = chosen_server(call);
-  if (!there) return tl::unexpected{there.error()};
-  auto& daemon = there->at;
-  auto thing = daemon.get(path);
-  if (!thing) return tl::unexpected{thing.error()};
-  auto list = (*thing)[field];
+  auto there = TRY(chosen_server(call));
+  auto& daemon = there.at;
+  auto object = TRY(daemon.get(path));
+  auto list = object[field];
   auto at = std::find(list.begin(), list.end(), entry);
   if (add == (at != list.end()))
-    return fail(add ? fault::already_exists : fault::not_found, add ? "It is there already" : "It is not there");
+    return fail(add ? fault::already_exists : fault::not_found,
+                "The " + std::string{field} + (add ? " already include " : " do not include ") + entry.dump());
   add ? list.push_back(entry) : void(list.erase(at));
-  return change(call, "PATCH", path, {{field, list}});
+  return change_there(call, "PATCH", path, {{field, list}});
 }
 
 outcome<void> change_permission(const invocation& call, bool add) {
@@ -110,9 +99,8 @@ outcome<void> change_permission(const invocation& call, bool add) {
 }
 
 outcome<void> change_identity_group(const invocation& call, bool add) {
-  auto path = identity_path(call);
-  if (!path) return tl::unexpected{path.error()};
-  return change_list(call, *path, "groups", call.text("GROUP"), add);
+  auto path = TRY(identity_path(call));
+  return change_list(call, path, "groups", call.text("GROUP"), add);
 }
 
 } // namespace
@@ -120,15 +108,9 @@ outcome<void> change_identity_group(const invocation& call, bool add) {
 outcome<void> run_group_list(const invocation& call) {
   return list(call, std::string{groups} + "?recursion=1", group_columns);
 }
-outcome<void> run_group_show(const invocation& call) { return show(call, path_of(groups, call, "GROUP")); }
 outcome<void> run_group_create(const invocation& call) {
-  return change(call, "POST", groups, {{"name", call.text("GROUP")}, {"description", call.text("--description")}});
-}
-outcome<void> run_group_rename(const invocation& call) {
-  return change(call, "POST", path_of(groups, call, "GROUP"), {{"name", call.text("NAME")}});
-}
-outcome<void> run_group_delete(const invocation& call) {
-  return change(call, "DELETE", path_of(groups, call, "GROUP"), nullptr);
+  return change_there(call, "POST", groups,
+                      {{"name", call.text("GROUP")}, {"description", call.text("--description")}});
 }
 outcome<void> run_group_permission_add(const invocation& call) { return change_permission(call, true); }
 outcome<void> run_group_permission_remove(const invocation& call) { return change_permission(call, false); }
@@ -137,9 +119,9 @@ outcome<void> run_identity_list(const invocation& call) {
   return list(call, std::string{identities} + "?recursion=1", identity_columns);
 }
 outcome<void> run_identity_show(const invocation& call) {
-  auto path = identity_path(call);
-  if (!path) return tl::unexpected{path.error()};
-  return show(call, *path);
+  auto path = TRY(identity_path(call));
+  std::cout << to_yaml(TRY(get_there(call, path)));
+  return {};
 }
 outcome<void> run_identity_create(const invocation& call) {
   auto& typed = call.text("IDENTITY");
@@ -148,22 +130,18 @@ outcome<void> run_identity_create(const invocation& call) {
   json body{{"name", typed.substr(4)}, {"groups", split_nonempty(call.text("--groups"), ',')}};
   if (call.text("FILE").empty()) {
     body["token"] = true;
-    auto there = chosen_server(call);
-    if (!there) return tl::unexpected{there.error()};
-    auto token = there->at.change("POST", std::string{identities} + "/tls", body);
-    if (!token) return tl::unexpected{token.error()};
-    std::cout << to_base64(token->dump()) << '\n';
+    auto there = TRY(chosen_server(call));
+    auto token = TRY(there.at.change("POST", std::string{identities} + "/tls", body));
+    std::cout << to_base64(token.dump()) << '\n';
     return {};
   }
-  auto facts = load_certificate(call.text("FILE"));
-  if (!facts) return tl::unexpected{facts.error()};
-  body["certificate"] = facts->base64;
-  return change(call, "POST", std::string{identities} + "/tls", body);
+  auto facts = TRY(load_certificate(call.text("FILE")));
+  body["certificate"] = facts.base64;
+  return change_there(call, "POST", std::string{identities} + "/tls", body);
 }
 outcome<void> run_identity_delete(const invocation& call) {
-  auto path = identity_path(call);
-  if (!path) return tl::unexpected{path.error()};
-  return change(call, "DELETE", *path, nullptr);
+  auto path = TRY(identity_path(call));
+  return change_there(call, "DELETE", path, nullptr);
 }
 outcome<void> run_identity_group_add(const invocation& call) { return change_identity_group(call, true); }
 outcome<void> run_identity_group_remove(const invocation& call) { return change_identity_group(call, false); }
@@ -172,10 +150,10 @@ outcome<void> run_mapping_list(const invocation& call) {
   return list(call, std::string{mappings} + "?recursion=1", mapping_columns);
 }
 outcome<void> run_mapping_create(const invocation& call) {
-  return change(call, "POST", mappings, {{"name", call.text("PROVIDER-GROUP")}});
+  return change_there(call, "POST", mappings, {{"name", call.text("PROVIDER-GROUP")}});
 }
 outcome<void> run_mapping_delete(const invocation& call) {
-  return change(call, "DELETE", path_of(mappings, call, "PROVIDER-GROUP"), nullptr);
+  return change_there(call, "DELETE", path_of(mappings, call, "PROVIDER-GROUP"), nullptr);
 }
 outcome<void> run_mapping_group_add(const invocation& call) {
   return change_list(call, path_of(mappings, call, "PROVIDER-GROUP"), "groups", call.text("GROUP"), true);

@@ -10,6 +10,8 @@
 
 namespace troupe {
 
+struct resource_kind;
+
 /// One option or positional of a command, as data.
 struct argument {
   enum class kind {
@@ -47,6 +49,7 @@ struct invocation {
   std::vector<std::string> words; // of the argument of that kind
   std::map<std::string, std::vector<std::string>, std::less<>> lists = {};
   usual_server usual = usual_server::default_remote; // the command's
+  const resource_kind* kind = nullptr;               // the command's
   mutable int exit_code = 0;                         // for a command that ends as what it has watched did
 
   const std::string& text(std::string_view name) const;
@@ -70,14 +73,13 @@ struct command {
   outcome<void> (*run)(const invocation& call);
   const char* more = ""; // paragraphs for its help: what the summary leaves out, examples
   usual_server usual = usual_server::default_remote;
+  const resource_kind* kind = nullptr; // of a standard command; see resources/standard_commands.hpp
 };
 
-/// All commands, in the order `troupe help` shows them: the tables below, one after the other, and others'. Of two with
-/// one name the first counts.
+/// All commands, in the order of `troupe help`.
 std::span<const command> commands();
 std::span<const command> instance_commands() noexcept; // instances/commands.cpp
-std::span<const command>
-resource_commands() noexcept; // resources/commands.cpp: images, profiles, networks, pools, projects
-std::span<const command> server_commands() noexcept; // commands.cpp
+std::span<const command> resource_commands() noexcept; // resources/commands.cpp
+std::span<const command> server_commands() noexcept;   // usage/server_commands.cpp
 
 } // namespace troupe

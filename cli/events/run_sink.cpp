@@ -18,9 +18,9 @@ namespace {
 
 constexpr const char* sinks = "/1.0/sinks";
 
-std::string sink_path(const invocation& call) { return std::string{sinks} + "/" + percent_encoded(call.text("NAME")); }
+std::string sink_path(const invocation& call) { return std::string{sinks} + "/" + percent_encoded(call.text("SINK")); }
 
-// A secret on a command line is seen by everybody on the machine: hence the file.
+// A secret on a command line is seen by every user of the host: hence the file.
 outcome<std::string> value_of(const std::string& typed) {
   if (!typed.starts_with('@')) return typed;
   auto text = TRY(read_whole_file(typed.substr(1)));
@@ -33,26 +33,20 @@ outcome<json> typed_config(const invocation& call) {
   for (auto& word : call.words) {
     auto equals = word.find('=');
     if (equals == 0 || equals == word.npos) return fail(fault::invalid, "\"" + word + "\" is not KEY=VALUE");
-    auto value = value_of(word.substr(equals + 1));
-    if (!value) return tl::unexpected{value.error()};
-    out[word.substr(0, equals)] = *value;
+    auto value = TRY(value_of(word.substr(equals + 1)));
+    out[word.substr(0, equals)] = value;
   }
   return out;
 }
 
 // What the two commands that write have in common; what was not typed is left out.
 outcome<json> body_of(const invocation& call) {
-  auto config = typed_config(call);
-  if (!config) return config;
-  json body{{"config", *config}};
+  auto config = TRY(typed_config(call));
+  json body{{"config", config}};
   if (auto& typed = call.text("--filter"); !typed.empty()) body["filter"] = split_nonempty(typed, ',');
   if (auto& typed = call.text("--type"); !typed.empty()) body["types"] = split_nonempty(typed, ',');
   if (auto& typed = call.text("--description"); !typed.empty()) body["description"] = typed;
   return body;
-}
-
-outcome<void> change(const invocation& call, const std::string& method, const std::string& path, const json& body) {
-  return change_there(call, method, path, body);
 }
 
 const json& state_of(const json& sink) {
@@ -100,47 +94,38 @@ constexpr column sink_columns[] = {
 } // namespace
 
 outcome<void> run_sink_list(const invocation& call) {
-  auto all = get_there(call, std::string{sinks} + "?recursion=2");
-  if (!all) return tl::unexpected{all.error()};
-  return print_old_list(call, sink_columns, *all);
+  auto all = TRY(get_there(call, std::string{sinks} + "?recursion=2"));
+  return print_old_list(call, sink_columns, all);
 }
 
 outcome<void> run_sink_show(const invocation& call) {
-  auto there = chosen_server(call);
-  if (!there) return tl::unexpected{there.error()};
-  auto& daemon = there->at;
-  auto sink = daemon.get(sink_path(call));
-  if (!sink) return tl::unexpected{sink.error()};
-  auto state = daemon.get(sink_path(call) + "/state");
-  if (!state) return tl::unexpected{state.error()};
-  (*sink)["state"] = *state;
-  std::cout << to_yaml(*sink);
+  auto there = TRY(chosen_server(call));
+  auto& daemon = there.at;
+  auto sink = TRY(daemon.get(sink_path(call)));
+  auto state = TRY(daemon.get(sink_path(call) + "/state"));
+  sink["state"] = state;
+  std::cout << to_yaml(sink);
   return {};
 }
 
 outcome<void> run_sink_create(const invocation& call) {
-  auto body = body_of(call);
-  if (!body) return tl::unexpected{body.error()};
-  (*body)["name"] = call.text("NAME");
-  (*body)["type"] = call.text("TYPE");
-  (*body)["start"] = call.text("--start");
-  return change(call, "POST", sinks, *body);
+  auto body = TRY(body_of(call));
+  body["name"] = call.text("SINK");
+  body["type"] = call.text("TYPE");
+  body["start"] = call.text("--start");
+  return change_there(call, "POST", sinks, body);
 }
 
 outcome<void> run_sink_set(const invocation& call) {
-  auto body = body_of(call);
-  if (!body) return tl::unexpected{body.error()};
-  return change(call, "PATCH", sink_path(call), *body);
+  auto body = TRY(body_of(call));
+  return change_there(call, "PATCH", sink_path(call), body);
 }
-
-outcome<void> run_sink_delete(const invocation& call) { return change(call, "DELETE", sink_path(call), nullptr); }
 
 outcome<void> run_sink_dead_letters(const invocation& call) {
   auto path = sink_path(call) + "/dead-letters";
-  if (call.flag("--delete")) return change(call, "DELETE", path, nullptr);
-  auto letters = get_there(call, path);
-  if (!letters) return tl::unexpected{letters.error()};
-  for (auto& letter : *letters) std::cout << letter.dump() << '\n';
+  if (call.flag("--delete")) return change_there(call, "DELETE", path, nullptr);
+  auto letters = TRY(get_there(call, path));
+  for (auto& letter : letters) std::cout << letter.dump() << '\n';
   return {};
 }
 

@@ -5,6 +5,7 @@
 #include "cli/list/table.hpp"
 #include "cli/list/terminal.hpp"
 #include "cli/list/text.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <functional>
@@ -58,8 +59,18 @@ outcome<chosen_column> config_column(std::string typed) {
                        }};
 }
 
+/// A list of strings has a line for each; used_by and lists of objects are counted.
+std::string field_cell(const json& object, std::string_view field) {
+  auto value = object.value(field, json{});
+  if (field == "used_by") return std::to_string(value.size());
+  if (value.is_array())
+    return value.empty() || value[0].is_string() ? listed(object, field, "\n") : std::to_string(value.size());
+  return value.is_string() || value.is_null() ? text_of(object, field) : value.dump();
+}
+
 /// Programs get what people would not want to read: whole ids and moments in UTC.
 chosen_column chosen(const column& each, bool for_people) {
+  if (!each.cell) return {each.title, [field = each.field](const json& object) { return field_cell(object, field); }};
   return {each.title, each.old_cell && !for_people ? each.old_cell : each.cell};
 }
 
@@ -90,15 +101,13 @@ outcome<std::vector<chosen_column>> typed_columns(std::span<const column> column
     auto entry = typed.substr(begin, end - begin);
     begin = end + 1;
     if (entry.find_first_of(".:") != entry.npos) {
-      auto found = config_column(entry);
-      if (!found) return tl::unexpected{found.error()};
-      out.push_back(std::move(*found));
+      auto found = TRY(config_column(entry));
+      out.push_back(std::move(found));
       continue;
     }
     for (char letter : entry) {
-      auto found = column_of_letter(columns, letter);
-      if (!found) return tl::unexpected{found.error()};
-      out.push_back(std::move(*found));
+      auto found = TRY(column_of_letter(columns, letter));
+      out.push_back(std::move(found));
     }
   }
   if (out.empty()) return fail(fault::invalid, "--columns names no column");

@@ -15,6 +15,7 @@ struct column {
   bool usual = true; // shown without --columns
   /// What files and pipes get, if that is something else; see print_old_list.
   std::string (*old_cell)(const nlohmann::json& object) = nullptr;
+  const char* field = nullptr; // shown if there is no `cell`
 };
 
 /// What every command that lists has among its arguments.

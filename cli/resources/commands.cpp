@@ -1,6 +1,7 @@
 #include "cli/base/command.hpp"
 
 #include "cli/list/list.hpp"
+#include "cli/resources/arguments.hpp"
 #include "cli/resources/image.hpp"
 #include "cli/resources/kinds.hpp"
 #include "cli/resources/runs.hpp"
@@ -8,20 +9,11 @@
 #include "cli/resources/volume.hpp"
 
 namespace troupe {
-namespace {
-
-using kind = argument::kind;
 
 namespace arg {
-constexpr argument remote{"REMOTE", kind::positional, "remote server, with a colon: office:"};
-constexpr argument new_name{"NEW-NAME", kind::required_positional, "new name"};
-constexpr argument key{"KEY", kind::required_positional, "name of the key"};
-constexpr argument settings{"SETTINGS", kind::words,
-                            "KEY=VALUE; KEY=- reads the value from stdin, KEY= removes the key"};
-constexpr argument property{"-p,--property", kind::flag,
-                            "use a property such as description instead of a configuration key"};
+namespace {
+using kind = argument::kind;
 constexpr argument expanded{"-e,--expanded", kind::flag, "include what is inherited from profiles"};
-constexpr argument description{"-d,--description", kind::text, "description"};
 constexpr argument instance{"INSTANCE", kind::required_positional, "name, or REMOTE:NAME"};
 constexpr argument profile{"PROFILE", kind::required_positional, "name, or REMOTE:NAME"};
 constexpr argument network{"NETWORK", kind::required_positional, "name, or REMOTE:NAME"};
@@ -31,7 +23,6 @@ constexpr argument any_device{"DEVICE", kind::positional,
                               "name of the device (default: that of the network or volume)"};
 constexpr argument device_type{"TYPE", kind::required_positional, "disk, nic, proxy, gpu, usb, unix-char, ..."};
 constexpr argument target_project{"--target-project", kind::text, "destination project"};
-constexpr argument member{"--target", kind::text, "in a cluster: member to use"};
 constexpr argument pool{"POOL", kind::required_positional, "storage pool, or REMOTE:POOL"};
 constexpr argument volume{"VOLUME", kind::required_positional, "name of the volume; VOLUME/SNAPSHOT for a snapshot"};
 constexpr argument configured{"INSTANCE", kind::positional,
@@ -42,27 +33,20 @@ constexpr argument from_volume{"POOL/VOLUME", kind::required_positional, "volume
 constexpr argument to_volume{"TARGET", kind::required_positional, "POOL/VOLUME"};
 constexpr argument image{"IMAGE", kind::required_positional, "alias, fingerprint or fingerprint prefix; REMOTE:IMAGE"};
 constexpr argument alias{"ALIAS", kind::required_positional, "alias, or REMOTE:ALIAS"};
-
-/// The same for several resources.
-constexpr argument several(argument one) {
-  one.what = kind::required_words;
-  return one;
-}
+} // namespace
 } // namespace arg
+
+namespace {
+
+using kind = argument::kind;
 
 constexpr argument list_arguments[] = {arg::remote, list_format, list_columns};
 template <const argument& Name, const argument&... More>
 constexpr argument one_arguments[] = {Name, More...};
 template <const argument& Name>
 constexpr argument many_arguments[] = {arg::several(Name)};
-template <const argument& Name, const argument&... More>
-constexpr argument get_arguments[] = {Name, arg::key, arg::property, More...};
-template <const argument& Name, const argument&... More>
-constexpr argument set_arguments[] = {Name, arg::settings, arg::property, More...};
 template <const argument& Name>
 constexpr argument rename_arguments[] = {Name, arg::new_name};
-template <const argument& Name>
-constexpr argument create_arguments[] = {Name, arg::settings, arg::description};
 
 constexpr argument config_show_arguments[] = {arg::configured, arg::expanded, arg::member};
 constexpr argument config_edit_arguments[] = {arg::configured, arg::member};
@@ -172,12 +156,6 @@ constexpr auto of_instance = with<named<instance_kind>, Do>;
 template <resource_verb Do>
 constexpr auto of_profile = with<named<profile_kind>, Do>;
 template <resource_verb Do>
-constexpr auto of_network = with<named<network_kind>, Do>;
-template <resource_verb Do>
-constexpr auto of_pool = with<named<pool_kind>, Do>;
-template <resource_verb Do>
-constexpr auto of_project = with<named<project_kind>, Do>;
-template <resource_verb Do>
 constexpr auto of_volume = with<find_named_volume, Do>;
 template <resource_verb Do>
 constexpr auto of_image = with<find_named_image, Do>;
@@ -214,18 +192,7 @@ constexpr command table[] = {
     {"config device override", "Override a device from a profile for one instance", device_set_arguments<arg::instance>,
      of_instance<override_device>, "    troupe config device override web root size=20GiB\n"},
 
-    {"profile list", "List profiles", list_arguments, list_resources<profile_kind>},
-    {"profile show", "Show a profile", one_arguments<arg::profile>, of_profile<show_resource>},
-    {"profile create", "Make a profile", create_arguments<arg::profile>, run_profile_create},
-    {"profile edit", "Change a profile in an editor, or by YAML on stdin", one_arguments<arg::profile>,
-     of_profile<edit_resource>},
-    {"profile get", "Print a key of a profile", get_arguments<arg::profile>, of_profile<get_key>},
-    {"profile set", "Set keys of a profile", set_arguments<arg::profile>, of_profile<set_keys>},
-    {"profile unset", "Remove a key of a profile", get_arguments<arg::profile>, of_profile<unset_key>},
-    {"profile rename", "Give a profile another name", rename_arguments<arg::profile>, of_profile<rename_resource>},
     {"profile copy", "Copy a profile", profile_copy_arguments, run_profile_copy},
-    {"profile delete", "Delete profiles", many_arguments<arg::profile>,
-     with_each<named<profile_kind>, delete_resource>},
     {"profile add", "Add a profile to an instance", profile_of_instance_arguments, run_profile_add},
     {"profile remove", "Remove a profile from an instance", profile_of_instance_arguments, run_profile_remove},
     {"profile assign", "Replace the profiles of an instance", assign_arguments, run_profile_assign,
@@ -265,19 +232,10 @@ constexpr command table[] = {
      with_each<find_named_alias, delete_resource>},
 
     {"network list", "List networks, including the host's interfaces", list_arguments, run_network_list},
-    {"network show", "Show a network", one_arguments<arg::network, arg::member>, of_network<show_resource>},
     {"network info", "Show a network's addresses and traffic", one_arguments<arg::network, arg::member>,
      run_network_info},
     {"network list-leases", "List DHCP leases", table_arguments<arg::network>, run_network_leases},
     {"network create", "Create a network", network_create_arguments, run_network_create},
-    {"network edit", "Change a network in an editor, or by YAML on stdin", one_arguments<arg::network, arg::member>,
-     of_network<edit_resource>},
-    {"network get", "Print a key of a network", get_arguments<arg::network, arg::member>, of_network<get_key>},
-    {"network set", "Set keys of a network", set_arguments<arg::network, arg::member>, of_network<set_keys>},
-    {"network unset", "Remove a key of a network", get_arguments<arg::network, arg::member>, of_network<unset_key>},
-    {"network rename", "Give a network another name", rename_arguments<arg::network>, of_network<rename_resource>},
-    {"network delete", "Delete networks", many_arguments<arg::network>,
-     with_each<named<network_kind>, delete_resource>},
     {"network attach", "Attach a network to an instance", network_attach_arguments, run_network_attach,
      "    troupe network attach br0 web\n"
      "    troupe network attach br0 web eth1 eth1\n"},
@@ -288,15 +246,8 @@ constexpr command table[] = {
      run_network_detach_profile},
 
     {"storage list", "List storage pools", list_arguments, list_resources<pool_kind>},
-    {"storage show", "Show a storage pool", one_arguments<arg::pool, arg::member>, of_pool<show_resource>},
     {"storage info", "Show a storage pool's space usage and users", pool_info_arguments, run_storage_info},
     {"storage create", "Create a storage pool", pool_create_arguments, run_storage_create},
-    {"storage edit", "Change a storage pool in an editor, or by YAML on stdin", one_arguments<arg::pool, arg::member>,
-     of_pool<edit_resource>},
-    {"storage get", "Print a key of a storage pool", get_arguments<arg::pool, arg::member>, of_pool<get_key>},
-    {"storage set", "Set keys of a storage pool", set_arguments<arg::pool, arg::member>, of_pool<set_keys>},
-    {"storage unset", "Remove a key of a storage pool", get_arguments<arg::pool, arg::member>, of_pool<unset_key>},
-    {"storage delete", "Delete storage pools", many_arguments<arg::pool>, with_each<named<pool_kind>, delete_resource>},
     {"storage volume list", "List storage volumes", volume_list_arguments, run_volume_list},
     {"storage volume show", "Show a storage volume", volume_arguments, of_volume<show_resource>},
     {"storage volume create", "Create a storage volume", volume_create_arguments, run_volume_create},
@@ -329,18 +280,8 @@ constexpr command table[] = {
      run_volume_restore},
 
     {"project list", "List projects", list_arguments, run_project_list},
-    {"project show", "Show a project", one_arguments<arg::project>, of_project<show_resource>},
     {"project info", "Show a project's limits and usage", table_arguments<arg::project>, run_project_info},
     {"project switch", "Set the current project", one_arguments<arg::project>, run_project_switch},
-    {"project create", "Make a project", create_arguments<arg::project>, run_project_create},
-    {"project edit", "Change a project in an editor, or by YAML on stdin", one_arguments<arg::project>,
-     of_project<edit_resource>},
-    {"project get", "Print a key of a project", get_arguments<arg::project>, of_project<get_key>},
-    {"project set", "Set keys of a project", set_arguments<arg::project>, of_project<set_keys>},
-    {"project unset", "Remove a key of a project", get_arguments<arg::project>, of_project<unset_key>},
-    {"project rename", "Give a project another name", rename_arguments<arg::project>, of_project<rename_resource>},
-    {"project delete", "Delete projects", many_arguments<arg::project>,
-     with_each<named<project_kind>, delete_resource>},
 };
 
 } // namespace

@@ -1,43 +1,38 @@
 #include "cli/resources/entity_name.hpp"
 
 #include "cli/http/server.hpp"
+#include "cli/resources/kinds.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
-#include <string_view>
 
 namespace troupe {
 namespace {
 
-struct entity_kind {
-  std::string_view kind;
-  const char* collection;
-  bool in_project;        // operations are named with it
-  bool by_fingerprint;    // its name is one
-  bool strangers = false; // also of those whom nobody knows
-};
-constexpr entity_kind entity_kinds[] = {
-    {"instance", "/1.0/instances/", true, false},
-    {"network", "/1.0/networks/", true, false},
-    {"profile", "/1.0/profiles/", true, false},
-    {"image", "/1.0/images/", false, true},
-    {"storage-pool", "/1.0/storage-pools/", false, false},
-    {"project", "/1.0/projects/", false, false},
-    {"security", "/1.0/certificates/", true, true, true},
-    {"certificate", "/1.0/certificates/", true, true},
-};
-
 const entity_kind* find_kind(std::string_view kind) {
-  auto at = std::find_if(std::begin(entity_kinds), std::end(entity_kinds), [&](auto& row) { return row.kind == kind; });
-  return at == std::end(entity_kinds) ? nullptr : at;
+  auto at = std::ranges::find(entity_kinds(), kind, &entity_kind::kind);
+  return at == entity_kinds().end() ? nullptr : &*at;
 }
 
 outcome<nlohmann::json> get_entity(const server& daemon, const entity_kind& known, const entity_name& of) {
   auto project = of.project.empty() ? "" : "?project=" + percent_encoded(of.project);
-  return daemon.get(known.collection + percent_encoded(of.name) + project);
+  return daemon.get(known.collection + "/" + percent_encoded(of.name) + project);
 }
 
 } // namespace
+
+const std::vector<entity_kind>& entity_kinds() {
+  static const auto all = [] {
+    std::vector<entity_kind> out{{"instance", "/1.0/instances", true},
+                                 {"image", "/1.0/images", false, true},
+                                 {"security", "/1.0/certificates", true, true, true},
+                                 {"certificate", "/1.0/certificates", true, true}};
+    for (auto* row : command_kinds())
+      if (row->parent.empty()) out.push_back({row->event_prefix(), std::string{row->collection()}, row->in_project()});
+    return out;
+  }();
+  return all;
+}
 
 std::string entity_name::of_operations() const {
   auto* known = find_kind(kind);
@@ -69,7 +64,7 @@ outcome<void> check_entity(const server& daemon, const entity_name& of) {
   auto* known = find_kind(of.kind);
   if (!known) return {};
   auto found = get_entity(daemon, *known, of);
-  if (found || found.error().code != fault::not_found || known->strangers) return {};
+  if (found || found.error().code != fault::not_found || known->may_be_unknown) return {};
   return fail(fault::not_found, "There is no " + of.kind + " " + of.name +
                                     (of.project.empty() ? "" : " in project " + of.project) +
                                     ", and no history of one");

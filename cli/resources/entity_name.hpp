@@ -3,12 +3,21 @@
 #include "messages/error.hpp"
 
 #include <string>
+#include <vector>
 
 namespace troupe {
 
 class server;
 
-/// A thing that events and operations are about, as users name it: "c1" is an instance, "network/br0", or
+struct entity_kind {
+  std::string kind, collection; // "storage-pool", "/1.0/storage-pools"
+  bool in_project;              // operations name it with its project
+  bool by_fingerprint = false;
+  bool may_be_unknown = false; // events also name untrusted clients, which are in no collection
+};
+const std::vector<entity_kind>& entity_kinds();
+
+/// A resource that events and operations are about, as users name it: "c1" is an instance, "network/br0", or
 /// "instance/default/c1" in full.
 struct entity_name {
   std::string kind, project, name;
@@ -21,8 +30,8 @@ struct entity_name {
 /// `project`: where nothing else is said; empty: "default". Fingerprints may be typed by how they begin.
 outcome<entity_name> find_entity(const server& daemon, const std::string& typed, const std::string& project);
 
-/// For lists that are empty: an error if there is no such thing, so that a typing mistake does not look like peace. Of
-/// kinds that are not known here nothing can be said.
+/// For lists that are empty: an error if there is no such resource, so that a typing mistake does not look like peace.
+/// Of kinds that are not known here nothing can be said.
 outcome<void> check_entity(const server& daemon, const entity_name& of);
 
 } // namespace troupe

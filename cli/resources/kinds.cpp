@@ -1,8 +1,8 @@
 #include "cli/resources/kinds.hpp"
 
 #include "cli/base/fields.hpp"
-#include "cli/remote/chosen_server.hpp"
 #include "cli/resources/verbs.hpp"
+#include "messages/try.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -14,9 +14,12 @@ namespace {
 
 using shape = yaml_shape;
 
-constexpr yaml_field plain_fields[] = {{"config", shape::map}, {"description", shape::text}};
-constexpr yaml_field profile_fields[] = {
-    {"config", shape::map}, {"description", shape::text}, {"devices", shape::map_of_maps}};
+constexpr resource_kind pool_row{.type = "storage_pool",
+                                 .title = "Storage pool",
+                                 .url = "/1.0/storage-pools/{name}",
+                                 .table = {},
+                                 .command = "storage"};
+
 constexpr yaml_field instance_fields[] = {{"architecture", shape::text}, {"config", shape::map},
                                           {"description", shape::text},  {"devices", shape::map_of_maps},
                                           {"ephemeral", shape::flag},    {"profiles", shape::list},
@@ -34,13 +37,6 @@ std::string has_feature(const json& one) {
 
 constexpr char images_feature[] = "features.images", profiles_feature[] = "features.profiles",
                volumes_feature[] = "features.storage.volumes", networks_feature[] = "features.networks";
-
-constexpr column profile_columns[] = {
-    {'n', "NAME", name_of},
-    {'e', "PROJECT", [](const json& one) { return text_of(one, "project"); }, false},
-    {'d', "DESCRIPTION", description_of},
-    {'u', "USED BY", users_of},
-};
 
 constexpr column network_columns[] = {
     {'n', "NAME", name_of},
@@ -72,13 +68,54 @@ constexpr column project_columns[] = {
     {'u', "USED BY", users_of},
 };
 
+std::vector<yaml_field> fields_of(const resource_kind& row) {
+  std::vector<yaml_field> out;
+  for (auto name : split_nonempty(row.fields, ' ')) {
+    auto known = std::ranges::find(instance_fields, name, &yaml_field::name);
+    out.push_back(known != std::end(instance_fields) ? *known
+                                                     : yaml_field{retained(std::string{name}).c_str(), shape::any});
+  }
+  return out;
+}
+
+/// A column's letter is the first of its field that is still free; "e" is the project's, as in all lists.
+std::vector<column> columns_of(const resource_kind& row) {
+  std::vector<column> out;
+  std::string taken = "_e";
+  for (auto name : split_nonempty(row.columns, ' ')) {
+    auto title = upper(name), letters = std::string{name} + title + "0123456789";
+    taken += letters.at(letters.find_first_not_of(taken));
+    std::ranges::replace(title, '_', ' ');
+    out.push_back({taken.back(), retained(title).c_str(), nullptr, true, nullptr, retained(std::string{name}).c_str()});
+  }
+  if (row.lineage().front()->in_project()) out.push_back({'e', "PROJECT", nullptr, false, nullptr, "project"});
+  return out;
+}
+
 } // namespace
 
+std::vector<const resource_kind*> command_kinds() {
+  std::vector<const resource_kind*> out;
+  for (auto& row : resource_kinds())
+    if (!row.command.empty()) out.push_back(&row);
+  out.push_back(&pool_row);
+  return out;
+}
+
+std::string argument_of(const resource_kind& row) { return upper(row.title.substr(row.title.rfind(' ') + 1)); }
+
+client_kind client_kind_of(const resource_kind& row, std::span<const column> columns) {
+  if (columns.empty()) columns = retained(columns_of(row));
+  return {row.noun(), argument_of(row), std::string{row.collection()}, retained(fields_of(row)), columns};
+}
+
 const client_kind instance_kind{"instance", "INSTANCE", "/1.0/instances", instance_fields, {}};
-const client_kind profile_kind{"profile", "PROFILE", "/1.0/profiles", profile_fields, profile_columns};
-const client_kind network_kind{"network", "NETWORK", "/1.0/networks", plain_fields, network_columns};
-const client_kind pool_kind{"storage pool", "POOL", "/1.0/storage-pools", plain_fields, pool_columns};
-const client_kind project_kind{"project", "PROJECT", "/1.0/projects", plain_fields, project_columns};
+const client_kind profile_kind = client_kind_of(*find_resource_kind("profile"));
+const client_kind network_kind = client_kind_of(*find_resource_kind("network"), network_columns);
+const client_kind pool_kind = client_kind_of(pool_row, pool_columns);
+const client_kind project_kind = client_kind_of(*find_resource_kind("project"), project_columns);
+const client_kind group_kind = client_kind_of(*find_resource_kind("group"));
+const client_kind sink_kind = client_kind_of(*find_resource_kind("sink"));
 
 std::string users_of(const json& object) {
   auto at = object.find("used_by");
@@ -86,27 +123,29 @@ std::string users_of(const json& object) {
 }
 
 resource make_resource(const client_kind& of, remote on, const std::string& name) {
-  return {std::move(on), std::string{of.collection} + "/" + percent_encoded(name), of.noun, name, of.writable};
+  return {std::move(on), of.collection + "/" + percent_encoded(name), of.noun, name, of.writable};
 }
 
 outcome<resource> find_typed(const client_kind& of, const invocation& call, const std::string& typed) {
-  auto found = find_remote(call, typed);
-  if (!found) return tl::unexpected{found.error()};
-  if (found->name.empty()) return fail(fault::invalid, std::string{"The name of the "} + of.noun + " is missing");
-  return make_resource(of, found->on.targeted(call), found->name);
+  auto found = TRY(find_remote(call, typed));
+  if (found.name.empty()) return fail(fault::invalid, "The name of the " + of.noun + " is missing");
+  return make_resource(of, found.on.targeted(call), found.name);
 }
 
 outcome<resource> find_named(const client_kind& of, const invocation& call) {
   return find_typed(of, call, typed_resource(call, of.argument));
 }
 
-outcome<void> create_named(const client_kind& of, const invocation& call, json more) {
-  auto one = find_named(of, call);
-  if (!one) return tl::unexpected{one.error()};
-  auto config = read_pairs(call.words);
-  if (!config) return tl::unexpected{config.error()};
-  more.update({{"name", one->name}, {"description", call.text("--description")}, {"config", *config}});
-  return create_resource(one->on, of.collection, more);
+outcome<void> create_typed(const remote& on, const std::string& collection, const invocation& call, json body) {
+  auto config = TRY(read_pairs(call.words));
+  body.update({{"description", call.text("--description")}, {"config", config}});
+  return create_resource(on, collection, body);
+}
+
+outcome<void> create_named(const client_kind& of, const invocation& call, json body) {
+  auto one = TRY(find_named(of, call));
+  body["name"] = one.name;
+  return create_typed(one.on, of.collection, call, std::move(body));
 }
 
 outcome<json> read_collection(const invocation& call, const std::string& path, const std::string& query) {

@@ -1,26 +1,44 @@
 #pragma once
 
+#include "cli/base/fields.hpp"
 #include "cli/list/list.hpp"
+#include "cli/remote/chosen_server.hpp"
 #include "cli/resources/resource.hpp"
+#include "messages/resource_kinds.hpp"
+#include "messages/try.hpp"
 
-#include <nlohmann/json.hpp>
+#include <deque>
 
 namespace troupe {
 
-/// A kind of resource that has a name and a collection, as data.
+/// What commands need to know of a kind of resource.
 struct client_kind {
-  const char* noun;       // "profile"
-  const char* argument;   // "PROFILE", of commands that are about one
-  const char* collection; // "/1.0/profiles"
+  std::string noun;       // "profile"
+  std::string argument;   // "PROFILE": the positional that names one
+  std::string collection; // "/1.0/profiles"
   std::span<const yaml_field> writable;
   std::span<const column> columns;
 };
 
-extern const client_kind instance_kind, profile_kind, network_kind, pool_kind, project_kind;
+/// Stores a value until the program ends, for tables that are built at run time and hold only pointers.
+template <class T>
+const T& retained(T value) {
+  static std::deque<T> all;
+  return all.emplace_back(std::move(value));
+}
+
+/// The rows of resource_kinds() that have a command, and one for storage pools.
+std::vector<const resource_kind*> command_kinds();
+/// The last word of the title, in capitals: "POOL".
+std::string argument_of(const resource_kind& row);
+/// Derived from the row; `columns` replace the row's.
+client_kind client_kind_of(const resource_kind& row, std::span<const column> columns = {});
+
+extern const client_kind instance_kind, profile_kind, network_kind, pool_kind, project_kind, group_kind, sink_kind;
 
 resource make_resource(const client_kind& of, remote on, const std::string& name);
 
-/// What is typed: "web", "office:web".
+/// The resource of a typed name: "web", "office:web".
 outcome<resource> find_typed(const client_kind& of, const invocation& call, const std::string& typed);
 
 /// The resource that the command line names.
@@ -31,17 +49,27 @@ outcome<resource> named(const invocation& call) {
   return find_named(Kind, call);
 }
 
-/// Lists a collection on the server that the argument REMOTE names; `query` besides recursion=1.
+/// For kinds whose names may contain a colon, and so cannot start with a remote.
+template <const client_kind& Kind>
+outcome<resource> named_without_remote(const invocation& call) {
+  return make_resource(Kind, TRY(chosen_server(call)), call.text(Kind.argument));
+}
+
+/// Lists a collection on the server that the argument REMOTE names; `query` is sent besides recursion=1.
 outcome<nlohmann::json> read_collection(const invocation& call, const std::string& path, const std::string& query = "");
 
 template <const client_kind& Kind>
 outcome<void> list_resources(const invocation& call) {
-  return read_collection(call, Kind.collection).and_then([&](auto all) { return print_list(call, Kind.columns, all); });
+  return print_list(call, Kind.columns, TRY(read_collection(call, Kind.collection)));
 }
 
-/// Makes the resource that is named, with the KEY=VALUEs that were typed, --description, and `more` fields.
-outcome<void> create_named(const client_kind& of, const invocation& call, nlohmann::json more);
+/// Creates a resource from `body`, the typed KEY=VALUE pairs and --description.
+outcome<void> create_typed(const remote& on, const std::string& collection, const invocation& call,
+                           nlohmann::json body);
+/// The same for the resource that the command line names.
+outcome<void> create_named(const client_kind& of, const invocation& call, nlohmann::json body);
 
-std::string users_of(const nlohmann::json& object); // the length of its used_by
+/// The length of an object's used_by.
+std::string users_of(const nlohmann::json& object);
 
 } // namespace troupe

@@ -4,6 +4,7 @@
 #include "cli/list/output.hpp"
 #include "cli/list/text.hpp"
 #include "messages/json_read.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <iostream>
@@ -36,16 +37,15 @@ error with_name(const resource& one, error refused) {
 
 outcome<version> read_version(const resource& one) {
   http_call call{.target = one.url()};
-  auto reply = one.on.at.http().send(call);
-  if (!reply) return tl::unexpected{reply.error()};
-  auto envelope = parse_json_text(reply->body).value_or(json{});
-  if (reply->status != 200 || !envelope.is_object() || !envelope.contains("metadata")) {
+  auto reply = TRY(one.on.at.http().send(call));
+  auto envelope = parse_json_text(reply.body).value_or(json{});
+  if (reply.status != 200 || !envelope.is_object() || !envelope.contains("metadata")) {
     auto again = one.on.at.request(call); // which knows what to say of it
     if (!again) return tl::unexpected{with_name(one, again.error())};
     envelope = std::move(*again);
   }
-  auto etag = reply->headers.find("etag");
-  return version{std::move(envelope["metadata"]), etag == reply->headers.end() ? "" : etag->second};
+  auto etag = reply.headers.find("etag");
+  return version{std::move(envelope["metadata"]), etag == reply.headers.end() ? "" : etag->second};
 }
 
 json writable_part(const resource& one, const json& all) {
@@ -60,28 +60,25 @@ outcome<void> put(const resource& one, const json& wanted, const std::string& et
   call.headers.emplace_back("Content-Type", "application/json");
   if (!etag.empty()) call.headers.emplace_back("If-Match", etag);
   call.body.emplace_back(wanted.dump());
-  auto envelope = one.on.at.request(call);
-  if (!envelope) return tl::unexpected{envelope.error()};
-  if (envelope->value("type", "") != "async") return {};
-  auto done = one.on.at.finish(*envelope);
+  auto envelope = TRY(one.on.at.request(call));
+  if (envelope.value("type", "") != "async") return {};
+  auto done = one.on.at.finish(envelope);
   return done ? outcome<void>{} : tl::unexpected{done.error()};
 }
 
 /// What cannot be changed may stand in the text, as `show` prints it; what nobody knows may not.
 outcome<json> read_text(const resource& one, const json& present, const std::string& text) {
-  auto root = reader.document(text);
-  if (!root) return tl::unexpected{root.error()};
-  if (root->IsNull()) return fail(fault::invalid, "The text is empty: nothing was changed");
+  auto root = TRY(reader.document(text));
+  if (root.IsNull()) return fail(fault::invalid, "The text is empty: nothing was changed");
   json out = json::object();
-  auto done = reader.members(*root, "the text", [&](const std::string& key, const YAML::Node& value) -> outcome<void> {
+  auto done = reader.members(root, "the text", [&](const std::string& key, const YAML::Node& value) -> outcome<void> {
     auto field = std::find_if(one.writable.begin(), one.writable.end(), [&](auto& f) { return key == f.name; });
     if (field == one.writable.end()) {
       if (present.contains(key)) return {};
       return reader.wrong(value, "There is no \"" + key + "\" in a " + one.noun);
     }
-    auto read = reader.value(value, field->form, key);
-    if (!read) return tl::unexpected{read.error()};
-    out[key] = std::move(*read);
+    auto read = TRY(reader.value(value, field->form, key));
+    out[key] = std::move(read);
     return {};
   });
   if (!done) return tl::unexpected{done.error()};
@@ -105,12 +102,11 @@ outcome<json> read_resource(const resource& one) {
 
 outcome<void> change_resource(const resource& one, const resource_change& change) {
   for (int left = changes_max;; --left) {
-    auto present = read_version(one);
-    if (!present) return tl::unexpected{present.error()};
-    auto before = writable_part(one, present->value), after = before;
-    if (auto fine = change(after); !fine) return fine;
+    auto present = TRY(read_version(one));
+    auto before = writable_part(one, present.value), after = before;
+    TRY(change(after));
     if (after == before) return {};
-    auto done = put(one, after, present->etag);
+    auto done = put(one, after, present.etag);
     if (done || done.error().code != fault::precondition || left == 0) return done;
   }
 }
@@ -131,16 +127,15 @@ outcome<void> edit_resource(const resource& one) {
   auto before = writable_part(one, present->value);
   auto shown = "# The " + one.title() + ", as YAML. Lines that start with # are ignored.\n" + to_yaml(before);
   for (;;) {
-    auto text = edit_text(shown);
-    if (!text) return tl::unexpected{text.error()};
-    auto wanted = read_text(one, present->value, *text);
+    auto text = TRY(edit_text(shown));
+    auto wanted = read_text(one, present->value, text);
     if (wanted && *wanted == before) return {};
     auto done = wanted ? put(one, *wanted, present->etag) : tl::unexpected{wanted.error()};
     if (done || !edits_again(done.error())) return done;
     // Told that somebody else has changed it, the user may still want it as he has written it.
     if (done.error().code == fault::precondition)
       if (auto newer = read_version(one)) present = std::move(newer);
-    shown = std::move(*text);
+    shown = std::move(text);
   }
 }
 

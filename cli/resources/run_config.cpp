@@ -3,6 +3,7 @@
 #include "cli/resources/kinds.hpp"
 #include "cli/resources/runs.hpp"
 #include "cli/resources/verbs.hpp"
+#include "messages/try.hpp"
 
 #include <iostream>
 #include <nlohmann/json.hpp>
@@ -18,16 +19,15 @@ constexpr yaml_field instance_snapshot_fields[] = {{"expires_at", yaml_shape::te
 
 /// "c1", "c1/snap0", "office:c1", "office:" and nothing: an instance, its snapshot or the server.
 outcome<resource> find_configured(const invocation& call, const std::string& typed) {
-  auto found = find_remote(call, typed);
-  if (!found) return tl::unexpected{found.error()};
-  if (found->name.empty()) return resource{found->on.targeted(call), "/1.0", "server", "configuration", server_fields};
+  auto found = TRY(find_remote(call, typed));
+  if (found.name.empty()) return resource{found.on.targeted(call), "/1.0", "server", "configuration", server_fields};
   if (call.flag("--target")) return call.misuse("--target applies to the server's keys, not to an instance's");
-  auto slash = found->name.find('/');
+  auto slash = found.name.find('/');
   if (slash == std::string::npos) return find_typed(instance_kind, call, typed);
-  return resource{std::move(found->on),
-                  "/1.0/instances/" + percent_encoded(found->name.substr(0, slash)) + "/snapshots/" +
-                      percent_encoded(found->name.substr(slash + 1)),
-                  "snapshot", found->name, instance_snapshot_fields};
+  return resource{std::move(found.on),
+                  "/1.0/instances/" + percent_encoded(found.name.substr(0, slash)) + "/snapshots/" +
+                      percent_encoded(found.name.substr(slash + 1)),
+                  "snapshot", found.name, instance_snapshot_fields};
 }
 
 outcome<resource> find_configured_resource(const invocation& call) {
@@ -63,18 +63,16 @@ outcome<void> with_key(const invocation& call, resource_verb run) {
 } // namespace
 
 outcome<void> run_config_show(const invocation& call) {
-  auto one = find_configured_resource(call);
-  if (!one) return tl::unexpected{one.error()};
-  auto all = read_resource(*one);
-  if (!all) return tl::unexpected{all.error()};
-  if (one->noun == "snapshot") {
-    std::cout << to_yaml(*all);
+  auto one = TRY(find_configured_resource(call));
+  auto all = TRY(read_resource(one));
+  if (one.noun == "snapshot") {
+    std::cout << to_yaml(all);
     return {};
   }
   auto shown = json::object();
-  for (auto& field : one->writable) {
+  for (auto& field : one.writable) {
     auto expanded = std::string{"expanded_"} + field.name;
-    shown[field.name] = (*all)[call.flag("--expanded") && all->contains(expanded) ? expanded : field.name];
+    shown[field.name] = all[call.flag("--expanded") && all.contains(expanded) ? expanded : field.name];
   }
   std::cout << to_yaml(shown);
   return {};

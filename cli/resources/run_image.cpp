@@ -14,6 +14,7 @@
 #include "cli/resources/runs.hpp"
 #include "cli/resources/stream_images.hpp"
 #include "cli/resources/verbs.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <iostream>
@@ -115,22 +116,20 @@ outcome<json> read_images(const invocation& call, const std::string& typed, cons
     auto images = read_stream_images(typed);
     return std::string_view{collection}.ends_with("aliases") ? images.map(aliases_in) : std::move(images);
   }
-  auto found = find_remote(call, typed);
-  if (!found) return tl::unexpected{found.error()};
-  return found->on.at.get(
-      found->on.url(collection, call.flag("--all-projects") ? "recursion=1&all-projects=true" : "recursion=1"));
+  auto found = TRY(find_remote(call, typed));
+  return found.on.at.get(
+      found.on.url(collection, call.flag("--all-projects") ? "recursion=1&all-projects=true" : "recursion=1"));
 }
 
 outcome<json> read_filtered(const invocation& call, const char* collection,
                             image_test (*filter)(const std::string& word, bool from_streams)) {
   auto typed = split_words(call);
-  auto all = read_images(call, typed.remote, collection);
-  if (!all) return all;
+  auto all = TRY(read_images(call, typed.remote, collection));
   std::vector<image_test> tests;
   tests.reserve(typed.filters.size());
   for (auto& each : typed.filters) tests.push_back(filter(each, is_stream_remote(typed.remote)));
   auto out = json::array();
-  for (auto& one : *all)
+  for (auto& one : all)
     if (std::ranges::all_of(tests, [&](auto& test) { return test(one); })) out.push_back(std::move(one));
   return out;
 }
@@ -151,37 +150,34 @@ outcome<resource> find_image(const invocation& call, const std::string& typed) {
     return fail(fault::unsupported,
                 "This command does not work on an image server. Copy the image first: troupe image copy " + typed +
                     " local:");
-  auto found = find_remote(call, typed);
-  if (!found) return tl::unexpected{found.error()};
-  if (found->name.empty()) return fail(fault::invalid, "The alias or fingerprint of the image is missing");
-  auto alias = found->on.at.get(found->on.url("/1.0/images/aliases/" + percent_encoded(found->name)));
+  auto found = TRY(find_remote(call, typed));
+  if (found.name.empty()) return fail(fault::invalid, "The alias or fingerprint of the image is missing");
+  auto alias = found.on.at.get(found.on.url("/1.0/images/aliases/" + percent_encoded(found.name)));
   if (!alias && alias.error().code != fault::not_found) return tl::unexpected{alias.error()};
-  auto name = alias ? text_of(*alias, "target") : found->name;
-  auto image = found->on.at.get(found->on.url("/1.0/images/" + percent_encoded(name)));
+  auto name = alias ? text_of(*alias, "target") : found.name;
+  auto image = found.on.at.get(found.on.url("/1.0/images/" + percent_encoded(name)));
   if (!image && image.error().code == fault::not_found)
     return fail(fault::not_found,
-                "There is no image \"" + found->name + "\"; to see the available images: troupe image list");
+                "There is no image \"" + found.name + "\"; to see the available images: troupe image list");
   if (!image) return tl::unexpected{image.error()};
   auto fingerprint = text_of(*image, "fingerprint");
-  return resource{std::move(found->on), "/1.0/images/" + fingerprint, "image", fingerprint, image_fields};
+  return resource{std::move(found.on), "/1.0/images/" + fingerprint, "image", fingerprint, image_fields};
 }
 
 outcome<resource> find_named_image(const invocation& call) { return find_image(call, typed_resource(call, "IMAGE")); }
 
 outcome<resource> find_named_alias(const invocation& call) {
-  auto found = find_remote(call, typed_resource(call, "ALIAS"));
-  if (!found) return tl::unexpected{found.error()};
-  if (found->name.empty()) return fail(fault::invalid, "The alias is missing");
-  return resource{std::move(found->on), "/1.0/images/aliases/" + percent_encoded(found->name), "alias", found->name,
+  auto found = TRY(find_remote(call, typed_resource(call, "ALIAS")));
+  if (found.name.empty()) return fail(fault::invalid, "The alias is missing");
+  return resource{std::move(found.on), "/1.0/images/aliases/" + percent_encoded(found.name), "alias", found.name,
                   alias_fields};
 }
 
 outcome<void> run_image_list(const invocation& call) {
-  auto all = read_filtered(call, "/1.0/images", image_filter);
-  if (!all) return tl::unexpected{all.error()};
+  auto all = TRY(read_filtered(call, "/1.0/images", image_filter));
   std::vector<column> columns{std::begin(image_columns), std::end(image_columns)};
   columns.back().usual = call.flag("--all-projects");
-  return print_list(call, columns, *all);
+  return print_list(call, columns, all);
 }
 
 outcome<void> run_alias_list(const invocation& call) {
@@ -190,13 +186,11 @@ outcome<void> run_alias_list(const invocation& call) {
 }
 
 outcome<void> run_alias_create(const invocation& call) {
-  auto alias = find_named_alias(call);
-  if (!alias) return tl::unexpected{alias.error()};
+  auto alias = TRY(find_named_alias(call));
   auto& typed = call.text("ALIAS");
-  auto image = find_image(call, typed.substr(0, typed.size() - alias->name.size()) + call.text("IMAGE"));
-  if (!image) return tl::unexpected{image.error()};
-  return create_resource(alias->on, "/1.0/images/aliases",
-                         {{"name", alias->name}, {"target", image->name}, {"description", call.text("--description")}});
+  auto image = TRY(find_image(call, typed.substr(0, typed.size() - alias.name.size()) + call.text("IMAGE")));
+  return create_resource(alias.on, "/1.0/images/aliases",
+                         {{"name", alias.name}, {"target", image.name}, {"description", call.text("--description")}});
 }
 
 outcome<void> run_image_show(const invocation& call) {
@@ -209,31 +203,27 @@ outcome<void> run_image_get_property(const invocation& call) {
 }
 
 outcome<void> run_image_info(const invocation& call) {
-  auto image = read_named_image(call);
-  if (!image) return tl::unexpected{image.error()};
-  std::cout << "Fingerprint: " << printable(text_of(*image, "fingerprint"))
-            << "\nSize: " << human_size(image->value("size", uint64_t{0}))
-            << "\nArchitecture: " << printable(text_of(*image, "architecture")) << "\nType: " << text_of(*image, "type")
-            << "\nPublic: " << (image->value("public", false) ? "yes" : "no")
-            << "\nCreated: " << time_of(*image, "created_at") << "\nUploaded: " << time_of(*image, "uploaded_at")
-            << "\nExpires: " << time_of(*image, "expires_at") << "\nLast used: " << time_of(*image, "last_used_at")
-            << "\nCached: " << (image->value("cached", false) ? "yes" : "no")
-            << "\nAuto update: " << (image->value("auto_update", false) ? "enabled" : "disabled") << '\n';
+  auto image = TRY(read_named_image(call));
+  std::cout << "Fingerprint: " << printable(text_of(image, "fingerprint"))
+            << "\nSize: " << human_size(image.value("size", uint64_t{0}))
+            << "\nArchitecture: " << printable(text_of(image, "architecture")) << "\nType: " << text_of(image, "type")
+            << "\nPublic: " << (image.value("public", false) ? "yes" : "no")
+            << "\nCreated: " << time_of(image, "created_at") << "\nUploaded: " << time_of(image, "uploaded_at")
+            << "\nExpires: " << time_of(image, "expires_at") << "\nLast used: " << time_of(image, "last_used_at")
+            << "\nCached: " << (image.value("cached", false) ? "yes" : "no")
+            << "\nAuto update: " << (image.value("auto_update", false) ? "enabled" : "disabled") << '\n';
   auto names = json::array();
-  for (auto& alias : (*image)["aliases"]) names.push_back(text_of(alias, "name"));
-  std::cout << to_yaml({{"Aliases", names},
-                        {"Profiles", image->value("profiles", json::array())},
-                        {"Properties", (*image)["properties"]}});
+  for (auto& alias : image["aliases"]) names.push_back(text_of(alias, "name"));
+  std::cout << to_yaml(
+      {{"Aliases", names}, {"Profiles", image.value("profiles", json::array())}, {"Properties", image["properties"]}});
   return {};
 }
 
 outcome<void> run_image_refresh(const invocation& call) {
   return for_each_name(call, [](const invocation& one_call) -> outcome<void> {
-    auto one = find_named_image(one_call);
-    if (!one) return tl::unexpected{one.error()};
-    auto done = one->on.at.change("POST", one->on.url(one->path + "/refresh"), nullptr);
-    if (!done) return tl::unexpected{done.error()};
-    bool newer = done->value(json::json_pointer{"/metadata/refreshed"}, false);
+    auto one = TRY(find_named_image(one_call));
+    auto done = TRY(one.on.at.change("POST", one.on.url(one.path + "/refresh"), nullptr));
+    bool newer = done.value(json::json_pointer{"/metadata/refreshed"}, false);
     std::cout << typed_resource(one_call, "IMAGE") << (newer ? " was refreshed\n" : " is up to date\n");
     return {};
   });

@@ -5,6 +5,7 @@
 #include "cli/image/send.hpp"
 #include "cli/remote/remote.hpp"
 #include "cli/resources/runs.hpp"
+#include "messages/try.hpp"
 
 #include <iostream>
 
@@ -23,27 +24,22 @@ outcome<const recipe*> find_recipe(const std::string& name) {
 } // namespace
 
 outcome<void> run_image_build(const invocation& call) {
-  auto chosen = find_recipe(call.text("RECIPE"));
-  if (!chosen) return tl::unexpected{chosen.error()};
+  auto chosen = TRY(find_recipe(call.text("RECIPE")));
   bool machine = call.flag("--vm");
-  auto cook = machine ? (*chosen)->cook_machine : (*chosen)->cook;
+  auto cook = machine ? chosen.cook_machine : chosen.cook;
   if (!cook) return fail(fault::unsupported, "The recipe " + call.text("RECIPE") + " cannot build a VM image");
   auto alias = call.text("--alias").empty() ? call.text("RECIPE") + (machine ? "-vm" : "") : call.text("--alias");
   interrupt stop;
-  auto found = find_remote(call, "");
-  if (!found) return tl::unexpected{found.error()};
-  auto to = found->on.until(stop);
-  if (auto up = to.at.get("/1.0"); !up) return tl::unexpected{up.error()}; // before minutes of work
-  auto folder = scratch_dir::make("build");
-  if (!folder) return tl::unexpected{folder.error()};
+  auto found = TRY(find_remote(call, ""));
+  auto to = found.on.until(stop);
+  TRY(to.at.get("/1.0")); // before minutes of work
+  auto folder = TRY(scratch_dir::make("build"));
   std::string fingerprint;
   {
     progress shown{alias};
-    auto files = cook({folder->path(), call.text("--mirror"), stop, shown, (*chosen)->of});
-    if (!files) return tl::unexpected{files.error()};
-    auto sent = send_image(to, *files, "", alias, shown);
-    if (!sent) return tl::unexpected{sent.error()};
-    fingerprint = std::move(*sent);
+    auto files = TRY(cook({folder.path(), call.text("--mirror"), stop, shown, chosen.of}));
+    auto sent = TRY(send_image(to, files, "", alias, shown));
+    fingerprint = std::move(sent);
   }
   if (!call.flag("--quiet")) std::cout << "Image " << alias << " is ready, fingerprint " << fingerprint << '\n';
   return {};

@@ -6,6 +6,7 @@
 #include "cli/resources/resource.hpp"
 #include "cli/resources/runs.hpp"
 #include "messages/architectures.hpp"
+#include "messages/try.hpp"
 
 #include <cerrno>
 #include <filesystem>
@@ -36,10 +37,9 @@ outcome<void> write_metadata(const std::string& path, const std::string& archite
   nlohmann::json text{{"architecture", kernel_architecture(architecture)},
                       {"creation_date", made},
                       {"properties", {{"architecture", architecture}, {"description", name}, {"name", name}}}};
-  auto tar = tar_file::create(path, tar_file::compression::gzip, made);
-  if (!tar) return tl::unexpected{tar.error()};
-  return tar->file("metadata.yaml", text.dump(-1, ' ', true, nlohmann::json::error_handler_t::replace) + "\n")
-      .and_then([&] { return tar->finish(); });
+  auto tar = TRY(tar_file::create(path, tar_file::compression::gzip, made));
+  return tar.file("metadata.yaml", text.dump(-1, ' ', true, nlohmann::json::error_handler_t::replace) + "\n")
+      .and_then([&] { return tar.finish(); });
 }
 
 /// What is typed after the first file: the root file system, if it is apart, a remote and properties.
@@ -76,19 +76,17 @@ outcome<image_files> files_of_disk(const invocation& call, const std::filesystem
   if (::stat(disk.c_str(), &facts) != 0) return fail_errno(errno, "Cannot open " + disk.string());
   auto architecture = call.text("--architecture").empty() ? machine_architecture() : call.text("--architecture");
   image_files files{.metadata = folder + "/metadata.tar.gz", .rootfs = disk};
-  if (auto done = write_metadata(files.metadata, architecture, disk.stem(), facts.st_mtime); !done)
-    return tl::unexpected{done.error()};
+  TRY(write_metadata(files.metadata, architecture, disk.stem(), facts.st_mtime));
   return files;
 }
 
 outcome<void> set_wishes(const invocation& call, const remote& to, const std::string& fingerprint,
                          const wishes& wanted) {
-  auto properties = read_pairs(wanted.properties);
-  if (!properties) return tl::unexpected{properties.error()};
-  if (properties->empty() && !call.flag("--public")) return {};
+  auto properties = TRY(read_pairs(wanted.properties));
+  if (properties.empty() && !call.flag("--public")) return {};
   nlohmann::json patch = nlohmann::json::object();
   if (call.flag("--public")) patch["public"] = true;
-  if (!properties->empty()) patch["properties"] = *properties;
+  if (!properties.empty()) patch["properties"] = properties;
   auto done = to.at.change("PATCH", to.url("/1.0/images/" + fingerprint), patch);
   return done ? outcome<void>{} : tl::unexpected{done.error()};
 }
@@ -97,22 +95,19 @@ outcome<void> set_wishes(const invocation& call, const remote& to, const std::st
 
 outcome<void> run_image_import(const invocation& call) {
   const std::filesystem::path first{call.text("DISK")};
-  auto wanted = read_wishes(call);
-  if (!wanted) return tl::unexpected{wanted.error()};
+  auto wanted = TRY(read_wishes(call));
   bool ready = call.text("--format").empty() && is_image_file(first);
-  if (!ready && !wanted->rootfs.empty())
+  if (!ready && !wanted.rootfs.empty())
     return fail(fault::invalid, "A disk is a single file, and the metadata of a split image must be a tarball: " +
                                     first.string() + " is not one");
   auto format = ready ? outcome<std::string>{""} : format_of(call, first.extension());
   if (!format) return tl::unexpected{format.error()};
-  auto to = find_remote(call, wanted->remote);
-  if (!to) return tl::unexpected{to.error()};
+  auto to = TRY(find_remote(call, wanted.remote));
   interrupt stop;
-  auto there = to->on.until(stop);
-  auto folder = scratch_dir::make("import");
-  if (!folder) return tl::unexpected{folder.error()};
+  auto there = to.on.until(stop);
+  auto folder = TRY(scratch_dir::make("import"));
   auto files =
-      ready ? outcome<image_files>{image_files{first, wanted->rootfs}} : files_of_disk(call, first, folder->path());
+      ready ? outcome<image_files>{image_files{first, wanted.rootfs}} : files_of_disk(call, first, folder.path());
   if (!files) return tl::unexpected{files.error()};
   auto alias = call.text("--alias").empty() && !ready ? first.stem().string() : call.text("--alias");
   auto title = alias.empty() ? first.filename().string() : alias;
@@ -122,7 +117,7 @@ outcome<void> run_image_import(const invocation& call) {
     fingerprint = send_image(there, *files, *format, alias, shown);
   }
   if (!fingerprint) return tl::unexpected{fingerprint.error()};
-  if (auto done = set_wishes(call, there, *fingerprint, *wanted); !done) return done;
+  TRY(set_wishes(call, there, *fingerprint, wanted));
   if (!call.flag("--quiet")) std::cout << "Image " << title << " is ready, fingerprint " << *fingerprint << '\n';
   return {};
 }

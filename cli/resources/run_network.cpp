@@ -4,6 +4,7 @@
 #include "cli/resources/attach.hpp"
 #include "cli/resources/kinds.hpp"
 #include "cli/resources/runs.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <iostream>
@@ -28,35 +29,31 @@ struct network_and_owner {
 };
 
 outcome<network_and_owner> find_pair(const invocation& call, bool profile) {
-  auto network = find_named(network_kind, call);
-  if (!network) return tl::unexpected{network.error()};
+  auto network = TRY(find_named(network_kind, call));
   auto owner =
-      make_resource(profile ? profile_kind : instance_kind, network->on, call.text(profile ? "PROFILE" : "INSTANCE"));
-  return network_and_owner{std::move(*network), std::move(owner)};
+      make_resource(profile ? profile_kind : instance_kind, network.on, call.text(profile ? "PROFILE" : "INSTANCE"));
+  return network_and_owner{std::move(network), std::move(owner)};
 }
 
 outcome<void> attach_network(const invocation& call, bool profile) {
-  auto both = find_pair(call, profile);
-  if (!both) return tl::unexpected{both.error()};
-  auto facts = read_resource(both->network);
-  if (!facts) return tl::unexpected{facts.error()};
-  auto& name = both->network.name;
+  auto both = TRY(find_pair(call, profile));
+  auto facts = TRY(read_resource(both.network));
+  auto& name = both.network.name;
   json device{{"type", "nic"}};
-  if (facts->value("managed", false)) {
+  if (facts.value("managed", false)) {
     device["network"] = name;
   } else {
-    device["nictype"] = facts->value("type", "") == "bridge" ? "bridged" : "macvlan";
+    device["nictype"] = facts.value("type", "") == "bridge" ? "bridged" : "macvlan";
     device["parent"] = name;
   }
   if (auto& card = call.text("NIC"); !card.empty()) device["name"] = card;
-  return attach(both->owner, {call.text("DEVICE").empty() ? name : call.text("DEVICE"), device});
+  return attach(both.owner, {call.text("DEVICE").empty() ? name : call.text("DEVICE"), device});
 }
 
 outcome<void> detach_network(const invocation& call, bool profile) {
-  auto both = find_pair(call, profile);
-  if (!both) return tl::unexpected{both.error()};
-  auto& name = both->network.name;
-  return detach(both->owner, call.text("DEVICE"), "the network " + name, [&](const json& device) {
+  auto both = TRY(find_pair(call, profile));
+  auto& name = both.network.name;
+  return detach(both.owner, call.text("DEVICE"), "the network " + name, [&](const json& device) {
     return device.value("type", "") == "nic" &&
            (device.value("network", "") == name || device.value("parent", "") == name);
   });
@@ -73,12 +70,11 @@ std::string size_of(const json& object, const char* key) { return human_size(obj
 } // namespace
 
 outcome<void> run_network_list(const invocation& call) {
-  auto all = read_collection(call, network_kind.collection);
-  if (!all) return tl::unexpected{all.error()};
+  auto all = TRY(read_collection(call, network_kind.collection));
   if (auto& format = call.text("--format"); format != "json" && format != "yaml")
-    all->erase(std::remove_if(all->begin(), all->end(), [](auto& one) { return text_of(one, "type") == "loopback"; }),
-               all->end());
-  return print_list(call, network_kind.columns, *all);
+    all.erase(std::remove_if(all.begin(), all.end(), [](auto& one) { return text_of(one, "type") == "loopback"; }),
+              all.end());
+  return print_list(call, network_kind.columns, all);
 }
 
 outcome<void> run_network_create(const invocation& call) {
@@ -90,29 +86,26 @@ outcome<void> run_network_attach_profile(const invocation& call) { return attach
 outcome<void> run_network_detach_profile(const invocation& call) { return detach_network(call, true); }
 
 outcome<void> run_network_leases(const invocation& call) {
-  auto one = find_named(network_kind, call);
-  if (!one) return tl::unexpected{one.error()};
-  one->path += "/leases";
-  auto all = read_resource(*one);
+  auto one = TRY(find_named(network_kind, call));
+  one.path += "/leases";
+  auto all = read_resource(one);
   return all ? print_list(call, with_location(lease_columns, *all), *all) : tl::unexpected{all.error()};
 }
 
 outcome<void> run_network_info(const invocation& call) {
-  auto one = find_named(network_kind, call);
-  if (!one) return tl::unexpected{one.error()};
-  one->path += "/state";
-  auto state = read_resource(*one);
-  if (!state) return tl::unexpected{state.error()};
-  say("Name", one->name);
-  say("MAC address", text_of(*state, "hwaddr"));
-  say("MTU", count_of(*state, "mtu"));
-  say("State", text_of(*state, "state"));
-  say("Type", text_of(*state, "type"));
+  auto one = TRY(find_named(network_kind, call));
+  one.path += "/state";
+  auto state = TRY(read_resource(one));
+  say("Name", one.name);
+  say("MAC address", text_of(state, "hwaddr"));
+  say("MTU", count_of(state, "mtu"));
+  say("State", text_of(state, "state"));
+  say("Type", text_of(state, "type"));
   std::cout << "\nIP addresses:\n";
-  for (auto& address : state->value("addresses", json::array()))
+  for (auto& address : state.value("addresses", json::array()))
     std::cout << "  " << text_of(address, "family") << '\t' << text_of(address, "address") << '/'
               << text_of(address, "netmask") << " (" << text_of(address, "scope") << ")\n";
-  auto counters = state->value("counters", json::object());
+  auto counters = state.value("counters", json::object());
   std::cout << "\nNetwork usage:\n";
   say("  Bytes received", size_of(counters, "bytes_received"));
   say("  Bytes sent", size_of(counters, "bytes_sent"));

@@ -1,5 +1,6 @@
 #include "cli/resources/kinds.hpp"
 #include "cli/resources/runs.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -15,11 +16,10 @@ using profile_list = std::vector<std::string>;
 
 /// Changes which profiles an instance has.
 outcome<void> change_profiles(const invocation& call, const std::function<outcome<void>(profile_list&)>& change) {
-  auto one = find_typed(instance_kind, call, call.text("INSTANCE"));
-  if (!one) return tl::unexpected{one.error()};
-  return change_resource(*one, [&](json& writable) -> outcome<void> {
+  auto one = TRY(find_typed(instance_kind, call, call.text("INSTANCE")));
+  return change_resource(one, [&](json& writable) -> outcome<void> {
     auto names = writable.value("profiles", profile_list{});
-    if (auto done = change(names); !done) return done;
+    TRY(change(names));
     writable["profiles"] = names;
     return {};
   });
@@ -27,19 +27,14 @@ outcome<void> change_profiles(const invocation& call, const std::function<outcom
 
 } // namespace
 
-outcome<void> run_profile_create(const invocation& call) { return create_named(profile_kind, call, json::object()); }
-
 outcome<void> run_profile_copy(const invocation& call) {
-  auto from = find_named(profile_kind, call);
-  if (!from) return tl::unexpected{from.error()};
-  auto to = find_remote(call, call.text("NEW-NAME"));
-  if (!to) return tl::unexpected{to.error()};
-  if (auto& project = call.text("--target-project"); !project.empty()) to->on.project = project;
-  auto all = read_resource(*from);
-  if (!all) return tl::unexpected{all.error()};
-  json body{{"name", to->name.empty() ? from->name : to->name}};
-  for (auto& field : profile_kind.writable) body[field.name] = (*all)[field.name];
-  return create_resource(to->on, profile_kind.collection, body);
+  auto from = TRY(find_named(profile_kind, call));
+  auto to = TRY(find_remote(call, call.text("NEW-NAME")));
+  if (auto& project = call.text("--target-project"); !project.empty()) to.on.project = project;
+  auto all = TRY(read_resource(from));
+  json body{{"name", to.name.empty() ? from.name : to.name}};
+  for (auto& field : profile_kind.writable) body[field.name] = all[field.name];
+  return create_resource(to.on, profile_kind.collection, body);
 }
 
 outcome<void> run_profile_add(const invocation& call) {

@@ -4,6 +4,7 @@
 #include "cli/remote/configuration.hpp"
 #include "cli/resources/kinds.hpp"
 #include "cli/resources/runs.hpp"
+#include "messages/try.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -28,39 +29,31 @@ constexpr column resource_columns[] = {
 } // namespace
 
 outcome<void> run_project_list(const invocation& call) {
-  auto found = find_remote(call, call.text("REMOTE"));
-  if (!found) return tl::unexpected{found.error()};
-  auto all = read_collection(call, project_kind.collection);
-  if (!all) return tl::unexpected{all.error()};
+  auto found = TRY(find_remote(call, call.text("REMOTE")));
+  auto all = TRY(read_collection(call, project_kind.collection));
   if (auto& format = call.text("--format"); format == "table" || format == "compact")
-    for (auto& one : *all)
-      if (one["name"] == found->on.project) one["name"] = found->on.project + " (current)";
-  return print_list(call, project_kind.columns, *all);
+    for (auto& one : all)
+      if (one["name"] == found.on.project) one["name"] = found.on.project + " (current)";
+  return print_list(call, project_kind.columns, all);
 }
 
-outcome<void> run_project_create(const invocation& call) { return create_named(project_kind, call, json::object()); }
-
 outcome<void> run_project_switch(const invocation& call) {
-  auto one = find_named(project_kind, call);
-  if (!one) return tl::unexpected{one.error()};
-  if (auto there = read_resource(*one); !there) return tl::unexpected{there.error()};
+  auto one = TRY(find_named(project_kind, call));
+  TRY(read_resource(one));
   return client_configuration::update([&](client_configuration& known) -> outcome<void> {
-    auto entry = known.find(one->on.name);
-    if (!entry) return tl::unexpected{entry.error()};
-    entry->project = one->name;
-    known.put(*entry);
+    auto entry = TRY(known.find(one.on.name));
+    entry.project = one.name;
+    known.put(entry);
     return {};
   });
 }
 
 outcome<void> run_project_info(const invocation& call) {
-  auto one = find_named(project_kind, call);
-  if (!one) return tl::unexpected{one.error()};
-  one->path += "/state";
-  auto state = read_resource(*one);
-  if (!state) return tl::unexpected{state.error()};
+  auto one = TRY(find_named(project_kind, call));
+  one.path += "/state";
+  auto state = TRY(read_resource(one));
   auto rows = json::array();
-  auto resources = state->value("resources", json::object());
+  auto resources = state.value("resources", json::object());
   for (auto& [name, row] : resources.items()) {
     rows.push_back(row);
     rows.back()["name"] = name;

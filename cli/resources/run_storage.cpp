@@ -3,6 +3,7 @@
 #include "cli/list/output.hpp"
 #include "cli/resources/kinds.hpp"
 #include "cli/resources/runs.hpp"
+#include "messages/try.hpp"
 
 #include <iostream>
 #include <nlohmann/json.hpp>
@@ -38,24 +39,21 @@ outcome<void> run_storage_create(const invocation& call) {
 }
 
 outcome<void> run_storage_info(const invocation& call) {
-  auto pool = find_named(pool_kind, call);
-  if (!pool) return tl::unexpected{pool.error()};
-  auto facts = read_resource(*pool);
-  if (!facts) return tl::unexpected{facts.error()};
-  pool->path += "/resources";
-  auto resources = read_resource(*pool);
-  if (!resources) return tl::unexpected{resources.error()};
-  json info{{"name", text_of(*facts, "name")},
-            {"driver", text_of(*facts, "driver")},
-            {"description", text_of(*facts, "description")}};
-  auto space = resources->value("space", json::object());
+  auto pool = TRY(find_named(pool_kind, call));
+  auto facts = TRY(read_resource(pool));
+  pool.path += "/resources";
+  auto resources = TRY(read_resource(pool));
+  json info{{"name", text_of(facts, "name")},
+            {"driver", text_of(facts, "driver")},
+            {"description", text_of(facts, "description")}};
+  auto space = resources.value("space", json::object());
   for (auto* part : {"used", "total"}) {
     auto bytes = space.value(part, uint64_t{0});
     info[part == std::string_view{"used"} ? "space used" : "total space"] =
         call.flag("--bytes") ? std::to_string(bytes) : human_size(bytes);
   }
   auto users = json::object();
-  for (auto& url : facts->value("used_by", json::array())) {
+  for (auto& url : facts.value("used_by", json::array())) {
     auto [kind, name] = user_of(url.get<std::string>());
     users[kind].push_back(name);
   }

@@ -11,6 +11,7 @@
 #include "cli/resources/runs.hpp"
 #include "cli/resources/stream_images.hpp"
 #include "cli/tasks/task.hpp"
+#include "messages/try.hpp"
 
 #include <filesystem>
 #include <iostream>
@@ -39,15 +40,13 @@ std::string ending_of(const std::string& start) {
 /// An image's files in a folder, under the names that they got there. The root file system is first, or the only one.
 outcome<std::vector<std::string>> fetch_files(const resource& image, const std::string& folder, const std::string& name,
                                               progress& shown) {
-  auto facts = read_resource(image);
-  if (!facts) return tl::unexpected{facts.error()};
-  auto parts = receive_image(image.on.at, image.on.url(image.path + "/export"), *facts, folder, shown);
-  if (!parts) return tl::unexpected{parts.error()};
+  auto facts = TRY(read_resource(image));
+  auto parts = TRY(receive_image(image.on.at, image.on.url(image.path + "/export"), facts, folder, shown));
   std::vector<std::string> out;
-  for (size_t i = parts->size(); i-- > 0;) {
-    auto& part = (*parts)[i];
-    auto file = (i == 0 && parts->size() > 1 ? "meta-" : "") + name + ending_of(part.start);
-    if (auto kept = part.file.keep(file); !kept) return tl::unexpected{kept.error()};
+  for (size_t i = parts.size(); i-- > 0;) {
+    auto& part = parts[i];
+    auto file = (i == 0 && parts.size() > 1 ? "meta-" : "") + name + ending_of(part.start);
+    TRY(part.file.keep(file));
     out.push_back(folder + "/" + file);
   }
   return out;
@@ -55,11 +54,10 @@ outcome<std::vector<std::string>> fetch_files(const resource& image, const std::
 
 /// The aliases that the image of a simplestreams server has for the architecture of `to`.
 outcome<std::vector<std::string>> source_aliases(const invocation& call, const remote& to, const interrupt& stop) {
-  auto about = to.at.get("/1.0");
-  if (!about) return tl::unexpected{about.error()};
+  auto about = TRY(to.at.get("/1.0"));
   auto& typed = call.text("IMAGE");
   auto image = read_stream_images(typed, &stop).and_then([&](const json& images) {
-    auto architecture = about->value("/environment/kernel_architecture"_json_pointer, machine_architecture());
+    auto architecture = about.value("/environment/kernel_architecture"_json_pointer, machine_architecture());
     return find_stream_image(images, split_name(typed).name, architecture, call.flag("--vm"));
   });
   if (!image) return tl::unexpected{image.error()};
@@ -77,51 +75,43 @@ outcome<void> copy_aliases(const invocation& call, const remote& to, const inter
     std::cerr << "Warning: Only the alias \"" << typed << "\" is copied. " << printable(names.error().message) << '\n';
     names = std::vector{typed};
   }
-  for (auto& name : *names)
-    if (auto done = point_alias(to, name, fingerprint); !done) return done;
+  for (auto& name : *names) TRY(point_alias(to, name, fingerprint));
   return {};
 }
 
 /// From a simplestreams server: the target fetches the image itself.
 outcome<void> copy_from_streams(const invocation& call, const remote& to, const interrupt& stop) {
   auto& typed = call.text("IMAGE");
-  auto source = image_source(call, typed, to);
-  if (!source) return tl::unexpected{source.error()};
-  if (call.flag("--vm")) (*source)["image_type"] = "virtual-machine";
+  auto source = TRY(image_source(call, typed, to));
+  if (call.flag("--vm")) source["image_type"] = "virtual-machine";
   auto aliases = json::array();
   if (auto& alias = call.text("--alias"); !alias.empty()) aliases.push_back({{"name", alias}, {"description", ""}});
-  json body{{"source", *source},
+  json body{{"source", source},
             {"aliases", aliases},
             {"public", call.flag("--public")},
             {"auto_update", call.flag("--auto-update")}};
-  auto done = do_task(to, stop, "Copying " + typed, "POST", to.url("/1.0/images"), body);
-  if (!done) return tl::unexpected{done.error()};
+  auto done = TRY(do_task(to, stop, "Copying " + typed, "POST", to.url("/1.0/images"), body));
   if (!call.flag("--copy-aliases")) return {};
-  return copy_aliases(call, to, stop, source->value("alias", ""),
-                      done->value("/metadata/fingerprint"_json_pointer, ""));
+  return copy_aliases(call, to, stop, source.value("alias", ""), done.value("/metadata/fingerprint"_json_pointer, ""));
 }
 
 /// Neither server has to reach the other.
 outcome<void> copy_by_way_of_here(const resource& from, const remote& to, const invocation& call) {
-  auto facts = read_resource(from);
-  if (!facts) return tl::unexpected{facts.error()};
-  auto folder = scratch_dir::make("copy");
-  if (!folder) return tl::unexpected{folder.error()};
+  auto facts = TRY(read_resource(from));
+  auto folder = TRY(scratch_dir::make("copy"));
   progress shown{from.name.substr(0, 12)};
   shown.step("fetching");
-  auto files = fetch_files(from, folder->path(), "image", shown);
-  if (!files) return tl::unexpected{files.error()};
-  bool split = files->size() > 1;
-  auto sent = send_image(to, {.metadata = split ? files->at(1) : files->at(0), .rootfs = split ? files->at(0) : ""}, "",
+  auto files = TRY(fetch_files(from, folder.path(), "image", shown));
+  bool split = files.size() > 1;
+  auto sent = send_image(to, {.metadata = split ? files.at(1) : files.at(0), .rootfs = split ? files.at(0) : ""}, "",
                          call.text("--alias"), shown);
   if (!sent) return tl::unexpected{sent.error()};
   if (call.flag("--copy-aliases"))
-    for (auto& alias : (*facts)["aliases"])
-      if (auto done = point_alias(to, alias.value("name", ""), *sent); !done) return done;
+    for (auto& alias : facts["aliases"]) TRY(point_alias(to, alias.value("name", ""), *sent));
   auto there = from;
   there.on = to;
   return change_resource(there, [&](json& writable) -> outcome<void> {
-    writable["properties"] = (*facts)["properties"];
+    writable["properties"] = facts["properties"];
     if (call.flag("--public")) writable["public"] = true;
     return {};
   });
@@ -130,19 +120,18 @@ outcome<void> copy_by_way_of_here(const resource& from, const remote& to, const 
 } // namespace
 
 outcome<void> run_image_export(const invocation& call) {
-  auto image = find_named_image(call);
-  if (!image) return tl::unexpected{image.error()};
+  auto image = TRY(find_named_image(call));
   interrupt stop;
-  image->on = image->on.until(stop);
+  image.on = image.on.until(stop);
   std::filesystem::path target{call.text("TARGET").empty() ? "." : call.text("TARGET")};
   std::error_code unseen;
   bool into = std::filesystem::is_directory(target, unseen);
   auto folder = into ? target : target.has_parent_path() ? target.parent_path() : std::filesystem::path{"."};
   outcome<std::vector<std::string>> files;
   {
-    progress shown{image->name.substr(0, 12)};
+    progress shown{image.name.substr(0, 12)};
     shown.step("fetching");
-    files = fetch_files(*image, folder.string(), into ? image->name : target.filename().string(), shown);
+    files = fetch_files(image, folder.string(), into ? image.name : target.filename().string(), shown);
   }
   if (!files) return tl::unexpected{files.error()};
   for (auto& file : *files) std::cout << std::filesystem::path{file}.lexically_normal().string() << '\n';
@@ -150,18 +139,16 @@ outcome<void> run_image_export(const invocation& call) {
 }
 
 outcome<void> run_image_copy(const invocation& call) {
-  auto to = find_remote(call, call.text("TARGET"));
-  if (!to) return tl::unexpected{to.error()};
-  if (!to->name.empty())
+  auto to = TRY(find_remote(call, call.text("TARGET")));
+  if (!to.name.empty())
     return call.misuse("Specify the destination server with a colon, like office: (and --alias for a name there)");
-  if (auto& project = call.text("--target-project"); !project.empty()) to->on.project = project;
+  if (auto& project = call.text("--target-project"); !project.empty()) to.on.project = project;
   interrupt stop;
-  auto there = to->on.until(stop);
+  auto there = to.on.until(stop);
   if (is_stream_remote(call.text("IMAGE"))) return copy_from_streams(call, there, stop);
-  auto image = find_named_image(call);
-  if (!image) return tl::unexpected{image.error()};
-  image->on = image->on.until(stop);
-  return copy_by_way_of_here(*image, there, call);
+  auto image = TRY(find_named_image(call));
+  image.on = image.on.until(stop);
+  return copy_by_way_of_here(image, there, call);
 }
 
 } // namespace troupe

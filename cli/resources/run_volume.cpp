@@ -7,6 +7,7 @@
 #include "cli/resources/runs.hpp"
 #include "cli/resources/verbs.hpp"
 #include "cli/resources/volume.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
@@ -92,20 +93,16 @@ struct route {
 };
 
 outcome<route> find_route(const invocation& call) {
-  auto from = split_place(call.text("POOL/VOLUME"));
-  if (!from) return tl::unexpected{from.error()};
-  auto to = split_place(call.text("TARGET"));
-  if (!to) return tl::unexpected{to.error()};
+  auto from = TRY(split_place(call.text("POOL/VOLUME")));
+  auto to = TRY(split_place(call.text("TARGET")));
   auto server_of = [](const std::string& pool) { return pool.substr(0, pool.rfind(':') + 1); };
-  if (server_of(from->pool) != server_of(to->pool))
+  if (server_of(from.pool) != server_of(to.pool))
     return fail(fault::unsupported,
                 "Copying a volume to another server is not supported: use lxc, or `lxc storage volume export`");
-  auto source = find_volume(call, from->pool, from->volume);
-  if (!source) return tl::unexpected{source.error()};
-  auto target = find_volume(call, to->pool, to->volume);
-  if (!target) return tl::unexpected{target.error()};
+  auto source = TRY(find_volume(call, from.pool, from.volume));
+  auto target = TRY(find_volume(call, to.pool, to.volume));
   auto bare = [](const std::string& pool) { return pool.substr(pool.rfind(':') + 1); };
-  return route{std::move(*source), std::move(*target), bare(from->pool), bare(to->pool)};
+  return route{std::move(source), std::move(target), bare(from.pool), bare(to.pool)};
 }
 
 /// The volume, and the instance or profile on its server that it is for.
@@ -115,35 +112,31 @@ struct volume_and_owner {
 };
 
 outcome<volume_and_owner> find_with_owner(const invocation& call, bool profile) {
-  auto volume = find_named_volume(call);
-  if (!volume) return tl::unexpected{volume.error()};
+  auto volume = TRY(find_named_volume(call));
   auto owner =
-      make_resource(profile ? profile_kind : instance_kind, volume->on, call.text(profile ? "PROFILE" : "INSTANCE"));
+      make_resource(profile ? profile_kind : instance_kind, volume.on, call.text(profile ? "PROFILE" : "INSTANCE"));
   auto& pool = call.text("POOL");
-  return volume_and_owner{std::move(*volume), std::move(owner), pool.substr(pool.rfind(':') + 1)};
+  return volume_and_owner{std::move(volume), std::move(owner), pool.substr(pool.rfind(':') + 1)};
 }
 
 /// After the instance: PATH, or DEVICE PATH.
 outcome<void> attach_volume(const invocation& call, bool profile) {
-  auto both = find_with_owner(call, profile);
-  if (!both) return tl::unexpected{both.error()};
-  auto facts = read_resource(both->volume);
-  if (!facts) return tl::unexpected{facts.error()};
+  auto both = TRY(find_with_owner(call, profile));
+  auto facts = TRY(read_resource(both.volume));
   auto device_name = call.text("DEVICE"), path = call.text("PATH");
   if (device_name.starts_with('/') && path.empty()) std::swap(device_name, path);
-  if (path.empty() && facts->value("content_type", "") == "filesystem")
-    return fail(fault::invalid, "Specify where " + both->owner.title() + " should mount the volume: a path like /data");
-  json device{{"type", "disk"}, {"pool", both->pool}, {"source", both->volume.name}};
+  if (path.empty() && facts.value("content_type", "") == "filesystem")
+    return fail(fault::invalid, "Specify where " + both.owner.title() + " should mount the volume: a path like /data");
+  json device{{"type", "disk"}, {"pool", both.pool}, {"source", both.volume.name}};
   if (!path.empty()) device["path"] = path;
-  return attach(both->owner, {device_name.empty() ? both->volume.name : device_name, device});
+  return attach(both.owner, {device_name.empty() ? both.volume.name : device_name, device});
 }
 
 outcome<void> detach_volume(const invocation& call, bool profile) {
-  auto both = find_with_owner(call, profile);
-  if (!both) return tl::unexpected{both.error()};
-  auto& name = both->volume.name;
-  return detach(both->owner, call.text("DEVICE"), "the volume " + name, [&](const json& device) {
-    return device.value("type", "") == "disk" && device.value("pool", "") == both->pool &&
+  auto both = TRY(find_with_owner(call, profile));
+  auto& name = both.volume.name;
+  return detach(both.owner, call.text("DEVICE"), "the volume " + name, [&](const json& device) {
+    return device.value("type", "") == "disk" && device.value("pool", "") == both.pool &&
            device.value("source", "") == name;
   });
 }
@@ -155,26 +148,22 @@ outcome<resource> find_named_volume(const invocation& call) {
 }
 
 outcome<void> run_volume_list(const invocation& call) {
-  auto found = find_remote(call, call.text("POOL"));
-  if (!found) return tl::unexpected{found.error()};
-  bool all_pools = found->name.empty();
-  auto path = all_pools ? "/1.0/storage-volumes" : "/1.0/storage-pools/" + percent_encoded(found->name) + "/volumes";
-  auto all = found->on.at.get(found->on.url(path, "recursion=1"));
-  if (!all) return tl::unexpected{all.error()};
-  auto columns = with_location(volume_columns, *all);
+  auto found = TRY(find_remote(call, call.text("POOL")));
+  bool all_pools = found.name.empty();
+  auto path = all_pools ? "/1.0/storage-volumes" : "/1.0/storage-pools/" + percent_encoded(found.name) + "/volumes";
+  auto all = TRY(found.on.at.get(found.on.url(path, "recursion=1")));
+  auto columns = with_location(volume_columns, all);
   columns[0].usual = all_pools;
-  return print_list(call, columns, *all);
+  return print_list(call, columns, all);
 }
 
 outcome<void> run_volume_create(const invocation& call) {
-  auto one = find_named_volume(call);
-  if (!one) return tl::unexpected{one.error()};
-  auto config = read_pairs(call.words);
-  if (!config) return tl::unexpected{config.error()};
-  auto collection = one->path.substr(0, one->path.rfind('/'));
-  return create_resource(one->on, collection,
-                         {{"name", split_volume(one->name).name},
-                          {"config", *config},
+  auto one = TRY(find_named_volume(call));
+  auto config = TRY(read_pairs(call.words));
+  auto collection = one.path.substr(0, one.path.rfind('/'));
+  return create_resource(one.on, collection,
+                         {{"name", split_volume(one.name).name},
+                          {"config", config},
                           {"description", call.text("--description")},
                           {"content_type", call.text("--type")}});
 }
@@ -185,47 +174,42 @@ outcome<void> run_volume_attach_profile(const invocation& call) { return attach_
 outcome<void> run_volume_detach_profile(const invocation& call) { return detach_volume(call, true); }
 
 outcome<void> run_volume_rename(const invocation& call) {
-  auto one = find_named_volume(call);
-  if (!one) return tl::unexpected{one.error()};
-  auto before = split_volume(one->name), after = split_volume(call.text("NEW-NAME"));
+  auto one = TRY(find_named_volume(call));
+  auto before = split_volume(one.name), after = split_volume(call.text("NEW-NAME"));
   // "data/snap0" becomes "data/snap1", or just "snap1".
   auto name = before.snapshot.empty() || after.snapshot.empty() ? after.name : after.snapshot;
-  return request_change(*one, "POST", {{"name", name}});
+  return request_change(one, "POST", {{"name", name}});
 }
 
 outcome<void> run_volume_copy(const invocation& call) {
-  auto both = find_route(call);
-  if (!both) return tl::unexpected{both.error()};
-  auto config = read_pairs(call.words);
-  if (!config) return tl::unexpected{config.error()};
-  auto to = both->to.on;
+  auto both = TRY(find_route(call));
+  auto config = TRY(read_pairs(call.words));
+  auto to = both.to.on;
   json source{{"type", "copy"},
-              {"pool", both->from_pool},
-              {"name", both->from.name},
+              {"pool", both.from_pool},
+              {"name", both.from.name},
               {"project", to.project},
               {"volume_only", call.flag("--volume-only")}};
   if (auto& project = call.text("--target-project"); !project.empty()) to.project = project;
-  json body{{"name", both->to.name}, {"source", source}};
-  if (!config->empty()) body["config"] = *config;
-  return create_resource(to, both->to.path.substr(0, both->to.path.rfind('/')), body);
+  json body{{"name", both.to.name}, {"source", source}};
+  if (!config.empty()) body["config"] = config;
+  return create_resource(to, both.to.path.substr(0, both.to.path.rfind('/')), body);
 }
 
 outcome<void> run_volume_move(const invocation& call) {
-  auto both = find_route(call);
-  if (!both) return tl::unexpected{both.error()};
-  json body{{"name", both->to.name}};
-  if (both->from_pool != both->to_pool) body["pool"] = both->to_pool;
+  auto both = TRY(find_route(call));
+  json body{{"name", both.to.name}};
+  if (both.from_pool != both.to_pool) body["pool"] = both.to_pool;
   if (auto& project = call.text("--target-project"); !project.empty()) body["project"] = project;
-  return request_change(both->from, "POST", body);
+  return request_change(both.from, "POST", body);
 }
 
 outcome<void> run_volume_snapshot(const invocation& call) {
-  auto one = find_named_volume(call);
-  if (!one) return tl::unexpected{one.error()};
+  auto one = TRY(find_named_volume(call));
   json body{{"name", call.text("SNAPSHOT")}};
   if (call.flag("--no-expiry")) body["expires_at"] = "0001-01-01T00:00:00Z";
-  one->path += "/snapshots";
-  return request_change(*one, "POST", body);
+  one.path += "/snapshots";
+  return request_change(one, "POST", body);
 }
 
 outcome<void> run_volume_restore(const invocation& call) {

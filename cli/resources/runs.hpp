@@ -11,14 +11,12 @@ outcome<void> run_config_get(const invocation& call);
 outcome<void> run_config_set(const invocation& call);
 outcome<void> run_config_unset(const invocation& call);
 
-outcome<void> run_profile_create(const invocation& call);
 outcome<void> run_profile_copy(const invocation& call);
 outcome<void> run_profile_add(const invocation& call);
 outcome<void> run_profile_remove(const invocation& call);
 outcome<void> run_profile_assign(const invocation& call);
 
 outcome<void> run_project_list(const invocation& call);
-outcome<void> run_project_create(const invocation& call);
 outcome<void> run_project_switch(const invocation& call);
 outcome<void> run_project_info(const invocation& call);
 

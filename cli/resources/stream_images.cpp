@@ -4,6 +4,7 @@
 #include "cli/remote/remote.hpp"
 #include "cli/text/words.hpp"
 #include "messages/architectures.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <set>
@@ -120,16 +121,15 @@ public:
     constexpr int redirects_max = 10;
     auto url = entry_.address + "/" + path;
     for (int redirects = 0; redirects <= redirects_max; ++redirects) {
-      auto reply = get(url);
-      if (!reply) return tl::unexpected{reply.error()};
-      auto location = reply->headers.find("location");
-      if (reply->status / 100 == 3 && location != reply->headers.end()) {
+      auto reply = TRY(get(url));
+      auto location = reply.headers.find("location");
+      if (reply.status / 100 == 3 && location != reply.headers.end()) {
         url = resolved(url, location->second);
         continue;
       }
-      auto out = json::parse(reply->body, nullptr, false);
-      if (reply->status == 200 && out.is_object()) return out;
-      return fail(fault::backend_failed, url + " is not an image index (status " + std::to_string(reply->status) + ")");
+      auto out = json::parse(reply.body, nullptr, false);
+      if (reply.status == 200 && out.is_object()) return out;
+      return fail(fault::backend_failed, url + " is not an image index (status " + std::to_string(reply.status) + ")");
     }
     return fail(fault::backend_failed, entry_.address + "/" + path + " redirects too often");
   }
@@ -147,12 +147,11 @@ private:
   outcome<http_reply> get(const std::string& url) const {
     constexpr int silence_ms_max = 120'000;
     if (!url.starts_with("https://")) return fail(fault::invalid, "An image server must use https://, not " + url);
-    auto at = endpoint_of(known_, {.name = entry_.name, .address = url, .is_public = true}, "");
-    if (!at) return tl::unexpected{at.error()};
+    auto at = TRY(endpoint_of(known_, {.name = entry_.name, .address = url, .is_public = true}, ""));
     // The stored certificate is that of the remote itself. The host's authorities verify a mirror.
-    if (origin_of(url) != origin_of(entry_.address)) at->server_certificate.clear();
+    if (origin_of(url) != origin_of(entry_.address)) at.server_certificate.clear();
     auto target = url.substr(origin_of(url).size());
-    return http_client{*at, stop_}.send({.target = target.empty() ? "/" : target, .timeout_ms = silence_ms_max});
+    return http_client{at, stop_}.send({.target = target.empty() ? "/" : target, .timeout_ms = silence_ms_max});
   }
 
   const client_configuration& known_;
@@ -211,19 +210,15 @@ json images_of_products(const json& products) {
 }
 
 outcome<json> read_stream_images(const std::string& typed, const interrupt* stop) {
-  auto known = client_configuration::load();
-  if (!known) return tl::unexpected{known.error()};
-  auto entry = known->find(split_name(typed).remote);
-  if (!entry) return tl::unexpected{entry.error()};
-  stream_reader from{*known, *entry, stop};
-  auto index = from.read("streams/v1/index.json");
-  if (!index) return index;
+  auto known = TRY(client_configuration::load());
+  auto entry = TRY(known.find(split_name(typed).remote));
+  stream_reader from{known, entry, stop};
+  auto index = TRY(from.read("streams/v1/index.json"));
   auto out = json::array();
-  for (auto& list : part(*index, "index")) {
+  for (auto& list : part(index, "index")) {
     if (word(list, "datatype") != "image-downloads") continue;
-    auto products = from.read(word(list, "path"));
-    if (!products) return products;
-    for (auto& image : images_of_products(*products)) out.push_back(std::move(image));
+    auto products = TRY(from.read(word(list, "path")));
+    for (auto& image : images_of_products(products)) out.push_back(std::move(image));
   }
   return out;
 }
@@ -243,9 +238,8 @@ outcome<json> find_stream_image(const json& images, const std::string& name, std
   auto* found = vm ? nullptr : find_by_alias(images, wanted, architecture, "container");
   if (!found) found = find_by_alias(images, wanted, architecture, "virtual-machine");
   if (!found) {
-    auto matched = find_by_fingerprint(images, wanted);
-    if (!matched) return tl::unexpected{matched.error()};
-    found = *matched;
+    auto matched = TRY(find_by_fingerprint(images, wanted));
+    found = matched;
   }
   if (!found)
     return fail(fault::not_found, std::string{"The image server has no "} + (vm ? "VM " : "") + "image \"" + wanted +

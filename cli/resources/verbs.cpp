@@ -3,6 +3,7 @@
 #include "cli/list/output.hpp"
 #include "cli/list/terminal.hpp"
 #include "cli/list/text.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <iostream>
@@ -26,10 +27,12 @@ const char* map_of(const resource& one) {
 
 std::string shown(const json& value) { return value.is_string() ? value.get<std::string>() : value.dump(); }
 
-outcome<const yaml_field*> find_property(const resource& one, const std::string& name) {
+outcome<const yaml_field*> find_property(const resource& one, const std::string& name, const json& writable) {
   std::string known;
   for (auto& field : one.writable) {
-    if (field.form != yaml_shape::text && field.form != yaml_shape::flag) continue;
+    bool is_text = field.form == yaml_shape::text ||
+                   (field.form == yaml_shape::any && writable.value(field.name, json{}).is_string());
+    if (!is_text && field.form != yaml_shape::flag) continue;
     if (field.name == name) return &field;
     known += (known.empty() ? "" : ", ") + std::string{field.name};
   }
@@ -37,9 +40,8 @@ outcome<const yaml_field*> find_property(const resource& one, const std::string&
 }
 
 outcome<void> set_property(const resource& one, const std::string& name, const std::string& value, json& writable) {
-  auto field = find_property(one, name);
-  if (!field) return tl::unexpected{field.error()};
-  if ((*field)->form == yaml_shape::text) {
+  auto field = TRY(find_property(one, name, writable));
+  if (field.form != yaml_shape::flag) {
     writable[name] = value;
   } else {
     if (value != "true" && value != "false") return fail(fault::invalid, name + " must be true or false");
@@ -51,20 +53,18 @@ outcome<void> set_property(const resource& one, const std::string& name, const s
 } // namespace
 
 outcome<void> show_resource(const resource& one, const invocation&) {
-  auto all = read_resource(one);
-  if (!all) return tl::unexpected{all.error()};
-  std::cout << to_yaml(*all);
+  auto all = TRY(read_resource(one));
+  std::cout << to_yaml(all);
   return {};
 }
 
 outcome<void> edit_resource(const resource& one, const invocation&) { return edit_resource(one); }
 
 outcome<void> get_key(const resource& one, const invocation& call) {
-  auto all = read_resource(one);
-  if (!all) return tl::unexpected{all.error()};
+  auto all = TRY(read_resource(one));
   auto& key = call.text("KEY");
   auto section = std::string{call.flag("--expanded") ? "expanded_" : ""} + map_of(one);
-  auto& from = call.flag("--property") ? *all : (*all)[section];
+  auto& from = call.flag("--property") ? all : all[section];
   auto at = from.find(key);
   if (call.flag("--property") && at == from.end())
     return fail(fault::not_found, "There is no property \"" + key + "\" in a " + one.noun);
@@ -73,13 +73,12 @@ outcome<void> get_key(const resource& one, const invocation& call) {
 }
 
 outcome<void> set_keys(const resource& one, const invocation& call) {
-  auto pairs = read_pairs(call.words);
-  if (!pairs) return tl::unexpected{pairs.error()};
-  if (pairs->empty()) return fail(fault::invalid, "Specify what to set: KEY=VALUE");
+  auto pairs = TRY(read_pairs(call.words));
+  if (pairs.empty()) return fail(fault::invalid, "Specify what to set: KEY=VALUE");
   return change_resource(one, [&](json& writable) -> outcome<void> {
-    for (auto& [key, value] : pairs->get<std::map<std::string, std::string>>()) {
+    for (auto& [key, value] : pairs.get<std::map<std::string, std::string>>()) {
       if (call.flag("--property")) {
-        if (auto done = set_property(one, key, value, writable); !done) return done;
+        TRY(set_property(one, key, value, writable));
       } else if (value.empty()) {
         writable[map_of(one)].erase(key);
       } else {
@@ -94,9 +93,8 @@ outcome<void> unset_key(const resource& one, const invocation& call) {
   auto& key = call.text("KEY");
   return change_resource(one, [&](json& writable) -> outcome<void> {
     if (call.flag("--property")) {
-      auto field = find_property(one, key);
-      if (!field) return tl::unexpected{field.error()};
-      writable[key] = (*field)->form == yaml_shape::text ? json("") : json(false);
+      auto field = TRY(find_property(one, key, writable));
+      writable[key] = field.form != yaml_shape::flag ? json("") : json(false);
     } else if (writable[map_of(one)].erase(key) == 0) {
       return fail(fault::not_found, key + " is not set in " + one.title());
     }

@@ -2,6 +2,7 @@
 
 #include "cli/cluster/runs.hpp"
 #include "cli/remote/runs.hpp"
+#include "cli/resources/standard_commands.hpp"
 #include "cli/usage/runs.hpp"
 
 #include <algorithm>
@@ -37,7 +38,6 @@ constexpr group_line group_lines[] = {
     {"file", "Download, upload, edit and delete files in instances"},
     {"image", "List, copy, build, import and serve images"},
     {"image alias", "Manage image aliases"},
-    {"network", "Manage networks"},
     {"operation", "List, follow, wait for and cancel operations"},
     {"placement", "Explain the placement of new instances in a cluster"},
     {"profile", "Manage profiles: configuration and devices that instances share"},
@@ -86,8 +86,15 @@ size_t distance(const std::string& a, const std::string& b) { // two letters tha
 } // namespace
 
 std::span<const section> sections() {
+  static const auto resources = [] {
+    auto rows = with_standard_commands(resource_commands(), command_kinds());
+    for (auto other : {server_commands(), cluster_commands()})
+      std::erase_if(rows,
+                    [&](auto& row) { return std::ranges::count(other, std::string_view{row.name}, &command::name); });
+    return rows;
+  }();
   static const section all[] = {
-      {"Instances", instance_commands()}, {"Images, networks, storage and settings", resource_commands()},
+      {"Instances", instance_commands()}, {"Images, networks, storage and settings", resources},
       {"The server", server_commands()},  {"Clusters", cluster_commands()},
       {"This client", remote_commands()}, {"", usage_commands()}};
   return all;
@@ -135,6 +142,8 @@ std::vector<tree_word> words_below(const std::string& path) {
 std::string group_summary(const std::string& path) {
   for (auto& each : group_lines)
     if (each.path == path) return std::string{each.summary};
+  for (auto* kind : command_kinds())
+    if (kind->command == path) return "Manage " + kind->noun() + "s";
   std::string verbs;
   for (auto& each : words_below(path)) verbs += (verbs.empty() ? "" : ", ") + each.word;
   if (!verbs.empty()) verbs[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(verbs[0])));

@@ -1,7 +1,8 @@
 #include "cli/usage/completions.hpp"
 
+#include "cli/base/fields.hpp"
 #include "cli/files/place.hpp"
-#include "cli/remote/remote.hpp"
+#include "cli/resources/entity_name.hpp"
 #include "messages/percent.hpp"
 
 #include <nlohmann/json.hpp>
@@ -13,19 +14,12 @@ using nlohmann::json;
 
 namespace {
 
-struct resource_kind {
-  std::string_view collection, entity;
-  std::string_view keys;   // its section of /1.0/metadata/configuration
-  const char* driver = ""; // the field whose value completes the name of that section
-};
-constexpr resource_kind resource_kinds[] = {
-    {"/1.0", "", "server"},
-    {"/1.0/instances", "instance", "instance"},
-    {"/1.0/profiles", "profile", "instance"},
-    {"/1.0/projects", "project", "project"},
-    {"/1.0/networks", "network", "network-", "type"},
-    {"/1.0/storage-pools", "storage-pool", "storage-", "driver"},
-};
+/// The section of /1.0/metadata/configuration that has the keys of a resource.
+std::string key_section(const std::string& kind, const json& object) {
+  if (kind == "network") return "network-" + text_of(object, "type");
+  if (kind == "storage-pool") return "storage-" + text_of(object, "driver");
+  return kind == "profile" ? "instance" : kind;
+}
 
 /// The answer to a GET in the remote's project; null if it fails.
 json get_or_null(const remote& on, const std::string& path) {
@@ -33,25 +27,14 @@ json get_or_null(const remote& on, const std::string& path) {
   return on.at.get(global ? path : on.url(path)).value_or(nullptr);
 }
 
-completions names_in(const remote& on, const std::string& collection, const std::string& prefix) {
-  completions out;
-  for (auto& url : get_or_null(on, collection)) {
-    auto path = url.is_string() ? url.get<std::string>() : "";
-    path.resize(std::min(path.size(), path.find('?')));
-    auto name = percent_decoded(std::string_view{path}.substr(std::min(path.size(), collection.size() + 1)));
-    if (name && !name->empty()) out.push_back(prefix + *name);
-  }
-  return out;
-}
-
-json read_resource(const remote_name& found, std::string_view collection) {
+json read_object(const remote_name& found, std::string_view collection) {
   return get_or_null(found.on, std::string{collection} + (found.name.empty() ? "" : "/" + percent_encoded(found.name)));
 }
 
-completions keys_of_map(const json& resource, const char* field) {
+completions keys_of_map(const json& object, const char* field) {
   completions out;
-  if (resource.is_object() && resource.contains(field))
-    for (auto& entry : resource[field].items()) out.push_back(entry.key());
+  if (object.is_object() && object.contains(field))
+    for (auto& entry : object[field].items()) out.push_back(entry.key());
   return out;
 }
 
@@ -74,6 +57,17 @@ bool is_directory_in(const place& at, const std::string& path) {
 }
 
 } // namespace
+
+completions names_in(const remote& on, const std::string& collection, const std::string& prefix) {
+  completions out;
+  for (auto& url : get_or_null(on, collection)) {
+    auto path = url.is_string() ? url.get<std::string>() : "";
+    path.resize(std::min(path.size(), path.find('?')));
+    auto name = percent_decoded(std::string_view{path}.substr(std::min(path.size(), collection.size() + 1)));
+    if (name && !name->empty()) out.push_back(prefix + *name);
+  }
+  return out;
+}
 
 completions complete_name(const invocation& call, std::string_view collection, const std::string& typed) {
   auto found = find_remote(call, typed);
@@ -106,27 +100,23 @@ completions complete_entity(const invocation& call, const std::string& typed) {
   if (!found) return {};
   auto remote_part = typed.substr(0, typed.size() - found->name.size());
   auto out = names_in(found->on, "/1.0/instances", remote_part);
-  for (auto& each : resource_kinds) {
-    if (each.entity.empty()) continue;
-    auto prefix = remote_part + std::string{each.entity} + "/";
-    if (typed.starts_with(prefix)) return names_in(found->on, std::string{each.collection}, prefix);
+  for (auto& each : entity_kinds()) {
+    if (each.by_fingerprint) continue;
+    auto prefix = remote_part + each.kind + "/";
+    if (typed.starts_with(prefix)) return names_in(found->on, each.collection, prefix);
     out.push_back(prefix);
   }
   return out;
 }
 
-completions complete_key(const invocation& call, std::string_view collection, const std::string& name,
+completions complete_key(const remote_name& found, std::string_view collection, const std::string& kind,
                          std::string_view verb) {
-  auto found = find_remote(call, name);
-  auto resource = found ? read_resource(*found, collection) : json{};
-  if (!resource.is_object()) return {};
-  auto present = keys_of_map(resource, "config");
+  auto object = read_object(found, collection);
+  if (!object.is_object()) return {};
+  auto present = keys_of_map(object, "config");
   if (verb == "unset") return present;
   std::set<std::string> keys{present.begin(), present.end()};
-  for (auto& each : resource_kinds)
-    if (each.collection == collection)
-      for (auto& key : documented_keys(found->on, std::string{each.keys} + resource.value(each.driver, "")))
-        keys.insert(key);
+  for (auto& key : documented_keys(found.on, key_section(kind, object))) keys.insert(key);
   completions out;
   out.reserve(keys.size());
   for (auto& key : keys) out.push_back(verb == "set" && !key.ends_with('.') ? key + "=" : key);
@@ -136,7 +126,7 @@ completions complete_key(const invocation& call, std::string_view collection, co
 completions complete_device(const invocation& call, std::string_view collection, const std::string& name,
                             bool expanded) {
   auto found = find_remote(call, name);
-  return found ? keys_of_map(read_resource(*found, collection), expanded ? "expanded_devices" : "devices")
+  return found ? keys_of_map(read_object(*found, collection), expanded ? "expanded_devices" : "devices")
                : completions{};
 }
 

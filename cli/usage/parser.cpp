@@ -70,6 +70,7 @@ private:
 
   void begin_command() {
     out_.call.usual = out_.at.row->usual;
+    out_.call.kind = out_.at.row->kind;
     for (auto& each : out_.at.row->arguments)
       if (auto& value = out_.call.values[long_name(each)]; value.empty()) value = each.fallback;
   }

@@ -1,5 +1,6 @@
 #include "cli/list/text.hpp"
 #include "cli/remote/configuration.hpp"
+#include "cli/resources/standard_commands.hpp"
 #include "cli/usage/completions.hpp"
 #include "cli/usage/parser.hpp"
 #include "cli/usage/runs.hpp"
@@ -7,7 +8,6 @@
 #include <algorithm>
 #include <iostream>
 #include <iterator>
-#include <sstream>
 #include <unistd.h>
 
 namespace troupe {
@@ -16,28 +16,21 @@ namespace {
 
 constexpr unsigned patience_seconds = 2; // then nothing is completed: nobody waits for that
 
-struct collection {
-  std::string_view argument, path;
-};
-constexpr collection collections[] = {
-    {"INSTANCE", "/1.0/instances"}, {"SOURCE", "/1.0/instances"},       {"IMAGE", "/1.0/images/aliases"},
-    {"PROFILE", "/1.0/profiles"},   {"--profile", "/1.0/profiles"},     {"NETWORK", "/1.0/networks"},
-    {"--network", "/1.0/networks"}, {"POOL", "/1.0/storage-pools"},     {"--storage", "/1.0/storage-pools"},
-    {"PROJECT", "/1.0/projects"},   {"--project", "/1.0/projects"},     {"--target-project", "/1.0/projects"},
-    {"SINK", "/1.0/events/sinks"},  {"MEMBER", "/1.0/cluster/members"}, {"--target", "/1.0/cluster/members"},
-};
-constexpr std::string_view files[] = {"FILE", "DIR", "DISK", "--dir", "--certificate", "--key", "--waivers"};
+/// The collection that has the names for an argument; empty if there is none.
+std::string_view collection_of(const std::string& argument) {
+  static const std::map<std::string_view, std::string_view> others{
+      {"INSTANCE", "/1.0/instances"},      {"SOURCE", "/1.0/instances"},
+      {"IMAGE", "/1.0/images/aliases"},    {"SINK", "/1.0/sinks"},
+      {"--storage", "/1.0/storage-pools"}, {"--target-project", "/1.0/projects"},
+      {"MEMBER", "/1.0/cluster/members"},  {"--target", "/1.0/cluster/members"}};
+  if (auto at = others.find(argument); at != others.end()) return at->second;
+  for (auto* kind : command_kinds())
+    if (kind->parent.empty() && (argument == argument_of(*kind) || argument == "--" + kind->event_prefix()))
+      return kind->collection();
+  return {};
+}
 
-/// The groups of commands that get, set and unset keys, and the argument that names the resource.
-struct configurable {
-  std::string_view group, argument, collection;
-};
-constexpr configurable configurables[] = {
-    {"profile", "PROFILE", "/1.0/profiles"},
-    {"network", "NETWORK", "/1.0/networks"},
-    {"storage", "POOL", "/1.0/storage-pools"},
-    {"project", "PROJECT", "/1.0/projects"},
-};
+constexpr std::string_view files[] = {"FILE", "DIR", "DISK", "--dir", "--certificate", "--key", "--waivers"};
 
 /// Guests choose the names of their files, so words with control characters are left out.
 void offer(const std::string& word, const std::string& typed, const std::string& about = "") {
@@ -74,16 +67,14 @@ void offer_remotes(const std::string& typed, bool with_images, const char* end) 
 
 void offer_values(const invocation& call, const argument& of, const std::string& typed) {
   auto name = long_name(of);
-  std::istringstream choices{of.choices};
-  for (std::string each; choices >> each;) offer(each, typed);
+  for (auto each : split_nonempty(of.choices, ' ')) offer(std::string{each}, typed);
   if (std::find(std::begin(files), std::end(files), name) != std::end(files)) std::cout << ":files\n";
   if (name == "REMOTE") offer_remotes(typed, true, of.what == argument::kind::positional ? ":" : "");
-  for (auto& each : collections)
-    if (each.argument == name) {
-      offer_all(complete_name(call, each.path, typed), typed);
-      if (!is_option(of)) offer_remotes(typed, name == "IMAGE", ":");
-    }
-  if (name == "ENTITY" || name == "--entity") offer_all(complete_entity(call, typed), typed);
+  if (auto path = collection_of(name); !path.empty()) {
+    offer_all(complete_name(call, path, typed), typed);
+    if (!is_option(of) && name != "SINK") offer_remotes(typed, name == "IMAGE", ":");
+  }
+  if (name == "ENTITY" || name == "RESOURCE" || name == "--entity") offer_all(complete_entity(call, typed), typed);
 }
 
 /// `config get`, `set` and `unset` take an instance or a remote before the keys, unless these are the server's.
@@ -96,8 +87,29 @@ void offer_config_words(const invocation& call, std::string_view verb, const std
   auto first = call.words.empty() ? "" : call.words[0];
   auto name = split_name(first.substr(0, first.find('=')));
   bool is_key = !name.has_remote && first.find_first_of(".=") != first.npos;
-  auto* collection = is_key || name.name.empty() ? "/1.0" : "/1.0/instances";
-  offer_all(complete_key(call, collection, is_key ? "" : first, verb), typed);
+  bool of_server = is_key || name.name.empty();
+  if (auto found = find_remote(call, is_key ? "" : first))
+    offer_all(complete_key(*found, of_server ? "/1.0" : "/1.0/instances", of_server ? "server" : "instance", verb),
+              typed);
+}
+
+/// The names and keys of a standard command. Arguments are matched by position, because the last word of a title need
+/// not be unique.
+void offer_standard(const parsed_line& line, std::string_view verb, const std::string& typed) {
+  auto& call = line.call;
+  auto lineage = call.kind->lineage();
+  auto position = static_cast<size_t>(line.next - line.at.row->arguments.data());
+  if (verb == "create" && position + 1 >= lineage.size() && position > 0) return;
+  if (position == 0) {
+    offer_all(complete_name(call, lineage[0]->collection(), typed), typed);
+    return offer_remotes(typed, false, ":");
+  }
+  auto all = find_collection(*lineage[std::min(position, lineage.size() - 1)], call);
+  if (!all) return;
+  if (position < lineage.size()) return void(offer_all(names_in(all->on, all->path, ""), typed));
+  auto& name = call.text(name_arguments(*call.kind).back());
+  auto found = lineage.size() == 1 ? find_remote(call, name) : remote_name{all->on, name};
+  if (found && verb != "rename") offer_all(complete_key(*found, all->path, call.kind->event_prefix(), verb), typed);
 }
 
 /// The first word of `file push` is on this host, and that of `file pull` in an instance. Later words may be either.
@@ -119,9 +131,7 @@ void offer_positional(const parsed_line& line, const std::string& typed) {
   auto group = path.substr(0, space == path.npos ? 0 : space), verb = path.substr(space + 1);
   if (group == "file") return offer_files(call, verb, typed);
   if (group == "config" && name == "WORDS") return offer_config_words(call, verb, typed);
-  for (auto& each : configurables)
-    if (each.group == group && verb != "create" && (name == "KEY" || name == "SETTINGS"))
-      offer_all(complete_key(call, each.collection, call.text(each.argument), verb), typed);
+  if (call.kind && name != "REMOTE") return offer_standard(line, verb, typed);
   if (name.starts_with("DEVICE") && verb != "add") {
     if (group == "config device")
       offer_all(complete_device(call, "/1.0/instances", call.text("INSTANCE"), verb == "override"), typed);

@@ -8,7 +8,10 @@
 #include "cli/instances/runs.hpp"
 #include "cli/list/list.hpp"
 #include "cli/operations/runs.hpp"
+#include "cli/resources/arguments.hpp"
+#include "cli/resources/kinds.hpp"
 #include "cli/resources/runs.hpp"
+#include "cli/resources/verbs.hpp"
 #include "cli/server/runs.hpp"
 #include "cli/tree/runs.hpp"
 #include "cli/ui/runs.hpp"
@@ -18,9 +21,8 @@ namespace {
 
 using enum argument::kind;
 
-constexpr argument remote_argument{"REMOTE", positional, "remote server, with a colon: office:"};
-constexpr argument list_arguments[] = {remote_argument, list_format, list_columns};
-constexpr argument version_arguments[] = {remote_argument, {"-f,--format", text, "text or json", "text", "text json"}};
+constexpr argument list_arguments[] = {arg::remote, list_format, list_columns};
+constexpr argument version_arguments[] = {arg::remote, {"-f,--format", text, "text or json", "text", "text json"}};
 
 constexpr argument waitready_arguments[] = {
     {"-t,--timeout", number, "timeout in seconds (default: none)"},
@@ -77,7 +79,7 @@ constexpr argument image_serve_arguments[] = {
 };
 
 constexpr argument ui_arguments[] = {
-    remote_argument,
+    arg::remote,
     {"--listen", text, "127.0.0.1:PORT (default: a free port)"},
     {"--no-open", flag, "print the link without starting a browser"},
     {"--link", text, "only print a login link for another device, whose identity gets this name"},
@@ -99,7 +101,7 @@ constexpr argument query_arguments[] = {
 };
 
 constexpr argument operation_list_arguments[] = {
-    remote_argument,
+    arg::remote,
     {"--all", flag, "include finished operations that are still stored"},
     {"--entity", text, "only operations on this resource: an instance name, KIND/NAME or KIND/PROJECT/NAME"},
     list_format,
@@ -115,7 +117,7 @@ constexpr argument operation_arguments[] = {{"ID", required_positional, "operati
 constexpr argument attach_arguments[] = {{"ID", required_positional, "operation ID"}};
 
 constexpr argument monitor_arguments[] = {
-    remote_argument,
+    arg::remote,
     {"--type", text, "only these event types: operation, lifecycle, logging, security (comma-separated)"},
     {"--filter", text, "only these subjects: PROJECT.KIND.NAME.VERB, with * and > (comma-separated)"},
     {"--since", text, "first replay the events after this cursor, or from the \"beginning\""},
@@ -168,10 +170,11 @@ constexpr argument bus_describe_arguments[] = {
     bus_cert,
     bus_key};
 
-constexpr argument sink_arguments[] = {{"NAME", required_positional, "name of the sink"}};
+constexpr argument sink{"SINK", required_positional, "name of the sink"};
+constexpr argument sink_arguments[] = {sink};
 
 constexpr argument sink_create_arguments[] = {
-    {"NAME", required_positional, "name of the sink"},
+    sink,
     {"TYPE", required_positional, "file, webhook or nats"},
     {"SETTINGS", words, "KEY=VALUE; KEY=@FILE reads the value from a file"},
     {"--filter", text, "only these subjects: PROJECT.KIND.NAME.VERB, with * and > (comma-separated)"},
@@ -181,7 +184,7 @@ constexpr argument sink_create_arguments[] = {
 };
 
 constexpr argument sink_set_arguments[] = {
-    {"NAME", required_positional, "name of the sink"},
+    sink,
     {"SETTINGS", words, "KEY=VALUE; KEY=@FILE reads the value from a file, KEY= removes the key"},
     {"--filter", text, "only these subjects (comma-separated; \">\": all)"},
     {"--type", text, "only these event types: lifecycle, operation (comma-separated)"},
@@ -189,7 +192,7 @@ constexpr argument sink_set_arguments[] = {
 };
 
 constexpr argument dead_letters_arguments[] = {
-    {"NAME", required_positional, "name of the sink"},
+    sink,
     {"--delete", flag, "delete the events instead of showing them"},
 };
 
@@ -221,7 +224,7 @@ constexpr argument provider_group{"PROVIDER-GROUP", required_positional, "name o
 
 constexpr argument group_arguments[] = {group};
 constexpr argument group_create_arguments[] = {group, {"--description", text, "description"}};
-constexpr argument group_rename_arguments[] = {group, {"NAME", required_positional, "new name"}};
+constexpr argument group_rename_arguments[] = {group, arg::new_name};
 constexpr argument permission_arguments[] = {
     group,
     {"TYPE", required_positional, "resource type: server, project, instance, ..."},
@@ -242,6 +245,11 @@ constexpr argument identity_create_arguments[] = {
 constexpr argument identity_group_arguments[] = {identity, group};
 constexpr argument mapping_arguments[] = {provider_group};
 constexpr argument mapping_group_arguments[] = {provider_group, group};
+
+template <resource_verb Do>
+constexpr auto of_group = with<named_without_remote<group_kind>, Do>;
+template <resource_verb Do>
+constexpr auto of_sink = with<named_without_remote<sink_kind>, Do>;
 
 constexpr auto here = usual_server::this_host;
 
@@ -293,11 +301,12 @@ constexpr command table[] = {
     {"config trust list-tokens", "List unused tokens", list_arguments, run_trust_list_tokens, "", here},
     {"config trust revoke-token", "Revoke a token", token_arguments, run_trust_revoke_token, "", here},
     {"auth group list", "List authorization groups", list_arguments, run_group_list, "", here},
-    {"auth group show", "Show a group with its permissions and identities", group_arguments, run_group_show, "", here},
+    {"auth group show", "Show a group with its permissions and identities", group_arguments, of_group<show_resource>,
+     "", here},
     {"auth group create", "Create a group", group_create_arguments, run_group_create, "", here},
-    {"auth group rename", "Rename a group", group_rename_arguments, run_group_rename, "", here},
-    {"auth group delete", "Delete a group; its identities lose its permissions", group_arguments, run_group_delete, "",
-     here},
+    {"auth group rename", "Rename a group", group_rename_arguments, of_group<rename_resource>, "", here},
+    {"auth group delete", "Delete a group; its identities lose its permissions", group_arguments,
+     of_group<delete_resource>, "", here},
     {"auth group permission add", "Add a permission to a group", permission_arguments, run_group_permission_add, "",
      here},
     {"auth group permission remove", "Remove a permission from a group", permission_arguments,
@@ -330,7 +339,7 @@ constexpr command table[] = {
     {"sink create", "Create a sink that sends events to a file, a webhook or NATS", sink_create_arguments,
      run_sink_create, "", here},
     {"sink set", "Change the given settings of a sink", sink_set_arguments, run_sink_set, "", here},
-    {"sink delete", "Delete a sink", sink_arguments, run_sink_delete, "", here},
+    {"sink delete", "Delete a sink", sink_arguments, of_sink<delete_resource>, "", here},
     {"sink dead-letters", "Show the events that a receiver refused, one JSON object per line", dead_letters_arguments,
      run_sink_dead_letters, "", here},
 };

@@ -2,6 +2,7 @@
 
 #include "cli/yaml/syntax.hpp"
 #include "messages/config_map.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -61,36 +62,32 @@ outcome<void> typed_yaml::members(const YAML::Node& node, const std::string& wha
   }
   for (auto& member : all) {
     if (!member.first.IsScalar()) return wrong(member.first, "A key in " + what + " must be text");
-    auto key = text(member.first, what);
-    if (!key) return tl::unexpected{key.error()};
-    if (!seen.insert(*key).second) return wrong(member.first, "Duplicate key in " + what + ": " + *key);
-    if (auto done = each(*key, member.second); !done) return done;
+    auto key = TRY(text(member.first, what));
+    if (!seen.insert(key).second) return wrong(member.first, "Duplicate key in " + what + ": " + key);
+    TRY(each(key, member.second));
   }
   return {};
 }
 
-outcome<json> typed_yaml::value(const YAML::Node& node, yaml_shape form, const std::string& what) const {
+outcome<json> typed_yaml::value(const YAML::Node& node, yaml_shape form, const std::string& what, int depth) const {
+  constexpr int depth_max = 8; // an alias can make a node contain itself
+  if (depth > depth_max) return wrong(node, "The value of " + what + " is nested too deeply");
+  auto inner = form == yaml_shape::any ? form : form == yaml_shape::map_of_maps ? yaml_shape::map : yaml_shape::text;
+  if (form == yaml_shape::any && node.IsNull()) return json{};
+  if (form == yaml_shape::any)
+    form = node.IsMap() ? yaml_shape::map : node.IsSequence() ? yaml_shape::list : yaml_shape::text;
   if (form == yaml_shape::map || form == yaml_shape::map_of_maps) {
     json out = json::object();
-    auto inner = form == yaml_shape::map ? yaml_shape::text : yaml_shape::map;
-    auto done = members(node, what, [&](const std::string& key, const YAML::Node& member) -> outcome<void> {
-      auto read = value(member, inner, what + "." + key);
-      if (!read) return tl::unexpected{read.error()};
-      out[key] = std::move(*read);
-      return {};
-    });
-    if (!done) return tl::unexpected{done.error()};
+    TRY(members(node, what, [&](const std::string& key, const YAML::Node& member) {
+      return value(member, inner, what + "." + key, depth + 1).map([&](json read) { out[key] = std::move(read); });
+    }));
     return out;
   }
   if (form == yaml_shape::list) {
     json out = json::array();
     if (node.IsNull()) return out;
     if (!node.IsSequence()) return wrong(node, what + " must be a list");
-    for (auto entry : node) {
-      auto read = value(entry, yaml_shape::text, what);
-      if (!read) return read;
-      out.push_back(std::move(*read));
-    }
+    for (auto entry : node) out.push_back(TRY(value(entry, inner, what, depth + 1)));
     return out;
   }
   if (!node.IsNull() && !node.IsScalar()) return wrong(node, "The value of " + what + " must be a single value");

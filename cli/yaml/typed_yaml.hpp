@@ -14,7 +14,8 @@ class Node;
 namespace troupe {
 
 /// What a value is in the API. Whatever is text there stays as it was typed: 0755, 1.10, yes.
-enum class yaml_shape { text, flag, list, map, map_of_maps };
+/// `any` takes the structure that was typed, with every scalar as text.
+enum class yaml_shape { text, flag, list, map, map_of_maps, any };
 
 struct yaml_field {
   const char* name;
@@ -32,8 +33,8 @@ public:
 
   /// The only document of a text; null if the text says nothing.
   outcome<YAML::Node> document(const std::string& typed) const;
-  /// `what` names the value in errors.
-  outcome<nlohmann::json> value(const YAML::Node& node, yaml_shape form, const std::string& what) const;
+  /// `what` names the value in errors; `depth` counts the levels above it.
+  outcome<nlohmann::json> value(const YAML::Node& node, yaml_shape form, const std::string& what, int depth = 0) const;
   /// Calls `each` for every member; refuses keys that occur twice. Null is an empty map.
   outcome<void> members(const YAML::Node& node, const std::string& what, const member_taker& each) const;
   tl::unexpected<error> wrong(const YAML::Node& node, const std::string& sentence) const;
