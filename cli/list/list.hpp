@@ -18,6 +18,11 @@ struct column {
   const char* field = nullptr; // shown if there is no `cell`
 };
 
+/// A column that shows a field of the object as it is.
+constexpr column field_column(char letter, const char* title, const char* field, bool usual = true) {
+  return {letter, title, nullptr, usual, nullptr, field};
+}
+
 /// What every command that lists has among its arguments.
 inline constexpr argument list_format{"-f,--format", argument::kind::text, "table, compact, csv, json or yaml", "table",
                                       "table compact csv json yaml"};

@@ -25,8 +25,6 @@ constexpr yaml_field instance_fields[] = {{"architecture", shape::text}, {"confi
                                           {"ephemeral", shape::flag},    {"profiles", shape::list},
                                           {"stateful", shape::flag}};
 
-std::string name_of(const json& one) { return text_of(one, "name"); }
-std::string description_of(const json& one) { return text_of(one, "description"); }
 std::string state_of(const json& one) { return upper(text_of(one, "status")); }
 std::string yes_or_no(bool yes) { return yes ? "YES" : "NO"; }
 
@@ -39,33 +37,33 @@ constexpr char images_feature[] = "features.images", profiles_feature[] = "featu
                volumes_feature[] = "features.storage.volumes", networks_feature[] = "features.networks";
 
 constexpr column network_columns[] = {
-    {'n', "NAME", name_of},
+    field_column('n', "NAME", "name"),
     {'t', "TYPE", [](const json& one) { return text_of(one, "type"); }},
     {'m', "MANAGED", [](const json& one) { return yes_or_no(one.value("managed", false)); }},
     {'4', "IPV4", [](const json& one) { return config_of(one, "ipv4.address"); }},
     {'6', "IPV6", [](const json& one) { return config_of(one, "ipv6.address"); }},
-    {'d', "DESCRIPTION", description_of},
-    {'u', "USED BY", users_of},
+    field_column('d', "DESCRIPTION", "description"),
+    field_column('u', "USED BY", "used_by"),
     {'s', "STATE", state_of},
 };
 
 constexpr column pool_columns[] = {
-    {'n', "NAME", name_of},
+    field_column('n', "NAME", "name"),
     {'D', "DRIVER", [](const json& one) { return text_of(one, "driver"); }},
     {'S', "SOURCE", [](const json& one) { return config_of(one, "source"); }},
-    {'d', "DESCRIPTION", description_of},
-    {'u', "USED BY", users_of},
+    field_column('d', "DESCRIPTION", "description"),
+    field_column('u', "USED BY", "used_by"),
     {'s', "STATE", state_of},
 };
 
 constexpr column project_columns[] = {
-    {'n', "NAME", name_of},
+    field_column('n', "NAME", "name"),
     {'i', "IMAGES", has_feature<images_feature>},
     {'p', "PROFILES", has_feature<profiles_feature>},
     {'v', "STORAGE VOLUMES", has_feature<volumes_feature>},
     {'w', "NETWORKS", has_feature<networks_feature>},
-    {'d', "DESCRIPTION", description_of},
-    {'u', "USED BY", users_of},
+    field_column('d', "DESCRIPTION", "description"),
+    field_column('u', "USED BY", "used_by"),
 };
 
 std::vector<yaml_field> fields_of(const resource_kind& row) {
@@ -86,9 +84,9 @@ std::vector<column> columns_of(const resource_kind& row) {
     auto title = upper(name), letters = std::string{name} + title + "0123456789";
     taken += letters.at(letters.find_first_not_of(taken));
     std::ranges::replace(title, '_', ' ');
-    out.push_back({taken.back(), retained(title).c_str(), nullptr, true, nullptr, retained(std::string{name}).c_str()});
+    out.push_back(field_column(taken.back(), retained(title).c_str(), retained(std::string{name}).c_str()));
   }
-  if (row.lineage().front()->in_project()) out.push_back({'e', "PROJECT", nullptr, false, nullptr, "project"});
+  if (row.lineage().front()->in_project()) out.push_back(field_column('e', "PROJECT", "project", false));
   return out;
 }
 
@@ -116,11 +114,6 @@ const client_kind pool_kind = client_kind_of(pool_row, pool_columns);
 const client_kind project_kind = client_kind_of(*find_resource_kind("project"), project_columns);
 const client_kind group_kind = client_kind_of(*find_resource_kind("group"));
 const client_kind sink_kind = client_kind_of(*find_resource_kind("sink"));
-
-std::string users_of(const json& object) {
-  auto at = object.find("used_by");
-  return std::to_string(at != object.end() && at->is_array() ? at->size() : 0);
-}
 
 resource make_resource(const client_kind& of, remote on, const std::string& name) {
   return {std::move(on), of.collection + "/" + percent_encoded(name), of.noun, name, of.writable};

@@ -69,7 +69,4 @@ outcome<void> create_typed(const remote& on, const std::string& collection, cons
 /// The same for the resource that the command line names.
 outcome<void> create_named(const client_kind& of, const invocation& call, nlohmann::json body);
 
-/// The length of an object's used_by.
-std::string users_of(const nlohmann::json& object);
-
 } // namespace troupe

@@ -37,7 +37,7 @@ constexpr column volume_columns[] = {
     {'d', "DESCRIPTION", [](const json& one) { return text_of(one, "description"); }},
     {'c', "CONTENT-TYPE", [](const json& one) { return text_of(one, "content_type"); }},
     {'s', "SIZE", [](const json& one) { return config_of(one, "size"); }, false},
-    {'u', "USED BY", users_of},
+    field_column('u', "USED BY", "used_by"),
 };
 
 /// "custom/data/snap0", "data/snap0" and "data" in their parts.

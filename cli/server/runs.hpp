@@ -8,5 +8,7 @@ outcome<void> run_waitready(const invocation& call);
 outcome<void> run_info(const invocation& call);
 outcome<void> run_version(const invocation& call);
 outcome<void> run_query(const invocation& call);
+outcome<void> run_actors(const invocation& call);
+outcome<void> run_trace(const invocation& call);
 
 } // namespace troupe

@@ -132,6 +132,14 @@ constexpr argument history_arguments[] = {
     list_columns,
 };
 
+constexpr argument actors_arguments[] = {arg::remote, arg::member, list_format, list_columns};
+constexpr argument trace_arguments[] = {
+    {"RESOURCE", positional, "instance name, KIND/NAME or KIND/PROJECT/NAME, each also after REMOTE: (default: all)"},
+    arg::member,
+    {"-f,--format", text, "text, or json (one object per line)", "text", "text json"},
+    {"--body", flag, "also print the body of each message"},
+};
+
 constexpr argument subscription_arguments[] = {{"NAME", required_positional, "name of the subscription"}};
 
 constexpr argument retained_instance{"INSTANCE", required_positional, "name, or REMOTE:NAME"};
@@ -278,6 +286,8 @@ constexpr command table[] = {
     {"operation wait", "Wait for an operation to finish", operation_arguments, run_operation_wait, "", here},
     {"monitor", "Print events as they happen", monitor_arguments, run_monitor, "", here},
     {"history", "Show the event history of a resource", history_arguments, run_history, "", here},
+    {"actors", "Show the daemon's actors as a supervision tree", actors_arguments, run_actors},
+    {"trace", "Print the messages between the daemon's actors, until interrupted", trace_arguments, run_trace},
     {"retention show", "Show which scheduled snapshots the retention tiers keep or delete", retention_show_arguments,
      run_retention_show, "", here},
     {"retention apply", "Delete the scheduled snapshots that no tier keeps", retention_apply_arguments,
