@@ -1,6 +1,7 @@
 #include "cli/audit/audit.hpp"
 #include "cli/http/server.hpp"
 #include "messages/config_map.hpp"
+#include "messages/try.hpp"
 
 namespace troupe::audit {
 
@@ -20,17 +21,15 @@ outcome<facts> gather(const std::string& dir) {
   facts out;
   out.dir = dir;
   for (auto& one : questions) {
-    auto answer = daemon.get(one.target);
-    if (!answer) return tl::unexpected{answer.error()};
-    out.*one.into = std::move(*answer);
+    auto answer = TRY(daemon.get(one.target));
+    out.*one.into = std::move(answer);
   }
   for (auto& project : out.projects) { // images have no list over all projects; shared ones belong to default
     auto name = project.value("name", "");
     auto own = project.value("config", nlohmann::json::object()).value("features.images", "");
     if (name != "default" && !is_true(own)) continue;
-    auto images = daemon.get("/1.0/images?recursion=1&project=" + percent_encoded(name));
-    if (!images) return tl::unexpected{images.error()};
-    for (auto& one : *images) out.images.push_back(one);
+    auto images = TRY(daemon.get("/1.0/images?recursion=1&project=" + percent_encoded(name)));
+    for (auto& one : images) out.images.push_back(one);
   }
   return out;
 }

@@ -152,9 +152,6 @@ outcome<void> run_mapping_list(const invocation& call) {
 outcome<void> run_mapping_create(const invocation& call) {
   return change_there(call, "POST", mappings, {{"name", call.text("PROVIDER-GROUP")}});
 }
-outcome<void> run_mapping_delete(const invocation& call) {
-  return change_there(call, "DELETE", path_of(mappings, call, "PROVIDER-GROUP"), nullptr);
-}
 outcome<void> run_mapping_group_add(const invocation& call) {
   return change_list(call, path_of(mappings, call, "PROVIDER-GROUP"), "groups", call.text("GROUP"), true);
 }

@@ -9,6 +9,7 @@
 #include "cli/remote/chosen_server.hpp"
 #include "cli/remote/join_token.hpp"
 #include "cli/yaml/typed_yaml.hpp"
+#include "messages/try.hpp"
 
 #include <iostream>
 #include <nlohmann/json.hpp>
@@ -50,10 +51,9 @@ outcome<void> issue_token(const invocation& call) {
 
 /// The tokens that can still be used, as operations.
 outcome<std::vector<json>> tokens_of(const server& daemon) {
-  auto all = daemon.get("/1.0/operations?recursion=1");
-  if (!all) return tl::unexpected{all.error()};
+  auto all = TRY(daemon.get("/1.0/operations?recursion=1"));
   std::vector<json> out;
-  for (auto& operation : all->value("running", json::array()))
+  for (auto& operation : all.value("running", json::array()))
     if (operation.value("class", "") == "token" && operation["metadata"].contains("request")) out.push_back(operation);
   return out;
 }
@@ -67,10 +67,9 @@ constexpr yaml_field certificate_fields[] = {{"name", yaml_shape::text},
 
 outcome<json> read_certificate_yaml(const std::string& text) {
   constexpr typed_yaml yaml{"Invalid certificate YAML: line "};
-  auto root = yaml.document(text);
-  if (!root) return tl::unexpected{root.error()};
+  auto root = TRY(yaml.document(text));
   json out{{"name", ""}, {"type", ""}, {"certificate", ""}, {"restricted", false}, {"projects", json::array()}};
-  auto done = yaml.members(*root, "the text", [&](const std::string& key, const YAML::Node& value) -> outcome<void> {
+  auto done = yaml.members(root, "the text", [&](const std::string& key, const YAML::Node& value) -> outcome<void> {
     for (auto& field : certificate_fields)
       if (key == field.name)
         return yaml.value(value, field.form, key).map([&](json read) { out[key] = std::move(read); });
@@ -111,65 +110,42 @@ constexpr column token_columns[] = {
 } // namespace
 
 outcome<void> run_trust_list(const invocation& call) {
-  auto all = get_there(call, std::string{certificates} + "?recursion=1");
-  if (!all) return tl::unexpected{all.error()};
-  return print_old_list(call, certificate_columns, *all);
+  auto all = TRY(get_there(call, std::string{certificates} + "?recursion=1"));
+  return print_old_list(call, certificate_columns, all);
 }
 
 outcome<void> run_trust_add(const invocation& call) {
   if (call.text("FILE").empty()) return issue_token(call);
-  auto facts = load_certificate(call.text("FILE"));
-  if (!facts) return tl::unexpected{facts.error()};
+  auto facts = TRY(load_certificate(call.text("FILE")));
   auto body = request_of(call);
-  body["certificate"] = facts->base64;
+  body["certificate"] = facts.base64;
   return change_there(call, "POST", certificates, body);
 }
 
-outcome<void> run_trust_remove(const invocation& call) {
-  return change_there(call, "DELETE", certificate_path(call), nullptr);
-}
-
-outcome<void> run_trust_show(const invocation& call) {
-  auto one = get_there(call, certificate_path(call));
-  if (!one) return tl::unexpected{one.error()};
-  std::cout << to_yaml(*one);
-  return {};
-}
-
 outcome<void> run_trust_edit(const invocation& call) {
-  auto there = chosen_server(call);
-  if (!there) return tl::unexpected{there.error()};
-  auto& daemon = there->at;
-  auto one = daemon.get(certificate_path(call));
-  if (!one) return tl::unexpected{one.error()};
-  one->erase("fingerprint");
-  auto text = edit_text(to_yaml(*one));
-  if (!text) return tl::unexpected{text.error()};
-  auto wanted = read_certificate_yaml(*text);
-  if (!wanted) return tl::unexpected{wanted.error()};
-  auto done = daemon.change("PUT", certificate_path(call), *wanted);
-  if (!done) return tl::unexpected{done.error()};
+  auto there = TRY(chosen_server(call));
+  auto& daemon = there.at;
+  auto one = TRY(daemon.get(certificate_path(call)));
+  one.erase("fingerprint");
+  auto text = TRY(edit_text(to_yaml(one)));
+  auto wanted = TRY(read_certificate_yaml(text));
+  TRY(daemon.change("PUT", certificate_path(call), wanted));
   return {};
 }
 
 outcome<void> run_trust_list_tokens(const invocation& call) {
-  auto there = chosen_server(call);
-  if (!there) return tl::unexpected{there.error()};
-  auto tokens = tokens_of(there->at);
-  if (!tokens) return tl::unexpected{tokens.error()};
-  return print_old_list(call, token_columns, *tokens);
+  auto there = TRY(chosen_server(call));
+  auto tokens = TRY(tokens_of(there.at));
+  return print_old_list(call, token_columns, tokens);
 }
 
 outcome<void> run_trust_revoke_token(const invocation& call) {
-  auto there = chosen_server(call);
-  if (!there) return tl::unexpected{there.error()};
-  auto& daemon = there->at;
-  auto tokens = tokens_of(daemon);
-  if (!tokens) return tl::unexpected{tokens.error()};
-  for (auto& token : *tokens) {
+  auto there = TRY(chosen_server(call));
+  auto& daemon = there.at;
+  auto tokens = TRY(tokens_of(daemon));
+  for (auto& token : tokens) {
     if (name_of(token) != call.text("NAME")) continue;
-    auto done = daemon.change("DELETE", "/1.0/operations/" + token.value("id", ""), nullptr);
-    if (!done) return tl::unexpected{done.error()};
+    TRY(daemon.change("DELETE", "/1.0/operations/" + token.value("id", ""), nullptr));
     return {};
   }
   return fail(fault::not_found, "There is no token with that name: see troupe config trust list-tokens");

@@ -6,8 +6,6 @@ namespace troupe {
 
 outcome<void> run_trust_list(const invocation& call);
 outcome<void> run_trust_add(const invocation& call);
-outcome<void> run_trust_remove(const invocation& call);
-outcome<void> run_trust_show(const invocation& call);
 outcome<void> run_trust_edit(const invocation& call);
 outcome<void> run_trust_list_tokens(const invocation& call);
 outcome<void> run_trust_revoke_token(const invocation& call);
@@ -23,7 +21,6 @@ outcome<void> run_identity_group_add(const invocation& call);
 outcome<void> run_identity_group_remove(const invocation& call);
 outcome<void> run_mapping_list(const invocation& call);
 outcome<void> run_mapping_create(const invocation& call);
-outcome<void> run_mapping_delete(const invocation& call);
 outcome<void> run_mapping_group_add(const invocation& call);
 outcome<void> run_mapping_group_remove(const invocation& call);
 outcome<void> run_permission_list(const invocation& call);

@@ -1,6 +1,7 @@
 #include "cli/base/editor.hpp"
 
 #include "cli/base/scratch_dir.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
 #include <cerrno>
@@ -42,13 +43,12 @@ outcome<void> run_editor(const std::string& file) {
 
 outcome<std::string> edit_text(const std::string& text) {
   if (!isatty(STDIN_FILENO)) return std::string{std::istreambuf_iterator<char>{std::cin}, {}};
-  auto dir = scratch_dir::make("edit");
-  if (!dir) return tl::unexpected{dir.error()};
-  auto file = dir->path() + "/edit.yaml";
+  auto dir = TRY(scratch_dir::make("edit"));
+  auto file = dir.path() + "/edit.yaml";
   std::ofstream out{file, std::ios::binary};
   if (!(out << text) || !out.flush()) return fail_errno(errno, "Cannot write the text to edit to " + file);
   out.close();
-  if (auto done = run_editor(file); !done) return tl::unexpected{done.error()};
+  TRY(run_editor(file));
   return read_whole_file(file);
 }
 

@@ -5,6 +5,7 @@
 #include "messages/json.hpp"
 #include "messages/json_plan.hpp"
 #include "messages/json_read.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include <troupe/client.hpp>
 
@@ -98,18 +99,15 @@ outcome<void> run_path(bus_client& client, const std::vector<bus_step>& steps, c
   capnp::Capability::Client plain = client.bus();
   auto at = plain.castAs<capnp::DynamicCapability>(schema.of(root));
   for (size_t i = 0; i < steps.size(); ++i) {
-    auto method = find(at.getSchema(), steps[i].method);
-    if (!method) return tl::unexpected{method.error()};
-    auto request = at.newRequest(*method);
-    if (auto filled = fill_words(request, steps[i]); !filled) return filled;
+    auto method = TRY(find(at.getSchema(), steps[i].method));
+    auto request = at.newRequest(method);
+    TRY(fill_words(request, steps[i]));
     bool last = i + 1 == steps.size();
-    if (last)
-      if (auto read = read_json(arguments, request); !read) return read;
+    if (last) TRY(read_json(arguments, request));
     auto promise = request.send();
     if (!last) {
-      auto next = lead_on(promise, method->getResultType(), steps[i].method);
-      if (!next) return tl::unexpected{next.error()};
-      at = kj::mv(*next);
+      auto next = TRY(lead_on(promise, method.getResultType(), steps[i].method));
+      at = kj::mv(next);
       continue;
     }
     auto results = promise.wait(client.scope());
@@ -135,9 +133,8 @@ outcome<std::unique_ptr<bus_client>> connect(const invocation& call) {
   tls_daemon to{address, {}, {}, {}};
   for (auto [option, text] : {std::pair{"--server-cert", &to.server_certificate}, std::pair{"--cert", &to.certificate},
                               std::pair{"--key", &to.key}}) {
-    auto read = read_file_named_by(call, option);
-    if (!read) return tl::unexpected{read.error()};
-    *text = std::move(*read);
+    auto read = TRY(read_file_named_by(call, option));
+    *text = std::move(read);
   }
   return std::make_unique<bus_client>(to);
 }
@@ -218,35 +215,32 @@ outcome<void> guarded(Act act) {
 // A path begins at the project (--project, else "default") unless its first method, after `on`, is one of the bus's
 // own.
 outcome<void> run_bus_call(const invocation& call) {
-  auto steps = parse_bus_path(call.text("METHOD"));
-  if (!steps) return tl::unexpected{steps.error()};
+  auto steps = TRY(parse_bus_path(call.text("METHOD")));
   auto& typed = call.text("ARGUMENTS");
   auto arguments = parse_json_text(typed.empty() ? "{}" : typed);
   if (!arguments) return fail(fault::invalid, "The arguments are not valid JSON");
-  auto first = steps->begin() + (steps->size() > 1 && steps->front().method == "on" ? 1 : 0);
+  auto first = steps.begin() + (steps.size() > 1 && steps.front().method == "on" ? 1 : 0);
   auto own = capnp::Schema::from<bus::Bus>().findMethodByName(first->method) != nullptr;
   auto& project = call.text("--project");
-  if (!own) steps->insert(first, {"project", {project.empty() ? "default" : project}});
+  if (!own) steps.insert(first, {"project", {project.empty() ? "default" : project}});
   return guarded([&]() -> outcome<void> {
-    auto client = connect(call);
-    if (!client) return tl::unexpected{client.error()};
-    return run_path(**client, *steps, *arguments, call.flag("--wait"));
+    auto client = TRY(connect(call));
+    return run_path(*client, steps, *arguments, call.flag("--wait"));
   });
 }
 
 outcome<void> run_bus_describe(const invocation& call) {
   auto& wanted = call.text("INTERFACE");
   return guarded([&]() -> outcome<void> {
-    auto client = connect(call);
-    if (!client) return tl::unexpected{client.error()};
-    auto described = (*client)->bus().describeRequest().send().wait((*client)->scope());
+    auto client = TRY(connect(call));
+    auto described = client->bus().describeRequest().send().wait(client->scope());
     std::vector<std::vector<std::string>> rows;
     for (auto type : described.getInterfaces())
       if (wanted.empty() || type.getName() == wanted.c_str())
         for (auto method : type.getMethods())
           rows.push_back({type.getName().cStr(), method.getName().cStr(), method.getParams().cStr(),
                           method.getResults().cStr(), method.getReads() ? "YES" : "NO"});
-    if (rows.empty()) return describe_type(**client, wanted);
+    if (rows.empty()) return describe_type(*client, wanted);
     std::cout << to_table({"INTERFACE", "METHOD", "PARAMETERS", "RESULTS", "ONLY READS"}, rows);
     return {};
   });

@@ -3,6 +3,7 @@
 #include "cli/base/fields.hpp"
 #include "cli/resources/kinds.hpp"
 #include "cli/web/address.hpp"
+#include "messages/try.hpp"
 
 namespace troupe {
 namespace {
@@ -12,10 +13,9 @@ constexpr const char* far_away[] = {"203.0.113.1", "2001:db8::1"};
 
 /// The daemon's own bridges do not count: they lead to instances only.
 outcome<std::string> only_address(const server& daemon) {
-  auto networks = daemon.get("/1.0/networks?recursion=1");
-  if (!networks) return tl::unexpected{networks.error()};
+  auto networks = TRY(daemon.get("/1.0/networks?recursion=1"));
   auto all = host_addresses();
-  for (auto& network : *networks)
+  for (auto& network : networks)
     if (network.value("managed", false))
       std::erase_if(all, [&](auto& one) { return one.interface == text_of(network, "name"); });
   if (all.size() == 1) return all[0].ip;
@@ -47,10 +47,9 @@ outcome<std::string> member_address(const server& daemon, const std::string& typ
                                     const std::vector<std::string>& peers) {
   if (auto problem = check_member_address(typed); !typed.empty() && !problem.empty())
     return fail(fault::invalid, problem);
-  auto facts = daemon.get("/1.0");
-  if (!facts) return tl::unexpected{facts.error()};
-  auto for_clients = split_address(config_of(*facts, "core.https_address"), usual_member_port);
-  auto for_members = split_address(config_of(*facts, "cluster.https_address"), usual_member_port);
+  auto facts = TRY(daemon.get("/1.0"));
+  auto for_clients = split_address(config_of(facts, "core.https_address"), usual_member_port);
+  auto for_members = split_address(config_of(facts, "cluster.https_address"), usual_member_port);
   for (auto& address : {split_address(typed, for_clients.port), for_members, for_clients})
     if (!address.is_wildcard()) return address.text();
   return likely_host(daemon, peers).map([&](const std::string& host) {

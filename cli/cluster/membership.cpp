@@ -5,6 +5,7 @@
 #include "cli/cluster/kinds.hpp"
 #include "cli/cluster/member_address.hpp"
 #include "cli/list/text.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/encoding.hpp"
 
 namespace troupe {
@@ -12,9 +13,8 @@ namespace troupe {
 using nlohmann::json;
 
 outcome<std::string> member_name(const server& daemon) {
-  auto facts = daemon.get("/1.0");
-  if (!facts) return tl::unexpected{facts.error()};
-  auto environment = facts->value("environment", json::object());
+  auto facts = TRY(daemon.get("/1.0"));
+  auto environment = facts.value("environment", json::object());
   return environment.value("server_clustered", false) ? text_of(environment, "server_name") : "";
 }
 
@@ -33,32 +33,29 @@ outcome<join_token> read_member_token(const std::string& text) {
 outcome<std::string> become_member(const server& daemon, json wish) {
   std::vector<std::string> peers;
   if (auto typed = text_of(wish, "cluster_token"); !typed.empty()) {
-    auto token = read_member_token(typed);
-    if (!token) return tl::unexpected{token.error()};
-    peers = token->addresses;
-    if (text_of(wish, "server_name").empty()) wish["server_name"] = token->server_name;
+    auto token = TRY(read_member_token(typed));
+    peers = token.addresses;
+    if (text_of(wish, "server_name").empty()) wish["server_name"] = token.server_name;
   }
   if (auto named = text_of(wish, "cluster_address"); !named.empty()) peers = {named};
-  auto address = member_address(daemon, text_of(wish, "server_address"), peers);
-  if (!address) return address;
-  wish.update({{"enabled", true}, {"server_address", *address}});
-  if (auto done = daemon.change("PUT", "/1.0/cluster", wish); !done) return tl::unexpected{done.error()};
+  auto address = TRY(member_address(daemon, text_of(wish, "server_address"), peers));
+  wish.update({{"enabled", true}, {"server_address", address}});
+  TRY(daemon.change("PUT", "/1.0/cluster", wish));
   auto* state = peers.empty() ? " is the first member of a new cluster, at " : " has joined the cluster, at ";
-  return printable(text_of(wish, "server_name") + state + *address);
+  return printable(text_of(wish, "server_name") + state + address);
 }
 
 // The operation lasts as long as the token, so nobody waits for its end.
 outcome<invitation> invite_member(const server& daemon, const std::string& name) {
-  auto envelope = daemon.request({.method = "POST",
-                                  .target = member_kind.collection,
-                                  .headers = {{"Content-Type", "application/json"}},
-                                  .body = {json{{"server_name", name}}.dump()}});
-  if (!envelope) return tl::unexpected{envelope.error()};
-  auto& made = (*envelope)["metadata"]["metadata"];
+  auto envelope = TRY(daemon.request({.method = "POST",
+                                      .target = member_kind.collection,
+                                      .headers = {{"Content-Type", "application/json"}},
+                                      .body = {json{{"server_name", name}}.dump()}}));
+  auto& made = envelope["metadata"]["metadata"];
   if (text_of(made, "secret").empty()) return fail(fault::backend_failed, "The server's response contains no token");
   json token{{"server_name", name}, {"expires_at", made["expiresAt"]}};
   for (auto* key : {"fingerprint", "addresses", "secret"}) token[key] = made[key];
-  return invitation{to_base64(token.dump()), text_of(*envelope, "operation")};
+  return invitation{to_base64(token.dump()), text_of(envelope, "operation")};
 }
 
 outcome<json> read_member_key(const member_key_owner& of, const std::string& typed) {

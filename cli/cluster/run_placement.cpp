@@ -3,6 +3,7 @@
 #include "cli/list/text.hpp"
 #include "cli/remote/chosen_server.hpp"
 #include "cli/remote/image_source.hpp"
+#include "messages/try.hpp"
 
 #include <iostream>
 
@@ -35,13 +36,12 @@ outcome<json> ask_placement(const invocation& call) {
 } // namespace
 
 outcome<void> run_placement_explain(const invocation& call) {
-  auto answer = ask_placement(call);
-  if (!answer) return tl::unexpected{answer.error()};
+  auto answer = TRY(ask_placement(call));
   auto& format = call.text("--format");
   bool whole = format == "json" || format == "yaml";
-  if (auto done = print_list(call, placement_columns, whole ? *answer : (*answer)["members"]); !done) return done;
+  TRY(print_list(call, placement_columns, whole ? answer : answer["members"]));
   if (whole || format == "csv") return {};
-  auto chosen = text_of(*answer, "chosen");
+  auto chosen = text_of(answer, "chosen");
   std::cout << (chosen.empty() ? "No member" : printable(chosen)) << " would get the instance\n";
   return {};
 }

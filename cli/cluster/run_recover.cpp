@@ -3,6 +3,7 @@
 #include "cli/cluster/kinds.hpp"
 #include "cli/cluster/runs.hpp"
 #include "cli/list/text.hpp"
+#include "messages/try.hpp"
 
 #include <iostream>
 
@@ -22,16 +23,14 @@ constexpr const char* about_recovery =
 
 outcome<void> run_cluster_recover(const invocation& call) {
   server daemon{call.dir};
-  auto plan = daemon.change("POST", recovery_path, {{"confirm", false}});
-  if (!plan) return tl::unexpected{plan.error()};
-  std::cout << "The cluster has no leader.\n  Reachable: " << printable(listed(*plan, "reachable", ", "))
-            << "\n  Lost:      " << printable(listed(*plan, "lost", ", ")) << "\n\n"
+  auto plan = TRY(daemon.change("POST", recovery_path, {{"confirm", false}}));
+  std::cout << "The cluster has no leader.\n  Reachable: " << printable(listed(plan, "reachable", ", "))
+            << "\n  Lost:      " << printable(listed(plan, "lost", ", ")) << "\n\n"
             << about_recovery << std::endl;
-  if (auto agreed = confirm(call, "Continue without the lost members?"); !agreed) return agreed;
+  TRY(confirm(call, "Continue without the lost members?"));
   // The names go along, so that the daemon shuts out nobody whom the user has not seen.
-  auto& lost = (*plan)["lost"];
-  auto done = daemon.change("POST", recovery_path, {{"confirm", true}, {"lost", lost}});
-  if (!done) return tl::unexpected{done.error()};
+  auto& lost = plan["lost"];
+  TRY(daemon.change("POST", recovery_path, {{"confirm", true}, {"lost", lost}}));
   std::cout << "The cluster continues without the lost members. Remove them now:\n";
   for (auto& name : lost) std::cout << "  troupe cluster remove --force " << printable(name.get<std::string>()) << '\n';
   return {};

@@ -5,6 +5,7 @@
 #include "cli/list/local_time.hpp"
 #include "cli/list/terminal.hpp"
 #include "cli/remote/chosen_server.hpp"
+#include "messages/try.hpp"
 
 #include <iostream>
 
@@ -21,10 +22,9 @@ constexpr column token_columns[] = {
 };
 
 outcome<json> unused_tokens(const remote& on) {
-  auto all = on.at.get("/1.0/operations?recursion=1");
-  if (!all) return all;
+  auto all = TRY(on.at.get("/1.0/operations?recursion=1"));
   auto out = json::array();
-  for (auto& operation : (*all)["running"])
+  for (auto& operation : all["running"])
     if (auto& made = operation["metadata"]; operation["class"] == "token" && made.contains("serverName"))
       out.push_back(
           {{"server_name", made["serverName"]}, {"expires_at", made["expiresAt"]}, {"operation", operation["id"]}});
@@ -34,12 +34,10 @@ outcome<json> unused_tokens(const remote& on) {
 } // namespace
 
 outcome<void> run_cluster_add(const invocation& call) {
-  auto member = find_typed(member_kind, call, call.text("NAME"));
-  if (!member) return tl::unexpected{member.error()};
-  auto made = invite_member(member->on.at, member->name);
-  if (!made) return tl::unexpected{made.error()};
-  if (is_terminal()) std::cout << "Run this on " << member->name << ":\n\ntroupe cluster join ";
-  std::cout << made->token << '\n';
+  auto member = TRY(find_typed(member_kind, call, call.text("NAME")));
+  auto made = TRY(invite_member(member.on.at, member.name));
+  if (is_terminal()) std::cout << "Run this on " << member.name << ":\n\ntroupe cluster join ";
+  std::cout << made.token << '\n';
   return {};
 }
 
@@ -49,14 +47,12 @@ outcome<void> run_cluster_list_tokens(const invocation& call) {
 }
 
 outcome<void> run_cluster_revoke_token(const invocation& call) {
-  auto member = find_typed(member_kind, call, call.text("NAME"));
-  if (!member) return tl::unexpected{member.error()};
-  auto tokens = unused_tokens(member->on);
-  if (!tokens) return tl::unexpected{tokens.error()};
-  outcome<json> done = fail(fault::not_found, "There is no token for " + member->name);
-  for (auto& token : *tokens) {
-    if (text_of(token, "server_name") != member->name) continue;
-    done = member->on.at.change("DELETE", "/1.0/operations/" + text_of(token, "operation"), nullptr);
+  auto member = TRY(find_typed(member_kind, call, call.text("NAME")));
+  auto tokens = TRY(unused_tokens(member.on));
+  outcome<json> done = fail(fault::not_found, "There is no token for " + member.name);
+  for (auto& token : tokens) {
+    if (text_of(token, "server_name") != member.name) continue;
+    done = member.on.at.change("DELETE", "/1.0/operations/" + text_of(token, "operation"), nullptr);
     if (!done) break;
   }
   return done.map([](auto&&) {});

@@ -5,6 +5,7 @@
 #include "cli/list/output.hpp"
 #include "cli/remote/remote.hpp"
 #include "cli/resources/entity_name.hpp"
+#include "messages/try.hpp"
 
 #include <iostream>
 #include <nlohmann/json.hpp>
@@ -50,18 +51,14 @@ constexpr column history_columns[] = {
 } // namespace
 
 outcome<void> run_history(const invocation& call) {
-  auto there = find_remote(call, call.text("ENTITY"));
-  if (!there) return tl::unexpected{there.error()};
-  auto& daemon = there->on.at;
-  auto entity = find_entity(daemon, there->name, there->on.project);
-  if (!entity) return tl::unexpected{entity.error()};
-  auto events = daemon.get("/1.0/events/history?entity=" + percent_encoded(entity->of_events()) +
-                           "&limit=" + percent_encoded(call.text("--limit")));
-  if (!events) return tl::unexpected{events.error()};
-  if (events->empty())
-    if (auto known = check_entity(daemon, *entity); !known) return known;
-  if (call.text("--format") != "json") return print_old_list(call, history_columns, *events, "tecbp");
-  for (auto& event : *events) std::cout << event.dump() << '\n'; // one a line, as `monitor` has them
+  auto there = TRY(find_remote(call, call.text("ENTITY")));
+  auto& daemon = there.on.at;
+  auto entity = TRY(find_entity(daemon, there.name, there.on.project));
+  auto events = TRY(daemon.get("/1.0/events/history?entity=" + percent_encoded(entity.of_events()) +
+                               "&limit=" + percent_encoded(call.text("--limit"))));
+  if (events.empty()) TRY(check_entity(daemon, entity));
+  if (call.text("--format") != "json") return print_old_list(call, history_columns, events, "tecbp");
+  for (auto& event : events) std::cout << event.dump() << '\n'; // one a line, as `monitor` has them
   return {};
 }
 

@@ -3,6 +3,7 @@
 #include "cli/http/event_stream.hpp"
 #include "cli/http/server.hpp"
 #include "cli/remote/chosen_server.hpp"
+#include "messages/try.hpp"
 
 #include <iostream>
 #include <nlohmann/json.hpp>
@@ -29,10 +30,9 @@ std::string target_of(const invocation& call, const std::string& project) {
 
 outcome<void> run_monitor(const invocation& call) {
   auto& format = call.text("--format");
-  auto there = chosen_server(call);
-  if (!there) return tl::unexpected{there.error()};
-  auto& daemon = there->at;
-  return read_messages(daemon.http(), target_of(call, there->project),
+  auto there = TRY(chosen_server(call));
+  auto& daemon = there.at;
+  return read_messages(daemon.http(), target_of(call, there.project),
                        [pretty = format == "pretty"](const std::string& event) {
                          auto parsed = pretty ? nlohmann::json::parse(event, nullptr, false) : nlohmann::json{};
                          // Each at once: somebody may wait at the other end of a pipe.

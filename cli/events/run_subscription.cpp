@@ -1,11 +1,9 @@
 #include "cli/base/fields.hpp"
 #include "cli/events/runs.hpp"
-#include "cli/http/server.hpp"
 #include "cli/list/list.hpp"
-#include "cli/list/output.hpp"
 #include "cli/remote/chosen_server.hpp"
+#include "messages/try.hpp"
 
-#include <iostream>
 #include <nlohmann/json.hpp>
 
 namespace troupe {
@@ -13,10 +11,6 @@ namespace troupe {
 using nlohmann::json;
 
 namespace {
-
-std::string subscription_path(const invocation& call) {
-  return "/1.0/events/subscriptions/" + percent_encoded(call.text("NAME"));
-}
 
 std::string subjects_cell(const json& one) {
   auto out = listed(one["filter"], "subjects", " ");
@@ -35,20 +29,8 @@ constexpr column subscription_columns[] = {
 } // namespace
 
 outcome<void> run_subscription_list(const invocation& call) {
-  auto all = get_there(call, "/1.0/events/subscriptions?recursion=1");
-  if (!all) return tl::unexpected{all.error()};
-  return print_old_list(call, subscription_columns, *all);
-}
-
-outcome<void> run_subscription_show(const invocation& call) {
-  auto one = get_there(call, subscription_path(call));
-  if (!one) return tl::unexpected{one.error()};
-  std::cout << to_yaml(*one);
-  return {};
-}
-
-outcome<void> run_subscription_delete(const invocation& call) {
-  return change_there(call, "DELETE", subscription_path(call), nullptr);
+  auto all = TRY(get_there(call, "/1.0/events/subscriptions?recursion=1"));
+  return print_old_list(call, subscription_columns, all);
 }
 
 } // namespace troupe

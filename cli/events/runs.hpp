@@ -7,8 +7,6 @@ namespace troupe {
 outcome<void> run_monitor(const invocation& call);
 outcome<void> run_history(const invocation& call);
 outcome<void> run_subscription_list(const invocation& call);
-outcome<void> run_subscription_show(const invocation& call);
-outcome<void> run_subscription_delete(const invocation& call);
 outcome<void> run_sink_list(const invocation& call);
 outcome<void> run_sink_show(const invocation& call);
 outcome<void> run_sink_create(const invocation& call);

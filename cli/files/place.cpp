@@ -1,6 +1,7 @@
 #include "cli/files/place.hpp"
 
 #include "messages/json_read.hpp"
+#include "messages/try.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -29,15 +30,14 @@ std::string place::target(const std::string& at) const {
 }
 
 outcome<place> find_place(const invocation& call, const std::string& typed) {
-  auto found = find_remote(call, typed);
-  if (!found) return tl::unexpected{found.error()};
-  auto slash = found->name.find('/');
+  auto found = TRY(find_remote(call, typed));
+  auto slash = found.name.find('/');
   if (slash == std::string::npos || slash == 0)
     return call.misuse("\"" + typed + "\" is not a path in an instance: use INSTANCE/PATH, like web/etc/hosts");
-  auto path = found->name.substr(slash);
+  auto path = found.name.substr(slash);
   bool ends = path.ends_with('/');
   while (path.size() > 1 && path.ends_with('/')) path.pop_back();
-  return place{found->on, found->name.substr(0, slash), path, ends};
+  return place{found.on, found.name.substr(0, slash), path, ends};
 }
 
 std::string join_path(const std::string& folder, const std::string& name) {
@@ -85,10 +85,9 @@ outcome<small_file> fetch_small(const place& at, const std::string& path) {
 }
 
 outcome<std::optional<file_facts>> look_at(const place& at, const std::string& path) {
-  auto reply = at.on.at.http().send({.method = "HEAD", .target = at.target(path)});
-  if (!reply) return tl::unexpected{reply.error()};
-  if (reply->status != 200) return std::nullopt; // the call that follows says why
-  return facts_of(*reply);
+  auto reply = TRY(at.on.at.http().send({.method = "HEAD", .target = at.target(path)}));
+  if (reply.status != 200) return std::nullopt; // the call that follows says why
+  return facts_of(reply);
 }
 
 outcome<void> send_file(const place& at, const std::string& path, const char* type, const file_rights& rights,
@@ -112,8 +111,7 @@ outcome<void> send_file(const place& at, const std::string& path, const char* ty
 outcome<void> make_folders(const place& at, const std::string& path, const file_rights& rights) {
   for (size_t end = path.find('/', 1); !path.empty(); end = path.find('/', end + 1)) {
     auto folder = path.substr(0, end);
-    if (folder != "/")
-      if (auto done = send_file(at, folder, "directory", rights, {}); !done) return done;
+    if (folder != "/") TRY(send_file(at, folder, "directory", rights, {}));
     if (end == std::string::npos) break;
   }
   return {};

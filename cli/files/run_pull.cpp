@@ -2,6 +2,7 @@
 #include "cli/files/place.hpp"
 #include "cli/files/transfer.hpp"
 #include "cli/instances/runs.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
 #include <cerrno>
@@ -73,11 +74,9 @@ private:
       if (errno != EEXIST || ::lstat(to.c_str(), &info) != 0 || (inside_ && !S_ISDIR(info.st_mode)))
         return fail_errno(errno, "Cannot create the directory " + to);
     }
-    auto listed = fetch_small(from_, path);
-    if (!listed) return tl::unexpected{listed.error()};
+    auto listed = TRY(fetch_small(from_, path));
     auto outside = !std::exchange(inside_, true);
-    for (auto& name : listed->names)
-      if (auto done = fetch(join_path(path, name), join_path(to, name), 0); !done) return done;
+    for (auto& name : listed.names) TRY(fetch(join_path(path, name), join_path(to, name), 0));
     if (outside) inside_ = false;
     return {};
   }
@@ -122,11 +121,10 @@ outcome<void> run_file_pull(const invocation& call) {
   interrupt stop;
   transfer shown{"Fetching"};
   for (auto& typed : sources) {
-    auto from = find_place(call, typed);
-    if (!from) return tl::unexpected{from.error()};
-    from->on = from->on.until(stop);
-    puller each{*from, call.flag("--recursive"), shown};
-    auto done = target == "-" ? each.to_stdout() : each.to(into ? join_path(target, last_part(from->path)) : target);
+    auto from = TRY(find_place(call, typed));
+    from.on = from.on.until(stop);
+    puller each{from, call.flag("--recursive"), shown};
+    auto done = target == "-" ? each.to_stdout() : each.to(into ? join_path(target, last_part(from.path)) : target);
     if (!done) return done;
   }
   return {};

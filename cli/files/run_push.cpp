@@ -3,6 +3,7 @@
 #include "cli/files/place.hpp"
 #include "cli/files/transfer.hpp"
 #include "cli/instances/runs.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -52,8 +53,7 @@ public:
     std::string buffer(256 << 10, '\0');
     uint64_t size = 0;
     for (;;) {
-      if (auto ready = wait_for(from, POLLIN, -1, to_.on.at.http().stop()); !ready)
-        return tl::unexpected{ready.error()};
+      TRY(wait_for(from, POLLIN, -1, to_.on.at.http().stop()));
       auto got = ::read(from, buffer.data(), buffer.size());
       if (got == 0) break;
       if (got < 0 && errno == EINTR) continue;
@@ -77,7 +77,7 @@ private:
 
   outcome<void> send_folder(const std::string& from, const std::string& path, const struct stat& info) {
     if (!recursive_) return fail(fault::invalid, from + " is a directory: use --recursive");
-    if (auto made = send_file(to_, path, "directory", rights_of(info), {}); !made) return made;
+    TRY(send_file(to_, path, "directory", rights_of(info), {}));
     std::error_code problem;
     std::vector<std::string> names;
     for (fs::directory_iterator each{from, problem}, end; !problem && each != end; each.increment(problem))
@@ -85,8 +85,7 @@ private:
     if (problem) return fail(fault::invalid, "Cannot read the directory " + from + ": " + problem.message());
     std::sort(names.begin(), names.end());
     inside_ = true;
-    for (auto& name : names)
-      if (auto done = send(join_path(from, name), join_path(path, name)); !done) return done;
+    for (auto& name : names) TRY(send(join_path(from, name), join_path(path, name)));
     return {};
   }
 
@@ -99,9 +98,8 @@ private:
 outcome<file_rights> wanted_rights(const invocation& call) {
   file_rights out;
   for (auto* who : {"--uid", "--gid"}) {
-    auto id = call.number(who, -1);
-    if (!id) return tl::unexpected{id.error()};
-    if (*id >= 0) (std::string_view{who} == "--uid" ? out.uid : out.gid) = *id;
+    auto id = TRY(call.number(who, -1));
+    if (id >= 0) (std::string_view{who} == "--uid" ? out.uid : out.gid) = id;
   }
   auto& mode = call.text("--mode");
   if (mode.empty()) return out;
@@ -116,59 +114,51 @@ outcome<file_rights> wanted_rights(const invocation& call) {
 outcome<void> run_file_push(const invocation& call) {
   if (call.words.size() < 2) return call.misuse("INSTANCE/PATH is missing: the destination, like web/etc/hosts");
   std::vector<std::string> sources{call.words.begin(), call.words.end() - 1};
-  auto to = find_place(call, call.words.back());
-  if (!to) return tl::unexpected{to.error()};
-  auto rights = wanted_rights(call);
-  if (!rights) return tl::unexpected{rights.error()};
+  auto to = TRY(find_place(call, call.words.back()));
+  auto rights = TRY(wanted_rights(call));
   interrupt stop;
-  to->on = to->on.until(stop);
-  bool into = to->ends_in_slash || sources.size() > 1;
+  to.on = to.on.until(stop);
+  bool into = to.ends_in_slash || sources.size() > 1;
   if (!into) {
-    auto there = look_at(*to, to->path);
-    if (!there) return tl::unexpected{there.error()};
-    into = *there && (*there)->type == "directory";
+    auto there = TRY(look_at(to, to.path));
+    into = there && there->type == "directory";
   }
   if (call.flag("--create-dirs")) {
-    auto folder = into ? to->path : to->path.substr(0, to->path.rfind('/'));
-    if (auto made = make_folders(*to, folder, {rights->uid, rights->gid, 0755}); !made) return made;
+    auto folder = into ? to.path : to.path.substr(0, to.path.rfind('/'));
+    TRY(make_folders(to, folder, {rights.uid, rights.gid, 0755}));
   }
   transfer shown{"Sending"};
   for (auto& from : sources) {
-    pusher each{*to, *rights, call.flag("--recursive"), shown};
+    pusher each{to, rights, call.flag("--recursive"), shown};
     if (from == "-" && into) return call.misuse("Data from stdin needs a file name, like web/etc/hosts");
     auto name = last_part(fs::absolute(from).lexically_normal());
-    auto done = from == "-" ? each.send_stream(STDIN_FILENO, to->path, *rights)
-                            : each.send(from, into ? join_path(to->path, name) : to->path);
+    auto done = from == "-" ? each.send_stream(STDIN_FILENO, to.path, rights)
+                            : each.send(from, into ? join_path(to.path, name) : to.path);
     if (!done) return done;
   }
   return {};
 }
 
 outcome<void> run_file_edit(const invocation& call) {
-  auto at = find_place(call, call.text("INSTANCE/PATH"));
-  if (!at) return tl::unexpected{at.error()};
-  auto file = fetch_small(*at, at->path);
+  auto at = TRY(find_place(call, call.text("INSTANCE/PATH")));
+  auto file = fetch_small(at, at.path);
   if (!file) return tl::unexpected{file.error()};
-  if (file->facts.type == "directory") return fail(fault::invalid, at->instance + at->path + " is a directory");
-  auto path = file->facts.type == "symlink" ? file->content : at->path;
-  if (file->facts.type == "symlink") file = fetch_small(*at, path);
+  if (file->facts.type == "directory") return fail(fault::invalid, at.instance + at.path + " is a directory");
+  auto path = file->facts.type == "symlink" ? file->content : at.path;
+  if (file->facts.type == "symlink") file = fetch_small(at, path);
   if (!file) return tl::unexpected{file.error()};
-  auto text = edit_text(file->content);
-  if (!text) return tl::unexpected{text.error()};
-  return *text == file->content ? outcome<void>{} : send_file(*at, path, "file", {}, {*text});
+  auto text = TRY(edit_text(file->content));
+  return text == file->content ? outcome<void>{} : send_file(at, path, "file", {}, {text});
 }
 
 namespace {
 
 outcome<void> remove(const place& at, const std::string& path, bool recursive) {
   if (recursive) {
-    auto there = look_at(at, path);
-    if (!there) return tl::unexpected{there.error()};
-    if (*there && (*there)->type == "directory") {
-      auto listed = fetch_small(at, path);
-      if (!listed) return tl::unexpected{listed.error()};
-      for (auto& name : listed->names)
-        if (auto done = remove(at, join_path(path, name), true); !done) return done;
+    auto there = TRY(look_at(at, path));
+    if (there && there->type == "directory") {
+      auto listed = TRY(fetch_small(at, path));
+      for (auto& name : listed.names) TRY(remove(at, join_path(path, name), true));
     }
   }
   auto done = at.on.at.request({.method = "DELETE", .target = at.target(path)});
@@ -180,10 +170,9 @@ outcome<void> remove(const place& at, const std::string& path, bool recursive) {
 
 outcome<void> run_file_delete(const invocation& call) {
   for (auto& typed : call.words) {
-    auto at = find_place(call, typed);
-    if (!at) return tl::unexpected{at.error()};
-    if (at->path == "/") return fail(fault::invalid, "Refusing to delete the root directory of " + at->instance);
-    if (auto done = remove(*at, at->path, call.flag("--recursive")); !done) return done;
+    auto at = TRY(find_place(call, typed));
+    if (at.path == "/") return fail(fault::invalid, "Refusing to delete the root directory of " + at.instance);
+    TRY(remove(at, at.path, call.flag("--recursive")));
   }
   return {};
 }

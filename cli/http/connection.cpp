@@ -39,7 +39,7 @@ outcome<std::unique_ptr<connection>> connect_here(const std::string& path) {
   unique_fd socket{::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
   if (!socket) return fail_errno(errno, "Cannot create a socket");
   if (::connect(socket.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) == 0)
-    return std::make_unique<local_connection>(std::move(socket));
+    return plain_connection(std::move(socket));
   int number = errno;
   if (number == ECONNREFUSED)
     return fail(fault::wrong_state, "The daemon is not running: no process listens on " + path);
@@ -48,6 +48,10 @@ outcome<std::unique_ptr<connection>> connect_here(const std::string& path) {
 }
 
 } // namespace
+
+std::unique_ptr<connection> plain_connection(unique_fd socket) {
+  return std::make_unique<local_connection>(std::move(socket));
+}
 
 std::string endpoint::text() const {
   if (!socket.empty()) return socket;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "messages/error.hpp"
+#include "messages/unique_fd.hpp"
 
 #include <memory>
 #include <string>
@@ -38,6 +39,9 @@ public:
   virtual ssize_t receive(void* into, size_t size) = 0;
   virtual ssize_t send(const void* from, size_t size) = 0;
 };
+
+/// A connection without TLS over this socket.
+std::unique_ptr<connection> plain_connection(unique_fd socket);
 
 /// not_found: nobody has made the socket; wrong_state: nobody listens; else another code. `stop` may be null.
 outcome<std::unique_ptr<connection>> connect_to(const endpoint& where, const interrupt* stop);

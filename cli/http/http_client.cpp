@@ -2,6 +2,7 @@
 
 #include "cli/base/interrupt.hpp"
 #include "messages/http_feeder.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/encoding.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/base/uuid.hpp"
@@ -86,7 +87,7 @@ public:
     if (total_ > 0 || call_.method == "POST" || call_.method == "PUT" || call_.method == "PATCH")
       head += "Content-Length: " + std::to_string(total_) + "\r\n";
     head += "\r\n";
-    if (auto done = write(head); !done) return done;
+    TRY(write(head));
     for (auto& piece : call_.body) {
       if (answered_) break;
       auto done = std::holds_alternative<std::string>(piece) ? write_counted(std::get<std::string>(piece))
@@ -99,9 +100,8 @@ public:
   /// Up to the end of the head, or of the whole reply.
   outcome<void> read_reply(bool head_only) {
     while (head_only ? !parser_.is_header_done() : !parser_.is_done()) {
-      auto ready = wait_for(with_, POLLIN, call_.timeout_ms, stop_);
-      if (!ready) return tl::unexpected{ready.error()};
-      if (!*ready) return fail(fault::timed_out, "The server did not answer in time");
+      auto ready = TRY(wait_for(with_, POLLIN, call_.timeout_ms, stop_));
+      if (!ready) return fail(fault::timed_out, "The server did not answer in time");
       auto space = input_.prepare(chunk_bytes);
       ssize_t got = with_.receive(space.data(), space.size());
       if (got < 0 && (errno == EAGAIN || errno == EINTR)) continue;
@@ -114,7 +114,7 @@ public:
         break;
       }
       input_.commit(static_cast<size_t>(got));
-      if (auto done = parse(); !done) return done;
+      TRY(parse());
     }
     return {};
   }
@@ -151,8 +151,7 @@ private:
       size_t used = feeder_.put(parser_, input_.data(), problem); // the head, then the body
       input_.consume(used);
       if (parser_.is_header_done()) status_ = static_cast<int>(parser_.get().result_int());
-      if (call_.taker && parser_.is_header_done())
-        if (auto taken = offer_body(); !taken) return taken;
+      if (call_.taker && parser_.is_header_done()) TRY(offer_body());
       if (problem == http::error::need_more) return {};
       if (auto& taken = parser_.get().body().taken; !taken) return taken;
       if (problem) return fail(fault::backend_failed, "The server's response is not HTTP: " + problem.message());
@@ -172,8 +171,7 @@ private:
   /// Returns early, without an error, when the server has begun to answer: it does not want the rest.
   outcome<void> write(std::string_view bytes) {
     while (!bytes.empty()) {
-      auto ready = wait_for(with_, POLLOUT | POLLIN, -1, stop_);
-      if (!ready) return tl::unexpected{ready.error()};
+      TRY(wait_for(with_, POLLOUT | POLLIN, -1, stop_));
       if (with_.look() == connection::arrived::bytes) {
         answered_ = true;
         return {};
@@ -191,7 +189,7 @@ private:
   }
 
   outcome<void> write_counted(std::string_view bytes) {
-    if (auto done = write(bytes); !done) return done;
+    TRY(write(bytes));
     sent_ += bytes.size();
     if (call_.progress) call_.progress(sent_, total_);
     return {};
@@ -204,7 +202,7 @@ private:
           ::pread(file.fd, buffer.data(), std::min<uint64_t>(buffer.size(), file.size - at), static_cast<off_t>(at));
       if (got < 0) return fail_errno(errno, "Cannot read the file to send");
       if (got == 0) return fail(fault::backend_failed, "The file to send became shorter while it was sent");
-      if (auto done = write_counted({buffer.data(), static_cast<size_t>(got)}); !done) return done;
+      TRY(write_counted({buffer.data(), static_cast<size_t>(got)}));
       at += static_cast<uint64_t>(got);
     }
     return {};
@@ -232,9 +230,8 @@ outcome<http_reply> http_client::send(const http_call& call) const {
     bool repeatable = call.method == "GET" || call.method == "HEAD";
     if (reply || !unheard || !repeatable) return reply; // else the server has hung up just now
   }
-  auto opened = connect();
-  if (!opened) return tl::unexpected{opened.error()};
-  return send_by(std::move(*opened), call, unheard);
+  auto opened = TRY(connect());
+  return send_by(std::move(opened), call, unheard);
 }
 
 outcome<http_reply> http_client::send_by(std::unique_ptr<connection> stream, const http_call& call,
@@ -255,13 +252,12 @@ outcome<http_client::upgraded> http_client::upgrade(const std::string& target) c
                   {"Connection", "Upgrade"},
                   {"Sec-WebSocket-Version", "13"},
                   {"Sec-WebSocket-Key", to_base64(random_bytes(16))}};
-  auto opened = connect();
-  if (!opened) return tl::unexpected{opened.error()};
-  exchange talk{**opened, *this, call};
-  if (auto done = talk.write_request(); !done) return tl::unexpected{done.error()};
-  if (auto done = talk.read_reply(true); !done) return tl::unexpected{done.error()};
+  auto opened = TRY(connect());
+  exchange talk{*opened, *this, call};
+  TRY(talk.write_request());
+  TRY(talk.read_reply(true));
   if (talk.status() != 101) {
-    if (auto done = talk.read_reply(false); !done) return tl::unexpected{done.error()};
+    TRY(talk.read_reply(false));
     auto envelope = nlohmann::json::parse(talk.take().body, nullptr, false);
     auto why = envelope.is_object() ? envelope.value("error", "") : "";
     return fail(fault::backend_failed, !why.empty() ? why
@@ -269,7 +265,7 @@ outcome<http_client::upgraded> http_client::upgrade(const std::string& target) c
                                                           std::to_string(talk.status()));
   }
   auto first_bytes = talk.rest();
-  return upgraded{std::move(*opened), std::move(first_bytes)};
+  return upgraded{std::move(opened), std::move(first_bytes)};
 }
 
 } // namespace troupe

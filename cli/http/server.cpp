@@ -2,6 +2,7 @@
 
 #include "cli/base/fields.hpp"
 #include "messages/json_read.hpp"
+#include "messages/try.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -61,25 +62,22 @@ error server::explain(error refused) const {
 }
 
 outcome<json> server::request(const http_call& call) const {
-  auto reply = http_.send(call);
-  if (!reply) return tl::unexpected{reply.error()};
-  auto envelope = open_envelope(call, *reply);
+  auto reply = TRY(http_.send(call));
+  auto envelope = open_envelope(call, reply);
   return envelope ? std::move(envelope) : tl::unexpected{explain(envelope.error())};
 }
 
 outcome<void> server::download(const http_call& call) const {
-  auto reply = http_.send(call);
-  if (!reply) return tl::unexpected{reply.error()};
-  if (reply->status == 200) return {};
-  auto refused = open_envelope(call, *reply);
+  auto reply = TRY(http_.send(call));
+  if (reply.status == 200) return {};
+  auto refused = open_envelope(call, reply);
   return refused ? fail(fault::backend_failed, call.target + " is not a file")
                  : tl::unexpected{explain(refused.error())};
 }
 
 outcome<json> server::get(const std::string& target) const {
-  auto envelope = request({.target = target});
-  if (!envelope) return envelope;
-  return std::move((*envelope)["metadata"]);
+  auto envelope = TRY(request({.target = target}));
+  return std::move(envelope["metadata"]);
 }
 
 outcome<json> server::change(const std::string& method, const std::string& target, const json& body) const {
@@ -88,10 +86,9 @@ outcome<json> server::change(const std::string& method, const std::string& targe
     call.headers.emplace_back("Content-Type", "application/json");
     call.body.emplace_back(body.dump());
   }
-  auto envelope = request(call);
-  if (!envelope) return envelope;
-  if (text_of(*envelope, "type") == "async") return finish(*envelope);
-  return std::move((*envelope)["metadata"]);
+  auto envelope = TRY(request(call));
+  if (text_of(envelope, "type") == "async") return finish(envelope);
+  return std::move(envelope["metadata"]);
 }
 
 outcome<json> server::finish(const json& envelope) const {

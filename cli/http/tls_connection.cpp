@@ -2,6 +2,7 @@
 
 #include "cli/base/interrupt.hpp"
 #include "cli/http/tunnel.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/encoding.hpp"
 
 #include <arpa/inet.h>
@@ -119,11 +120,10 @@ outcome<unique_fd> connect_address(const addrinfo& at, const interrupt* stop) {
   if (!socket) return fail_errno(errno, "Cannot create a socket");
   if (::connect(socket.get(), at.ai_addr, at.ai_addrlen) != 0) {
     if (errno != EINPROGRESS) return fail_errno(errno, "Cannot connect");
-    auto ready = wait_for(socket.get(), POLLOUT, connect_ms_max, stop);
-    if (!ready) return tl::unexpected{ready.error()};
+    auto ready = TRY(wait_for(socket.get(), POLLOUT, connect_ms_max, stop));
     int problem = ETIMEDOUT;
     socklen_t size = sizeof problem;
-    if (*ready) getsockopt(socket.get(), SOL_SOCKET, SO_ERROR, &problem, &size);
+    if (ready) getsockopt(socket.get(), SOL_SOCKET, SO_ERROR, &problem, &size);
     if (problem != 0) return fail_errno(problem, "Cannot connect");
   }
   for (auto& each : stream_options) setsockopt(socket.get(), each.level, each.name, &each.value, sizeof each.value);
@@ -209,10 +209,9 @@ error unreachable(const std::string& what, error why) {
 
 /// Connects directly, or through the proxy that the environment names.
 outcome<unique_fd> connect_as_configured(const endpoint& where, const interrupt* stop) {
-  auto proxy = proxy_for(where);
-  if (!proxy) return tl::unexpected{proxy.error()};
-  if (!*proxy) return connect_tcp(where, stop);
-  auto& via = **proxy;
+  auto proxy = TRY(proxy_for(where));
+  if (!proxy) return connect_tcp(where, stop);
+  auto& via = *proxy;
   auto socket = connect_host(via.host, via.port, stop);
   auto done = socket ? open_tunnel(socket->get(), via, where, stop) : tl::unexpected{socket.error()};
   if (done) return socket;
@@ -221,21 +220,19 @@ outcome<unique_fd> connect_as_configured(const endpoint& where, const interrupt*
 }
 
 outcome<std::unique_ptr<tls_connection>> open(const endpoint& where, const interrupt* stop) {
-  auto context = make_context(where);
-  if (!context) return tl::unexpected{context.error()};
-  auto socket = connect_as_configured(where, stop);
-  if (!socket) return tl::unexpected{socket.error()};
-  ssl_ptr tls{SSL_new(context->get())};
-  if (!tls || SSL_set_fd(tls.get(), socket->get()) != 1) return fail(fault::internal, "Cannot set up TLS: " + reason());
+  auto context = TRY(make_context(where));
+  auto socket = TRY(connect_as_configured(where, stop));
+  ssl_ptr tls{SSL_new(context.get())};
+  if (!tls || SSL_set_fd(tls.get(), socket.get()) != 1) return fail(fault::internal, "Cannot set up TLS: " + reason());
   if (is_address(where.host)) {
     X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(tls.get()), where.host.c_str());
   } else {
     SSL_set_tlsext_host_name(tls.get(), where.host.c_str());
     SSL_set1_host(tls.get(), where.host.c_str());
   }
-  if (auto done = shake_hands(tls.get(), socket->get(), where, stop); !done) return tl::unexpected{done.error()};
-  if (auto good = judge(tls.get(), where); !good) return tl::unexpected{good.error()};
-  return std::make_unique<tls_connection>(std::move(*socket), std::move(tls));
+  TRY(shake_hands(tls.get(), socket.get(), where, stop));
+  TRY(judge(tls.get(), where));
+  return std::make_unique<tls_connection>(std::move(socket), std::move(tls));
 }
 
 } // namespace
@@ -247,25 +244,21 @@ outcome<unique_fd> connect_tcp(const endpoint& where, const interrupt* stop) {
 }
 
 outcome<std::unique_ptr<connection>> connect_by_tls(const endpoint& where, const interrupt* stop) {
-  auto opened = open(where, stop);
-  if (!opened) return tl::unexpected{opened.error()};
-  return std::move(*opened);
+  return TRY(open(where, stop));
 }
 
 outcome<shown_certificate> look_at_certificate(endpoint where, const interrupt* stop) {
   where.any_certificate = true;
   where.server_certificate.clear();
-  auto opened = open(where, stop);
-  if (!opened) return tl::unexpected{opened.error()};
-  certificate_ptr shown{SSL_get1_peer_certificate((*opened)->tls())};
+  auto opened = TRY(open(where, stop));
+  certificate_ptr shown{SSL_get1_peer_certificate(opened->tls())};
   text_ptr text{BIO_new(BIO_s_mem())};
   if (!shown || PEM_write_bio_X509(text.get(), shown.get()) != 1)
     return fail(fault::backend_failed, "No certificate was presented by " + subject(where));
   char* data = nullptr;
   auto size = BIO_get_mem_data(text.get(), &data);
-  return shown_certificate{{data, static_cast<size_t>(size)},
-                           fingerprint(shown.get()),
-                           SSL_get_verify_result((*opened)->tls()) == X509_V_OK};
+  return shown_certificate{
+      {data, static_cast<size_t>(size)}, fingerprint(shown.get()), SSL_get_verify_result(opened->tls()) == X509_V_OK};
 }
 
 std::string fingerprint_of_file(const std::string& path) {

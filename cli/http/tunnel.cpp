@@ -1,6 +1,7 @@
 #include "cli/http/tunnel.hpp"
 
 #include "cli/base/interrupt.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/encoding.hpp"
 
 #include <algorithm>
@@ -18,7 +19,7 @@ public:
 
   outcome<void> write(std::string_view bytes) const {
     while (!bytes.empty()) {
-      if (auto ready = wait(POLLOUT); !ready) return ready;
+      TRY(wait(POLLOUT));
       auto put = ::send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
       if (put < 0 && errno != EAGAIN && errno != EINTR) return fail_errno(errno, "cannot write to it");
       if (put > 0) bytes.remove_prefix(static_cast<size_t>(put));
@@ -29,7 +30,7 @@ public:
   outcome<std::string> read(size_t size) const {
     std::string out(size, '\0');
     for (size_t have = 0; have < size;) {
-      if (auto ready = wait(POLLIN); !ready) return tl::unexpected{ready.error()};
+      TRY(wait(POLLIN));
       auto got = ::recv(fd_, out.data() + have, size - have, 0);
       if (got == 0) return fail(fault::backend_failed, "it closed the connection");
       if (got < 0 && errno != EAGAIN && errno != EINTR) return fail_errno(errno, "cannot read from it");
@@ -45,9 +46,8 @@ public:
 private:
   outcome<void> wait(short events) const {
     constexpr int answer_ms_max = 30'000;
-    auto ready = wait_for(fd_, events, answer_ms_max, stop_);
-    if (!ready) return tl::unexpected{ready.error()};
-    if (!*ready) return fail(fault::timed_out, "it does not answer");
+    auto ready = TRY(wait_for(fd_, events, answer_ms_max, stop_));
+    if (!ready) return fail(fault::timed_out, "it does not answer");
     return {};
   }
 
@@ -62,16 +62,14 @@ outcome<void> http_tunnel(const proxy_socket& with, const proxy_server& proxy, c
   auto request = "CONNECT " + authority + " HTTP/1.1\r\nHost: " + authority + "\r\n";
   if (!proxy.user.empty())
     request += "Proxy-Authorization: Basic " + to_base64(proxy.user + ":" + proxy.password) + "\r\n";
-  auto head = with.ask(request + "\r\n", sizeof "HTTP/" - 1);
-  if (!head) return tl::unexpected{head.error()};
-  if (*head != "HTTP/") return fail(fault::backend_failed, "its response is not HTTP");
-  while (!head->ends_with("\r\n\r\n") && !head->ends_with("\n\n")) {
-    if (head->size() > head_max) return fail(fault::backend_failed, "its response is too long");
-    auto next = with.read(1);
-    if (!next) return tl::unexpected{next.error()};
-    *head += *next;
+  auto head = TRY(with.ask(request + "\r\n", sizeof "HTTP/" - 1));
+  if (head != "HTTP/") return fail(fault::backend_failed, "its response is not HTTP");
+  while (!head.ends_with("\r\n\r\n") && !head.ends_with("\n\n")) {
+    if (head.size() > head_max) return fail(fault::backend_failed, "its response is too long");
+    auto next = TRY(with.read(1));
+    head += next;
   }
-  auto line = head->substr(0, head->find_first_of("\r\n"));
+  auto line = head.substr(0, head.find_first_of("\r\n"));
   auto status = line.substr(line.find(' ') + 1);
   if (status.starts_with('2')) return {};
   return fail(fault::wrong_state, "it answered \"" + status + "\"");
@@ -89,9 +87,8 @@ outcome<void> socks_login(const proxy_socket& with, const proxy_server& proxy) {
   if ((*chosen)[0] != 5) return fail(fault::backend_failed, "its response is not SOCKS5");
   if ((*chosen)[1] == no_login) return {};
   if ((*chosen)[1] != by_password) return fail(fault::wrong_state, "it requires authentication");
-  auto verdict = with.ask("\1" + with_length(proxy.user) + with_length(proxy.password), 2);
-  if (!verdict) return tl::unexpected{verdict.error()};
-  if ((*verdict)[1] != 0) return fail(fault::wrong_state, "it refused the user name or password");
+  auto verdict = TRY(with.ask("\1" + with_length(proxy.user) + with_length(proxy.password), 2));
+  if (verdict[1] != 0) return fail(fault::wrong_state, "it refused the user name or password");
   return {};
 }
 
@@ -99,7 +96,7 @@ outcome<void> socks_login(const proxy_socket& with, const proxy_server& proxy) {
 outcome<void> socks_tunnel(const proxy_socket& with, const proxy_server& proxy, const endpoint& to) {
   if (std::max({proxy.user.size(), proxy.password.size(), to.host.size()}) > socks_field_max)
     return fail(fault::invalid, "SOCKS5 allows at most 255 bytes for the host, the user name and the password");
-  if (auto done = socks_login(with, proxy); !done) return done;
+  TRY(socks_login(with, proxy));
   auto port = std::strtoul(to.port.c_str(), nullptr, 10);
   auto request =
       std::string{5, 1, 0, 3} + with_length(to.host) + static_cast<char>(port >> 8) + static_cast<char>(port & 255);

@@ -3,6 +3,7 @@
 #include "cli/base/progress.hpp"
 #include "cli/http/server.hpp"
 #include "cli/image/form_reader.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
@@ -27,9 +28,8 @@ outcome<std::vector<arriving_part>> receive_image(const server& daemon, const st
     constexpr size_t parts_max = 2;
     if (part >= parts_max) return fail(fault::unsupported, "The image has more than two files");
     if (part == parts.size()) {
-      auto file = arriving_file::create(folder, fingerprint + '.' + std::to_string(part));
-      if (!file) return tl::unexpected{file.error()};
-      parts.push_back({std::move(*file)});
+      auto file = TRY(arriving_file::create(folder, fingerprint + '.' + std::to_string(part)));
+      parts.push_back({std::move(file)});
     }
     whole.add(bytes);
     return parts[part].write(bytes);
@@ -42,7 +42,7 @@ outcome<std::vector<arriving_part>> receive_image(const server& daemon, const st
     shown.amount(std::min(got, size), size);
     return type.starts_with("multipart/") ? form.take(bytes) : write(0, bytes);
   };
-  if (auto done = daemon.download(call); !done) return tl::unexpected{done.error()};
+  TRY(daemon.download(call));
   if (parts.empty() || whole.hex() != fingerprint)
     return fail(fault::corrupt, "The files that the server sent do not match the fingerprint of image " + fingerprint);
   return parts;

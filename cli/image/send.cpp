@@ -8,6 +8,7 @@
 
 #include <cerrno>
 #include <fcntl.h>
+#include <fstream>
 #include <nlohmann/json.hpp>
 #include <sys/stat.h>
 
@@ -40,9 +41,8 @@ bool is_disk(const std::string& path) {
 
 outcome<std::vector<part>> open_parts(const image_files& files, bool machine) {
   std::vector<part> out;
-  auto metadata = open_part("metadata", files.metadata);
-  if (!metadata) return tl::unexpected{metadata.error()};
-  out.push_back(std::move(*metadata));
+  auto metadata = TRY(open_part("metadata", files.metadata));
+  out.push_back(std::move(metadata));
   if (files.rootfs.empty()) return out;
   auto rootfs = open_part(machine ? "rootfs.img" : "rootfs", files.rootfs);
   if (!rootfs) return tl::unexpected{rootfs.error()};
@@ -123,11 +123,9 @@ outcome<void> point_alias(const remote& to, const std::string& alias, const std:
 
 outcome<std::string> send_image(const remote& to, const image_files& files, const std::string& disk_format,
                                 const std::string& alias, progress& shown) {
-  auto parts = open_parts(files, !disk_format.empty() || is_disk(files.rootfs));
-  if (!parts) return tl::unexpected{parts.error()};
-  auto hash = fingerprint_of(*parts);
-  if (!hash) return hash;
-  auto sent = upload(to, *parts, *hash, disk_format, shown);
+  auto parts = TRY(open_parts(files, !disk_format.empty() || is_disk(files.rootfs)));
+  auto hash = TRY(fingerprint_of(parts));
+  auto sent = upload(to, parts, hash, disk_format, shown);
   if (!sent || alias.empty()) return sent;
   auto pointed = point_alias(to, alias, *sent);
   return pointed ? sent : tl::unexpected{pointed.error()};

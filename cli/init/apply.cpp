@@ -4,6 +4,7 @@
 #include "cli/init/cluster_setup.hpp"
 #include "cli/init/lxd_dump.hpp"
 #include "cli/init/preseed.hpp"
+#include "messages/try.hpp"
 
 #include <nlohmann/json.hpp>
 #include <vector>
@@ -104,9 +105,8 @@ public:
 
   outcome<void> config(const json& wanted) {
     if (wanted.empty()) return {};
-    auto present = daemon_.get("/1.0");
-    if (!present) return tl::unexpected{present.error()};
-    auto before = present->value("config", json::object());
+    auto present = TRY(daemon_.get("/1.0"));
+    auto before = present.value("config", json::object());
     auto after = before;
     merge_map(after, wanted);
     if (after == before) return {};
@@ -197,27 +197,23 @@ outcome<void> apply_setup(const server& daemon, json setup, const std::function<
   if (auto known = known_server_keys(daemon); !known.empty()) adapt_lxd_dump(setup, known, say);
   if (joins_cluster(setup)) keep_what_joiners_own(setup, say);
   applier work{daemon, say};
-  if (auto done = work.config(setup.value("config", json::object())); !done) return done;
+  TRY(work.config(setup.value("config", json::object())));
   for (auto& of : kinds)
-    for (auto& wanted : setup.value(of.section, json::array()))
-      if (auto done = work.object(of, wanted); !done) return done;
-  if (setup.contains("cluster"))
-    if (auto done = apply_cluster(daemon, setup["cluster"], say); !done) return done;
+    for (auto& wanted : setup.value(of.section, json::array())) TRY(work.object(of, wanted));
+  if (setup.contains("cluster")) TRY(apply_cluster(daemon, setup["cluster"], say));
   work.keep();
   return setup.contains("cluster_groups") ? apply_cluster_groups(daemon, setup["cluster_groups"], say)
                                           : outcome<void>{};
 }
 
 outcome<json> dump_setup(const server& daemon) {
-  auto facts = daemon.get("/1.0");
-  if (!facts) return facts;
-  json out = {{"config", facts->value("config", json::object())}};
+  auto facts = TRY(daemon.get("/1.0"));
+  json out = {{"config", facts.value("config", json::object())}};
   for (auto& of : kinds) {
     if (!of.path) continue; // volumes are data, not set-up
-    auto present = daemon.get(std::string{of.path} + "?recursion=1");
-    if (!present) return present;
+    auto present = TRY(daemon.get(std::string{of.path} + "?recursion=1"));
     json list = json::array();
-    for (auto& object : *present) {
+    for (auto& object : present) {
       if (object.contains("managed") && object["managed"] == false) continue; // somebody else's interface
       auto entry = writable_part(object);
       entry["name"] = object.value("name", "");
@@ -229,10 +225,9 @@ outcome<json> dump_setup(const server& daemon) {
     }
     out[of.section] = std::move(list);
   }
-  if (!facts->value("/environment/server_clustered"_json_pointer, false)) return out;
-  auto groups = daemon.get("/1.0/cluster/groups?recursion=1");
-  if (!groups) return groups;
-  out["cluster_groups"] = std::move(*groups);
+  if (!facts.value("/environment/server_clustered"_json_pointer, false)) return out;
+  auto groups = TRY(daemon.get("/1.0/cluster/groups?recursion=1"));
+  out["cluster_groups"] = std::move(groups);
   return out;
 }
 

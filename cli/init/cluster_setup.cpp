@@ -4,6 +4,7 @@
 #include "cli/cluster/kinds.hpp"
 #include "cli/cluster/membership.hpp"
 #include "cli/cluster/pem_file.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 
@@ -45,8 +46,7 @@ outcome<void> add_present_members(const server& daemon, const json& group, json&
 outcome<void> apply_group(const server& daemon, const json& wanted, const line_taker& say) {
   auto group = make_resource(member_group_kind, {daemon, "default"}, text_of(wanted, "name"));
   bool is_new = !read_resource(group), differs = false;
-  if (is_new)
-    if (auto made = create_resource(group.on, member_group_kind.collection, {{"name", group.name}}); !made) return made;
+  if (is_new) TRY(create_resource(group.on, member_group_kind.collection, {{"name", group.name}}));
   auto done = change_resource(group, [&](json& writable) {
     auto before = writable;
     if (auto description = text_of(wanted, "description"); !description.empty()) writable["description"] = description;
@@ -74,27 +74,24 @@ void keep_what_joiners_own(json& setup, const line_taker& say) {
 }
 
 outcome<void> apply_cluster(const server& daemon, json wish, const line_taker& say) {
-  auto present = member_name(daemon);
-  if (!present) return tl::unexpected{present.error()};
+  auto present = TRY(member_name(daemon));
   auto name = wanted_member_name(wish);
-  if (*present == name) {
+  if (present == name) {
     say("This server is already in a cluster, as " + name);
     return {};
   }
   wish["server_name"] = name;
   if (auto path = text_of(wish, "cluster_certificate_path"); !path.empty()) {
-    auto certificate = read_pem_file(path);
-    if (!certificate) return tl::unexpected{certificate.error()};
-    wish["cluster_certificate"] = *certificate;
+    auto certificate = TRY(read_pem_file(path));
+    wish["cluster_certificate"] = certificate;
   }
   wish.erase("cluster_certificate_path");
   return become_member(daemon, std::move(wish)).map(say);
 }
 
 outcome<void> apply_cluster_groups(const server& daemon, const json& groups, const line_taker& say) {
-  auto name = member_name(daemon);
-  if (!name) return tl::unexpected{name.error()};
-  if (name->empty()) {
+  auto name = TRY(member_name(daemon));
+  if (name.empty()) {
     say("Ignored cluster_groups, which cannot be set up this way");
     return {};
   }

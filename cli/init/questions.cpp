@@ -1,5 +1,6 @@
 #include "cli/init/questions.hpp"
 
+#include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -40,9 +41,8 @@ std::string usual_loop_size(const std::string& dir) {
 
 outcome<pool_wish> ask_pool(questions& ask, const surroundings& found, const std::string& dir) {
   pool_wish wish;
-  auto name = ask.text("Name of the new storage pool", "default", check_name);
-  if (!name) return tl::unexpected{name.error()};
-  wish.name = *name;
+  auto name = TRY(ask.text("Name of the new storage pool", "default", check_name));
+  wish.name = name;
   auto known = joined(found.drivers, ", ");
   auto driver = ask.text("Name of the storage backend to use (" + known + ")",
                          found.drivers.contains("btrfs") ? "btrfs" : "dir", [&](const std::string& typed) {
@@ -51,15 +51,14 @@ outcome<pool_wish> ask_pool(questions& ask, const surroundings& found, const std
   if (!driver) return tl::unexpected{driver.error()};
   wish.driver = *driver;
   if (wish.driver == "dir") return wish;
-  auto existing = ask.yes_no("Would you like to use an existing block device or btrfs path?", false);
-  if (!existing) return tl::unexpected{existing.error()};
-  auto answer = *existing ? ask.text("Path to the existing block device or btrfs path", "",
-                                     [](const std::string& path) {
-                                       return path.starts_with('/') ? "" : "this must be an absolute path";
-                                     })
-                          : ask.text("Size in GiB of the new loop device", usual_loop_size(dir), check_size);
+  auto existing = TRY(ask.yes_no("Would you like to use an existing block device or btrfs path?", false));
+  auto answer = existing ? ask.text("Path to the existing block device or btrfs path", "",
+                                    [](const std::string& path) {
+                                      return path.starts_with('/') ? "" : "this must be an absolute path";
+                                    })
+                         : ask.text("Size in GiB of the new loop device", usual_loop_size(dir), check_size);
   if (!answer) return tl::unexpected{answer.error()};
-  if (*existing)
+  if (existing)
     wish.source = *answer;
   else
     wish.size = *answer + "GiB";
@@ -68,9 +67,8 @@ outcome<pool_wish> ask_pool(questions& ask, const surroundings& found, const std
 
 outcome<bridge_wish> ask_bridge(questions& ask, const surroundings& found) {
   bridge_wish wish;
-  auto name = ask.text("What should the new bridge be called?", found.free_bridge_name, check_bridge_name);
-  if (!name) return tl::unexpected{name.error()};
-  wish.name = *name;
+  auto name = TRY(ask.text("What should the new bridge be called?", found.free_bridge_name, check_bridge_name));
+  wish.name = name;
   struct family {
     const char* title;
     std::string* address;
@@ -78,15 +76,13 @@ outcome<bridge_wish> ask_bridge(questions& ask, const surroundings& found) {
   };
   for (auto& [title, address, nat] :
        {family{"IPv4", &wish.ipv4, &wish.ipv4_nat}, family{"IPv6", &wish.ipv6, &wish.ipv6_nat}}) {
-    auto typed =
+    auto typed = TRY(
         ask.text(std::string{"What "} + title + " address should be used? (CIDR subnet notation, \"auto\" or \"none\")",
-                 "auto", check_address);
-    if (!typed) return tl::unexpected{typed.error()};
-    *address = *typed;
-    if (*typed == "auto" || *typed == "none") continue;
-    auto masked = ask.yes_no(std::string{"Would you like to NAT "} + title + " traffic on your bridge?", true);
-    if (!masked) return tl::unexpected{masked.error()};
-    *nat = *masked;
+                 "auto", check_address));
+    *address = typed;
+    if (typed == "auto" || typed == "none") continue;
+    auto masked = TRY(ask.yes_no(std::string{"Would you like to NAT "} + title + " traffic on your bridge?", true));
+    *nat = masked;
   }
   return wish;
 }
@@ -100,20 +96,16 @@ std::string check_port(const std::string& text) {
 /// The server's configuration for clients on other machines; empty: none.
 outcome<json> ask_network_access(questions& ask) {
   auto any = [](const std::string&) { return std::string{}; };
-  auto wanted = ask.yes_no("Would you like the server to be available over the network?", false);
-  if (!wanted) return tl::unexpected{wanted.error()};
+  auto wanted = TRY(ask.yes_no("Would you like the server to be available over the network?", false));
   json config = json::object();
-  if (!*wanted) return config;
-  auto address = ask.text("Address to bind to (not including port)", "all", any);
-  if (!address) return tl::unexpected{address.error()};
-  auto port = ask.text("Port to bind to", "8443", check_port);
-  if (!port) return tl::unexpected{port.error()};
-  auto password = ask.text("Trust password for new clients (empty: none, they need tokens)", "", any);
-  if (!password) return tl::unexpected{password.error()};
-  bool v6 = address->find(':') != std::string::npos && !address->starts_with('[');
-  auto host = *address == "all" ? std::string{} : v6 ? '[' + *address + ']' : *address;
-  config["core.https_address"] = host + ':' + *port;
-  if (!password->empty()) config["core.trust_password"] = *password;
+  if (!wanted) return config;
+  auto address = TRY(ask.text("Address to bind to (not including port)", "all", any));
+  auto port = TRY(ask.text("Port to bind to", "8443", check_port));
+  auto password = TRY(ask.text("Trust password for new clients (empty: none, they need tokens)", "", any));
+  bool v6 = address.find(':') != std::string::npos && !address.starts_with('[');
+  auto host = address == "all" ? std::string{} : v6 ? '[' + address + ']' : address;
+  config["core.https_address"] = host + ':' + port;
+  if (!password.empty()) config["core.trust_password"] = password;
   return config;
 }
 
@@ -127,27 +119,22 @@ std::string check_name(const std::string& name) {
 
 outcome<json> ask_setup(questions& ask, const surroundings& found, const std::string& dir, json setup) {
   auto pool = found.pool, bridge = found.bridge;
-  auto new_pool = ask.yes_no("Do you want to configure a new storage pool?", found.pool.empty());
-  if (!new_pool) return tl::unexpected{new_pool.error()};
-  if (*new_pool) {
-    auto wish = ask_pool(ask, found, dir);
-    if (!wish) return tl::unexpected{wish.error()};
-    pool = wish->name;
-    setup["storage_pools"] = {pool_entry(*wish)};
+  auto new_pool = TRY(ask.yes_no("Do you want to configure a new storage pool?", found.pool.empty()));
+  if (new_pool) {
+    auto wish = TRY(ask_pool(ask, found, dir));
+    pool = wish.name;
+    setup["storage_pools"] = {pool_entry(wish)};
   }
-  auto new_bridge = ask.yes_no("Would you like to create a new local network bridge?", found.bridge.empty());
-  if (!new_bridge) return tl::unexpected{new_bridge.error()};
-  if (*new_bridge) {
-    auto wish = ask_bridge(ask, found);
-    if (!wish) return tl::unexpected{wish.error()};
-    bridge = wish->name;
-    setup["networks"] = {network_entry(*wish)};
+  auto new_bridge = TRY(ask.yes_no("Would you like to create a new local network bridge?", found.bridge.empty()));
+  if (new_bridge) {
+    auto wish = TRY(ask_bridge(ask, found));
+    bridge = wish.name;
+    setup["networks"] = {network_entry(wish)};
   }
   setup["profiles"] = {profile_entry(found, pool, bridge)};
   if (setup.contains("cluster")) return setup; // a member is on the network anyway
-  auto config = ask_network_access(ask);
-  if (!config) return tl::unexpected{config.error()};
-  if (!config->empty()) setup["config"] = *config;
+  auto config = TRY(ask_network_access(ask));
+  if (!config.empty()) setup["config"] = config;
   return setup;
 }
 

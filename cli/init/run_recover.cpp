@@ -2,6 +2,7 @@
 #include "cli/http/server.hpp"
 #include "cli/init/questions.hpp"
 #include "cli/init/runs.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <iostream>
@@ -40,8 +41,7 @@ outcome<json> pool_of(const std::string& given) {
   if (parts.size() < 3 || std::any_of(parts.begin(), parts.begin() + 3, [](auto& part) { return part.empty(); }))
     return fail(fault::invalid, "--pool expects NAME,DRIVER,SOURCE, not \"" + given + '"');
   json pool{{"name", parts[0]}, {"driver", parts[1]}, {"config", {{"source", parts[2]}}}};
-  for (size_t i = 3; i < parts.size(); ++i)
-    if (auto set = set_key(pool, parts[i]); !set) return tl::unexpected{set.error()};
+  for (size_t i = 3; i < parts.size(); ++i) TRY(set_key(pool, parts[i]));
   return pool;
 }
 
@@ -54,12 +54,10 @@ outcome<json> ask_pool(questions& ask, const json& known) {
     return not_empty(typed);
   });
   if (!name) return tl::unexpected{name.error()};
-  auto driver = ask.text("Name of the storage backend (btrfs, dir)", "", not_empty);
-  if (!driver) return tl::unexpected{driver.error()};
-  auto source = ask.text("Source of the storage pool (block device, volume group, dataset, path, ... as applicable)",
-                         "", not_empty);
-  if (!source) return tl::unexpected{source.error()};
-  json pool{{"name", *name}, {"driver", *driver}, {"config", {{"source", *source}}}};
+  auto driver = TRY(ask.text("Name of the storage backend (btrfs, dir)", "", not_empty));
+  auto source = TRY(ask.text(
+      "Source of the storage pool (block device, volume group, dataset, path, ... as applicable)", "", not_empty));
+  json pool{{"name", *name}, {"driver", driver}, {"config", {{"source", source}}}};
   for (;;) {
     auto more = ask.text("Additional storage pool configuration property (KEY=VALUE, empty when done)", "",
                          [](const std::string& typed) {
@@ -67,7 +65,7 @@ outcome<json> ask_pool(questions& ask, const json& known) {
                          });
     if (!more) return tl::unexpected{more.error()};
     if (more->empty()) return pool;
-    if (auto set = set_key(pool, *more); !set) return tl::unexpected{set.error()};
+    TRY(set_key(pool, *more));
   }
 }
 
@@ -107,28 +105,24 @@ outcome<void> bring_back(const server& daemon, const json& wanted) {
 }
 
 outcome<void> without_questions(const server& daemon, const json& wanted, bool only_show) {
-  auto found = daemon.change("POST", scan_path, wanted);
-  if (!found) return tl::unexpected{found.error()};
-  if (!show(*found) || only_show) return {};
+  auto found = TRY(daemon.change("POST", scan_path, wanted));
+  if (!show(found) || only_show) return {};
   return bring_back(daemon, wanted);
 }
 
 /// The pools that are to be looked at, or nothing if that is not wanted.
 outcome<bool> ask_pools(questions& ask, const server& daemon, json& wanted) {
-  auto existing = daemon.get("/1.0/storage-pools?recursion=1");
-  if (!existing) return tl::unexpected{existing.error()};
+  auto existing = TRY(daemon.get("/1.0/storage-pools?recursion=1"));
   std::cout << "This server currently has the following storage pools:\n";
-  for (auto& pool : *existing) std::cout << " - " << text_of(pool, "name") << shown(pool) << '\n';
+  for (auto& pool : existing) std::cout << " - " << text_of(pool, "name") << shown(pool) << '\n';
   for (;;) {
-    auto another = ask.yes_no("Would you like to recover another storage pool?", false);
-    if (!another) return another;
-    if (!*another) break;
-    auto pool = ask_pool(ask, wanted["pools"]);
-    if (!pool) return tl::unexpected{pool.error()};
-    wanted["pools"].push_back(*pool);
+    auto another = TRY(ask.yes_no("Would you like to recover another storage pool?", false));
+    if (!another) break;
+    auto pool = TRY(ask_pool(ask, wanted["pools"]));
+    wanted["pools"].push_back(pool);
   }
   std::cout << "The recovery process will be scanning the following storage pools:\n";
-  for (auto& pool : *existing) std::cout << " - EXISTING: \"" << text_of(pool, "name") << '"' << shown(pool) << '\n';
+  for (auto& pool : existing) std::cout << " - EXISTING: \"" << text_of(pool, "name") << '"' << shown(pool) << '\n';
   for (auto& pool : wanted["pools"]) std::cout << " - NEW: \"" << text_of(pool, "name") << '"' << shown(pool) << '\n';
   std::cout << " - and those in the server's state directory\n";
   return ask.yes_no("Would you like to continue with scanning for lost volumes?", true);
@@ -136,21 +130,18 @@ outcome<bool> ask_pools(questions& ask, const server& daemon, json& wanted) {
 
 outcome<void> by_questions(const server& daemon, json wanted) {
   questions ask{std::cin, std::cout};
-  auto go_on = ask_pools(ask, daemon, wanted);
-  if (!go_on) return tl::unexpected{go_on.error()};
-  if (!*go_on) return {};
+  auto go_on = TRY(ask_pools(ask, daemon, wanted));
+  if (!go_on) return {};
   std::cout << "Scanning for unknown volumes...\n" << std::flush;
   for (;;) {
-    auto found = daemon.change("POST", scan_path, wanted);
-    if (!found) return tl::unexpected{found.error()};
-    if (!show(*found)) return {};
-    if (found->value("DependencyErrors", json::array()).empty()) break;
+    auto found = TRY(daemon.change("POST", scan_path, wanted));
+    if (!show(found)) return {};
+    if (found.value("DependencyErrors", json::array()).empty()) break;
     auto made = ask.text("Please create those missing entries and then hit ENTER", "", [](auto&) { return ""; });
     if (!made) return tl::unexpected{made.error()};
   }
-  auto sure = ask.yes_no("Would you like those to be recovered?", false);
-  if (!sure) return tl::unexpected{sure.error()};
-  return *sure ? bring_back(daemon, wanted) : outcome<void>{};
+  auto sure = TRY(ask.yes_no("Would you like those to be recovered?", false));
+  return sure ? bring_back(daemon, wanted) : outcome<void>{};
 }
 
 } // namespace
@@ -158,9 +149,8 @@ outcome<void> by_questions(const server& daemon, json wanted) {
 outcome<void> run_recover(const invocation& call) {
   json wanted{{"pools", json::array()}};
   for (auto& given : call.all("--pool")) {
-    auto pool = pool_of(given);
-    if (!pool) return tl::unexpected{pool.error()};
-    wanted["pools"].push_back(*pool);
+    auto pool = TRY(pool_of(given));
+    wanted["pools"].push_back(pool);
   }
   server daemon{call.dir};
   if (call.flag("--auto") || call.flag("--dry-run")) return without_questions(daemon, wanted, call.flag("--dry-run"));

@@ -5,6 +5,7 @@
 #include "cli/text/subnet.hpp"
 #include "cli/text/words.hpp"
 #include "messages/architectures.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
@@ -95,9 +96,8 @@ outcome<instance_test> parse_test(const std::string& word) {
 outcome<instance_filter> instance_filter::parse(const std::vector<std::string>& words) {
   instance_filter out;
   for (auto& word : words) {
-    auto parsed = parse_test(word);
-    if (!parsed) return tl::unexpected{parsed.error()};
-    out.tests_.push_back(std::move(*parsed));
+    auto parsed = TRY(parse_test(word));
+    out.tests_.push_back(std::move(parsed));
     out.needs_state_ = out.needs_state_ || is_address_key(lower(word.substr(0, word.find('='))));
   }
   return out;

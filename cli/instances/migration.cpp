@@ -2,6 +2,7 @@
 
 #include "cli/base/interrupt.hpp"
 #include "cli/tasks/task.hpp"
+#include "messages/try.hpp"
 
 namespace troupe {
 
@@ -21,9 +22,8 @@ struct address {
 
 /// Where other servers reach this one; no URL if they cannot.
 outcome<address> address_of(const remote& at, const interrupt& stop) {
-  auto about = at.at.until(stop).get("/1.0");
-  if (!about) return tl::unexpected{about.error()};
-  auto& environment = (*about)["environment"];
+  auto about = TRY(at.at.until(stop).get("/1.0"));
+  auto& environment = about["environment"];
   address out{"", environment.value("certificate", "")};
   auto& where = at.at.http().where();
   if (where.socket.empty()) {
@@ -39,21 +39,19 @@ outcome<json> offer(const remote& at, const interrupt& stop, const std::string& 
   http_call post{.method = "POST", .target = at.url(path)};
   post.headers.emplace_back("Content-Type", "application/json");
   post.body.emplace_back(body.dump());
-  auto begun = at.at.until(stop).request(post);
-  if (!begun) return tl::unexpected{begun.error()};
-  auto operation = begun->value("operation", "");
+  auto begun = TRY(at.at.until(stop).request(post));
+  auto operation = begun.value("operation", "");
   return json{{"operation", operation.substr(0, operation.find('?'))},
-              {"secrets", begun->value("/metadata/metadata"_json_pointer, json::object())}};
+              {"secrets", begun.value("/metadata/metadata"_json_pointer, json::object())}};
 }
 
 outcome<void> pull(const remote& from, const std::string& name, const remote& to, const interrupt& stop, json wanted,
                    const address& source, bool instance_only) {
-  auto offered = offer(from, stop, path_of(name), {{"migration", true}, {"instance_only", instance_only}});
-  if (!offered) return tl::unexpected{offered.error()};
+  auto offered = TRY(offer(from, stop, path_of(name), {{"migration", true}, {"instance_only", instance_only}}));
   wanted["source"] = {{"type", "migration"},
                       {"mode", "pull"},
-                      {"operation", source.url + (*offered)["operation"].get<std::string>()},
-                      {"secrets", (*offered)["secrets"]},
+                      {"operation", source.url + offered["operation"].get<std::string>()},
+                      {"secrets", offered["secrets"]},
                       {"certificate", source.certificate},
                       {"instance_only", instance_only}};
   return do_task(to, stop, "Copying " + name, "POST", to.url("/1.0/instances"), wanted).map([](auto&&) {});
@@ -62,20 +60,16 @@ outcome<void> pull(const remote& from, const std::string& name, const remote& to
 outcome<void> push(const remote& from, const std::string& name, const remote& to, const interrupt& stop, json wanted,
                    const address& target, bool instance_only) {
   wanted["source"] = {{"type", "migration"}, {"mode", "push"}, {"instance_only", instance_only}};
-  auto offered = offer(to, stop, "/1.0/instances", wanted);
-  if (!offered) return tl::unexpected{offered.error()};
-  auto operation = (*offered)["operation"].get<std::string>();
-  json body{{"migration", true},
-            {"instance_only", instance_only},
-            {"target",
-             {{"operation", target.url + operation},
-              {"secrets", (*offered)["secrets"]},
-              {"certificate", target.certificate}}}};
-  auto sent = do_task(from, stop, "Copying " + name, "POST", from.url(path_of(name)), body);
-  if (!sent) return tl::unexpected{sent.error()};
-  auto ended = to.at.until(stop).get(operation + "/wait");
-  if (!ended) return tl::unexpected{ended.error()};
-  auto why = ended->value("err", "");
+  auto offered = TRY(offer(to, stop, "/1.0/instances", wanted));
+  auto operation = offered["operation"].get<std::string>();
+  json body{
+      {"migration", true},
+      {"instance_only", instance_only},
+      {"target",
+       {{"operation", target.url + operation}, {"secrets", offered["secrets"]}, {"certificate", target.certificate}}}};
+  TRY(do_task(from, stop, "Copying " + name, "POST", from.url(path_of(name)), body));
+  auto ended = TRY(to.at.until(stop).get(operation + "/wait"));
+  auto why = ended.value("err", "");
   return why.empty() ? outcome<void>{} : fail(fault::backend_failed, why);
 }
 
@@ -83,11 +77,10 @@ outcome<void> push(const remote& from, const std::string& name, const remote& to
 
 outcome<void> copy_between(const remote& from, const std::string& name, const remote& to, const interrupt& stop,
                            const json& wanted, const std::string& mode, bool instance_only) {
-  auto source = address_of(from, stop), target = address_of(to, stop);
-  if (!source) return tl::unexpected{source.error()};
-  if (!target) return tl::unexpected{target.error()};
-  bool pulls = mode == "pull" || (mode.empty() && !source->url.empty());
-  auto& reached = pulls ? *source : *target;
+  auto source = TRY(address_of(from, stop));
+  auto target = TRY(address_of(to, stop));
+  bool pulls = mode == "pull" || (mode.empty() && !source.url.empty());
+  auto& reached = pulls ? source : target;
   if (reached.url.empty())
     return fail(fault::wrong_state, "Neither server can reach the other: set core.https_address on one of them");
   return (pulls ? pull : push)(from, name, to, stop, wanted, reached, instance_only);

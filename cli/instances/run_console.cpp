@@ -1,6 +1,7 @@
 #include "cli/instances/console.hpp"
 #include "cli/instances/runs.hpp"
 #include "cli/instances/streams.hpp"
+#include "messages/try.hpp"
 
 #include <iostream>
 
@@ -27,35 +28,31 @@ outcome<void> open_console(const remote& on, const std::string& instance) {
   http_call post{.method = "POST", .target = on.url("/1.0/instances/" + percent_encoded(instance) + "/console")};
   post.headers.emplace_back("Content-Type", "application/json");
   post.body.emplace_back(json{{"type", "console"}, {"width", size.width}, {"height", size.height}}.dump());
-  auto begun = on.at.request(post);
-  if (!begun) return tl::unexpected{begun.error()};
+  auto begun = TRY(on.at.request(post));
   std::cerr << "To detach from the console, press Ctrl-a q.\n";
-  auto tied = tie_streams(on, *begun, {true, true, true});
+  auto tied = tie_streams(on, begun, {true, true, true});
   std::cerr << '\n';
   if (!tied) return tl::unexpected{tied.error()};
   if (*tied != streams_end::closed_by_server) return {};
   // The server accepts the streams before it attaches them, so only the operation says that it refused.
-  return on.at.finish(*begun).map([](auto&&) {});
+  return on.at.finish(begun).map([](auto&&) {});
 }
 
 outcome<void> run_console(const invocation& call) {
-  auto found = find_remote(call, call.text("INSTANCE"));
-  if (!found) return tl::unexpected{found.error()};
-  if (!call.flag("--show-log")) return open_console(found->on, found->name);
-  return print_file(found->on.at, found->on.url("/1.0/instances/" + percent_encoded(found->name) + "/console"));
+  auto found = TRY(find_remote(call, call.text("INSTANCE")));
+  if (!call.flag("--show-log")) return open_console(found.on, found.name);
+  return print_file(found.on.at, found.on.url("/1.0/instances/" + percent_encoded(found.name) + "/console"));
 }
 
 outcome<void> run_logs(const invocation& call) {
-  auto found = find_remote(call, call.text("INSTANCE"));
-  if (!found) return tl::unexpected{found.error()};
-  auto& on = found->on;
-  auto path = "/1.0/instances/" + percent_encoded(found->name);
+  auto found = TRY(find_remote(call, call.text("INSTANCE")));
+  auto& on = found.on;
+  auto path = "/1.0/instances/" + percent_encoded(found.name);
   if (auto& file = call.text("FILE"); !file.empty())
     return print_file(on.at, on.url(path + "/logs/" + percent_encoded(file)));
   if (!call.flag("--list")) return print_file(on.at, on.url(path + "/console"));
-  auto urls = on.at.get(on.url(path + "/logs"));
-  if (!urls) return tl::unexpected{urls.error()};
-  for (auto& url : *urls) {
+  auto urls = TRY(on.at.get(on.url(path + "/logs")));
+  for (auto& url : urls) {
     auto name = url.get<std::string>();
     name.resize(std::min(name.size(), name.find('?')));
     std::cout << name.substr(name.rfind('/') + 1) << '\n';

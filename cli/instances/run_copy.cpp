@@ -5,6 +5,7 @@
 #include "cli/remote/configuration.hpp"
 #include "cli/tasks/task.hpp"
 #include "messages/config_map.hpp"
+#include "messages/try.hpp"
 
 namespace troupe {
 
@@ -57,13 +58,12 @@ outcome<void> change_devices(const invocation& call, const json& instance, json&
 
 outcome<json> changes_of(const invocation& call, const json& instance) {
   auto out = json::object();
-  auto config = read_pairs(call, "--config");
-  if (!config) return config;
-  if (!config->empty()) out["config"] = *config;
+  auto config = TRY(read_pairs(call, "--config"));
+  if (!config.empty()) out["config"] = config;
   if (!call.all("--profile").empty()) out["profiles"] = call.all("--profile");
   if (call.flag("--no-profiles")) out["profiles"] = json::array();
   if (call.flag("--ephemeral")) out["ephemeral"] = true;
-  if (auto done = change_devices(call, instance, out); !done) return tl::unexpected{done.error()};
+  TRY(change_devices(call, instance, out));
   return out;
 }
 
@@ -81,17 +81,15 @@ bool goes_elsewhere(const invocation& call, const copy_plan& plan) {
 
 /// Without a target, and with `stays` also for one without a remote, the source's server is meant.
 outcome<copy_plan> make_plan(const invocation& call, bool stays = false) {
-  auto from = find_remote(call, call.text("SOURCE"));
-  if (!from) return tl::unexpected{from.error()};
-  if (from->name.empty()) return call.misuse("SOURCE has no instance name");
+  auto from = TRY(find_remote(call, call.text("SOURCE")));
+  if (from.name.empty()) return call.misuse("SOURCE has no instance name");
   auto typed = call.text("TARGET");
   auto source = split_name(call.text("SOURCE"));
   if ((stays || typed.empty()) && source.has_remote && !split_name(typed).has_remote)
     typed = source.remote + ":" + typed;
-  auto to = find_remote(call, typed);
-  if (!to) return tl::unexpected{to.error()};
-  if (auto& project = call.text("--target-project"); !project.empty()) to->on.project = project;
-  copy_plan plan{from->on, to->on.targeted(call), from->name, to->name};
+  auto to = TRY(find_remote(call, typed));
+  if (auto& project = call.text("--target-project"); !project.empty()) to.on.project = project;
+  copy_plan plan{from.on, to.on.targeted(call), from.name, to.name};
   plan.same_server = plan.from.at.http().where().text() == plan.to.at.http().where().text();
   if (!plan.name.empty()) return plan;
   if (!goes_elsewhere(call, plan)) return call.misuse("TARGET is missing: the new name");
@@ -117,24 +115,23 @@ json whole_of(const json& instance, bool moves) {
 
 outcome<void> copy(const invocation& call, const interrupt& stop, const copy_plan& plan, const json& instance,
                    bool moves) {
-  auto body = changes_of(call, instance);
-  if (!body) return tl::unexpected{body.error()};
-  (*body)["name"] = plan.name;
+  auto body = TRY(changes_of(call, instance));
+  body["name"] = plan.name;
   bool instance_only = call.flag("--instance-only");
   if (plan.same_server) {
-    (*body)["source"] = {{"type", "copy"},
-                         {"source", plan.source},
-                         {"project", plan.from.project},
-                         {"instance_only", instance_only},
-                         {"refresh", call.flag("--refresh")},
-                         {"allow_inconsistent", call.flag("--allow-inconsistent")}};
-    return do_task(plan.to, stop, "Copying " + plan.source, "POST", plan.to.url("/1.0/instances"), *body)
+    body["source"] = {{"type", "copy"},
+                      {"source", plan.source},
+                      {"project", plan.from.project},
+                      {"instance_only", instance_only},
+                      {"refresh", call.flag("--refresh")},
+                      {"allow_inconsistent", call.flag("--allow-inconsistent")}};
+    return do_task(plan.to, stop, "Copying " + plan.source, "POST", plan.to.url("/1.0/instances"), body)
         .map([](auto&&) {});
   }
   if (call.flag("--refresh"))
     return fail(fault::unsupported, "--refresh is supported only between pools and projects of one server; use lxc");
   auto whole = whole_of(instance, moves);
-  whole.merge_patch(*body);
+  whole.merge_patch(body);
   return copy_between(plan.from, plan.source, plan.to, stop, whole, call.text("--mode"), instance_only);
 }
 
@@ -153,7 +150,7 @@ bool can_move_live(const json& instance) {
 
 /// Within one server or cluster the instance stays the same: its name, pool, project or member changes.
 outcome<void> move_here(const invocation& call, const interrupt& stop, const copy_plan& plan) {
-  if (auto fine = want_no_changes(call); !fine) return fine;
+  TRY(want_no_changes(call));
   json body{{"name", plan.name}};
   auto& pool = call.text("--storage");
   bool other_project = plan.from.project != plan.to.project;
@@ -164,9 +161,8 @@ outcome<void> move_here(const invocation& call, const interrupt& stop, const cop
     if (other_project) body["project"] = plan.to.project;
   }
   if (call.flag("--target")) {
-    auto instance = look_at_source(plan, stop);
-    if (!instance) return tl::unexpected{instance.error()};
-    body["live"] = !call.flag("--stateless") && can_move_live(*instance);
+    auto instance = TRY(look_at_source(plan, stop));
+    body["live"] = !call.flag("--stateless") && can_move_live(instance);
   }
   return do_task(plan.from, stop, "Moving " + plan.source, "POST",
                  plan.from.targeted(call).url("/1.0/instances/" + percent_encoded(plan.source)), body)
@@ -175,22 +171,21 @@ outcome<void> move_here(const invocation& call, const interrupt& stop, const cop
 
 /// To another server: a copy, after which the old one goes. What would keep it from going is found out first.
 outcome<void> move_away(const invocation& call, const interrupt& stop, const copy_plan& plan) {
-  auto instance = look_at_source(plan, stop);
-  if (!instance) return tl::unexpected{instance.error()};
-  if (instance->value("status", "") != "Stopped")
+  auto instance = TRY(look_at_source(plan, stop));
+  if (instance.value("status", "") != "Stopped")
     return fail(fault::wrong_state,
                 plan.source + " must be stopped before it moves to another server: troupe stop " + call.text("SOURCE"));
-  auto config = instance->value("expanded_config", json::object());
+  auto config = instance.value("expanded_config", json::object());
   if (auto kept = config.value("security.protection.delete", ""); kept == "true" || kept == "1")
     return fail(fault::wrong_state, plan.source + " is protected by security.protection.delete, so it cannot be moved");
-  if (auto done = copy(call, stop, plan, *instance, true); !done) return done;
+  TRY(copy(call, stop, plan, instance, true));
   return do_task(plan.from, stop, "Deleting the source instance", "DELETE",
                  plan.from.url("/1.0/instances/" + percent_encoded(plan.source)), nullptr)
       .map([](auto&&) {});
 }
 
 outcome<void> rename_snapshot(const invocation& call, const interrupt& stop, const copy_plan& plan) {
-  if (auto fine = want_no_changes(call); !fine) return fine;
+  TRY(want_no_changes(call));
   if (goes_elsewhere(call, plan) || split_name(call.text("TARGET")).name.empty())
     return call.misuse("A snapshot can be renamed, but not moved. To create an instance from it: troupe copy " +
                        call.text("SOURCE") + " TARGET");
@@ -208,29 +203,25 @@ outcome<void> rename_snapshot(const invocation& call, const interrupt& stop, con
 } // namespace
 
 outcome<void> run_copy(const invocation& call) {
-  auto plan = make_plan(call);
-  if (!plan) return tl::unexpected{plan.error()};
+  auto plan = TRY(make_plan(call));
   interrupt stop;
-  auto instance = look_at_source(*plan, stop);
-  return instance ? copy(call, stop, *plan, *instance, false) : tl::unexpected{instance.error()};
+  auto instance = look_at_source(plan, stop);
+  return instance ? copy(call, stop, plan, *instance, false) : tl::unexpected{instance.error()};
 }
 
 outcome<void> run_move(const invocation& call) {
   bool is_snapshot = split_name(call.text("SOURCE")).name.find('/') != std::string::npos;
-  auto plan = make_plan(call, is_snapshot);
-  if (!plan) return tl::unexpected{plan.error()};
+  auto plan = TRY(make_plan(call, is_snapshot));
   interrupt stop;
-  if (is_snapshot) return rename_snapshot(call, stop, *plan);
-  return plan->same_server ? move_here(call, stop, *plan) : move_away(call, stop, *plan);
+  if (is_snapshot) return rename_snapshot(call, stop, plan);
+  return plan.same_server ? move_here(call, stop, plan) : move_away(call, stop, plan);
 }
 
 outcome<void> run_rename(const invocation& call) {
-  auto plan = make_plan(call, true);
-  if (!plan) return tl::unexpected{plan.error()};
-  if (!plan->same_server) return call.misuse("rename works on one server only: use `troupe move` for another server");
+  auto plan = TRY(make_plan(call, true));
+  if (!plan.same_server) return call.misuse("rename works on one server only: use `troupe move` for another server");
   interrupt stop;
-  return plan->source.find('/') == std::string::npos ? move_here(call, stop, *plan)
-                                                     : rename_snapshot(call, stop, *plan);
+  return plan.source.find('/') == std::string::npos ? move_here(call, stop, plan) : rename_snapshot(call, stop, plan);
 }
 
 } // namespace troupe

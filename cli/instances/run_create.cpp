@@ -5,6 +5,7 @@
 #include "cli/instances/wishes.hpp"
 #include "cli/remote/image_source.hpp"
 #include "cli/tasks/task.hpp"
+#include "messages/try.hpp"
 
 #include <iostream>
 
@@ -31,57 +32,52 @@ outcome<new_instance> create(const invocation& call, const interrupt& stop) {
   } else if (image.empty()) {
     return call.misuse("IMAGE is missing: for example ubuntu:24.04, or one from `troupe image list`");
   }
-  auto to = find_remote(call, typed);
-  if (!to) return tl::unexpected{to.error()};
-  auto on = to->on.until(stop);
-  auto body = read_wishes(call, on);
-  if (!body) return tl::unexpected{body.error()};
+  auto to = TRY(find_remote(call, typed));
+  auto on = to.on.until(stop);
+  auto body = TRY(read_wishes(call, on));
   auto source = call.flag("--empty") ? outcome<json>{json{{"type", "none"}}} : image_source(call, image, on);
   if (!source) return tl::unexpected{source.error()};
-  (*body)["source"] = *source;
-  (*body)["name"] = to->name;
-  say(call, to->name.empty() ? "Creating the instance" : "Creating " + to->name);
-  auto done = do_task(on, stop, "Creating " + (to->name.empty() ? "the instance" : to->name), "POST",
-                      on.targeted(call).url("/1.0/instances"), *body);
+  body["source"] = *source;
+  body["name"] = to.name;
+  say(call, to.name.empty() ? "Creating the instance" : "Creating " + to.name);
+  auto done = do_task(on, stop, "Creating " + (to.name.empty() ? "the instance" : to.name), "POST",
+                      on.targeted(call).url("/1.0/instances"), body);
   if (!done) return tl::unexpected{done.error()};
-  auto name = to->name.empty() ? made_name(*done, "instances") : to->name;
-  if (to->name.empty()) say(call, "Instance name is: " + name);
-  return new_instance{to->on, name};
+  auto name = to.name.empty() ? made_name(*done, "instances") : to.name;
+  if (to.name.empty()) say(call, "Instance name is: " + name);
+  return new_instance{to.on, name};
 }
 
 outcome<void> wait_as_asked(const invocation& call, const interrupt& stop, const new_instance& made) {
   if (call.text("--wait").empty()) return {};
-  auto timeout = call.number("--timeout", -1);
-  if (!timeout) return tl::unexpected{timeout.error()};
-  return wait_for_state(made.on, stop, made.name, call.text("--wait"), *timeout);
+  auto timeout = TRY(call.number("--timeout", -1));
+  return wait_for_state(made.on, stop, made.name, call.text("--wait"), timeout);
 }
 
 } // namespace
 
 outcome<void> run_create(const invocation& call) {
   interrupt stop;
-  auto made = create(call, stop);
-  if (!made) return tl::unexpected{made.error()};
+  TRY(create(call, stop));
   return {};
 }
 
 outcome<void> run_launch(const invocation& call) {
-  if (auto timeout = call.number("--timeout", -1); !timeout) return tl::unexpected{timeout.error()};
+  TRY(call.number("--timeout", -1));
   interrupt stop;
-  auto made = create(call, stop);
-  if (!made) return tl::unexpected{made.error()};
-  say(call, "Starting " + made->name);
-  auto path = made->on.url("/1.0/instances/" + percent_encoded(made->name) + "/state");
-  auto started = do_task(made->on, stop, "Starting " + made->name, "PUT", path, {{"action", "start"}, {"timeout", -1}});
+  auto made = TRY(create(call, stop));
+  say(call, "Starting " + made.name);
+  auto path = made.on.url("/1.0/instances/" + percent_encoded(made.name) + "/state");
+  auto started = do_task(made.on, stop, "Starting " + made.name, "PUT", path, {{"action", "start"}, {"timeout", -1}});
   if (!started) {
     auto why = started.error();
-    why.message = made->name + " was created, but failed to start: " + why.message;
+    why.message = made.name + " was created, but failed to start: " + why.message;
     return tl::unexpected{why};
   }
-  if (auto waited = wait_as_asked(call, stop, *made); !waited) return waited;
+  TRY(wait_as_asked(call, stop, made));
   if (!call.flag("--console")) return {};
   stop.let_go();
-  return open_console(made->on, made->name);
+  return open_console(made.on, made.name);
 }
 
 } // namespace troupe

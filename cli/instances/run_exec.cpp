@@ -2,6 +2,7 @@
 #include "cli/instances/streams.hpp"
 #include "cli/list/text.hpp"
 #include "cli/tasks/task.hpp"
+#include "messages/try.hpp"
 
 #include <iostream>
 #include <unistd.h>
@@ -36,11 +37,9 @@ outcome<json> request_of(const invocation& call, const std::vector<std::string>&
   }
   body["environment"] = environment;
   for (auto* who : {"user", "group"}) {
-    auto id = call.number(std::string{"--"} + who, 0);
-    if (!id) return tl::unexpected{id.error()};
-    if (*id < 0 || *id > UINT32_MAX)
-      return call.misuse(std::string{"--"} + who + " must be an ID from 0 to 4294967295");
-    body[who] = *id;
+    auto id = TRY(call.number(std::string{"--"} + who, 0));
+    if (id < 0 || id > UINT32_MAX) return call.misuse(std::string{"--"} + who + " must be an ID from 0 to 4294967295");
+    body[who] = id;
   }
   body["cwd"] = call.text("--cwd");
   if (auto size = size_of_terminal(); interactive) body["width"] = size.width, body["height"] = size.height;
@@ -54,21 +53,17 @@ std::string with_command(const std::string& why, const std::string& program) {
 }
 
 outcome<void> run_inside(const invocation& call, const std::vector<std::string>& command) {
-  auto interactive = is_interactive(call);
-  if (!interactive) return tl::unexpected{interactive.error()};
-  auto body = request_of(call, command, *interactive);
-  if (!body) return tl::unexpected{body.error()};
-  auto found = find_remote(call, call.text("INSTANCE"));
-  if (!found) return tl::unexpected{found.error()};
-  auto& on = found->on;
-  http_call post{.method = "POST", .target = on.url("/1.0/instances/" + percent_encoded(found->name) + "/exec")};
+  auto interactive = TRY(is_interactive(call));
+  auto body = TRY(request_of(call, command, interactive));
+  auto found = TRY(find_remote(call, call.text("INSTANCE")));
+  auto& on = found.on;
+  http_call post{.method = "POST", .target = on.url("/1.0/instances/" + percent_encoded(found.name) + "/exec")};
   post.headers.emplace_back("Content-Type", "application/json");
-  post.body.emplace_back(body->dump());
+  post.body.emplace_back(body.dump());
   auto begun = on.at.request(post);
-  if (!begun) return tl::unexpected{about(found->name, begun.error())};
-  auto tied = tie_streams(on, *begun, {*interactive, !call.flag("--disable-stdin"), false});
-  if (!tied) return tl::unexpected{tied.error()};
-  if (*tied == streams_end::output_unread) {
+  if (!begun) return tl::unexpected{about(found.name, begun.error())};
+  auto tied = TRY(tie_streams(on, *begun, {interactive, !call.flag("--disable-stdin"), false}));
+  if (tied == streams_end::output_unread) {
     call.exit_code = exit_of_broken_pipe;
     return {};
   }

@@ -9,6 +9,7 @@
 #include "cli/list/text.hpp"
 #include "cli/remote/remote.hpp"
 #include "cli/server/runs.hpp"
+#include "messages/try.hpp"
 
 #include <iostream>
 #include <nlohmann/json.hpp>
@@ -88,28 +89,26 @@ std::string info_text(const json& instance) {
 
 outcome<void> run_instance_info(const invocation& call) {
   auto& typed = call.text("INSTANCE");
-  auto found = find_remote(call, typed);
-  if (!found) return tl::unexpected{found.error()};
-  if (found->name.empty()) return run_info(call);
+  auto found = TRY(find_remote(call, typed));
+  if (found.name.empty()) return run_info(call);
   if (call.flag("--target")) return call.misuse("--target applies to the server's information, not to an instance");
-  auto path = "/1.0/instances/" + percent_encoded(found->name);
-  auto instance = found->on.at.get(found->on.url(path, "recursion=1"));
-  if (!instance) return tl::unexpected{instance.error()};
+  auto path = "/1.0/instances/" + percent_encoded(found.name);
+  auto instance = TRY(found.on.at.get(found.on.url(path, "recursion=1")));
   auto& format = call.text("--format");
   if (format == "json" || format == "yaml") {
-    std::cout << (format == "json" ? to_json_text(*instance) + "\n" : to_yaml(*instance));
+    std::cout << (format == "json" ? to_json_text(instance) + "\n" : to_yaml(instance));
     return {};
   }
-  std::cout << info_text(*instance);
+  std::cout << info_text(instance);
   if (!call.flag("--show-log")) return {};
   std::cout << "\nLog:\n\n" << std::flush;
-  bool machine = instance->value("type", "") == "virtual-machine";
-  http_call log{.target = found->on.url(path + "/logs/" + (machine ? "qemu.log" : "lxc.log"))};
+  bool machine = instance.value("type", "") == "virtual-machine";
+  http_call log{.target = found.on.url(path + "/logs/" + (machine ? "qemu.log" : "lxc.log"))};
   log.taker = [](std::string_view, std::string_view bytes) {
     std::cout << bytes;
     return outcome<void>{};
   };
-  return found->on.at.download(log);
+  return found.on.at.download(log);
 }
 
 } // namespace troupe

@@ -3,6 +3,7 @@
 #include "cli/instances/runs.hpp"
 #include "cli/instances/targets.hpp"
 #include "cli/instances/wait_for_state.hpp"
+#include "messages/try.hpp"
 
 #include <set>
 
@@ -19,11 +20,10 @@ struct power_verb {
 
 /// A paused instance goes on, and one whose state was kept is woken up.
 outcome<std::optional<step>> plan_start(const invocation& call, const interrupt& stop, const target& each) {
-  auto now = each.on.at.until(stop).get(each.on.url(each.path()));
-  if (!now) return tl::unexpected{now.error()};
-  bool paused = now->value("status", "") == "Frozen";
+  auto now = TRY(each.on.at.until(stop).get(each.on.url(each.path())));
+  bool paused = now.value("status", "") == "Frozen";
   json body{{"action", paused ? "unfreeze" : "start"}, {"timeout", -1}};
-  if (!paused && now->value("stateful", false) && !call.flag("--stateless")) body["stateful"] = true;
+  if (!paused && now.value("stateful", false) && !call.flag("--stateless")) body["stateful"] = true;
   return step{"PUT", each.on.url(each.path() + "/state"), body};
 }
 
@@ -38,24 +38,22 @@ outcome<void> wait_for_all(const invocation& call, const interrupt& stop, std::v
 }
 
 outcome<void> change_power(const invocation& call, const power_verb& verb) {
-  auto timeout = call.number("--timeout", -1);
-  if (!timeout) return tl::unexpected{timeout.error()};
-  auto targets = find_targets(call, verb.from);
-  if (!targets) return tl::unexpected{targets.error()};
-  if (call.flag("--console") && targets->size() != 1) return call.misuse("--console requires a single instance");
+  auto timeout = TRY(call.number("--timeout", -1));
+  auto targets = TRY(find_targets(call, verb.from));
+  if (call.flag("--console") && targets.size() != 1) return call.misuse("--console requires a single instance");
   interrupt stop;
-  do_all(*targets, stop, verb.doing, [&](const target& each) -> outcome<std::optional<step>> {
+  do_all(targets, stop, verb.doing, [&](const target& each) -> outcome<std::optional<step>> {
     if (std::string_view{verb.action} == "start") return plan_start(call, stop, each);
     json body{{"action", verb.action},
-              {"timeout", *timeout},
+              {"timeout", timeout},
               {"force", call.flag("--force")},
               {"stateful", call.flag("--stateful")}};
     return step{"PUT", each.on.url(each.path() + "/state"), body};
   });
-  if (auto waited = wait_for_all(call, stop, *targets, *timeout); !waited) return waited;
-  if (auto told = report(call, *targets, verb.done); !told || !call.flag("--console")) return told;
+  TRY(wait_for_all(call, stop, targets, timeout));
+  if (auto told = report(call, targets, verb.done); !told || !call.flag("--console")) return told;
   stop.let_go();
-  return open_console(targets->front().on, targets->front().name);
+  return open_console(targets.front().on, targets.front().name);
 }
 
 } // namespace
@@ -77,28 +75,26 @@ outcome<void> run_resume(const invocation& call) {
 }
 
 outcome<void> run_delete(const invocation& call) {
-  auto targets = find_targets(call, {});
-  if (!targets) return tl::unexpected{targets.error()};
+  auto targets = TRY(find_targets(call, {}));
   interrupt stop;
   auto is_snapshot = [](const target& each) { return each.name.find('/') != std::string::npos; };
   std::set<std::string> gone; // ephemeral ones go with their stop
   if (call.flag("--force"))
-    do_all(*targets, stop, "Stopping", [&](const target& each) -> outcome<std::optional<step>> {
+    do_all(targets, stop, "Stopping", [&](const target& each) -> outcome<std::optional<step>> {
       if (is_snapshot(each)) return std::nullopt;
-      auto now = each.on.at.until(stop).get(each.on.url(each.path()));
-      if (!now) return tl::unexpected{now.error()};
-      if (now->value("status", "") == "Stopped") return std::nullopt;
-      if (now->value("ephemeral", false)) gone.insert(each.typed);
+      auto now = TRY(each.on.at.until(stop).get(each.on.url(each.path())));
+      if (now.value("status", "") == "Stopped") return std::nullopt;
+      if (now.value("ephemeral", false)) gone.insert(each.typed);
       return step{"PUT", each.on.url(each.path() + "/state"), {{"action", "stop"}, {"force", true}, {"timeout", -1}}};
     });
-  do_all(*targets, stop, "Deleting", [&](const target& each) -> outcome<std::optional<step>> {
+  do_all(targets, stop, "Deleting", [&](const target& each) -> outcome<std::optional<step>> {
     if (gone.contains(each.typed)) return std::nullopt;
     auto slash = each.name.find('/');
     auto path = "/1.0/instances/" + percent_encoded(each.name.substr(0, slash));
     if (is_snapshot(each)) path += "/snapshots/" + percent_encoded(each.name.substr(slash + 1));
     return step{"DELETE", each.on.url(path)};
   });
-  return report(call, *targets, "deleted");
+  return report(call, targets, "deleted");
 }
 
 } // namespace troupe

@@ -3,6 +3,7 @@
 #include "cli/list/list.hpp"
 #include "cli/list/local_time.hpp"
 #include "cli/remote/remote.hpp"
+#include "messages/try.hpp"
 
 #include <iostream>
 #include <nlohmann/json.hpp>
@@ -28,26 +29,23 @@ constexpr column retention_columns[] = {
 } // namespace
 
 outcome<void> run_retention_show(const invocation& call) {
-  auto found = find_remote(call, call.text("INSTANCE"));
-  if (!found) return tl::unexpected{found.error()};
+  auto found = TRY(find_remote(call, call.text("INSTANCE")));
   std::string query;
   for (std::string tier : {"hourly", "daily", "weekly", "monthly"})
     if (auto count = call.text("--keep-" + tier); !count.empty())
       query += (query.empty() ? "keep-" : "&keep-") + tier + "=" + percent_encoded(count);
-  auto all = found->on.at.get(found->on.url("/1.0/instances/" + percent_encoded(found->name) + "/retention", query));
-  if (!all) return tl::unexpected{all.error()};
-  if (all->empty())
+  auto all = TRY(found.on.at.get(found.on.url("/1.0/instances/" + percent_encoded(found.name) + "/retention", query)));
+  if (all.empty())
     std::cerr
-        << found->name
+        << found.name
         << " has no scheduled snapshots; snapshots.schedule creates them, and retention ignores other snapshots\n";
-  return print_old_list(call, retention_columns, *all);
+  return print_old_list(call, retention_columns, all);
 }
 
 outcome<void> run_retention_apply(const invocation& call) {
-  auto found = find_remote(call, call.text("INSTANCE"));
-  if (!found) return tl::unexpected{found.error()};
-  auto url = found->on.url("/1.0/instances/" + percent_encoded(found->name) + "/retention");
-  auto done = found->on.at.change("POST", url, nullptr);
+  auto found = TRY(find_remote(call, call.text("INSTANCE")));
+  auto url = found.on.url("/1.0/instances/" + percent_encoded(found.name) + "/retention");
+  auto done = found.on.at.change("POST", url, nullptr);
   return done ? outcome<void>{} : tl::unexpected{done.error()};
 }
 

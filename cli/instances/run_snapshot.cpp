@@ -3,6 +3,7 @@
 #include "cli/list/list.hpp"
 #include "cli/list/local_time.hpp"
 #include "cli/tasks/task.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 
@@ -24,13 +25,12 @@ struct snapshot_place {
 };
 
 outcome<snapshot_place> find_snapshot(const invocation& call, const std::string& typed, const std::string& snapshot) {
-  auto found = find_remote(call, typed);
-  if (!found) return tl::unexpected{found.error()};
-  auto slash = found->name.find('/');
-  snapshot_place out{found->on, found->name.substr(0, slash), snapshot};
+  auto found = TRY(find_remote(call, typed));
+  auto slash = found.name.find('/');
+  snapshot_place out{found.on, found.name.substr(0, slash), snapshot};
   if (slash == std::string::npos) return out;
   if (!snapshot.empty()) return call.misuse("The snapshot is named twice: \"" + typed + "\" and \"" + snapshot + "\"");
-  out.snapshot = found->name.substr(slash + 1);
+  out.snapshot = found.name.substr(slash + 1);
   return out;
 }
 
@@ -53,58 +53,52 @@ constexpr column snapshot_columns[] = {
 } // namespace
 
 outcome<void> run_snapshot_create(const invocation& call) {
-  auto at = find_snapshot(call, call.text("INSTANCE"), call.text("NAME"));
-  if (!at) return tl::unexpected{at.error()};
+  auto at = TRY(find_snapshot(call, call.text("INSTANCE"), call.text("NAME")));
   interrupt stop;
-  if (call.flag("--reuse") && !at->snapshot.empty()) {
-    auto gone = do_task(at->on, stop, "Deleting the old snapshot", "DELETE", at->url(), nullptr);
+  if (call.flag("--reuse") && !at.snapshot.empty()) {
+    auto gone = do_task(at.on, stop, "Deleting the old snapshot", "DELETE", at.url(), nullptr);
     if (!gone && gone.error().code != fault::not_found) return tl::unexpected{gone.error()};
   }
-  json body{{"name", at->snapshot}, {"stateful", call.flag("--stateful")}};
+  json body{{"name", at.snapshot}, {"stateful", call.flag("--stateful")}};
   if (call.flag("--no-expiry")) body["expires_at"] = never;
-  return do_task(at->on, stop, "Creating a snapshot of " + at->instance, "POST", at->on.url(at->path()), body)
+  return do_task(at.on, stop, "Creating a snapshot of " + at.instance, "POST", at.on.url(at.path()), body)
       .map([](auto&&) {});
 }
 
 outcome<void> run_snapshot_list(const invocation& call) {
-  auto at = find_snapshot(call, call.text("INSTANCE"), "");
-  if (!at) return tl::unexpected{at.error()};
-  auto all = at->on.at.get(at->on.url(at->path(), "recursion=1"));
-  if (!all) return tl::unexpected{all.error()};
-  std::stable_sort(all->begin(), all->end(),
+  auto at = TRY(find_snapshot(call, call.text("INSTANCE"), ""));
+  auto all = TRY(at.on.at.get(at.on.url(at.path(), "recursion=1")));
+  std::stable_sort(all.begin(), all.end(),
                    [](auto& a, auto& b) { return a.value("created_at", "") < b.value("created_at", ""); });
-  return print_ordered_list(call, snapshot_columns, *all);
+  return print_ordered_list(call, snapshot_columns, all);
 }
 
 outcome<void> run_snapshot_delete(const invocation& call) {
   interrupt stop;
   auto names = call.words.empty() ? std::vector<std::string>{""} : call.words;
   for (auto& name : names) {
-    auto at = find_snapshot(call, call.text("INSTANCE"), name);
-    if (!at) return tl::unexpected{at.error()};
-    if (auto fine = want_name(call, *at); !fine) return fine;
-    auto done = do_task(at->on, stop, "Deleting " + at->instance + "/" + at->snapshot, "DELETE", at->url(), nullptr);
+    auto at = TRY(find_snapshot(call, call.text("INSTANCE"), name));
+    TRY(want_name(call, at));
+    auto done = do_task(at.on, stop, "Deleting " + at.instance + "/" + at.snapshot, "DELETE", at.url(), nullptr);
     if (!done)
-      return tl::unexpected{error{done.error().code, at->instance + "/" + at->snapshot + ": " + done.error().message}};
+      return tl::unexpected{error{done.error().code, at.instance + "/" + at.snapshot + ": " + done.error().message}};
   }
   return {};
 }
 
 outcome<void> run_snapshot_rename(const invocation& call) {
-  auto at = find_snapshot(call, call.text("INSTANCE"), call.text("SNAPSHOT"));
-  if (!at) return tl::unexpected{at.error()};
+  auto at = TRY(find_snapshot(call, call.text("INSTANCE"), call.text("SNAPSHOT")));
   interrupt stop;
-  return do_task(at->on, stop, "Renaming", "POST", at->url(), {{"name", call.text("NAME")}}).map([](auto&&) {});
+  return do_task(at.on, stop, "Renaming", "POST", at.url(), {{"name", call.text("NAME")}}).map([](auto&&) {});
 }
 
 outcome<void> run_restore(const invocation& call) {
-  auto at = find_snapshot(call, call.text("INSTANCE"), call.text("SNAPSHOT"));
-  if (!at) return tl::unexpected{at.error()};
-  if (auto fine = want_name(call, *at); !fine) return fine;
+  auto at = TRY(find_snapshot(call, call.text("INSTANCE"), call.text("SNAPSHOT")));
+  TRY(want_name(call, at));
   interrupt stop;
-  json body{{"restore", at->instance + "/" + at->snapshot}, {"stateful", call.flag("--stateful")}};
-  return do_task(at->on, stop, "Restoring " + at->instance, "PUT",
-                 at->on.url("/1.0/instances/" + percent_encoded(at->instance)), body)
+  json body{{"restore", at.instance + "/" + at.snapshot}, {"stateful", call.flag("--stateful")}};
+  return do_task(at.on, stop, "Restoring " + at.instance, "PUT",
+                 at.on.url("/1.0/instances/" + percent_encoded(at.instance)), body)
       .map([](auto&&) {});
 }
 

@@ -2,6 +2,7 @@
 
 #include "cli/base/raw_terminal.hpp"
 #include "cli/http/websocket.hpp"
+#include "messages/try.hpp"
 
 #include <array>
 #include <cerrno>
@@ -89,8 +90,7 @@ public:
     std::optional<raw_terminal> raw;
     if (wish_.interactive && isatty(STDIN_FILENO)) raw.emplace(STDIN_FILENO);
     if (!wish_.stdin_too) end_input();
-    while (outputs_ > 0 && !left_ && !deaf_)
-      if (auto done = turn(); !done) return tl::unexpected{done.error()};
+    while (outputs_ > 0 && !left_ && !deaf_) TRY(turn());
     for (auto& [name, stream] : open_) {
       stream->close();
       stream->work();
@@ -208,7 +208,7 @@ outcome<streams_end> tie_streams(const remote& on, const json& begun, const stre
   operation.resize(std::min(operation.size(), operation.find('?')));
   auto secrets = begun.value("/metadata/metadata/fds"_json_pointer, json::object());
   tie streams{wish};
-  if (auto opened = streams.open(on.at.http(), operation, secrets); !opened) return tl::unexpected{opened.error()};
+  TRY(streams.open(on.at.http(), operation, secrets));
   return streams.run();
 }
 

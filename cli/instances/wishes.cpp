@@ -3,6 +3,7 @@
 #include "cli/base/interrupt.hpp"
 #include "cli/remote/yaml_reader.hpp"
 #include "cli/yaml/syntax.hpp"
+#include "messages/try.hpp"
 
 #include <array>
 #include <iostream>
@@ -29,9 +30,8 @@ outcome<std::string> read_standard_input(const interrupt* stop) {
   std::string out;
   std::array<char, 16384> buffer{};
   for (;;) {
-    auto ready = wait_for(STDIN_FILENO, POLLIN, notice_ms, stop);
-    if (!ready) return tl::unexpected{ready.error()};
-    if (!*ready) {
+    auto ready = TRY(wait_for(STDIN_FILENO, POLLIN, notice_ms, stop));
+    if (!ready) {
       std::cerr << "Waiting for the instance's YAML on the standard input. If there is none, add </dev/null\n";
       notice_ms = -1;
       continue;
@@ -83,10 +83,9 @@ outcome<void> complete_devices(const remote& on, const json& profiles, json& dev
   for (auto& [name, device] : devices.items()) {
     if (device.contains("type")) continue;
     for (auto& profile : profiles) {
-      auto known = on.at.get(on.url("/1.0/profiles/" + percent_encoded(profile.get<std::string>())));
-      if (!known) return tl::unexpected{known.error()};
-      auto there = (*known)["devices"].find(name);
-      if (there == (*known)["devices"].end()) continue;
+      auto known = TRY(on.at.get(on.url("/1.0/profiles/" + percent_encoded(profile.get<std::string>()))));
+      auto there = known["devices"].find(name);
+      if (there == known["devices"].end()) continue;
       auto whole = *there;
       whole.update(device);
       device = whole;
@@ -113,21 +112,20 @@ outcome<json> read_pairs(const invocation& call, const std::string& option) {
 
 outcome<json> read_stdin_config(const interrupt* stop) {
   if (!has_input()) return json::object();
-  auto text = read_standard_input(stop);
-  if (!text) return tl::unexpected{text.error()};
-  auto read = yaml_to_json(*text, "The configuration on the standard input");
+  auto text = TRY(read_standard_input(stop));
+  auto read = yaml_to_json(text, "The configuration on the standard input");
   if (!read) return read;
   if (read->is_null()) return json::object();
   if (!read->is_object())
     return fail(
         fault::invalid,
         "The standard input is not an instance configuration (if it is not meant for this command, add </dev/null)" +
-            whitespace_hint(*text));
+            whitespace_hint(text));
   for (std::string key : {"config", "devices"}) {
     auto at = read->find(key);
     if (at == read->end()) continue;
     if (!at->is_null() && !at->is_object())
-      return fail(fault::invalid, "\"" + key + "\" on the standard input must be a map" + whitespace_hint(*text));
+      return fail(fault::invalid, "\"" + key + "\" on the standard input must be a map" + whitespace_hint(text));
     *at = at->is_null() ? json::object() : as_texts(*at);
   }
   return read;
@@ -136,21 +134,19 @@ outcome<json> read_stdin_config(const interrupt* stop) {
 outcome<json> read_wishes(const invocation& call, const remote& on) {
   auto out = read_stdin_config(on.at.http().stop());
   if (!out) return out;
-  auto config = read_pairs(call, "--config");
-  if (!config) return config;
+  auto config = TRY(read_pairs(call, "--config"));
   for (auto* key : {"config", "devices"})
     if (!out->contains(key)) (*out)[key] = json::object();
-  (*out)["config"].update(*config);
+  (*out)["config"].update(config);
   auto& devices = (*out)["devices"];
-  if (auto done = add_network(call, on, devices); !done) return tl::unexpected{done.error()};
+  TRY(add_network(call, on, devices));
   if (auto& pool = call.text("--storage"); !pool.empty())
     devices["root"] = {{"type", "disk"}, {"path", "/"}, {"pool", pool}};
-  for (auto& typed : call.all("--device"))
-    if (auto done = add_device_key(call, typed, devices); !done) return tl::unexpected{done.error()};
+  for (auto& typed : call.all("--device")) TRY(add_device_key(call, typed, devices));
   if (!call.all("--profile").empty()) (*out)["profiles"] = call.all("--profile");
   if (call.flag("--no-profiles")) (*out)["profiles"] = json::array();
   auto profiles = out->value("profiles", json::array({"default"}));
-  if (auto done = complete_devices(on, profiles, devices); !done) return tl::unexpected{done.error()};
+  TRY(complete_devices(on, profiles, devices));
   if (call.flag("--ephemeral")) (*out)["ephemeral"] = true;
   if (call.flag("--vm")) (*out)["type"] = "virtual-machine";
   if (auto& size = call.text("--type"); !size.empty()) (*out)["instance_type"] = size;

@@ -10,6 +10,7 @@
 #include "cli/remote/chosen_server.hpp"
 #include "cli/resources/entity_name.hpp"
 #include "cli/tasks/operation_text.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <iostream>
@@ -93,24 +94,21 @@ outcome<void> show(const json& operation) {
 } // namespace
 
 outcome<void> run_operation_list(const invocation& call) {
-  auto there = chosen_server(call);
-  if (!there) return tl::unexpected{there.error()};
-  auto& daemon = there->at;
-  std::string target = there->url("/1.0/operations", call.flag("--all") ? "recursion=2&all=1" : "recursion=2");
+  auto there = TRY(chosen_server(call));
+  auto& daemon = there.at;
+  std::string target = there.url("/1.0/operations", call.flag("--all") ? "recursion=2&all=1" : "recursion=2");
   outcome<entity_name> entity;
   if (auto& typed = call.text("--entity"); !typed.empty()) {
     entity =
-        typed == "server" ? entity_name{.kind = typed, .as_typed = typed} : find_entity(daemon, typed, there->project);
+        typed == "server" ? entity_name{.kind = typed, .as_typed = typed} : find_entity(daemon, typed, there.project);
     if (!entity) return tl::unexpected{entity.error()};
     target += "&entity=" + percent_encoded(entity->of_operations());
   }
-  auto by_status = daemon.get(target);
-  if (!by_status) return tl::unexpected{by_status.error()};
+  auto by_status = TRY(daemon.get(target));
   auto all = json::array();
-  for (auto& operations : *by_status)
+  for (auto& operations : by_status)
     for (auto& operation : operations) all.push_back(std::move(operation));
-  if (all.empty() && !call.text("--entity").empty())
-    if (auto known = check_entity(daemon, *entity); !known) return known;
+  if (all.empty() && !call.text("--entity").empty()) TRY(check_entity(daemon, *entity));
   // ids are in order of time
   std::sort(all.begin(), all.end(), [](auto& a, auto& b) { return id_cell(a) < id_cell(b); });
   auto done = print_old_list(call, operation_columns, all, "idesct");
@@ -119,49 +117,40 @@ outcome<void> run_operation_list(const invocation& call) {
 }
 
 outcome<void> run_operation_show(const invocation& call) {
-  auto there = find_remote(call, call.text("ID"));
-  if (!there) return tl::unexpected{there.error()};
-  auto& daemon = there->on.at;
-  auto operation = daemon.get(operation_path(*there) + "?recursion=1");
-  if (!operation) return tl::unexpected{operation.error()};
+  auto there = TRY(find_remote(call, call.text("ID")));
+  auto& daemon = there.on.at;
+  auto operation = TRY(daemon.get(operation_path(there) + "?recursion=1"));
   auto& format = call.text("--format");
-  std::cout << (format == "text"   ? operation_text(*operation)
-                : format == "json" ? to_json_text(*operation) + "\n"
-                                   : to_yaml(*operation));
+  std::cout << (format == "text"   ? operation_text(operation)
+                : format == "json" ? to_json_text(operation) + "\n"
+                                   : to_yaml(operation));
   return {};
 }
 
 outcome<void> run_operation_cancel(const invocation& call) {
-  auto there = find_remote(call, call.text("ID"));
-  if (!there) return tl::unexpected{there.error()};
-  auto& daemon = there->on.at;
-  auto path = operation_path(*there);
-  auto before = daemon.get(path + "?recursion=1");
-  if (!before) return tl::unexpected{before.error()};
-  auto taken = daemon.change("DELETE", path, nullptr);
-  if (!taken) return tl::unexpected{taken.error()};
-  std::cout << "Cancelling: " << meaning_of_cancel(before->value("cancel_effect", "")) << std::endl;
-  auto operation = ended(daemon, path);
-  if (!operation) return tl::unexpected{operation.error()};
-  std::cout << operation_text(*operation);
+  auto there = TRY(find_remote(call, call.text("ID")));
+  auto& daemon = there.on.at;
+  auto path = operation_path(there);
+  auto before = TRY(daemon.get(path + "?recursion=1"));
+  TRY(daemon.change("DELETE", path, nullptr));
+  std::cout << "Cancelling: " << meaning_of_cancel(before.value("cancel_effect", "")) << std::endl;
+  auto operation = TRY(ended(daemon, path));
+  std::cout << operation_text(operation);
   return {};
 }
 
 outcome<void> run_operation_wait(const invocation& call) {
-  auto there = find_remote(call, call.text("ID"));
-  if (!there) return tl::unexpected{there.error()};
-  auto& daemon = there->on.at;
-  auto operation = ended(daemon, operation_path(*there));
-  if (!operation) return tl::unexpected{operation.error()};
-  return show(*operation);
+  auto there = TRY(find_remote(call, call.text("ID")));
+  auto& daemon = there.on.at;
+  auto operation = TRY(ended(daemon, operation_path(there)));
+  return show(operation);
 }
 
 // Whatever the events tell of it is a reason to look: nothing is asked for in between.
 outcome<void> run_operation_follow(const invocation& call) {
-  auto there = find_remote(call, call.text("ID"));
-  if (!there) return tl::unexpected{there.error()};
-  auto& daemon = there->on.at;
-  auto path = operation_path(*there);
+  auto there = TRY(find_remote(call, call.text("ID")));
+  auto& daemon = there.on.at;
+  auto path = operation_path(there);
   auto operation = daemon.get(path + "?recursion=1");
   if (!operation) return tl::unexpected{operation.error()};
   auto id = operation->value("id", "");
@@ -179,8 +168,7 @@ outcome<void> run_operation_follow(const invocation& call) {
       auto event = json::parse(text, nullptr, false);
       return event.is_discarded() || event.value(json::json_pointer{"/metadata/id"}, "") != id || look();
     };
-    if (running())
-      if (auto heard = read_messages(daemon.http(), "/1.0/events?type=operation", look, take); !heard) return heard;
+    if (running()) TRY(read_messages(daemon.http(), "/1.0/events?type=operation", look, take));
   }
   if (!operation) return tl::unexpected{operation.error()};
   return show(*operation);

@@ -1,6 +1,7 @@
 #include "cli/remote/image_source.hpp"
 
 #include "cli/remote/configuration.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
 namespace troupe {
@@ -34,9 +35,8 @@ outcome<void> add_address(json& source, const remote& from, const client_configu
     source["certificate"] = read_whole_file(known.server_certificate(entry.name)).value_or("");
     return {};
   }
-  auto about = from.at.get("/1.0");
-  if (!about) return tl::unexpected{about.error()};
-  auto& environment = (*about)["environment"];
+  auto about = TRY(from.at.get("/1.0"));
+  auto& environment = about["environment"];
   auto addresses = environment.value("addresses", json::array());
   if (addresses.empty())
     return fail(fault::wrong_state,
@@ -50,42 +50,38 @@ outcome<json> find_elsewhere(const remote& from, const std::string& name, const 
                              const remote_entry& entry) {
   auto alias = from.at.get(from.url("/1.0/images/aliases/" + percent_encoded(name)));
   auto wanted = alias ? alias->value("target", name) : name;
-  auto image = from.at.get(from.url("/1.0/images/" + percent_encoded(wanted)));
-  if (!image) return tl::unexpected{image.error()};
+  auto image = TRY(from.at.get(from.url("/1.0/images/" + percent_encoded(wanted))));
   json source{{"type", "image"}, {"mode", "pull"}, {"protocol", "lxd"}};
-  auto fingerprint = image->value("fingerprint", "");
-  if (image->value("public", false)) {
+  auto fingerprint = image.value("fingerprint", "");
+  if (image.value("public", false)) {
     source[alias ? "alias" : "fingerprint"] = alias ? name : fingerprint;
   } else {
     source["fingerprint"] = fingerprint;
-    auto secret = from.at.request({.method = "POST", .target = from.url("/1.0/images/" + fingerprint + "/secret")});
-    if (!secret) return tl::unexpected{secret.error()};
-    source["secret"] = secret->value("/metadata/metadata/secret"_json_pointer, "");
+    auto secret =
+        TRY(from.at.request({.method = "POST", .target = from.url("/1.0/images/" + fingerprint + "/secret")}));
+    source["secret"] = secret.value("/metadata/metadata/secret"_json_pointer, "");
   }
-  if (auto done = add_address(source, from, known, entry); !done) return tl::unexpected{done.error()};
+  TRY(add_address(source, from, known, entry));
   return source;
 }
 
 } // namespace
 
 outcome<json> image_source(const invocation& call, const std::string& typed, const remote& to) {
-  auto known = client_configuration::load();
-  if (!known) return tl::unexpected{known.error()};
+  auto known = TRY(client_configuration::load());
   auto words = split_name(typed);
   if (words.has_remote)
-    if (auto entry = known->find(words.remote); entry && entry->protocol == "simplestreams")
+    if (auto entry = known.find(words.remote); entry && entry->protocol == "simplestreams")
       return json{{"type", "image"},
                   {"mode", "pull"},
                   {"protocol", "simplestreams"},
                   {"server", entry->address},
-                  {"certificate", read_whole_file(known->server_certificate(entry->name)).value_or("")},
+                  {"certificate", read_whole_file(known.server_certificate(entry->name)).value_or("")},
                   {"alias", words.name.empty() ? std::string{usual_image} : words.name}};
-  auto from = find_remote(call, typed);
-  if (!from) return tl::unexpected{from.error()};
-  if (from->on.at.http().where().text() == to.at.http().where().text()) return find_here(to, words.name, *known);
-  auto entry = known->find(from->on.name);
-  if (!entry) return tl::unexpected{entry.error()};
-  return find_elsewhere(from->on, words.name, *known, *entry);
+  auto from = TRY(find_remote(call, typed));
+  if (from.on.at.http().where().text() == to.at.http().where().text()) return find_here(to, words.name, known);
+  auto entry = TRY(known.find(from.on.name));
+  return find_elsewhere(from.on, words.name, known, entry);
 }
 
 } // namespace troupe

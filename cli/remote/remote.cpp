@@ -1,6 +1,7 @@
 #include "cli/remote/remote.hpp"
 
 #include "cli/remote/configuration.hpp"
+#include "messages/try.hpp"
 
 #include <filesystem>
 
@@ -61,11 +62,9 @@ outcome<remote_name> find_remote(const invocation& call, std::string_view typed)
   auto known = client_configuration::load(); // also where the folder is named: `project switch` keeps its choice there
   if (!known) return tl::unexpected{known.error()};
   if (!words.has_remote) words.remote = call.dir_is_named ? "local" : known->default_remote();
-  auto entry = known->find(words.remote);
-  if (!entry) return tl::unexpected{entry.error()};
-  auto at = endpoint_of(*known, *entry, call.dir);
-  if (!at) return tl::unexpected{at.error()};
-  return remote_name{{server{std::move(*at)}, project.empty() ? entry->project : project, entry->name}, words.name};
+  auto entry = TRY(known->find(words.remote));
+  auto at = TRY(endpoint_of(*known, entry, call.dir));
+  return remote_name{{server{std::move(at)}, project.empty() ? entry.project : project, entry.name}, words.name};
 }
 
 } // namespace troupe

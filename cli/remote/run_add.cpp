@@ -6,6 +6,7 @@
 #include "cli/remote/join_token.hpp"
 #include "cli/remote/remote.hpp"
 #include "cli/remote/runs.hpp"
+#include "messages/try.hpp"
 
 #include <filesystem>
 #include <iostream>
@@ -104,18 +105,17 @@ bool user_accepts(const shown_certificate& shown) {
 /// Stores the server's certificate unless an authority vouches for it.
 outcome<void> accept_certificate(const invocation& call, const client_configuration& known, const addition& wish,
                                  const endpoint& at) {
-  auto shown = look_at_certificate(at, nullptr);
-  if (!shown) return tl::unexpected{shown.error()};
-  if (!wish.fingerprint.empty() && shown->fingerprint != wish.fingerprint)
+  auto shown = TRY(look_at_certificate(at, nullptr));
+  if (!wish.fingerprint.empty() && shown.fingerprint != wish.fingerprint)
     return fail(fault::forbidden, "The token does not belong to the server at " + at.text());
-  if (shown->vouched_for) return {};
-  if (wish.fingerprint.empty() && !call.flag("--accept-certificate") && !user_accepts(*shown))
+  if (shown.vouched_for) return {};
+  if (wish.fingerprint.empty() && !call.flag("--accept-certificate") && !user_accepts(shown))
     return fail(fault::cancelled,
                 "The certificate of " + at.text() +
                     " was not accepted, so the remote was not added; in scripts, use --accept-certificate or a token");
   std::error_code problem;
   fs::create_directories(known.folder() + "/servercerts", problem);
-  return replace_file(known.folder() + "/servercerts", wish.entry.name + ".crt", shown->pem);
+  return replace_file(known.folder() + "/servercerts", wish.entry.name + ".crt", shown.pem);
 }
 
 outcome<void> want_own_certificate(const client_configuration& known) {
@@ -129,19 +129,17 @@ outcome<void> want_own_certificate(const client_configuration& known) {
 }
 
 outcome<void> join(const server& at, addition& wish) {
-  auto about = at.get("/1.0");
-  if (!about) return tl::unexpected{about.error()};
-  if (about->value("auth", "") == "trusted") return {};
+  auto about = TRY(at.get("/1.0"));
+  if (about.value("auth", "") == "trusted") return {};
   if (wish.secret.empty()) {
-    auto typed = ask_secret("Token or trust password of " + wish.entry.name + ": ");
-    if (!typed) return tl::unexpected{typed.error()};
-    wish.secret = *typed;
+    auto typed = TRY(ask_secret("Token or trust password of " + wish.entry.name + ": "));
+    wish.secret = typed;
   }
   if (wish.secret.empty())
     return fail(fault::forbidden, "The server does not trust this client: create a token there (troupe config trust "
                                   "add --name NAME), then run troupe remote add " +
                                       wish.entry.name + " TOKEN");
-  auto abilities = about->value("api_extensions", json::array());
+  auto abilities = about.value("api_extensions", json::array());
   bool has_tokens = std::find(abilities.begin(), abilities.end(), "explicit_trust_token") != abilities.end();
   json body{{"type", "client"}, {has_tokens && read_join_token(wish.secret) ? "trust_token" : "password", wish.secret}};
   auto done = at.change("POST", "/1.0/certificates", body);
@@ -157,8 +155,7 @@ outcome<void> join(const server& at, addition& wish) {
 outcome<void> add_at(const invocation& call, const client_configuration& known, addition& wish) {
   auto at = endpoint_of(known, wish.entry, call.dir);
   if (!at) return tl::unexpected{at.error()};
-  if (at->socket.empty())
-    if (auto done = accept_certificate(call, known, wish, *at); !done) return done;
+  if (at->socket.empty()) TRY(accept_certificate(call, known, wish, *at));
   at = endpoint_of(known, wish.entry, call.dir); // now with the server's certificate
   auto done = wish.entry.is_public ? server{*at}.get("/1.0").map([](auto&&) {}) : join(server{*at}, wish);
   std::error_code none;
@@ -180,28 +177,25 @@ bool repeats_built_in(const addition& wish, const remote_entry& there) {
 } // namespace
 
 outcome<void> run_remote_add(const invocation& call) {
-  auto wish = understand(call);
-  if (!wish) return tl::unexpected{wish.error()};
-  auto known = client_configuration::load();
-  if (!known) return tl::unexpected{known.error()};
-  auto& entry = wish->entry;
-  if (auto there = known->find(entry.name); there && !repeats_built_in(*wish, *there)) return already_there(*there);
+  auto wish = TRY(understand(call));
+  auto known = TRY(client_configuration::load());
+  auto& entry = wish.entry;
+  if (auto there = known.find(entry.name); there && !repeats_built_in(wish, *there)) return already_there(*there);
   outcome<void> done;
   if (entry.protocol != "simplestreams") {
-    if (!entry.is_public)
-      if (auto made = want_own_certificate(*known); !made) return made;
-    for (auto& address : wish->addresses) {
+    if (!entry.is_public) TRY(want_own_certificate(known));
+    for (auto& address : wish.addresses) {
       entry.address = address;
-      done = add_at(call, *known, *wish);
+      done = add_at(call, known, wish);
       if (done || done.error().code == fault::forbidden || done.error().code == fault::cancelled) break;
     }
   } else {
-    entry.address = wish->addresses.front();
+    entry.address = wish.addresses.front();
   }
   if (!done) return done;
   if (entry.protocol == "lxd" && !entry.is_public && entry.address.starts_with("https://")) entry.auth_type = "tls";
   return client_configuration::update([&](client_configuration& now) -> outcome<void> {
-    if (auto there = now.find(entry.name); there && !repeats_built_in(*wish, *there))
+    if (auto there = now.find(entry.name); there && !repeats_built_in(wish, *there))
       return already_there(*there); // meanwhile
     now.put(entry);
     return {};

@@ -1,6 +1,5 @@
 #include "cli/resources/image_filter.hpp"
 
-#include "cli/base/fields.hpp"
 #include "cli/resources/kinds.hpp"
 #include "cli/resources/stream_images.hpp"
 #include "cli/text/pattern.hpp"

@@ -1,6 +1,5 @@
 #include "cli/resources/kinds.hpp"
 
-#include "cli/base/fields.hpp"
 #include "cli/resources/verbs.hpp"
 #include "messages/try.hpp"
 
@@ -112,8 +111,6 @@ const client_kind profile_kind = client_kind_of(*find_resource_kind("profile"));
 const client_kind network_kind = client_kind_of(*find_resource_kind("network"), network_columns);
 const client_kind pool_kind = client_kind_of(pool_row, pool_columns);
 const client_kind project_kind = client_kind_of(*find_resource_kind("project"), project_columns);
-const client_kind group_kind = client_kind_of(*find_resource_kind("group"));
-const client_kind sink_kind = client_kind_of(*find_resource_kind("sink"));
 
 resource make_resource(const client_kind& of, remote on, const std::string& name) {
   return {std::move(on), of.collection + "/" + percent_encoded(name), of.noun, name, of.writable};

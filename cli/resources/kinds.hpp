@@ -34,7 +34,7 @@ std::string argument_of(const resource_kind& row);
 /// Derived from the row; `columns` replace the row's.
 client_kind client_kind_of(const resource_kind& row, std::span<const column> columns = {});
 
-extern const client_kind instance_kind, profile_kind, network_kind, pool_kind, project_kind, group_kind, sink_kind;
+extern const client_kind instance_kind, profile_kind, network_kind, pool_kind, project_kind;
 
 resource make_resource(const client_kind& of, remote on, const std::string& name);
 

@@ -1,4 +1,3 @@
-#include "cli/base/fields.hpp"
 #include "cli/base/progress.hpp"
 #include "cli/image/recipe.hpp"
 #include "cli/image/send.hpp"

@@ -26,7 +26,7 @@ outcome<const recipe*> find_recipe(const std::string& name) {
 outcome<void> run_image_build(const invocation& call) {
   auto chosen = TRY(find_recipe(call.text("RECIPE")));
   bool machine = call.flag("--vm");
-  auto cook = machine ? chosen.cook_machine : chosen.cook;
+  auto cook = machine ? chosen->cook_machine : chosen->cook;
   if (!cook) return fail(fault::unsupported, "The recipe " + call.text("RECIPE") + " cannot build a VM image");
   auto alias = call.text("--alias").empty() ? call.text("RECIPE") + (machine ? "-vm" : "") : call.text("--alias");
   interrupt stop;
@@ -37,7 +37,7 @@ outcome<void> run_image_build(const invocation& call) {
   std::string fingerprint;
   {
     progress shown{alias};
-    auto files = TRY(cook({folder.path(), call.text("--mirror"), stop, shown, chosen.of}));
+    auto files = TRY(cook({folder.path(), call.text("--mirror"), stop, shown, chosen->of}));
     auto sent = TRY(send_image(to, files, "", alias, shown));
     fingerprint = std::move(sent);
   }

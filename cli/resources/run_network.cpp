@@ -1,4 +1,3 @@
-#include "cli/base/fields.hpp"
 #include "cli/base/progress.hpp"
 #include "cli/list/location.hpp"
 #include "cli/resources/attach.hpp"

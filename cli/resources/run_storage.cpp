@@ -1,4 +1,3 @@
-#include "cli/base/fields.hpp"
 #include "cli/base/progress.hpp"
 #include "cli/list/output.hpp"
 #include "cli/resources/kinds.hpp"

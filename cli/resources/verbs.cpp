@@ -41,7 +41,7 @@ outcome<const yaml_field*> find_property(const resource& one, const std::string&
 
 outcome<void> set_property(const resource& one, const std::string& name, const std::string& value, json& writable) {
   auto field = TRY(find_property(one, name, writable));
-  if (field.form != yaml_shape::flag) {
+  if (field->form != yaml_shape::flag) {
     writable[name] = value;
   } else {
     if (value != "true" && value != "false") return fail(fault::invalid, name + " must be true or false");
@@ -94,7 +94,7 @@ outcome<void> unset_key(const resource& one, const invocation& call) {
   return change_resource(one, [&](json& writable) -> outcome<void> {
     if (call.flag("--property")) {
       auto field = TRY(find_property(one, key, writable));
-      writable[key] = field.form != yaml_shape::flag ? json("") : json(false);
+      writable[key] = field->form != yaml_shape::flag ? json("") : json(false);
     } else if (writable[map_of(one)].erase(key) == 0) {
       return fail(fault::not_found, key + " is not set in " + one.title());
     }

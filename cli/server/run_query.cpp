@@ -2,6 +2,7 @@
 #include "cli/remote/chosen_server.hpp"
 #include "cli/server/runs.hpp"
 #include "messages/json_read.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
 #include <cctype>
@@ -25,25 +26,22 @@ outcome<void> run_query(const invocation& call) {
     request.headers.emplace_back("Content-Type", "application/json");
     request.body.emplace_back(data);
   }
-  auto there = chosen_server(call);
-  if (!there) return tl::unexpected{there.error()};
-  auto& daemon = there->at;
-  auto reply = daemon.http().send(request);
-  if (!reply) return tl::unexpected{reply.error()};
-  auto envelope = parse_json_text(reply->body).value_or(json{});
+  auto there = TRY(chosen_server(call));
+  auto& daemon = there.at;
+  auto reply = TRY(daemon.http().send(request));
+  auto envelope = parse_json_text(reply.body).value_or(json{});
   bool enveloped = envelope.is_object() && envelope.contains("type") && envelope.contains("metadata");
   if (!enveloped || call.flag("--raw")) {
-    std::cout << reply->body;
-    if (reply->status >= 400)
-      return fail(fault_of_status(reply->status), "The server answered with status " + std::to_string(reply->status));
+    std::cout << reply.body;
+    if (reply.status >= 400)
+      return fail(fault_of_status(reply.status), "The server answered with status " + std::to_string(reply.status));
     return {};
   }
-  if (envelope.value("type", "") == "error") return fail(fault_of_status(reply->status), envelope.value("error", ""));
+  if (envelope.value("type", "") == "error") return fail(fault_of_status(reply.status), envelope.value("error", ""));
   auto shown = std::move(envelope["metadata"]);
   if (call.flag("--wait") && envelope.value("type", "") == "async") {
-    auto done = daemon.finish(envelope);
-    if (!done) return tl::unexpected{done.error()};
-    shown = std::move(*done);
+    auto done = TRY(daemon.finish(envelope));
+    shown = std::move(done);
   }
   std::cout << shown.dump(2) << '\n';
   return {};

@@ -5,6 +5,7 @@
 #include "cli/http/event_stream.hpp"
 #include "cli/tasks/operation_text.hpp"
 #include "messages/json_read.hpp"
+#include "messages/try.hpp"
 
 #include <unistd.h>
 
@@ -48,17 +49,15 @@ outcome<task> task::begin(const remote& on, const interrupt& stop, std::string s
     call.headers.emplace_back("Content-Type", "application/json");
     call.body.emplace_back(body.dump());
   }
-  auto envelope = on.at.until(stop).request(call);
-  if (!envelope) return tl::unexpected{envelope.error()};
-  return task{on, stop, std::move(subject), std::move(*envelope)};
+  auto envelope = TRY(on.at.until(stop).request(call));
+  return task{on, stop, std::move(subject), std::move(envelope)};
 }
 
 outcome<json> task::wait(std::optional<int> timeout_ms) {
   http_call call{.target = path_ + "/wait"};
   if (timeout_ms) call.timeout_ms = *timeout_ms;
-  auto envelope = on_.at.until(*stop_).request(call);
-  if (!envelope) return tl::unexpected{envelope.error()};
-  return std::move((*envelope)["metadata"]);
+  auto envelope = TRY(on_.at.until(*stop_).request(call));
+  return std::move(envelope["metadata"]);
 }
 
 /// Whatever the events tell of it is a reason to look: nothing is asked for in between.
@@ -120,9 +119,8 @@ outcome<json> task::finish() {
 
 outcome<json> do_task(const remote& on, const interrupt& stop, const std::string& subject, const std::string& method,
                       const std::string& target, const json& body) {
-  auto begun = task::begin(on, stop, subject, method, target, body);
-  if (!begun) return tl::unexpected{begun.error()};
-  return begun->finish();
+  auto begun = TRY(task::begin(on, stop, subject, method, target, body));
+  return begun.finish();
 }
 
 error about(const std::string& name, error why) {

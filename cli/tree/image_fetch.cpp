@@ -2,6 +2,7 @@
 
 #include "cli/image/arriving_image.hpp"
 #include "cli/tree/tree_folder.hpp"
+#include "messages/try.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -32,17 +33,15 @@ private:
   }
 
   outcome<json> keep_split(const std::string& root_type) {
-    auto root = keep_part(parts_[1], root_type);
-    if (!root) return root;
-    auto metadata = keep_part(parts_[0], "lxd.tar.xz");
-    if (!metadata) return metadata;
-    for (auto* name : names_of_sums(root_type)) (*metadata)[name] = fingerprint_;
-    return json{{root_type, *root}, {"lxd.tar.xz", *metadata}, {"incus.tar.xz", renamed(*metadata, "incus.tar.xz")}};
+    auto root = TRY(keep_part(parts_[1], root_type));
+    auto metadata = TRY(keep_part(parts_[0], "lxd.tar.xz"));
+    for (auto* name : names_of_sums(root_type)) metadata[name] = fingerprint_;
+    return json{{root_type, root}, {"lxd.tar.xz", metadata}, {"incus.tar.xz", renamed(metadata, "incus.tar.xz")}};
   }
 
   outcome<json> keep_part(arriving_part& part, const std::string& type) {
     auto name = fingerprint_ + '.' + type;
-    if (auto kept = part.file.keep(name); !kept) return tl::unexpected{kept.error()};
+    TRY(part.file.keep(name));
     return json{{"ftype", type}, {"path", tree_folder::path_of(name)}, {"size", part.size}, {"sha256", part.sum.hex()}};
   }
 
@@ -67,9 +66,8 @@ private:
 
 outcome<json> fetch_image(const server& daemon, const json& image, const std::string& folder, progress& shown) {
   auto fingerprint = image.value("fingerprint", "");
-  auto parts = receive_image(daemon, "/1.0/images/" + fingerprint + "/export", image, folder, shown);
-  if (!parts) return tl::unexpected{parts.error()};
-  return named_image{fingerprint, std::move(*parts)}.keep(image.value("type", "") == "virtual-machine");
+  auto parts = TRY(receive_image(daemon, "/1.0/images/" + fingerprint + "/export", image, folder, shown));
+  return named_image{fingerprint, std::move(parts)}.keep(image.value("type", "") == "virtual-machine");
 }
 
 } // namespace troupe

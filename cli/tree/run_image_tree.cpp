@@ -5,6 +5,7 @@
 #include "cli/tree/product_list.hpp"
 #include "cli/tree/runs.hpp"
 #include "cli/tree/tree_folder.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <iostream>
@@ -16,10 +17,9 @@ namespace {
 using nlohmann::json;
 
 outcome<std::vector<json>> public_images(const server& daemon) {
-  auto all = daemon.get("/1.0/images?recursion=1");
-  if (!all) return tl::unexpected{all.error()};
+  auto all = TRY(daemon.get("/1.0/images?recursion=1"));
   std::vector<json> out;
-  for (auto& image : *all)
+  for (auto& image : all)
     if (image.value("public", false)) out.push_back(image);
   if (out.empty()) return fail(fault::not_found, "The server has no public images: name the images to include");
   return out;
@@ -38,9 +38,8 @@ outcome<json> find_image(const server& daemon, const std::string& name) {
 outcome<std::vector<json>> named_images(const server& daemon, const std::vector<std::string>& names) {
   std::vector<json> out;
   for (auto& name : names) {
-    auto image = find_image(daemon, name);
-    if (!image) return tl::unexpected{image.error()};
-    if (std::find(out.begin(), out.end(), *image) == out.end()) out.push_back(std::move(*image));
+    auto image = TRY(find_image(daemon, name));
+    if (std::find(out.begin(), out.end(), image) == out.end()) out.push_back(std::move(image));
   }
   return out;
 }
@@ -92,15 +91,14 @@ outcome<tally> write_tree(const server& daemon, const interrupt& stop, const inv
   bool all = call.words.empty();
   auto wanted = all ? public_images(daemon) : named_images(daemon, call.words);
   if (!wanted) return tl::unexpected{wanted.error()};
-  auto tree = tree_folder::open(call.text("DIR"));
-  if (!tree) return tl::unexpected{tree.error()};
-  auto known = tree->known_items();
-  collection found{daemon, *tree, all, shown};
+  auto tree = TRY(tree_folder::open(call.text("DIR")));
+  auto known = tree.known_items();
+  collection found{daemon, tree, all, shown};
   for (auto& image : *wanted)
     if (auto added = stop.check().and_then([&] { return found.add(image, known); }); !added)
       return tl::unexpected{added.error()};
   auto products = product_list(found.images);
-  return tree->publish(index_of(products), products).map([&](size_t removed) {
+  return tree.publish(index_of(products), products).map([&](size_t removed) {
     return tally{found.images.size(), found.fetched, removed};
   });
 }
@@ -109,9 +107,8 @@ outcome<tally> write_tree(const server& daemon, const interrupt& stop, const inv
 
 outcome<void> run_image_tree(const invocation& call) {
   interrupt stop;
-  auto there = find_remote(call, "");
-  if (!there) return tl::unexpected{there.error()};
-  auto daemon = there->on.at.until(stop);
+  auto there = TRY(find_remote(call, ""));
+  auto daemon = there.on.at.until(stop);
   outcome<tally> done;
   {
     progress shown{call.text("DIR")};

@@ -2,6 +2,7 @@
 #include "cli/remote/remote.hpp"
 #include "cli/ui/runs.hpp"
 #include "cli/web/address.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/encoding.hpp"
 #include "runtime/base/text.hpp"
 
@@ -52,9 +53,8 @@ void explain_link(const std::string& groups, const std::vector<std::string>& add
 } // namespace
 
 outcome<void> print_device_link(const invocation& call, const remote& there) {
-  auto facts = there.at.get("/1.0");
-  if (!facts) return tl::unexpected{facts.error()};
-  auto environment = facts->value("environment", nlohmann::json::object());
+  auto facts = TRY(there.at.get("/1.0"));
+  auto environment = facts.value("environment", nlohmann::json::object());
   auto addresses = addresses_of(there.at.http().where(), environment);
   if (addresses.empty())
     return fail(fault::wrong_state, "The server does not listen on the network, so no other device can reach it. To "

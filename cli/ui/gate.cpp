@@ -3,6 +3,7 @@
 #include "cli/cluster/form/passphrase.hpp"
 #include "cli/ui/own_answers.hpp"
 #include "cli/web/address.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -39,11 +40,10 @@ outcome<std::string> relay_gate::new_link(moment now) { return add_ticket(host_,
 outcome<std::string> relay_gate::new_link_for(uid_t user, moment now) { return add_ticket("127.0.0.1", user, now); }
 
 outcome<std::string> relay_gate::add_ticket(const std::string& host, std::optional<uid_t> only_for, moment now) {
-  auto secret = random_letters(secret_letters);
-  if (!secret) return secret;
+  auto secret = TRY(random_letters(secret_letters));
   std::lock_guard guard{lock_};
-  tickets_.push_back({*secret, now + link_time, only_for});
-  return "http://" + host + ':' + port_ + std::string{link_target} + *secret;
+  tickets_.push_back({secret, now + link_time, only_for});
+  return "http://" + host + ':' + port_ + std::string{link_target} + secret;
 }
 
 std::optional<relay_gate::ticket> relay_gate::take_ticket(std::string_view secret, moment now, const sender& sent_by) {

@@ -14,25 +14,6 @@
 namespace troupe {
 namespace {
 
-class browser_connection final : public connection {
-public:
-  explicit browser_connection(unique_fd socket) : socket_{std::move(socket)} {}
-
-  int fd() const noexcept override { return socket_.get(); }
-  bool holds_input() override { return false; }
-  arrived look() override {
-    char peek = 0;
-    auto got = ::recv(fd(), &peek, 1, MSG_PEEK);
-    if (got > 0) return arrived::bytes;
-    return got < 0 && (errno == EAGAIN || errno == EINTR) ? arrived::nothing : arrived::end;
-  }
-  ssize_t receive(void* into, size_t size) override { return ::recv(fd(), into, size, 0); }
-  ssize_t send(const void* from, size_t size) override { return ::send(fd(), from, size, MSG_NOSIGNAL); }
-
-private:
-  unique_fd socket_;
-};
-
 outcome<loopback_port> listen_at_both(const std::string& port) {
   auto first = listen_at("127.0.0.1", port);
   if (!first) return fail(first.error().code, first.error().message + " (port " + port + ')');
@@ -68,7 +49,7 @@ outcome<loopback_port> listen_on_loopback(const std::string& address) {
 std::unique_ptr<connection> connection_of_browser(unique_fd socket) {
   int on = 1; // a key that is typed into a terminal is a few bytes
   ::setsockopt(socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-  return std::make_unique<browser_connection>(std::move(socket));
+  return plain_connection(std::move(socket));
 }
 
 std::optional<uid_t> owner_of_peer(int socket) {

@@ -112,7 +112,7 @@ std::string usage_line(const command& row) {
     if (!is_option(each))
       rest += " " + positional(each);
     else if (each.what == kind::required_text)
-      rest += " " + long_name(each) + " " + value_name(each);
+      rest += " " + long_name(each) + " " + upper(long_name(each).substr(2));
     else
       has_options = true;
   return out + (has_options ? " [OPTIONS]" : "") + rest;

@@ -2,6 +2,7 @@
 #include "cli/usage/help_text.hpp"
 #include "cli/usage/parser.hpp"
 #include "cli/usage/runs.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -114,8 +115,8 @@ outcome<void> write_pages_below(const std::string& directory, const std::string&
   for (auto& each : words_below(path)) {
     auto name = path.empty() ? each.word : path + " " + each.word;
     auto page = each.row && words_below(name).empty() ? command_page(*each.row) : group_page(name);
-    if (auto done = replace_file(directory, page_name(name) + ".1", page); !done) return done;
-    if (auto done = write_pages_below(directory, name); !done) return done;
+    TRY(replace_file(directory, page_name(name) + ".1", page));
+    TRY(write_pages_below(directory, name));
   }
   return {};
 }
@@ -186,7 +187,7 @@ outcome<void> run_manual(const invocation& call) {
   std::error_code problem;
   std::filesystem::create_directories(folder, problem);
   if (problem) return fail(fault::invalid, "Cannot create the directory " + folder + ": " + problem.message());
-  if (auto done = replace_file(folder, "troupe.1", main_page()); !done) return done;
+  TRY(replace_file(folder, "troupe.1", main_page()));
   return write_pages_below(folder, "");
 }
 

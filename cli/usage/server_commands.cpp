@@ -254,11 +254,14 @@ constexpr argument identity_group_arguments[] = {identity, group};
 constexpr argument mapping_arguments[] = {provider_group};
 constexpr argument mapping_group_arguments[] = {provider_group, group};
 
-template <resource_verb Do>
-constexpr auto of_group = with<named_without_remote<group_kind>, Do>;
-template <resource_verb Do>
-constexpr auto of_sink = with<named_without_remote<sink_kind>, Do>;
+const client_kind group_kind = client_kind_of(*find_resource_kind("group"));
+const client_kind sink_kind = client_kind_of(*find_resource_kind("sink"));
+const client_kind mapping_kind{"identity provider group", "PROVIDER-GROUP", "/1.0/auth/identity-provider-groups"};
+const client_kind subscription_kind{"subscription", "NAME", "/1.0/events/subscriptions"};
+const client_kind certificate_kind{"certificate", "FINGERPRINT", "/1.0/certificates"};
 
+template <const client_kind& Kind, resource_verb Do>
+constexpr auto of = with<named_without_remote<Kind>, Do>;
 constexpr auto here = usual_server::this_host;
 
 constexpr command table[] = {
@@ -294,29 +297,31 @@ constexpr command table[] = {
      run_retention_apply, "", here},
     {"subscription list", "List the durable subscriptions of the event log", list_arguments, run_subscription_list, "",
      here},
-    {"subscription show", "Show a durable subscription", subscription_arguments, run_subscription_show, "", here},
+    {"subscription show", "Show a durable subscription", subscription_arguments, of<subscription_kind, show_resource>,
+     "", here},
     {"subscription delete", "Delete a durable subscription and disconnect its reader", subscription_arguments,
-     run_subscription_delete, "", here},
+     of<subscription_kind, delete_resource>, "", here},
     {"bus call", "Call any method of the message bus", bus_call_arguments, run_bus_call, "", here},
     {"bus describe", "Show the interfaces, structures and enums of the message bus", bus_describe_arguments,
      run_bus_describe, "", here},
     {"config trust list", "List trusted clients", list_arguments, run_trust_list, "", here},
     {"config trust add", "Trust a client certificate, or create a token for a client", trust_add_arguments,
      run_trust_add, "", here},
-    {"config trust show", "Show a trusted certificate", certificate_arguments, run_trust_show, "", here},
+    {"config trust show", "Show a trusted certificate", certificate_arguments, of<certificate_kind, show_resource>, "",
+     here},
     {"config trust edit", "Edit a trusted certificate in an editor, or from YAML on stdin", certificate_arguments,
      run_trust_edit, "", here},
     {"config trust remove", "Remove a trusted client and close its connections", certificate_arguments,
-     run_trust_remove, "", here},
+     of<certificate_kind, delete_resource>, "", here},
     {"config trust list-tokens", "List unused tokens", list_arguments, run_trust_list_tokens, "", here},
     {"config trust revoke-token", "Revoke a token", token_arguments, run_trust_revoke_token, "", here},
     {"auth group list", "List authorization groups", list_arguments, run_group_list, "", here},
-    {"auth group show", "Show a group with its permissions and identities", group_arguments, of_group<show_resource>,
-     "", here},
+    {"auth group show", "Show a group with its permissions and identities", group_arguments,
+     of<group_kind, show_resource>, "", here},
     {"auth group create", "Create a group", group_create_arguments, run_group_create, "", here},
-    {"auth group rename", "Rename a group", group_rename_arguments, of_group<rename_resource>, "", here},
+    {"auth group rename", "Rename a group", group_rename_arguments, of<group_kind, rename_resource>, "", here},
     {"auth group delete", "Delete a group; its identities lose its permissions", group_arguments,
-     of_group<delete_resource>, "", here},
+     of<group_kind, delete_resource>, "", here},
     {"auth group permission add", "Add a permission to a group", permission_arguments, run_group_permission_add, "",
      here},
     {"auth group permission remove", "Remove a permission from a group", permission_arguments,
@@ -338,7 +343,7 @@ constexpr command table[] = {
     {"auth identity-provider-group create", "Create a mapping for an identity provider group", mapping_arguments,
      run_mapping_create, "", here},
     {"auth identity-provider-group delete", "Delete the mapping of an identity provider group", mapping_arguments,
-     run_mapping_delete, "", here},
+     of<mapping_kind, delete_resource>, "", here},
     {"auth identity-provider-group group add", "Map an identity provider group to a group", mapping_group_arguments,
      run_mapping_group_add, "", here},
     {"auth identity-provider-group group remove", "Remove a group from the mapping of an identity provider group",
@@ -349,7 +354,7 @@ constexpr command table[] = {
     {"sink create", "Create a sink that sends events to a file, a webhook or NATS", sink_create_arguments,
      run_sink_create, "", here},
     {"sink set", "Change the given settings of a sink", sink_set_arguments, run_sink_set, "", here},
-    {"sink delete", "Delete a sink", sink_arguments, of_sink<delete_resource>, "", here},
+    {"sink delete", "Delete a sink", sink_arguments, of<sink_kind, delete_resource>, "", here},
     {"sink dead-letters", "Show the events that a receiver refused, one JSON object per line", dead_letters_arguments,
      run_sink_dead_letters, "", here},
 };

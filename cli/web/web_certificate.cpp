@@ -2,6 +2,7 @@
 
 #include "cli/base/self_signed.hpp"
 #include "cli/web/address.hpp"
+#include "messages/try.hpp"
 
 #include <filesystem>
 
@@ -24,8 +25,7 @@ outcome<web_certificate> own_certificate(const std::string& path) {
   if (fs::exists(out.certificate, ignored)) return out;
   fs::path at{path};
   certificate_options options{"Troupe image server", "", "serverAuth", alternative_names()};
-  if (auto made = write_self_signed(at.parent_path(), at.filename(), options); !made)
-    return tl::unexpected{made.error()};
+  TRY(write_self_signed(at.parent_path(), at.filename(), options));
   return out;
 }
 

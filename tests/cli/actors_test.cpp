@@ -2,7 +2,7 @@
 #include "fake_server.hpp"
 #include "whole_program.hpp"
 
-#include <catch2/catch.hpp>
+#include "tests/support/catch.hpp"
 
 using namespace troupe::test;
 using nlohmann::json;
@@ -47,7 +47,7 @@ TEST_CASE("actors are shown below their supervisors", "[cli][actors]") {
   auto lines = output_lines(show("compact"));
   CHECK(daemon.seen().back().target == "/1.0/actors?project=default&target=m2");
   REQUIRE(lines.size() == 5);
-  CHECK_THAT(lines[0], Catch::Matches(" *ACTOR +MAILBOX +HANDLED +BUSY +RESTARTS +WAITING FOR *"));
+  CHECK_THAT(lines[0], Catch::Matchers::Matches(" *ACTOR +MAILBOX +HANDLED +BUSY +RESTARTS +WAITING FOR *"));
   auto margin = lines[1].find("root");
   CHECK(lines[2].find("instances") == margin + 2);
   CHECK(lines[3].find("instance/default/c1") == margin + 4);
@@ -87,10 +87,10 @@ TEST_CASE("a trace prints one line for each message", "[cli][actors]") {
   REQUIRE(lines.size() == 3);
   CHECK_THAT(
       lines[0],
-      Catch::Matches(
+      Catch::Matchers::Matches(
           R"(\d\d:\d\d:05\.500  rest +-> instance/default/c1 +ChangeInstanceState +wait +0\.042ms  handling +3\.000ms)"));
   CHECK(lines[1] == "-- messages dropped because this client was too slow: 7");
-  CHECK_THAT(lines[2], Catch::Contains("(reply)") && Catch::EndsWith("error: not_found"));
+  CHECK_THAT(lines[2], has_text("(reply)") && Catch::Matchers::EndsWith("error: not_found"));
   CHECK(lines[0].find("wait") == lines[2].find("wait"));
 
   CHECK(trace({"network/br0", "--body"}).at(1) == R"(    {"action":"stop"})");

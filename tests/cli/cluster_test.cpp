@@ -65,7 +65,7 @@ TEST_CASE("a member's address is the typed one, the configured one, or that of t
 TEST_CASE("a join sends the member's own keys, and nothing if its input is wrong", "[cli][cluster]") {
   fake_member member;
   auto token = token_with("server_name");
-  CHECK_THAT(member.troupe({"cluster", "join", token_with("client_name")}).err, has_text("for a client"));
+  CHECK_THAT(member.troupe({"cluster", "join", token_with("client_name")}).err, has_text("a client token"));
   CHECK(member.troupe({"cluster", "join", "-"}).code == 1);
   CHECK(member.troupe({"cluster", "join"}).code == 2);
   CHECK(member.troupe({"cluster", "join", token, "--storage", "source=/a,b"}).code == 2);

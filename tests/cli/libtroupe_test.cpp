@@ -10,7 +10,7 @@ kj::Exception thrown(kj::Exception::Type type, const char* text) {
 }
 } // namespace
 
-TEST_CASE("An error of the bus is the daemon's code and sentence, or that it has gone") {
+TEST_CASE("An error of the bus is the daemon's code and sentence, or that it has stopped") {
   using type = kj::Exception::Type;
   CHECK(error_of(thrown(type::FAILED, "remote exception: not_found: Instance not found")) ==
         error{fault::not_found, "Instance not found"});

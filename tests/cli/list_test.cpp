@@ -1,9 +1,9 @@
 #include "cli/list/list.hpp"
 
 #include "cli/list/local_time.hpp"
+#include "cli/list/output.hpp"
 #include "cli/list/table.hpp"
 #include "cli/list/text.hpp"
-#include "cli/list/output.hpp"
 #include "cli/resources/stream_images.hpp"
 #include "tests/support/catch.hpp"
 
@@ -144,7 +144,7 @@ TEST_CASE("columns are letters and keys", "[cli]") {
   CHECK(list("csv", "sn") == "RUNNING,c10\nSTOPPED,c2\n");
   CHECK(list("compact", "n,limits.cpu:CPU,devices:eth0.network") ==
         "NAME  CPU  eth0.network\nc2         br\nc10   2\n");
-  CHECK(list("csv", "nq") == "Error: There is no column \"q\": there are n NAME, s STATE, d DESCRIPTION");
+  CHECK(list("csv", "nq") == "Error: There is no column \"q\": the columns are n NAME, s STATE, d DESCRIPTION");
 }
 
 TEST_CASE("of what a server of images offers, the newest is listed", "[cli]") {

@@ -71,8 +71,8 @@ TEST_CASE("who is interrupted hears what is known of the operation, and may end 
     return r.method == "POST" ? reply(202, {{"type", "async"}, {"operation", "/1.0/operations/1"}, {"metadata", {}}})
                               : answer;
   }};
-  SECTION("no answer") { said = "not known"; }
-  SECTION("gone") { answer = refused(404, "no"), said = "had ended"; }
+  SECTION("no answer") { said = "unknown whether"; }
+  SECTION("gone") { answer = refused(404, "no"), said = "had already finished"; }
   SECTION("goes on") { answer = sync({{"status_code", 103}}), said = "goes on"; }
   remote on{server{fake.dir()}, "default"};
   interrupt stop;

@@ -69,7 +69,7 @@ class Remotes:
         server.add_split("test:busybox:amd64", "busybox", "20260101_0000", metadata, rootfs)
         env = {**self.daemon.env, "LXD_CONF": str(self.folder / "room")}
         run(TROUPE, "remote", "add", "room", server.url, "--protocol", "simplestreams", env=env)
-        self.refused("list", "room:", said="nothing but images", env=env)
+        self.refused("list", "room:", said="is an image server", env=env)
         accepted = self.folder / "room/servercerts"
         accepted.mkdir()
         (accepted / "room.crt").write_text(authority.identity.crt.read_text())
@@ -135,7 +135,7 @@ class Instances:
             ended = subprocess.run([TROUPE, "create", "--empty", self.name("latin")], env=self.daemon.env, input=latin, capture_output=True)
             self.assertEqual(ended.returncode, 1, ended)
             self.assertIn(b"UTF-8", ended.stderr)
-        self.refused("create", "--empty", self.name("list"), said="no configuration", stdin="a\nb\n")
+        self.refused("create", "--empty", self.name("list"), said="not an instance configuration", stdin="a\nb\n")
         self.refused("launch", "ubuntu", self.name("hint"), said="ubuntu:24.04")
         self.refused("launch", "nosuch", self.name("hint"), said="troupe image list")
 
@@ -162,7 +162,7 @@ class Instances:
             self.addCleanup(self.here, "delete", "-f", target, check=False)
             run(TROUPE, "copy", self.name("copy1"), f"office:{target}", "--mode", mode, env=both)
             self.assertEqual(self.daemon.get(f"/1.0/instances/{target}")["config"]["user.copied"], "yes")
-        self.refused("move", name, f"office:{name}m", said="not stopped", env=both)
+        self.refused("move", name, f"office:{name}m", said="must be stopped", env=both)
         self.assertEqual(self.daemon.request("GET", f"/1.0/instances/{name}m")[0], 404)
         self.here("stop", "-f", name)
         own = self.cards(name)

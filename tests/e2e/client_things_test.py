@@ -261,7 +261,7 @@ class ClientThingsTest(DaemonTest):
     def test_preseeds(self):
         before = self.t("init", "--dump")
         self.assertIn("is empty", self.daemon.troupe("init", "--preseed").stderr)
-        self.assertIn("there already", self.daemon.troupe("init", "--auto").stderr)
+        self.assertIn("Already set up", self.daemon.troupe("init", "--auto").stderr)
         done = self.daemon.troupe("init", "--preseed", check=False, stdin=f"""
 profiles:
 - name: made

@@ -5,6 +5,7 @@
 #include "cli/cluster/membership.hpp"
 #include "cli/http/tls_connection.hpp"
 #include "cli/resources/kinds.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <set>
@@ -24,21 +25,19 @@ struct open_call {
 outcome<open_call> call_place(const host_and_port& place, const std::string& passphrase, const interrupt& stop) {
   auto socket = connect_tcp({.host = place.host, .port = place.port}, &stop);
   if (!socket) return fail(socket.error().code, "The server is unreachable on TCP port " + place.port);
-  auto channel = passphrase_channel::open(std::move(*socket), client_stream::side::client, passphrase, stop);
-  if (!channel) return tl::unexpected{channel.error()};
+  auto channel = TRY(passphrase_channel::open(std::move(*socket), client_stream::side::client, passphrase, stop));
   // It answers one caller at a time, and another one may be before us.
-  auto greeting = channel->receive(2 * passphrase_channel::short_wait);
+  auto greeting = channel.receive(2 * passphrase_channel::short_wait);
   if (!greeting && greeting.error().code == fault::unavailable)
     return fail(fault::forbidden, "The server does not know the passphrase");
   if (!greeting) return tl::unexpected{greeting.error()};
-  return open_call{{text_of(*greeting, "id"), text_of(*greeting, "name"), place}, std::move(*channel)};
+  return open_call{{text_of(*greeting, "id"), text_of(*greeting, "name"), place}, std::move(channel)};
 }
 
 outcome<void> hand_over(passphrase_channel& channel, const std::string& token) {
-  if (auto sent = channel.send({{"token", token}}); !sent) return sent;
-  auto result = channel.receive(join_wait);
-  if (!result) return tl::unexpected{result.error()};
-  auto problem = text_of(*result, "error");
+  TRY(channel.send({{"token", token}}));
+  auto result = TRY(channel.receive(join_wait));
+  auto problem = text_of(result, "error");
   return problem.empty() ? outcome<void>{} : fail(fault::backend_failed, problem);
 }
 
@@ -54,22 +53,19 @@ std::set<size_t> meant_by(const std::vector<candidate>& all, const std::string& 
 } // namespace
 
 outcome<candidate> greet_candidate(const host_and_port& place, const std::string& passphrase, const interrupt& stop) {
-  auto call = call_place(place, passphrase, stop);
-  if (!call) return tl::unexpected{call.error()};
-  return call->with;
+  auto call = TRY(call_place(place, passphrase, stop));
+  return call.with;
 }
 
 outcome<void> admit_candidate(const server& daemon, const candidate& picked, const std::string& passphrase,
                               const interrupt& stop) {
-  auto call = call_place(picked.place, passphrase, stop);
-  if (!call) return tl::unexpected{call.error()};
-  if (call->with.id != picked.id) return fail(fault::forbidden, "A different server answers at this address");
-  auto made = invite_member(daemon.until(stop), picked.name);
-  if (!made) return tl::unexpected{made.error()};
-  auto joined = hand_over(call->channel, made->token);
+  auto call = TRY(call_place(picked.place, passphrase, stop));
+  if (call.with.id != picked.id) return fail(fault::forbidden, "A different server answers at this address");
+  auto made = TRY(invite_member(daemon.until(stop), picked.name));
+  auto joined = hand_over(call.channel, made.token);
   // The first error is the one to tell; a token that cannot be revoked expires.
   if (!joined)
-    static_cast<void>(daemon.request({.method = "DELETE", .target = made->operation, .timeout_ms = revoke_ms_max}));
+    static_cast<void>(daemon.request({.method = "DELETE", .target = made.operation, .timeout_ms = revoke_ms_max}));
   return joined;
 }
 

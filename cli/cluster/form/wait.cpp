@@ -10,6 +10,7 @@
 #include "cli/cluster/membership.hpp"
 #include "cli/resources/kinds.hpp"
 #include "cli/web/listener.hpp"
+#include "messages/try.hpp"
 
 #include <iostream>
 #include <sys/socket.h>
@@ -41,32 +42,27 @@ outcome<std::string> ask_passphrase() {
 /// forbidden: the caller has not shown that it knows the passphrase.
 outcome<handed_token> answer_call(unique_fd socket, const json& greeting, const std::string& passphrase,
                                   const interrupt& stop) {
-  auto channel = passphrase_channel::open(std::move(socket), client_stream::side::server, passphrase, stop);
-  if (!channel) return tl::unexpected{channel.error()};
-  if (!channel->send(greeting))
+  auto channel = TRY(passphrase_channel::open(std::move(socket), client_stream::side::server, passphrase, stop));
+  if (!channel.send(greeting))
     return fail(fault::forbidden,
                 "Refused a connection with a different passphrase. If you mistyped the passphrase, start again");
-  auto message = channel->receive(token_wait);
-  if (!message) return tl::unexpected{message.error()};
-  auto token = text_of(*message, "token");
-  if (auto read = read_member_token(token); !read) return tl::unexpected{read.error()};
-  return handed_token{token, std::move(*channel)};
+  auto message = TRY(channel.receive(token_wait));
+  auto token = text_of(message, "token");
+  TRY(read_member_token(token));
+  return handed_token{token, std::move(channel)};
 }
 
 outcome<handed_token> wait_for_token(const listener& door, const std::string& name, const std::string& passphrase,
                                      const interrupt& stop) {
-  auto id = random_letters(id_letters);
-  if (!id) return tl::unexpected{id.error()};
-  auto network = mdns::open(stop);
-  if (!network) return tl::unexpected{network.error()};
-  if (auto done = network->announce("troupe-" + *id, address_of_socket(door.socket.get())); !done)
-    return tl::unexpected{done.error()};
+  auto id = TRY(random_letters(id_letters));
+  auto network = TRY(mdns::open(stop));
+  TRY(network.announce("troupe-" + id, address_of_socket(door.socket.get())));
   std::cout << "Waiting as " << name << " until `troupe cluster form` selects this server" << std::endl;
   for (bool warned = false;;) {
-    if (auto woken = network->wait(door.socket.get()); !woken) return tl::unexpected{woken.error()};
+    TRY(network.wait(door.socket.get()));
     unique_fd caller{::accept4(door.socket.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK)};
     if (!caller) continue;
-    auto handed = answer_call(std::move(caller), {{"id", *id}, {"name", name}}, passphrase, stop);
+    auto handed = answer_call(std::move(caller), {{"id", id}, {"name", name}}, passphrase, stop);
     if (handed) return handed;
     if (handed.error().code == fault::forbidden && !std::exchange(warned, true))
       std::cerr << handed.error().message << '\n';
@@ -77,27 +73,23 @@ outcome<handed_token> wait_for_token(const listener& door, const std::string& na
 outcome<void> check_can_join(const server& daemon, const std::string& address) {
   if (auto problem = check_member_address(address); !address.empty() && !problem.empty())
     return fail(fault::invalid, problem);
-  auto name = member_name(daemon);
-  if (!name) return tl::unexpected{name.error()};
-  return name->empty() ? outcome<void>{} : fail(fault::wrong_state, "This server is already in a cluster, as " + *name);
+  auto name = TRY(member_name(daemon));
+  return name.empty() ? outcome<void>{} : fail(fault::wrong_state, "This server is already in a cluster, as " + name);
 }
 
 } // namespace
 
 outcome<std::string> join_when_picked(const server& daemon, json wish) {
   auto address = text_of(wish, "server_address");
-  if (auto fine = check_can_join(daemon, address); !fine) return tl::unexpected{fine.error()};
-  auto door = listen_at(split_address(address, "").host, "0");
-  if (!door) return tl::unexpected{door.error()};
-  auto passphrase = ask_passphrase();
-  if (!passphrase) return passphrase;
+  TRY(check_can_join(daemon, address));
+  auto door = TRY(listen_at(split_address(address, "").host, "0"));
+  auto passphrase = TRY(ask_passphrase());
   interrupt stop;
-  auto handed = wait_for_token(*door, text_of(wish, "server_name"), *passphrase, stop);
-  if (!handed) return tl::unexpected{handed.error()};
-  wish["cluster_token"] = handed->token;
+  auto handed = TRY(wait_for_token(door, text_of(wish, "server_name"), passphrase, stop));
+  wish["cluster_token"] = handed.token;
   auto joined = become_member(daemon.until(stop), std::move(wish));
   // The result stands, also if `form` is no longer there to hear it.
-  static_cast<void>(handed->from.send({{"error", joined ? "" : joined.error().message}}));
+  static_cast<void>(handed.from.send({{"error", joined ? "" : joined.error().message}}));
   return joined;
 }
 
