@@ -1,7 +1,7 @@
 #pragma once
 
-#include "cli/remote/join_token.hpp"
 #include "cli/http/server.hpp"
+#include "cli/remote/join_token.hpp"
 
 #include <nlohmann/json.hpp>
 

@@ -1,6 +1,6 @@
+#include "cli/base/interrupt.hpp"
 #include "cli/instances/runs.hpp"
 #include "cli/instances/wait_for_state.hpp"
-#include "cli/base/interrupt.hpp"
 
 namespace troupe {
 

@@ -4,6 +4,7 @@
 
 #include "tests/support/catch.hpp"
 
+using namespace troupe;
 using namespace troupe::test;
 using nlohmann::json;
 

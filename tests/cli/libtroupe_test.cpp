@@ -15,7 +15,7 @@ TEST_CASE("An error of the bus is the daemon's code and sentence, or that it has
   CHECK(error_of(thrown(type::FAILED, "remote exception: not_found: Instance not found")) ==
         error{fault::not_found, "Instance not found"});
   CHECK(error_of(thrown(type::FAILED, "Some: other text")) == error{fault::backend_failed, "Some: other text"});
-  error gone{fault::backend_failed, "The daemon has gone, or has closed the connection"};
+  error gone{fault::backend_failed, "The daemon has stopped, or has closed the connection"};
   CHECK(error_of(thrown(type::DISCONNECTED, "Peer disconnected.")) == gone);
   CHECK(error_of(thrown(type::FAILED, "PromiseFulfiller was destroyed without fulfilling the promise.")) == gone);
 }

@@ -73,7 +73,7 @@ TEST_CASE("who is interrupted hears what is known of the operation, and may end 
   }};
   SECTION("no answer") { said = "unknown whether"; }
   SECTION("gone") { answer = refused(404, "no"), said = "had already finished"; }
-  SECTION("goes on") { answer = sync({{"status_code", 103}}), said = "goes on"; }
+  SECTION("continues on the server") { answer = sync({{"status_code", 103}}), said = "continues on the server"; }
   remote on{server{fake.dir()}, "default"};
   interrupt stop;
   auto begun = task::begin(on, stop, "Working", "POST", "/1.0/x", {{"a", 1}});

@@ -1,9 +1,9 @@
 #include "cli/init/preseed.hpp"
 #include "tests/support/catch.hpp"
 
+#include "cli/http/server.hpp"
 #include "cli/init/lxd_dump.hpp"
 #include "cli/list/output.hpp"
-#include "cli/http/server.hpp"
 #include "fake_server.hpp"
 
 using namespace troupe;
@@ -52,7 +52,7 @@ TEST_CASE("a preseed with anything unknown is refused and names it", "[cli][pres
   };
   auto bad = GENERATE(row{"storage: []", "storage"}, row{"networks:\n- name: a\n  nat: true", "nat"},
                       row{"networks: {}", "networks"}, row{"profiles:\n- description: x", "no name"},
-                      row{"config:\n  a: [1]", "a"}, row{"config: {a: 1, a: 2}", "twice"},
+                      row{"config:\n  a: [1]", "a"}, row{"config: {a: 1, a: 2}", "Duplicate key"},
                       row{"storage_volumes:\n- size: v", "storage_volumes"},
                       row{"cluster: {enabled: true, token: t}", "token"},
                       row{"networks:\n- name: a\n  project: p2", "default"}, row{"config: [", "line"},

@@ -11,6 +11,8 @@
 
 #include "fake_server.hpp"
 
+#include <fstream>
+
 using namespace troupe;
 using namespace troupe::test;
 using nlohmann::json;
