@@ -1,9 +1,10 @@
 #include "cli/image/send.hpp"
 
-#include "cli/progress.hpp"
-#include "cli/quiet.hpp"
+#include "cli/base/progress.hpp"
+#include "cli/base/quiet.hpp"
 #include "cli/remote/remote.hpp"
-#include "cli/sha256.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/sha256.hpp"
 
 #include <cerrno>
 #include <fcntl.h>
@@ -40,9 +41,8 @@ bool is_disk(const std::string& path) {
 
 outcome<std::vector<part>> open_parts(const image_files& files, bool machine) {
   std::vector<part> out;
-  auto metadata = open_part("metadata", files.metadata);
-  if (!metadata) return tl::unexpected{metadata.error()};
-  out.push_back(std::move(*metadata));
+  auto metadata = TRY(open_part("metadata", files.metadata));
+  out.push_back(std::move(metadata));
   if (files.rootfs.empty()) return out;
   auto rootfs = open_part(machine ? "rootfs.img" : "rootfs", files.rootfs);
   if (!rootfs) return tl::unexpected{rootfs.error()};
@@ -51,10 +51,9 @@ outcome<std::vector<part>> open_parts(const image_files& files, bool machine) {
 }
 
 outcome<std::string> fingerprint_of(const std::vector<part>& parts) {
-  std::vector<int> fds;
-  fds.reserve(parts.size());
-  for (auto& each : parts) fds.push_back(each.fd.get());
-  return sha256_of_files(fds);
+  sha256_sum sum;
+  for (auto& each : parts) TRY(sum.add_file(each.fd.get(), "the image"));
+  return sum.hex();
 }
 
 /// One part is sent as it is, two as a form: metadata first.
@@ -88,7 +87,7 @@ http_call upload_call(const remote& to, const std::vector<part>& parts, const st
 outcome<std::string> upload(const remote& to, const std::vector<part>& parts, const std::string& fingerprint,
                             const std::string& disk_format, progress& shown) {
   if (to.at.get(to.url("/1.0/images/" + fingerprint))) {
-    if (!quiet_mode) shown.say("the server has this image already");
+    if (!quiet_mode) shown.say("the server already has this image");
     return fingerprint;
   }
   shown.step("sending");
@@ -110,7 +109,7 @@ outcome<std::string> upload(const remote& to, const std::vector<part>& parts, co
 } // namespace
 
 outcome<void> point_alias(const remote& to, const std::string& alias, const std::string& fingerprint) {
-  auto path = to.url("/1.0/images/aliases/" + url_encode(alias));
+  auto path = to.url("/1.0/images/aliases/" + percent_encoded(alias));
   auto present = to.at.get(path);
   if (!present && present.error().code != fault::not_found) return tl::unexpected{present.error()};
   if (present && present->value("target", "") == fingerprint) return {};
@@ -124,11 +123,9 @@ outcome<void> point_alias(const remote& to, const std::string& alias, const std:
 
 outcome<std::string> send_image(const remote& to, const image_files& files, const std::string& disk_format,
                                 const std::string& alias, progress& shown) {
-  auto parts = open_parts(files, !disk_format.empty() || is_disk(files.rootfs));
-  if (!parts) return tl::unexpected{parts.error()};
-  auto hash = fingerprint_of(*parts);
-  if (!hash) return hash;
-  auto sent = upload(to, *parts, *hash, disk_format, shown);
+  auto parts = TRY(open_parts(files, !disk_format.empty() || is_disk(files.rootfs)));
+  auto hash = TRY(fingerprint_of(parts));
+  auto sent = upload(to, parts, hash, disk_format, shown);
   if (!sent || alias.empty()) return sent;
   auto pointed = point_alias(to, alias, *sent);
   return pointed ? sent : tl::unexpected{pointed.error()};

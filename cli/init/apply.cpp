@@ -1,9 +1,10 @@
 #include "cli/cluster/membership.hpp"
-#include "cli/http_client.hpp"
+#include "cli/http/http_client.hpp"
+#include "cli/http/server.hpp"
 #include "cli/init/cluster_setup.hpp"
 #include "cli/init/lxd_dump.hpp"
 #include "cli/init/preseed.hpp"
-#include "cli/server.hpp"
+#include "messages/try.hpp"
 
 #include <nlohmann/json.hpp>
 #include <vector>
@@ -63,7 +64,7 @@ void merge_map(json& into, const json& wanted) {
 }
 
 std::string collection_of(const kind& of, const json& wanted) {
-  return of.path ? of.path : "/1.0/storage-pools/" + url_encode(wanted.value("pool", "")) + "/volumes/custom";
+  return of.path ? of.path : "/1.0/storage-pools/" + percent_encoded(wanted.value("pool", "")) + "/volumes/custom";
 }
 
 std::string shown_value(const json& object, const std::string& key) {
@@ -95,8 +96,7 @@ public:
 
   ~applier() {
     for (auto made = created_.rbegin(); made != created_.rend(); ++made)
-      if (daemon_.change("DELETE", made->path, nullptr))
-        say_("Deleted " + made->title + " again, as not all could be done");
+      if (daemon_.change("DELETE", made->path, nullptr)) say_("Deleted " + made->title + ", because the setup failed");
   }
   applier(const applier&) = delete;
   applier& operator=(const applier&) = delete;
@@ -105,9 +105,8 @@ public:
 
   outcome<void> config(const json& wanted) {
     if (wanted.empty()) return {};
-    auto present = daemon_.get("/1.0");
-    if (!present) return tl::unexpected{present.error()};
-    auto before = present->value("config", json::object());
+    auto present = TRY(daemon_.get("/1.0"));
+    auto before = present.value("config", json::object());
     auto after = before;
     merge_map(after, wanted);
     if (after == before) return {};
@@ -118,9 +117,9 @@ public:
   outcome<void> object(const kind& of, json wanted) {
     const auto name = wanted.value("name", "");
     const auto project = wanted.value("project", "");
-    const auto where = project.empty() || project == "default" ? "" : "?project=" + url_encode(project);
+    const auto where = project.empty() || project == "default" ? "" : "?project=" + percent_encoded(project);
     const auto collection = collection_of(of, wanted);
-    const auto path = collection + "/" + url_encode(name) + where;
+    const auto path = collection + "/" + percent_encoded(name) + where;
     const auto title = std::string{of.noun} + " " + name;
     for (auto* of_the_path : {"project", "pool"}) wanted.erase(of_the_path);
     if (of.fallback && wanted.value(of.fixed, "").empty()) wanted[of.fixed] = of.fallback;
@@ -150,7 +149,7 @@ private:
   /// A cluster shows a member's own keys only to a query that names the member.
   std::string this_member() const {
     auto name = member_name(daemon_).value_or("");
-    return name.empty() ? name : "?target=" + url_encode(name);
+    return name.empty() ? name : "?target=" + percent_encoded(name);
   }
 
   /// The server's sentence may not say which of the many things it is about.
@@ -198,27 +197,23 @@ outcome<void> apply_setup(const server& daemon, json setup, const std::function<
   if (auto known = known_server_keys(daemon); !known.empty()) adapt_lxd_dump(setup, known, say);
   if (joins_cluster(setup)) keep_what_joiners_own(setup, say);
   applier work{daemon, say};
-  if (auto done = work.config(setup.value("config", json::object())); !done) return done;
+  TRY(work.config(setup.value("config", json::object())));
   for (auto& of : kinds)
-    for (auto& wanted : setup.value(of.section, json::array()))
-      if (auto done = work.object(of, wanted); !done) return done;
-  if (setup.contains("cluster"))
-    if (auto done = apply_cluster(daemon, setup["cluster"], say); !done) return done;
+    for (auto& wanted : setup.value(of.section, json::array())) TRY(work.object(of, wanted));
+  if (setup.contains("cluster")) TRY(apply_cluster(daemon, setup["cluster"], say));
   work.keep();
   return setup.contains("cluster_groups") ? apply_cluster_groups(daemon, setup["cluster_groups"], say)
                                           : outcome<void>{};
 }
 
 outcome<json> dump_setup(const server& daemon) {
-  auto facts = daemon.get("/1.0");
-  if (!facts) return facts;
-  json out = {{"config", facts->value("config", json::object())}};
+  auto facts = TRY(daemon.get("/1.0"));
+  json out = {{"config", facts.value("config", json::object())}};
   for (auto& of : kinds) {
     if (!of.path) continue; // volumes are data, not set-up
-    auto present = daemon.get(std::string{of.path} + "?recursion=1");
-    if (!present) return present;
+    auto present = TRY(daemon.get(std::string{of.path} + "?recursion=1"));
     json list = json::array();
-    for (auto& object : *present) {
+    for (auto& object : present) {
       if (object.contains("managed") && object["managed"] == false) continue; // somebody else's interface
       auto entry = writable_part(object);
       entry["name"] = object.value("name", "");
@@ -230,10 +225,9 @@ outcome<json> dump_setup(const server& daemon) {
     }
     out[of.section] = std::move(list);
   }
-  if (!facts->value("/environment/server_clustered"_json_pointer, false)) return out;
-  auto groups = daemon.get("/1.0/cluster/groups?recursion=1");
-  if (!groups) return groups;
-  out["cluster_groups"] = std::move(*groups);
+  if (!facts.value("/environment/server_clustered"_json_pointer, false)) return out;
+  auto groups = TRY(daemon.get("/1.0/cluster/groups?recursion=1"));
+  out["cluster_groups"] = std::move(groups);
   return out;
 }
 

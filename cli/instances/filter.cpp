@@ -5,6 +5,7 @@
 #include "cli/text/subnet.hpp"
 #include "cli/text/words.hpp"
 #include "messages/architectures.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
@@ -84,7 +85,7 @@ bool is_address_key(const std::string& key) { return key == "ipv4" || key == "ip
 outcome<instance_test> parse_test(const std::string& word) {
   auto equals = word.find('=');
   if (equals == word.npos) return name_test(word);
-  auto key = word.substr(0, equals), field = to_lower(key), value = word.substr(equals + 1);
+  auto key = word.substr(0, equals), field = lower(key), value = word.substr(equals + 1);
   if (is_address_key(field)) return address_test(field, value);
   if (std::ranges::find(filter_fields, field) != std::end(filter_fields)) return field_test(field, value);
   return config_test(key, value);
@@ -95,10 +96,9 @@ outcome<instance_test> parse_test(const std::string& word) {
 outcome<instance_filter> instance_filter::parse(const std::vector<std::string>& words) {
   instance_filter out;
   for (auto& word : words) {
-    auto parsed = parse_test(word);
-    if (!parsed) return tl::unexpected{parsed.error()};
-    out.tests_.push_back(std::move(*parsed));
-    out.needs_state_ = out.needs_state_ || is_address_key(to_lower(word.substr(0, word.find('='))));
+    auto parsed = TRY(parse_test(word));
+    out.tests_.push_back(std::move(parsed));
+    out.needs_state_ = out.needs_state_ || is_address_key(lower(word.substr(0, word.find('='))));
   }
   return out;
 }

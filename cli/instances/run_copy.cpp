@@ -1,10 +1,11 @@
+#include "cli/base/interrupt.hpp"
 #include "cli/instances/migration.hpp"
 #include "cli/instances/runs.hpp"
 #include "cli/instances/wishes.hpp"
-#include "cli/interrupt.hpp"
 #include "cli/remote/configuration.hpp"
-#include "cli/task.hpp"
+#include "cli/tasks/task.hpp"
 #include "messages/config_map.hpp"
+#include "messages/try.hpp"
 
 namespace troupe {
 
@@ -22,7 +23,8 @@ struct copy_plan {
   std::string instance() const { return source.substr(0, source.find('/')); }
 };
 
-constexpr const char* refused_change = " works on the way to another server; here: troupe config, troupe profile";
+constexpr const char* refused_change =
+    " applies only to a move to another server; on one server, use troupe config or troupe profile";
 
 /// Keys that belong to the one instance that has them.
 bool is_own(const std::string& key) {
@@ -40,7 +42,7 @@ outcome<void> change_devices(const invocation& call, const json& instance, json&
   for (auto& typed : call.all("--device")) {
     auto comma = typed.find(','), equals = typed.find('=');
     if (comma == std::string::npos || equals == std::string::npos || equals < comma)
-      return call.misuse("--device wants DEVICE,KEY=VALUE, not \"" + typed + "\"");
+      return call.misuse("--device expects DEVICE,KEY=VALUE, not \"" + typed + "\"");
     change(typed.substr(0, comma), typed.substr(comma + 1, equals - comma - 1), typed.substr(equals + 1));
   }
   if (auto& pool = call.text("--storage"); !pool.empty()) {
@@ -56,20 +58,19 @@ outcome<void> change_devices(const invocation& call, const json& instance, json&
 
 outcome<json> changes_of(const invocation& call, const json& instance) {
   auto out = json::object();
-  auto config = read_pairs(call, "--config");
-  if (!config) return config;
-  if (!config->empty()) out["config"] = *config;
+  auto config = TRY(read_pairs(call, "--config"));
+  if (!config.empty()) out["config"] = config;
   if (!call.all("--profile").empty()) out["profiles"] = call.all("--profile");
   if (call.flag("--no-profiles")) out["profiles"] = json::array();
   if (call.flag("--ephemeral")) out["ephemeral"] = true;
-  if (auto done = change_devices(call, instance, out); !done) return tl::unexpected{done.error()};
+  TRY(change_devices(call, instance, out));
   return out;
 }
 
 outcome<json> look_at_source(const copy_plan& plan, const interrupt& stop) {
   auto slash = plan.source.find('/');
-  auto path = "/1.0/instances/" + url_encode(plan.instance());
-  if (slash != std::string::npos) path += "/snapshots/" + url_encode(plan.source.substr(slash + 1));
+  auto path = "/1.0/instances/" + percent_encoded(plan.instance());
+  if (slash != std::string::npos) path += "/snapshots/" + percent_encoded(plan.source.substr(slash + 1));
   return plan.from.at.until(stop).get(plan.from.url(path));
 }
 
@@ -80,17 +81,15 @@ bool goes_elsewhere(const invocation& call, const copy_plan& plan) {
 
 /// Without a target, and with `stays` also for one without a remote, the source's server is meant.
 outcome<copy_plan> make_plan(const invocation& call, bool stays = false) {
-  auto from = find_remote(call, call.text("SOURCE"));
-  if (!from) return tl::unexpected{from.error()};
-  if (from->name.empty()) return call.misuse("SOURCE names no instance");
+  auto from = TRY(find_remote(call, call.text("SOURCE")));
+  if (from.name.empty()) return call.misuse("SOURCE has no instance name");
   auto typed = call.text("TARGET");
   auto source = split_name(call.text("SOURCE"));
   if ((stays || typed.empty()) && source.has_remote && !split_name(typed).has_remote)
     typed = source.remote + ":" + typed;
-  auto to = find_remote(call, typed);
-  if (!to) return tl::unexpected{to.error()};
-  if (auto& project = call.text("--target-project"); !project.empty()) to->on.project = project;
-  copy_plan plan{from->on, to->on.targeted(call), from->name, to->name};
+  auto to = TRY(find_remote(call, typed));
+  if (auto& project = call.text("--target-project"); !project.empty()) to.on.project = project;
+  copy_plan plan{from.on, to.on.targeted(call), from.name, to.name};
   plan.same_server = plan.from.at.http().where().text() == plan.to.at.http().where().text();
   if (!plan.name.empty()) return plan;
   if (!goes_elsewhere(call, plan)) return call.misuse("TARGET is missing: the new name");
@@ -116,24 +115,23 @@ json whole_of(const json& instance, bool moves) {
 
 outcome<void> copy(const invocation& call, const interrupt& stop, const copy_plan& plan, const json& instance,
                    bool moves) {
-  auto body = changes_of(call, instance);
-  if (!body) return tl::unexpected{body.error()};
-  (*body)["name"] = plan.name;
+  auto body = TRY(changes_of(call, instance));
+  body["name"] = plan.name;
   bool instance_only = call.flag("--instance-only");
   if (plan.same_server) {
-    (*body)["source"] = {{"type", "copy"},
-                         {"source", plan.source},
-                         {"project", plan.from.project},
-                         {"instance_only", instance_only},
-                         {"refresh", call.flag("--refresh")},
-                         {"allow_inconsistent", call.flag("--allow-inconsistent")}};
-    return do_task(plan.to, stop, "Copying " + plan.source, "POST", plan.to.url("/1.0/instances"), *body)
+    body["source"] = {{"type", "copy"},
+                      {"source", plan.source},
+                      {"project", plan.from.project},
+                      {"instance_only", instance_only},
+                      {"refresh", call.flag("--refresh")},
+                      {"allow_inconsistent", call.flag("--allow-inconsistent")}};
+    return do_task(plan.to, stop, "Copying " + plan.source, "POST", plan.to.url("/1.0/instances"), body)
         .map([](auto&&) {});
   }
   if (call.flag("--refresh"))
-    return fail(fault::unsupported, "--refresh works between pools and projects of one server only; use lxc");
+    return fail(fault::unsupported, "--refresh is supported only between pools and projects of one server; use lxc");
   auto whole = whole_of(instance, moves);
-  whole.merge_patch(*body);
+  whole.merge_patch(body);
   return copy_between(plan.from, plan.source, plan.to, stop, whole, call.text("--mode"), instance_only);
 }
 
@@ -152,7 +150,7 @@ bool can_move_live(const json& instance) {
 
 /// Within one server or cluster the instance stays the same: its name, pool, project or member changes.
 outcome<void> move_here(const invocation& call, const interrupt& stop, const copy_plan& plan) {
-  if (auto fine = want_no_changes(call); !fine) return fine;
+  TRY(want_no_changes(call));
   json body{{"name", plan.name}};
   auto& pool = call.text("--storage");
   bool other_project = plan.from.project != plan.to.project;
@@ -163,46 +161,41 @@ outcome<void> move_here(const invocation& call, const interrupt& stop, const cop
     if (other_project) body["project"] = plan.to.project;
   }
   if (call.flag("--target")) {
-    auto instance = look_at_source(plan, stop);
-    if (!instance) return tl::unexpected{instance.error()};
-    body["live"] = !call.flag("--stateless") && can_move_live(*instance);
+    auto instance = TRY(look_at_source(plan, stop));
+    body["live"] = !call.flag("--stateless") && can_move_live(instance);
   }
   return do_task(plan.from, stop, "Moving " + plan.source, "POST",
-                 plan.from.targeted(call).url("/1.0/instances/" + url_encode(plan.source)), body)
+                 plan.from.targeted(call).url("/1.0/instances/" + percent_encoded(plan.source)), body)
       .map([](auto&&) {});
 }
 
 /// To another server: a copy, after which the old one goes. What would keep it from going is found out first.
 outcome<void> move_away(const invocation& call, const interrupt& stop, const copy_plan& plan) {
-  auto instance = look_at_source(plan, stop);
-  if (!instance) return tl::unexpected{instance.error()};
-  if (instance->value("status", "") != "Stopped")
-    return fail(fault::wrong_state, plan.source +
-                                        " is not stopped, and moves to another server only then: troupe stop " +
-                                        call.text("SOURCE"));
-  auto config = instance->value("expanded_config", json::object());
-  if (auto kept = config.value("security.protection.delete", ""); kept == "true" || kept == "1")
+  auto instance = TRY(look_at_source(plan, stop));
+  if (instance.value("status", "") != "Stopped")
     return fail(fault::wrong_state,
-                plan.source + " is protected by security.protection.delete, so it cannot move away");
-  if (auto done = copy(call, stop, plan, *instance, true); !done) return done;
-  return do_task(plan.from, stop, "Deleting the old one", "DELETE",
-                 plan.from.url("/1.0/instances/" + url_encode(plan.source)), nullptr)
+                plan.source + " must be stopped before it moves to another server: troupe stop " + call.text("SOURCE"));
+  auto config = instance.value("expanded_config", json::object());
+  if (auto kept = config.value("security.protection.delete", ""); kept == "true" || kept == "1")
+    return fail(fault::wrong_state, plan.source + " is protected by security.protection.delete, so it cannot be moved");
+  TRY(copy(call, stop, plan, instance, true));
+  return do_task(plan.from, stop, "Deleting the source instance", "DELETE",
+                 plan.from.url("/1.0/instances/" + percent_encoded(plan.source)), nullptr)
       .map([](auto&&) {});
 }
 
 outcome<void> rename_snapshot(const invocation& call, const interrupt& stop, const copy_plan& plan) {
-  if (auto fine = want_no_changes(call); !fine) return fine;
+  TRY(want_no_changes(call));
   if (goes_elsewhere(call, plan) || split_name(call.text("TARGET")).name.empty())
-    return call.misuse("A snapshot stays with its instance, and only its name can change. To make an instance of it: "
-                       "troupe copy " +
+    return call.misuse("A snapshot can be renamed, but not moved. To create an instance from it: troupe copy " +
                        call.text("SOURCE") + " TARGET");
   auto from = plan.source.substr(plan.source.find('/') + 1), to = plan.name;
   if (auto slash = to.find('/'); slash != std::string::npos) {
     if (to.substr(0, slash) != plan.instance())
-      return call.misuse("A snapshot stays with its instance: " + plan.instance() + "/NEWNAME");
+      return call.misuse("A snapshot cannot be moved to another instance: " + plan.instance() + "/NEWNAME");
     to = to.substr(slash + 1);
   }
-  auto path = "/1.0/instances/" + url_encode(plan.instance()) + "/snapshots/" + url_encode(from);
+  auto path = "/1.0/instances/" + percent_encoded(plan.instance()) + "/snapshots/" + percent_encoded(from);
   return do_task(plan.from, stop, "Renaming " + plan.source, "POST", plan.from.url(path), {{"name", to}})
       .map([](auto&&) {});
 }
@@ -210,29 +203,25 @@ outcome<void> rename_snapshot(const invocation& call, const interrupt& stop, con
 } // namespace
 
 outcome<void> run_copy(const invocation& call) {
-  auto plan = make_plan(call);
-  if (!plan) return tl::unexpected{plan.error()};
+  auto plan = TRY(make_plan(call));
   interrupt stop;
-  auto instance = look_at_source(*plan, stop);
-  return instance ? copy(call, stop, *plan, *instance, false) : tl::unexpected{instance.error()};
+  auto instance = look_at_source(plan, stop);
+  return instance ? copy(call, stop, plan, *instance, false) : tl::unexpected{instance.error()};
 }
 
 outcome<void> run_move(const invocation& call) {
   bool is_snapshot = split_name(call.text("SOURCE")).name.find('/') != std::string::npos;
-  auto plan = make_plan(call, is_snapshot);
-  if (!plan) return tl::unexpected{plan.error()};
+  auto plan = TRY(make_plan(call, is_snapshot));
   interrupt stop;
-  if (is_snapshot) return rename_snapshot(call, stop, *plan);
-  return plan->same_server ? move_here(call, stop, *plan) : move_away(call, stop, *plan);
+  if (is_snapshot) return rename_snapshot(call, stop, plan);
+  return plan.same_server ? move_here(call, stop, plan) : move_away(call, stop, plan);
 }
 
 outcome<void> run_rename(const invocation& call) {
-  auto plan = make_plan(call, true);
-  if (!plan) return tl::unexpected{plan.error()};
-  if (!plan->same_server) return call.misuse("rename stays on one server; `troupe move` goes to others");
+  auto plan = TRY(make_plan(call, true));
+  if (!plan.same_server) return call.misuse("rename works on one server only: use `troupe move` for another server");
   interrupt stop;
-  return plan->source.find('/') == std::string::npos ? move_here(call, stop, *plan)
-                                                     : rename_snapshot(call, stop, *plan);
+  return plan.source.find('/') == std::string::npos ? move_here(call, stop, plan) : rename_snapshot(call, stop, plan);
 }
 
 } // namespace troupe

@@ -1,7 +1,8 @@
 #include "cli/instances/streams.hpp"
 
-#include "cli/raw_terminal.hpp"
-#include "cli/websocket.hpp"
+#include "cli/base/raw_terminal.hpp"
+#include "cli/http/websocket.hpp"
+#include "messages/try.hpp"
 
 #include <array>
 #include <cerrno>
@@ -51,7 +52,8 @@ private:
   sigset_t before_{};
 };
 
-bool write_all(int fd, std::string_view bytes) {
+/// Unlike write_all, it also works if another process has made the terminal non-blocking.
+bool write_waiting(int fd, std::string_view bytes) {
   while (!bytes.empty()) {
     auto put = ::write(fd, bytes.data(), bytes.size());
     if (put > 0) {
@@ -88,8 +90,7 @@ public:
     std::optional<raw_terminal> raw;
     if (wish_.interactive && isatty(STDIN_FILENO)) raw.emplace(STDIN_FILENO);
     if (!wish_.stdin_too) end_input();
-    while (outputs_ > 0 && !left_ && !deaf_)
-      if (auto done = turn(); !done) return tl::unexpected{done.error()};
+    while (outputs_ > 0 && !left_ && !deaf_) TRY(turn());
     for (auto& [name, stream] : open_) {
       stream->close();
       stream->work();
@@ -130,7 +131,7 @@ private:
     if (name == "control") return;
     if (kind == websocket::frame::text && bytes.empty()) {
       if (finished_.insert(name).second) --outputs_;
-    } else if (!write_all(name == "2" ? STDERR_FILENO : STDOUT_FILENO, bytes)) {
+    } else if (!write_waiting(name == "2" ? STDERR_FILENO : STDOUT_FILENO, bytes)) {
       deaf_ = true;
     }
   }
@@ -207,7 +208,7 @@ outcome<streams_end> tie_streams(const remote& on, const json& begun, const stre
   operation.resize(std::min(operation.size(), operation.find('?')));
   auto secrets = begun.value("/metadata/metadata/fds"_json_pointer, json::object());
   tie streams{wish};
-  if (auto opened = streams.open(on.at.http(), operation, secrets); !opened) return tl::unexpected{opened.error()};
+  TRY(streams.open(on.at.http(), operation, secrets));
   return streams.run();
 }
 

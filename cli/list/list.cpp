@@ -1,9 +1,11 @@
 #include "cli/list/list.hpp"
 
+#include "cli/base/fields.hpp"
+#include "cli/list/output.hpp"
 #include "cli/list/table.hpp"
 #include "cli/list/terminal.hpp"
 #include "cli/list/text.hpp"
-#include "cli/output.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <functional>
@@ -23,9 +25,7 @@ struct chosen_column {
 
 std::string value_at(const json& object, const std::string& section, const std::string& key) {
   auto map = object.find(section);
-  if (map == object.end() || !map->is_object()) return {};
-  auto value = map->find(key);
-  return value == map->end() || !value->is_string() ? std::string{} : value->get<std::string>();
+  return map == object.end() ? "" : text_of(*map, key);
 }
 
 /// "limits.memory", "user.owner:OWNER", "devices:eth0.network", "limits.cpu:CPU:5".
@@ -39,13 +39,13 @@ outcome<chosen_column> config_column(std::string typed) {
   size_t width = std::string::npos;
   if (parts.size() > 2 && parts[2] != "-1") {
     if (parts[2].empty() || parts[2].find_first_not_of("0123456789") != std::string::npos || parts[2].size() > 4)
-      return fail(fault::invalid, "The width of the column \"" + typed + "\" is no number");
+      return fail(fault::invalid, "The width of the column \"" + typed + "\" is not a number");
     width = std::stoul(parts[2]);
     if (width == 0) width = width_of(title);
   }
   auto dot = key.find('.');
   if (of_device && dot == key.npos)
-    return fail(fault::invalid, "A column of a device is called devices:DEVICE.KEY, not devices:" + key);
+    return fail(fault::invalid, "A device column has the form devices:DEVICE.KEY, not devices:" + key);
   return chosen_column{title, [=](const json& object) {
                          auto section = [&](const std::string& name) {
                            return object.contains("expanded_" + name) ? "expanded_" + name : name;
@@ -59,8 +59,18 @@ outcome<chosen_column> config_column(std::string typed) {
                        }};
 }
 
+/// A list of strings has a line for each; used_by and lists of objects are counted.
+std::string field_cell(const json& object, std::string_view field) {
+  auto value = object.value(field, json{});
+  if (field == "used_by") return std::to_string(value.size());
+  if (value.is_array())
+    return value.empty() || value[0].is_string() ? listed(object, field, "\n") : std::to_string(value.size());
+  return value.is_string() || value.is_null() ? text_of(object, field) : value.dump();
+}
+
 /// Programs get what people would not want to read: whole ids and moments in UTC.
 chosen_column chosen(const column& each, bool for_people) {
+  if (!each.cell) return {each.title, [field = each.field](const json& object) { return field_cell(object, field); }};
   return {each.title, each.old_cell && !for_people ? each.old_cell : each.cell};
 }
 
@@ -81,7 +91,7 @@ outcome<chosen_column> column_of_letter(std::span<const column> columns, char le
     if (each.letter == letter) return chosen(each, is_terminal());
     known += std::string{known.empty() ? "" : ", "} + each.letter + " " + each.title;
   }
-  return fail(fault::invalid, std::string{"There is no column \""} + letter + "\": there are " + known);
+  return fail(fault::invalid, std::string{"There is no column \""} + letter + "\": the columns are " + known);
 }
 
 outcome<std::vector<chosen_column>> typed_columns(std::span<const column> columns, const std::string& typed) {
@@ -91,15 +101,13 @@ outcome<std::vector<chosen_column>> typed_columns(std::span<const column> column
     auto entry = typed.substr(begin, end - begin);
     begin = end + 1;
     if (entry.find_first_of(".:") != entry.npos) {
-      auto found = config_column(entry);
-      if (!found) return tl::unexpected{found.error()};
-      out.push_back(std::move(*found));
+      auto found = TRY(config_column(entry));
+      out.push_back(std::move(found));
       continue;
     }
     for (char letter : entry) {
-      auto found = column_of_letter(columns, letter);
-      if (!found) return tl::unexpected{found.error()};
-      out.push_back(std::move(*found));
+      auto found = TRY(column_of_letter(columns, letter));
+      out.push_back(std::move(found));
     }
   }
   if (out.empty()) return fail(fault::invalid, "--columns names no column");

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "cli/command.hpp"
+#include "cli/base/command.hpp"
 
 #include <nlohmann/json_fwd.hpp>
 #include <span>
@@ -15,14 +15,20 @@ struct column {
   bool usual = true; // shown without --columns
   /// What files and pipes get, if that is something else; see print_old_list.
   std::string (*old_cell)(const nlohmann::json& object) = nullptr;
+  const char* field = nullptr; // shown if there is no `cell`
 };
+
+/// A column that shows a field of the object as it is.
+constexpr column field_column(char letter, const char* title, const char* field, bool usual = true) {
+  return {letter, title, nullptr, usual, nullptr, field};
+}
 
 /// What every command that lists has among its arguments.
 inline constexpr argument list_format{"-f,--format", argument::kind::text, "table, compact, csv, json or yaml", "table",
                                       "table compact csv json yaml"};
 inline constexpr argument list_columns{
     "-c,--columns", argument::kind::text,
-    "letters of the columns, in order (a wrong one is answered with all), and keys like limits.memory after a comma"};
+    "column letters, in order (an unknown letter lists them all), and keys like limits.memory after a comma"};
 
 /// Prints objects as --format and --columns of the call say; a command that lists has both among its arguments. Tables
 /// are sorted by their first columns and fit the terminal; files and pipes get all.

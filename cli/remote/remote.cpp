@@ -1,6 +1,7 @@
 #include "cli/remote/remote.hpp"
 
 #include "cli/remote/configuration.hpp"
+#include "messages/try.hpp"
 
 #include <filesystem>
 
@@ -24,7 +25,7 @@ void set_host(endpoint& at, std::string_view authority) {
 outcome<endpoint> endpoint_of(const client_configuration& known, const remote_entry& entry, const std::string& dir) {
   auto subject = "The remote \"" + entry.name + "\" ";
   if (entry.protocol == "simplestreams")
-    return fail(fault::unsupported, subject + "has nothing but images; the other remotes: troupe remote list");
+    return fail(fault::unsupported, subject + "is an image server; to see the other remotes: troupe remote list");
   if (entry.address.starts_with("unix:")) {
     auto path = entry.address.substr(5);
     if (path.starts_with("//")) path.erase(0, 2);
@@ -33,8 +34,9 @@ outcome<endpoint> endpoint_of(const client_configuration& known, const remote_en
   if (!entry.address.starts_with(https))
     return fail(fault::invalid, subject + "has no https:// or unix:// address, but \"" + entry.address + "\"");
   if (!entry.auth_type.empty() && entry.auth_type != "tls")
-    return fail(fault::unsupported, subject + "logs in by " + entry.auth_type +
-                                        ", which this client cannot: use lxc, or add it again with a token");
+    return fail(fault::unsupported,
+                subject + "authenticates with " + entry.auth_type +
+                    ", which this client does not support: use lxc, or add the remote again with a token");
   endpoint at;
   at.remote = entry.name;
   set_host(at, std::string_view{entry.address}.substr(https.size()));
@@ -48,7 +50,7 @@ outcome<endpoint> endpoint_of(const client_configuration& known, const remote_en
 }
 
 std::string remote::url(const std::string& path, const std::string& query) const {
-  return path + "?project=" + url_encode(project) + (member.empty() ? "" : "&target=" + url_encode(member)) +
+  return path + "?project=" + percent_encoded(project) + (member.empty() ? "" : "&target=" + percent_encoded(member)) +
          (query.empty() ? "" : "&" + query);
 }
 
@@ -60,11 +62,9 @@ outcome<remote_name> find_remote(const invocation& call, std::string_view typed)
   auto known = client_configuration::load(); // also where the folder is named: `project switch` keeps its choice there
   if (!known) return tl::unexpected{known.error()};
   if (!words.has_remote) words.remote = call.dir_is_named ? "local" : known->default_remote();
-  auto entry = known->find(words.remote);
-  if (!entry) return tl::unexpected{entry.error()};
-  auto at = endpoint_of(*known, *entry, call.dir);
-  if (!at) return tl::unexpected{at.error()};
-  return remote_name{{server{std::move(*at)}, project.empty() ? entry->project : project, entry->name}, words.name};
+  auto entry = TRY(known->find(words.remote));
+  auto at = TRY(endpoint_of(*known, entry, call.dir));
+  return remote_name{{server{std::move(at)}, project.empty() ? entry.project : project, entry.name}, words.name};
 }
 
 } // namespace troupe

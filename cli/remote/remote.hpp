@@ -1,7 +1,7 @@
 #pragma once
 
-#include "cli/command.hpp"
-#include "cli/server.hpp"
+#include "cli/base/command.hpp"
+#include "cli/http/server.hpp"
 
 namespace troupe {
 
@@ -12,9 +12,9 @@ struct remote {
   std::string name = {};   // what the user calls the server; empty: he has named a folder of this host
   std::string member = {}; // of a cluster, or @GROUP; empty: the server chooses
 
-  /// A path of this project: url("/1.0/instances/" + url_encode(name), "recursion=1").
+  /// A path of this project: url("/1.0/instances/" + percent_encoded(name), "recursion=1").
   std::string url(const std::string& path, const std::string& query = "") const;
-  /// What to type before a thing there, for hints: "office:", or nothing on this host.
+  /// What to type before a resource there, for hints: "office:", or nothing on this host.
   std::string prefix() const { return name.empty() || name == "local" ? "" : name + ":"; }
   /// The same server, whose calls end when a signal comes.
   remote until(const interrupt& stop) const { return {at.until(stop), project, name, member}; }

@@ -1,11 +1,12 @@
-#include "cli/arriving_file.hpp"
-#include "cli/interrupt.hpp"
+#include "cli/base/arriving_file.hpp"
+#include "cli/base/interrupt.hpp"
+#include "cli/base/self_signed.hpp"
+#include "cli/http/tls_connection.hpp"
 #include "cli/remote/configuration.hpp"
 #include "cli/remote/join_token.hpp"
 #include "cli/remote/remote.hpp"
 #include "cli/remote/runs.hpp"
-#include "cli/self_signed.hpp"
-#include "cli/tls_connection.hpp"
+#include "messages/try.hpp"
 
 #include <filesystem>
 #include <iostream>
@@ -62,14 +63,14 @@ outcome<addition> understand(const invocation& call) {
     out.secret = address;
     out.fingerprint = token->fingerprint;
     for (auto& each : token->addresses) out.addresses.push_back(full_address(each));
-    if (out.addresses.empty()) return fail(fault::invalid, "The token names no address of its server");
+    if (out.addresses.empty()) return fail(fault::invalid, "The token contains no server address");
   } else if (out.entry.protocol == "simplestreams") {
     if (!address.starts_with("https://"))
-      return call.misuse("A server of images has an https:// address, not \"" + address + "\"");
+      return call.misuse("An image server needs an https:// address, not \"" + address + "\"");
     out.entry.is_public = true;
     out.addresses.push_back(address);
   } else {
-    if (address.starts_with("http://")) return call.misuse("Servers are reached by https://, not http://");
+    if (address.starts_with("http://")) return call.misuse("A server address must use https://, not http://");
     out.addresses.push_back(full_address(address));
   }
   if (out.entry.name.empty()) out.entry.name = host_of(out.addresses.front());
@@ -104,18 +105,17 @@ bool user_accepts(const shown_certificate& shown) {
 /// Stores the server's certificate unless an authority vouches for it.
 outcome<void> accept_certificate(const invocation& call, const client_configuration& known, const addition& wish,
                                  const endpoint& at) {
-  auto shown = look_at_certificate(at, nullptr);
-  if (!shown) return tl::unexpected{shown.error()};
-  if (!wish.fingerprint.empty() && shown->fingerprint != wish.fingerprint)
-    return fail(fault::forbidden, "The token is of another server than the one at " + at.text());
-  if (shown->vouched_for) return {};
-  if (wish.fingerprint.empty() && !call.flag("--accept-certificate") && !user_accepts(*shown))
-    return fail(fault::cancelled, "The certificate of " + at.text() +
-                                      " was not accepted, so nothing was added; without questions: "
-                                      "--accept-certificate, or a token");
+  auto shown = TRY(look_at_certificate(at, nullptr));
+  if (!wish.fingerprint.empty() && shown.fingerprint != wish.fingerprint)
+    return fail(fault::forbidden, "The token does not belong to the server at " + at.text());
+  if (shown.vouched_for) return {};
+  if (wish.fingerprint.empty() && !call.flag("--accept-certificate") && !user_accepts(shown))
+    return fail(fault::cancelled,
+                "The certificate of " + at.text() +
+                    " was not accepted, so the remote was not added; in scripts, use --accept-certificate or a token");
   std::error_code problem;
   fs::create_directories(known.folder() + "/servercerts", problem);
-  return replace_file(known.folder() + "/servercerts", wish.entry.name + ".crt", shown->pem);
+  return replace_file(known.folder() + "/servercerts", wish.entry.name + ".crt", shown.pem);
 }
 
 outcome<void> want_own_certificate(const client_configuration& known) {
@@ -124,40 +124,38 @@ outcome<void> want_own_certificate(const client_configuration& known) {
   std::error_code unseen;
   if (fs::exists(known.client_certificate(), unseen)) return {};
   const char* user = std::getenv("USER");
-  certificate_wish wish{(user && *user ? user : "user") + ("@" + host_name()), "troupe", "clientAuth", ""};
-  return make_self_signed(known.folder(), "client", wish);
+  certificate_options options{(user && *user ? user : "user") + ("@" + host_name()), "troupe", "clientAuth", ""};
+  return write_self_signed(known.folder(), "client", options);
 }
 
 outcome<void> join(const server& at, addition& wish) {
-  auto about = at.get("/1.0");
-  if (!about) return tl::unexpected{about.error()};
-  if (about->value("auth", "") == "trusted") return {};
+  auto about = TRY(at.get("/1.0"));
+  if (about.value("auth", "") == "trusted") return {};
   if (wish.secret.empty()) {
-    auto typed = ask_secret("Token or trust password of " + wish.entry.name + ": ");
-    if (!typed) return tl::unexpected{typed.error()};
-    wish.secret = *typed;
+    auto typed = TRY(ask_secret("Token or trust password of " + wish.entry.name + ": "));
+    wish.secret = typed;
   }
   if (wish.secret.empty())
-    return fail(fault::forbidden, "The server does not know us: have a token made there (troupe config trust add "
-                                  "--name US), then troupe remote add " +
+    return fail(fault::forbidden, "The server does not trust this client: create a token there (troupe config trust "
+                                  "add --name NAME), then run troupe remote add " +
                                       wish.entry.name + " TOKEN");
-  auto abilities = about->value("api_extensions", json::array());
+  auto abilities = about.value("api_extensions", json::array());
   bool has_tokens = std::find(abilities.begin(), abilities.end(), "explicit_trust_token") != abilities.end();
   json body{{"type", "client"}, {has_tokens && read_join_token(wish.secret) ? "trust_token" : "password", wish.secret}};
   auto done = at.change("POST", "/1.0/certificates", body);
   if (done) return {};
   if (done.error().code != fault::forbidden) return tl::unexpected{done.error()};
-  return fail(fault::forbidden, "The token or password is not taken by " + at.http().where().text() +
-                                    ": it is wrong, used already or too old. A new one is made there: troupe config "
-                                    "trust add --name US");
+  return fail(
+      fault::forbidden,
+      "The token or password was refused by " + at.http().where().text() +
+          ": it is wrong, already used or expired. Create a new token there: troupe config trust add --name NAME");
 }
 
 /// Tries one address; what it stores of a server that does not take us is removed again.
 outcome<void> add_at(const invocation& call, const client_configuration& known, addition& wish) {
   auto at = endpoint_of(known, wish.entry, call.dir);
   if (!at) return tl::unexpected{at.error()};
-  if (at->socket.empty())
-    if (auto done = accept_certificate(call, known, wish, *at); !done) return done;
+  if (at->socket.empty()) TRY(accept_certificate(call, known, wish, *at));
   at = endpoint_of(known, wish.entry, call.dir); // now with the server's certificate
   auto done = wish.entry.is_public ? server{*at}.get("/1.0").map([](auto&&) {}) : join(server{*at}, wish);
   std::error_code none;
@@ -166,7 +164,7 @@ outcome<void> add_at(const invocation& call, const client_configuration& known, 
 }
 
 tl::unexpected<error> already_there(const remote_entry& entry) {
-  return fail(fault::already_exists, "There is a remote \"" + entry.name + "\" already, at " + entry.address +
+  return fail(fault::already_exists, "The remote \"" + entry.name + "\" already exists, at " + entry.address +
                                          ". To replace it: troupe remote remove " + entry.name);
 }
 
@@ -179,28 +177,25 @@ bool repeats_built_in(const addition& wish, const remote_entry& there) {
 } // namespace
 
 outcome<void> run_remote_add(const invocation& call) {
-  auto wish = understand(call);
-  if (!wish) return tl::unexpected{wish.error()};
-  auto known = client_configuration::load();
-  if (!known) return tl::unexpected{known.error()};
-  auto& entry = wish->entry;
-  if (auto there = known->find(entry.name); there && !repeats_built_in(*wish, *there)) return already_there(*there);
+  auto wish = TRY(understand(call));
+  auto known = TRY(client_configuration::load());
+  auto& entry = wish.entry;
+  if (auto there = known.find(entry.name); there && !repeats_built_in(wish, *there)) return already_there(*there);
   outcome<void> done;
   if (entry.protocol != "simplestreams") {
-    if (!entry.is_public)
-      if (auto made = want_own_certificate(*known); !made) return made;
-    for (auto& address : wish->addresses) {
+    if (!entry.is_public) TRY(want_own_certificate(known));
+    for (auto& address : wish.addresses) {
       entry.address = address;
-      done = add_at(call, *known, *wish);
+      done = add_at(call, known, wish);
       if (done || done.error().code == fault::forbidden || done.error().code == fault::cancelled) break;
     }
   } else {
-    entry.address = wish->addresses.front();
+    entry.address = wish.addresses.front();
   }
   if (!done) return done;
   if (entry.protocol == "lxd" && !entry.is_public && entry.address.starts_with("https://")) entry.auth_type = "tls";
   return client_configuration::update([&](client_configuration& now) -> outcome<void> {
-    if (auto there = now.find(entry.name); there && !repeats_built_in(*wish, *there))
+    if (auto there = now.find(entry.name); there && !repeats_built_in(wish, *there))
       return already_there(*there); // meanwhile
     now.put(entry);
     return {};

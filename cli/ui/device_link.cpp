@@ -1,13 +1,14 @@
-#include "cli/certificate_file.hpp"
 #include "cli/remote/join_token.hpp"
 #include "cli/remote/remote.hpp"
 #include "cli/ui/runs.hpp"
 #include "cli/web/address.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/encoding.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <iostream>
 #include <nlohmann/json.hpp>
-#include <sstream>
 
 namespace troupe {
 namespace {
@@ -33,10 +34,7 @@ outcome<std::string> token_with_all_rights(const server& daemon, const std::stri
 }
 
 outcome<std::string> token_with_groups(const server& daemon, const std::string& name, const std::string& groups) {
-  nlohmann::json body{{"name", name}, {"token", true}, {"groups", nlohmann::json::array()}};
-  std::istringstream words{groups};
-  for (std::string word; std::getline(words, word, ',');)
-    if (!word.empty()) body["groups"].push_back(word);
+  nlohmann::json body{{"name", name}, {"token", true}, {"groups", split_nonempty(groups, ',')}};
   return daemon.change("POST", "/1.0/auth/identities/tls", body).map([](auto token) {
     return to_base64(token.dump());
   });
@@ -45,19 +43,18 @@ outcome<std::string> token_with_groups(const server& daemon, const std::string& 
 void explain_link(const std::string& groups, const std::vector<std::string>& addresses,
                   const std::string& fingerprint) {
   std::cerr << "This link works once, and gives a browser "
-            << (groups.empty() ? "all rights" : "the rights of " + groups) << " for 30 days.\n"
+            << (groups.empty() ? "all permissions" : "the permissions of " + groups) << " for 30 days.\n"
             << "The server's certificate has the SHA-256 fingerprint " << fingerprint << ".\n";
   if (is_of_loopback(addresses.front()))
-    std::cerr << "The server listens on its loopback only (core.https_address): no other device can reach it.\n";
-  for (size_t i = 1; i < addresses.size(); ++i) std::cerr << "It is also at " << addresses[i] << ".\n";
+    std::cerr << "The server listens on loopback only (core.https_address): no other device can reach it.\n";
+  for (size_t i = 1; i < addresses.size(); ++i) std::cerr << "The server is also at " << addresses[i] << ".\n";
 }
 
 } // namespace
 
 outcome<void> print_device_link(const invocation& call, const remote& there) {
-  auto facts = there.at.get("/1.0");
-  if (!facts) return tl::unexpected{facts.error()};
-  auto environment = facts->value("environment", nlohmann::json::object());
+  auto facts = TRY(there.at.get("/1.0"));
+  auto environment = facts.value("environment", nlohmann::json::object());
   auto addresses = addresses_of(there.at.http().where(), environment);
   if (addresses.empty())
     return fail(fault::wrong_state, "The server does not listen on the network, so no other device can reach it. To "
@@ -68,7 +65,7 @@ outcome<void> print_device_link(const invocation& call, const remote& there) {
   auto token = groups.empty() ? token_with_all_rights(there.at, name) : token_with_groups(there.at, name, groups);
   if (!token) return tl::unexpected{token.error()};
   explain_link(groups, addresses, environment.value("certificate_fingerprint", ""));
-  std::cout << "https://" << addresses.front() << "/ui/#token=" << url_encode(*token) << '\n';
+  std::cout << "https://" << addresses.front() << "/ui/#token=" << percent_encoded(*token) << '\n';
   return {};
 }
 

@@ -3,6 +3,8 @@
 #include "cli/cluster/form/passphrase.hpp"
 #include "cli/ui/own_answers.hpp"
 #include "cli/web/address.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <openssl/crypto.h>
@@ -38,11 +40,10 @@ outcome<std::string> relay_gate::new_link(moment now) { return add_ticket(host_,
 outcome<std::string> relay_gate::new_link_for(uid_t user, moment now) { return add_ticket("127.0.0.1", user, now); }
 
 outcome<std::string> relay_gate::add_ticket(const std::string& host, std::optional<uid_t> only_for, moment now) {
-  auto secret = random_letters(secret_letters);
-  if (!secret) return secret;
+  auto secret = TRY(random_letters(secret_letters));
   std::lock_guard guard{lock_};
-  tickets_.push_back({*secret, now + link_time, only_for});
-  return "http://" + host + ':' + port_ + std::string{link_target} + *secret;
+  tickets_.push_back({secret, now + link_time, only_for});
+  return "http://" + host + ':' + port_ + std::string{link_target} + secret;
 }
 
 std::optional<relay_gate::ticket> relay_gate::take_ticket(std::string_view secret, moment now, const sender& sent_by) {
@@ -84,16 +85,15 @@ bool relay_gate::has_cookie(const message_head& request) const {
 
 std::optional<std::string> relay_gate::judge(const message_head& request, moment now, const sender& sent_by) {
   auto hosts = request.all("host");
-  auto host = hosts.size() == 1 ? lower_case(hosts.front()) : std::string{};
+  auto host = hosts.size() == 1 ? lower(hosts.front()) : std::string{};
   if (!is_own_host(host) || !request.target.starts_with('/'))
-    return refusal_of(request, 403, "This relay answers only by the name in its link, localhost and 127.0.0.1");
+    return refusal_of(request, 403, "This relay accepts only the host name in its link, localhost and 127.0.0.1");
   for (auto origin : request.all("origin"))
-    if (lower_case(origin) != "http://" + host)
-      return refusal_of(request, 403, "Requests from this origin are not allowed");
+    if (lower(origin) != "http://" + host) return refusal_of(request, 403, "Requests from this origin are not allowed");
   if (request.method == "GET" && request.target.starts_with(link_target))
     return redeem(request, std::string_view{request.target}.substr(link_target.size()), now, sent_by);
   if (has_cookie(request)) return std::nullopt;
-  return refusal_of(request, 403, std::string{"This browser has not come by a link that is still good: "} + remedy);
+  return refusal_of(request, 403, std::string{"This browser has not logged in with a valid link: "} + remedy);
 }
 
 } // namespace troupe

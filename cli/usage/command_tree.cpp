@@ -2,6 +2,7 @@
 
 #include "cli/cluster/runs.hpp"
 #include "cli/remote/runs.hpp"
+#include "cli/resources/standard_commands.hpp"
 #include "cli/usage/runs.hpp"
 
 #include <algorithm>
@@ -19,37 +20,36 @@ struct group_line {
   std::string_view path, summary;
 };
 constexpr group_line group_lines[] = {
-    {"auth", "Who may do what: groups, identities and their rights"},
-    {"auth group", "Groups, and the rights that they give"},
-    {"auth group permission", "The rights of a group"},
-    {"auth identity", "Who is known, and which groups he is in"},
-    {"auth identity group", "The groups of an identity"},
-    {"auth identity-provider-group", "What groups of an identity provider are here"},
-    {"auth identity-provider-group group", "The groups that such a group is mapped to"},
-    {"auth permission", "The rights that there are"},
-    {"bus", "Call the message bus, and describe it"},
-    {"cluster", "Several servers as one: set it up, and manage its members"},
-    {"cluster group", "Groups of members, on which instances can be placed"},
-    {"cluster role", "The roles of a member"},
-    {"config", "Settings of instances and of the server, and whom it trusts"},
-    {"config device", "Disks, network cards and other devices of an instance"},
-    {"config trust", "The clients that the server trusts"},
-    {"file", "Files inside of instances: fetch, send, change, delete"},
-    {"image", "Images: list, copy, build, import and offer them"},
-    {"image alias", "Names of images"},
-    {"network", "Networks and their leases"},
-    {"operation", "What the server is doing: follow it, wait for it, cancel it"},
-    {"placement", "Which member of a cluster gets a new instance"},
-    {"profile", "Settings and devices that instances share"},
-    {"profile device", "The devices of a profile"},
-    {"project", "Projects, which keep the things of one group of users apart"},
-    {"remote", "The servers that this client knows"},
-    {"retention", "Which scheduled snapshots stay, and which go"},
-    {"sink", "Where the server sends its events"},
-    {"snapshot", "Snapshots of instances"},
-    {"storage", "Storage pools"},
-    {"storage volume", "Volumes of storage pools"},
-    {"subscription", "Durable subscriptions of the event log"},
+    {"auth", "Manage groups, identities and permissions"},
+    {"auth group", "Manage authorization groups"},
+    {"auth group permission", "Manage the permissions of a group"},
+    {"auth identity", "Manage identities"},
+    {"auth identity group", "Manage the groups of an identity"},
+    {"auth identity-provider-group", "Map identity provider groups to local groups"},
+    {"auth identity-provider-group group", "Manage the groups of a mapping"},
+    {"auth permission", "List the available permissions"},
+    {"bus", "Call and describe the message bus"},
+    {"cluster", "Set up a cluster and manage its members"},
+    {"cluster group", "Manage cluster groups, which instances can be placed on"},
+    {"cluster role", "Manage the roles of a member"},
+    {"config", "Configure instances, the server and trusted clients"},
+    {"config device", "Manage disks, NICs and other devices of an instance"},
+    {"config trust", "Manage trusted clients"},
+    {"file", "Download, upload, edit and delete files in instances"},
+    {"image", "List, copy, build, import and serve images"},
+    {"image alias", "Manage image aliases"},
+    {"operation", "List, follow, wait for and cancel operations"},
+    {"placement", "Explain the placement of new instances in a cluster"},
+    {"profile", "Manage profiles: configuration and devices that instances share"},
+    {"profile device", "Manage the devices of a profile"},
+    {"project", "Manage projects, which separate the resources of different users"},
+    {"remote", "Manage remote servers"},
+    {"retention", "Preview and apply the retention of scheduled snapshots"},
+    {"sink", "Manage sinks, which receive the server's events"},
+    {"snapshot", "Manage instance snapshots"},
+    {"storage", "Manage storage pools and volumes"},
+    {"storage volume", "Manage storage volumes"},
+    {"subscription", "Manage durable subscriptions of the event log"},
 };
 
 std::string below(const std::string& path, std::string_view word) {
@@ -86,8 +86,15 @@ size_t distance(const std::string& a, const std::string& b) { // two letters tha
 } // namespace
 
 std::span<const section> sections() {
+  static const auto resources = [] {
+    auto rows = with_standard_commands(resource_commands(), command_kinds());
+    for (auto other : {server_commands(), cluster_commands()})
+      std::erase_if(rows,
+                    [&](auto& row) { return std::ranges::count(other, std::string_view{row.name}, &command::name); });
+    return rows;
+  }();
   static const section all[] = {
-      {"Instances", instance_commands()}, {"Images, networks, storage and settings", thing_commands()},
+      {"Instances", instance_commands()}, {"Images, networks, storage and settings", resources},
       {"The server", server_commands()},  {"Clusters", cluster_commands()},
       {"This client", remote_commands()}, {"", usage_commands()}};
   return all;
@@ -135,6 +142,8 @@ std::vector<tree_word> words_below(const std::string& path) {
 std::string group_summary(const std::string& path) {
   for (auto& each : group_lines)
     if (each.path == path) return std::string{each.summary};
+  for (auto* kind : command_kinds())
+    if (kind->command == path) return "Manage " + kind->noun() + "s";
   std::string verbs;
   for (auto& each : words_below(path)) verbs += (verbs.empty() ? "" : ", ") + each.word;
   if (!verbs.empty()) verbs[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(verbs[0])));

@@ -1,9 +1,10 @@
 #include "cli/usage/help_text.hpp"
 
+#include "cli/list/text.hpp"
 #include "cli/usage/parser.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
-#include <sstream>
 
 namespace troupe {
 namespace {
@@ -26,16 +27,10 @@ std::string columns(const std::vector<std::pair<std::string, std::string>>& rows
   return out;
 }
 
-std::string value_name(const argument& option) {
-  auto name = long_name(option).substr(2);
-  std::transform(name.begin(), name.end(), name.begin(), [](unsigned char c) { return std::toupper(c); });
-  return name;
-}
-
 std::pair<std::string, std::string> option_row(const argument& option) {
   auto brief = short_name(option);
   auto left = (brief.empty() ? "    " : brief + ", ") + long_name(option);
-  if (takes_value(option)) left += " " + value_name(option);
+  if (takes_value(option)) left += " " + upper(long_name(option).substr(2));
   std::string right = option.help;
   if (*option.fallback) right += std::string{" (default: "} + option.fallback + ")";
   if (option.what == kind::texts) right += "; may be repeated";
@@ -105,27 +100,10 @@ std::string help_of_all() {
   for (auto& each : common_options()) options.push_back(option_row(each));
   return out + "\nOptions of all commands:\n" + columns(options) +
          "\nMore, with examples: troupe help COMMAND\n"
-         "For a start: troupe init, then troupe launch ubuntu:24.04 first\n";
+         "To get started: troupe init, then troupe launch ubuntu:24.04 first\n";
 }
 
 } // namespace
-
-std::string wrap(const std::string& text, size_t indent, size_t width) {
-  std::istringstream words{text};
-  std::string out;
-  size_t column = indent;
-  for (std::string word; words >> word;) {
-    auto size = static_cast<size_t>(std::count_if(word.begin(), word.end(), [](char c) { return (c & 0xc0) != 0x80; }));
-    if (column > indent && column + 1 + size > width) {
-      out += "\n" + std::string(indent, ' ');
-      column = indent;
-    }
-    if (column > indent) out += ' ', ++column;
-    out += word;
-    column += size;
-  }
-  return out;
-}
 
 std::string usage_line(const command& row) {
   std::string out = std::string{"troupe "} + row.name, rest;
@@ -134,7 +112,7 @@ std::string usage_line(const command& row) {
     if (!is_option(each))
       rest += " " + positional(each);
     else if (each.what == kind::required_text)
-      rest += " " + long_name(each) + " " + value_name(each);
+      rest += " " + long_name(each) + " " + upper(long_name(each).substr(2));
     else
       has_options = true;
   return out + (has_options ? " [OPTIONS]" : "") + rest;

@@ -1,5 +1,7 @@
 #include "cli/usage/parser.hpp"
 
+#include "runtime/base/text.hpp"
+
 #include <algorithm>
 #include <iterator>
 #include <sstream>
@@ -11,15 +13,14 @@ using kind = argument::kind;
 namespace {
 
 constexpr argument common[] = {
-    {"--dir", kind::text,
-     "the state folder of the daemon on this host (or TROUPE_DIR); it goes before the default remote"},
-    {"--project", kind::text, "the project (default: the remote's)"},
+    {"--dir", kind::text, "state directory of the local daemon (or TROUPE_DIR); overrides the default remote"},
+    {"--project", kind::text, "project to use (default: the remote's)"},
     {"-q,--quiet", kind::flag, "show no progress or status messages"},
     {"-h,--help", kind::flag, "show this help"},
 };
 constexpr argument version_option{"--version", kind::flag, "print the client's version"};
 
-std::vector<std::string> words_of(const char* list) {
+std::vector<std::string> choices_of(const char* list) {
   std::istringstream in{list};
   return {std::istream_iterator<std::string>{in}, {}};
 }
@@ -69,6 +70,7 @@ private:
 
   void begin_command() {
     out_.call.usual = out_.at.row->usual;
+    out_.call.kind = out_.at.row->kind;
     for (auto& each : out_.at.row->arguments)
       if (auto& value = out_.call.values[long_name(each)]; value.empty()) value = each.fallback;
   }
@@ -122,11 +124,9 @@ private:
   }
 
   void check_choice(const argument& each, const std::string& name, const std::string& value) {
-    auto choices = words_of(each.choices);
+    auto choices = choices_of(each.choices);
     if (choices.empty() || std::find(choices.begin(), choices.end(), value) != choices.end()) return;
-    std::string known;
-    for (auto& choice : choices) known += (known.empty() ? "" : ", ") + choice;
-    refuse(name + " cannot be \"" + value + "\": it is one of " + known);
+    refuse(name + " cannot be \"" + value + "\": choose one of " + joined(choices, ", "));
   }
 
   void refuse_option(const std::string& name) {
@@ -165,7 +165,7 @@ private:
 
   void take_positional(const std::string& word) {
     auto* next = next_positional();
-    if (!next) return refuse("\"" + word + "\" is one word too many");
+    if (!next) return refuse("\"" + word + "\" is an unexpected argument");
     ++positionals_;
     if (next->what == kind::command_line) {
       --at_;

@@ -1,7 +1,8 @@
 #include "cli/web/web_certificate.hpp"
 
-#include "cli/self_signed.hpp"
+#include "cli/base/self_signed.hpp"
 #include "cli/web/address.hpp"
+#include "messages/try.hpp"
 
 #include <filesystem>
 
@@ -23,8 +24,8 @@ outcome<web_certificate> own_certificate(const std::string& path) {
   std::error_code ignored;
   if (fs::exists(out.certificate, ignored)) return out;
   fs::path at{path};
-  certificate_wish wish{"Troupe image server", "", "serverAuth", alternative_names()};
-  if (auto made = make_self_signed(at.parent_path(), at.filename(), wish); !made) return tl::unexpected{made.error()};
+  certificate_options options{"Troupe image server", "", "serverAuth", alternative_names()};
+  TRY(write_self_signed(at.parent_path(), at.filename(), options));
   return out;
 }
 

@@ -1,5 +1,5 @@
-#include "cli/interrupt.hpp"
-#include "cli/task.hpp"
+#include "cli/base/interrupt.hpp"
+#include "cli/tasks/task.hpp"
 
 #include "client_configuration.hpp"
 #include "fake_server.hpp"
@@ -71,9 +71,9 @@ TEST_CASE("who is interrupted hears what is known of the operation, and may end 
     return r.method == "POST" ? reply(202, {{"type", "async"}, {"operation", "/1.0/operations/1"}, {"metadata", {}}})
                               : answer;
   }};
-  SECTION("no answer") { said = "not known"; }
-  SECTION("gone") { answer = refused(404, "no"), said = "had ended"; }
-  SECTION("goes on") { answer = sync({{"status_code", 103}}), said = "goes on"; }
+  SECTION("no answer") { said = "unknown whether"; }
+  SECTION("gone") { answer = refused(404, "no"), said = "had already finished"; }
+  SECTION("continues on the server") { answer = sync({{"status_code", 103}}), said = "continues on the server"; }
   remote on{server{fake.dir()}, "default"};
   interrupt stop;
   auto begun = task::begin(on, stop, "Working", "POST", "/1.0/x", {{"a", 1}});
