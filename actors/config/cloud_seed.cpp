@@ -43,8 +43,8 @@ told_config with_ssh_keys(config_map effective) {
   auto user_data = seed_part(out.keys, "user-data");
   std::string part = is_cloud_config(user_data) && lists_users(user_data) ? "user-data" : "vendor-data";
   auto data = seed_part(out.keys, part);
-  auto added =
-      is_cloud_config(data) ? with_login_keys(data, logins) : fail(fault::unsupported, "it is no cloud-config");
+  auto added = is_cloud_config(data) ? with_login_keys(data, logins)
+                                     : fail(fault::unsupported, "it is not a cloud-config document");
   if (added)
     for (auto family : {"cloud-init.", "user."}) out.keys[family + part] = *added; // images look for either
   else

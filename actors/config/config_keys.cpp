@@ -2,8 +2,6 @@
 
 #include "actors/config/device_options.hpp"
 #include "actors/config/instance_kinds.hpp"
-#include "actors/config/schedule.hpp"
-#include "actors/config/server_keys.hpp"
 #include "actors/config/snapshot_pattern.hpp"
 #include "actors/config/volume_content.hpp"
 #include "actors/records/names.hpp"
@@ -14,26 +12,13 @@
 #include "backends/instance/lxc/raw_lxc.hpp"
 #include "backends/storage/pool_quotas.hpp"
 #include "backends/storage/size.hpp"
-#include "messages/boolean.hpp"
-#include "net/cidr.hpp"
-#include "net/names.hpp"
-#include "net/proxy_address.hpp"
-#include "net/rates.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <charconv>
 
 namespace troupe {
 namespace {
-
-using enum value_type;
-
-// "user.*" needs something behind the dot, "security.sev*" nothing.
-bool matches(std::string_view pattern, std::string_view key) {
-  if (!pattern.ends_with('*')) return pattern == key;
-  auto family = pattern.substr(0, pattern.size() - 1);
-  return key.starts_with(family) && (!family.ends_with('.') || key.size() > family.size());
-}
 
 // What differs between two maps, as keys.
 template <class Map>
@@ -46,42 +31,10 @@ std::vector<std::string> differences(const Map& a, const Map& b) {
   return out;
 }
 
-} // namespace
-
-namespace {
-
-std::string_view stem_of(const key_row& row) {
-  return row.key.ends_with('*') ? row.key.substr(0, row.key.size() - 1) : row.key;
-}
-
-std::string_view family_of(std::string_view key) { return key.substr(0, key.find('.')); }
-
-} // namespace
-
-// Policy asks for every key of an instance: among the sorted stems the row is the nearest before the key that matches.
-const key_row* find_instance_key(std::string_view key) {
-  static const auto sorted = [] {
-    std::vector<const key_row*> out;
-    for (auto& row : instance_keys()) out.push_back(&row);
-    std::sort(out.begin(), out.end(), [](auto* x, auto* y) { return stem_of(*x) < stem_of(*y); });
-    return out;
-  }();
-  auto at = std::upper_bound(sorted.begin(), sorted.end(), key,
-                             [](std::string_view wanted, auto* row) { return wanted < stem_of(*row); });
-  while (at != sorted.begin()) {
-    auto* row = *--at;
-    if (matches(row->key, key)) return row;
-    if (family_of(row->key) != family_of(key)) break;
-  }
-  return nullptr;
-}
-
-namespace {
-
 outcome<void> must(bool good, std::string_view key, std::string_view value, const char* why) {
   if (good) return {};
   return fail(fault::invalid,
-              "\"" + std::string{value.substr(0, 200)} + "\" cannot work as \"" + std::string{key} + "\": " + why);
+              "Invalid value \"" + std::string{value.substr(0, 200)} + "\" for \"" + std::string{key} + "\": " + why);
 }
 
 // Leading zeros do not make it more.
@@ -90,20 +43,19 @@ bool is_zero(std::string_view number) { return number.find_first_not_of('0') == 
 outcome<void> check_memory(std::string_view key, std::string_view value) {
   constexpr uint64_t least = 1'000'000; // bytes
   if (!value.ends_with('%'))
-    return must(parse_size(value).value_or(0) >= least, key, value,
-                "so few bytes are too little for anything to start; is there a unit missing, as in 4GiB?");
+    return must(parse_size(value).value_or(0) >= least, key, value, "it must be at least 1MB; add a unit, as in 4GiB");
   value.remove_suffix(1);
-  return must(!is_zero(value) && (value.size() < 3 || value == "100"), key, value, "it is a share of 1% to 100%");
+  return must(!is_zero(value) && (value.size() < 3 || value == "100"), key, value, "a percentage must be 1% to 100%");
 }
 
 outcome<void> check_cpus(std::string_view key, std::string_view value) {
-  bool number = is_well_formed(whole, value);
+  bool number = is_well_formed(forms::whole, value);
   return must(number ? !is_zero(value) : !lxc::parse_cpu_list(value).empty(), key, value,
-              "it is a number from 1, or a set like 0-3,7");
+              "it must be a number from 1, or a set like 0-3,7");
 }
 
 outcome<void> check_nodes(std::string_view key, std::string_view value) {
-  return must(!lxc::parse_cpu_list(value).empty(), key, value, "it is a set like 0-1");
+  return must(!lxc::parse_cpu_list(value).empty(), key, value, "it must be a set like 0-1");
 }
 
 outcome<void> check_allowance(std::string_view key, std::string_view value) {
@@ -111,7 +63,7 @@ outcome<void> check_allowance(std::string_view key, std::string_view value) {
   bool none = slash == value.npos
                   ? is_zero(value.substr(0, value.size() - 1))
                   : is_zero(value.substr(0, slash)) || is_zero(value.substr(slash + 3, value.size() - slash - 5));
-  return must(!none, key, value, "without any time nothing runs");
+  return must(!none, key, value, "the CPU time must be above 0");
 }
 
 // "25ms/100ms": the kernel shares out a second at most.
@@ -119,7 +71,7 @@ outcome<void> check_quota(std::string_view key, std::string_view value) {
   auto slash = value.find("ms/");
   auto period = slash == value.npos ? "" : std::string{value.substr(slash + 3, value.size() - slash - 5)};
   if (auto good =
-          must(period.size() < 5 && std::atoi(period.c_str()) <= 1000, key, value, "a period has 1000ms at most");
+          must(period.size() < 5 && std::atoi(period.c_str()) <= 1000, key, value, "the period must be at most 1000ms");
       !good)
     return good;
   return check_allowance(key, value);
@@ -134,11 +86,11 @@ outcome<void> check_rlimit(std::string_view key, std::string_view value) {
     return out;
   };
   return must(number(value.substr(0, colon)) <= number(value.substr(colon + 1)), key, value,
-              "the soft limit, which stands first, is above the hard one");
+              "in SOFT:HARD, the soft limit must not exceed the hard limit");
 }
 
 outcome<void> check_processes(std::string_view key, std::string_view value) {
-  return must(!is_zero(value), key, value, "without any process nothing runs");
+  return must(!is_zero(value), key, value, "it must be at least 1");
 }
 
 outcome<void> check_pattern(std::string_view, std::string_view value) {
@@ -167,30 +119,13 @@ constexpr sense_row senses[] = {
     {"snapshots.pattern", check_pattern},
 };
 
-// Keys that are not built, with the value that asks for what happens anyway. "false" stands for all its spellings.
-// security.guestapi is no such key: false would ask to switch the guest API off.
-constexpr std::pair<std::string_view, std::string_view> off_values[] = {
-    {"boot.host_shutdown_action", "stop"},
-    {"limits.memory.oom_priority", "0"},
-    {"limits.network.priority", "0"},
-    {"migration.incremental.memory", "false"},
-    {"nvidia.runtime", "false"},
-    {"security.delegate_bpf", "false"},
-    {"security.iommu", "false"},
-    {"security.sev", "false"},
-    {"security.sev.policy.es", "false"},
-    {"security.syscalls.deny_compat", "false"},
-    {"security.syscalls.intercept.bpf", "false"},
-    {"security.syscalls.intercept.bpf.devices", "false"},
-    {"security.syscalls.intercept.sched_setscheduler", "false"},
-    {"ubuntu_pro.guest_attach", "off"},
-};
-
-bool is_off_value(std::string_view key, std::string_view value) {
-  return std::any_of(std::begin(off_values), std::end(off_values), [&](auto& row) {
-    return row.first == key && (row.second == "false" ? is_boolean(value) && !is_true(value) : row.second == value);
-  });
-}
+// security.guestapi is not among them: false would ask to switch the guest API off.
+constexpr std::string_view instance_off_values =
+    "boot.host_shutdown_action=stop limits.memory.oom_priority=0 limits.network.priority=0 "
+    "migration.incremental.memory=false nvidia.runtime=false security.delegate_bpf=false security.iommu=false "
+    "security.sev=false security.sev.policy.es=false security.syscalls.deny_compat=false "
+    "security.syscalls.intercept.bpf=false security.syscalls.intercept.bpf.devices=false "
+    "security.syscalls.intercept.sched_setscheduler=false ubuntu_pro.guest_attach=off";
 
 outcome<void> check_sense(const std::string& key, const std::string& value) {
   if (key.starts_with("limits.kernel.")) return check_rlimit(key, value);
@@ -202,22 +137,15 @@ outcome<void> check_sense(const std::string& key, const std::string& value) {
 
 outcome<void> check_instance_config(const config_map& config, const config_map& before) {
   for (auto& [key, value] : config) {
-    auto row = find_instance_key(key);
-    if (!row) return fail(fault::invalid, "Unknown configuration key: " + key);
-    if (auto good = check_key(key); !good) return good;
-    if (value.empty() || is_off_value(key, value)) continue; // as if unset
-    if (!row->refused.empty())
-      return fail(fault::unsupported, "Config key \"" + key + "\" is not supported: " + std::string{row->refused});
-    if (auto good = check_value(key, value, row->type, row->choices); !good) return good;
-    if (get(before, key) == value) continue;
-    if (auto good = check_sense(key, value); !good) return good;
+    TRY(check_entry({.keys = instance_keys(), .off_values = instance_off_values}, key, value));
+    if (!value.empty() && get(before, key) != value) TRY(check_sense(key, value));
   }
   return {};
 }
 
 outcome<void> check_expanded(const snapshot& from, const project_facts& in, schema::InstanceType type,
                              const expansion& effective) {
-  if (auto good = check_kind(type, with_ports(from, effective)); !good) return good;
+  TRY(check_kind(type, with_ports(from, effective)));
   auto root = root_disk(effective.devices);
   if (!root) return fail(fault::invalid, "No root device could be found");
   if (std::count_if(effective.devices.begin(), effective.devices.end(), [](auto& it) { return is_root(it.second); }) >
@@ -227,24 +155,22 @@ outcome<void> check_expanded(const snapshot& from, const project_facts& in, sche
   auto pool = load<schema::PoolSpec>(from, table::pools, on);
   if (!pool) return fail(fault::invalid, "Storage pool \"" + std::string{on} + "\" does not exist");
   bool block = type == schema::InstanceType::VIRTUAL_MACHINE;
-  if (!get(*root, "size").empty() && !block)
-    if (auto good = pool->read(check_quotas); !good) return good;
+  if (!get(*root, "size").empty() && !block) TRY(pool->read(check_quotas));
   if (!get(effective.config, "raw.seccomp").empty())
     for (auto& [key, value] : effective.config)
       if (key.starts_with("security.syscalls.") && !value.empty() && is_true(value) &&
           key.find("intercept") != key.npos)
-        return fail(fault::invalid, "\"raw.seccomp\" is the whole policy: \"" + key + "\" cannot be set beside it");
+        return fail(fault::invalid, "\"raw.seccomp\" replaces the whole policy, so \"" + key + "\" cannot be set too");
   if (is_true(get(effective.config, "security.privileged")) && !get(effective.config, "raw.idmap").empty())
-    return fail(fault::invalid, "A privileged instance has the host's ids: \"raw.idmap\" cannot be set");
+    return fail(fault::invalid, "\"raw.idmap\" cannot be set on a privileged instance, which uses the host's IDs");
   for (auto& [name, device] : effective.devices) {
-    if (auto good = check_volume_of(from, in, type, name, device); !good) return good;
+    TRY(check_volume_of(from, in, type, name, device));
     auto network = get(device, "network");
     if (get(device, "type") == "nic" && !network.empty() &&
         !from.get(table::networks, in_project(in.home_of(feature::networks), network)))
       return fail(fault::invalid, "Device \"" + name + "\": network \"" + std::string{network} + "\" does not exist");
   }
-  for (auto& [name, device] : effective.devices)
-    if (auto good = check_on_port(name, device, port_of(from, device)); !good) return good;
+  for (auto& [name, device] : effective.devices) TRY(check_on_port(name, device, port_of(from, device)));
   return {};
 }
 
@@ -261,24 +187,6 @@ std::vector<std::string> changes_at_restart(const expansion& before, const expan
   for (auto& key : differences(before.config, after.config))
     if (auto row = find_instance_key(key); row && row->when == applies::at_restart) out.push_back(key);
   return out;
-}
-
-outcome<void> check_server_config(const config_map& config) {
-  for (auto& [key, value] : config) {
-    if (auto good = check_text(key, value); !good) return good;
-    if (key.starts_with("user.") && key.size() > 5) continue;
-    if (auto* row = find_server_key(key)) {
-      if (auto good = check_server_value(*row, value); !good) return good;
-      continue;
-    }
-    static constexpr std::string_view known[] = {"acme.",      "backups.", "candid.", "cluster.", "core.", "images.",
-                                                 "instances.", "loki.",    "maas.",   "network.", "rbac.", "storage."};
-    bool lxd =
-        std::any_of(std::begin(known), std::end(known), [&, &k = key](auto prefix) { return k.starts_with(prefix); });
-    if (lxd) return fail(fault::unsupported, "Server config key \"" + key + "\" is not supported yet");
-    return fail(fault::invalid, "Unknown server configuration key: " + key);
-  }
-  return {};
 }
 
 } // namespace troupe

@@ -1,81 +1,12 @@
 #include "actors/config/project_keys.hpp"
 
 #include "actors/records/names.hpp"
-#include "backends/image/archives.hpp"
 #include "backends/instance/id_maps.hpp"
+#include "messages/try.hpp"
 #include "net/names.hpp"
-
-#include <algorithm>
-#include <array>
 
 namespace troupe {
 namespace {
-
-using enum value_type;
-
-constexpr std::string_view network_subnets = "restricted.networks.subnets";
-
-constexpr project_key project_rows[] = {
-    {"backups.compression_algorithm", text, "", "", "", "Compression of backups; empty: the server's setting"},
-    {"features.images", boolean, "false", "", "", "Whether the project has its own images and aliases"},
-    {"features.networks", boolean, "false", "", "",
-     "Whether the project has its own networks. Only project default can have bridges"},
-    {"features.profiles", boolean, "false", "", "", "Whether the project has its own profiles"},
-    {"features.storage.volumes", boolean, "false", "", "", "Whether the project has its own custom volumes"},
-    {"images.auto_update_cached", boolean, "", "", "",
-     "Whether cached remote images are updated automatically; empty: the server's setting"},
-    {"images.auto_update_interval", whole, "", "", "",
-     "Hours between checks for image updates; empty: the server's setting"},
-    {"images.compression_algorithm", text, "", "", "", "Compression of published images; empty: the server's setting"},
-    {"images.default_architecture", text, "", "", "",
-     "Architecture of remote images whose alias has none; empty: the server's setting"},
-    {"images.remote_cache_expiry", whole, "", "", "",
-     "Days until an unused cached image is deleted; empty: the server's setting"},
-    {"limits.containers", whole, "", "", "", "Maximum number of containers"},
-    {"limits.cpu", whole, "", "", "", "Maximum sum of the instances' limits.cpu"},
-    {"limits.disk", size, "", "", "",
-     "Maximum total size of root disks and custom volumes; images can use the remainder"},
-    {"limits.disk.pool.*", size, "", "", "",
-     "Maximum total size of root disks and custom volumes on one pool; 0 hides the pool"},
-    {"limits.instances", whole, "", "", "", "Maximum number of instances"},
-    {"limits.memory", size, "", "", "", "Maximum sum of the instances' limits.memory"},
-    {"limits.networks", whole, "", "", "", "Maximum number of the project's own networks"},
-    {"limits.processes", whole, "", "", "", "Maximum sum of the instances' limits.processes"},
-    {"limits.virtual-machines", whole, "", "", "", "Maximum number of VMs"},
-    {"restricted", boolean, "false", "", "", "Whether the restricted.* keys apply"},
-    {"restricted.backups", text, "block", "block allow", "", "Backups of instances"},
-    {"restricted.cluster.groups", text, "", "", "", "Cluster groups that may run the project's instances; empty: all"},
-    {"restricted.cluster.target", text, "block", "block allow", "", "Choosing the cluster member by its name"},
-    {"restricted.containers.interception", text, "block", "block allow", "full", "System call interception"},
-    {"restricted.containers.lowlevel", text, "block", "block allow", "", "raw.*, linux.sysctl.* and id map sizes"},
-    {"restricted.containers.nesting", text, "block", "block allow", "", "security.nesting"},
-    {"restricted.containers.privilege", text, "unprivileged", "unprivileged isolated allow", "",
-     "How privileged containers may be"},
-    {"restricted.devices.disk", text, "managed", "managed block allow", "", "Disks besides the root disk"},
-    {"restricted.devices.disk.paths", text, "", "", "", "Host directories that may contain disk sources; empty: all"},
-    {"restricted.devices.gpu", text, "block", "block allow", "", "GPU devices"},
-    {"restricted.devices.infiniband", text, "block", "block", "allow", "Infiniband devices"},
-    {"restricted.devices.nic", text, "managed", "managed block allow", "", "NICs"},
-    {"restricted.devices.pci", text, "block", "block", "allow", "PCI devices"},
-    {"restricted.devices.proxy", text, "block", "block allow", "", "Proxy devices"},
-    {"restricted.devices.unix-block", text, "block", "block allow", "", "Block devices of the host"},
-    {"restricted.devices.unix-char", text, "block", "block allow", "", "Character devices of the host"},
-    {"restricted.devices.unix-hotplug", text, "block", "block allow", "", "Hotplugged devices of the host"},
-    {"restricted.devices.usb", text, "block", "block allow", "", "USB devices"},
-    {"restricted.idmap.gid", text, "", "", "",
-     "Groups of the host that raw.idmap may name (1000,2000-2010); empty: none"},
-    {"restricted.idmap.uid", text, "", "", "", "Users of the host that raw.idmap may name; empty: none"},
-    {"restricted.images.servers", text, "", "", "",
-     "Allowed image servers, as HOST or HOST:PORT; empty: all with a public address"},
-    {"restricted.networks.access", text, "", "", "", "Networks that may be used; empty: all"},
-    {network_subnets, text, "", "", "", "Subnets, as NETWORK:SUBNET, that may be routed to NICs; empty: none"},
-    {"restricted.snapshots", text, "block", "block allow", "", "Snapshots"},
-    {"restricted.virtual-machines.lowlevel", text, "block", "block allow", "", "raw.qemu"},
-    {"user.*", text, "", "", "", "Free-form user data"},
-};
-
-// Known to LXD, not built yet: a clear refusal instead of a typo's.
-constexpr std::string_view later_keys[] = {"backups.", "features.", "images.", "limits.", "replica.", "restricted."};
 
 // "lxdbr0:192.0.2.0/24, lxdbr0:2001:db8::/64"
 bool are_network_subnets(std::string_view value) {
@@ -84,56 +15,99 @@ bool are_network_subnets(std::string_view value) {
     auto colon = word.find(':');
     if (colon == word.npos || !is_interface_name(word.substr(0, colon))) return false;
     auto subnet = word.substr(colon + 1);
-    return is_well_formed(subnets_v4, subnet) || is_well_formed(subnets_v6, subnet);
+    return is_well_formed(forms::subnets_v4, subnet) || is_well_formed(forms::subnets_v6, subnet);
   });
 }
 
-outcome<void> check_project_value(const project_key& row, const std::string& key, const std::string& value) {
-  bool good = is_well_formed(row.form, value) && (row.choices.empty() || has_word(row.choices, value)) &&
-              (row.key != network_subnets || are_network_subnets(value)) &&
-              (!row.key.starts_with("restricted.idmap.") || parse_id_ranges(value));
-  if (has_word(row.later, row.form == boolean && is_true(value) ? "true" : std::string_view{value}))
-    return fail(fault::unsupported, "\"" + value + "\" as value of \"" + key + "\" is not supported yet");
-  if (!good) return fail(fault::invalid, "\"" + value + "\" is no valid value of \"" + key + "\"");
-  if (row.key.ends_with(".compression_algorithm"))
-    if (auto parsed = parse_compression(value); !parsed) return tl::unexpected{parsed.error()};
-  return {};
-}
+constexpr value_form network_subnets{"string", "a list of NETWORK:SUBNET", are_network_subnets};
+constexpr value_form id_ranges{"string", "a list of IDs and ranges of IDs",
+                               [](std::string_view v) { return parse_id_ranges(v).has_value(); }};
+constexpr key_traits block_or_allow{.choices = "block allow"};
+
+// clang-format off
+constexpr config_key project_rows[] = {
+    {"backups.compression_algorithm", forms::compression, "", "Compression of backups; empty: the server's setting"},
+    {"features.images", forms::boolean, "false", "Whether the project has its own images and aliases"},
+    {"features.networks", forms::boolean, "false",
+     "Whether the project has its own networks. Only project default can have bridges"},
+    {"features.profiles", forms::boolean, "false", "Whether the project has its own profiles"},
+    {"features.storage.volumes", forms::boolean, "false", "Whether the project has its own custom volumes"},
+    {"images.auto_update_cached", forms::boolean, "",
+     "Whether cached remote images are updated automatically; empty: the server's setting"},
+    {"images.auto_update_interval", forms::whole, "",
+     "Hours between checks for image updates; empty: the server's setting"},
+    {"images.compression_algorithm", forms::compression, "",
+     "Compression of published images; empty: the server's setting"},
+    {"images.default_architecture", forms::text, "",
+     "Architecture of remote images whose alias has none; empty: the server's setting"},
+    {"images.remote_cache_expiry", forms::whole, "",
+     "Days until an unused cached image is deleted; empty: the server's setting"},
+    {"limits.containers", forms::whole, "", "Maximum number of containers"},
+    {"limits.cpu", forms::whole, "", "Maximum sum of the instances' limits.cpu"},
+    {"limits.disk", forms::size, "",
+     "Maximum total size of root disks and custom volumes; images can use the remainder"},
+    {"limits.disk.pool.*", forms::size, "",
+     "Maximum total size of root disks and custom volumes on one pool; 0 hides the pool"},
+    {"limits.instances", forms::whole, "", "Maximum number of instances"},
+    {"limits.memory", forms::size, "", "Maximum sum of the instances' limits.memory"},
+    {"limits.networks", forms::whole, "", "Maximum number of the project's own networks"},
+    {"limits.processes", forms::whole, "", "Maximum sum of the instances' limits.processes"},
+    {"limits.virtual-machines", forms::whole, "", "Maximum number of VMs"},
+    {"restricted", forms::boolean, "false", "Whether the restricted.* keys apply"},
+    {"restricted.backups", forms::text, "block", "Backups of instances", block_or_allow},
+    {"restricted.cluster.groups", forms::text, "", "Cluster groups that may run the project's instances; empty: all"},
+    {"restricted.cluster.target", forms::text, "block", "Choosing the cluster member by its name", block_or_allow},
+    {"restricted.containers.interception", forms::text, "block", "System call interception", block_or_allow},
+    {"restricted.containers.lowlevel", forms::text, "block", "raw.*, linux.sysctl.* and id map sizes", block_or_allow},
+    {"restricted.containers.nesting", forms::text, "block", "security.nesting", block_or_allow},
+    {"restricted.containers.privilege", forms::text, "unprivileged", "How privileged containers may be",
+     {.choices = "unprivileged isolated allow"}},
+    {"restricted.devices.disk", forms::text, "managed", "Disks besides the root disk",
+     {.choices = "managed block allow"}},
+    {"restricted.devices.disk.paths", forms::text, "", "Host directories that may contain disk sources; empty: all"},
+    {"restricted.devices.gpu", forms::text, "block", "GPU devices", block_or_allow},
+    {"restricted.devices.infiniband", forms::text, "block", "Infiniband devices", {.choices = "block"}},
+    {"restricted.devices.nic", forms::text, "managed", "NICs", {.choices = "managed block allow"}},
+    {"restricted.devices.pci", forms::text, "block", "PCI devices", {.choices = "block"}},
+    {"restricted.devices.proxy", forms::text, "block", "Proxy devices", block_or_allow},
+    {"restricted.devices.unix-block", forms::text, "block", "Block devices of the host", block_or_allow},
+    {"restricted.devices.unix-char", forms::text, "block", "Character devices of the host", block_or_allow},
+    {"restricted.devices.unix-hotplug", forms::text, "block", "Hotplugged devices of the host", block_or_allow},
+    {"restricted.devices.usb", forms::text, "block", "USB devices", block_or_allow},
+    {"restricted.idmap.gid", id_ranges, "", "Groups of the host that raw.idmap may name (1000,2000-2010); empty: none"},
+    {"restricted.idmap.uid", id_ranges, "", "Users of the host that raw.idmap may name; empty: none"},
+    {"restricted.images.servers", forms::text, "",
+     "Allowed image servers, as HOST or HOST:PORT; empty: all with a public address"},
+    {"restricted.networks.access", forms::text, "", "Networks that may be used; empty: all"},
+    {"restricted.networks.subnets", network_subnets, "",
+     "Subnets, as NETWORK:SUBNET, that may be routed to NICs; empty: none"},
+    {"restricted.snapshots", forms::text, "block", "Snapshots", block_or_allow},
+    {"restricted.virtual-machines.lowlevel", forms::text, "block", "raw.qemu", block_or_allow},
+    {"user.*", forms::text, "", "Free-form user data"},
+};
+// clang-format on
+
+constexpr key_table project_table{
+    .owner = "project", .keys = project_rows, .unsupported = "backups. features. images. limits. replica. restricted."};
+constexpr std::string_view unsupported_project_values =
+    "restricted.containers.interception=full restricted.devices.infiniband=allow restricted.devices.pci=allow";
 
 } // namespace
 
-std::span<const project_key> project_keys() { return project_rows; }
-
-const project_key* find_project_key(std::string_view key) {
-  auto fits = [key](const project_key& row) {
-    if (!row.key.ends_with('*')) return row.key == key;
-    auto family = row.key.substr(0, row.key.size() - 1);
-    return key.size() > family.size() && key.starts_with(family);
-  };
-  auto at = std::find_if(std::begin(project_rows), std::end(project_rows), fits);
-  return at == std::end(project_rows) ? nullptr : at;
-}
+std::span<const config_key> project_keys() { return project_rows; }
 
 outcome<void> check_project_config(const config_map& config) {
   for (auto& [key, value] : config) {
-    if (auto good = check_key(key); !good) return good;
-    if (auto good = check_text(key, value); !good) return good;
-    if (auto row = find_project_key(key)) {
-      if (auto good = value.empty() ? outcome<void>{} : check_project_value(*row, key, value); !good) return good;
-      continue;
-    }
-    bool known = std::any_of(std::begin(later_keys), std::end(later_keys),
-                             [&, &k = key](std::string_view prefix) { return k.starts_with(prefix); });
-    if (known) return fail(fault::unsupported, "Project config key \"" + key + "\" is not supported yet");
-    return fail(fault::invalid, "Unknown project configuration key: " + key);
+    TRY(check_text(key, value));
+    if (has_word(unsupported_project_values, key + '=' + value))
+      return fail(fault::unsupported, "Value \"" + value + "\" of \"" + key + "\" is not supported yet");
+    TRY(check_entry(project_table, key, value));
   }
   return {};
 }
 
 std::string_view project_value_of(const config_map& config, std::string_view key) {
-  if (auto set = get(config, key); !set.empty()) return set;
-  auto row = find_project_key(key);
-  return row ? row->fallback : std::string_view{};
+  return value_or_default(project_rows, config, key);
 }
 
 } // namespace troupe

@@ -99,7 +99,7 @@ std::vector<std::string_view> lines_of(std::string_view text) {
 }
 
 tl::unexpected<error> no_schedule(std::string_view text) {
-  return fail(fault::invalid, "\"" + std::string{text} + "\" is no schedule");
+  return fail(fault::invalid, "\"" + std::string{text} + "\" is not a valid schedule");
 }
 
 } // namespace

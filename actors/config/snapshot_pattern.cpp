@@ -19,14 +19,14 @@ std::string_view trimmed(std::string_view text) {
 outcome<std::string> value_of(std::string_view expression, int64_t seconds) {
   auto bar = expression.find('|');
   if (trimmed(expression.substr(0, bar)) != "creation_date")
-    return fail(fault::invalid, "A snapshot's pattern knows creation_date only");
+    return fail(fault::invalid, "A snapshot pattern supports only the variable creation_date");
   if (bar == expression.npos) return in_layout(plain_layout, seconds);
   auto filter = trimmed(expression.substr(bar + 1));
-  if (!filter.starts_with("date:")) return fail(fault::invalid, "A snapshot's pattern knows the filter date only");
+  if (!filter.starts_with("date:")) return fail(fault::invalid, "A snapshot pattern supports only the filter date");
   auto layout = trimmed(filter.substr(5));
   bool quoted =
       layout.size() >= 2 && (layout.front() == '\'' || layout.front() == '"') && layout.back() == layout.front();
-  if (!quoted) return fail(fault::invalid, "The layout of a snapshot's pattern stands in quotes");
+  if (!quoted) return fail(fault::invalid, "The date layout in a snapshot pattern must be quoted");
   return in_layout(layout.substr(1, layout.size() - 2), seconds);
 }
 
@@ -51,7 +51,7 @@ outcome<std::string> render_pattern(std::string_view pattern, int64_t seconds) {
     out += rest.substr(0, open);
     if (open == rest.npos) break;
     auto close = rest.find("}}", open);
-    if (close == rest.npos) return fail(fault::invalid, "A snapshot's pattern has an open {{");
+    if (close == rest.npos) return fail(fault::invalid, "A snapshot pattern has {{ without }}");
     auto value = value_of(trimmed(rest.substr(open + 2, close - open - 2)), seconds);
     if (!value) return value;
     out += *value;
@@ -59,7 +59,7 @@ outcome<std::string> render_pattern(std::string_view pattern, int64_t seconds) {
   }
   auto number = out.find("%d");
   if (number != out.npos && out.find("%d", number + 2) != out.npos)
-    return fail(fault::invalid, "A snapshot's pattern has at most one %d");
+    return fail(fault::invalid, "A snapshot pattern can have only one %d");
   return out;
 }
 

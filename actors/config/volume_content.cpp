@@ -20,14 +20,14 @@ constexpr const char* disk_size = "10GiB"; // as LXD's, and as a virtual machine
 outcome<std::string> content_named(std::string_view word) {
   if (word.empty()) return std::string{contents[0]};
   if (std::find(std::begin(contents), std::end(contents), word) != std::end(contents)) return std::string{word};
-  return fail(fault::invalid, "There is no content type \"" + std::string{word} + '"');
+  return fail(fault::invalid, "Unknown content type \"" + std::string{word} + '"');
 }
 
 outcome<void> settle_size(std::string_view content, std::string_view before, config_map& config) {
   if (!is_disk(content)) return {};
   auto size = config.try_emplace("size", before.empty() ? disk_size : before).first->second;
   if (content == "iso" && !before.empty() && size != before)
-    return fail(fault::invalid, "The size of an ISO image is its own");
+    return fail(fault::invalid, "The size of an ISO volume cannot be changed");
   if (parse_size(size).value_or(0) == 0) return fail(fault::invalid, "A block volume needs a \"size\" above 0");
   return {};
 }
@@ -90,7 +90,8 @@ outcome<void> check_volume_of(const snapshot& from, const project_facts& in, sch
     return fail(fault::invalid, whose + "a volume of content type " + content + " is a disk for virtual machines");
   if (is_disk(content) && has_path)
     return fail(fault::invalid, whose + "a volume of content type " + content + " is a disk, which has no \"path\"");
-  if (!is_disk(content) && !has_path) return fail(fault::invalid, whose + "\"path\" is required: it is mounted there");
+  if (!is_disk(content) && !has_path)
+    return fail(fault::invalid, whose + "\"path\" is required for a file system volume");
   return {};
 }
 

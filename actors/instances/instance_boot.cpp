@@ -1,7 +1,6 @@
 #include "actors/config/cloud_seed.hpp"
-#include "actors/config/instance_nics.hpp"
+#include "actors/devices/host_device.hpp"
 #include "actors/instances/instance.hpp"
-#include "actors/instances/instance_devices.hpp"
 #include "actors/instances/nesting_root.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/records/network_records.hpp"
@@ -11,7 +10,6 @@
 #include "backends/image/volume_metadata.hpp"
 #include "backends/instance/id_maps.hpp"
 #include "backends/instance/image_requirements.hpp"
-#include "backends/storage/tpm_state.hpp"
 #include "messages/preparation.capnp.h"
 #include "runtime/uuid.hpp"
 
@@ -47,9 +45,8 @@ struct rendered_file : boot_file {
 outcome<std::vector<rendered_file>> render_templates(schema::InstanceSpec::Reader spec, const expansion& effective,
                                                      const root_mount& root) {
   std::vector<rendered_file> files;
-  auto volume = volume_metadata::open(root);
-  if (!volume) return tl::unexpected{volume.error()};
-  auto metadata = volume->read();
+  auto volume = TRY(volume_metadata::open(root));
+  auto metadata = volume.read();
   if (!metadata) {
     if (metadata.error().code == fault::not_found) return files; // an empty instance has none
     return tl::unexpected{metadata.error()};
@@ -60,12 +57,11 @@ outcome<std::vector<rendered_file>> render_templates(schema::InstanceSpec::Reade
       auto row = entry.getTemplate();
       auto trigger = !pending.empty() && applies_at(row, pending) ? pending : std::string{"start"};
       if (!applies_at(row, trigger)) continue;
-      auto source = volume->read_template(text(row.getTemplate()));
-      if (!source) return tl::unexpected{source.error()};
+      auto source = TRY(volume.read_template(text(row.getTemplate())));
       auto context = context_of(spec, effective, trigger);
       context.path = text(entry.getPath());
       context.properties = to_map(row.getProperties());
-      auto content = render_template(*source, context);
+      auto content = render_template(source, context);
       if (!content)
         return fail(content.error().code, "Template " + text(row.getTemplate()) + ": " + content.error().message);
       files.push_back({{text(entry.getPath()), std::move(*content), row.getCreateOnly()}, trigger != "start"});
@@ -111,21 +107,6 @@ std::string preparation_of(const expansion& effective, const std::vector<rendere
   return std::string{made.bytes()};
 }
 
-outcome<void> add_machine(boot_plan& plan, const expansion& effective, const disk_places& places,
-                          const std::vector<rendered_file>& files) {
-  plan.uuid = get(effective.config, "volatile.uuid");
-  plan.drives = drives_of(effective, places);
-  std::erase_if(plan.drives, [&](auto& drive) { return is_missing(drive, effective); });
-  for (auto& [name, device] : effective.devices) {
-    if (get(device, "type") != "tpm") continue;
-    auto directory = prepare_tpm_directory(plan.root.written(), name);
-    if (!directory) return tl::unexpected{directory.error()};
-    plan.tpm = {name, *directory + "/state"};
-  }
-  plan.seed["preparation"] = preparation_of(effective, files);
-  return {};
-}
-
 // What templates and the config drive see.
 expansion told_expansion(services& with, schema::InstanceSpec::Reader spec, const expansion& effective) {
   auto told = with_ssh_keys(effective.config);
@@ -151,47 +132,43 @@ outcome<void> check_profiles(const snapshot& records, schema::InstanceSpec::Read
 outcome<planned_boot> make_boot_plan(services& with, const spec_record& spec, root_mount root) {
   auto records = with.db.read();
   return spec.read([&](schema::InstanceSpec::Reader s) -> outcome<planned_boot> {
-    if (auto good = check_profiles(records, s); !good) return tl::unexpected{good.error()};
-    auto effective = expand(records, s);
-    bool machine = s.getType() == schema::InstanceType::VIRTUAL_MACHINE;
+    TRY(check_profiles(records, s));
+    host_change boot{.type = s.getType(), .to = expand(records, s)};
+    auto& effective = boot.to;
+    bool vm = boot.is_vm();
     // The QEMU driver checks those of a VM, because it decides whether Secure Boot is used.
-    if (auto met = machine ? outcome<void>{} : check_container_requirements(effective.config, host_has_cgroup_v1());
-        !met)
-      return tl::unexpected{met.error()};
-    if (auto ready = prepare_nesting_root(with, s, effective.config, root); !ready)
-      return tl::unexpected{ready.error()};
+    if (!vm) TRY(check_container_requirements(effective.config, host_has_cgroup_v1()));
+    TRY(prepare_nesting_root(with, s, effective.config, root));
     auto told = told_expansion(with, s, effective);
-    auto files = render_templates(s, told, root);
-    if (!files) return tl::unexpected{files.error()};
+    auto files = TRY(render_templates(s, told, root));
     effective = with_ports(records, std::move(effective));
-    auto nodes = nodes_of(effective);
-    if (!nodes) return tl::unexpected{nodes.error()};
     boot_plan plan;
-    auto places = disk_places_of(records, view(s.getProject()));
-    places.volumes.root = root;
-    if (auto lent = lend_disks(with, places.home, effective.devices, places.volumes); !lent)
-      return tl::unexpected{lent.error()};
-    plan.mounts = mounts_of(effective, places);
-    plan.nodes = std::move(*nodes);
-    if (!machine) plan.disk_limits = disk_limits_of(effective, places);
+    for (auto& [name, device] : effective.devices)
+      TRY(device_type_of(device).probe({with, boot, effective, name}, plan));
+    boot.places = disk_places_of(records, view(s.getProject()));
+    boot.places.volumes.root = root;
+    TRY(lend_disks(with, boot.places.home, effective.devices, boot.places.volumes));
     plan.key = instance_key(view(s.getProject()), view(s.getName()));
     plan.name = text(s.getName());
     plan.architecture = text(s.getArchitecture());
     plan.root = std::move(root);
     if (!is_true(get(effective.config, "security.privileged"))) plan.ids = {s.getIdmapBase(), s.getIdmapSize()};
     plan.config = effective.config;
-    if (auto own = id_exceptions(with.ids, plan.ids, plan.config); !machine && !own.empty())
-      plan.config["raw.idmap"] = own;
-    if (!machine) plan.files.assign(files->begin(), files->end());
+    if (auto own = id_exceptions(with.ids, plan.ids, plan.config); !vm && !own.empty()) plan.config["raw.idmap"] = own;
+    if (!vm) plan.files.assign(files.begin(), files.end());
     plan.log_dir = with.dir.logs + "/" + plan.key;
     if (mkdir(plan.log_dir.c_str(), 0700) != 0 && errno != EEXIST)
-      return fail_errno(errno, "Cannot make the log directory");
-    if (machine) {
+      return fail_errno(errno, "Cannot create the log directory");
+    for (auto& [name, device] : effective.devices)
+      TRY(device_type_of(device).add_to({with, boot, effective, name}, plan));
+    // A disk is mounted after the disk that contains its path.
+    std::sort(plan.mounts.begin(), plan.mounts.end(), [](auto& a, auto& b) { return a.path < b.path; });
+    if (vm) {
+      plan.uuid = get(effective.config, "volatile.uuid");
       plan.seed = seed_of(s, told.config);
-      if (auto added = add_machine(plan, effective, places, *files); !added) return tl::unexpected{added.error()};
+      plan.seed["preparation"] = preparation_of(effective, files);
     }
-    for (auto& nic : nics_of(effective)) plan.nics.push_back(plan_of(nic));
-    return planned_boot{std::move(plan), std::move(effective), std::move(places.volumes)};
+    return planned_boot{std::move(plan), std::move(effective), std::move(boot.places.volumes)};
   });
 }
 

@@ -2,16 +2,24 @@
 
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
+#include "backends/storage/storage_drivers.hpp"
+#include "net/network_driver.hpp"
 
 namespace troupe {
 namespace {
 
-constexpr std::pair<table, std::string_view> member_key_rows[] = {
-    {table::pools, "source"},
-    {table::pools, "size"},
-    {table::networks, "parent"},
-    {table::networks, "bridge.external_interfaces"},
-};
+// The keys that are `per_member` for any driver, since a member's part may be stored before the type is known.
+std::vector<std::pair<table, std::string_view>> find_member_keys() {
+  // No row has this key yet, but LXD's clients send it with --target.
+  std::vector<std::pair<table, std::string_view>> out{{table::networks, "bridge.external_interfaces"}};
+  auto add = [&](table where, std::span<const config_key> keys) {
+    for (auto& row : keys)
+      if (row.per_member) out.emplace_back(where, row.key);
+  };
+  for (auto& driver : storage_drivers()) add(table::pools, pool_keys(driver));
+  for (auto* driver : network_drivers()) add(table::networks, driver->keys().known);
+  return out;
+}
 
 /// What pools and networks have in common.
 struct shared_facts {
@@ -42,20 +50,22 @@ outcome<void> check_same_type(const snapshot& records, const record_key& thing, 
     auto other =
         made ? made->type : part_of(records, member.location(), thing).read([](auto p) { return text(p.getType()); });
     if (!other.empty() && other != type)
-      return fail(fault::invalid, "It is of type \"" + other + "\" on cluster member \"" + member.name + '"');
+      return fail(fault::invalid,
+                  "The pool or network has type \"" + other + "\" on cluster member \"" + member.name + '"');
   }
   return {};
 }
 
 tl::unexpected<error> needs_target(const std::string& key) {
-  return fail(fault::invalid, "Config key \"" + key + "\" is each cluster member's own; give it with --target MEMBER");
+  return fail(fault::invalid,
+              "Config key \"" + key + "\" is specific to each cluster member; set it with --target MEMBER");
 }
 
 } // namespace
 
 bool is_member_key(table where, std::string_view key) {
-  return key.starts_with("volatile.") ||
-         std::count(std::begin(member_key_rows), std::end(member_key_rows), std::pair{where, key}) > 0;
+  static const auto keys = find_member_keys();
+  return key.starts_with("volatile.") || std::count(keys.begin(), keys.end(), std::pair{where, key}) > 0;
 }
 
 config_map member_keys(table where, config_map config) {
@@ -91,7 +101,7 @@ outcome<config_map> config_of_new(const snapshot& records, const record_key& thi
                                   config_map given) {
   if (!is_clustered(records)) return given;
   if (records.get(own_table(thing.first), thing.second))
-    return fail(fault::busy, "This member still has the deleted one of that name; try again");
+    return fail(fault::busy, "This member is still deleting the previous pool or network of that name; try again");
   if (auto own = member_keys(thing.first, given); !own.empty() && all_members(records).size() > 1)
     return needs_target(own.begin()->first);
   if (auto good = check_same_type(records, thing, type); !good) return tl::unexpected{good.error()};
@@ -103,7 +113,7 @@ outcome<config_map> config_of_changed(const snapshot& records, const record_key&
                                       bool of_member) {
   auto difference = difference_to_cluster(records, thing);
   if (difference == own_difference::missing || difference == own_difference::gone)
-    return fail(fault::wrong_state, "This cluster member does not have it; its warnings say why");
+    return fail(fault::wrong_state, "The pool or network does not exist on this cluster member; see its warnings");
   auto now = config_to_follow(records, thing);
   if (is_clustered(records) && !of_member) {
     for (auto& [key, value] : member_keys(thing.first, given))
@@ -132,10 +142,10 @@ record_key thing_of_part(std::string_view key) {
 outcome<batch> plan_part(const snapshot& records, const record_key& thing, const std::string& type,
                          const config_map& config) {
   if (records.get(own_table(thing.first), thing.second))
-    return fail(fault::already_exists, "It exists on this cluster member already");
+    return fail(fault::already_exists, "The pool or network already exists on this cluster member");
   if (auto shared = shared_keys(thing.first, config); !shared.empty())
     return fail(fault::invalid,
-                "Config key \"" + shared.begin()->first + "\" is the same on all members; give it without --target");
+                "Config key \"" + shared.begin()->first + "\" is the same on all members; set it without --target");
   for (auto& [key, value] : config)
     if (auto good = check_text(key, value); !good) return tl::unexpected{good.error()};
   if (auto good = check_same_type(records, thing, type); !good) return tl::unexpected{good.error()};

@@ -2,21 +2,30 @@
 
 #include "actors/config/value_forms.hpp"
 
-#include <span>
-#include <string_view>
-
 namespace troupe {
 
-/// One row per config key of a custom volume; validation and the metadata endpoint come from it.
-struct volume_key {
-  std::string_view key; // a trailing '*' stands for any suffix
-  value_type type;
-  std::string_view meaning;
-  std::string_view fallback = {}; // shown as default
-  std::string_view refused = {};  // why it cannot be set; empty: it works
-};
+inline constexpr std::string_view volumes_not_shifted =
+    "IDs on disk are never shifted, so instances can always share a volume";
 
-/// The table, sorted by key. Its rows are in volumes.cpp.
-std::span<const volume_key> volume_keys();
+// clang-format off
+inline constexpr config_key volume_key_rows[] = {
+    {"block.*", forms::text, "", "", {.refused = "Troupe does not format block volumes"}},
+    {"security.shared", forms::boolean, "false", "Whether several running VMs may use the volume (block volumes only)"},
+    {"security.shifted", forms::boolean, "", "", {.refused = volumes_not_shifted}},
+    {"security.unmapped", forms::boolean, "", "", {.refused = volumes_not_shifted}},
+    {"size", forms::size, "", "Size. If unset, a file system volume has no limit, and a block volume has 10GiB"},
+    {"snapshots.expiry", forms::span, "", "How long after its creation a snapshot expires"},
+    {"snapshots.pattern", forms::pattern, "snap%d", "Name of a snapshot that is created without one"},
+    {"snapshots.schedule", forms::times, "", "Schedule of automatic snapshots"},
+    {"user.*", forms::text, "", "Free-form user data"},
+};
+// clang-format on
+
+/// The config keys of a custom volume.
+inline constexpr key_table volume_keys{.owner = "volume",
+                                       .keys = volume_key_rows,
+                                       .key_form = &forms::anything,
+                                       .empty_is_unset = false,
+                                       .off_values = "security.shifted=false security.unmapped=false"};
 
 } // namespace troupe

@@ -1,30 +1,24 @@
 #pragma once
 
-#include "messages/config_map.hpp"
-#include "messages/error.hpp"
+#include "messages/config_key.hpp"
 
 #include <chrono>
-#include <span>
-#include <string>
-#include <string_view>
 
 namespace troupe {
 
-enum class sink_value : uint8_t { text, boolean, seconds, web_url, nats_url, file_name, subject, header, certificates };
-
-/// One row per config key of a sink; validation and docs come from it.
-struct sink_key {
-  std::string_view type, key; // a trailing '*' stands for any suffix
-  sink_value form;
-  bool required = false;
-  bool secret = false; // written by clients, never shown
-  std::string_view fallback;
-  std::string_view meaning;
+struct sink_type {
+  std::string_view name;
+  std::span<const config_key> keys;
 };
+std::span<const sink_type> sink_types();
+/// Empty for an unknown type.
+std::span<const config_key> sink_keys(std::string_view type);
+inline const config_key* find_sink_key(std::string_view type, std::string_view key) {
+  return find_key(sink_keys(type), key);
+}
 
-std::span<const sink_key> sink_keys();
-/// nullptr: no such key.
-const sink_key* find_sink_key(std::string_view type, std::string_view key);
+/// 1 to 255 ASCII letters, digits and characters of `marks`.
+bool is_sink_word(std::string_view value, std::string_view marks);
 
 /// A known type, known keys, well-formed values, nothing missing. `config` holds the secrets too.
 outcome<void> check_sink_config(std::string_view type, const config_map& config);

@@ -3,37 +3,63 @@
 namespace troupe {
 namespace {
 
-using enum sink_value;
+bool is_certificates(std::string_view value) {
+  auto is_odd = [](unsigned char c) { return (c < 0x20 && c != '\n' && c != '\r') || c == 0x7f; };
+  return std::none_of(value.begin(), value.end(), is_odd) && value.find("-----BEGIN CERTIFICATE-----") != value.npos;
+}
 
-constexpr sink_key keys[] = {
-    {"file", "path", file_name, false, false, "", "Name of the file below DIR/sinks (default: NAME.jsonl)"},
-    {"webhook", "url", web_url, true, false, "", "HTTP or HTTPS URL that events are posted to"},
-    {"webhook", "header.*", header, false, true, "", "A header of every request, e.g. header.Authorization"},
-    {"webhook", "ca", certificates, false, false, "", "Certificates (PEM) to trust instead of the system's"},
-    {"webhook", "batch", boolean, false, false, "false", "Up to 100 events in one request"},
-    {"webhook", "timeout", seconds, false, false, "10", "Seconds for one request, 1 to 300"},
-    {"nats", "url", nats_url, true, false, "", "nats://HOST[:PORT], or tls://HOST[:PORT]"},
-    {"nats", "prefix", subject, false, false, "troupe", "Prefix of the subjects"},
-    {"nats", "user", text, false, false, "", "User name"},
-    {"nats", "password", text, false, true, "", "Password of the user"},
-    {"nats", "token", text, false, true, "", "Token, instead of user and password"},
-    {"nats", "ca", certificates, false, false, "", "Certificates (PEM) to trust instead of the system's"},
-    {"nats", "jetstream", boolean, false, false, "false",
-     "Wait for the acknowledgement of a stream, not of the server"},
-    {"nats", "timeout", seconds, false, false, "5", "Seconds for connecting and for each acknowledgement, 1 to 300"},
+bool is_sink_text(std::string_view value) { return !has_control_characters(value); }
+bool is_file_name(std::string_view value) { return is_sink_word(value, "._-:") && value.front() != '.'; }
+
+bool is_subject(std::string_view value) {
+  return is_sink_word(value, "._-") && value.front() != '.' && value.back() != '.' && value.find("..") == value.npos;
+}
+
+constexpr value_form sink_text{"string", "text without control characters", is_sink_text};
+constexpr value_form url_form{"string", "a URL without credentials", is_sink_text}; // parsed by check_sink_config
+constexpr value_form file_name_form{"string", "a file name of letters, digits and ._-:", is_file_name};
+constexpr value_form subject_form{"string", "words of letters, digits, _ and -, joined by dots", is_subject};
+constexpr value_form certificates_form{"string", "PEM certificates", is_certificates, true};
+
+// clang-format off
+constexpr config_key file_keys[] = {
+    {"path", file_name_form, "", "Name of the file below DIR/sinks (default: NAME.jsonl)"},
 };
+constexpr config_key webhook_keys[] = {
+    {"url", url_form, "", "HTTP or HTTPS URL that events are posted to", {.required = true}},
+    {"header.*", sink_text, "", "A header of every request, e.g. header.Authorization", {.secret = true}},
+    {"ca", certificates_form, "", "Certificates (PEM) to trust instead of the system's"},
+    {"batch", forms::boolean, "false", "Up to 100 events in one request"},
+    {"timeout", forms::range<1, 300>, "10", "Seconds for one request"},
+};
+constexpr config_key nats_keys[] = {
+    {"url", url_form, "", "nats://HOST[:PORT], or tls://HOST[:PORT]", {.required = true}},
+    {"prefix", subject_form, "troupe", "Prefix of the subjects"},
+    {"user", sink_text, "", "User name"},
+    {"password", sink_text, "", "Password of the user", {.secret = true}},
+    {"token", sink_text, "", "Token, instead of user and password", {.secret = true}},
+    {"ca", certificates_form, "", "Certificates (PEM) to trust instead of the system's"},
+    {"jetstream", forms::boolean, "false", "Wait for the acknowledgement of a stream, not of the server"},
+    {"timeout", forms::range<1, 300>, "5", "Seconds for connecting and for each acknowledgement"},
+};
+// clang-format on
+
+constexpr sink_type types[] = {{"file", file_keys}, {"webhook", webhook_keys}, {"nats", nats_keys}};
 
 } // namespace
 
-std::span<const sink_key> sink_keys() { return keys; }
+bool is_sink_word(std::string_view value, std::string_view marks) {
+  return !value.empty() && value.size() <= 255 && std::all_of(value.begin(), value.end(), [&](char c) {
+    return (std::isalnum(static_cast<unsigned char>(c)) && static_cast<unsigned char>(c) < 128) ||
+           marks.find(c) != std::string_view::npos;
+  });
+}
 
-const sink_key* find_sink_key(std::string_view type, std::string_view key) {
-  for (auto& row : keys) {
-    bool open = row.key.ends_with('*');
-    auto fixed = row.key.substr(0, row.key.size() - open);
-    if (row.type == type && (open ? key.starts_with(fixed) && key.size() > fixed.size() : key == fixed)) return &row;
-  }
-  return nullptr;
+std::span<const sink_type> sink_types() { return types; }
+
+std::span<const config_key> sink_keys(std::string_view type) {
+  auto at = std::find_if(std::begin(types), std::end(types), [type](auto& row) { return row.name == type; });
+  return at == std::end(types) ? std::span<const config_key>{} : at->keys;
 }
 
 std::string sink_setting(std::string_view type, const config_map& config, std::string_view key) {

@@ -1,7 +1,7 @@
 #include "backends/storage/pool_config.hpp"
 
-#include "backends/storage/size.hpp"
 #include "backends/storage/storage_drivers.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <climits>
@@ -13,73 +13,48 @@
 namespace troupe {
 namespace {
 
-using problem = std::string;
+bool is_pool_text(std::string_view value) { return !has_control_characters(value); }
 
-problem check_source(std::string_view value) {
-  if (value.empty()) return {};
-  if (value.front() != '/') return "must be an absolute path";
-  if (value.size() >= PATH_MAX) return "is too long";
+bool is_pool_source(std::string_view value) {
   auto whole = std::string{value} + '/';
-  if (whole.find("/../") != whole.npos || whole.find("/./") != whole.npos) return "must not contain . or ..";
-  return {};
+  return whole.starts_with('/') && value.size() < PATH_MAX && is_pool_text(value) && whole.find("/../") == whole.npos &&
+         whole.find("/./") == whole.npos;
 }
 
-problem anything(std::string_view) { return {}; }
+constexpr value_form pool_text{"string", "text", is_pool_text};
+constexpr value_form pool_source{"string", "an absolute path without . and ..", is_pool_source};
+constexpr value_form pool_key_name{"string", "at most 255 characters without control characters",
+                                   [](std::string_view v) { return v.size() <= 255 && is_pool_text(v); }};
 
-constexpr pool_key common_keys[] = {
-    {"source", check_source, "Location of the pool; cannot be changed. If unset, it is in the server's state directory",
-     "an absolute path"},
-    {"rsync.bwlimit", nullptr},
-    {"rsync.compression", nullptr},
-    {"user.", anything, "Free-form user data", "text"},
-    {"volatile.initial_source", anything, "The source that the pool was created with (set by the server)", "text"},
-    {"volume.", nullptr},
+// clang-format off
+constexpr config_key common_keys[] = {
+    {"source", pool_source, "",
+     "Location of the pool; cannot be changed. If unset, it is in the server's state directory", {.per_member = true}},
+    {"user.*", forms::anything, "", "Free-form user data"},
+    {"volatile.initial_source", pool_text, "", "The source that the pool was created with (set by the server)",
+     {.per_member = true}},
 };
-
-const pool_key* find_key(std::span<const pool_key> keys, std::string_view key) {
-  for (auto& row : keys) {
-    bool is_family = row.key.ends_with('.');
-    if (is_family ? key.starts_with(row.key) && key.size() > row.key.size() : key == row.key) return &row;
-  }
-  return nullptr;
-}
-
-bool has_control(std::string_view text) {
-  return std::any_of(text.begin(), text.end(), [](unsigned char c) { return c < 0x20 || c == 0x7f; });
-}
-
-outcome<void> check_entry(const storage_driver_row& driver, const std::string& key, const std::string& value) {
-  if (key.size() > 255 || has_control(key))
-    return fail(fault::invalid, "A storage pool's config has a key that is too long or not text");
-  auto row = find_key(common_keys, key);
-  if (!row) row = find_key(driver.keys, key);
-  if (!row)
-    return fail(fault::invalid, "The storage driver " + std::string{driver.traits.name} + " has no config key " + key);
-  if (!row->check) return fail(fault::unsupported, "The storage pool config key " + key + " is not supported yet");
-  problem why = row->key != "user." && has_control(value) ? "must not contain control characters" : row->check(value);
-  if (!why.empty()) return fail(fault::invalid, "The value of the storage pool config key " + key + " " + why);
-  return {};
-}
+// clang-format on
 
 bool is_fixed(std::string_view key) { return key == "source" || key.starts_with("volatile."); }
 
 } // namespace
 
-std::span<const pool_key> common_pool_keys() { return common_keys; }
-
-std::string check_pool_size(std::string_view value) {
-  constexpr uint64_t size_min = 128ull << 20; // below this mkfs.btrfs makes file systems that are full from the start
-  auto size = parse_size(value);
-  if (!size) return "is not a size such as 10GiB";
-  return *size < size_min ? "must be at least 128MiB" : "";
+std::vector<config_key> pool_keys(const storage_driver_row& driver) {
+  std::vector<config_key> out{std::begin(common_keys), std::end(common_keys)};
+  std::copy(driver.keys.begin(), driver.keys.end(), std::back_inserter(out));
+  return out;
 }
 
 outcome<void> check_pool_config(std::string_view driver, const config_map& config) {
   auto known = find_storage_driver(driver);
-  if (!known) return fail(fault::invalid, "There is no storage driver " + std::string{driver});
-  for (auto& [key, value] : config)
-    if (auto checked = check_entry(*known, key, value); !checked) return checked;
-  return {};
+  if (!known) return fail(fault::invalid, "Unknown storage driver " + std::string{driver});
+  return check_config({.owner = std::string{driver} + " storage pool",
+                       .keys = pool_keys(*known),
+                       .key_form = &pool_key_name,
+                       .empty_is_unset = false,
+                       .unsupported = "rsync.bwlimit rsync.compression volume.*"},
+                      config);
 }
 
 outcome<config_map> check_pool_change(std::string_view driver, const config_map& now, config_map wanted) {
@@ -88,8 +63,8 @@ outcome<config_map> check_pool_change(std::string_view driver, const config_map&
   for (auto& [key, value] : wanted)
     if (is_fixed(key) && get(now, key) != value)
       return fail(fault::invalid, "The config key " + key + " of a storage pool cannot be changed");
-  auto checked = check_pool_config(driver, wanted);
-  return checked ? outcome<config_map>{std::move(wanted)} : tl::unexpected{checked.error()};
+  TRY(check_pool_config(driver, wanted));
+  return wanted;
 }
 
 std::string random_uuid() {

@@ -9,7 +9,7 @@ namespace troupe {
 
 struct storage_driver_row {
   storage_traits traits;
-  std::span<const pool_key> keys; // of a pool's config, beside those that all drivers have
+  std::span<const config_key> keys; // of a pool's config, beside those that all drivers have
   std::unique_ptr<storage_driver> (*make)(pool_place place, config_map config);
   std::string (*version)(); // empty: this host cannot use it
 };

@@ -1,6 +1,6 @@
 #include "net/bridge/bridge_keys.hpp"
 
-#include "messages/boolean.hpp"
+#include "messages/try.hpp"
 #include "net/bridge/bridge.hpp"
 #include "net/cidr.hpp"
 #include "net/names.hpp"
@@ -22,7 +22,7 @@ outcome<void> check_within(std::string_view key, std::string_view value, const c
 outcome<void> check_v4(const config_map& config) {
   auto subnet = parse_cidr(get(config, "ipv4.address"), AF_INET);
   if (!subnet) return {}; // auto or none: there is nothing to contradict
-  if (auto ok = check_within("ipv4.dhcp.ranges", get(config, "ipv4.dhcp.ranges"), *subnet); !ok) return ok;
+  TRY(check_within("ipv4.dhcp.ranges", get(config, "ipv4.dhcp.ranges"), *subnet));
   if (bridge_flag(config, "ipv4.dhcp") && subnet->prefix > 30)
     return fail(fault::invalid, "The subnet of \"ipv4.address\" is too small for DHCP");
   if (subnet->prefix < 8) return fail(fault::invalid, "The subnet of \"ipv4.address\" is larger than a /8");
@@ -35,7 +35,7 @@ outcome<void> check_v4(const config_map& config) {
 outcome<void> check_v6(const config_map& config) {
   auto subnet = parse_cidr(get(config, "ipv6.address"), AF_INET6);
   if (!subnet) return {};
-  if (auto ok = check_within("ipv6.dhcp.ranges", get(config, "ipv6.dhcp.ranges"), *subnet); !ok) return ok;
+  TRY(check_within("ipv6.dhcp.ranges", get(config, "ipv6.dhcp.ranges"), *subnet));
   bool stateful = bridge_flag(config, "ipv6.dhcp") && has_stateful_dhcp(config);
   if (!stateful && subnet->prefix != 64)
     return fail(fault::invalid, "\"ipv6.address\" must have a /64 subnet unless DHCPv6 is stateful");
@@ -47,8 +47,7 @@ outcome<void> check_v6(const config_map& config) {
 } // namespace
 
 std::string bridge_value(const config_map& config, std::string_view key) {
-  auto value = get(config, key);
-  return std::string{value.empty() ? bridge_keys.find(key)->fallback : value};
+  return std::string{value_or_default(bridge_keys.known, config, key)};
 }
 
 bool bridge_flag(const config_map& config, std::string_view key) { return is_true(bridge_value(config, key)); }
@@ -60,8 +59,8 @@ bool has_stateful_dhcp(const config_map& config) {
 }
 
 outcome<void> check_bridge_config(const config_map& config) {
-  if (auto ok = bridge_keys.check(config); !ok) return ok;
-  if (auto ok = check_v4(config); !ok) return ok;
+  TRY(bridge_keys.check(config));
+  TRY(check_v4(config));
   return check_v6(config);
 }
 

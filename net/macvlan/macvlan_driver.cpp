@@ -5,21 +5,20 @@
 namespace troupe {
 namespace {
 
-constexpr network_key known[] = {
-    {"gvrp", key_kind::boolean, "false", true, "Register the VLAN with the network's switches (GVRP)"},
-    {"mtu", key_kind::mtu, "", true, "MTU of the NICs. If unset, the parent's"},
-    {"parent", key_kind::link, "", true, "The host interface that the NICs use; required"},
-    {"vlan", key_kind::vlan, "", true, "VLAN ID on the parent interface"},
+// clang-format off
+constexpr config_key known[] = {
+    {"gvrp", forms::boolean, "false", "Register the VLAN with the network's switches (GVRP)"},
+    {"mtu", forms::range<1280, 16384>, "", "MTU of the NICs. If unset, the parent's"},
+    {"parent", forms::interface_name, "", "The host interface that the NICs use; required", {.per_member = true}},
+    {"vlan", forms::range<1, 4094>, "", "VLAN ID on the parent interface"},
 };
-constexpr std::string_view refused[] = {"maas.subnet.ipv4", "maas.subnet.ipv6"};
+// clang-format on
+constexpr network_keys macvlan_keys{known, "maas.subnet.ipv4 maas.subnet.ipv6", "Troupe has no MAAS integration"};
 
 class macvlan_driver final : public network_driver {
 public:
   network_traits traits() const noexcept override { return {.type = "macvlan"}; }
-  const network_keys& keys() const noexcept override {
-    static constexpr network_keys keys{known, refused, "is not supported: there is no MAAS"};
-    return keys;
-  }
+  const network_keys& keys() const noexcept override { return macvlan_keys; }
   outcome<config_map> complete(const managed_network& wanted, const managed_network* before,
                                std::span<const managed_network>) const override {
     auto good = keys().check(wanted.config).and_then([&] { return check_parent(wanted, before, false); });

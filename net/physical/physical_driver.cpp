@@ -6,35 +6,26 @@
 namespace troupe {
 namespace {
 
-constexpr network_key known[] = {
-    {"gvrp", key_kind::boolean, "false", true, "Register the VLAN with the network's switches (GVRP)"},
-    {"mtu", key_kind::mtu, "", true, "MTU of the interface. If unset, it stays unchanged"},
-    {"parent", key_kind::link, "", false, "The host interface that an instance gets; required"},
-    {"vlan", key_kind::vlan, "", false, "VLAN of the parent that an instance gets instead of the whole interface"},
+// clang-format off
+constexpr config_key known[] = {
+    {"gvrp", forms::boolean, "false", "Register the VLAN with the network's switches (GVRP)"},
+    {"mtu", forms::range<1280, 16384>, "", "MTU of the interface. If unset, it stays unchanged"},
+    {"parent", forms::interface_name, "", "The host interface that an instance gets; required",
+     {.when = applies::stopped, .per_member = true}},
+    {"vlan", forms::range<1, 4094>, "", "VLAN of the parent that an instance gets instead of the whole interface",
+     {.when = applies::stopped}},
 };
-constexpr std::string_view refused[] = {
-    "bgp.",
-    "dns.nameservers",
-    "ipv4.gateway",
-    "ipv4.ovn.ranges",
-    "ipv4.routes",
-    "ipv4.routes.anycast",
-    "ipv6.gateway",
-    "ipv6.ovn.ranges",
-    "ipv6.routes",
-    "ipv6.routes.anycast",
-    "maas.subnet.ipv4",
-    "maas.subnet.ipv6",
-    "ovn.ingress_mode",
-};
+// clang-format on
+constexpr network_keys physical_keys{
+    known,
+    "bgp.* dns.nameservers ipv4.gateway ipv4.ovn.ranges ipv4.routes ipv4.routes.anycast ipv6.gateway ipv6.ovn.ranges "
+    "ipv6.routes ipv6.routes.anycast maas.subnet.ipv4 maas.subnet.ipv6 ovn.ingress_mode",
+    "it only applies to OVN networks or to MAAS"};
 
 class physical_driver final : public network_driver {
 public:
   network_traits traits() const noexcept override { return {.type = "physical", .exclusive = true}; }
-  const network_keys& keys() const noexcept override {
-    static constexpr network_keys keys{known, refused, "would do nothing: it is for OVN networks, or for MAAS"};
-    return keys;
-  }
+  const network_keys& keys() const noexcept override { return physical_keys; }
   outcome<config_map> complete(const managed_network& wanted, const managed_network* before,
                                std::span<const managed_network>) const override {
     auto good = keys().check(wanted.config).and_then([&] { return check_parent(wanted, before, true); });
@@ -44,8 +35,9 @@ public:
     auto parent = get(it.config, "parent"), own = get(it.config, "vlan"), theirs = get(other.config, "vlan");
     bool apart = !own.empty() && !theirs.empty() && own != theirs;
     if (parent != get(other.config, "parent") || apart) return {};
-    return fail(fault::in_use, "Networks " + it.name + " and " + other.name + " cannot both lie on " +
-                                   std::string{parent} + ": " + it.name + " is physical and has it for itself");
+    return fail(fault::in_use, "Networks " + it.name + " and " + other.name + " cannot both use " +
+                                   std::string{parent} + ": " + it.name +
+                                   " is a physical network, which needs the interface exclusively");
   }
   outcome<void> apply(const managed_network& it) const override {
     return set_parent_mtu(it.dir, get(it.config, "parent"),

@@ -289,7 +289,7 @@ from=$(now); dd {words} 2>/dev/null; echo $(($(now) - from))""")) / 100
             run("ip", "addr", "flush", "dev", far)
         self.assertEqual(taps(), had)
         for options, why in ((["nic", "nictype=physical", f"parent={near}"], "VFIO"), (["usb", "vendorid=1234"], "USB bus"), (["gpu"], "VFIO"),
-                             (["unix-char", "source=/dev/null"], "another kernel"), (["proxy", "listen=tcp:127.0.0.1:1", "connect=tcp:127.0.0.1:2"], "nat=true")):
+                             (["unix-char", "source=/dev/null"], "device nodes"), (["proxy", "listen=tcp:127.0.0.1:1", "connect=tcp:127.0.0.1:2"], "nat=true")):
             self.assertIn(why, device("add", "other", *options, check=False).stderr)
 
     def test_an_iso_image(self):

@@ -47,7 +47,7 @@ class BtrfsToDir(Copies, Kills, Pulls, Pair):
         self.near.lxc("launch", "busybox", name)
         self.near.exec(name, "sh", "-c", "echo first >/root/file")
         live = self.copy(name, check=False)
-        self.assertIn("Containers cannot move while they run", live.stderr)
+        self.assertIn("Live migration of containers is not supported", live.stderr)
         for mode in MODES:
             self.copy(name, "--stateless", "--mode", mode)
             self.assertEqual(self.read(name), "first")

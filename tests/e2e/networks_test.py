@@ -222,7 +222,7 @@ class MachineOnParentTest(MachineTest):
         self.daemon.lxc("network", "create", "up", "--type=macvlan", f"parent={near}")
         self.daemon.lxc("network", "create", "lab", "--type=physical", f"parent={far}")
         refused = self.daemon.lxc("init", "busybox-vm", self.daemon.name("no"), "--vm", "--network", "lab", check=False)
-        self.assertIn("not there for virtual machines", refused.stderr)
+        self.assertIn("not supported for virtual machines", refused.stderr)
         vm = self.daemon.launch("vm", "busybox-vm", "--vm", "--network", "up", "-c", "boot.profile=micro", "-c", "limits.memory=256MiB")
         self.wait_for_agent(vm)
         address = self.daemon.get(f"/1.0/instances/{vm}")["config"]["volatile.eth0.hwaddr"]

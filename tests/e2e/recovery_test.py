@@ -54,7 +54,7 @@ class Recovery(DaemonTest):
         before = self.pool()
         self.assertIn("can only grow, and it has 2560MiB already", self.refused("storage", "set", "default", "size", "1GiB"))
         self.assertIn("are free in", self.refused("storage", "set", "default", "size", "900TiB"))
-        self.assertIn("is not a size", self.refused("storage", "set", "default", "size", "much"))
+        self.assertIn("it must be a size", self.refused("storage", "set", "default", "size", "much"))
         self.assertIn("cannot be changed", self.refused("storage", "set", "default", "source", "/dev/sda"))
         self.assertIn("options", self.refused("storage", "set", "default", "btrfs.mount_options", "nonsense"))
         self.assertEqual(self.pool(), before)

@@ -17,21 +17,20 @@ namespace {
 std::string_view timing_words(applies when) {
   switch (when) {
     case applies::at_once:
+    case applies::in_place:
       return "immediately";
     case applies::at_restart:
       return "at the next start";
     case applies::stopped:
       return "while stopped";
-    case applies::replug:
-      return "by replugging";
   }
   return {};
 }
 
 std::string code(std::string_view text) { return text.empty() ? "" : "`" + std::string{text} + "`"; }
 
-std::string form_of(value_type type, std::string_view choices) {
-  if (choices.empty()) return std::string{describe(type)};
+std::string form_of(const value_form& form, std::string_view choices) {
+  if (choices.empty()) return describe(form);
   std::string out{choices};
   for (size_t at = 0; (at = out.find(' ', at)) != out.npos; at += 2) out.replace(at, 1, ", ");
   return out;
@@ -41,25 +40,25 @@ std::string state_of(std::string_view refused) {
   return refused.empty() ? "works" : "refused: " + std::string{refused};
 }
 
-std::string tenants(const key_row& row) {
+std::string tenants(const config_key& row) {
   if (row.tenant_safe) return "yes";
   return row.rule.empty() ? "no" : code(std::string{row.rule} + "=allow");
 }
 
-std::string key_line(const key_row& row) {
+std::string key_line(const config_key& row) {
   auto line = "| " + code(row.key) + " | " + std::string{row.meaning};
   if (auto kind = kind_with(row.key); !kind.empty()) line += " (" + std::string{kind} + " only)";
   line += " | ";
   if (!row.refused.empty()) return line + "| | | | " + state_of(row.refused) + " |\n";
-  return line + form_of(row.type, row.choices) + " | " + code(row.fallback) + " | " +
+  return line + form_of(*row.form, row.choices) + " | " + code(row.fallback) + " | " +
          std::string{timing_words(row.when)} + " | " + tenants(row) + " | works |\n";
 }
 
-std::string option_line(const device_option& row) {
-  auto line = "| " + code(row.option) + " | " + std::string{row.meaning} + " | ";
+std::string option_line(const config_key& row) {
+  auto line = "| " + code(row.key) + " | " + std::string{row.meaning} + " | ";
   if (!row.refused.empty()) return line + "| | | " + state_of(row.refused) + " |\n";
-  return line + form_of(row.form, row.choices) + (row.required ? ", required" : "") + " | " + code(row.fallback) +
-         " | " + std::string{timing_words(row.when)} + " | works |\n";
+  return line + form_of(*row.form, row.choices) + (row.required ? ", required" : "") + " | " + code(row.fallback) +
+         " | " + (row.when == applies::in_place ? "immediately" : "by replugging") + " | works |\n";
 }
 
 std::string instance_page() {
@@ -81,8 +80,7 @@ std::string instance_page() {
     if (!kind.refused.empty() || kind.kind == "none") continue;
     out += "\n### " + std::string{kind.kind} +
            "\n\n| option | meaning | value | default | applies | |\n|---|---|---|---|---|---|\n";
-    for (auto& row : device_options())
-      if (has_word(row.kinds, kind.kind)) out += option_line(row);
+    for (auto& row : kind.options) out += option_line(row);
   }
   return out;
 }
@@ -116,7 +114,7 @@ std::string metadata_line(const std::string& key, const nlohmann::json& about) {
   auto form = about.value("longdesc", "");
   for (std::string_view front : {"Must be ", "One of: "})
     if (form.starts_with(front))
-      form = front == "One of: " ? form_of(value_type::text, form.substr(front.size())) : form.substr(front.size());
+      form = front == "One of: " ? form_of(forms::text, form.substr(front.size())) : form.substr(front.size());
   return "| " + code(key) + " | " + about.value("shortdesc", "") +
          (about.value("scope", "") == "local" ? " (per member)" : "") + " | " +
          (form.empty() ? about.value("type", "") : form) + " | " + about.value("defaultdesc", "") + " |\n";

@@ -53,11 +53,11 @@ TEST_CASE("malformed addresses do not parse") {
 TEST_CASE("the key table names every key once and its defaults are valid values") {
   std::set<std::string_view> names;
   for (auto& row : bridge_keys.known) {
-    CAPTURE(row.name);
-    CHECK(names.insert(row.name).second);
+    CAPTURE(row.key);
+    CHECK(names.insert(row.key).second);
     CHECK_FALSE(row.meaning.empty());
-    CHECK_FALSE(describe(row.kind).empty());
-    CHECK(check_bridge_config({{std::string{row.name}, std::string{row.fallback}}}));
+    CHECK_FALSE(describe(*row.form).empty());
+    CHECK(check_bridge_config({{std::string{row.key}, std::string{row.fallback}}}));
   }
 }
 
@@ -90,7 +90,7 @@ TEST_CASE("unknown keys are invalid, documented ones we lack are unsupported") {
                     "security.acls", "security.acls.default.ingress.action", "ipv4.routes", "fan.type"})
     CHECK(fault_of({{key, "x"}}) == fault::unsupported);
   CHECK(check_bridge_config({{"raw.dnsmasq", ""}}).error().message ==
-        "Network key \"raw.dnsmasq\" is not supported yet");
+        "Config key \"raw.dnsmasq\" is not supported yet");
 }
 
 TEST_CASE("values that could smuggle something into files or arguments are refused") {

@@ -51,9 +51,9 @@ TEST_CASE("each kind of network has one driver, whose keys have meanings and goo
     CHECK(types.insert(type).second);
     CHECK(find_network_driver(type) == driver);
     for (auto& key : driver->keys().known) {
-      CAPTURE(key.name);
+      CAPTURE(key.key);
       CHECK_FALSE(key.meaning.empty());
-      CHECK(driver->keys().check({{std::string{key.name}, std::string{key.fallback}}}));
+      CHECK(driver->keys().check({{std::string{key.key}, std::string{key.fallback}}}));
     }
     CHECK(driver->keys().check({{"user.note", "any"}}));
     CHECK(driver->keys().check({{"no.such", "key"}}).error().code == fault::invalid);

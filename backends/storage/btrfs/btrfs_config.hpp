@@ -4,17 +4,17 @@
 
 namespace troupe {
 
-std::string check_btrfs_options(std::string_view value);
-std::string check_btrfs_uuid(std::string_view value);
+extern const value_form btrfs_size, btrfs_options, btrfs_uuid;
 
 /// Of a btrfs pool's config, beside the keys that all pools have.
-inline constexpr pool_key btrfs_keys[] = {
-    {"size", check_pool_size,
+// clang-format off
+inline constexpr config_key btrfs_keys[] = {
+    {"size", btrfs_size, "",
      "Size of the loop file, which can only grow. If unset, a fifth of the free space, 5GiB to 30GiB",
-     "a size of at least 128MiB"},
-    {"btrfs.mount_options", check_btrfs_options, "Mount options", "options with commas between them",
-     "user_subvol_rm_allowed"},
-    {"volatile.fs_uuid", check_btrfs_uuid, "UUID of the file system (set by the server)", "a lower-case UUID"},
+     {.per_member = true}},
+    {"btrfs.mount_options", btrfs_options, "user_subvol_rm_allowed", "Mount options"},
+    {"volatile.fs_uuid", btrfs_uuid, "", "UUID of the file system (set by the server)", {.per_member = true}},
 };
+// clang-format on
 
 } // namespace troupe

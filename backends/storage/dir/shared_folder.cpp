@@ -1,7 +1,5 @@
 #include "backends/storage/dir/shared_folder.hpp"
 
-#include "messages/boolean.hpp"
-
 #include <cerrno>
 #include <cstdio>
 #include <sys/stat.h>
@@ -16,13 +14,13 @@ void move_label(const pool_layout& from, const pool_layout& to, const volume_id&
   static_cast<void>(::rename((from.labels() + name).c_str(), (to.labels() + name).c_str()));
 }
 
+bool is_holder(std::string_view value) {
+  return value.size() == 36 && value.find_first_not_of("0123456789abcdef-") == value.npos;
+}
+
 } // namespace
 
-std::string check_shared(std::string_view value) { return is_boolean(value) ? "" : "must be true or false"; }
-
-std::string check_holder(std::string_view value) {
-  return value.size() == 36 && value.find_first_not_of("0123456789abcdef-") == value.npos ? "" : "must be a UUID";
-}
+constexpr value_form holder_form{"string", "a UUID", is_holder};
 
 shared_folder::shared_folder(std::string pool, const config_map& config)
     : pool_{std::move(pool)}, source_{get(config, "source")}, own_{pool_, source_ + '/' +
@@ -32,7 +30,7 @@ outcome<std::optional<pool_layout>> shared_folder::find(const std::vector<std::s
                                                         const volume_id& id) const {
   for (auto& holder : holders) {
     pool_layout theirs{pool_, source_ + '/' + holder};
-    if (!check_holder(holder).empty() || theirs.directory() == own_.directory()) continue;
+    if (!is_holder(holder) || theirs.directory() == own_.directory()) continue;
     if (!theirs.require_made())
       return fail(fault::not_found, "The other member's part of storage pool " + pool_ + " is not in " + source_ +
                                         "; the source has to be the same shared folder on all members");

@@ -7,16 +7,17 @@
 namespace troupe {
 
 inline constexpr std::string_view shared_key = "dir.shared";
-std::string check_shared(std::string_view value);
-std::string check_holder(std::string_view value);
+extern const value_form holder_form;
 
 /// Of a dir pool's config, beside the keys that all pools have.
-inline constexpr pool_key dir_keys[] = {
-    {shared_key, check_shared,
-     "Whether the source is a directory that all cluster members have mounted; cannot be changed", "true or false",
-     "false"},
-    {holder_key, check_holder, "This member's directory in a shared source (set by the server)", "a UUID"},
+// clang-format off
+inline constexpr config_key dir_keys[] = {
+    {shared_key, forms::boolean, "false",
+     "Whether the source is a directory that all cluster members have mounted; cannot be changed"},
+    {holder_key, holder_form, "", "This member's directory in a shared source (set by the server)",
+     {.per_member = true}},
 };
+// clang-format on
 
 /// A folder that all members have mounted. Each has a pool of its own in it, SOURCE/HOLDER, so no two daemons work in
 /// one folder, and a volume changes hands by one rename.

@@ -31,27 +31,53 @@ config_map proxy(config_map more) {
 
 } // namespace
 
-TEST_CASE("Every option of the table has a known kind, stands once for it, and is explained") {
-  for (auto& row : device_options()) {
-    INFO(row.option << " of " << row.kinds);
-    CHECK_FALSE(row.meaning.empty());
-    size_t kinds = 0;
-    for (auto& kind : device_kinds()) {
-      if (!has_word(row.kinds, kind.kind)) continue;
-      ++kinds;
-      CHECK(find_option(kind.kind, row.option) == &row);
+TEST_CASE("Every option names known kinds, has one row for each, and is explained") {
+  for (auto& kind : device_kinds()) {
+    for (auto& row : kind.options) {
+      INFO(row.key << " of " << kind.kind);
+      CHECK_FALSE(row.meaning.empty());
+      CHECK(find_key(kind.options, row.key) == &row);
+      if (!row.fallback.empty()) CHECK(check_value(row, row.key, row.fallback));
     }
-    CHECK(kinds == 1u + static_cast<size_t>(std::count(row.kinds.begin(), row.kinds.end(), ' ')));
-    if (!row.fallback.empty()) CHECK(check_value(row.option, row.fallback, row.form, row.choices));
+    auto& type = *kind.type;
+    for (auto& row : type.options) {
+      INFO(row.key << " of " << row.kinds);
+      auto named =
+          std::count_if(type.kinds.begin(), type.kinds.end(), [&](auto& one) { return has_word(row.kinds, one.kind); });
+      CHECK(named == (row.kinds.empty() ? 0 : 1 + std::count(row.kinds.begin(), row.kinds.end(), ' ')));
+    }
   }
 }
 
 TEST_CASE("Options are typed: control characters and shell's words do not pass where something is parsed") {
-  for (auto& row : device_options()) {
-    if (row.form == value_type::text || row.form == value_type::line || !row.refused.empty()) continue;
-    INFO(row.option << " of " << row.kinds);
-    for (auto evil : {"a\nb", "$(id)", "`id`", "a;b", "a b", "../x", "a\x01", "\"", "a\\"})
-      CHECK_FALSE(check_value(row.option, evil, row.form, row.choices));
+  for (auto& kind : device_kinds())
+    for (auto& row : kind.options) {
+      if (row.form == &forms::text || row.form == &forms::line || !row.refused.empty()) continue;
+      INFO(row.key << " of " << kind.kind);
+      for (auto evil : {"a\nb", "$(id)", "`id`", "a;b", "a b", "../x", "a\x01", "\"", "a\\"})
+        CHECK_FALSE(check_value(row, row.key, evil));
+    }
+}
+
+TEST_CASE("Each device type says whether its instance can move to another host") {
+  struct row {
+    config_map device;
+    bool stopped, live;
+  };
+  for (auto& [config, stopped, live] : std::vector<row>{
+           {{{"type", "none"}}, true, true},
+           {disk({{"path", "/"}, {"pool", "p"}}), true, true},
+           {disk({{"source", "cloud-init:config"}}), true, true},
+           {disk({{"path", "/mnt"}, {"source", "/srv"}}), false, false},
+           {nic({{"network", "br0"}}), true, true},
+           {nic({{"nictype", "physical"}, {"parent", "eth0"}}), false, true},
+           {proxy({{"nat", "true"}}), false, true},
+           {{{"type", "usb"}}, false, true},
+           {{{"type", "tpm"}}, true, false},
+       }) {
+    INFO(get(config, "type") << ' ' << get(config, "source") << get(config, "nictype"));
+    CHECK(device_type_of(config).can_migrate(config) == stopped);
+    CHECK(device_type_of(config).can_migrate_live(config) == live);
   }
 }
 

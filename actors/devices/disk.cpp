@@ -1,0 +1,251 @@
+#include "actors/config/project_keys.hpp"
+#include "actors/devices/host_device.hpp"
+#include "actors/records/names.hpp"
+#include "actors/records/project_homes.hpp"
+#include "backends/instance/file_systems.hpp"
+#include "backends/storage/size.hpp"
+#include "net/names.hpp"
+
+#include <unistd.h>
+
+namespace troupe {
+namespace {
+
+bool is_disk_rate(std::string_view value) {
+  return parse_size(value) ||
+         (value.ends_with("iops") && is_well_formed(forms::whole, value.substr(0, value.size() - 4)));
+}
+constexpr value_form disk_rate{"string", "a rate like 10MB or 100iops", is_disk_rate};
+
+constexpr device_kind_spec disk_kinds[] = {
+    {"disk", "restricted.devices.disk", "A directory, file, file system or tmpfs, or the root disk (path /)"},
+};
+
+// clang-format off
+constexpr config_key disk_options[] = {
+    {"boot.priority", forms::whole, "", "VMs: the disk with the highest priority boots first"},
+    {"ceph.cluster_name", forms::text, "", "Ceph cluster", {.refused = "Ceph is not supported"}},
+    {"ceph.user_name", forms::text, "", "Ceph user", {.refused = "Ceph is not supported"}},
+    {"initial.*", forms::text, "", "Settings of the root volume",
+     {.refused = "root volumes have no initial settings yet"}},
+    {"io.bus", forms::text, "virtio-scsi", "VMs: the disk controller", {.choices = "virtio-scsi virtio-blk nvme"}},
+    {"io.cache", forms::text, "none", "VMs: the host's cache mode", {.choices = "none writeback unsafe"}},
+    {"io.threads", forms::whole, "0", "VMs: additional threads that serve a shared directory"},
+    {"limits.max", disk_rate, "", "Sets both limits.read and limits.write", {.when = applies::in_place}},
+    {"limits.read", disk_rate, "", "Read limit per second on the underlying disk", {.when = applies::in_place}},
+    {"limits.write", disk_rate, "", "Write limit per second on the underlying disk", {.when = applies::in_place}},
+    {"optional", forms::boolean, "false", "Deprecated form of required=false"},
+    {"path", forms::line, "",
+     "Mount point in the instance; / is the root disk. Without a path, a VM gets a block device"},
+    {"pool", forms::text, "", "Pool of the root disk, or of the custom volume"},
+    {"propagation", forms::text, "private", "Mount propagation",
+     {.choices = "private shared slave unbindable rprivate rshared rslave runbindable"}},
+    {"raw.mount.options", forms::text, "", "Options of the file system",
+     {.refused = "the source is mounted with its existing options, or with its file system's defaults"}},
+    {"readonly", forms::boolean, "false", "Whether the disk is read-only"},
+    {"recursive", forms::boolean, "false", "Whether mounts below the source are included"},
+    {"required", forms::boolean, "true", "Whether a missing source prevents the start"},
+    {"shift", forms::boolean, "false", "Whether the IDs on disk are mapped to the instance's"},
+    {"size", forms::size, "", "Size of a tmpfs, or of the root disk, which is resized immediately"},
+    {"size.state", forms::size, "", "Quota of the state volume", {.refused = vm_option}},
+    {"source", forms::text, "",
+     "Absolute path on the host (a directory, a file, or a block device whose file system is mounted), tmpfs:, or "
+     "with a pool the name of a custom volume; for VMs also cloud-init:config or agent:config"},
+    {"source.snapshot", forms::text, "", "Snapshot to attach", {.refused = vm_option}},
+    {"source.type", forms::text, "", "Kind of volume", {.refused = "custom volumes are the only kind"}},
+    {"attached", forms::boolean, "", "Whether the device is attached", {.refused = incus_option}},
+    {"dependent", forms::boolean, "", "Whether the volume is moved and deleted with the instance",
+     {.refused = incus_option}},
+};
+// clang-format on
+
+// LXD and Incus attach these two drives on request, and many profiles request them. Every VM of Troupe has both, so
+// such a device adds nothing.
+bool is_built_in_drive(const config_map& disk) {
+  return get(disk, "pool").empty() && has_word("cloud-init:config agent:config", get(disk, "source"));
+}
+
+outcome<void> check_root_disk(const device_ref& it) {
+  if (!it.has("pool")) return it.bad("the root disk needs a pool");
+  if (it.has("source") || it.has("propagation"))
+    return it.unsupported("the root disk has no \"source\" or \"propagation\"");
+  for (auto option : {"readonly", "recursive", "shift"}) // they may be set to false
+    if (it.is(option)) return it.unsupported("the root disk has no option \"" + std::string{option} + '"');
+  return {};
+}
+
+// The directory that a tenant's source must stay in, if the project lists any.
+std::string allowed_directory(std::string_view source, const config_map& rules) {
+  if (!is_true(project_value_of(rules, "restricted"))) return {};
+  std::string best;
+  auto list = project_value_of(rules, "restricted.devices.disk.paths");
+  for (auto& directory : list.empty() ? std::vector<std::string>{} : words_of(list)) {
+    while (directory.size() > 1 && directory.back() == '/') directory.pop_back();
+    bool within = source == directory || (source.starts_with(directory) && source[directory.size()] == '/');
+    if (within && directory.size() > best.size()) best = directory;
+  }
+  return best;
+}
+
+// Stands for a volume that could not be mounted, so that drivers treat it as a missing source.
+std::string missing_path(const device_ref& it) {
+  return "/nonexistent/" + std::string{it.get("pool")} + '/' + std::string{it.get("source")};
+}
+
+std::string source_of(const host_device& it) {
+  if (auto volume = it.change.places.volumes.find(it.config)) return volume->where.path;
+  if (it.has("pool")) return missing_path(it);
+  return std::string{it.get("source") == "tmpfs:" ? "" : it.get("source")};
+}
+
+mount_plan mount_of(const host_device& it) {
+  auto& rules = it.change.places.rules;
+  bool tmpfs = it.get("source") == "tmpfs:", volume = it.has("pool");
+  mount_plan plan{.device = it.name, .source = source_of(it), .path = path_inside(it.config)};
+  if (!volume) plan.beneath = allowed_directory(plan.source, rules);
+  if (auto size = parse_size(it.get("size")); tmpfs && size) plan.options = std::to_string(*size);
+  // The host's kernel parses a file system that it mounts, so restricted projects get none.
+  if (!tmpfs && !volume && !is_true(project_value_of(rules, "restricted"))) plan.options = mounts_file_systems;
+  plan.propagation = option_of(it.config, "propagation");
+  plan.readonly = it.is("readonly");
+  plan.recursive = it.is("recursive");
+  plan.shift = volume || it.is("shift");
+  plan.required = is_required(it.config);
+  plan.threads = it.number("io.threads");
+  return plan;
+}
+
+// `Plan` is a drive_plan or a disk_limit.
+template <class Plan>
+Plan with_rates(const device_ref& it, Plan plan) {
+  auto set = [&](std::string_view option, uint64_t& bytes, uint64_t& operations) {
+    auto rate = it.get(it.has(option) ? option : "limits.max");
+    if (rate.ends_with("iops"))
+      operations = std::strtoull(std::string{rate}.c_str(), nullptr, 10);
+    else
+      bytes = parse_size(rate).value_or(0);
+  };
+  set("limits.read", plan.read_bytes, plan.read_ops);
+  set("limits.write", plan.write_bytes, plan.write_ops);
+  return plan;
+}
+
+// A VM's disk without a path, or its root disk.
+bool is_drive(const host_device& it) { return it.change.is_vm() && !is_folder(it.config); }
+
+drive_plan drive_of(const host_device& it) {
+  auto& places = it.change.places;
+  drive_plan plan{.device = it.name};
+  if (is_root(it.config)) {
+    plan.file = places.volumes.root.disk;
+  } else if (it.has("pool")) {
+    auto volume = places.volumes.find(it.config);
+    plan.file = volume ? volume->where.disk : missing_path(it);
+    if (volume && volume->content == "iso") plan.kind = drive_kind::cdrom;
+    plan.shared = volume && volume->shared;
+  } else {
+    plan.file = it.get("source");
+    plan.beneath = allowed_directory(plan.file, places.rules);
+    if (lower(plan.file).ends_with(".iso")) plan.kind = drive_kind::cdrom;
+  }
+  plan.readonly = it.is("readonly") || plan.kind == drive_kind::cdrom;
+  plan.bus = option_of(it.config, "io.bus");
+  plan.cache = option_of(it.config, "io.cache");
+  plan.boot_priority = static_cast<int>(it.number("boot.priority"));
+  return with_rates(it, std::move(plan));
+}
+
+// False for a built-in drive, which the driver attaches itself, and for an optional drive without its source.
+bool needs_attaching(const host_device& it) {
+  return !is_built_in_drive(it.config) && (is_required(it.config) || access(drive_of(it).file.c_str(), F_OK) == 0);
+}
+
+class disk_device final : public device_type {
+public:
+  using device_type::device_type;
+
+  outcome<void> validate(const device_ref& it) const override {
+    auto path = it.get("path"), source = it.get("source");
+    if (path == "/") return check_root_disk(it);
+    if (!path.empty() && path.find_first_not_of("/.") == path.npos)
+      return it.bad("the path of a root disk must be \"/\"");
+    if (!path.empty() && !is_well_formed(forms::path, path_inside(it.config)))
+      return it.bad("\"path\" must be a path in the instance, without \"..\"");
+    if (it.has("pool")) {
+      TRY(it.named(check_plain_name("Storage volume", source)));
+      return it.forbid({"size", "shift", "recursive"}, "cannot be set for a custom volume");
+    }
+    if (source.empty()) return it.bad("a disk needs a \"source\"");
+    if (is_built_in_drive(it.config)) return it.forbid({"path"}, "cannot be set with source " + std::string{source});
+    if (matches_key("ceph:* cephfs:*", source)) return it.unsupported("a Ceph source is not supported");
+    if (source == "tmpfs:")
+      return it.forbid({"shift", "recursive", "limits.read", "limits.write", "limits.max"},
+                       "cannot be set for a tmpfs");
+    if (!is_well_formed(forms::path, source))
+      return it.bad("\"source\" must be an absolute path without \"..\", or tmpfs:");
+    return it.forbid({"size"}, "is for a tmpfs or the root disk only");
+  }
+
+  outcome<void> validate_for(const device_ref& it, schema::InstanceType type, const expansion&) const override {
+    bool vm = type == schema::InstanceType::VIRTUAL_MACHINE;
+    if (is_root(it.config) || (vm && is_built_in_drive(it.config))) return {};
+    if (is_built_in_drive(it.config))
+      return it.bad("source " + std::string{it.get("source")} + " is for virtual machines only");
+    if (!vm) return it.has("path") ? outcome<void>{} : it.bad("\"path\" is required");
+    if (!it.has("pool") && !it.get("source").starts_with('/'))
+      return it.unsupported(
+          "the source of a VM's disk must be a custom volume, or a directory, file or block device of the host");
+    if (!it.has("path")) return it.forbid({"io.threads", "recursive", "shift"}, "is for disks with a \"path\"");
+    return it.forbid({"boot.priority", "io.bus", "io.cache", "limits.max", "limits.read", "limits.write"},
+                     "is for disks without a \"path\"");
+  }
+
+  outcome<void> validate_live(const device_ref& it, const config_map& other) const override {
+    if (!is_root(it.config) || compare_device(it.config, other) != device_change::replug) return {};
+    return fail(fault::wrong_state, "The root disk cannot be changed while the instance is running; stop it first");
+  }
+
+  bool can_migrate(const config_map& disk) const override { return is_root(disk) || is_built_in_drive(disk); }
+  bool can_migrate_live(const config_map& disk) const override { return can_migrate(disk); }
+
+  outcome<void> add_to(const host_device& it, boot_plan& plan) const override {
+    if (is_folder(it.config)) plan.mounts.push_back(mount_of(it));
+    if (is_drive(it) && needs_attaching(it)) plan.drives.push_back(drive_of(it));
+    if (auto limit = io_limit(it); limit && !it.change.is_vm()) plan.disk_limits.push_back(std::move(*limit));
+    return {};
+  }
+
+  outcome<void> plug(const host_device& it) const override {
+    if (is_root(it.config)) return {};
+    if (!is_drive(it)) return it.driver().plug(it.change.who, mount_of(it));
+    return needs_attaching(it) ? it.driver().plug(it.change.who, drive_of(it)) : outcome<void>{};
+  }
+
+  outcome<void> unplug(const host_device& it) const override {
+    if (is_root(it.config)) return {};
+    return is_drive(it) ? it.driver().unplug(it.change.who, drive_of(it))
+                        : it.driver().unplug(it.change.who, mount_of(it));
+  }
+
+  std::optional<disk_limit> io_limit(const host_device& it) const override {
+    if (is_drive(it)) return with_rates(it, disk_limit{.path = drive_of(it).file, .device = it.name});
+    if (it.change.is_vm() || it.get("source") == "tmpfs:") return std::nullopt;
+    return with_rates(it, disk_limit{is_root(it.config) ? it.change.places.volumes.root.written() : source_of(it)});
+  }
+
+  // A VM's guest may have lost its shared directories.
+  outcome<void> refresh(const host_device& it) const override {
+    return it.change.is_vm() && is_folder(it.config) ? plug(it) : outcome<void>{};
+  }
+};
+constexpr disk_device the_disk_device{disk_kinds, disk_options};
+
+} // namespace
+
+const device_type& disk_type = the_disk_device;
+
+disk_places disk_places_of(const snapshot& records, std::string_view project) {
+  return {project_config(records, project), home_of(records, project, feature::volumes)};
+}
+
+} // namespace troupe
