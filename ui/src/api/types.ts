@@ -242,13 +242,13 @@ export interface Permission {
 export interface Group extends Entitled {
   name: string;
   description: string;
-  permissions: Permission[] | null;
+  permissions: Permission[];
   identities: Record<string, string[]> | null;
 }
 
 export interface ProviderGroup extends Entitled {
   name: string;
-  groups: string[] | null;
+  groups: string[];
 }
 
 export interface Member {
@@ -297,4 +297,38 @@ export interface KeyHelp {
 export interface Metadata {
   configs: Record<string, Record<string, { keys: Record<string, KeyHelp>[] }>>;
   entities: Record<string, { entitlements: { name: string; description: string }[] }>;
+}
+
+export interface KindField {
+  name: string;
+  type: "string" | "bool" | "integer" | "strings" | "map" | "json";
+}
+
+/** A row of GET /1.0/metadata/resources. */
+export interface ResourceKind {
+  type: string;
+  title: string;
+  url: string;
+  parent: string;
+  in_project: boolean;
+  renamable: boolean;
+  administrators_only: boolean;
+  tenants_may_change?: boolean;
+  name_field: string;
+  command: string;
+  event: string;
+  columns: string[];
+  create_fields: KindField[];
+  update_fields: KindField[];
+  example: Record<string, unknown>;
+}
+
+export type Resource = Entitled & Record<string, unknown>;
+
+/** A resource by the names of its ancestors and its own. Without its own name, it is the collection. */
+export interface Located {
+  kind: ResourceKind;
+  names: string[];
+  /** Ignored if the kind is not in a project. */
+  project?: string;
 }

@@ -5,6 +5,14 @@ export function path(texts: TemplateStringsArray, ...names: string[]): string {
   return String.raw({ raw: texts }, ...names.map(encodeURIComponent));
 }
 
+/** Fills the placeholders of "/1.0/networks/{name}". Without the last name, it gives the collection's URL. */
+export function urlFor(pattern: string, names: string[]): string {
+  const texts = pattern.split(/\/\{[^}]*\}/).slice(0, names.length + 1);
+  return texts
+    .map((text, at) => (at < names.length ? `${text}/${encodeURIComponent(names[at] ?? "")}` : text))
+    .join("");
+}
+
 /** Adds the parameters that have a value. */
 export function withQuery(url: string, parameters: Parameters): string {
   const pairs = Object.entries(parameters)

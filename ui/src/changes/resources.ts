@@ -1,34 +1,52 @@
-import type { Config } from "../api/types";
-import { withQuery } from "../api/urls";
+import type { Config, Located, Resource, ResourceKind } from "../api/types";
+import { urlFor, withQuery } from "../api/urls";
 import type { Change, Job } from "./change";
 import { busLine, line, pairs, repeated } from "./commands";
-import { creation } from "./things";
+import { creation, type Thing } from "./things";
 
-export function profileCreation(project: string, name: string, description: string): Change {
-  const words = ["profile", "create", name];
-  return creation({
-    noun: "profile",
-    collection: "profiles",
-    project,
-    body: { name, description },
-    words,
-    bus: "profiles.create",
-  });
+interface Spelling {
+  /** The bus methods that return and create a resource. */
+  get: string;
+  create: string;
+  /** The arguments of `lxc TYPE create NAME`, for the kinds that every release of `lxc` has. */
+  lxc?: (config: Config, body: Resource) => string[];
 }
 
-export function projectCreation(name: string, description: string, config: Config): Change {
-  const words = ["project", "create", name, ...repeated("-c", pairs(config))];
-  return creation({
-    noun: "project",
-    collection: "projects",
-    body: { name, description, config },
-    words,
-    bus: "createProject",
-  });
+// Other kinds are shown with `troupe` commands or `lxc query`, and without a bus call.
+const spellings: Record<string, Spelling> = {
+  project: { get: "project", create: "createProject", lxc: (config) => repeated("-c", pairs(config)) },
+  profile: { get: "profiles.get", create: "profiles.create", lxc: () => [] },
+  network: {
+    get: "networks.get",
+    create: "networks.create",
+    lxc: (config, { type }) => [`--type=${type}`, ...pairs(config)],
+  },
+  sink: { get: "sink", create: "createSink" },
+  group: { get: "auth.groups.get", create: "auth.groups.create" },
+  identity_provider_group: { get: "auth.providerGroups.get", create: "auth.providerGroups.create" },
+};
+
+/** The title within a sentence: "network ACL". */
+export const nounOf = ({ title }: ResourceKind) => title.charAt(0).toLowerCase() + title.slice(1);
+
+export function resourceThing({ kind, names, project }: Located): Thing {
+  const [spelling, name = ""] = [spellings[kind.type], names.at(-1)];
+  const command = `${spelling?.lxc ? "lxc" : "troupe"} ${kind.command}`;
+  return {
+    noun: nounOf(kind),
+    name,
+    project: kind.in_project ? project : undefined,
+    url: urlFor(kind.url, names),
+    bus: spelling && `${spelling.get}(${name})`,
+    lxc: kind.command ? (verb) => [...`${command} ${verb}`.split(" "), ...names] : undefined,
+  };
 }
 
-export function sinkCreation(name: string, type: string, config: Config, filter: string[]): Change {
-  return creation({ noun: "sink", collection: "sinks", body: { name, type, config, filter }, bus: "createSink" });
+export function resourceCreation(at: Located, body: Resource): Change {
+  const { noun, url, project } = resourceThing(at);
+  const [spelling, name] = [spellings[at.kind.type], String(body[at.kind.name_field])];
+  const words = spelling?.lxc && [at.kind.type, "create", name, ...spelling.lxc((body.config ?? {}) as Config, body)];
+  return creation({ noun, name, collection: url.replace("/1.0/", ""), project, body, words, bus: spelling?.create });
 }
 
 // Keys that each member of a cluster has for itself.
@@ -67,16 +85,6 @@ export function poolCreation(name: string, driver: string, all: Config, members:
   });
 }
 
-export function networkCreation(project: string, name: string, type: string, all: Config, members: string[]): Job {
-  return inCluster(members, all, (config) => {
-    const words = ["network", "create", name, `--type=${type}`, ...pairs(config)];
-    return creation({
-      noun: "network",
-      collection: "networks",
-      project,
-      body: { name, type, config },
-      words,
-      bus: "networks.create",
-    });
-  });
+export function networkCreation(at: Located, body: Resource, members: string[]): Job {
+  return inCluster(members, (body.config ?? {}) as Config, (config) => resourceCreation(at, { ...body, config }));
 }

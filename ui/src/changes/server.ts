@@ -44,15 +44,6 @@ export function identityToken(name: string, groups: string[]): Change {
   };
 }
 
-export function groupCreation(name: string, description: string): Change {
-  return creation({ noun: "group", collection: "auth/groups", body: { name, description }, bus: "auth.groups.create" });
-}
-
-export function mappingCreation(name: string, groups: string[]): Change {
-  const collection = "auth/identity-provider-groups";
-  return creation({ noun: "mapping", collection, body: { name, groups }, bus: "auth.providerGroups.create" });
-}
-
 function warningThing({ uuid, type }: Warning): Thing {
   return { noun: "warning", name: type, url: path`/1.0/warnings/${uuid}`, bus: `warning(${uuid})` };
 }

@@ -9,7 +9,8 @@ export interface Thing {
   name: string;
   project?: string;
   url: string;
-  bus: string;
+  /** Its path on the bus, if the page knows it. */
+  bus?: string;
   /** The command's words for a verb; none: `lxc query` has to do. */
   lxc?: (verb: string) => string[];
   /** Of a cluster: the member that has it. */
@@ -38,13 +39,7 @@ function plain(noun: string, collection: string, bus: string, group?: string) {
   });
 }
 
-export const profileThing = plain("profile", "profiles", "profiles.get", "profile");
-export const projectThing = plain("project", "projects", "project", "project");
-export const networkThing = plain("network", "networks", "networks.get", "network");
 export const poolThing = plain("pool", "storage-pools", "pools.get", "storage");
-export const groupThing = plain("group", "auth/groups", "auth.groups.get");
-export const mappingThing = plain("mapping", "auth/identity-provider-groups", "auth.providerGroups.get");
-export const sinkThing = plain("sink", "sinks", "sink");
 export const aliasThing = plain("alias", "images/aliases", "images.alias", "image alias");
 
 export const imageThing = (fingerprint: string, project: string): Thing => ({
@@ -113,7 +108,10 @@ export function changeOf(thing: Thing, { below, words, call, ...parts }: Parts):
   return {
     project: thing.project,
     commands: [words ? line(thing.project, ...words) : queryLine(request)],
-    bus: call && busLine(thing.project, [thing.bus, call[0]].filter(Boolean).join("."), call[1]),
+    bus:
+      call && thing.bus !== undefined
+        ? busLine(thing.project, [thing.bus, call[0]].filter(Boolean).join("."), call[1])
+        : undefined,
     unplanned: thing.direct ? `${parts.title}, in one commit of the cluster.` : undefined,
     ...request,
   };
@@ -176,20 +174,21 @@ interface Creation {
   noun: string;
   collection: string;
   project?: string;
-  body: { name: string } & Record<string, unknown>;
+  body: Record<string, unknown>;
+  name?: unknown;
   /** None: `lxc query` has to do. */
   words?: (string | false | undefined)[];
-  bus: string;
+  bus?: string;
 }
 
-export function creation({ noun, collection, project, body, words, bus }: Creation): Change {
+export function creation({ noun, collection, project, body, name = body.name, words, bus }: Creation): Change {
   const request = { method: "POST", url: inProject(`/1.0/${collection}`, project), body };
   const complete = words && !body.description; // the commands of lxc 5.0 take no description
   return {
     ...request,
-    title: `Create ${noun} ${body.name}`,
+    title: `Create ${noun} ${name}`,
     project,
     commands: [complete ? line(project, "lxc", ...words) : queryLine(request)],
-    bus: busLine(project, bus, body),
+    bus: bus && busLine(project, bus, body),
   };
 }

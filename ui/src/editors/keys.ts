@@ -1,4 +1,5 @@
-import type { KeyHelp } from "../api/types";
+import type { KeyHelp, ResourceKind } from "../api/types";
+import { kinds } from "../live/kinds";
 import { session } from "../live/session";
 
 export interface Key extends KeyHelp {
@@ -21,6 +22,18 @@ export function kindsOf(beginning: string): string[] {
   const all = Object.keys(session.value?.metadata.configs ?? {});
   return all.filter((each) => each.startsWith(beginning)).map((each) => each.slice(beginning.length));
 }
+
+const entityOf = ({ type }: ResourceKind) => type.replaceAll("_", "-");
+
+/** The values of a resource's field "type". Other kinds, such as "network-forward", are no types of network. */
+export const typesOf = (kind: ResourceKind) =>
+  kindsOf(`${entityOf(kind)}-`).filter(
+    (type) => !kinds().some((other) => entityOf(other) === `${entityOf(kind)}-${type}`),
+  );
+
+/** The config keys of a resource, which may depend on its field "type". */
+export const keysFor = (kind: ResourceKind, type: unknown) =>
+  [...new Set([entityOf(kind), kind.type, `${entityOf(kind)}-${type}`])].flatMap((entity) => keysOf(entity));
 
 export const isOpen = (key: Key) => key.name.endsWith("*");
 

@@ -14,7 +14,7 @@ interface Props<T> {
   mayEdit: boolean;
 }
 
-/** Of the things that have a description and keys, and no more: projects, networks, pools, volumes. */
+/** For pools and volumes, which have only a description and keys. */
 export function Settings<T extends { description: string; config: Config }>({ keys, usual, ...props }: Props<T>) {
   return (
     <Editor {...props} writable={({ description, config }) => ({ description, config })}>

@@ -17,6 +17,15 @@ export function toYaml(thing: unknown): string {
 const isMap = (value: unknown): value is Record<string, unknown> =>
   typeof value === "object" && value !== null && !Array.isArray(value);
 
+/** Makes numbers and booleans of the text at the places where the model has them. */
+function retyped(value: unknown, model: unknown): unknown {
+  if (Array.isArray(value) && Array.isArray(model)) return value.map((each) => retyped(each, model[0]));
+  if (isMap(value) && isMap(model))
+    return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, retyped(each, model[key])]));
+  const typed = typeof model === "number" || typeof model === "boolean";
+  return typed && /^(-?[1-9]\d*|0|true|false)$/.test(String(value)) ? JSON.parse(String(value)) : value;
+}
+
 function shaped(value: unknown, model: unknown, name: string): unknown {
   const nothing = value === undefined || value === "" || value === "null" || value === "~";
   if (typeof model === "boolean") {
@@ -26,11 +35,12 @@ function shaped(value: unknown, model: unknown, name: string): unknown {
   }
   if (typeof model !== "object") {
     if (typeof value === "object") throw new Error(`"${name}" must be text`);
-    return value ?? "";
+    return retyped(value ?? "", model);
   }
+  if (model === null) return nothing ? null : value;
   const list = Array.isArray(model);
   if (nothing) return list ? [] : {};
-  if (list ? Array.isArray(value) : isMap(value)) return value;
+  if (list ? Array.isArray(value) : isMap(value)) return retyped(value, model);
   throw new Error(`"${name}" must be a ${list ? "list" : "map"}`);
 }
 

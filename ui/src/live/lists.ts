@@ -1,6 +1,7 @@
 import { get } from "../api/http";
 import type { Group, Image, Member, MemberGroup, Network, Pool, Profile, Volume } from "../api/types";
 import { path, withQuery } from "../api/urls";
+import { locate, useResource } from "./kinds";
 import { about, Query, usage, useLive, useQuery } from "./query";
 import { clustered, withRights } from "./session";
 
@@ -9,23 +10,17 @@ import { clustered, withRights } from "./session";
 const listed = (url: string, type: string, project?: string) =>
   withRights(withQuery(url, { recursion: 1, project }), type);
 
-export const profileChanges = about("profile", "project", ...usage);
-export const networkChanges = about("network", "profile", "project", ...usage);
 export const poolChanges = about("storage", "profile", "image", "instance-snapshot", ...usage);
 
-export const useProfiles = (project: string) =>
-  useLive<Profile[]>(listed("/1.0/profiles", "profile", project), profileChanges);
-
-export const useNetworks = (project: string) =>
-  useLive<Network[]>(listed("/1.0/networks", "network", project), networkChanges);
+export const useProfiles = (project: string) => useResource<Profile[]>(locate("profile", project));
+export const useNetworks = (project: string) => useResource<Network[]>(locate("network", project));
+export const useGroups = () => useResource<Group[]>(locate("group"));
 
 export const usePools = (project: string) =>
   useLive<Pool[]>(listed("/1.0/storage-pools", "storage_pool", project), poolChanges);
 
 export const useImages = (project: string) =>
   useLive<Image[]>(listed("/1.0/images", "image", project), about("image", "project"));
-
-export const useGroups = () => useLive<Group[]>(listed("/1.0/auth/groups", "group"), about("auth-group", "identity"));
 
 export const useMembers = () =>
   useLive<Member[]>(clustered.value ? "/1.0/cluster/members?recursion=1" : undefined, about("cluster"));

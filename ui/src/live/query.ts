@@ -19,6 +19,9 @@ export function about(...beginnings: string[]): Concerns {
     type === "lifecycle" && isChange(metadata.action) && beginnings.some((each) => metadata.action.startsWith(each));
 }
 
+/** For what moves with every event, such as the position of a sink. */
+export const anyEvent: Concerns = () => true;
+
 /** What changes who uses a profile, a network, a pool or a volume. */
 export const usage = ["created", "deleted", "updated", "renamed", "restored"].map((verb) => `instance-${verb}`);
 

@@ -1,12 +1,13 @@
 import { computed, signal } from "@preact/signals";
 import { type ApiError, asApiError, get } from "../api/http";
-import type { Entitled, Identity, Metadata, Project, Server } from "../api/types";
+import type { Entitled, Identity, Metadata, Project, ResourceKind, Server } from "../api/types";
 import { partsOf, withQuery } from "../api/urls";
 
 /** Who uses the page, and what the server is. */
 export interface Session {
   server: Server;
   metadata: Metadata;
+  kinds: ResourceKind[];
   projects: Project[];
   identity?: Identity;
   rights: "all" | "projects" | "groups";
@@ -40,11 +41,12 @@ function withUnlisted(listed: Project[], identity: Identity | undefined): Projec
 }
 
 async function read(server: Server): Promise<Session> {
-  const [metadata, identity] = await Promise.all([
+  const [metadata, kinds, identity] = await Promise.all([
     get<Metadata>("/1.0/metadata/configuration"),
+    get<ResourceKind[]>("/1.0/metadata/resources"),
     server.auth_user_method === "unix" ? undefined : get<Identity>("/1.0/auth/identities/current"),
   ]);
-  const known = { metadata, identity, rights: rightsOf(identity) };
+  const known = { metadata, kinds, identity, rights: rightsOf(identity) };
   const [projects, entitled] = await Promise.all([
     get<Project[]>(asked("/1.0/projects?recursion=1", "project", known)),
     known.rights === "groups" ? get<Server>(asked("/1.0", "server", known)) : server,
@@ -79,14 +81,16 @@ const tenantTypes = ["instance", "image", "image_alias", "profile", "storage_vol
 export function may(entitlement: string, type: string, thing: Entitled | undefined): boolean {
   const rights = session.value?.rights;
   if (rights === "groups") return thing?.access_entitlements?.includes(entitlement) ?? false;
-  return rights === "all" || (rights === "projects" && tenantTypes.includes(type));
+  const ofTenants =
+    tenantTypes.includes(type) || session.value?.kinds.some((kind) => kind.type === type && kind.tenants_may_change);
+  return rights === "all" || (rights === "projects" && Boolean(ofTenants));
 }
 
 export const mayOnServer = (entitlement: string) => may(entitlement, "server", session.value?.server);
 
 export function mayInProject(entitlement: string, name: string): boolean {
   const project = session.value?.projects.find((each) => each.name === name);
-  if (session.value?.rights === "projects") return project !== undefined && entitlement !== "can_create_networks";
+  if (session.value?.rights === "projects") return project !== undefined;
   return may(entitlement, "project", project);
 }
 

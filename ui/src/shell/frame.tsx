@@ -16,7 +16,7 @@ import { saved } from "../widgets/saved";
 import { Toasts } from "../widgets/toasts";
 import { logOut } from "./login";
 import { openSearch, useShortcuts } from "./search";
-import { pages, sectionOf, shownSections } from "./sections";
+import { pageAt, sectionOf, shownSections } from "./sections";
 
 const theme = saved<string>("theme", "system");
 const singleKeys = saved<string>("single-keys", "on");
@@ -29,8 +29,7 @@ function firstPart(): string {
   const [first = "instances"] = place.value.parts;
   return first === "login" ? "instances" : first;
 }
-const currentSection = () =>
-  (Object.hasOwn(sectionOf, firstPart()) ? sectionOf[firstPart()] : undefined) ?? firstPart();
+const currentSection = () => sectionOf(firstPart());
 
 function Counter({ of }: { of: string }) {
   const warnings = useWarnings(of === "warnings").data?.filter(({ status }) => status === "new");
@@ -104,11 +103,11 @@ function Account() {
 }
 
 function Content() {
-  const [first, [, second, third]] = [firstPart(), place.value.parts];
   const [problem, forget] = useErrorBoundary();
   useEffect(() => problem && forget(), [place.value]);
   if (problem) return <Notice tone="bad">This page has failed: {String(problem)}</Notice>;
-  if (Object.hasOwn(pages, first)) return pages[first]?.(second, third) ?? null;
+  const page = pageAt(firstPart(), place.value.parts.slice(1));
+  if (page) return page;
   return (
     <Page title="No such page">
       <Empty title="There is nothing at this address" />

@@ -58,7 +58,7 @@ function useEverything(words: string[]): Found[] {
           place(one.name, `instance, ${one.status.toLowerCase()}`, href(["instances", one.name], one.project)),
         )
       : []),
-    ...shownSections().map(({ title, at, key }) => place(title, `g ${key}`, href([at]))),
+    ...shownSections().map(({ title, at, key }) => place(title, key ? `g ${key}` : "page", href([at]))),
     ...(mayInProject("can_create_instances", here) && !pageActions.current.includes(createAction)
       ? [{ ...createAction, kind: "c" }]
       : []),

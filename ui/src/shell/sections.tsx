@@ -14,9 +14,11 @@ import {
   Radio,
   Server,
   Settings,
+  Shapes,
   TriangleAlert,
 } from "lucide-preact";
 import type { VNode } from "preact";
+import { childrenOf, segmentOf } from "../live/kinds";
 import { clustered, mayInProject, mayOnServer, session } from "../live/session";
 import { follows } from "../live/stream";
 import { MetricsPage } from "../pages/activity/metrics";
@@ -27,16 +29,15 @@ import { ImagePage, ImagesPage } from "../pages/images/images";
 import { CreatePage } from "../pages/instances/create";
 import { InstancePage } from "../pages/instances/detail";
 import { InstancesPage } from "../pages/instances/list";
-import { NetworkPage, NetworksPage } from "../pages/networks";
-import { ProfilePage, ProfilesPage } from "../pages/profiles";
-import { ProjectPage, ProjectsPage } from "../pages/projects";
+import { ResourcePage } from "../pages/resources/page";
+import { viewOf } from "../pages/resources/views";
 import { AccessPage } from "../pages/server/access";
 import { ClusterPage, MemberPage } from "../pages/server/cluster";
-import { GroupPage } from "../pages/server/group";
+import { ReadersPage } from "../pages/server/readers";
 import { SettingsPage } from "../pages/server/settings";
-import { SinkPage, SinksPage } from "../pages/server/sinks";
 import { PoolPage, PoolsPage } from "../pages/storage/pools";
 import { VolumePage, VolumesPage } from "../pages/storage/volumes";
+import { plural } from "../text/names";
 import { project } from "../widgets/router";
 
 export interface Section {
@@ -45,7 +46,7 @@ export interface Section {
   title: string;
   icon: LucideIcon;
   /** After "g", this key goes there. */
-  key: string;
+  key?: string;
   group: "Project" | "Activity" | "Server";
   /** Whether the caller has anything to see there; if not given, everybody has. */
   shown?: () => boolean;
@@ -53,7 +54,7 @@ export interface Section {
 
 const isAdministrator = () => session.value?.rights === "all";
 
-export const sections: Section[] = [
+const sections: Section[] = [
   { at: "instances", title: "Instances", icon: Boxes, key: "i", group: "Project" },
   { at: "images", title: "Images", icon: Package, key: "g", group: "Project" },
   { at: "profiles", title: "Profiles", icon: Layers, key: "p", group: "Project" },
@@ -106,30 +107,49 @@ export const sections: Section[] = [
   { at: "settings", title: "Settings", icon: Settings, key: "s", group: "Server" },
 ];
 
-export const shownSections = () => sections.filter(({ shown }) => shown?.() ?? true);
+/** The sections above, and one for each top-level kind whose list is not on one of their pages. */
+export function shownSections(): Section[] {
+  const derived = childrenOf("")
+    .filter((kind) => !viewOf(kind).home && !sections.some(({ at }) => at === segmentOf(kind)))
+    .map(
+      (kind): Section => ({
+        at: segmentOf(kind),
+        title: plural(kind.title),
+        icon: Shapes,
+        group: kind.in_project ? "Project" : "Server",
+      }),
+    );
+  return [...sections.filter(({ shown }) => shown?.() ?? true), ...derived];
+}
 
 /** By the first part of the address, and given the others. */
-export const pages: Record<string, (first: string | undefined, second: string | undefined) => VNode> = {
+const pages: Record<string, (first: string | undefined, second: string | undefined) => VNode> = {
   instances: (name) => (name ? <InstancePage key={name} name={name} /> : <InstancesPage />),
   create: () => <CreatePage />,
   images: (id) => (id ? <ImagePage key={id} fingerprint={id} /> : <ImagesPage />),
-  profiles: (name) => (name ? <ProfilePage key={name} name={name} /> : <ProfilesPage />),
-  networks: (name) => (name ? <NetworkPage key={name} name={name} /> : <NetworksPage />),
   volumes: (pool, name) =>
     pool && name ? <VolumePage key={`${pool}/${name}`} pool={pool} name={name} /> : <VolumesPage />,
   timeline: () => <TimelinePage />,
   operations: (id) => (id ? <OperationPage id={id} /> : <OperationsPage />),
   metrics: () => <MetricsPage />,
   warnings: () => <WarningsPage />,
-  projects: (name) => (name ? <ProjectPage key={name} name={name} /> : <ProjectsPage />),
   pools: (name) => (name ? <PoolPage key={name} name={name} /> : <PoolsPage />),
   cluster: (part, name) => (part === "members" && name ? <MemberPage key={name} name={name} /> : <ClusterPage />),
   access: () => <AccessPage />,
-  groups: (name) => (name ? <GroupPage key={name} name={name} /> : <AccessPage />),
-  readers: () => <SinksPage />,
-  sinks: (name) => (name ? <SinkPage key={name} name={name} /> : <SinksPage />),
+  readers: () => <ReadersPage />,
   settings: () => <SettingsPage />,
 };
 
-/** The section of the pages that have none of their own. */
-export const sectionOf: Record<string, string> = { create: "instances", groups: "access", sinks: "readers" };
+const kindAt = (first: string) => childrenOf("").find((kind) => segmentOf(kind) === first);
+
+export function pageAt(first: string, parts: string[]): VNode | undefined {
+  if (Object.hasOwn(pages, first)) return pages[first]?.(parts[0], parts[1]);
+  const kind = kindAt(first);
+  return kind && <ResourcePage kind={kind} parts={parts} />;
+}
+
+/** The section that the navigation marks for an address. */
+export function sectionOf(first: string): string {
+  const kind = kindAt(first);
+  return first === "create" ? "instances" : ((kind && viewOf(kind).home?.[0][0]) ?? first);
+}

@@ -1,3 +1,10 @@
+import { capital } from "./units";
+
+/** "listen_address" is "Listen address". */
+export const fieldLabel = (name: string) => capital(name.replace(/[_-]/g, " "));
+
+export const plural = (noun: string) => `${noun.replace(/(?<=[^aeiou])y$/, "ie").replace(/(?<=s|x|ch|sh)$/, "e")}s`;
+
 /** A name for an instance that is made of `word`: debian-1, or the next one that is free. */
 export function freeInstanceName(word: string, taken: (name: string) => boolean): string {
   const plain =

@@ -1,4 +1,6 @@
 import { partsOf } from "../api/urls";
+import { nounOf } from "../changes/resources";
+import { addressOf, locateUrl } from "../live/kinds";
 import { Empty } from "./basics";
 import { href } from "./router";
 import { Table } from "./table";
@@ -9,13 +11,6 @@ interface Target {
   project: string;
   page?: string[];
 }
-
-const simple: Record<string, string> = {
-  profiles: "profile",
-  networks: "network",
-  projects: "project",
-  operations: "operation",
-};
 
 function instanceTarget([name = "", below, one]: string[]): Omit<Target, "project"> {
   if (!one) return { kind: "instance", name, page: ["instances", name] };
@@ -43,8 +38,10 @@ export function targetOf(url: string): Target {
   if (collection === "images" && rest[0] === "aliases")
     return { project, kind: "alias", name: rest.slice(1).join("/"), page: ["images"] };
   if (collection === "images") return { project, kind: "image", name: name.slice(0, 12), page: ["images", name] };
-  if (Object.hasOwn(simple, collection))
-    return { project, kind: simple[collection] ?? "", name, page: [collection, name] };
+  if (collection === "operations") return { project, kind: "operation", name, page: [collection, name] };
+  const described = locateUrl(url);
+  if (described)
+    return { project, kind: nounOf(described.kind), name: described.names.join("/"), page: addressOf(described) };
   if (collection === "cluster" && rest[0] === "members")
     return { project, kind: "member", name, page: ["cluster", "members", name] };
   return { project, kind: collection || "server", name: /^[0-9a-f]{64}$/.test(name) ? name.slice(0, 12) : name };

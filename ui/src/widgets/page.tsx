@@ -10,8 +10,8 @@ export const pageActions: { current: Action[] } = { current: [] };
 
 interface Props {
   title: string;
-  /** The list that it belongs to: its first part of the address, and its title. */
-  within?: [string, string];
+  /** The list that it belongs to: its address, and its title. */
+  within?: [string | string[], string];
   beside?: ComponentChildren;
   actions?: Offered[];
   buttons?: number;
@@ -34,7 +34,7 @@ export function Page({ title, within, beside, actions = [], buttons, children }:
       <div class="page-head">
         <div class="page-title">
           {within && (
-            <a class="within" href={href([within[0]])}>
+            <a class="within" href={href([within[0]].flat())}>
               {within[1]}
             </a>
           )}
@@ -78,14 +78,15 @@ export function Tabs({ at, of, keep }: { at: string[]; of: Tab[]; keep?: Record<
   );
 }
 
-/** The page of a thing follows it when somebody renames it. `at`: which part of the address is its name. */
-export function useFollowRename(kind: string, name: string, project: string | undefined, at = 1): void {
+/** Follows a renamed resource. `at`: the part of the address that is its name. `within`: the URL of its collection. */
+export function useFollowRename(kind: string, name: string, project: string | undefined, at = 1, within = ""): void {
   useEffect(
     () =>
       listen({
         event(event) {
           if (event.type !== "lifecycle" || event.metadata.action !== `${kind}-renamed`) return;
           if (event.metadata.context?.old_name !== name || (project && event.project !== project)) return;
+          if (!event.metadata.source.startsWith(`${within}/`)) return;
           const parts = place.peek().parts.with(at, partsOf(event.metadata.source).parts.at(-1) ?? name);
           go(`/ui/${parts.map(encodeURIComponent).join("/")}${location.search}`, "replace");
         },

@@ -1,7 +1,8 @@
 import { useSignal } from "@preact/signals";
 import type { Profile } from "../../api/types";
-import { networkCreation, poolCreation } from "../../changes/resources";
-import { profileThing, update } from "../../changes/things";
+import { networkCreation, poolCreation, resourceThing } from "../../changes/resources";
+import { update } from "../../changes/things";
+import { locate } from "../../live/kinds";
 import { useNetworks, usePools } from "../../live/lists";
 import { about, useLive } from "../../live/query";
 import { clustered, session } from "../../live/session";
@@ -27,7 +28,7 @@ function SetUpForm() {
       ...(network && { eth0: { type: "nic", name: "eth0", network } }),
     };
     const filled = update(
-      profileThing("default", "default"),
+      resourceThing(locate("profile", "default", "default")),
       { description, config, devices },
       { description, config, devices: { ...added, ...devices } },
       profile.etag,
@@ -35,7 +36,9 @@ function SetUpForm() {
     return [
       [
         ...poolCreation("default", driver.value, {}, []),
-        ...(network && !isThere ? networkCreation("default", network, "bridge", {}, []) : []),
+        ...(network && !isThere
+          ? networkCreation(locate("network", "default"), { name: network, type: "bridge" }, [])
+          : []),
         { ...filled, unplanned: "New instances get these devices." },
       ],
     ];

@@ -1,32 +1,26 @@
 import { useSignal } from "@preact/signals";
-import { Plus, Ticket, Users } from "lucide-preact";
-import type { Group, Identity, ProviderGroup } from "../../api/types";
-import { groupCreation, identityToken, mappingCreation } from "../../changes/server";
-import { identityThing, mappingThing, type Thing, update } from "../../changes/things";
-import { useGroups } from "../../live/lists";
+import { Ticket, Users } from "lucide-preact";
+import type { Identity } from "../../api/types";
+import { identityToken } from "../../changes/server";
+import { identityThing, type Thing, update } from "../../changes/things";
+import { locate } from "../../live/kinds";
 import { about, useLive } from "../../live/query";
 import { may, mayOnServer, withRights } from "../../live/session";
 import { ReviewDialog } from "../../review/review";
-import { deleteAction, renameAction } from "../../review/usual_actions";
+import { deleteAction } from "../../review/usual_actions";
 import { type Action, Actions } from "../../widgets/actions";
 import { Empty, Loaded } from "../../widgets/basics";
 import { openDialog } from "../../widgets/dialog";
-import { ManyField, TextField, type Value } from "../../widgets/fields";
+import { TextField } from "../../widgets/fields";
 import { Page, Tabs } from "../../widgets/page";
-import { go, href } from "../../widgets/router";
 import { Table } from "../../widgets/table";
-import { descriptionColumn, nameColumn } from "../columns";
+import { GroupsField } from "../resources/groups";
+import { ResourceList } from "../resources/page";
 import { Certificates } from "./certificates";
-import { groupActions } from "./group";
 import { ClientToken, tokenOf } from "./token";
 
 const changes = about("identity", "auth-group", "certificate");
 
-function GroupsField({ of }: { of: Value<string[]> }) {
-  return <ManyField label="Groups" of={of} options={(useGroups().data ?? []).map(({ name }) => name)} />;
-}
-
-/** Of an identity, or of a group of the identity provider. */
 function GroupsForm({ thing, had }: { thing: Thing; had: string[] }) {
   const query = useLive<{ groups: string[] | null }>(thing.url, changes);
   const groups = useSignal(had);
@@ -107,117 +101,6 @@ function Identities() {
   );
 }
 
-function GroupForm() {
-  const [name, description] = [useSignal(""), useSignal("")];
-  const typed = name.value.trim();
-  return (
-    <ReviewDialog
-      title="Create group"
-      verb="Create"
-      jobs={typed ? [[groupCreation(typed, description.value)]] : "Give it a name."}
-      onDone={(watched) => watched && go(href(["groups", typed]))}
-    >
-      <TextField label="Name" of={name} />
-      <TextField label="Description" of={description} />
-    </ReviewDialog>
-  );
-}
-
-function Groups() {
-  return (
-    <>
-      <Actions
-        of={[
-          mayOnServer("can_create_groups") && {
-            label: "Create group",
-            icon: Plus,
-            primary: true,
-            run: () => openDialog(<GroupForm />),
-          },
-        ]}
-      />
-      <Loaded from={useGroups()}>
-        {(rows) => (
-          <Table<Group>
-            label="Groups"
-            rows={rows}
-            keyOf={({ name }) => name}
-            columns={[
-              nameColumn(({ name }) => ["groups", name]),
-              descriptionColumn,
-              { title: "Permissions", value: ({ permissions }) => permissions?.length ?? 0, look: "number" },
-              {
-                title: "Members",
-                value: ({ identities }) => Object.values(identities ?? {}).flat().length,
-                look: "number",
-              },
-            ]}
-            actions={groupActions}
-            empty={<Empty title="No groups">A group gives its members permissions.</Empty>}
-          />
-        )}
-      </Loaded>
-    </>
-  );
-}
-
-function MappingForm() {
-  const [name, groups] = [useSignal(""), useSignal<string[]>([])];
-  const typed = name.value.trim();
-  return (
-    <ReviewDialog
-      title="Map a group of the identity provider"
-      verb="Create"
-      jobs={typed ? [[mappingCreation(typed, groups.value)]] : "Give its name."}
-    >
-      <TextField label="Its name at the provider" of={name} />
-      <GroupsField of={groups} />
-    </ReviewDialog>
-  );
-}
-
-function Mappings() {
-  const type = "identity_provider_group";
-  const list = useLive<ProviderGroup[]>(withRights("/1.0/auth/identity-provider-groups?recursion=1", type), changes);
-  const actions = (one: ProviderGroup) => {
-    const [thing, mayEdit] = [mappingThing(one.name), may("can_edit", type, one)];
-    return [
-      mayEdit && groupsAction(thing, one.groups),
-      mayEdit && renameAction(thing),
-      may("can_delete", type, one) && deleteAction(thing),
-    ];
-  };
-  return (
-    <>
-      <Actions
-        of={[
-          mayOnServer("can_create_identity_provider_groups") && {
-            label: "Map a group",
-            icon: Plus,
-            primary: true,
-            run: () => openDialog(<MappingForm />),
-          },
-        ]}
-      />
-      <Loaded from={list}>
-        {(rows) => (
-          <Table<ProviderGroup>
-            label="Groups of the identity provider"
-            rows={rows}
-            keyOf={({ name }) => name}
-            columns={[
-              { title: "At the provider", value: ({ name }) => name },
-              { title: "Groups here", value: ({ groups }) => groups?.join(", ") ?? "" },
-            ]}
-            actions={actions}
-            empty={<Empty title="No group of an identity provider is mapped" />}
-          />
-        )}
-      </Loaded>
-    </>
-  );
-}
-
 export function AccessPage() {
   return (
     <Page title="Access">
@@ -226,8 +109,11 @@ export function AccessPage() {
         of={[
           mayOnServer("can_view_identities") && ["Certificates", () => <Certificates />],
           mayOnServer("can_view_identities") && ["Identities", () => <Identities />],
-          mayOnServer("can_view_groups") && ["Groups", () => <Groups />],
-          mayOnServer("can_view_identity_provider_groups") && ["Provider groups", () => <Mappings />],
+          mayOnServer("can_view_groups") && ["Groups", () => <ResourceList at={locate("group")} />],
+          mayOnServer("can_view_identity_provider_groups") && [
+            "Provider groups",
+            () => <ResourceList at={locate("identity_provider_group")} />,
+          ],
         ]}
       />
     </Page>

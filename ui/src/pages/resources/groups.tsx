@@ -1,25 +1,23 @@
 import { useSignal } from "@preact/signals";
 import { Plus } from "lucide-preact";
-import type { Group, Permission } from "../../api/types";
+import type { Group, Permission, ProviderGroup } from "../../api/types";
 import { withQuery } from "../../api/urls";
-import { groupThing } from "../../changes/things";
-import { Editor, part } from "../../editors/editor";
-import { about, useLive } from "../../live/query";
-import { may, session, withRights } from "../../live/session";
-import { deleteAction, renameAction } from "../../review/usual_actions";
-import { Empty, Loaded } from "../../widgets/basics";
-import { firstUnlessChosen, SelectField, TextField, type Value } from "../../widgets/fields";
+import { useGroups } from "../../live/lists";
+import { useLive } from "../../live/query";
+import { session } from "../../live/session";
+import { Empty } from "../../widgets/basics";
+import { firstUnlessChosen, ManyField, SelectField, type Value } from "../../widgets/fields";
 import { targetOf } from "../../widgets/links";
-import { Page, useFollowRename } from "../../widgets/page";
-import { href } from "../../widgets/router";
 import { Table } from "../../widgets/table";
+import { descriptionColumn } from "../columns";
+import { defineView } from "./view";
 
 const keyOf = ({ url, entitlement }: Permission) => `${entitlement} on ${url}`;
 const entitlementsOf = (type: string) => session.value?.metadata.entities[type]?.entitlements ?? [];
 const meaningOf = ({ entity_type, entitlement }: Permission) =>
   entitlementsOf(entity_type).find(({ name }) => name === entitlement)?.description ?? "";
 
-function thingText(url: string): string {
+function resourceText(url: string): string {
   const { name, project } = targetOf(url);
   return project === "default" ? name : `${name} in ${project}`;
 }
@@ -41,11 +39,11 @@ function Adder({ of }: { of: Value<Permission[]> }) {
   return (
     <div class="adder">
       <SelectField
-        label="On a"
+        label="Resource type"
         of={type}
         options={Object.keys(session.value?.metadata.entities ?? {}).map((each) => [each, each.replaceAll("_", " ")])}
       />
-      <SelectField label="Which" of={url} options={urls.map((each) => [each, thingText(each)])} />
+      <SelectField label="Resource" of={url} options={urls.map((each) => [each, resourceText(each)])} />
       <SelectField
         label="Entitlement"
         of={entitlement}
@@ -74,56 +72,41 @@ function Permissions({ of }: { of: Value<Permission[]> }) {
         keyOf={keyOf}
         columns={[
           {
-            title: "On",
+            title: "Resource",
             value: ({ entity_type, url }) =>
-              entity_type === "server" ? "the server" : `${entity_type.replaceAll("_", " ")} ${thingText(url)}`,
+              entity_type === "server" ? "the server" : `${entity_type.replaceAll("_", " ")} ${resourceText(url)}`,
           },
           { title: "Entitlement", value: ({ entitlement }) => entitlement, look: "code" },
-          { title: "Meaning", value: meaningOf, minor: true, look: "wide" },
+          { title: "Description", value: meaningOf, minor: true, look: "wide" },
         ]}
-        actions={(one) => [{ label: "Take away", danger: true, run: without(one) }]}
-        empty={<Empty title="It gives nothing yet" />}
+        actions={(one) => [{ label: "Remove", danger: true, run: without(one) }]}
+        empty={<Empty title="No permissions" />}
       />
       <Adder of={of} />
     </>
   );
 }
 
-export function groupActions(group: Group, then?: string) {
-  const thing = groupThing(group.name);
-  return [
-    may("can_edit", "group", group) && renameAction(thing),
-    may("can_delete", "group", group) && deleteAction(thing, then),
-  ];
+export const groupView = defineView<Group>({
+  home: [["access", "groups"], "Access"],
+  columns: [
+    descriptionColumn,
+    { title: "Permissions", value: ({ permissions }) => permissions.length, look: "number" },
+    { title: "Members", value: ({ identities }) => Object.values(identities ?? {}).flat().length, look: "number" },
+  ],
+  hint: "A group grants permissions to its members.",
+  fields: { permissions: (of) => <Permissions of={of} /> },
+  createFields: ["description"],
+  changes: ["identity"],
+});
+
+export function GroupsField({ of }: { of: Value<string[]> }) {
+  return <ManyField label="Groups" of={of} options={(useGroups().data ?? []).map(({ name }) => name)} />;
 }
 
-export function GroupPage({ name }: { name: string }) {
-  const thing = groupThing(name);
-  const query = useLive<Group>(withRights(thing.url, "group"), about("auth-group", "identity"));
-  useFollowRename("auth-group", name, undefined);
-  return (
-    <Page
-      title={name}
-      within={["access", "Access"]}
-      actions={query.data && groupActions(query.data, href(["access", "groups"]))}
-    >
-      <Loaded from={query}>
-        {(group) => (
-          <Editor
-            thing={thing}
-            query={query}
-            writable={({ description, permissions }) => ({ description, permissions: permissions ?? [] })}
-            mayEdit={may("can_edit", "group", group)}
-          >
-            {(draft) => (
-              <>
-                <TextField label="Description" of={part(draft, "description")} />
-                <Permissions of={part(draft, "permissions")} />
-              </>
-            )}
-          </Editor>
-        )}
-      </Loaded>
-    </Page>
-  );
-}
+export const providerGroupView = defineView<ProviderGroup>({
+  home: [["access", "provider-groups"], "Access"],
+  hint: "Map a group of the identity provider to groups of this server.",
+  fields: { groups: (of) => <GroupsField of={of} /> },
+  changes: ["auth-group"],
+});
