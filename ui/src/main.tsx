@@ -13,7 +13,7 @@ import { followLinks } from "./widgets/router";
 function App() {
   if (stranger.value) return <Login {...stranger.value} />;
   if (session.value) return <Frame />;
-  return <p class="splash">{link.value === "lost" ? "The server does not answer. Trying again…" : "Troupe"}</p>;
+  return <p class="splash">{link.value === "lost" ? "The server is not responding. Trying again…" : "Troupe"}</p>;
 }
 
 /** A token in the address is used, and taken out before anybody can bookmark it. */

@@ -43,7 +43,7 @@ async function invite(page, opener, name, tick) {
   await button(page, opener).click();
   await field(dialog(page), "Name").fill(name);
   await dialog(page).getByRole("checkbox", { name: tick }).check();
-  await button(page, "Make token").click();
+  await button(page, "Create token").click();
   return dialog(page).locator("pre", { hasText: "#token=" }).innerText();
 }
 
@@ -148,7 +148,7 @@ scene("groups shape what is offered, and more rights show with the next page", a
   await apply(admin, "Create");
   const give = async (type, entitlement) => {
     await goTo(admin, "groups/watchers");
-    await field(admin, "On a").selectOption(type);
+    await field(admin, "Resource type").selectOption(type);
     await field(admin, "Entitlement").selectOption(entitlement);
     await button(admin, "Add permission").click();
     await button(admin, "Review").click();
@@ -210,13 +210,13 @@ if (stage.issuer)
     await page.locator("[name=password]").fill("any");
     await page.locator("button[type=submit]").click();
     await button(page, "Continue").click();
-    await shows(page, "You have no rights on this server yet");
+    await shows(page, "You have no permissions on this server yet");
     await api("POST", "/1.0/auth/groups", {
       name: "admins",
       permissions: [{ entity_type: "server", url: "/1.0", entitlement: "admin" }],
     });
     await api("PATCH", "/1.0/auth/identities/oidc/ada@example.org", { groups: ["admins"] });
-    await button(page, "Look again").click();
+    await button(page, "Check again").click();
     await isLive(page);
     await link(page, "Access").waitFor();
     assert.equal((await get("/1.0/auth/identities/oidc")).length, 1);

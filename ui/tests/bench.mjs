@@ -85,7 +85,7 @@ function frames(page) {
 scene("first visit", async () => {
   const began = now();
   const page = await visit();
-  await button(page, "Create the first").click();
+  await button(page, "Create the first instance").click();
   await field(page, "Name").fill(named("first"));
   await button(page, "Create and start").click();
   await link(page, "Terminal").click();

@@ -72,7 +72,7 @@ scene("members: one goes and comes, one is evacuated, a pool and a token are mad
 
   await button(page, "Add member").click();
   await field(page, "Name").fill("m4");
-  await button(page, "Make token").click();
+  await button(page, "Create token").click();
   const token = (await dialog(page).locator("pre", { hasText: "join" }).innerText()).split(" ").at(-1);
   assert.equal(JSON.parse(atob(token)).server_name, "m4");
   await page.keyboard.press("Escape");

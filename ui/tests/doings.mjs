@@ -85,7 +85,7 @@ scene("many at once, with a result for each", async () => {
   await dialog(page)
     .getByRole("listitem")
     .filter({ hasText: names[2] })
-    .getByText(/Left out/)
+    .getByText(/Skipped/)
     .waitFor();
   await button(dialog(page), "Delete 2 of 3").click();
   await shows(dialog(page), "2 of 3 done");
@@ -165,7 +165,7 @@ scene("files, snapshots, a copy, a backup and its import", async () => {
   const name = await create("data", { start: true });
   const page = await visit(`instances/${name}/files`);
   await link(page, "root").click();
-  await shows(page, "This folder is empty");
+  await shows(page, "This directory is empty");
   const [chooser] = await Promise.all([page.waitForEvent("filechooser"), button(page, "Upload").click()]);
   await chooser.setFiles({ name: "é #1?.txt", mimeType: "text/plain", buffer: Buffer.from("first\n") });
   await apply(page, "Upload");
@@ -177,7 +177,7 @@ scene("files, snapshots, a copy, a backup and its import", async () => {
   await link(page, "é #1?.txt").click();
   await field(page, "é #1?.txt").fill("second\n");
   await api("POST", `/1.0/instances/${name}/files?path=${encodeURIComponent("/root/é #1?.txt")}`, "theirs");
-  await shows(page, "Somebody has written this file");
+  await shows(page, "The file has changed");
   await button(page, "Save").click();
   await shows(page, "Write /root/é #1?.txt: done");
   assert.equal(await readFile(await downloaded(page, () => button(page, "Download").click()), "utf8"), "second\n");
@@ -214,10 +214,10 @@ scene("a download shows its rate, and its cancel says what it will do", async ()
   await field(page, "URL").fill(`${stage.web}/slow.iso`);
   await button(dialog(page), "Create").click();
   await shows(dialog(page), /of 4.0 MiB · .*\/s/);
-  await button(page, "Go on in the background").click();
+  await button(page, "Continue in the background").click();
   await page.locator(".counter.operations").click();
   await shows(page, /of 4.0 MiB/);
-  await shows(page, "It stops now");
+  await shows(page, "The operation stops immediately");
   await button(page, "Cancel the operation").click();
   await row(page, "Cancelled").waitFor();
   assert.deepEqual(await get("/1.0/storage-pools/default/volumes/custom"), []);
@@ -333,9 +333,9 @@ scene("an instance is rebuilt and moved, a volume copied, an image downloaded", 
 scene("an image is made of an instance, exported and uploaded again", async () => {
   const name = await create("model", { source: { type: "image", alias: "busybox" } });
   const page = await visit(`instances/${name}`);
-  await choose(page, "More actions", "Make an image");
+  await choose(page, "More actions", "Publish image");
   await field(dialog(page), "Alias of the image").fill("own");
-  await apply(page, "Make image");
+  await apply(page, "Publish");
   const { target } = await get("/1.0/images/aliases/own");
   await goTo(page, "images");
   const file = await downloaded(page, () => choose(page, "Actions for own", "Export"));

@@ -18,9 +18,9 @@ scene("a server without a pool is set up by the page", async () => {
 scene("it founds a cluster", async () => {
   await api("PATCH", "/1.0", { config: { "core.https_address": `127.0.0.1:${stage.port}` } });
   const page = await visit("cluster");
-  await button(page, "Found a cluster").click();
-  await field(page, "This server's name in it").fill("first");
-  await apply(page, "Found");
+  await button(page, "Create a cluster").click();
+  await field(page, "Member name of this server").fill("first");
+  await apply(page, "Create");
   await shows(row(page, "first"), "Online");
 });
 

@@ -52,7 +52,7 @@ const touch = (name, value) => api("PATCH", `/1.0/instances/${name}`, { config: 
 
 scene("from the first visit to a running container with an open terminal", async () => {
   const page = await visit();
-  await button(page, "Create the first").click();
+  await button(page, "Create the first instance").click();
   await field(page, "Name").fill(named("first"));
   await shows(page, "Clone the image in pool default");
   await shows(page, `lxc launch busybox ${named("first")}`);
@@ -201,7 +201,7 @@ scene("the timeline goes back to any moment, and forward from there", async () =
   await page
     .getByLabel("Go back to")
     .fill(new Date(Date.parse(created.timestamp) - 2000).toISOString().slice(0, 19).replace(/:00$/, ""));
-  await shows(page, "No events here");
+  await shows(page, "No events");
   await eventually(async () => {
     await button(page, "Show newer").click({ timeout: 500 });
     assert.ok(await page.locator("table").isVisible());

@@ -52,7 +52,7 @@ scene("the screen of a machine shows its login, and takes keys", async () => {
   await page.keyboard.type("ada", { delay: 50 });
   await button(page, "Type text").click();
   await field(page, "Text to type").fill("-B_2");
-  await button(page, "Type it").click();
+  await button(page, "Send").click();
   await eventually(async () => assert.match(await textOnScreen(), /login: ada-B_2/));
   await lxc("exec", vm, "--", "sh", "-c", "echo >/dev/tty2"); // Linux switches only to a console that was used
   await choose(page, "Keys", "Ctrl-Alt-F2");
@@ -83,7 +83,7 @@ scene("an ISO image comes in the step that makes the machine, and discs are chan
   await field(page, "URL").fill(`${stage.web}/installer.iso`);
   await field(page, "Name").fill(name);
   await field(page, "Disk").fill("100MiB");
-  await page.getByLabel("Start it").uncheck();
+  await page.getByLabel("Start after creation").uncheck();
   await button(page, "Create").click();
   await shows(page, `${name} is stopped`);
   assert.deepEqual((await devices()).cd0, {
@@ -101,7 +101,7 @@ scene("an ISO image comes in the step that makes the machine, and discs are chan
     mimeType: "application/x-iso9660-image",
     buffer: Buffer.alloc(1 << 20, 1),
   });
-  await page.getByLabel("Boot from it").uncheck();
+  await page.getByLabel("Boot from the disc").uncheck();
   await apply(page, "Apply");
   assert.deepEqual((await devices()).cd0, { type: "disk", pool: "default", source: "Drivers-2" });
   await choose(page, "More actions", "Change disc");

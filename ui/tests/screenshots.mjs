@@ -76,7 +76,7 @@ scene("pictures", async () => {
   await page.getByRole("radio", { name: "From a URL" }).check();
   await field(page, "URL").fill(`${stage.web}/debian-13-netinst.iso`);
   await button(dialog(page), "Create").click();
-  await button(page, "Go on in the background").click();
+  await button(page, "Continue in the background").click();
   await at("operations", "operations", 5);
   await button(page, "Cancel the operation").click();
   await page.getByRole("button", { name: "Dismiss" }).click();

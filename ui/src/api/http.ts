@@ -27,7 +27,7 @@ export class ApiError extends Error {
   }
 }
 
-const noAnswer = () => new ApiError("The server does not answer", 0);
+const noAnswer = () => new ApiError("The server is not responding", 0);
 
 export function asApiError(problem: unknown): ApiError {
   if (problem instanceof ApiError) return problem;
@@ -39,7 +39,7 @@ function opened<T>(status: number, text: string, etag: string | null): Answer<T>
   try {
     envelope = JSON.parse(text);
   } catch {
-    throw new ApiError(`The server answered with status ${status}`, status);
+    throw new ApiError(`The server responded with status ${status}`, status);
   }
   if (envelope.type === "error") throw new ApiError(envelope.error ?? "Refused", status);
   return { metadata: envelope.metadata, etag: etag ?? "", running: envelope.type === "async" };

@@ -19,7 +19,7 @@ export function publishing(project: string, source: string, alias: string): Chan
     source: { type: source.includes("/") ? "snapshot" : "instance", name: source },
     aliases: aliasesOf(alias),
   };
-  return imagePost(project, `Make an image of ${source}`, body, "publish", ["publish", source, aliasFlag(alias)]);
+  return imagePost(project, `Publish an image of ${source}`, body, "publish", ["publish", source, aliasFlag(alias)]);
 }
 
 export function imageDownload(
@@ -68,7 +68,7 @@ export function aliasCreation(project: string, name: string, target: string): Ch
 }
 
 export function imageRefresh(thing: Thing): Change {
-  const title = `Look for a newer version of ${thing.name}`;
+  const title = `Check for a newer version of ${thing.name}`;
   return changeOf(thing, {
     title,
     method: "POST",

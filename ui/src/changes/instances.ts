@@ -24,7 +24,7 @@ const lxcVerbs: Record<Power, string> = {
 export function power(instance: Named & { stateful?: boolean }, action: Power, force = false): Change {
   const how = { timeout: -1, force, stateful: action === "start" && (instance.stateful ?? false) };
   return changeOf(instanceThing(instance), {
-    title: `${powerWords[action]} ${instance.name}${force ? " by force" : ""}`,
+    title: `${powerWords[action]} ${instance.name}${force ? " (forced)" : ""}`,
     method: "PUT",
     below: "/state",
     body: { action, ...how },
@@ -40,7 +40,7 @@ export function instanceDeletion(instance: Instance): Job {
   if (/^(true|1|yes|on)$/i.test(instance.expanded_config["security.protection.delete"] ?? "")) return [deleted];
   const stopped = power(instance, "stop", true);
   if (instance.ephemeral) return [stopped];
-  return [stopped, { ...deleted, unplanned: "Its disk, snapshots and backups are destroyed." }];
+  return [stopped, { ...deleted, unplanned: "The instance's root disk, snapshots and backups are deleted." }];
 }
 
 /** What a PUT takes. */
@@ -135,7 +135,7 @@ export function instanceImport(file: File, project: string, name: string, pool: 
     project,
     file,
     headers: { ...(name && { "X-LXD-name": name }), ...(pool && { "X-LXD-pool": pool }) },
-    unplanned: "The backup is uploaded, judged like a new instance, and unpacked with its snapshots.",
+    unplanned: "The backup is uploaded, validated like a new instance, and unpacked with its snapshots.",
     commands: [line(project, "lxc", "import", file.name, name || undefined, ...(pool ? ["--storage", pool] : []))],
   };
 }
@@ -146,7 +146,7 @@ export function moveToMember(instance: Instance, target: string): Change {
     title: `Move ${instance.name} to ${target}`,
     method: "POST",
     body: { name: instance.name, migration: true, live },
-    unplanned: `The instance is sent to ${target} with its snapshots. It stays where it is if that fails.`,
+    unplanned: `The instance is migrated to ${target} with its snapshots. If the migration fails, the instance stays on its current member.`,
     words: ["lxc", "move", instance.name, "--target", target],
     call: ["move", { target, live }],
   });
@@ -177,7 +177,7 @@ function fileChange(instance: Named, path: string, parts: Pick<Change, "title" |
 }
 
 export function filePush(instance: Named, path: string, file: Blob, localName: string): Change {
-  const unplanned = "The file is written. One that is there is replaced, and keeps its owner and mode.";
+  const unplanned = "The file is written. An existing file is replaced, and keeps its owner and mode.";
   return {
     ...fileChange(instance, path, { title: `Write ${path}`, method: "POST", unplanned }),
     file,
@@ -190,7 +190,7 @@ export function folderCreation(instance: Named, path: string): Change {
     ...fileChange(instance, path, {
       title: `Create ${path}`,
       method: "POST",
-      unplanned: "The folder belongs to root.",
+      unplanned: "The directory is owned by root.",
     }),
     headers: { "X-LXD-type": "directory", "X-LXD-mode": "0755" },
     commands: [`${line(instance.project, "lxc", "exec", instance.name)} ${line(undefined, "--", "mkdir", path)}`],
@@ -199,7 +199,7 @@ export function folderCreation(instance: Named, path: string): Change {
 }
 
 export function fileDeletion(instance: Named, path: string): Change {
-  const unplanned = "It is removed for good. A folder must be empty.";
+  const unplanned = "The deletion is permanent. A directory must be empty.";
   return {
     ...fileChange(instance, path, { title: `Delete ${path}`, method: "DELETE", unplanned }),
     commands: [line(instance.project, "lxc", "file", "delete", instance.name + path)],

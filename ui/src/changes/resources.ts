@@ -62,14 +62,14 @@ function inCluster(members: string[], config: Config, make: (config: Config) => 
     const collection = change.url.includes("networks") ? "networks" : "pools";
     return {
       ...change,
-      title: `Prepare it on ${target}`,
+      title: `Prepare on member ${target}`,
       url: withQuery(change.url, { target }),
-      unplanned: "The member's own keys are noted.",
+      unplanned: "The member-specific keys are stored.",
       commands: change.commands.map((each) => `${each} ${line(undefined, "--target", target)}`),
       bus: busLine(change.project, `on(${target}).${collection}.prepare`, change.body),
     };
   });
-  return [...prepared, { ...make(part(false)), unplanned: "All members set it up." }];
+  return [...prepared, { ...make(part(false)), unplanned: "All members create the resource." }];
 }
 
 export function poolCreation(name: string, driver: string, all: Config, members: string[]): Job {

@@ -16,7 +16,7 @@ export function trustToken(name: string, projects: string[]): Change {
     method: "POST",
     url: "/1.0/certificates",
     body,
-    unplanned: `Whoever brings the token first may do everything ${restricted ? `in ${projects.join(", ")}` : "on this server"}.`,
+    unplanned: `The first client that uses the token gets full access to ${restricted ? projects.join(", ") : "this server"}.`,
     commands: [line(undefined, "lxc", "config", "trust", "add", "--name", name, ...flags)],
     bus: line(undefined, "troupe", "bus", "call", "auth.certificates.invite", JSON.stringify(body)),
   };
@@ -27,7 +27,7 @@ export function certificateCreation(name: string, type: string, pem: string, pro
   const body = { name, type, certificate, restricted: projects.length > 0, projects };
   return {
     ...creation({ noun: "certificate", collection: "certificates", body, bus: "auth.certificates.create" }),
-    unplanned: "Whoever has this certificate's key is trusted from now on.",
+    unplanned: "Any client with this certificate's private key is trusted.",
   };
 }
 
@@ -38,7 +38,7 @@ export function identityToken(name: string, groups: string[]): Change {
     method: "POST",
     url: "/1.0/auth/identities/tls",
     body: { name, groups, token: true },
-    unplanned: `Whoever brings the token first may do ${groups.length > 0 ? `what ${groups.join(", ")} may` : "nothing yet"}.`,
+    unplanned: `The first client that uses the token gets ${groups.length > 0 ? `the permissions of ${groups.join(", ")}` : "no permissions yet"}.`,
     commands: [line(undefined, "troupe", "auth", "identity", "create", `tls/${name}`, ...flags)],
     bus: busLine(undefined, "auth.identities.invite", { name, groups }),
   };
@@ -64,7 +64,7 @@ export function warningDeletion(warning: Warning): Change {
   return changeOf(warningThing(warning), {
     title: `Delete: ${warning.type}`,
     method: "DELETE",
-    unplanned: "The warning comes again if its cause does.",
+    unplanned: "The warning is raised again if its cause recurs.",
     words: ["lxc", "warning", "delete", warning.uuid],
     call: ["delete"],
   });
@@ -86,7 +86,7 @@ export function subscriptionDeletion(name: string): Change {
     title: `Delete subscription ${name}`,
     method: "DELETE",
     url: path`/1.0/events/subscriptions/${name}`,
-    unplanned: "The server forgets how far this reader has come.",
+    unplanned: "The server deletes the subscription's stored cursor.",
     commands: [line(undefined, "troupe", "subscription", "delete", name)],
     bus: busLine(undefined, "events.deleteDurable", { name }),
   };
@@ -98,7 +98,7 @@ export function joinToken(name: string): Change {
     method: "POST",
     url: "/1.0/cluster/members",
     body: { server_name: name },
-    unplanned: "The server that brings the token first becomes a member, with all rights.",
+    unplanned: "The first server that uses the token becomes a member, with full permissions.",
     commands: [line(undefined, "lxc", "cluster", "add", name)],
     bus: line(undefined, "troupe", "bus", "call", "cluster.invite", JSON.stringify({ name })),
   };
@@ -107,19 +107,19 @@ export function joinToken(name: string): Change {
 export function founding(name: string): Change {
   const body = { server_name: name, enabled: true };
   return {
-    title: `Found a cluster as ${name}`,
+    title: `Create a cluster as ${name}`,
     method: "PUT",
     url: "/1.0/cluster",
     body,
-    unplanned: "This server becomes the first member. Its instances go on running.",
+    unplanned: "This server becomes the first member. Its instances keep running.",
     commands: [line(undefined, "lxc", "cluster", "enable", name)],
     bus: busLine(undefined, "cluster.enter", body),
   };
 }
 
 const memberEffects = {
-  evacuate: "Its instances are moved or stopped, each as its key cluster.evacuate says, and it gets no new ones.",
-  restore: "Its instances come back and are started again.",
+  evacuate: "The member's instances are migrated or stopped according to cluster.evacuate. It gets no new instances.",
+  restore: "The member's instances are moved back and started again.",
 };
 
 export function memberTurn(name: string, action: keyof typeof memberEffects): Change {
@@ -140,8 +140,8 @@ export function memberRemoval(name: string, force: boolean): Change {
     method: "DELETE",
     below: force ? "?force=1" : "",
     unplanned: force
-      ? "The cluster forgets the member and all instances and volumes that are on it."
-      : "The member leaves the cluster. That is refused while it has instances or volumes.",
+      ? "The member and all its instances and volumes are removed from the cluster database."
+      : "The member leaves the cluster. This is refused while it has instances or volumes.",
     words: ["lxc", "cluster", "remove", name, force && "--force"],
     call: ["remove", { force }],
   });
@@ -152,7 +152,7 @@ export function memberGroupCreation(name: string, description: string, members: 
   return {
     ...request,
     title: `Create cluster group ${name}`,
-    unplanned: `New instances can be sent to its members, by the target @${name}.`,
+    unplanned: `New instances can be placed on its members with the target @${name}.`,
     commands: [queryLine(request)],
     bus: busLine(undefined, "cluster.createGroup", request.body),
   };

@@ -37,7 +37,7 @@ export function copiedVolume(wish: NewVolume, from: { pool: string; name: string
 
 export function fetchedIso(wish: NewVolume, url: string, sha256: string): Change {
   const source = { type: "url", url, ...(sha256 && { sha256 }) };
-  return { ...volumeCreation(wish, { content_type: "iso", source }), title: `Fetch ISO image ${wish.name}` };
+  return { ...volumeCreation(wish, { content_type: "iso", source }), title: `Download ISO image ${wish.name}` };
 }
 
 export function uploadedVolume({ project, pool, name, target }: NewVolume, file: File, type: "iso" | "backup"): Change {

@@ -59,7 +59,7 @@ function KeyRow(props: RowProps) {
       <div>
         <label for={id}>{name}</label>
         <small id={`${id}-help`}>
-          {[help?.shortdesc, form, inherited !== undefined && `A profile says ${inherited.slice(0, 60)}`]
+          {[help?.shortdesc, form, inherited !== undefined && `Inherited from a profile: ${inherited.slice(0, 60)}`]
             .filter(Boolean)
             .join(". ")}
         </small>

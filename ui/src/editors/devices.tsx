@@ -11,9 +11,9 @@ import { keysOf } from "./keys";
 
 /** What can be added: its words, the name that is proposed, and how the device begins. */
 const kinds: [label: string, name: string, begins: Config][] = [
-  ["Network card", "eth", { type: "nic" }],
-  ["Disk: a volume, or a folder of the host", "disk", { type: "disk" }],
-  ["Forwarded port", "port", { type: "proxy" }],
+  ["Network interface (NIC)", "eth", { type: "nic" }],
+  ["Disk: a volume, or a host directory", "disk", { type: "disk" }],
+  ["Proxy (port forward)", "port", { type: "proxy" }],
   ["GPU", "gpu", { type: "gpu" }],
   ["USB device", "usb", { type: "usb" }],
   ["TPM", "tpm", { type: "tpm" }],
@@ -59,7 +59,7 @@ export function freeName(beginning: string, taken: Devices): string {
 }
 
 function Adder({ taken, add }: { taken: Devices; add: (name: string, device: Config) => void }) {
-  const [kind, name] = [useSignal("Network card"), useSignal("")];
+  const [kind, name] = [useSignal("Network interface (NIC)"), useSignal("")];
   const [, beginning = "", device = {}] = kinds.find(([label]) => label === kind.value) ?? [];
   const chosen = name.value.trim() || freeName(beginning, taken);
   const addIt = () => {
@@ -69,7 +69,7 @@ function Adder({ taken, add }: { taken: Devices; add: (name: string, device: Con
   return (
     <div class="adder">
       <SelectField label="New device" of={kind} options={kinds.map(([label]) => label)} />
-      <TextField label="Its name" of={name} placeholder={chosen} />
+      <TextField label="Device name" of={name} placeholder={chosen} />
       <button type="button" onClick={addIt} disabled={Object.hasOwn(taken, chosen)}>
         <Plus /> Add device
       </button>
@@ -100,7 +100,7 @@ export function DevicesEditor({
       tools={<Actions of={[{ label: "Remove", danger: true, run: () => put(name, undefined) }]} />}
     >
       {type === "none" ? (
-        <p class="faint">It hides the device of this name that a profile gives.</p>
+        <p class="faint">This entry hides a profile's device of the same name.</p>
       ) : (
         <ConfigEditor
           of={bound(options, (changed) => put(name, { ...changed, type }))}

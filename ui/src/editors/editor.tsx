@@ -77,7 +77,7 @@ function Saving<Read, T extends object>({ thing, query, writable }: Omit<Props<R
   };
   const jobs = change?.differences?.length
     ? [[change]]
-    : `The ${thing.noun} ${change ? "is like this already" : "is gone"}.`;
+    : `The ${thing.noun} ${change ? "already has these values" : "no longer exists"}.`;
   return <ReviewDialog title={`Change ${thing.noun} ${thing.name}`} verb="Apply" jobs={jobs} onDone={onDone} />;
 }
 
@@ -96,14 +96,14 @@ function Draft<Read, T extends object>(props: Props<Read, T> & { before: T }) {
     <>
       <div class="toolbar">
         <Segments
-          label="How to edit"
+          label="Edit mode"
           of={mode}
           options={[
             ["form", "Form"],
             ["yaml", "YAML"],
           ]}
         />
-        {!mayEdit && <span class="faint">You may look at this, but not change it.</span>}
+        {!mayEdit && <span class="faint">You have read-only access.</span>}
       </div>
       <fieldset class="stack" disabled={!mayEdit}>
         {mode.value === "form" ? children(draft) : <YamlEditor of={draft} problem={problem} />}

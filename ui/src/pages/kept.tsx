@@ -31,12 +31,14 @@ function KeepForm({ thing, kind, withMemory }: { thing: Thing; kind: KeptKind; w
     <ReviewDialog title={change.title} verb={kind === "snapshots" ? "Take snapshot" : "Back up"} jobs={[[change]]}>
       <TextField label="Name" of={name} help="The server chooses one if this is empty." />
       <SelectField
-        label="Keep it for"
+        label="Keep for"
         of={days}
-        options={[["", kind === "snapshots" ? "As snapshots.expiry says" : "Ever"], ...lifetimes]}
+        options={[["", kind === "snapshots" ? "Default (snapshots.expiry)" : "No expiry"], ...lifetimes]}
       />
-      {kind === "backups" && <CheckField label="Leave out the snapshots" of={flag} />}
-      {withMemory && <CheckField label="With the machine's memory" of={flag} help="Needs migration.stateful=true." />}
+      {kind === "backups" && <CheckField label="Exclude snapshots" of={flag} />}
+      {withMemory && (
+        <CheckField label="Include the VM's memory (stateful)" of={flag} help="Needs migration.stateful=true." />
+      )}
     </ReviewDialog>
   );
 }
@@ -67,7 +69,7 @@ const columns: Column<Kept>[] = [
       </>
     ),
   },
-  { title: "Made", value: (one) => Date.parse(one.created_at), cell: (one) => <When time={one.created_at} /> },
+  { title: "Created", value: (one) => Date.parse(one.created_at), cell: (one) => <When time={one.created_at} /> },
   {
     title: "Expires",
     value: (one) => Date.parse(one.expires_at),
@@ -136,7 +138,7 @@ export function KeptList({ thing, kind, mayManage, mayRestore, withMemory, more 
             rows={rows}
             columns={columns}
             keyOf={shortName}
-            firstOrder="-Made"
+            firstOrder="-Created"
             selected={mayManage ? selected : undefined}
             actions={actions}
             empty={<Empty title={`No ${kind} yet`} />}

@@ -35,14 +35,14 @@ const spelling = saved<"lxc" | "bus">("spelling", "lxc");
 function Commands({ jobs }: { jobs: Job[] }) {
   const changes = jobs.flat();
   const onBus = ({ bus, commands }: Job[number]) =>
-    bus ?? ["# troupe bus call has no way to send or do this:", ...commands];
+    bus ?? ["# No bus call is available here; use this command:", ...commands];
   const lines = changes.flatMap((each) => (spelling.value === "lxc" ? each.commands : onBus(each)));
   return (
     <section class="commands">
       <header>
         <h3>As a command</h3>
         <Segments
-          label="Spelling of the command"
+          label="Command syntax"
           of={spelling}
           options={[
             ["lxc", "lxc"],
@@ -111,7 +111,7 @@ function Outcome({ applied: { jobs, plans, runs, ends }, result }: { applied: Ap
   if (jobs.length === 1 && run) return <RunView run={run} />;
   return (
     <>
-      <p role="status">{ends ? summary(jobs, ends) : "At work"}</p>
+      <p role="status">{ends ? summary(jobs, ends) : "Running"}</p>
       <JobLines jobs={jobs} plans={plans} runs={runs} />
     </>
   );
@@ -159,7 +159,7 @@ export function Review(props: Proposal) {
         <footer>
           {onClose && (
             <button type="button" onClick={onClose}>
-              {!begun ? "Cancel" : begun.ends ? "Close" : "Go on in the background"}
+              {!begun ? "Cancel" : begun.ends ? "Close" : "Continue in the background"}
             </button>
           )}
           {begun?.ends?.some(({ error }) => error) && (
@@ -188,6 +188,6 @@ export function ReviewDialog(props: Proposal & { title: string }) {
 
 /** For changes that need no form. */
 export function propose(verb: string, jobs: Job[], more: Partial<Proposal> & { title?: string } = {}): void {
-  const title = jobs.length === 1 ? titleOf(jobs[0] ?? []) : `${verb} ${jobs.length} things`;
+  const title = jobs.length === 1 ? titleOf(jobs[0] ?? []) : `${verb} ${jobs.length} resources`;
   openDialog(<ReviewDialog title={title} verb={verb} jobs={jobs} {...more} />);
 }

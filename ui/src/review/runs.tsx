@@ -31,7 +31,7 @@ export function RunView({ run }: { run: Run }) {
             <button type="button" class="warn" onClick={() => run.stopUpload.abort()}>
               Cancel the upload
             </button>
-            <small>The server keeps nothing of it.</small>
+            <small>The server discards the partial upload.</small>
           </div>
         </>
       )}
@@ -39,7 +39,7 @@ export function RunView({ run }: { run: Run }) {
       {error && <Notice tone="bad">{error}</Notice>}
       {error && at > 0 && (
         <p>
-          Done before that:{" "}
+          Already completed:{" "}
           {run.job
             .slice(0, at)
             .map(({ title }) => title)
@@ -64,7 +64,7 @@ function JobLine({ job, plans, run }: { job: Job; plans?: Plans[number]; run?: R
       <div>
         {titleOf(job)}
         <small class={problem ? "problem" : undefined}>
-          {problem && !progress ? `Left out: ${problem}` : problem || (state === "done" ? "Done" : steps.join(" · "))}
+          {problem && !progress ? `Skipped: ${problem}` : problem || (state === "done" ? "Done" : steps.join(" · "))}
         </small>
       </div>
     </li>

@@ -61,8 +61,8 @@ export function Steps({ steps, committed }: { steps: Step[]; committed: boolean 
       <li class={state}>
         <Mark state={state} />
         <div>
-          Record the change
-          {!committed && steps.some(({ after }) => after) && <small>From here on it only goes forward</small>}
+          Commit the change
+          {!committed && steps.some(({ after }) => after) && <small>No rollback after this point</small>}
         </div>
       </li>
       {lines(true)}

@@ -123,10 +123,10 @@ function Blind() {
     <Notice>
       <p>
         {hasRights()
-          ? "You may not follow events, so the page does not hear of what others change."
-          : "You have no rights on this server yet. An administrator has to put you into a group."}
+          ? "You do not have permission to view events, so changes by other users do not appear automatically."
+          : "You have no permissions on this server yet. An administrator must add you to a group."}
       </p>
-      <ActionButton action={{ label: "Look again", run: connect }} />
+      <ActionButton action={{ label: "Check again", run: connect }} />
     </Notice>
   );
 }
@@ -179,7 +179,7 @@ export function Frame() {
       <main id="page">
         {link.value === "lost" && (
           <Notice tone="busy">
-            The server does not answer. This is how things were; the page catches up when it is back.
+            The server is not responding. The page shows the last known state, and updates when the server is back.
           </Notice>
         )}
         {link.value === "blind" && <Blind />}

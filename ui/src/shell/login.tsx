@@ -15,7 +15,7 @@ export async function logIn(token: string): Promise<void> {
     const { status, message } = asApiError(problem);
     refusal.value =
       status === 403 && message === "not authorized"
-        ? "This token was used, has ended, or is of another server."
+        ? "This token was already used, has expired, or belongs to another server."
         : message;
   }
   await connect();
@@ -47,10 +47,10 @@ function TokenForm({ oidc }: { oidc: boolean }) {
           Log in with the token
         </button>
       </form>
-      <p class="faint">An administrator makes one on the server:</p>
+      <p class="faint">An administrator creates one on the server:</p>
       <Copyable label="the command" text="troupe ui --link my-browser" />
       <p class="faint">
-        A browser that has a trusted client certificate needs no token. Choose the certificate when it asks.
+        A browser that has a trusted client certificate needs no token. Select the certificate when the browser asks.
       </p>
     </>
   );
@@ -60,12 +60,12 @@ export function Login({ oidc, reason }: { oidc: boolean; reason?: string }) {
   document.title = "Log in · Troupe";
   return (
     <main class="login">
-      <div class="card stack">
+      <div class="tile stack">
         <h1 class="brand">Troupe</h1>
         {location.protocol === "https:" ? (
           <TokenForm oidc={oidc} />
         ) : (
-          <Notice tone="busy">{reason ?? "The server does not know this client."}</Notice>
+          <Notice tone="busy">{reason ?? "The server does not trust this client."}</Notice>
         )}
       </div>
     </main>

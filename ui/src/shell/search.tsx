@@ -123,7 +123,7 @@ function Search() {
         onInput={type}
         onKeyDown={press}
       />
-      <div id="found" role="listbox" aria-label="Found" hidden={found.length === 0}>
+      <div id="found" role="listbox" aria-label="Results" hidden={found.length === 0}>
         {found.map((one, number) => (
           // biome-ignore lint/a11y/useKeyWithClickEvents: the keys go to the field, which keeps the focus
           <div
@@ -140,7 +140,7 @@ function Search() {
       </div>
       {found.length === 0 && (
         <p class="faint" role="status">
-          Nothing fits.
+          No results.
         </p>
       )}
     </Dialog>

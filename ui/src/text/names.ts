@@ -34,6 +34,6 @@ export function sshKeys(text: string): string[] {
     key.replace(/(?<=[A-Za-z0-9+/]{20})\r?\n(?=[A-Za-z0-9+/=]+(\s|$))/g, "").replace(/\s+/g, " "),
   );
   if (whole.some((key) => !/^((ssh|ecdsa|sk)-[\w@.-]+ AAAA\S+( .*)?|gh:[\w-]+)$/.test(key)))
-    throw new Error("An SSH key begins like ssh-ed25519 AAAA…; gh:NAME takes the keys of a GitHub user.");
+    throw new Error("An SSH key starts like ssh-ed25519 AAAA…; gh:NAME takes the keys of a GitHub user.");
   return whole;
 }

@@ -12,23 +12,23 @@ const words: Record<string, string> = {
   "image.forget": "Remove the image's files",
   "image.store": "Store the image",
   "image.unload": "Remove the unpacked image from the pools",
-  "instance.adapt": "Change the running instance",
+  "instance.adapt": "Update the running instance",
   "instance.boot": "Start the instance",
-  "instance.depart": "Send the instance to the other member",
-  "instance.follow": "Give the instance what its profiles say",
-  "instance.forget": "Remove its logs and leases",
+  "instance.depart": "Migrate the instance to the target member",
+  "instance.follow": "Apply the profiles to the instance",
+  "instance.forget": "Remove the instance's logs and DHCP leases",
   "instance.freeze": "Pause the instance",
   "instance.halt": "Stop the instance",
-  "instance.hold": "Hold the instance's writes",
+  "instance.hold": "Suspend the instance's writes",
   "instance.receive": "Receive the instance",
-  "instance.release": "Let the instance write again",
+  "instance.release": "Resume the instance's writes",
   "instance.save": "Save the instance's memory",
   "instance.thaw": "Resume the instance",
   "instance.wake": "Resume from the saved memory",
   "network.apply": "Set up the network on the host",
   "network.make": "Bring the network up",
   "network.remove": "Take the network down",
-  "oidc.discover": "Ask the identity provider",
+  "oidc.discover": "Query the identity provider",
   "pool.adapt": "Change the pool's options",
   "pool.create": "Create the pool",
   "pool.destroy": "Destroy the pool",
@@ -44,19 +44,19 @@ const words: Record<string, string> = {
   "volume.limit": "Set the volume's size",
   "volume.pack": "Pack the backup",
   "volume.rename": "Rename the volume",
-  "volume.replace": "Put the new volume in place of the old",
+  "volume.replace": "Replace the old volume with the new one",
   "volume.unpack": "Unpack the backup",
 };
 
 export function stepText(step: Step): string {
   const text = words[step.kind] ?? capital(step.kind.replace(".", ": "));
-  if (step.kind === "instance.follow" && step.args.name) return `Give ${step.args.name} what its profiles say`;
+  if (step.kind === "instance.follow" && step.args.name) return `Apply the profiles to ${step.args.name}`;
   return step.args.pool && step.kind.startsWith("volume.") ? `${text} in pool ${step.args.pool}` : text;
 }
 
 export const cancelText: Record<NonNullable<Operation["cancel_effect"]>, string> = {
-  no: "It cannot be cancelled any more.",
-  now: "It stops now. Nothing was done that needs undoing.",
-  after_step: "The running step goes to its end, then everything is undone.",
-  will_undo: "It stops now, and what it has done is undone.",
+  no: "The operation can no longer be cancelled.",
+  now: "The operation stops immediately. There is nothing to roll back.",
+  after_step: "The current step finishes, and then the operation is rolled back.",
+  will_undo: "The operation stops immediately and is rolled back.",
 };

@@ -74,7 +74,7 @@ export function Empty({ title, children }: { title: string; children?: Component
 
 export function Card(props: { title: string; tools?: ComponentChildren; children: ComponentChildren }) {
   return (
-    <section class="card">
+    <section class="tile">
       <header>
         <h2>{props.title}</h2>
         {props.tools}

@@ -165,7 +165,7 @@ export function ManyField({ label, help, of, options }: FieldProps<string[]> & {
         {[...all, ...others].map(([value, text]) => (
           <CheckField key={value} label={text} of={member(value)} />
         ))}
-        {all.length + others.length === 0 && <span class="faint">There are none.</span>}
+        {all.length + others.length === 0 && <span class="faint">None available.</span>}
       </div>
       {help && <small>{help}</small>}
     </fieldset>

@@ -63,7 +63,7 @@ export function UsedBy({ urls }: { urls: string[] | null | undefined }) {
         { title: "Kind", value: (url) => targetOf(url).kind },
         { title: "Project", value: (url) => targetOf(url).project },
       ]}
-      empty={<Empty title="Nothing uses it" />}
+      empty={<Empty title="Not in use" />}
     />
   );
 }

@@ -60,7 +60,7 @@ export function Tabs({ at, of, keep }: { at: string[]; of: Tab[]; keep?: Record<
   const [title, content] = tabs.find(([each]) => slug(each) === place.value.parts[at.length]) ?? tabs[0] ?? [];
   return (
     <>
-      <nav class="tabs" aria-label="Parts of this page">
+      <nav class="tabs" aria-label="Tabs of this page">
         {tabs.map(([each], number) => (
           <a
             key={each}

@@ -36,8 +36,8 @@ export function Picker({ label, of, among }: { label: string; of: Value<string>;
             <span class="faint">{details}</span>
           </label>
         ))}
-        {found.length === 0 && <p class="faint">There is none.</p>}
-        {found.length > shownMax && <p class="faint">A search finds the other {found.length - shownMax}.</p>}
+        {found.length === 0 && <p class="faint">No results.</p>}
+        {found.length > shownMax && <p class="faint">Search to find {found.length - shownMax} more.</p>}
       </div>
     </fieldset>
   );

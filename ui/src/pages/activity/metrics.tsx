@@ -108,8 +108,8 @@ function Charts({ project }: { project: string }) {
   return (
     <>
       {problem.value && <Notice tone="bad">{problem.value}</Notice>}
-      <div class="cards charts">
-        <Chart title="Processor" series={[line("used, of one core", "cpu")]} format={percent} least={0.1} />
+      <div class="tiles charts">
+        <Chart title="CPU" series={[line("usage, relative to one core", "cpu")]} format={percent} least={0.1} />
         <Chart title="Memory" series={[line("used", "memory")]} format={size} least={2 ** 24} />
         <Chart
           title="Network"
@@ -123,28 +123,31 @@ function Charts({ project }: { project: string }) {
           format={sizeRate}
           least={2 ** 20}
         />
+        {whole && <Chart title="Daemon memory" series={[line("resident", "resident")]} format={size} least={2 ** 26} />}
         {whole && (
-          <Chart title="The daemon's memory" series={[line("resident", "resident")]} format={size} least={2 ** 26} />
-        )}
-        {whole && (
-          <Chart title="Events" series={[line("a second", "events")]} format={(value) => value.toFixed(1)} least={5} />
+          <Chart
+            title="Events"
+            series={[line("per second", "events")]}
+            format={(value) => value.toFixed(1)}
+            least={5}
+          />
         )}
       </div>
       <Table
-        label="Figures of each instance"
+        label="Metrics per instance"
         rows={(last.value?.rows ?? []).filter(([key]) => key !== daemon)}
         keyOf={([key]) => key}
-        firstOrder="-Processor"
+        firstOrder="-CPU"
         columns={[
           { title: "Instance", value: ([key]) => key, cell: ([key]) => link(key) },
-          column("Processor", "cpu", percent),
+          column("CPU", "cpu", percent),
           column("Memory", "memory", size),
-          column("In", "received", sizeRate, true),
-          column("Out", "sent", sizeRate, true),
+          column("Received", "received", sizeRate, true),
+          column("Sent", "sent", sizeRate, true),
           column("Written", "written", sizeRate, true),
           column("Processes", "processes", String, true),
         ]}
-        empty={last.value && <Empty title="No instance runs" />}
+        empty={last.value && <Empty title="No running instances" />}
       />
     </>
   );
@@ -154,7 +157,7 @@ export function MetricsPage() {
   return (
     <Page title="Metrics">
       {clustered.value && (
-        <Notice>These are the figures of member {session.value?.server.environment.server_name}.</Notice>
+        <Notice>These are the metrics of member {session.value?.server.environment.server_name}.</Notice>
       )}
       <Charts key={scope.value} project={scope.value} />
     </Page>

@@ -30,7 +30,7 @@ function Subject({ of }: { of: Operation }) {
 
 const columns: Column<Operation>[] = [
   {
-    title: "Began",
+    title: "Started",
     value: ({ id }) => Number.parseInt(id.replace("-", "").slice(0, 12), 16),
     cell: (one) => clockTime(one.created_at),
     look: "narrow",
@@ -41,10 +41,16 @@ const columns: Column<Operation>[] = [
     value: (one) => one.description,
     cell: (one) => <a href={href(["operations", one.id])}>{one.description}</a>,
   },
-  { title: "Thing", cell: (one) => <Subject of={one} /> },
+  { title: "Resource", cell: (one) => <Subject of={one} /> },
   { title: "Status", value: (one) => one.status, cell: (one) => <Badge text={one.status} />, look: "narrow" },
-  { title: "Took", value: took, cell: (one) => (isOver(one) ? duration(took(one)) : ""), look: "number", minor: true },
-  { title: "Problem", cell: ({ err }) => <span title={err}>{err}</span>, minor: true, look: "wide" },
+  {
+    title: "Duration",
+    value: took,
+    cell: (one) => (isOver(one) ? duration(took(one)) : ""),
+    look: "number",
+    minor: true,
+  },
+  { title: "Error", cell: ({ err }) => <span title={err}>{err}</span>, minor: true, look: "wide" },
 ];
 
 function OperationTable({ rows }: { rows: Operation[] }) {
@@ -53,7 +59,7 @@ function OperationTable({ rows }: { rows: Operation[] }) {
       one.class !== "task" && {
         label: "Cancel",
         danger: true,
-        run: () => propose("Cancel it", [[cancelling(one, project.value)]], { danger: true }),
+        run: () => propose("Cancel operation", [[cancelling(one, project.value)]], { danger: true }),
       },
   ];
   return (
@@ -63,8 +69,8 @@ function OperationTable({ rows }: { rows: Operation[] }) {
       columns={columns}
       keyOf={({ id }) => id}
       actions={actions}
-      firstOrder="-Began"
-      empty={<Empty title="No operations here" />}
+      firstOrder="-Started"
+      empty={<Empty title="No operations" />}
     />
   );
 }
@@ -119,13 +125,13 @@ export function OperationsPage() {
   return (
     <Page title="Operations">
       {atWork.length > 0 && (
-        <div class="cards">
+        <div class="tiles">
           {atWork.slice(0, cardsMax).map((one) => (
             <OperationCard key={one.id} operation={one} />
           ))}
         </div>
       )}
-      {atWork.length > cardsMax && <p class="faint">{count(atWork.length, "operation")} run.</p>}
+      {atWork.length > cardsMax && <p class="faint">{count(atWork.length, "operation")} running</p>}
       {follows(scope.value) ? <History /> : <KeptOperations project={scope.value} />}
     </Page>
   );
@@ -145,20 +151,20 @@ export function OperationPage({ id }: { id: string }) {
             {one.err && <Notice tone="bad">{one.err}</Notice>}
             {one.left_behind?.map((step) => (
               <Notice key={step.kind} tone="busy">
-                Neither done nor undone: {stepText(step)}. {step.problem}
+                Not completed or rolled back: {stepText(step)}. {step.problem}
               </Notice>
             ))}
-            <div class="cards">
+            <div class="tiles">
               <Card title="Steps">
                 <OperationSteps operation={one} />
               </Card>
-              <Card title="Facts">
+              <Card title="Details">
                 <Facts
                   of={{
-                    Thing: subjectOf(one) && <Subject of={one} />,
-                    Began: clockTime(one.created_at),
-                    Took: isOver(one) && duration(took(one)),
-                    Parts: one.children?.length
+                    Resource: subjectOf(one) && <Subject of={one} />,
+                    Started: clockTime(one.created_at),
+                    Duration: isOver(one) && duration(took(one)),
+                    "Child operations": one.children?.length
                       ? one.children.map((url) => (
                           <p key={url}>
                             <ThingLink url={url} />

@@ -109,14 +109,14 @@ function columnsOf(named: boolean): Column<Lifecycle>[] {
       look: "narrow",
     },
     { title: "Event", value: what },
-    named && { title: "Thing", cell: ({ metadata }) => <ThingLink url={metadata.source} /> },
+    named && { title: "Resource", cell: ({ metadata }) => <ThingLink url={metadata.source} /> },
     {
       title: "Details",
       cell: (event) => <span title={details(event)}>{details(event)}</span>,
       minor: true,
       look: "wide",
     },
-    { title: "By", value: who, minor: true, look: "narrow" },
+    { title: "User", value: who, minor: true, look: "narrow" },
     clustered.value && { title: "Member", value: ({ location }) => location, minor: true, look: "narrow" },
   ];
   return all.filter((each) => each !== false);
@@ -141,7 +141,7 @@ export function Events({ choice, named }: { choice: Choice; named: boolean }) {
             columns={columnsOf(named)}
             keyOf={({ cursor }) => cursor}
             firstOrder="-Time"
-            empty={<Empty title="No events here" />}
+            empty={<Empty title="No events" />}
           />
         )}
       </Stretch>
@@ -155,7 +155,7 @@ export function TimelinePage() {
       {follows(scope.value) ? (
         <Events choice={ofProject(scope.value, ["lifecycle", "security"])} named />
       ) : (
-        <Notice>You may not follow the events of this project.</Notice>
+        <Notice>You do not have permission to view the events of this project.</Notice>
       )}
     </Page>
   );

@@ -54,7 +54,7 @@ const columns: Column<Warning>[] = [
     look: "wide",
   },
   {
-    title: "Thing",
+    title: "Resource",
     cell: (one) => (
       <>
         {one.entity_url && <ThingLink url={one.entity_url} />} {clustered.value && `on ${one.location}`}
@@ -69,7 +69,7 @@ const columns: Column<Warning>[] = [
     minor: true,
   },
   { title: "Status", value: (one) => one.status, cell: (one) => <Badge text={one.status} /> },
-  { title: "Times", value: (one) => one.count, look: "number", minor: true },
+  { title: "Count", value: (one) => one.count, look: "number", minor: true },
   {
     title: "Last seen",
     value: (one) => Date.parse(one.last_seen_at),
@@ -94,7 +94,7 @@ export function WarningsPage() {
             firstOrder="-Last seen"
             selected={selected}
             actions={(one) => actionsFor([one])}
-            empty={<Empty title="No warnings">The server has noticed nothing that needs a look.</Empty>}
+            empty={<Empty title="No warnings">The server has reported no problems.</Empty>}
           />
         )}
       </Loaded>

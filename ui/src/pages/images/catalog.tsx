@@ -53,10 +53,10 @@ export function useCatalog(project: string, wanted: boolean) {
       />
       {known.value === another && (
         <div class="adder">
-          <TextField label="Its URL" of={typed} onEnter={ask} placeholder="https://images.example.org" />
+          <TextField label="Server URL" of={typed} onEnter={ask} placeholder="https://images.example.org" />
           <SelectField label="Protocol" of={kind} options={["simplestreams", "lxd"]} />
           <button type="button" onClick={ask}>
-            List its images
+            List images
           </button>
         </div>
       )}

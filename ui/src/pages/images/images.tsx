@@ -34,8 +34,8 @@ function DownloadForm() {
   return (
     <ReviewDialog title="Download an image" verb="Download" jobs={jobs}>
       {fields}
-      <TextField label="Alias" of={alias} help="What it is called here. It may be left empty." />
-      <CheckField label="Keep it up to date" of={follows} />
+      <TextField label="Alias" of={alias} help="The image's name on this server. Optional." />
+      <CheckField label="Update automatically" of={follows} />
     </ReviewDialog>
   );
 }
@@ -53,7 +53,7 @@ function UploadForm() {
       <FileField
         label="Root file system or disk"
         of={rootfs}
-        help="Only of an image in two files. A disk's name ends in .qcow2 or .img."
+        help="Only for a split image. A disk file's name ends in .qcow2 or .img."
       />
     </ReviewDialog>
   );
@@ -128,7 +128,9 @@ export function ImagesPage() {
     mayAdd && { label: "Upload", icon: Upload, run: () => openDialog(<UploadForm />) },
     mayAdd && { label: "Download", icon: CloudDownload, primary: true, run: () => openDialog(<DownloadForm />) },
   ];
-  const none = <Empty title="No images yet">An image is also fetched by itself when an instance is made of it.</Empty>;
+  const none = (
+    <Empty title="No images yet">An image is also downloaded automatically when an instance is created from it.</Empty>
+  );
   return (
     <Page title="Images" actions={actions}>
       <Loaded from={images}>
@@ -163,7 +165,7 @@ function Overview({ image }: { image: Image }) {
             Type: `${typeText(image)}, ${image.architecture}`,
             Size: size(image.size),
             From: image.update_source ? `${image.update_source.alias} at ${image.update_source.server}` : "",
-            Kept: image.cached ? "For as long as it is used" : "Until it is deleted",
+            Retention: image.cached ? "Cached while it is in use" : "Until it is deleted",
             Added: <When time={image.uploaded_at} />,
             Fingerprint: <code>{image.fingerprint}</code>,
           }}
@@ -175,7 +177,7 @@ function Overview({ image }: { image: Image }) {
         keyOf={({ name }) => name}
         columns={[{ title: "Alias", value: ({ name }) => name }]}
         actions={aliasActions}
-        empty={<Empty title="It has no alias" />}
+        empty={<Empty title="No aliases" />}
       />
     </>
   );
@@ -196,13 +198,9 @@ export function ImagePage({ fingerprint }: { fingerprint: string }) {
     <Editor thing={thing} query={query} writable={writable} mayEdit={may("can_edit", "image", query.data)}>
       {(draft) => (
         <>
-          <CheckField
-            label="Public"
-            help="Anybody who reaches the server may download it."
-            of={part(draft, "public")}
-          />
-          <CheckField label="Keep it up to date" of={part(draft, "auto_update")} />
-          <ManyField label="Profiles of its instances" of={part(draft, "profiles")} options={profiles} />
+          <CheckField label="Public" help="Untrusted clients can download the image." of={part(draft, "public")} />
+          <CheckField label="Update automatically" of={part(draft, "auto_update")} />
+          <ManyField label="Default profiles of new instances" of={part(draft, "profiles")} options={profiles} />
           <ConfigEditor of={part(draft, "properties")} keys={[]} />
         </>
       )}

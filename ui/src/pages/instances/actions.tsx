@@ -47,7 +47,7 @@ function PowerForm({ instances, action }: { instances: Instance[]; action: Power
   const verb = powerWords[action];
   const title = `${verb} ${instances.length === 1 ? instances[0]?.name : count(instances.length, "instance")}`;
   const byForce = (action === "stop" || action === "restart") && (
-    <CheckField label="By force, without a shutdown" of={force} />
+    <CheckField label="Force, without a clean shutdown" of={force} />
   );
   return (
     <ReviewDialog
@@ -93,7 +93,7 @@ export function actionsForMany(instances: Instance[]): Offered[] {
 
 /** What can be made of an instance or of a snapshot, which is called INSTANCE/SNAPSHOT. */
 export function offspringActions(project: string, source: string): Offered[] {
-  const naming = { title: `Make an image of ${source}`, verb: "Make image", label: "Alias of the image" };
+  const naming = { title: `Publish an image of ${source}`, verb: "Publish", label: "Alias of the image" };
   return [
     mayInProject("can_create_instances", project) && {
       label: "Copy",
@@ -101,7 +101,7 @@ export function offspringActions(project: string, source: string): Offered[] {
       run: () => go(href(["create"], project, { copy: source })),
     },
     mayInProject("can_create_images", project) && {
-      label: "Make an image",
+      label: "Publish image",
       icon: Package,
       run: () => askName({ ...naming, change: (alias) => publishing(project, source, alias) }),
     },

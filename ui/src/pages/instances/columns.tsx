@@ -54,7 +54,7 @@ export const instanceColumns: Column<Instance>[] = [
   text("Type", typeText),
   measured("IPv4", (one) => addressesOf(stateOf(one), "inet").join(" "), "code"),
   measured("IPv6", (one) => addressesOf(stateOf(one), "inet6").join(" "), "code"),
-  measured("Processor", (one) => shown(processorUse(measuresOf(one).slice(-2))[0]?.[1], percent), "number"),
+  measured("CPU", (one) => shown(processorUse(measuresOf(one).slice(-2))[0]?.[1], percent), "number"),
   measured("Memory", (one) => shown(stateOf(one)?.memory.usage, size), "number"),
   measured("Processes", (one) => shown(stateOf(one)?.processes, String), "number"),
   { ...text("Image", (one) => one.config["image.description"] ?? ""), look: "wide" },
@@ -65,4 +65,4 @@ export const instanceColumns: Column<Instance>[] = [
   time("Last started", "last_used_at"),
 ];
 
-export const usualColumns = ["Status", "Project", "Member", "IPv4", "Processor", "Memory", "Image", "Created"];
+export const usualColumns = ["Status", "Project", "Member", "IPv4", "CPU", "Memory", "Image", "Created"];

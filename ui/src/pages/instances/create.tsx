@@ -87,7 +87,7 @@ function CreateForm({ project }: { project: string }) {
     if (!made || !profiles) return made ? "Loading" : String(origin);
     const { source, type, before = [] } = made;
     if (clustered.value && before.length > 0 && !members.includes(values.target))
-      return "Choose the member: the ISO image has to be there, too.";
+      return "Choose the member: the ISO image must be on the same member.";
     const given = source.type === "copy" ? devicesOfSource(source.source) : givenBy(chosenProfiles.value, profiles);
     const chosen = isCopy ? { ...blank, pool: values.pool } : values;
     const devices = isCopy && !values.pool ? {} : devicesOf(chosen, given, pools[0]?.name ?? "");
@@ -125,14 +125,10 @@ function CreateForm({ project }: { project: string }) {
       onDone={(watched) => watched && go(then)}
     >
       {fields}
-      <TextField label="Name" of={field("name")} placeholder={name || "As the backup says"} />
+      <TextField label="Name" of={field("name")} placeholder={name || "From the backup"} />
       {!(origin instanceof File) && (
         <div class="row">
-          <TextField
-            label="Processors"
-            of={field("cpu")}
-            placeholder={made?.type === "virtual-machine" ? "1" : "all"}
-          />
+          <TextField label="CPUs" of={field("cpu")} placeholder={made?.type === "virtual-machine" ? "1" : "all"} />
           <TextField
             label="Memory"
             of={field("memory")}
@@ -152,7 +148,7 @@ function CreateForm({ project }: { project: string }) {
           label="Pool"
           of={field("pool")}
           options={unless(
-            "As the profiles say",
+            "From the profiles",
             pools.map(({ name }) => name),
           )}
         />
@@ -161,7 +157,7 @@ function CreateForm({ project }: { project: string }) {
             label="Network"
             of={field("network")}
             options={unless(
-              "As the profiles say",
+              "From the profiles",
               networks.filter(({ managed }) => managed).map(({ name }) => name),
             )}
           />
@@ -179,7 +175,7 @@ function CreateForm({ project }: { project: string }) {
             placeholder="ssh-ed25519 AAAA…"
             help="cloud-init adds it at the first start, so the image must have cloud-init."
           />
-          {values.keys.trim() && <TextField label="For the user" of={field("user")} />}
+          {values.keys.trim() && <TextField label="User" of={field("user")} />}
         </>
       )}
       {!(origin instanceof File) && (
@@ -197,7 +193,7 @@ function CreateForm({ project }: { project: string }) {
               />
             </div>
           </details>
-          <CheckField label="Start it" of={start} />
+          <CheckField label="Start after creation" of={start} />
         </>
       )}
     </Review>
@@ -208,7 +204,7 @@ export function CreatePage() {
   return (
     <Page title="Create instance" within={["instances", "Instances"]}>
       <SetUpNotice />
-      <div class="card">
+      <div class="tile">
         <CreateForm project={shownProject.value} />
       </div>
     </Page>

@@ -40,20 +40,20 @@ export function DiscForm({ name, project, location }: Named & Pick<Instance, "lo
     return [
       [
         ...iso.chosen.before,
-        iso.chosen.before.length > 0 ? { ...inserted, unplanned: "The disc is put in." } : inserted,
+        iso.chosen.before.length > 0 ? { ...inserted, unplanned: "The disc is inserted." } : inserted,
       ],
     ];
   };
 
   return (
     <ReviewDialog title={`Change the disc of ${name}`} verb="Apply" jobs={jobs()}>
-      <p>{disc ? `In the drive: ${disc.source}` : "There is no disc in it."}</p>
+      <p>{disc ? `In the drive: ${disc.source}` : "The drive is empty."}</p>
       {drive && (
         <Segments
-          label="What to do"
+          label="Action"
           of={wish}
           options={[
-            ["insert", "Put in another"],
+            ["insert", "Insert another disc"],
             ["eject", "Eject"],
           ]}
         />
@@ -61,7 +61,7 @@ export function DiscForm({ name, project, location }: Named & Pick<Instance, "lo
       {(!drive || wish.value === "insert") && (
         <>
           {iso.fields}
-          <CheckField label="Boot from it" of={boots} />
+          <CheckField label="Boot from the disc" of={boots} />
         </>
       )}
     </ReviewDialog>

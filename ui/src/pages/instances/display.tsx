@@ -34,8 +34,8 @@ function TextSender({ display }: { display?: Display }) {
     <Popup label="Type text" face="Type text">
       {(close) => (
         <div class="stack">
-          <TextField label="Text to type" of={text} rows={3} help="It is typed as on a US keyboard." />
-          <ActionButton action={{ label: "Type it", primary: true, run: () => send(close) }} />
+          <TextField label="Text to type" of={text} rows={3} help="The text is sent as keystrokes of a US keyboard." />
+          <ActionButton action={{ label: "Send", primary: true, run: () => send(close) }} />
         </div>
       )}
     </Popup>
@@ -64,7 +64,7 @@ export function DisplayTab({ instance }: { instance: Instance }) {
       title={instance.name}
       state={problem.value ? "ended" : (display.value?.state.value ?? "connecting")}
       ended={problem.value || display.value?.reason.value || "The screen was closed."}
-      again={{ label: "Connect again", run: () => round.value++ }}
+      again={{ label: "Reconnect", run: () => round.value++ }}
       keys={Object.entries(combinations).map(([label, keys]) => ({ label, run: () => display.value?.press(keys) }))}
       surface={surface}
     >

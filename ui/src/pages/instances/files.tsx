@@ -125,7 +125,7 @@ function FolderView({ instance, path, names }: { instance: Instance; path: strin
       nameOf={({ path }) => baseName(path)}
       actions={actions}
       onShown={lookAt}
-      empty={<Empty title="This folder is empty" />}
+      empty={<Empty title="This directory is empty" />}
     />
   );
 }
@@ -141,10 +141,10 @@ function TextView({ instance, path, text }: { instance: Instance; path: string; 
   };
   const jobs = mine ? [[filePush(instance, path, new Blob([mine.typed]), baseName(path))]] : "Nothing was changed.";
   return (
-    <div class="card">
+    <div class="tile">
       <Review key={text} verb="Save" jobs={jobs} onDone={forget}>
         {mine && mine.of !== text && (
-          <Notice tone="busy">Somebody has written this file since you began. Saving replaces what they wrote.</Notice>
+          <Notice tone="busy">The file has changed since you opened it. Saving overwrites those changes.</Notice>
         )}
         <TextField label={baseName(path)} of={shown} rows={22} />
       </Review>
@@ -164,12 +164,13 @@ function chooseFiles(instance: Instance, folder: string): void {
 
 function ContentView({ instance, content: { path, type, names, text } }: { instance: Instance; content: Content }) {
   if (names) return <FolderView instance={instance} path={path} names={names} />;
-  if (text === undefined) return <Notice>This file is large, or no plain text. It can be downloaded.</Notice>;
+  if (text === undefined)
+    return <Notice>This file is too large to show, or is not plain text. You can download it.</Notice>;
   if (type !== "symlink") return <TextView key={path} instance={instance} path={path} text={text} />;
   const target = text.startsWith("/") ? text : within(path.slice(0, path.lastIndexOf("/")), text);
   return (
     <Notice>
-      A link to <a href={pageOf(instance, target)}>{text}</a>
+      Symbolic link to <a href={pageOf(instance, target)}>{text}</a>
     </Notice>
   );
 }
@@ -183,7 +184,7 @@ export function FilesTab({ instance }: { instance: Instance }) {
   const parts = path.split("/").filter(Boolean);
   const type = query.data?.type;
   const newFolder = {
-    title: `New folder in ${path}`,
+    title: `New directory in ${path}`,
     verb: "Create",
     change: (name: string) => folderCreation(instance, within(path, name)),
   };
@@ -201,7 +202,7 @@ export function FilesTab({ instance }: { instance: Instance }) {
         <Actions
           of={[
             type === "directory" && { label: "Upload", icon: Upload, run: () => chooseFiles(instance, path) },
-            type === "directory" && { label: "New folder", icon: FolderPlus, run: () => askName(newFolder) },
+            type === "directory" && { label: "New directory", icon: FolderPlus, run: () => askName(newFolder) },
             type === "file" && {
               label: "Download",
               icon: Download,

@@ -36,7 +36,11 @@ export function MoveForm({ instance }: { instance: Instance }) {
       jobs={to ? [[change]] : `There is no other ${kind.value}.`}
       onDone={follow}
     >
-      <Segments label="Where to" of={kind} options={clustered.value ? [["member", "To a member"], ...kinds] : kinds} />
+      <Segments
+        label="Destination"
+        of={kind}
+        options={clustered.value ? [["member", "To a member"], ...kinds] : kinds}
+      />
       {to && <SelectField label={`From ${now} to`} of={place} options={others} />}
     </ReviewDialog>
   );
@@ -48,10 +52,10 @@ export function RebuildForm({ instance }: { instance: Instance }) {
     useSignal(instance.config["volatile.base_image"] ?? ""),
     images.map(({ fingerprint }) => fingerprint),
   );
-  const jobs = image.value ? [[rebuilding(instance, image.value)]] : "There is no image for it on this server.";
+  const jobs = image.value ? [[rebuilding(instance, image.value)]] : "This server has no suitable image.";
   return (
     <ReviewDialog title={`Rebuild ${instance.name}`} verb="Rebuild" jobs={jobs} danger>
-      <Notice tone="busy">Everything on its root disk is replaced. Its configuration stays.</Notice>
+      <Notice tone="busy">The root disk is replaced. The configuration is kept.</Notice>
       <SelectField label="Image" of={image} options={images.map((one) => [one.fingerprint, imageName(one)])} />
     </ReviewDialog>
   );

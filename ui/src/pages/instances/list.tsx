@@ -103,7 +103,7 @@ function Instances({ all }: { all: Instance[] }) {
         onShown={(shown) => {
           inSight.value = shown;
         }}
-        empty={<Empty title="No instance fits the filter" />}
+        empty={<Empty title="No instance matches the filter" />}
       />
       {chosen.length > 0 && (
         <section class="save-bar" aria-label="Selected instances">
@@ -120,8 +120,8 @@ export function InstancesPage() {
   const create = mayInProject("can_create_instances", project.value) && createAction;
   const none = (
     <Empty title="No instances yet">
-      <p>Containers and virtual machines appear here the moment that anybody makes them.</p>
-      {create && <ActionButton action={{ ...create, label: "Create the first" }} />}
+      <p>Containers and virtual machines appear here as soon as they are created.</p>
+      {create && <ActionButton action={{ ...create, label: "Create the first instance" }} />}
     </Empty>
   );
   return (

@@ -42,7 +42,7 @@ export function LogsTab({ instance }: { instance: Instance }) {
         {(text) => (
           // biome-ignore lint/a11y/noNoninteractiveTabindex: what scrolls must be reached by keyboard
           <pre class="log" tabIndex={0} ref={toEnd}>
-            {text || "It is empty."}
+            {text || "The log is empty."}
           </pre>
         )}
       </Loaded>

@@ -15,10 +15,10 @@ function Charts({ instance }: { instance: Instance }) {
   });
   const memory = all.map(({ time, state }): [number, number] => [time, state.memory.usage]);
   return (
-    <div class="cards charts">
+    <div class="tiles charts">
       <Chart
-        title="Processor"
-        series={[{ name: "used, of one core", points: processorUse(all) }]}
+        title="CPU"
+        series={[{ name: "usage, relative to one core", points: processorUse(all) }]}
         format={percent}
         least={0.1}
       />
@@ -57,7 +57,7 @@ function Cards({ instance }: { instance: Instance }) {
   return (
     <Card title="Network">
       {configured.length === 0 ? (
-        <p class="faint">It has no network card.</p>
+        <p class="faint">The instance has no NIC.</p>
       ) : (
         <Facts of={{ Networks: links.length > 0 && links, ...Object.fromEntries(described) }} />
       )}
@@ -73,7 +73,7 @@ export function Overview({ instance }: { instance: Instance }) {
   return (
     <>
       {isUp(instance) && <Charts instance={instance} />}
-      <div class="cards">
+      <div class="tiles">
         <Card title="General">
           <Facts
             of={{
@@ -96,9 +96,11 @@ export function Overview({ instance }: { instance: Instance }) {
         <Card title="Resources">
           <Facts
             of={{
-              Processors: config["limits.cpu"] ?? (instance.type === "container" ? "all" : "1"),
+              CPUs: config["limits.cpu"] ?? (instance.type === "container" ? "all" : "1"),
               Memory: config["limits.memory"] ?? (instance.type === "container" ? "no limit" : "1GiB"),
-              Disk: [used > 0 && `${size(used)} used`, root?.size && `${root.size} in all`].filter(Boolean).join(", "),
+              Disk: [used > 0 && `${size(used)} used`, root?.size && `${root.size} in total`]
+                .filter(Boolean)
+                .join(", "),
               Pool: root?.pool && <a href={href(["pools", root.pool])}>{root.pool}</a>,
               Processes: state && state.processes > 0 && state.processes,
             }}

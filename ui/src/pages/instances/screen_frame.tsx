@@ -18,7 +18,7 @@ interface Props {
   children: ComponentChildren;
 }
 
-export const notLoaded = "This part of the page could not be loaded. If the server was updated, load the page again.";
+export const notLoaded = "This part of the page could not be loaded. If the server was updated, reload the page.";
 
 /** In full screen a browser that can hands over keys such as Alt-Tab, too. */
 async function toggleFullScreen(frame: HTMLElement | null): Promise<void> {
@@ -40,7 +40,7 @@ export function ScreenFrame({ title, state, ended, again, keys, surface, childre
     <div class="screen" ref={frame} onKeyDownCapture={leave}>
       <div class="screen-bar">
         <span class="screen-title">{title}</span>
-        <span class="faint minor">Shift-Esc leaves it</span>
+        <span class="faint minor">Shift-Esc releases the keyboard</span>
         <Menu
           label="Keys"
           face={

@@ -49,12 +49,12 @@ function SetUpForm() {
         label="Storage"
         of={driver}
         options={storageDrivers()}
-        help="On btrfs copies and snapshots take no time. A dir pool works everywhere."
+        help="On btrfs, copies and snapshots are instant. A dir pool works everywhere."
       />
       <TextField
         label="Bridge"
         of={bridge}
-        help="A private network with addresses, names and a way out. Empty: none."
+        help="A private network with DHCP, DNS and NAT. Leave it empty for no bridge."
       />
     </ReviewDialog>
   );
@@ -66,7 +66,7 @@ export function SetUpNotice() {
   if (pools?.length !== 0 || session.value?.rights !== "all" || clustered.value) return null;
   return (
     <Notice tone="busy">
-      <p>This server has no storage pool yet, so instances have nowhere to be.</p>
+      <p>This server has no storage pool yet. Instances need one.</p>
       <ActionButton action={{ label: "Set up storage and network", run: () => openDialog(<SetUpForm />) }} />
     </Notice>
   );

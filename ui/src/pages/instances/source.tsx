@@ -107,7 +107,7 @@ function useCopy(project: string): Way {
     fields: (
       <>
         <Picker label="Instance" of={chosen} among={[...snapshot, ...among.sort((a, b) => byText(a.title, b.title))]} />
-        <CheckField label="Leave out its snapshots" of={alone} />
+        <CheckField label="Exclude snapshots" of={alone} />
       </>
     ),
     origin: original ? { source, type: original.type, word: original.name } : "Choose what to copy.",
@@ -117,7 +117,7 @@ function useCopy(project: string): Way {
 function useBackup(): Way {
   const file = useSignal<File | undefined>(undefined);
   return {
-    fields: <FileField label="Backup file" of={file} help="As lxc export writes it." />,
+    fields: <FileField label="Backup file" of={file} help="A file written by lxc export." />,
     origin: file.value ?? "Choose a backup.",
   };
 }
@@ -163,7 +163,7 @@ export function useOrigin(project: string, target: string | undefined): Way {
     origin,
     fields: (
       <>
-        <Segments label="What it is made of" of={bound(way, choose)} options={options} />
+        <Segments label="Source" of={bound(way, choose)} options={options} />
         {fields}
       </>
     ),

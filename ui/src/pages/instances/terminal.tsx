@@ -67,7 +67,7 @@ export function TextTab({ instance, kind }: { instance: Instance; kind: "shell" 
         screen.value?.reason.value ||
         (kind === "shell" ? "The shell has ended." : "The console was closed.")
       }
-      again={{ label: kind === "shell" ? "New shell" : "Connect again", run: () => round.value++ }}
+      again={{ label: kind === "shell" ? "New shell" : "Reconnect", run: () => round.value++ }}
       keys={Object.entries(keys).map(([label, text]) => ({ label, run: () => screen.value?.type(text) }))}
       surface={surface}
     >

@@ -48,8 +48,8 @@ function InviteForm() {
   return (
     <ReviewDialog
       title="Invite an identity"
-      verb="Make token"
-      jobs={typed ? [[identityToken(typed, groups.value)]] : "Give it a name."}
+      verb="Create token"
+      jobs={typed ? [[identityToken(typed, groups.value)]] : "Enter the name."}
       result={(answer) => <ClientToken token={tokenOf(answer as object)} />}
     >
       <TextField label="Name" of={name} />
@@ -89,11 +89,11 @@ function Identities() {
             columns={[
               { title: "Name", value: ({ name, id }) => name || id },
               { title: "Groups", value: ({ groups }) => groups?.join(", ") ?? "" },
-              { title: "Kind", value: ({ type }) => type, minor: true },
+              { title: "Type", value: ({ type }) => type, minor: true },
               { title: "ID", value: ({ id }) => (id.includes("@") ? id : id.slice(0, 12)), look: "code", minor: true },
             ]}
             actions={actions}
-            empty={<Empty title="No identities">An identity may do what its groups allow.</Empty>}
+            empty={<Empty title="No identities">An identity has the permissions of its groups.</Empty>}
           />
         )}
       </Loaded>

@@ -19,10 +19,10 @@ function Projects({ of }: { of: Value<string[]> }) {
   const names = session.value?.projects.map(({ name }) => name) ?? [];
   return (
     <ManyField
-      label="Only in these projects"
+      label="Restrict to projects"
       of={of}
       options={names}
-      help="With none chosen it may do everything on the server."
+      help="If no project is selected, the client has full access to the server."
     />
   );
 }
@@ -34,8 +34,8 @@ function InviteForm() {
   return (
     <ReviewDialog
       title="Invite a client"
-      verb="Make token"
-      jobs={typed ? [[trustToken(typed, projects.value)]] : "Give it a name."}
+      verb="Create token"
+      jobs={typed ? [[trustToken(typed, projects.value)]] : "Enter the name."}
       result={result}
     >
       <TextField label="Name" of={name} placeholder="laptop" />
@@ -47,9 +47,9 @@ function InviteForm() {
 function AddForm() {
   const [name, type, pem, projects] = [useSignal(""), useSignal("client"), useSignal(""), useSignal<string[]>([])];
   const missing = !name.value.trim()
-    ? "Give it a name."
+    ? "Enter the name."
     : pem.value.includes("PRIVATE KEY")
-      ? "Leave the private key out."
+      ? "Remove the private key from the text."
       : !pem.value.trim() && "Paste the certificate.";
   return (
     <ReviewDialog
@@ -60,11 +60,11 @@ function AddForm() {
       <TextField label="Name" of={name} />
       <TextField label="Certificate" of={pem} rows={6} placeholder="-----BEGIN CERTIFICATE-----" />
       <SelectField
-        label="It is for"
+        label="Purpose"
         of={type}
         options={[
           ["client", "A client"],
-          ["metrics", "Reading metrics only"],
+          ["metrics", "Metrics only"],
         ]}
       />
       <Projects of={projects} />
@@ -119,13 +119,13 @@ export function OpenTokens({ nameOf }: { nameOf: (metadata: Record<string, unkno
   const name = (one: Operation) => String(nameOf(one.metadata ?? {}) ?? "");
   return (
     <Table<Operation>
-      label="Open tokens"
+      label="Pending tokens"
       rows={[...running.value.values()].filter((one) => one.class === "token" && name(one))}
       keyOf={({ id }) => id}
       nameOf={(one) => `the token of ${name(one)}`}
       columns={[
-        { title: "Open token for", value: name },
-        { title: "Made", cell: (one) => <When time={one.created_at} /> },
+        { title: "Pending token for", value: name },
+        { title: "Created", cell: (one) => <When time={one.created_at} /> },
       ]}
       actions={(one) => [removal([cancelling(one)], undefined, "Revoke")]}
       empty={null}
@@ -152,11 +152,11 @@ export function Certificates() {
             nameOf={({ name }) => name}
             columns={[
               { title: "Name", value: (one) => (one.fingerprint === me ? `${one.name} (you)` : one.name) },
-              { title: "May", value: reach },
+              { title: "Access", value: reach },
               { title: "Fingerprint", value: ({ fingerprint }) => fingerprint.slice(0, 12), look: "code", minor: true },
             ]}
             actions={actionsFor}
-            empty={<Empty title="No certificate is trusted" />}
+            empty={<Empty title="No trusted certificates" />}
           />
         )}
       </Loaded>

@@ -38,8 +38,8 @@ function InviteForm() {
   return (
     <ReviewDialog
       title="Add a member"
-      verb="Make token"
-      jobs={typed ? [[joinToken(typed)]] : "Give it a name."}
+      verb="Create token"
+      jobs={typed ? [[joinToken(typed)]] : "Enter the name."}
       result={result}
     >
       <TextField label="Name" of={name} />
@@ -54,7 +54,7 @@ function GroupForm() {
     <ReviewDialog
       title="Create cluster group"
       verb="Create"
-      jobs={typed ? [[memberGroupCreation(typed, description.value, members.value)]] : "Give it a name."}
+      jobs={typed ? [[memberGroupCreation(typed, description.value, members.value)]] : "Enter the name."}
     >
       <TextField label="Name" of={name} />
       <TextField label="Description" of={description} />
@@ -69,7 +69,7 @@ function GroupForm() {
 
 function RemoveForm({ name }: { name: string }) {
   const force = useSignal(false);
-  const option = <CheckField label="By force: the member is lost for good" of={force} />;
+  const option = <CheckField label="Force: the member is permanently lost" of={force} />;
   return (
     <ReviewDialog
       title={`Remove member ${name}`}
@@ -161,12 +161,12 @@ function Groups() {
 }
 
 function Alone() {
-  const naming = { title: "Found a cluster", verb: "Found", label: "This server's name in it", change: founding };
+  const naming = { title: "Create a cluster", verb: "Found", label: "Member name of this server", change: founding };
   return (
-    <Empty title="This server is in no cluster">
-      <p>It can become the first member of one. Other servers then join with a token.</p>
+    <Empty title="This server is not in a cluster">
+      <p>It can become the first member of a new cluster. Other servers then join with a token.</p>
       {session.value?.rights === "all" && (
-        <ActionButton action={{ label: "Found a cluster", icon: Network, run: () => askName(naming) }} />
+        <ActionButton action={{ label: "Create a cluster", icon: Network, run: () => askName(naming) }} />
       )}
     </Empty>
   );
@@ -225,11 +225,11 @@ export function MemberPage({ name }: { name: string }) {
         <Card title="General">
           <Facts
             of={{
-              Says: member.message,
+              Message: member.message,
               Address: member.url,
               Roles: member.roles.join(", "),
               Architecture: member.architecture,
-              Instances: <a href={instancesOn(name)}>Those on {name}</a>,
+              Instances: <a href={instancesOn(name)}>Instances on {name}</a>,
             }}
           />
         </Card>

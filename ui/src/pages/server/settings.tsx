@@ -16,7 +16,7 @@ function About({ environment: facts }: Server) {
   ).data;
   const versions = facts.driver_version.split(" | ");
   return (
-    <div class="cards">
+    <div class="tiles">
       <Card title="Server">
         <Facts
           of={{
@@ -26,7 +26,7 @@ function About({ environment: facts }: Server) {
               .split(" | ")
               .map((name, at) => `${name} ${versions[at] ?? ""}`)
               .join(", "),
-            Addresses: facts.addresses.join(", ") || "It does not listen on the network",
+            Addresses: facts.addresses.join(", ") || "No HTTPS listener",
             Certificate: facts.certificate_fingerprint && <code>{facts.certificate_fingerprint}</code>,
           }}
         />
@@ -36,7 +36,7 @@ function About({ environment: facts }: Server) {
           of={{
             System: `${facts.os_name} ${facts.os_version}`,
             Kernel: facts.kernel_version,
-            Processor: resources && `${count(resources.cpu.total, "thread")}, ${resources.cpu.architecture}`,
+            CPU: resources && `${count(resources.cpu.total, "thread")}, ${resources.cpu.architecture}`,
             Memory: resources && size(resources.memory.total),
           }}
         />

@@ -46,7 +46,7 @@ export function useIso(project: string, target?: string, onlyNew = false) {
     const [there = "", source = ""] = existing.value.split("/");
     if (way.value === "here") return { before: [], disc: { type: "disk", pool: there, source } };
     const origin = way.value === "url" ? url.value.trim() : file.value?.name;
-    if (!origin) return way.value === "url" ? "Give the URL of the ISO image." : "Choose an ISO image.";
+    if (!origin) return way.value === "url" ? "Enter the URL of the ISO image." : "Choose an ISO image.";
     let name = isoName(origin);
     for (let number = 2; volumes.some((one) => one.name === name && one.pool === pool.value); number++)
       name = `${isoName(origin)}-${number}`;
@@ -60,18 +60,22 @@ export function useIso(project: string, target?: string, onlyNew = false) {
 
   const fields = (
     <>
-      <Segments label="Where the ISO image is" of={way} options={ways} />
+      <Segments label="Source of the ISO image" of={way} options={ways} />
       {way.value === "here" && (
         <SelectField label="ISO image" of={existing} options={isos.map(({ pool, name }) => `${pool}/${name}`)} />
       )}
       {way.value === "upload" && <FileField label="ISO file" of={file} accept=".iso" />}
       {way.value === "url" && (
-        <TextField label="URL" of={url} placeholder="https://…/installer.iso" help="The server fetches it." />
+        <TextField label="URL" of={url} placeholder="https://…/installer.iso" help="The server downloads the file." />
       )}
       {way.value === "url" && (
-        <TextField label="SHA-256" of={sha256} help="A file with another sum is refused. An http:// URL needs it." />
+        <TextField
+          label="SHA-256"
+          of={sha256}
+          help="A file with another checksum is refused. Required for an http:// URL."
+        />
       )}
-      {way.value !== "here" && pools.length > 1 && <SelectField label="Keep it in pool" of={pool} options={pools} />}
+      {way.value !== "here" && pools.length > 1 && <SelectField label="Store in pool" of={pool} options={pools} />}
     </>
   );
   return { fields, chosen: choice() };

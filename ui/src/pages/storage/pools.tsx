@@ -35,7 +35,7 @@ function CreateForm() {
     <ReviewDialog
       title="Create storage pool"
       verb="Create"
-      jobs={typed ? [poolCreation(typed, driver.value, config.value, members)] : "Give it a name."}
+      jobs={typed ? [poolCreation(typed, driver.value, config.value, members)] : "Enter the name."}
     >
       <div class="row">
         <TextField label="Name" of={name} />
@@ -49,7 +49,7 @@ function CreateForm() {
 function Room({ name }: { name: string }) {
   const space = useLive<PoolResources>(urlOf(poolThing(name, project.value), "/resources"), poolChanges).data?.space;
   return space ? (
-    <Meter label={`Room used in ${name}`} {...space} text={`${size(space.used)} of ${size(space.total)}`} />
+    <Meter label={`Space used in ${name}`} {...space} text={`${size(space.used)} of ${size(space.total)}`} />
   ) : null;
 }
 
@@ -64,7 +64,7 @@ const columns: Column<Pool>[] = [
     value: ({ driver, status }) => (status === "Created" ? driver : `${driver}, ${status.toLowerCase()}`),
     minor: true,
   },
-  { title: "Room", cell: ({ name }) => <Room name={name} /> },
+  { title: "Space", cell: ({ name }) => <Room name={name} /> },
   descriptionColumn,
   { ...usedColumn, minor: true },
 ];

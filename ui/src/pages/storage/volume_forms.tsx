@@ -26,7 +26,7 @@ export function CreateForm() {
   const iso = useIso(wish.project, wish.target, true);
   const jobs = (): Job[] | string => {
     if (kind.value === "iso") return typeof iso.chosen === "string" ? iso.chosen : [iso.chosen.before];
-    if (!wish.name) return "Give it a name.";
+    if (!wish.name) return "Enter the name.";
     if (kind.value === "backup")
       return file.value ? [[uploadedVolume(wish, file.value, "backup")]] : "Choose a backup.";
     return [[emptyVolume(wish, kind.value, withoutEmpty({ size: typedSize(size.value) }))]];
@@ -68,7 +68,7 @@ export function CopyForm({ volume, thing }: { volume: Volume; thing: Thing }) {
     <ReviewDialog
       title={`Copy volume ${volume.name}`}
       verb="Copy"
-      jobs={wish.name ? [[copiedVolume(wish, volume)]] : "Give the copy a name."}
+      jobs={wish.name ? [[copiedVolume(wish, volume)]] : "Enter a name for the copy."}
     >
       <TextField label="Name" of={name} />
       <SelectField label="Pool" of={pool} options={usePoolNames()} />
@@ -105,10 +105,10 @@ function AttachTo({ volume, name, children }: { volume: Volume; name: string; ch
     <ReviewDialog
       title={`Attach volume ${volume.name}`}
       verb="Attach"
-      jobs={name ? jobs() : "There is no instance that can have it."}
+      jobs={name ? jobs() : "No instance can use this volume."}
     >
       {children}
-      {isFolder && <TextField label="Path inside" of={path} />}
+      {isFolder && <TextField label="Path in the instance" of={path} />}
     </ReviewDialog>
   );
 }
