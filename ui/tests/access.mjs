@@ -69,11 +69,11 @@ scene("a certificate is pasted and narrowed, and a provider's group is mapped", 
   assert.deepEqual([restricted, projects], [true, ["default"]]);
   await api("POST", "/1.0/auth/groups", { name: "staff" });
   await link(page, "Provider groups").click();
-  await button(page, "Map a group").click();
-  await field(page, "Its name at the provider").fill("Staff of IT");
+  await button(page, "Create identity provider group").click();
+  await field(dialog(page), "Name").fill("Staff of IT");
   await apply(page, "Create");
-  await choose(page, "Actions for Staff of IT", "Groups");
-  await dialog(page).getByRole("checkbox", { name: "staff" }).check();
+  await page.getByRole("checkbox", { name: "staff" }).check();
+  await button(page, "Review").click();
   await apply(page, "Apply");
   assert.deepEqual((await get("/1.0/auth/identity-provider-groups/Staff%20of%20IT")).groups, ["staff"]);
 });

@@ -19,6 +19,11 @@ const ways = {
   bus: (change) => run("sh", "-ec", change.bus),
 };
 
+const kinds = await get("/1.0/metadata/resources");
+const at = (type, ...names) => ({ kind: kinds.find((kind) => kind.type === type), names, project: "default" });
+const resource = (type, name) => ui.resourceThing(at(type, name));
+const created = (type, body) => ui.resourceCreation(at(type), body);
+
 const project = "shown";
 const odd = `it's "odd" $HOME`;
 const [name, network] = [named("cmd"), `c${stage.tag}`];
@@ -37,17 +42,18 @@ const wish = { ...one, type: "container", source: { type: "image", alias: "busyb
 
 /** One after the other, and in the end nothing is left. */
 const story = [
-  () => ui.projectCreation(project, "", { "features.images": "false", "features.profiles": "false" }),
-  () => edited(ui.projectThing(project), "description config", (to) => Object.assign(to.config, { "user.a": odd })),
-  () => ui.profileCreation("default", "p", odd),
+  () => created("project", { name: project, config: { "features.images": "false", "features.profiles": "false" } }),
+  () => edited(resource("project", project), "description config", (to) => Object.assign(to.config, { "user.a": odd })),
+  () => created("profile", { name: "p", description: odd }),
   () =>
-    edited(ui.profileThing("p", "default"), "description config devices", (to) =>
+    edited(resource("profile", "p"), "description config devices", (to) =>
       Object.assign(to.devices, { d: { type: "disk", source: "/tmp", path: "/t" } }),
     ),
   () => ui.poolCreation("other", "btrfs", { "user.a": odd, size: "1GiB" }, [])[0],
-  () => ui.networkCreation("default", network, "bridge", { "ipv4.address": "none", "ipv6.address": "none" }, [])[0],
   () =>
-    edited(ui.networkThing(network, "default"), "description config", (to) =>
+    created("network", { name: network, type: "bridge", config: { "ipv4.address": "none", "ipv6.address": "none" } }),
+  () =>
+    edited(resource("network", network), "description config", (to) =>
       Object.assign(to.config, { "bridge.mtu": "1400" }),
     ),
   () =>
@@ -88,20 +94,20 @@ const story = [
   () => ui.deletion(ui.volumeThing("default", "w", project)),
   async () => ui.aliasCreation("default", "a/b", (await get("/1.0/images/aliases/busybox")).target),
   () => ui.deletion(ui.aliasThing("a/b", "default")),
-  () => ui.groupCreation("g", odd),
+  () => created("group", { name: "g", description: odd }),
   () =>
-    edited(ui.groupThing("g"), "description permissions", (to) =>
+    edited(resource("group", "g"), "description permissions", (to) =>
       Object.assign(to, { permissions: [{ entity_type: "server", url: "/1.0", entitlement: "viewer" }] }),
     ),
-  () => ui.deletion(ui.groupThing("g")),
-  () => ui.sinkCreation("s", "file", {}, ["default.>"]),
-  () => ui.deletion(ui.sinkThing("s")),
+  () => ui.deletion(resource("group", "g")),
+  () => created("sink", { name: "s", type: "file", filter: ["default.>"] }),
+  () => ui.deletion(resource("sink", "s")),
   () => edited(ui.serverThing, "config", (to) => Object.assign(to.config, { "user.a": odd })),
   () => edited(ui.serverThing, "config", (to) => delete to.config["user.a"]),
-  () => ui.deletion(ui.networkThing(network, "default")),
+  () => ui.deletion(resource("network", network)),
   () => ui.deletion(ui.poolThing("other")),
-  () => ui.deletion(ui.profileThing("p", "default")),
-  () => ui.deletion(ui.projectThing(project)),
+  () => ui.deletion(resource("profile", "p")),
+  () => ui.deletion(resource("project", project)),
 ];
 
 const differsEachTime = /^(volatile\..*|.*_at|state|used_by|hwaddr)$/;

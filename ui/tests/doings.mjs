@@ -267,7 +267,6 @@ scene("volumes, pools, networks with their leases, profiles, projects, images an
   await field(page, "Project").selectOption("team");
   await page.waitForURL(/project=team/);
   await make("readers", "Create sink", { Name: "log", Type: "file" });
-  await link(page, "log").click();
   await shows(page, "delivering");
 
   await goTo(page, "images");

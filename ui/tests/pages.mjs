@@ -42,6 +42,7 @@ await api("POST", "/1.0/auth/groups", {
   description,
   permissions: [{ entity_type: "server", url: "/1.0", entitlement: "viewer" }],
 });
+await api("POST", "/1.0/auth/identity-provider-groups", { name: "mapped", groups: ["marked"] });
 await api("POST", "/1.0/sinks", { name: "marked", type: "file", description });
 for (const url of [`/1.0/networks/${stage.bridge}`, "/1.0/storage-pools/default"])
   await api("PATCH", url, { description, config });
@@ -100,6 +101,7 @@ const addresses = {
   "access/groups": true,
   "access/provider-groups": false,
   "groups/marked": true,
+  "identity-provider-groups/mapped": false,
   readers: true,
   "readers/subscriptions": false,
   "sinks/marked": true,

@@ -89,6 +89,16 @@ scene("YAML as people write it", () => {
   assert.throws(() => ui.fromYaml("config:\n  a: 1\n  a: 2", model), /unique/);
 });
 
+scene("YAML keeps the numbers and booleans of a resource's fields", () => {
+  const model = { ttl: 300, entries: [{ port: 80, on: true, name: "a" }], target: null };
+  assert.deepEqual(ui.fromYaml(ui.toYaml(model), model), model);
+  assert.deepEqual(ui.fromYaml("ttl: 5\nentries: [{port: 1, on: false, name: 2}, {port: 3}]", model), {
+    ttl: 5,
+    entries: [{ port: 1, on: false, name: "2" }, { port: 3 }],
+    target: null,
+  });
+});
+
 scene("YAML with merge keys", () => {
   const anchors = "config:\n  a: &a {x: a, y: a}\n  b: &b {y: b, z: 0755}\n";
   const merged = (text) => ui.fromYaml(`${anchors}  m: ${text}`, { config: {} }).config.m;

@@ -1,5 +1,6 @@
 import type { Entitled, Located, ResourceKind } from "../api/types";
 import { partsOf, urlFor, withQuery } from "../api/urls";
+import { plural } from "../text/names";
 import { about, usage, useLive } from "./query";
 import { may, mayInProject, mayOnServer, session, withRights } from "./session";
 
@@ -30,7 +31,7 @@ export const childrenOf = (type: string) => kinds().filter((kind) => kind.parent
 
 /** The kind's part of a page address: "network-acls", or "forwards" below a network. */
 export const segmentOf = ({ parent, type, url }: ResourceKind) =>
-  parent ? (url.split("/").at(-2) ?? "") : `${type.replaceAll("_", "-")}s`;
+  parent ? (url.split("/").at(-2) ?? "") : plural(type).replaceAll("_", "-");
 
 /** The page address of a resource, or of a list if the last name is missing. */
 export const addressOf = ({ kind, names }: Located) =>
@@ -73,6 +74,6 @@ export function mayChange(verb: "create" | "edit" | "delete", at: Located, resou
   if (kind.administrators_only) return false;
   if (!hasEntitlements(kind)) return mayChange("edit", { ...at, kind: kindOf(kind.parent) }, resources);
   if (verb !== "create") return may(`can_${verb}`, kind.type, resources[lineage(kind).length - 1]);
-  const entitlement = `can_create_${kind.type}s`;
+  const entitlement = `can_create_${plural(kind.type)}`;
   return kind.in_project ? mayInProject(entitlement, project) : mayOnServer(entitlement);
 }

@@ -161,7 +161,7 @@ function Groups() {
 }
 
 function Alone() {
-  const naming = { title: "Create a cluster", verb: "Found", label: "Member name of this server", change: founding };
+  const naming = { title: "Create a cluster", verb: "Create", label: "Member name of this server", change: founding };
   return (
     <Empty title="This server is not in a cluster">
       <p>It can become the first member of a new cluster. Other servers then join with a token.</p>
