@@ -133,7 +133,7 @@ scene("a tenant sees his project only, and is put out when his trust ends", asyn
   }
   await link(page, "Storage pools").click();
   await link(page, "default").waitFor();
-  assert.equal(await button(page, "Create pool").count(), 0);
+  assert.equal(await button(page, "Create storage pool").count(), 0);
   await button(dialog(admin), "Close").last().click();
   await choose(admin, "Actions for tenant", "Remove");
   await apply(admin, "Remove");

@@ -86,7 +86,7 @@ scene("members: one goes and comes, one is evacuated, a pool and a token are mad
   await apply(page, "Apply");
   assert.deepEqual((await get("/1.0/cluster/members/m2")).config, { "scheduler.instance": "manual" });
   await goTo(page, "pools");
-  await button(page, "Create pool").click();
+  await button(page, "Create storage pool").click();
   await field(page, "Name").fill("second");
   await field(page, "Driver").selectOption("dir");
   await apply(page, "Create");

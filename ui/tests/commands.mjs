@@ -4,6 +4,7 @@ import { sources } from "./sources.mjs";
 import { api, curtain, get, named, run, scene, stage } from "./stage.mjs";
 
 const ui = await sources(
+  "api/pool_kind",
   "changes/images",
   "changes/instances",
   "changes/kept",
@@ -19,7 +20,7 @@ const ways = {
   bus: (change) => run("sh", "-ec", change.bus),
 };
 
-const kinds = await get("/1.0/metadata/resources");
+const kinds = [ui.poolKind, ...(await get("/1.0/metadata/resources"))];
 const at = (type, ...names) => ({ kind: kinds.find((kind) => kind.type === type), names, project: "default" });
 const resource = (type, name) => ui.resourceThing(at(type, name));
 const created = (type, body) => ui.resourceCreation(at(type), body);
@@ -49,7 +50,7 @@ const story = [
     edited(resource("profile", "p"), "description config devices", (to) =>
       Object.assign(to.devices, { d: { type: "disk", source: "/tmp", path: "/t" } }),
     ),
-  () => ui.poolCreation("other", "btrfs", { "user.a": odd, size: "1GiB" }, [])[0],
+  () => created("storage_pool", { name: "other", driver: "btrfs", config: { "user.a": odd, size: "1GiB" } }),
   () =>
     created("network", { name: network, type: "bridge", config: { "ipv4.address": "none", "ipv6.address": "none" } }),
   () =>
@@ -105,7 +106,7 @@ const story = [
   () => edited(ui.serverThing, "config", (to) => Object.assign(to.config, { "user.a": odd })),
   () => edited(ui.serverThing, "config", (to) => delete to.config["user.a"]),
   () => ui.deletion(resource("network", network)),
-  () => ui.deletion(ui.poolThing("other")),
+  () => ui.deletion(resource("storage_pool", "other")),
   () => ui.deletion(resource("profile", "p")),
   () => ui.deletion(resource("project", project)),
 ];

@@ -246,7 +246,7 @@ scene("volumes, pools, networks with their leases, profiles, projects, images an
     await button(page, `Actions for ${thing}`).waitFor({ state: "detached" });
   };
 
-  await make("pools", "Create pool", { Name: "second", Driver: "dir" });
+  await make("pools", "Create storage pool", { Name: "second", Driver: "dir" });
   await make("volumes", "Create volume", { Name: "data", Pool: "second" });
   await choose(page, "Actions for data", "Attach");
   await apply(page, "Attach");

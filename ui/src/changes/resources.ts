@@ -8,7 +8,7 @@ interface Spelling {
   /** The bus methods that return and create a resource. */
   get: string;
   create: string;
-  /** The arguments of `lxc TYPE create NAME`, for the kinds that every release of `lxc` has. */
+  /** The arguments of `lxc COMMAND create NAME`, for the kinds that every release of `lxc` has. */
   lxc?: (config: Config, body: Resource) => string[];
 }
 
@@ -20,6 +20,11 @@ const spellings: Record<string, Spelling> = {
     get: "networks.get",
     create: "networks.create",
     lxc: (config, { type }) => [`--type=${type}`, ...pairs(config)],
+  },
+  storage_pool: {
+    get: "pools.get",
+    create: "pools.create",
+    lxc: (config, body) => [`${body.driver}`, ...pairs(config)],
   },
   sink: { get: "sink", create: "createSink" },
   group: { get: "auth.groups.get", create: "auth.groups.create" },
@@ -45,21 +50,28 @@ export function resourceThing({ kind, names, project }: Located): Thing {
 export function resourceCreation(at: Located, body: Resource): Change {
   const { noun, url, project } = resourceThing(at);
   const [spelling, name] = [spellings[at.kind.type], String(body[at.kind.name_field])];
-  const words = spelling?.lxc && [at.kind.type, "create", name, ...spelling.lxc((body.config ?? {}) as Config, body)];
+  const words = spelling?.lxc && [
+    at.kind.command,
+    "create",
+    name,
+    ...spelling.lxc((body.config ?? {}) as Config, body),
+  ];
   return creation({ noun, name, collection: url.replace("/1.0/", ""), project, body, words, bus: spelling?.create });
 }
 
 // Keys that each member of a cluster has for itself.
 const memberKeys = ["source", "size", "parent", "bridge.external_interfaces"];
 
-/** A cluster takes each member's own keys first, then the others. */
-function inCluster(members: string[], config: Config, make: (config: Config) => Change): Job {
-  if (members.length === 0) return [make(config)];
-  const part = (own: boolean) =>
-    Object.fromEntries(Object.entries(config).filter(([key]) => memberKeys.includes(key) === own));
+/** In a cluster, a network or a pool takes each member's own keys first, and then the others. */
+export function creationJob(at: Located, body: Resource, members: string[]): Job {
+  const collection = { network: "networks", storage_pool: "pools" }[at.kind.type];
+  if (!collection || members.length === 0) return [resourceCreation(at, body)];
+  const part = (own: boolean) => {
+    const keys = Object.entries(body.config ?? {}).filter(([key]) => memberKeys.includes(key) === own);
+    return resourceCreation(at, { ...body, config: Object.fromEntries(keys) });
+  };
   const prepared = members.map((target): Change => {
-    const change = make(part(true));
-    const collection = change.url.includes("networks") ? "networks" : "pools";
+    const change = part(true);
     return {
       ...change,
       title: `Prepare on member ${target}`,
@@ -69,22 +81,5 @@ function inCluster(members: string[], config: Config, make: (config: Config) => 
       bus: busLine(change.project, `on(${target}).${collection}.prepare`, change.body),
     };
   });
-  return [...prepared, { ...make(part(false)), unplanned: "All members create the resource." }];
-}
-
-export function poolCreation(name: string, driver: string, all: Config, members: string[]): Job {
-  return inCluster(members, all, (config) => {
-    const words = ["storage", "create", name, driver, ...pairs(config)];
-    return creation({
-      noun: "pool",
-      collection: "storage-pools",
-      body: { name, driver, config },
-      words,
-      bus: "pools.create",
-    });
-  });
-}
-
-export function networkCreation(at: Located, body: Resource, members: string[]): Job {
-  return inCluster(members, (body.config ?? {}) as Config, (config) => resourceCreation(at, { ...body, config }));
+  return [...prepared, { ...part(false), unplanned: "All members create the resource." }];
 }

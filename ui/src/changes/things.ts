@@ -39,7 +39,6 @@ function plain(noun: string, collection: string, bus: string, group?: string) {
   });
 }
 
-export const poolThing = plain("pool", "storage-pools", "pools.get", "storage");
 export const aliasThing = plain("alias", "images/aliases", "images.alias", "image alias");
 
 export const imageThing = (fingerprint: string, project: string): Thing => ({

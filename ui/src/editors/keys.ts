@@ -17,19 +17,14 @@ export function keysOf(entity: string, only?: string): Key[] {
     );
 }
 
-/** What follows these words in the names of the entities: "network-" gives bridge, macvlan, … */
-export function kindsOf(beginning: string): string[] {
-  const all = Object.keys(session.value?.metadata.configs ?? {});
-  return all.filter((each) => each.startsWith(beginning)).map((each) => each.slice(beginning.length));
-}
-
 const entityOf = ({ type }: ResourceKind) => type.replaceAll("_", "-");
 
 /** The values of a resource's field "type". Other kinds, such as "network-forward", are no types of network. */
-export const typesOf = (kind: ResourceKind) =>
-  kindsOf(`${entityOf(kind)}-`).filter(
-    (type) => !kinds().some((other) => entityOf(other) === `${entityOf(kind)}-${type}`),
-  );
+export function typesOf(kind: ResourceKind): string[] {
+  const [prefix, others] = [`${entityOf(kind)}-`, kinds().map(entityOf)];
+  const entities = Object.keys(session.value?.metadata.configs ?? {}).filter((each) => !others.includes(each));
+  return entities.filter((each) => each.startsWith(prefix)).map((each) => each.slice(prefix.length));
+}
 
 /** The config keys of a resource, which may depend on its field "type". */
 export const keysFor = (kind: ResourceKind, type: unknown) =>

@@ -8,20 +8,16 @@ import { may, mayInProject, mayOnServer, session, withRights } from "./session";
 
 export const kinds = () => session.value?.kinds ?? [];
 
-export function kindOf(type: string): ResourceKind {
+function kindOf(type: string): ResourceKind {
   const kind = kinds().find((each) => each.type === type);
   if (!kind) throw new Error(`The server has no resource kind "${type}"`);
   return kind;
 }
 
-export const locate = (type: string, project?: string, ...names: string[]): Located => ({
-  kind: kindOf(type),
-  names,
-  project,
-});
+export const locate = (type: string, project?: string, ...names: string[]) => ({ kind: kindOf(type), names, project });
 
 /** The ancestors, the outermost first, and then the kind itself. */
-export const lineage = (kind: ResourceKind): ResourceKind[] =>
+const lineage = (kind: ResourceKind): ResourceKind[] =>
   kind.parent ? [...lineage(kindOf(kind.parent)), kind] : [kind];
 
 const isVisible = (kind: ResourceKind) => !kind.administrators_only || session.value?.rights === "all";
@@ -31,7 +27,7 @@ export const childrenOf = (type: string) => kinds().filter((kind) => kind.parent
 
 /** The kind's part of a page address: "network-acls", or "forwards" below a network. */
 export const segmentOf = ({ parent, type, url }: ResourceKind) =>
-  parent ? (url.split("/").at(-2) ?? "") : plural(type).replaceAll("_", "-");
+  parent ? (url.split("/").at(-2) ?? "") : plural(type === "storage_pool" ? "pool" : type).replaceAll("_", "-");
 
 /** The page address of a resource, or of a list if the last name is missing. */
 export const addressOf = ({ kind, names }: Located) =>
@@ -47,17 +43,13 @@ export function locateUrl(url: string): Located | undefined {
   }
 }
 
-/** The events after which a resource is read again. `more`: further prefixes of actions. */
-export function changesOf(kind: ResourceKind, more: string[] = []) {
-  const users = kind.in_project ? ["project", "profile", ...usage] : [];
-  return about(...lineage(kind).map(({ event }) => event), ...users, ...more);
-}
-
-/** Follows a resource, or a list if the last name is missing. */
-export function useResource<T>({ kind, names, project }: Located, more?: string[]) {
+/** Follows a resource, or a list if the last name is missing. `more`: prefixes of further events that change it. */
+export function useResource<T>({ kind, names, project }: Located, more: string[] = []) {
   const recursion = names.length < lineage(kind).length && 1;
-  const url = withQuery(urlFor(kind.url, names), { recursion, project: kind.in_project && project });
-  return useLive<T>(withRights(url, kind.type), changesOf(kind, more));
+  const scoped = kind.in_project || kind.type === "storage_pool"; // a restricted client reads pools through its project
+  const url = withQuery(urlFor(kind.url, names), { recursion, project: scoped && project });
+  const users = kind.in_project ? ["project", "profile", ...usage] : [];
+  return useLive<T>(withRights(url, kind.type), about(...lineage(kind).map(({ event }) => event), ...users, ...more));
 }
 
 /** Otherwise the entitlements on the parent apply. */

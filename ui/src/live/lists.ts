@@ -10,14 +10,13 @@ import { clustered, withRights } from "./session";
 const listed = (url: string, type: string, project?: string) =>
   withRights(withQuery(url, { recursion: 1, project }), type);
 
-export const poolChanges = about("storage", "profile", "image", "instance-snapshot", ...usage);
+export const poolEvents = ["storage", "profile", "image", "instance-snapshot", ...usage];
+export const poolChanges = about(...poolEvents);
 
 export const useProfiles = (project: string) => useResource<Profile[]>(locate("profile", project));
 export const useNetworks = (project: string) => useResource<Network[]>(locate("network", project));
 export const useGroups = () => useResource<Group[]>(locate("group"));
-
-export const usePools = (project: string) =>
-  useLive<Pool[]>(listed("/1.0/storage-pools", "storage_pool", project), poolChanges);
+export const usePools = (project: string) => useResource<Pool[]>(locate("storage_pool", project), poolEvents);
 
 export const useImages = (project: string) =>
   useLive<Image[]>(listed("/1.0/images", "image", project), about("image", "project"));

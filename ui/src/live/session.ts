@@ -1,5 +1,6 @@
 import { computed, signal } from "@preact/signals";
 import { type ApiError, asApiError, get } from "../api/http";
+import { poolKind } from "../api/pool_kind";
 import type { Entitled, Identity, Metadata, Project, ResourceKind, Server } from "../api/types";
 import { partsOf, withQuery } from "../api/urls";
 
@@ -46,7 +47,7 @@ async function read(server: Server): Promise<Session> {
     get<ResourceKind[]>("/1.0/metadata/resources"),
     server.auth_user_method === "unix" ? undefined : get<Identity>("/1.0/auth/identities/current"),
   ]);
-  const known = { metadata, kinds, identity, rights: rightsOf(identity) };
+  const known = { metadata, kinds: [poolKind, ...kinds], identity, rights: rightsOf(identity) };
   const [projects, entitled] = await Promise.all([
     get<Project[]>(asked("/1.0/projects?recursion=1", "project", known)),
     known.rights === "groups" ? get<Server>(asked("/1.0", "server", known)) : server,

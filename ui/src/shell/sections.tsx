@@ -35,7 +35,6 @@ import { AccessPage } from "../pages/server/access";
 import { ClusterPage, MemberPage } from "../pages/server/cluster";
 import { ReadersPage } from "../pages/server/readers";
 import { SettingsPage } from "../pages/server/settings";
-import { PoolPage, PoolsPage } from "../pages/storage/pools";
 import { VolumePage, VolumesPage } from "../pages/storage/volumes";
 import { plural } from "../text/names";
 import { project } from "../widgets/router";
@@ -133,7 +132,6 @@ const pages: Record<string, (first: string | undefined, second: string | undefin
   operations: (id) => (id ? <OperationPage id={id} /> : <OperationsPage />),
   metrics: () => <MetricsPage />,
   warnings: () => <WarningsPage />,
-  pools: (name) => (name ? <PoolPage key={name} name={name} /> : <PoolsPage />),
   cluster: (part, name) => (part === "members" && name ? <MemberPage key={name} name={name} /> : <ClusterPage />),
   access: () => <AccessPage />,
   readers: () => <ReadersPage />,

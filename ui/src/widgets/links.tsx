@@ -33,15 +33,15 @@ export function targetOf(url: string): Target {
   const { parts, query } = partsOf(url);
   const [, collection = "", ...rest] = parts;
   const [project, name = "server"] = [query.get("project") ?? "default", rest.at(-1)];
+  const described = locateUrl(url);
+  if (described)
+    return { project, kind: nounOf(described.kind), name: described.names.join("/"), page: addressOf(described) };
   if (collection === "instances" && rest.length > 0) return { project, ...instanceTarget(rest) };
   if (collection === "storage-pools") return { project, ...storageTarget(rest) };
   if (collection === "images" && rest[0] === "aliases")
     return { project, kind: "alias", name: rest.slice(1).join("/"), page: ["images"] };
   if (collection === "images") return { project, kind: "image", name: name.slice(0, 12), page: ["images", name] };
   if (collection === "operations") return { project, kind: "operation", name, page: [collection, name] };
-  const described = locateUrl(url);
-  if (described)
-    return { project, kind: nounOf(described.kind), name: described.names.join("/"), page: addressOf(described) };
   if (collection === "cluster" && rest[0] === "members")
     return { project, kind: "member", name, page: ["cluster", "members", name] };
   return { project, kind: collection || "server", name: /^[0-9a-f]{64}$/.test(name) ? name.slice(0, 12) : name };

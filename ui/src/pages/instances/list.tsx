@@ -21,6 +21,9 @@ import { isUp } from "./facts";
 import { SetUpNotice } from "./set_up";
 
 const chosenColumns = saved("instances.columns", usualColumns);
+// A browser may have stored the title that the CPU column has in the last release.
+if (chosenColumns.value !== usualColumns)
+  chosenColumns.value = chosenColumns.value.map((title) => title.replace(/^Processor$/, "CPU"));
 const order = saved<string>("instances.order", "Name");
 
 export const createAction = {

@@ -1,6 +1,6 @@
 import { useSignal } from "@preact/signals";
 import type { Profile } from "../../api/types";
-import { networkCreation, poolCreation, resourceThing } from "../../changes/resources";
+import { resourceCreation, resourceThing } from "../../changes/resources";
 import { update } from "../../changes/things";
 import { locate } from "../../live/kinds";
 import { useNetworks, usePools } from "../../live/lists";
@@ -11,7 +11,7 @@ import { ActionButton } from "../../widgets/actions";
 import { Notice } from "../../widgets/basics";
 import { openDialog } from "../../widgets/dialog";
 import { firstUnlessChosen, SelectField, TextField } from "../../widgets/fields";
-import { storageDrivers } from "../storage/pools";
+import { storageDrivers } from "../resources/pools";
 
 function SetUpForm() {
   const driver = firstUnlessChosen(useSignal("btrfs"), storageDrivers());
@@ -35,9 +35,9 @@ function SetUpForm() {
     );
     return [
       [
-        ...poolCreation("default", driver.value, {}, []),
+        resourceCreation(locate("storage_pool"), { name: "default", driver: driver.value }),
         ...(network && !isThere
-          ? networkCreation(locate("network", "default"), { name: network, type: "bridge" }, [])
+          ? [resourceCreation(locate("network", "default"), { name: network, type: "bridge" })]
           : []),
         { ...filled, unplanned: "New instances get these devices." },
       ],

@@ -1,10 +1,11 @@
 import { useSignal } from "@preact/signals";
 import { Fragment } from "preact";
 import type { KindField, Located, Resource, ResourceKind } from "../../api/types";
-import { nounOf, resourceCreation, resourceThing } from "../../changes/resources";
+import { creationJob, nounOf, resourceThing } from "../../changes/resources";
 import { Editor } from "../../editors/editor";
 import { emptyValue, TypedField } from "../../editors/typed";
 import { addressOf } from "../../live/kinds";
+import { useMembers } from "../../live/lists";
 import type { Query } from "../../live/query";
 import { ReviewDialog } from "../../review/review";
 import { fieldLabel } from "../../text/names";
@@ -18,7 +19,9 @@ function rank(kind: ResourceKind, { name, type }: KindField): number {
   return order.indexOf(true);
 }
 
-function Fields({ kind, fields, of, read }: FieldsProps) {
+/** `read`: the resource as the server has it, with the fields that cannot be changed. */
+function Fields(props: { kind: ResourceKind; fields: KindField[]; of: Value<Resource>; read?: Resource }) {
+  const { kind, fields, of, read } = props;
   const whole = { ...read, ...of.value };
   const input = (field: KindField) => {
     const value = bound(of.value[field.name] ?? emptyValue(field), (to: unknown) => {
@@ -31,20 +34,11 @@ function Fields({ kind, fields, of, read }: FieldsProps) {
   return sorted.map((field) => <Fragment key={field.name}>{input(field)}</Fragment>);
 }
 
-interface FieldsProps {
-  kind: ResourceKind;
-  fields: KindField[];
-  of: Value<Resource>;
-  /** The resource as the server has it, with the fields that cannot be changed. */
-  read?: Resource;
-}
-
-const useOneRequest = () => (at: Located, body: Resource) => [resourceCreation(at, body)];
-
 export function CreateForm({ at }: { at: Located }) {
   const { kind } = at;
-  const { initial = {}, createFields, useCreation = useOneRequest } = viewOf(kind);
-  const [draft, jobOf] = [useSignal<Resource>(initial), useCreation()];
+  const { initial, createFields } = viewOf(kind);
+  const draft = useSignal<Resource>(initial?.() ?? {});
+  const members = (useMembers().data ?? []).map(({ server_name }) => server_name);
   const name = String(draft.value[kind.name_field] ?? "").trim();
   const fields = kind.create_fields.filter(
     (each) => each.name === kind.name_field || (createFields?.includes(each.name) ?? true),
@@ -54,7 +48,7 @@ export function CreateForm({ at }: { at: Located }) {
     <ReviewDialog
       title={`Create ${nounOf(kind)}`}
       verb="Create"
-      jobs={name ? [jobOf(at, { ...draft.value, [kind.name_field]: name })] : missing}
+      jobs={name ? [creationJob(at, { ...draft.value, [kind.name_field]: name }, members)] : missing}
       onDone={(watched) => watched && go(href(addressOf({ kind, names: [...at.names, name] })))}
     >
       <Fields kind={kind} fields={fields} of={draft} />

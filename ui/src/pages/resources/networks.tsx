@@ -1,12 +1,11 @@
 import { useEffect } from "preact/hooks";
 import type { Config, Lease, Network } from "../../api/types";
 import { inProject, path } from "../../api/urls";
-import { networkCreation } from "../../changes/resources";
 import { ConfigEditor } from "../../editors/config";
 import { keysOf } from "../../editors/keys";
 import { useFigures } from "../../live/figures";
 import { useInstances } from "../../live/instances";
-import { useMembers, useNetworks } from "../../live/lists";
+import { useNetworks } from "../../live/lists";
 import { about, useLive } from "../../live/query";
 import { clustered } from "../../live/session";
 import { Badge, Empty, Loaded } from "../../widgets/basics";
@@ -68,11 +67,7 @@ export const networkView = defineView<Network>({
   ],
   unmanaged: "Show unmanaged host interfaces",
   fields: { config: (of, { type }) => <NetworkConfig of={of} type={type} /> },
-  initial: { type: "bridge" },
-  useCreation() {
-    const members = (useMembers().data ?? []).map(({ server_name }) => server_name);
-    return (at, body) => networkCreation(at, body, members);
-  },
+  initial: () => ({ type: "bridge" }),
   tabs: ({ name, type }, editor) => [
     type === "bridge" && ["Leases", () => <Leases name={name} />],
     ["Configuration", () => editor()],

@@ -56,6 +56,6 @@ export const sinkView = defineView<Sink>({
     config: (of, { type }) => <ConfigEditor of={of} keys={keysOf(`sink-${type}`)} usual={["url", "path"]} />,
   },
   createFields: ["type", "description", "filter", "types", "config"],
-  initial: { type: "webhook" },
+  initial: () => ({ type: "webhook" }),
   tabs: ({ name }, editor) => [["Configuration", () => [<Delivery key="delivery" name={name} />, editor()]]],
 });

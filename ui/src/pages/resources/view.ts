@@ -1,6 +1,5 @@
 import type { ComponentChildren } from "preact";
-import type { Located, Resource } from "../../api/types";
-import type { Job } from "../../changes/change";
+import type { Resource } from "../../api/types";
 import type { Offered } from "../../widgets/actions";
 import type { Value } from "../../widgets/fields";
 import type { Tab } from "../../widgets/page";
@@ -20,9 +19,7 @@ export interface View<T = Resource> {
   fields?: { [K in keyof T]?: (of: Value<T[K]>, whole: Partial<T>) => ComponentChildren };
   /** The fields that the create form has beside the name. The default is all of them. */
   createFields?: string[];
-  initial?: Partial<T>;
-  /** A hook that returns the requests for a creation, if there is more than one. */
-  useCreation?: () => (at: Located, body: Resource) => Job;
+  initial?: () => Partial<T>;
   /** Replaces the tab "Configuration". `editor` edits the named fields, or all of them. */
   tabs?: (one: T, editor: (...fields: string[]) => ComponentChildren) => Tab[];
   badge?: (one: T) => ComponentChildren;

@@ -1,8 +1,9 @@
 import { Copy, MoveRight, Plug, Plus } from "lucide-preact";
 import type { Volume } from "../../api/types";
 import { urlOf, volumeThing } from "../../changes/things";
+import { ConfigEditor } from "../../editors/config";
+import { Editor, part } from "../../editors/editor";
 import { keysOf } from "../../editors/keys";
-import { Settings } from "../../editors/settings";
 import { poolChanges, usePools, useVolumes } from "../../live/lists";
 import { useLive } from "../../live/query";
 import { clustered, may, mayInProject, withRights } from "../../live/session";
@@ -10,6 +11,7 @@ import { deleteAction, renameAction } from "../../review/usual_actions";
 import type { Offered } from "../../widgets/actions";
 import { Badge, Empty, Loaded } from "../../widgets/basics";
 import { openDialog } from "../../widgets/dialog";
+import { TextField } from "../../widgets/fields";
 import { UsedBy } from "../../widgets/links";
 import { Page, Tabs, useFollowRename } from "../../widgets/page";
 import { href, parameter, project } from "../../widgets/router";
@@ -19,6 +21,7 @@ import { KeptList } from "../kept";
 import { AttachForm, CopyForm, CreateForm, MoveForm } from "./volume_forms";
 
 const kinds: Record<string, string> = { filesystem: "File system", block: "Disk", iso: "ISO image" };
+const usual = ["size", "snapshots.schedule"];
 const thingOf = ({ pool, name, location }: Volume) => volumeThing(pool, name, project.value, location);
 const mayDo = (entitlement: string, volume: Volume) => may(entitlement, "storage_volume", volume);
 
@@ -83,6 +86,17 @@ export function VolumePage({ pool, name }: { pool: string; name: string }) {
   const query = useLive<Volume>(withRights(urlOf(thing), "storage_volume"), poolChanges);
   const driver = usePools(project.value).data?.find((one) => one.name === pool)?.driver;
   useFollowRename("storage-volume", name, undefined, 2);
+  const writable = ({ description, config }: Volume) => ({ description, config });
+  const settings = (one: Volume) => (
+    <Editor thing={thing} query={query} writable={writable} mayEdit={mayDo("can_edit", one)}>
+      {(draft) => (
+        <>
+          <TextField label="Description" of={part(draft, "description")} />
+          <ConfigEditor of={part(draft, "config")} keys={keysOf(`storage-${driver}`, "volume-conf")} usual={usual} />
+        </>
+      )}
+    </Editor>
+  );
   const beside = query.data && <Badge text={`${kinds[query.data.content_type]} in ${pool}`} />;
   return (
     <Page
@@ -98,18 +112,7 @@ export function VolumePage({ pool, name }: { pool: string; name: string }) {
             at={["volumes", pool, name]}
             keep={{ member: thing.member }}
             of={[
-              [
-                "Configuration",
-                () => (
-                  <Settings
-                    thing={thing}
-                    query={query}
-                    keys={keysOf(`storage-${driver}`, "volume-conf")}
-                    usual={["size", "snapshots.schedule"]}
-                    mayEdit={mayDo("can_edit", one)}
-                  />
-                ),
-              ],
+              ["Configuration", () => settings(one)],
               one.content_type !== "iso" && [
                 "Snapshots",
                 () => (
