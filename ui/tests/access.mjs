@@ -43,7 +43,7 @@ async function invite(page, opener, name, tick) {
   await button(page, opener).click();
   await field(dialog(page), "Name").fill(name);
   await dialog(page).getByRole("checkbox", { name: tick }).check();
-  await button(page, "Make token").click();
+  await button(page, "Create token").click();
   return dialog(page).locator("pre", { hasText: "#token=" }).innerText();
 }
 
@@ -69,11 +69,11 @@ scene("a certificate is pasted and narrowed, and a provider's group is mapped", 
   assert.deepEqual([restricted, projects], [true, ["default"]]);
   await api("POST", "/1.0/auth/groups", { name: "staff" });
   await link(page, "Provider groups").click();
-  await button(page, "Map a group").click();
-  await field(page, "Its name at the provider").fill("Staff of IT");
+  await button(page, "Create identity provider group").click();
+  await field(dialog(page), "Name").fill("Staff of IT");
   await apply(page, "Create");
-  await choose(page, "Actions for Staff of IT", "Groups");
-  await dialog(page).getByRole("checkbox", { name: "staff" }).check();
+  await page.getByRole("checkbox", { name: "staff" }).check();
+  await button(page, "Review").click();
   await apply(page, "Apply");
   assert.deepEqual((await get("/1.0/auth/identity-provider-groups/Staff%20of%20IT")).groups, ["staff"]);
 });
@@ -133,7 +133,7 @@ scene("a tenant sees his project only, and is put out when his trust ends", asyn
   }
   await link(page, "Storage pools").click();
   await link(page, "default").waitFor();
-  assert.equal(await button(page, "Create pool").count(), 0);
+  assert.equal(await button(page, "Create storage pool").count(), 0);
   await button(dialog(admin), "Close").last().click();
   await choose(admin, "Actions for tenant", "Remove");
   await apply(admin, "Remove");
@@ -148,7 +148,7 @@ scene("groups shape what is offered, and more rights show with the next page", a
   await apply(admin, "Create");
   const give = async (type, entitlement) => {
     await goTo(admin, "groups/watchers");
-    await field(admin, "On a").selectOption(type);
+    await field(admin, "Resource type").selectOption(type);
     await field(admin, "Entitlement").selectOption(entitlement);
     await button(admin, "Add permission").click();
     await button(admin, "Review").click();
@@ -210,13 +210,13 @@ if (stage.issuer)
     await page.locator("[name=password]").fill("any");
     await page.locator("button[type=submit]").click();
     await button(page, "Continue").click();
-    await shows(page, "You have no rights on this server yet");
+    await shows(page, "You have no permissions on this server yet");
     await api("POST", "/1.0/auth/groups", {
       name: "admins",
       permissions: [{ entity_type: "server", url: "/1.0", entitlement: "admin" }],
     });
     await api("PATCH", "/1.0/auth/identities/oidc/ada@example.org", { groups: ["admins"] });
-    await button(page, "Look again").click();
+    await button(page, "Check again").click();
     await isLive(page);
     await link(page, "Access").waitFor();
     assert.equal((await get("/1.0/auth/identities/oidc")).length, 1);

@@ -1,82 +1,85 @@
-import type { Config } from "../api/types";
-import { withQuery } from "../api/urls";
+import type { Config, Located, Resource, ResourceKind } from "../api/types";
+import { urlFor, withQuery } from "../api/urls";
 import type { Change, Job } from "./change";
 import { busLine, line, pairs, repeated } from "./commands";
-import { creation } from "./things";
+import { creation, type Thing } from "./things";
 
-export function profileCreation(project: string, name: string, description: string): Change {
-  const words = ["profile", "create", name];
-  return creation({
-    noun: "profile",
-    collection: "profiles",
-    project,
-    body: { name, description },
-    words,
-    bus: "profiles.create",
-  });
+interface Spelling {
+  /** The bus methods that return and create a resource. */
+  get: string;
+  create: string;
+  /** The arguments of `lxc COMMAND create NAME`, for the kinds that every release of `lxc` has. */
+  lxc?: (config: Config, body: Resource) => string[];
 }
 
-export function projectCreation(name: string, description: string, config: Config): Change {
-  const words = ["project", "create", name, ...repeated("-c", pairs(config))];
-  return creation({
-    noun: "project",
-    collection: "projects",
-    body: { name, description, config },
-    words,
-    bus: "createProject",
-  });
+// Other kinds are shown with `troupe` commands or `lxc query`, and without a bus call.
+const spellings: Record<string, Spelling> = {
+  project: { get: "project", create: "createProject", lxc: (config) => repeated("-c", pairs(config)) },
+  profile: { get: "profiles.get", create: "profiles.create", lxc: () => [] },
+  network: {
+    get: "networks.get",
+    create: "networks.create",
+    lxc: (config, { type }) => [`--type=${type}`, ...pairs(config)],
+  },
+  storage_pool: {
+    get: "pools.get",
+    create: "pools.create",
+    lxc: (config, body) => [`${body.driver}`, ...pairs(config)],
+  },
+  sink: { get: "sink", create: "createSink" },
+  group: { get: "auth.groups.get", create: "auth.groups.create" },
+  identity_provider_group: { get: "auth.providerGroups.get", create: "auth.providerGroups.create" },
+};
+
+/** The title within a sentence: "network ACL". */
+export const nounOf = ({ title }: ResourceKind) => title.charAt(0).toLowerCase() + title.slice(1);
+
+export function resourceThing({ kind, names, project }: Located): Thing {
+  const [spelling, name = ""] = [spellings[kind.type], names.at(-1)];
+  const command = `${spelling?.lxc ? "lxc" : "troupe"} ${kind.command}`;
+  return {
+    noun: nounOf(kind),
+    name,
+    project: kind.in_project ? project : undefined,
+    url: urlFor(kind.url, names),
+    bus: spelling && `${spelling.get}(${name})`,
+    lxc: kind.command ? (verb) => [...`${command} ${verb}`.split(" "), ...names] : undefined,
+  };
 }
 
-export function sinkCreation(name: string, type: string, config: Config, filter: string[]): Change {
-  return creation({ noun: "sink", collection: "sinks", body: { name, type, config, filter }, bus: "createSink" });
+export function resourceCreation(at: Located, body: Resource): Change {
+  const { noun, url, project } = resourceThing(at);
+  const [spelling, name] = [spellings[at.kind.type], String(body[at.kind.name_field])];
+  const words = spelling?.lxc && [
+    at.kind.command,
+    "create",
+    name,
+    ...spelling.lxc((body.config ?? {}) as Config, body),
+  ];
+  return creation({ noun, name, collection: url.replace("/1.0/", ""), project, body, words, bus: spelling?.create });
 }
 
 // Keys that each member of a cluster has for itself.
 const memberKeys = ["source", "size", "parent", "bridge.external_interfaces"];
 
-/** A cluster takes each member's own keys first, then the others. */
-function inCluster(members: string[], config: Config, make: (config: Config) => Change): Job {
-  if (members.length === 0) return [make(config)];
-  const part = (own: boolean) =>
-    Object.fromEntries(Object.entries(config).filter(([key]) => memberKeys.includes(key) === own));
+/** In a cluster, a network or a pool takes each member's own keys first, and then the others. */
+export function creationJob(at: Located, body: Resource, members: string[]): Job {
+  const collection = { network: "networks", storage_pool: "pools" }[at.kind.type];
+  if (!collection || members.length === 0) return [resourceCreation(at, body)];
+  const part = (own: boolean) => {
+    const keys = Object.entries(body.config ?? {}).filter(([key]) => memberKeys.includes(key) === own);
+    return resourceCreation(at, { ...body, config: Object.fromEntries(keys) });
+  };
   const prepared = members.map((target): Change => {
-    const change = make(part(true));
-    const collection = change.url.includes("networks") ? "networks" : "pools";
+    const change = part(true);
     return {
       ...change,
-      title: `Prepare it on ${target}`,
+      title: `Prepare on member ${target}`,
       url: withQuery(change.url, { target }),
-      unplanned: "The member's own keys are noted.",
+      unplanned: "The member-specific keys are stored.",
       commands: change.commands.map((each) => `${each} ${line(undefined, "--target", target)}`),
       bus: busLine(change.project, `on(${target}).${collection}.prepare`, change.body),
     };
   });
-  return [...prepared, { ...make(part(false)), unplanned: "All members set it up." }];
-}
-
-export function poolCreation(name: string, driver: string, all: Config, members: string[]): Job {
-  return inCluster(members, all, (config) => {
-    const words = ["storage", "create", name, driver, ...pairs(config)];
-    return creation({
-      noun: "pool",
-      collection: "storage-pools",
-      body: { name, driver, config },
-      words,
-      bus: "pools.create",
-    });
-  });
-}
-
-export function networkCreation(project: string, name: string, type: string, all: Config, members: string[]): Job {
-  return inCluster(members, all, (config) => {
-    const words = ["network", "create", name, `--type=${type}`, ...pairs(config)];
-    return creation({
-      noun: "network",
-      collection: "networks",
-      project,
-      body: { name, type, config },
-      words,
-      bus: "networks.create",
-    });
-  });
+  return [...prepared, { ...part(false), unplanned: "All members create the resource." }];
 }

@@ -58,7 +58,7 @@ function useEverything(words: string[]): Found[] {
           place(one.name, `instance, ${one.status.toLowerCase()}`, href(["instances", one.name], one.project)),
         )
       : []),
-    ...shownSections().map(({ title, at, key }) => place(title, `g ${key}`, href([at]))),
+    ...shownSections().map(({ title, at, key }) => place(title, key ? `g ${key}` : "page", href([at]))),
     ...(mayInProject("can_create_instances", here) && !pageActions.current.includes(createAction)
       ? [{ ...createAction, kind: "c" }]
       : []),
@@ -123,7 +123,7 @@ function Search() {
         onInput={type}
         onKeyDown={press}
       />
-      <div id="found" role="listbox" aria-label="Found" hidden={found.length === 0}>
+      <div id="found" role="listbox" aria-label="Results" hidden={found.length === 0}>
         {found.map((one, number) => (
           // biome-ignore lint/a11y/useKeyWithClickEvents: the keys go to the field, which keeps the focus
           <div
@@ -140,7 +140,7 @@ function Search() {
       </div>
       {found.length === 0 && (
         <p class="faint" role="status">
-          Nothing fits.
+          No results.
         </p>
       )}
     </Dialog>

@@ -1,3 +1,10 @@
+import { capital } from "./units";
+
+/** "listen_address" is "Listen address". */
+export const fieldLabel = (name: string) => capital(name.replace(/[_-]/g, " "));
+
+export const plural = (noun: string) => `${noun.replace(/(?<=[^aeiou])y$/, "ie").replace(/(?<=s|x|ch|sh)$/, "e")}s`;
+
 /** A name for an instance that is made of `word`: debian-1, or the next one that is free. */
 export function freeInstanceName(word: string, taken: (name: string) => boolean): string {
   const plain =
@@ -27,6 +34,6 @@ export function sshKeys(text: string): string[] {
     key.replace(/(?<=[A-Za-z0-9+/]{20})\r?\n(?=[A-Za-z0-9+/=]+(\s|$))/g, "").replace(/\s+/g, " "),
   );
   if (whole.some((key) => !/^((ssh|ecdsa|sk)-[\w@.-]+ AAAA\S+( .*)?|gh:[\w-]+)$/.test(key)))
-    throw new Error("An SSH key begins like ssh-ed25519 AAAA…; gh:NAME takes the keys of a GitHub user.");
+    throw new Error("An SSH key starts like ssh-ed25519 AAAA…; gh:NAME takes the keys of a GitHub user.");
   return whole;
 }

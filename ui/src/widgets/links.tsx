@@ -1,4 +1,6 @@
 import { partsOf } from "../api/urls";
+import { nounOf } from "../changes/resources";
+import { addressOf, locateUrl } from "../live/kinds";
 import { Empty } from "./basics";
 import { href } from "./router";
 import { Table } from "./table";
@@ -9,13 +11,6 @@ interface Target {
   project: string;
   page?: string[];
 }
-
-const simple: Record<string, string> = {
-  profiles: "profile",
-  networks: "network",
-  projects: "project",
-  operations: "operation",
-};
 
 function instanceTarget([name = "", below, one]: string[]): Omit<Target, "project"> {
   if (!one) return { kind: "instance", name, page: ["instances", name] };
@@ -38,13 +33,15 @@ export function targetOf(url: string): Target {
   const { parts, query } = partsOf(url);
   const [, collection = "", ...rest] = parts;
   const [project, name = "server"] = [query.get("project") ?? "default", rest.at(-1)];
+  const described = locateUrl(url);
+  if (described)
+    return { project, kind: nounOf(described.kind), name: described.names.join("/"), page: addressOf(described) };
   if (collection === "instances" && rest.length > 0) return { project, ...instanceTarget(rest) };
   if (collection === "storage-pools") return { project, ...storageTarget(rest) };
   if (collection === "images" && rest[0] === "aliases")
     return { project, kind: "alias", name: rest.slice(1).join("/"), page: ["images"] };
   if (collection === "images") return { project, kind: "image", name: name.slice(0, 12), page: ["images", name] };
-  if (Object.hasOwn(simple, collection))
-    return { project, kind: simple[collection] ?? "", name, page: [collection, name] };
+  if (collection === "operations") return { project, kind: "operation", name, page: [collection, name] };
   if (collection === "cluster" && rest[0] === "members")
     return { project, kind: "member", name, page: ["cluster", "members", name] };
   return { project, kind: collection || "server", name: /^[0-9a-f]{64}$/.test(name) ? name.slice(0, 12) : name };
@@ -66,7 +63,7 @@ export function UsedBy({ urls }: { urls: string[] | null | undefined }) {
         { title: "Kind", value: (url) => targetOf(url).kind },
         { title: "Project", value: (url) => targetOf(url).project },
       ]}
-      empty={<Empty title="Nothing uses it" />}
+      empty={<Empty title="Not in use" />}
     />
   );
 }

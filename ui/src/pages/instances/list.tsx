@@ -21,6 +21,9 @@ import { isUp } from "./facts";
 import { SetUpNotice } from "./set_up";
 
 const chosenColumns = saved("instances.columns", usualColumns);
+// A browser may have stored the title that the CPU column has in the last release.
+if (chosenColumns.value !== usualColumns)
+  chosenColumns.value = chosenColumns.value.map((title) => title.replace(/^Processor$/, "CPU"));
 const order = saved<string>("instances.order", "Name");
 
 export const createAction = {
@@ -103,7 +106,7 @@ function Instances({ all }: { all: Instance[] }) {
         onShown={(shown) => {
           inSight.value = shown;
         }}
-        empty={<Empty title="No instance fits the filter" />}
+        empty={<Empty title="No instance matches the filter" />}
       />
       {chosen.length > 0 && (
         <section class="save-bar" aria-label="Selected instances">
@@ -120,8 +123,8 @@ export function InstancesPage() {
   const create = mayInProject("can_create_instances", project.value) && createAction;
   const none = (
     <Empty title="No instances yet">
-      <p>Containers and virtual machines appear here the moment that anybody makes them.</p>
-      {create && <ActionButton action={{ ...create, label: "Create the first" }} />}
+      <p>Containers and virtual machines appear here as soon as they are created.</p>
+      {create && <ActionButton action={{ ...create, label: "Create the first instance" }} />}
     </Empty>
   );
   return (

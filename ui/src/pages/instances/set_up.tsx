@@ -1,7 +1,8 @@
 import { useSignal } from "@preact/signals";
 import type { Profile } from "../../api/types";
-import { networkCreation, poolCreation } from "../../changes/resources";
-import { profileThing, update } from "../../changes/things";
+import { resourceCreation, resourceThing } from "../../changes/resources";
+import { update } from "../../changes/things";
+import { locate } from "../../live/kinds";
 import { useNetworks, usePools } from "../../live/lists";
 import { about, useLive } from "../../live/query";
 import { clustered, session } from "../../live/session";
@@ -10,7 +11,7 @@ import { ActionButton } from "../../widgets/actions";
 import { Notice } from "../../widgets/basics";
 import { openDialog } from "../../widgets/dialog";
 import { firstUnlessChosen, SelectField, TextField } from "../../widgets/fields";
-import { storageDrivers } from "../storage/pools";
+import { storageDrivers } from "../resources/pools";
 
 function SetUpForm() {
   const driver = firstUnlessChosen(useSignal("btrfs"), storageDrivers());
@@ -27,15 +28,17 @@ function SetUpForm() {
       ...(network && { eth0: { type: "nic", name: "eth0", network } }),
     };
     const filled = update(
-      profileThing("default", "default"),
+      resourceThing(locate("profile", "default", "default")),
       { description, config, devices },
       { description, config, devices: { ...added, ...devices } },
       profile.etag,
     );
     return [
       [
-        ...poolCreation("default", driver.value, {}, []),
-        ...(network && !isThere ? networkCreation("default", network, "bridge", {}, []) : []),
+        resourceCreation(locate("storage_pool"), { name: "default", driver: driver.value }),
+        ...(network && !isThere
+          ? [resourceCreation(locate("network", "default"), { name: network, type: "bridge" })]
+          : []),
         { ...filled, unplanned: "New instances get these devices." },
       ],
     ];
@@ -46,12 +49,12 @@ function SetUpForm() {
         label="Storage"
         of={driver}
         options={storageDrivers()}
-        help="On btrfs copies and snapshots take no time. A dir pool works everywhere."
+        help="On btrfs, copies and snapshots are instant. A dir pool works everywhere."
       />
       <TextField
         label="Bridge"
         of={bridge}
-        help="A private network with addresses, names and a way out. Empty: none."
+        help="A private network with DHCP, DNS and NAT. Leave it empty for no bridge."
       />
     </ReviewDialog>
   );
@@ -63,7 +66,7 @@ export function SetUpNotice() {
   if (pools?.length !== 0 || session.value?.rights !== "all" || clustered.value) return null;
   return (
     <Notice tone="busy">
-      <p>This server has no storage pool yet, so instances have nowhere to be.</p>
+      <p>This server has no storage pool yet. Instances need one.</p>
       <ActionButton action={{ label: "Set up storage and network", run: () => openDialog(<SetUpForm />) }} />
     </Notice>
   );
