@@ -24,8 +24,8 @@
 #include "gateway/trust/trust_watch.hpp"
 #include "gateway/views/json_lists.hpp"
 #include "messages/unknown_fields.hpp"
-#include "runtime/certificate.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/certificate.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <sstream>
 #include <utility>

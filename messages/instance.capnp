@@ -76,7 +76,7 @@ struct SnapshotSpec {
   volumeNotes @15 :VolumeNotes $Json.hidden;
 }
 
-# ---- requests as REST clients send them (rest-api: InstancesPost, InstancePut, InstanceStatePut, ...)
+# ---- requests as REST clients send them (InstancesPost, InstancePut, InstanceStatePut, ...)
 
 struct InstanceSource {
   type        @0 :Text;

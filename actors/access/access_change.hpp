@@ -2,7 +2,7 @@
 
 #include "actors/access/identities.hpp"
 #include "actors/operations/saga.hpp"
-#include "runtime/certificate.hpp"
+#include "runtime/base/certificate.hpp"
 
 #include <algorithm>
 

@@ -4,7 +4,7 @@
 #include "actors/operations/saga.hpp"
 #include "actors/records/records.hpp"
 #include "messages/certificate.capnp.h"
-#include "runtime/certificate.hpp"
+#include "runtime/base/certificate.hpp"
 
 namespace troupe {
 

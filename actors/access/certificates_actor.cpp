@@ -10,7 +10,7 @@
 #include "messages/far_time.hpp"
 #include "messages/json.hpp"
 #include "messages/time.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <nlohmann/json.hpp>
@@ -156,8 +156,7 @@ change_certificate creation(const join_by_secret& request, const message<schema:
 }
 
 /// A token is taken out before it is used: two at the same time must not both get in.
-void join_by_token(const trust_ptr& me, const join_by_secret& request, const std::string& hash,
-                   record_promise promise) {
+void redeem_token(const trust_ptr& me, const join_by_secret& request, const std::string& hash, record_promise promise) {
   auto used = std::move(me->tokens.extract(hash).mapped());
   begin(me, creation(request, used.makes), promise, [me, hash, used](bool done) {
     if (!done) return void(me->tokens.insert_or_assign(hash, used));
@@ -179,7 +178,7 @@ answers<operation_record> join(const trust_ptr& me, const join_by_secret& reques
                                    "create a new one with \"config trust add\""};
   if (auto hash = hash_of(request.secret); me->tokens.contains(hash)) {
     auto promise = promise_of(me->self);
-    join_by_token(me, request, hash, promise);
+    redeem_token(me, request, hash, promise);
     return promise;
   }
   if (!me->attempts.may_try(request.head->who.address, me->self->clock().now()))

@@ -2,7 +2,7 @@
 
 #include "actors/records/names.hpp"
 #include "messages/far_time.hpp"
-#include "runtime/certificate.hpp"
+#include "runtime/base/certificate.hpp"
 
 #include <algorithm>
 
@@ -14,7 +14,7 @@ using plan_ptr = std::shared_ptr<saga>;
 constexpr auto records_of = table::identities;
 constexpr size_t identities_max = 100'000; // that the provider may bring
 
-plan_ptr begin(const header& from, const char* description, const std::string& key) {
+plan_ptr identity_plan(const header& from, const char* description, const std::string& key) {
   return access_saga(from, "auth.identity", description, "identity//" + key);
 }
 
@@ -24,7 +24,7 @@ std::string key_of(const identity_record& record) {
 
 plan_ptr plan_new(const header& from, const identity_record& record) {
   auto key = key_of(record);
-  auto plan = begin(from, "Creating identity", key);
+  auto plan = identity_plan(from, "Creating identity", key);
   plan->commit.conditions.push_back(absent(records_of, key));
   plan->commit.writes.push_back(put(records_of, key, record));
   plan->commit.events.push_back(access_event(*plan, "identity", key, "identity-created", false));
@@ -105,7 +105,7 @@ outcome<plan_ptr> update(const snapshot& records, const change_identity& request
   return request.body.read([&](schema::IdentityPut::Reader put) -> outcome<plan_ptr> {
     auto groups = is_given(request, "groups") ? to_vector(put.getGroups()) : had;
     if (auto good = check_groups_of(records, request.head->who, groups); !good) return tl::unexpected{good.error()};
-    auto plan = begin(*request.head, "Updating identity", request.key);
+    auto plan = identity_plan(*request.head, "Updating identity", request.key);
     plan->commit.conditions.push_back(unchanged(records, records_of, request.key));
     expect_groups(records, *plan, groups);
     auto after = changed(before, [&](auto i) { fill(i.initGroups(static_cast<unsigned>(groups.size())), groups); });
@@ -121,7 +121,7 @@ outcome<plan_ptr> update(const snapshot& records, const change_identity& request
 }
 
 plan_ptr remove(const snapshot& records, const change_identity& request) {
-  auto plan = begin(*request.head, "Deleting identity", request.key);
+  auto plan = identity_plan(*request.head, "Deleting identity", request.key);
   plan->commit.conditions.push_back(unchanged(records, records_of, request.key));
   plan->commit.writes.push_back(erase(records_of, request.key));
   plan->commit.events.push_back(access_event(*plan, "identity", request.key, "identity-deleted", true));
@@ -188,7 +188,7 @@ outcome<plan_ptr> plan_join(const snapshot& records, const join_by_token& reques
   auto was = key_of(*pending);
   auto after = with_certificate(*pending, *shown);
   auto key = key_of(after);
-  auto plan = begin(*request.head, "Updating identity", key);
+  auto plan = identity_plan(*request.head, "Updating identity", key);
   plan->commit.conditions = {unchanged(records, records_of, was), absent(records_of, key)};
   make_fit(*plan, *shown);
   plan->commit.writes = {erase(records_of, was), put(records_of, key, after)};
@@ -214,7 +214,7 @@ outcome<plan_ptr> plan_login(const snapshot& records, const note_login& request)
   if (request.told_at < told_at)
     return fail(fault::precondition, "The identity provider has said something newer of this identity");
   auto after = record_of(request, groups);
-  auto plan = begin(*request.head, "Updating identity", key);
+  auto plan = identity_plan(*request.head, "Updating identity", key);
   plan->commit.conditions.push_back(unchanged(records, records_of, key));
   plan->commit.writes.push_back(put(records_of, key, after));
   bool narrowed = !rights_of(records, effective_groups(records, after))

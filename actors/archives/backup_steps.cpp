@@ -6,8 +6,8 @@
 #include "actors/storage/pools.hpp"
 #include "backends/image/bounded_yaml.hpp"
 #include "backends/image/image_files.hpp"
-#include "backends/storage/size.hpp"
 #include "backends/storage/volume_streams.hpp"
+#include "runtime/base/size.hpp"
 
 #include <cerrno>
 #include <iterator>

@@ -6,7 +6,7 @@
 #include "actors/storage/volume_snapshots.hpp"
 #include "backends/image/bounded_yaml.hpp"
 #include "messages/json_read.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>

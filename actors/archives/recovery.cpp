@@ -14,6 +14,7 @@
 #include "backends/storage/mounts.hpp"
 #include "backends/storage/pool_layout.hpp"
 #include "backends/storage/volume_labels.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <mutex>
@@ -264,12 +265,6 @@ outcome<void> recover_thing(const services& with, const std::shared_ptr<const he
   return do_and_wait(with, role::instances, std::move(request));
 }
 
-std::string joined(const std::vector<std::string>& all) {
-  std::string out;
-  for (auto& each : all) out += (out.empty() ? "" : "; ") + each;
-  return out;
-}
-
 bool has_record_of(const services& with, const pool_post& pool) {
   return with.db.read().get(table::pools, name_of(pool)).has_value();
 }
@@ -377,7 +372,8 @@ outcome<void> recover_all(const services& with, const wanted_pools& pools, const
   if (!alone) return tl::unexpected{alone.error()};
   auto plan = plan_alone(with, pools);
   if (!plan) return tl::unexpected{plan.error()};
-  if (!plan->missing.empty()) return fail(fault::wrong_state, "These have to be made first: " + joined(plan->missing));
+  if (!plan->missing.empty())
+    return fail(fault::wrong_state, "These have to be made first: " + joined(plan->missing, "; "));
   std::vector<std::string> failed;
   auto note = [&](const std::string& title, const outcome<void>& done) {
     if (!done) failed.push_back(title + ": " + done.error().message);
@@ -395,7 +391,7 @@ outcome<void> recover_all(const services& with, const wanted_pools& pools, const
                                          with.db.read().get(table::profiles, key).has_value()));
   for (auto& each : found.lost) note(each.title(), recover_thing(with, head, each));
   if (failed.empty()) return {};
-  return fail(fault::wrong_state, "Not recovered: " + joined(failed));
+  return fail(fault::wrong_state, "Not recovered: " + joined(failed, "; "));
 }
 
 } // namespace troupe

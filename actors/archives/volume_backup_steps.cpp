@@ -4,7 +4,7 @@
 #include "actors/storage/volume_backup.hpp"
 #include "actors/storage/volume_import.hpp"
 #include "actors/storage/volume_snapshots.hpp"
-#include "backends/storage/size.hpp"
+#include "runtime/base/size.hpp"
 
 namespace troupe {
 namespace {

@@ -4,7 +4,7 @@
 #include "actors/cluster/member_change.hpp"
 #include "actors/cluster/members.hpp"
 #include "actors/cluster/placement.hpp"
-#include "actors/config/built_in_drives.hpp"
+#include "actors/config/device_options.hpp"
 #include "actors/config/instance_kinds.hpp"
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/records/location.hpp"
@@ -100,12 +100,8 @@ outcome<void> reach_state(const member_job& job, member_state to) {
 } // namespace
 
 bool is_bound_to_host(const device_map& devices) {
-  return std::any_of(devices.begin(), devices.end(), [](auto& entry) {
-    auto type = get(entry.second, "type");
-    if (type == "nic") return get(entry.second, "nictype") == "physical";
-    return type == "disk" ? !is_root(entry.second) && !is_built_in_drive(entry.second)
-                          : type != "none" && type != "tpm";
-  });
+  return std::any_of(devices.begin(), devices.end(),
+                     [](auto& entry) { return !device_type_of(entry.second).can_migrate(entry.second); });
 }
 
 outcome<void> evacuate_member(const member_job& job, const std::string& mode) {

@@ -7,7 +7,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
 #include "messages/far_time.hpp"
-#include "runtime/certificate.hpp"
+#include "runtime/base/certificate.hpp"
 
 #include <nlohmann/json.hpp>
 

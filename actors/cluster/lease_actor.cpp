@@ -13,6 +13,7 @@
 #include "actors/records/names.hpp"
 #include "actors/storage/pools.hpp"
 #include "backends/storage/shared_volumes.hpp"
+#include "runtime/base/text.hpp"
 #include "runtime/process.hpp"
 
 #include <caf/event_based_actor.hpp>

@@ -7,7 +7,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "messages/json.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 namespace troupe {
 namespace {

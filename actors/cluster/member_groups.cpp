@@ -4,6 +4,7 @@
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
+#include "runtime/base/text.hpp"
 
 namespace troupe {
 namespace {

@@ -9,7 +9,7 @@
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "messages/json_read.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <nlohmann/json.hpp>
 

@@ -11,8 +11,8 @@
 #include "backends/instance/lxc/lxc_limits.hpp"
 #include "backends/instance/lxc/raw_lxc.hpp"
 #include "backends/storage/pool_quotas.hpp"
-#include "backends/storage/size.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/size.hpp"
 
 #include <algorithm>
 #include <charconv>

@@ -1,6 +1,7 @@
 #include "actors/config/instance_firewall.hpp"
 
 #include "actors/records/names.hpp"
+#include "runtime/base/text.hpp"
 
 namespace troupe {
 namespace {

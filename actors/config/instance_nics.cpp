@@ -5,7 +5,8 @@
 #include "actors/records/names.hpp"
 #include "net/rates.hpp"
 #include "net/tap.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/text.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <set>
 

@@ -4,6 +4,7 @@
 #include "backends/instance/id_maps.hpp"
 #include "messages/try.hpp"
 #include "net/names.hpp"
+#include "runtime/base/text.hpp"
 
 namespace troupe {
 namespace {

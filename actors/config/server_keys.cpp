@@ -3,6 +3,7 @@
 #include "actors/config/config_keys.hpp"
 #include "actors/records/names.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/text.hpp"
 #include "runtime/listen_address.hpp"
 
 #include <algorithm>

@@ -1,6 +1,7 @@
 #include "actors/config/snapshot_pattern.hpp"
 
 #include "actors/config/time_layout.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -9,12 +10,6 @@ namespace troupe {
 namespace {
 
 constexpr std::string_view plain_layout = "2006-01-02-15-04-05", default_pattern = "snap%d";
-
-std::string_view trimmed(std::string_view text) {
-  while (text.starts_with(' ')) text.remove_prefix(1);
-  while (text.ends_with(' ')) text.remove_suffix(1);
-  return text;
-}
 
 outcome<std::string> value_of(std::string_view expression, int64_t seconds) {
   auto bar = expression.find('|');

@@ -7,8 +7,9 @@
 #include "actors/records/names.hpp"
 #include "backends/image/archives.hpp"
 #include "backends/instance/id_maps.hpp"
-#include "backends/storage/size.hpp"
 #include "net/cidr.hpp"
+#include "runtime/base/size.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <charconv>

@@ -4,8 +4,8 @@
 #include "actors/records/expander.hpp"
 #include "actors/records/instance_lifecycle.hpp"
 #include "actors/records/names.hpp"
-#include "backends/storage/size.hpp"
 #include "messages/rights.hpp"
+#include "runtime/base/size.hpp"
 
 #include <algorithm>
 

@@ -12,7 +12,7 @@ namespace {
 
 constexpr int64_t hour = 3600, day = 24 * hour;
 
-struct moments {
+struct image_times {
   std::optional<int64_t> expires, updates;
 };
 
@@ -27,8 +27,8 @@ int64_t last_looked_for(const snapshot& records, schema::ImageSpec::Reader image
   return when / second_ns;
 }
 
-moments moments_of(const snapshot& records, std::string_view project, std::string_view fingerprint) {
-  moments out;
+image_times moments_of(const snapshot& records, std::string_view project, std::string_view fingerprint) {
+  image_times out;
   auto record = load<schema::ImageSpec>(records, table::images, in_project(project, fingerprint));
   if (record)
     record->read([&](schema::ImageSpec::Reader image) {

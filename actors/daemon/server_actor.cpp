@@ -47,8 +47,7 @@ bool add_provider_step(saga& plan, const config_map& before, const config_map& a
 // What is shown in place of a secret means, when it comes back: leave it as it is.
 void keep_hidden(config_map& after, const config_map& before) {
   for (auto& [key, value] : after)
-    if (auto* row = find_server_key(key); row && row->type == server_value::secret && value == "true")
-      value = get(before, key);
+    if (auto* row = find_server_key(key); row && row->secret && value == "true") value = get(before, key);
 }
 
 outcome<std::shared_ptr<saga>> plan_config(const snapshot& records, const change_server_config& request) {
@@ -108,7 +107,7 @@ caf::behavior server(caf::event_based_actor* self, services& with) {
       [](const resume& work) { work.run(); },
       [self, &with](const change_server_config& request) -> answers<operation_record> {
         auto password = new_password(request);
-        if (auto good = check_server_value(*find_server_key(password_key), password); !good) return good.error();
+        if (auto good = check_value(*find_server_key(password_key), password_key, password); !good) return good.error();
         auto promise = promise_of(self);
         if (password.empty()) {
           begin(self, with, request, promise);

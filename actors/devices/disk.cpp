@@ -3,8 +3,9 @@
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
 #include "backends/instance/file_systems.hpp"
-#include "backends/storage/size.hpp"
 #include "net/names.hpp"
+#include "runtime/base/size.hpp"
+#include "runtime/base/text.hpp"
 
 #include <unistd.h>
 

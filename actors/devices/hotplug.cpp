@@ -1,6 +1,7 @@
 #include "actors/devices/node_device.hpp"
 #include "backends/host/host_nodes.hpp"
 #include "net/names.hpp"
+#include "runtime/base/text.hpp"
 
 namespace troupe {
 namespace {

@@ -7,6 +7,7 @@
 #include "net/network_keys.hpp"
 #include "net/rates.hpp"
 #include "net/tap.hpp"
+#include "runtime/base/text.hpp"
 
 #include <sys/socket.h>
 

@@ -32,7 +32,7 @@ constexpr config_key tpm_options[] = {
 
 constexpr char program[] = "/usr/bin/swtpm";
 constexpr int tpm_fd = 3, state_fd = 4, end_wait_ms = 5000;
-constexpr uid_t nobody = 65534; // for privileged instances: a TPM needs no privileges
+constexpr uid_t nobody_uid = 65534; // for privileged instances: a TPM needs no privileges
 
 /// Beside the root file system in the instance's volume: `state` is the process's, `nodes` ours.
 struct tpm_directory {
@@ -69,7 +69,7 @@ std::vector<std::string> command_of(services& with, const std::string& key, cons
           "file=/dev/null,level=0,prefix=troupe-" + with.dir.id + "-" + key + "." + name};
 }
 
-uid_t user_of(const live_instance& it) { return it.ids.size > 0 ? it.ids.host : nobody; }
+uid_t user_of(const live_instance& it) { return it.ids.size > 0 ? it.ids.host : nobody_uid; }
 
 outcome<unique_fd> open_state(const fs::path& directory, uid_t owner) {
   auto state = directory / "state";

@@ -1,6 +1,7 @@
 #include "actors/events/event_filter.hpp"
 
 #include "actors/records/lifecycle_event.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <array>
@@ -32,12 +33,6 @@ std::string as_part(std::string_view word) {
     out += digits[byte & 15];
   }
   return out.empty() ? "_" : out;
-}
-
-std::string lower(std::string_view word) {
-  std::string out{word};
-  std::transform(out.begin(), out.end(), out.begin(), [](unsigned char c) { return std::tolower(c); });
-  return out;
 }
 
 std::string_view verb_of(std::string_view action, std::string_view kind) {

@@ -7,6 +7,7 @@
 #include "actors/records/location.hpp"
 #include "actors/resources/hooks.hpp"
 #include "messages/json.hpp"
+#include "runtime/base/text.hpp"
 
 namespace troupe {
 namespace {

@@ -34,9 +34,9 @@ constexpr unsigned refusals_max = 5; // then the event is a dead letter
 constexpr unsigned failures_max = 3; // then one event may be to blame, and is looked for
 constexpr size_t dead_letters_max = 1000;
 constexpr std::chrono::milliseconds first_delay{200}, longest_delay{30'000};
-constexpr std::chrono::seconds save_period{1};
+constexpr std::chrono::seconds sink_save_period{1};
 
-using status_record = message<schema::SinkStatus>;
+using sink_status_record = message<schema::SinkStatus>;
 
 struct sink_data {
   services& with;
@@ -45,7 +45,7 @@ struct sink_data {
   const std::string name;
   std::shared_ptr<sink_writer> writer;
   event_filter filter;
-  status_record status;
+  sink_status_record status;
 
   uint64_t reader = 0; // which subscription is listened to
   subscription_ptr subscription;
@@ -94,7 +94,7 @@ void save_soon(const sink_ptr& me) {
   me->unsaved = false;
   commit(me, {}, [me](const outcome<void>& saved) {
     if (!saved) log().warn("The state of sink {} could not be kept: {}", me->name, saved.error().message);
-    send_later(me->self, save_period, sink_saved_a_while_ago{});
+    send_later(me->self, sink_save_period, sink_saved_a_while_ago{});
   });
 }
 

@@ -1,8 +1,9 @@
 #include "actors/events/subscription.hpp"
 
+#include "runtime/base/text.hpp"
+
 #include <caf/actor_cast.hpp>
 #include <caf/event_based_actor.hpp>
-#include <charconv>
 
 namespace troupe {
 namespace {
@@ -10,12 +11,6 @@ namespace {
 template <class Message>
 void send_to(const caf::actor_addr& events, Message what) {
   if (auto to = caf::actor_cast<caf::actor>(events)) post(to, std::move(what));
-}
-
-template <class Number>
-bool read_number(std::string_view text, Number& into) {
-  auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), into);
-  return !text.empty() && problem == std::errc{} && end == text.data() + text.size();
 }
 
 } // namespace
@@ -27,8 +22,8 @@ std::string to_string(const event_cursor& cursor) {
 outcome<event_cursor> parse_event_cursor(std::string_view text) {
   event_cursor out;
   auto first = text.find(':'), last = text.rfind(':');
-  if (first == text.npos || first == last || !read_number(text.substr(0, first), out.epoch) ||
-      !read_number(text.substr(last + 1), out.seq))
+  if (first == text.npos || first == last || !parse_into(text.substr(0, first), out.epoch) ||
+      !parse_into(text.substr(last + 1), out.seq))
     return fail(fault::invalid, "\"" + std::string{text.substr(0, 100)} + "\" is no cursor EPOCH:MEMBER:SEQ");
   out.member = text.substr(first + 1, last - first - 1);
   return out;

@@ -16,7 +16,7 @@
 #include "messages/far_time.hpp"
 #include "messages/may_read.hpp"
 #include "messages/time.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>

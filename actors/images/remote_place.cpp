@@ -6,9 +6,10 @@
 #include "actors/images/instance_image.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
-#include "backends/image/sha256.hpp"
 #include "messages/architecture_table.hpp"
 #include "messages/rights.hpp"
+#include "runtime/base/sha256.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 
@@ -85,7 +86,7 @@ std::string answer_key(const image_place& place) {
   sha256_sum sum;
   for (auto* part : {&place.protocol, &place.server, &place.project, &place.secret, &place.by.certificate,
                      &place.what.name, &place.what.type, &place.what.architecture})
-    sum.add(part->c_str(), part->size() + 1); // with its zero: no part holds one
+    sum.add({part->c_str(), part->size() + 1}); // with its zero: no part holds one
   return std::string{kept_answers} + sum.hex();
 }
 

@@ -10,6 +10,7 @@
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
+#include "runtime/base/text.hpp"
 
 #include <caf/event_based_actor.hpp>
 

@@ -10,17 +10,17 @@
 #include "backends/image/archives.hpp"
 #include "backends/storage/storage_driver.hpp"
 #include "messages/try.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <caf/event_based_actor.hpp>
 
 namespace troupe {
 namespace {
 
-std::string url_of(const instance_data& me, const std::string& name) { return me.url() + "/backups/" + name; }
+std::string backup_url_of(const instance_data& me, const std::string& name) { return me.url() + "/backups/" + name; }
 
-std::shared_ptr<saga> new_saga(const instance_data& me, const std::shared_ptr<const header>& head, std::string kind,
-                               std::string description, const std::string& name) {
+std::shared_ptr<saga> new_backup_saga(const instance_data& me, const std::shared_ptr<const header>& head,
+                                      std::string kind, std::string description, const std::string& name) {
   auto plan = std::make_shared<saga>();
   plan->kind = std::move(kind);
   plan->description = std::move(description);
@@ -88,7 +88,7 @@ outcome<std::shared_ptr<saga>> plan_backup(const instance_data& me, const envelo
       auto runs = find_copied(records, is);
       if (!runs) return tl::unexpected{runs.error()};
       auto pool = text(is.getPool()), copy = "snapshots/" + make_uuid_v4();
-      auto plan = new_saga(me, request.head, "backup.create", "Backing up instance", name);
+      auto plan = new_backup_saga(me, request.head, "backup.create", "Backing up instance", name);
       plan->may_cancel = true;
       copy_at_rest(*plan, *runs, {"volume.copy", {{"pool", pool}, {"from", me.volume()}, {"volume", copy}}});
       bool alone = post.getInstanceOnly() || post.getContainerOnly();
@@ -103,7 +103,7 @@ outcome<std::shared_ptr<saga>> plan_backup(const instance_data& me, const envelo
                                       {"optimized", post.getOptimizedStorage() ? "true" : "false"}}));
       plan->commit.conditions.push_back(absent(backups_table, key));
       plan->commit.events.push_back(
-          lifecycle_event(*request.head, "instance", me.name, "instance-backup-created", url_of(me, name)));
+          lifecycle_event(*request.head, "instance", me.name, "instance-backup-created", backup_url_of(me, name)));
       plan->admit = still_there(me, is.getId());
       plan->after.push_back({"volume.destroy", {{"pool", pool}, {"volume", copy}}});
       return plan;
@@ -118,13 +118,13 @@ outcome<std::shared_ptr<saga>> plan_backup_change(const instance_data& me, const
   if (!kept) return fail(fault::not_found, "Backup not found");
   bool rename = request->getVerb() == mail::Edit::RENAME;
   auto name = rename ? name_of(me, text(request->getNewName())) : text(request->getName());
-  auto plan = new_saga(me, request.head, rename ? "backup.rename" : "backup.delete",
-                       rename ? "Renaming backup" : "Deleting backup", name);
+  auto plan = new_backup_saga(me, request.head, rename ? "backup.rename" : "backup.delete",
+                              rename ? "Renaming backup" : "Deleting backup", name);
   plan->commit.conditions.push_back(unchanged(records, backups_table, key));
   plan->commit.writes.push_back(erase(backups_table, key));
   if (!rename) {
     plan->commit.events.push_back(
-        lifecycle_event(*request.head, "instance", me.name, "instance-backup-deleted", url_of(me, name)));
+        lifecycle_event(*request.head, "instance", me.name, "instance-backup-deleted", backup_url_of(me, name)));
     plan->after.push_back(
         step_of(me, "backup.forget", {{"file", kept->read([](auto b) { return text(b.getFile()); })}}));
     return plan;
@@ -135,7 +135,7 @@ outcome<std::shared_ptr<saga>> plan_backup_change(const instance_data& me, const
   plan->commit.conditions.push_back(absent(backups_table, to));
   plan->commit.writes.push_back(put(backups_table, to, changed(*kept, [&](auto b) { b.setName(name); })));
   plan->commit.events.push_back(lifecycle_event(*request.head, "instance", me.name, "instance-backup-renamed",
-                                                url_of(me, name), {{"old_name", text(request->getName())}}));
+                                                backup_url_of(me, name), {{"old_name", text(request->getName())}}));
   return plan;
 }
 

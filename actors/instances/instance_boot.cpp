@@ -11,7 +11,7 @@
 #include "backends/instance/id_maps.hpp"
 #include "backends/instance/image_requirements.hpp"
 #include "messages/preparation.capnp.h"
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <sys/stat.h>
 

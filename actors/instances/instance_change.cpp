@@ -15,6 +15,7 @@
 #include "actors/records/network_records.hpp"
 #include "backends/instance/lxc/lxc_config.hpp"
 #include "messages/architecture_table.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
@@ -24,7 +25,7 @@ namespace troupe {
 namespace {
 
 // What the client sent over what there is: a PUT replaces, a PATCH merges what was given.
-struct change {
+struct spec_change {
   std::string architecture, description;
   bool ephemeral = false;
   instance_draft wanted;
@@ -37,12 +38,12 @@ outcome<void> check_architecture(schema::InstanceSpec::Reader is, const std::str
   return runnable_architecture(wanted, is.getType()).map([](const std::string&) {});
 }
 
-change read_change(const instance_data& me, schema::InstanceSpec::Reader is, schema::UpdateInstance::Reader put) {
+spec_change read_change(const instance_data& me, schema::InstanceSpec::Reader is, schema::UpdateInstance::Reader put) {
   auto given = to_vector(put.getGiven());
   auto has = [&](std::string_view field) {
     return !put.hasGiven() || std::find(given.begin(), given.end(), field) != given.end();
   };
-  change out;
+  spec_change out;
   bool named = has("architecture") && names_architecture(view(put.getArchitecture()));
   out.architecture = canonical_architecture(view(named ? put.getArchitecture() : is.getArchitecture()));
   out.description = text(has("description") ? put.getDescription() : is.getDescription());

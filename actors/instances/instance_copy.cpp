@@ -7,7 +7,7 @@
 #include "actors/records/location.hpp"
 #include "actors/storage/pools.hpp"
 #include "messages/may_read.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <algorithm>
 

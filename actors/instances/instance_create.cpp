@@ -14,7 +14,7 @@
 #include "actors/records/network_records.hpp"
 #include "actors/storage/pools.hpp"
 #include "messages/rights.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <nlohmann/json.hpp>
 

@@ -3,7 +3,6 @@
 #include "actors/instances/instance_fence.hpp"
 #include "actors/instances/instance_guest.hpp"
 #include "actors/instances/instance_status.hpp"
-#include "actors/instances/instance_tpms.hpp"
 #include "actors/instances/lxcfs.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/warnings.hpp"

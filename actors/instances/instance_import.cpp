@@ -10,7 +10,7 @@
 #include "actors/storage/pools.hpp"
 #include "backends/image/archives.hpp"
 #include "backends/storage/storage_driver.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <set>
 

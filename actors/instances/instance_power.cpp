@@ -6,7 +6,6 @@
 #include "actors/instances/instance_receive.hpp"
 #include "actors/instances/instance_saved_state.hpp"
 #include "actors/instances/instance_status.hpp"
-#include "actors/instances/instance_tpms.hpp"
 #include "actors/instances/lxcfs.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/warnings.hpp"
@@ -15,6 +14,7 @@
 #include "actors/storage/pools.hpp"
 #include "messages/far_time.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/text.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <poll.h>

@@ -2,7 +2,7 @@
 #include "actors/images/instance_image.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/projects/instance_admission.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 namespace troupe {
 namespace {

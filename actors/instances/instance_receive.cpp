@@ -12,7 +12,8 @@
 #include "messages/architecture_table.hpp"
 #include "messages/rights.hpp"
 #include "messages/time.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/encoding.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
@@ -70,21 +71,6 @@ outcome<snapshot_record> judge(const snapshot& records, const project_facts& in,
     fill(s.initConfig(static_cast<unsigned>(config.size())), config);
     fill(s.initDevices(static_cast<unsigned>(devices.size())), devices);
   });
-}
-
-constexpr std::string_view hex_digits = "0123456789abcdef";
-
-std::string to_hex(std::string_view bytes) {
-  std::string out;
-  for (unsigned char byte : bytes) out.append({hex_digits[byte >> 4], hex_digits[byte & 15]});
-  return out;
-}
-
-std::string from_hex(std::string_view text) {
-  std::string out(text.size() / 2, '\0');
-  for (size_t i = 0; i < out.size(); ++i)
-    out[i] = static_cast<char>(hex_digits.find(text[2 * i]) << 4 | hex_digits.find(text[2 * i + 1]));
-  return out;
 }
 
 outcome<void> check_names(const std::vector<offered_snapshot>& offers) {
@@ -164,7 +150,7 @@ void receive_running(saga& plan, const to_instance& whom, saga_step receive, con
 
 std::optional<spec_record> arriving_spec(const saga_step& boot) {
   if (get(boot.args, "action") != "arrive") return std::nullopt;
-  return spec_record::from_bytes(from_hex(get(boot.args, "spec")));
+  return spec_record::from_bytes(from_hex(get(boot.args, "spec")).value());
 }
 
 saga_step settle_step(const to_instance& whom, const std::string& pool, bool live,

@@ -5,6 +5,7 @@
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
+#include "runtime/base/text.hpp"
 
 namespace troupe {
 namespace {

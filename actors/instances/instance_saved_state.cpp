@@ -3,7 +3,6 @@
 #include "actors/config/device_options.hpp"
 #include "actors/config/instance_kinds.hpp"
 #include "actors/config/project_keys.hpp"
-#include "actors/instances/instance_devices.hpp"
 #include "actors/instances/instance_status.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/commit.hpp"
@@ -11,7 +10,8 @@
 #include "actors/storage/pools.hpp"
 #include "backends/host/replace_file.hpp"
 #include "backends/storage/storage_driver.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/text.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <fcntl.h>

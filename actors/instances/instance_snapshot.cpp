@@ -11,7 +11,7 @@
 #include "messages/far_time.hpp"
 #include "messages/time.hpp"
 #include "messages/try.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 namespace troupe {
 namespace {

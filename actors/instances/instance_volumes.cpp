@@ -38,11 +38,6 @@ outcome<disk_volume> lend(const services& with, const volume_place& place, const
 
 } // namespace
 
-const disk_volume* instance_volumes::find(const config_map& device) const {
-  auto at = is_volume(device) ? disks.find(key_of(device)) : disks.end();
-  return at == disks.end() ? nullptr : &at->second;
-}
-
 outcome<void> lend_disks(const services& with, const std::string& home, const device_map& devices,
                          instance_volumes& into) {
   outcome<void> first;

@@ -20,8 +20,8 @@
 #include "actors/records/location.hpp"
 #include "actors/records/members.hpp"
 #include "actors/records/names.hpp"
+#include "runtime/base/uuid.hpp"
 #include "runtime/host_events.hpp"
-#include "runtime/uuid.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>

@@ -3,7 +3,7 @@
 #include "actors/messaging/commit.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/location.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 namespace troupe {
 namespace {

@@ -6,6 +6,7 @@
 #include "messages/try.hpp"
 #include "net/cidr.hpp"
 #include "net/names.hpp"
+#include "runtime/base/text.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <deque>

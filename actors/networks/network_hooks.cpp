@@ -6,7 +6,7 @@
 #include "actors/resources/hooks.hpp"
 #include "net/links.hpp"
 #include "net/names.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <filesystem>
 

@@ -4,6 +4,7 @@
 #include "actors/records/expander.hpp"
 #include "net/cidr.hpp"
 #include "net/names.hpp"
+#include "runtime/base/text.hpp"
 
 namespace troupe {
 namespace {

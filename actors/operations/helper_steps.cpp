@@ -2,7 +2,7 @@
 
 #include "actors/messaging/commit.hpp"
 #include "actors/operations/operation_record.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 namespace troupe {
 

@@ -3,7 +3,7 @@
 #include "actors/records/members.hpp"
 #include "actors/records/records.hpp"
 #include "messages/percent.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <nlohmann/json.hpp>
 

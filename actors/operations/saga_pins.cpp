@@ -4,6 +4,7 @@
 #include "actors/records/instance_records.hpp"
 #include "actors/records/names.hpp"
 #include "backends/storage/storage_driver.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>

@@ -3,6 +3,7 @@
 #include "actors/records/members.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 

@@ -9,7 +9,8 @@
 #include "net/names.hpp"
 #include "net/network_service.hpp"
 #include "net/nic.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/text.hpp"
+#include "runtime/base/uuid.hpp"
 
 namespace troupe {
 namespace {

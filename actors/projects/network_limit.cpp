@@ -1,6 +1,6 @@
 #include "actors/projects/network_limit.hpp"
 
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <charconv>
 

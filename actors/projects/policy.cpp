@@ -5,6 +5,7 @@
 #include "actors/records/names.hpp"
 #include "backends/instance/id_maps.hpp"
 #include "net/cidr.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 
@@ -25,9 +26,9 @@ tl::unexpected<error> refuse(const judged& what, const std::string& subject, std
 }
 
 // Its value is what an instance without the key has.
-bool has_no_effect(const key_row& row, std::string_view value) {
+bool has_no_effect(const config_key& row, std::string_view value) {
   if (value.empty()) return true;
-  return row.type == value_type::boolean ? is_true(value) == is_true(row.fallback) : value == row.fallback;
+  return row.form == &forms::boolean ? is_true(value) == is_true(row.fallback) : value == row.fallback;
 }
 
 outcome<void> judge_key(const judged& what, const std::string& key, const std::string& value) {

@@ -3,8 +3,8 @@
 #include "actors/records/expander.hpp"
 #include "actors/records/members.hpp"
 #include "actors/records/project_sums.hpp"
-#include "backends/storage/size.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/size.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <algorithm>
 #include <charconv>

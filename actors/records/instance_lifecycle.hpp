@@ -1,6 +1,7 @@
 #pragma once
 
 #include "messages/instance.capnp.h"
+#include "runtime/base/text.hpp"
 
 #include <optional>
 #include <string_view>

@@ -1,10 +1,10 @@
 #include "actors/records/names.hpp"
 
+#include "runtime/base/uuid.hpp"
+
 #include <algorithm>
-#include <array>
 #include <cctype>
 #include <cstdio>
-#include <sys/random.h>
 
 namespace troupe {
 namespace {
@@ -21,13 +21,6 @@ constexpr std::string_view animals[] = {
     "lemur", "lynx",   "marmot", "mole",   "moth",  "newt",    "ocelot", "otter", "owl",   "panda",  "perch",
     "quail", "raven",  "robin",  "salmon", "seal",  "shrew",   "stoat",  "swan",  "tapir", "toad",   "wren",
 };
-
-uint32_t random_number() {
-  uint32_t value = 0;
-  while (getrandom(&value, sizeof value, 0) != sizeof value) {
-  }
-  return value;
-}
 
 bool is_control(char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7f; }
 
@@ -114,19 +107,6 @@ outcome<void> check_text(std::string_view field, std::string_view value) {
 outcome<void> check_header_value(std::string_view field, std::string_view value) {
   if (std::all_of(value.begin(), value.end(), [](char c) { return c >= ' ' && c < 0x7f; })) return {};
   return fail(fault::invalid, "\"" + std::string{field} + "\" must be printable ASCII");
-}
-
-std::vector<std::string> words_of(std::string_view list) {
-  std::vector<std::string> out;
-  for (size_t at = 0; !list.empty() && at <= list.size();) {
-    auto comma = std::min(list.find(',', at), list.size());
-    auto word = list.substr(at, comma - at);
-    while (word.starts_with(' ')) word.remove_prefix(1);
-    while (word.ends_with(' ')) word.remove_suffix(1);
-    out.emplace_back(word);
-    at = comma + 1;
-  }
-  return out;
 }
 
 std::string random_instance_name() {

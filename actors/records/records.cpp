@@ -2,7 +2,7 @@
 
 #include "actors/records/expander.hpp"
 #include "actors/records/project_homes.hpp"
-#include "runtime/sha256.hpp"
+#include "runtime/base/sha256.hpp"
 
 #include <chrono>
 

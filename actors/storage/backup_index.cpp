@@ -50,7 +50,7 @@ void take_key(json& kept, const std::string& key, const json& value) {
     kept[name] = value;
     return;
   }
-  if (row->type == value_type::boolean && !is_true(value.get_ref<const std::string&>())) return;
+  if (row->form == &forms::boolean && !is_true(value.get_ref<const std::string&>())) return;
   kept[(name.starts_with("security.syscalls.deny") ? "" : "user.lxd.") + name] = value;
 }
 

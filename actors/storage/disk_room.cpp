@@ -2,8 +2,8 @@
 
 #include "actors/projects/project_limits.hpp"
 #include "actors/records/project_homes.hpp"
-#include "backends/storage/size.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/size.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <algorithm>
 

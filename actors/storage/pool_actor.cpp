@@ -9,9 +9,9 @@
 #include "actors/storage/volume_owner.hpp"
 #include "actors/storage/volumes.hpp"
 #include "backends/storage/disk_import.hpp"
-#include "backends/storage/size.hpp"
 #include "backends/storage/volume_tree.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/size.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>

@@ -7,7 +7,7 @@
 #include "actors/records/names.hpp"
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/volume_snapshots.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <set>
 

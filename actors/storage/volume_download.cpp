@@ -1,9 +1,9 @@
 #include "actors/storage/volume_download.hpp"
 
 #include "backends/image/image_files.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
-#include <cctype>
 
 namespace troupe {
 namespace {
@@ -13,7 +13,7 @@ outcome<remote_file> iso_file_of(schema::VolumesPost::Reader post) {
     return fail(fault::invalid, "Only volumes of content type \"iso\" are made from a URL");
   remote_file out{
       .url = text(post.getSource().getUrl()), .sha256 = text(post.getSource().getSha256()), .own_sum = true};
-  std::ranges::transform(out.sha256, out.sha256.begin(), [](unsigned char c) { return std::tolower(c); });
+  out.sha256 = lower(out.sha256);
   if (!is_plain_url(out.url))
     return fail(fault::invalid, "An ISO image comes from an https or http URL, without a user name and without spaces");
   if (!out.sha256.empty() && !is_fingerprint(out.sha256))

@@ -5,7 +5,7 @@
 #include "actors/records/names.hpp"
 #include "actors/storage/volume_snapshots.hpp"
 #include "actors/storage/volumes.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <set>
 

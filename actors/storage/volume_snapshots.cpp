@@ -11,7 +11,7 @@
 #include "actors/storage/pools.hpp"
 #include "messages/far_time.hpp"
 #include "messages/time.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <algorithm>
 

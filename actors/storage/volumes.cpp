@@ -14,9 +14,9 @@
 #include "actors/storage/volume_keys.hpp"
 #include "actors/storage/volume_snapshots.hpp"
 #include "backends/storage/pool_quotas.hpp"
-#include "backends/storage/size.hpp"
-#include "messages/boolean.hpp"
 #include "messages/may_read.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/size.hpp"
 
 #include <algorithm>
 
@@ -24,30 +24,6 @@ namespace troupe {
 namespace {
 
 using plan_ptr = std::shared_ptr<saga>;
-
-// Keys of a custom volume, and why the others that LXD has are refused.
-constexpr std::string_view no_shift = "ids on disk are always the instances' own, so that they can share a volume",
-                           no_format = "a volume is a directory or a plain disk, which nobody formats for you";
-constexpr volume_key keys[] = {
-    {"block.*", value_type::text, {}, {}, no_format},
-    {"security.shared", value_type::boolean, "Whether several running VMs may use the volume (block volumes only)",
-     "false"},
-    {"security.shifted", value_type::boolean, {}, {}, no_shift},
-    {"security.unmapped", value_type::boolean, {}, {}, no_shift},
-    {"size", value_type::size, "Size. If unset, a file system volume has no limit, and a block volume has 10GiB"},
-    {"snapshots.expiry", value_type::span, "How long after its creation a snapshot expires"},
-    {"snapshots.pattern", value_type::pattern, "Name of a snapshot that is created without one", "snap%d"},
-    {"snapshots.schedule", value_type::times, "Schedule of automatic snapshots"},
-    {"user.*", value_type::text, "Free-form user data"},
-};
-
-const volume_key* find_key(std::string_view key) {
-  for (auto& row : keys) {
-    auto front = row.key.substr(0, row.key.size() - 1);
-    if (row.key == key || (row.key.ends_with('*') && key.starts_with(front) && key.size() > front.size())) return &row;
-  }
-  return nullptr;
-}
 
 plan_ptr new_saga(const volume_place& where, std::shared_ptr<const header> head, std::string kind,
                   std::string description) {
@@ -189,18 +165,9 @@ outcome<void> check_unused(const snapshot& records, const volume_place& where) {
 
 } // namespace
 
-std::span<const volume_key> volume_keys() { return keys; }
-
 outcome<void> check_volume_config(const snapshot& records, const std::string& pool, std::string_view content,
                                   const config_map& config) {
-  for (auto& [key, value] : config) {
-    auto row = find_key(key);
-    if (!row) return fail(fault::invalid, "Unknown configuration key of a volume: " + key);
-    bool is_off = row->type == value_type::boolean && is_boolean(value) && !is_true(value);
-    if (!row->refused.empty() && !is_off)
-      return fail(fault::unsupported, "\"" + key + "\" is not supported: " + std::string{row->refused});
-    if (auto good = check_value(key, value, row->type, {}); !good) return good;
-  }
+  TRY(check_config(volume_keys, config));
   if (content != "block" && !get(config, "security.shared").empty())
     return fail(fault::invalid, "\"security.shared\" is for block volumes only; all others are shared anyway");
   auto on = load<schema::PoolSpec>(records, table::pools, pool);

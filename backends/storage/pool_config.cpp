@@ -8,7 +8,6 @@
 #include <cstdint>
 #include <cstdlib>
 #include <iterator>
-#include <sys/random.h>
 
 namespace troupe {
 namespace {
@@ -65,22 +64,6 @@ outcome<config_map> check_pool_change(std::string_view driver, const config_map&
       return fail(fault::invalid, "The config key " + key + " of a storage pool cannot be changed");
   TRY(check_pool_config(driver, wanted));
   return wanted;
-}
-
-std::string random_uuid() {
-  unsigned char bytes[16];
-  for (size_t have = 0; have < sizeof bytes;)
-    if (auto got = getrandom(bytes + have, sizeof bytes - have, 0); got > 0) have += static_cast<size_t>(got);
-  bytes[6] = static_cast<unsigned char>((bytes[6] & 0x0f) | 0x40);
-  bytes[8] = static_cast<unsigned char>((bytes[8] & 0x3f) | 0x80);
-  static constexpr char digits[] = "0123456789abcdef";
-  std::string out;
-  for (size_t i = 0; i < sizeof bytes; ++i) {
-    if (i == 4 || i == 6 || i == 8 || i == 10) out += '-';
-    out += digits[bytes[i] >> 4];
-    out += digits[bytes[i] & 15];
-  }
-  return out;
 }
 
 } // namespace troupe

@@ -18,7 +18,4 @@ outcome<void> check_pool_config(std::string_view driver, const config_map& confi
 /// (source, volatile.*) cannot be changed, and stays where `wanted` leaves it out.
 outcome<config_map> check_pool_change(std::string_view driver, const config_map& now, config_map wanted);
 
-/// A random UUID as text, 36 characters.
-std::string random_uuid();
-
 } // namespace troupe

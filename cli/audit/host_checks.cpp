@@ -7,13 +7,13 @@
 namespace troupe::audit {
 namespace {
 
-struct setting {
+struct kernel_setting {
   const char* key; // of sysctl
   long least, most;
   const char* why;
 };
 constexpr long any = 1 << 20;
-constexpr setting settings[] = {
+constexpr kernel_setting settings[] = {
     {"kernel.unprivileged_bpf_disabled", 1, any, "any user can load BPF programs"},
     {"kernel.yama.ptrace_scope", 1, any, "a process can read the memory of other processes of its user"},
     {"kernel.kptr_restrict", 1, any, "any user can read kernel addresses"},

@@ -1,6 +1,9 @@
 #include "cli/base/child.hpp"
 
 #include "cli/base/interrupt.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -17,15 +20,10 @@ namespace {
 constexpr int grace_ms = 10'000;
 constexpr size_t last_errors_bytes = 2000;
 
-struct pipe_pair {
-  unique_fd read, write;
-};
-
-outcome<pipe_pair> make_pipe() {
-  int ends[2];
-  if (::pipe2(ends, O_CLOEXEC) != 0) return fail_errno(errno, "Cannot create a pipe");
-  ::fcntl(ends[0], F_SETFL, O_NONBLOCK); // ours only; the child's end blocks as it expects
-  return pipe_pair{unique_fd{ends[0]}, unique_fd{ends[1]}};
+outcome<pipe_ends> make_output_pipe() {
+  auto ends = TRY(make_pipe());
+  ::fcntl(ends.read.get(), F_SETFL, O_NONBLOCK); // ours only; the child's end blocks as it expects
+  return ends;
 }
 
 std::vector<std::string> environment_of(const child_request& request) {
@@ -37,14 +35,6 @@ std::vector<std::string> environment_of(const child_request& request) {
                                 [name](const std::string& theirs) { return theirs.starts_with(name); });
     if (!replaced) out.emplace_back(ours);
   }
-  return out;
-}
-
-std::vector<char*> pointers(std::vector<std::string>& strings) {
-  std::vector<char*> out;
-  out.reserve(strings.size() + 1);
-  for (auto& string : strings) out.push_back(string.data());
-  out.push_back(nullptr);
   return out;
 }
 
@@ -150,16 +140,16 @@ outcome<void> follow(running_child& child, int out, int err, const child_request
 } // namespace
 
 outcome<child_result> run_child(const child_request& request, const interrupt& stop) {
-  auto out = make_pipe();
+  auto out = make_output_pipe();
   if (!out) return tl::unexpected{out.error()};
-  auto err = make_pipe();
+  auto err = make_output_pipe();
   if (!err) return tl::unexpected{err.error()};
   auto arguments = request.arguments;
   auto environment = environment_of(request);
   spawn_settings settings{out->write.get(), err->write.get()};
   pid_t pid = -1;
   int problem = ::posix_spawnp(&pid, arguments[0].c_str(), &settings.files, &settings.attributes,
-                               pointers(arguments).data(), pointers(environment).data());
+                               c_strings(arguments).data(), c_strings(environment).data());
   if (problem != 0) return fail_errno(problem, "Cannot run " + arguments[0]);
   running_child child{pid};
   out->write.reset();

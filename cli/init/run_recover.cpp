@@ -76,7 +76,7 @@ void list(const char* title, const json& lines) {
 }
 
 /// Whether there is anything that can come back.
-bool show(const json& found) {
+bool show_found(const json& found) {
   auto lines = json::array();
   for (auto& pool : found.value("Pools", json::array()))
     lines.push_back("Storage pool \"" + text_of(pool, "name") + "\" of type \"" + text_of(pool, "driver") + '"');
@@ -106,7 +106,7 @@ outcome<void> bring_back(const server& daemon, const json& wanted) {
 
 outcome<void> without_questions(const server& daemon, const json& wanted, bool only_show) {
   auto found = TRY(daemon.change("POST", scan_path, wanted));
-  if (!show(found) || only_show) return {};
+  if (!show_found(found) || only_show) return {};
   return bring_back(daemon, wanted);
 }
 
@@ -135,7 +135,7 @@ outcome<void> by_questions(const server& daemon, json wanted) {
   std::cout << "Scanning for unknown volumes...\n" << std::flush;
   for (;;) {
     auto found = TRY(daemon.change("POST", scan_path, wanted));
-    if (!show(found)) return {};
+    if (!show_found(found)) return {};
     if (found.value("DependencyErrors", json::array()).empty()) break;
     auto made = ask.text("Please create those missing entries and then hit ENTER", "", [](auto&) { return ""; });
     if (!made) return tl::unexpected{made.error()};

@@ -4,7 +4,7 @@
 #include "cli/text/pattern.hpp"
 #include "cli/text/subnet.hpp"
 #include "cli/text/words.hpp"
-#include "messages/architectures.hpp"
+#include "messages/architecture_table.hpp"
 #include "messages/try.hpp"
 
 #include <algorithm>

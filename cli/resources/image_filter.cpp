@@ -3,7 +3,7 @@
 #include "cli/resources/kinds.hpp"
 #include "cli/resources/stream_images.hpp"
 #include "cli/text/pattern.hpp"
-#include "messages/architectures.hpp"
+#include "messages/architecture_table.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>

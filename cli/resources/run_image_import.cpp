@@ -5,7 +5,7 @@
 #include "cli/image/send.hpp"
 #include "cli/resources/resource.hpp"
 #include "cli/resources/runs.hpp"
-#include "messages/architectures.hpp"
+#include "messages/architecture_table.hpp"
 #include "messages/try.hpp"
 
 #include <cerrno>

@@ -3,7 +3,7 @@
 #include "cli/remote/configuration.hpp"
 #include "cli/remote/remote.hpp"
 #include "cli/text/words.hpp"
-#include "messages/architectures.hpp"
+#include "messages/architecture_table.hpp"
 #include "messages/try.hpp"
 
 #include <algorithm>

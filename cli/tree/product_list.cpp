@@ -1,6 +1,6 @@
 #include "cli/tree/product_list.hpp"
 
-#include "messages/architectures.hpp"
+#include "messages/architecture_table.hpp"
 #include "messages/time.hpp"
 
 #include <map>

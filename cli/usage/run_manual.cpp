@@ -13,7 +13,7 @@ namespace troupe {
 namespace {
 
 /// Text for troff: no line may look like a request, and a hyphen of an option must stay one.
-std::string escaped(std::string_view text) {
+std::string roff_escaped(std::string_view text) {
   std::string out;
   for (char c : text) {
     if ((out.empty() || out.back() == '\n') && (c == '.' || c == '\'')) out += "\\&";
@@ -28,7 +28,7 @@ std::string escaped(std::string_view text) {
 }
 
 std::string paragraph(std::string_view term, std::string_view text) {
-  return ".TP\n.B " + escaped(term) + "\n" + escaped(text) + "\n";
+  return ".TP\n.B " + roff_escaped(term) + "\n" + roff_escaped(text) + "\n";
 }
 
 /// Indented lines stay as they are, as in the help.
@@ -42,7 +42,7 @@ std::string body(const char* text) {
       out += indented ? ".PP\n.nf\n.RS\n" : ".RE\n.fi\n.PP\n";
       fixed = indented;
     }
-    out += line.empty() ? (fixed ? "\n" : ".PP\n") : escaped(indented ? line.substr(4) : line) + "\n";
+    out += line.empty() ? (fixed ? "\n" : ".PP\n") : roff_escaped(indented ? line.substr(4) : line) + "\n";
   }
   return fixed ? out + ".RE\n.fi\n" : out;
 }
@@ -63,7 +63,8 @@ std::string about_argument(const argument& each) {
 }
 
 std::string about_command(const command& row) {
-  auto out = ".SS " + escaped(row.name) + "\n" + escaped(row.summary) + ".\n.PP\n.B " + escaped(usage_line(row)) + "\n";
+  auto out = ".SS " + roff_escaped(row.name) + "\n" + roff_escaped(row.summary) + ".\n.PP\n.B " +
+             roff_escaped(usage_line(row)) + "\n";
   for (auto& each : row.arguments) out += about_argument(each);
   return *row.more ? out + ".PP\n" + body(row.more) : out;
 }
@@ -80,7 +81,7 @@ std::string see_also(std::string path) {
   while (!path.empty()) {
     auto space = path.rfind(' ');
     path.resize(space == std::string::npos ? 0 : space);
-    out += ".BR " + escaped(page_name(path)) + (path.empty() ? " (1)\n" : " (1),\n");
+    out += ".BR " + roff_escaped(page_name(path)) + (path.empty() ? " (1)\n" : " (1),\n");
   }
   return out;
 }
@@ -88,13 +89,13 @@ std::string see_also(std::string path) {
 std::string head_of(const std::string& name, const std::string& summary) {
   std::string title = name;
   title = upper(title);
-  return ".TH " + escaped(title) + " 1 \"\" \"troupe " TROUPE_VERSION "\" \"User Commands\"\n.SH NAME\n" +
-         escaped(name) + " \\- " + escaped(summary) + "\n";
+  return ".TH " + roff_escaped(title) + " 1 \"\" \"troupe " TROUPE_VERSION "\" \"User Commands\"\n.SH NAME\n" +
+         roff_escaped(name) + " \\- " + roff_escaped(summary) + "\n";
 }
 
 std::string command_page(const command& row) {
-  auto out = head_of(page_name(row.name), row.summary) + ".SH SYNOPSIS\n.B " + escaped(usage_line(row)) +
-             "\n.SH DESCRIPTION\n" + escaped(row.summary) + ".\n";
+  auto out = head_of(page_name(row.name), row.summary) + ".SH SYNOPSIS\n.B " + roff_escaped(usage_line(row)) +
+             "\n.SH DESCRIPTION\n" + roff_escaped(row.summary) + ".\n";
   if (*row.more) out += ".PP\n" + body(row.more);
   out += ".SH OPTIONS\n";
   for (auto& each : row.arguments) out += about_argument(each);
@@ -103,7 +104,7 @@ std::string command_page(const command& row) {
 }
 
 std::string group_page(const std::string& group) {
-  auto out = head_of(page_name(group), group_summary(group)) + ".SH SYNOPSIS\n.B troupe " + escaped(group) +
+  auto out = head_of(page_name(group), group_summary(group)) + ".SH SYNOPSIS\n.B troupe " + roff_escaped(group) +
              "\n.I COMMAND\n.SH COMMANDS\n";
   for (auto& row : commands())
     if (std::string_view name = row.name; name == group || name.starts_with(group + " ")) out += about_command(row);
@@ -171,9 +172,9 @@ std::string main_page() {
       out += about_command(*each.row);
       continue;
     }
-    out += ".SS " + escaped(each.word) + "\n" + escaped(each.summary) + ": see\n.BR troupe\\-" + escaped(each.word) +
-           " (1).\n";
-    see += (see.empty() ? "" : " ,\n") + (".BR troupe\\-" + escaped(each.word)) + " (1)";
+    out += ".SS " + roff_escaped(each.word) + "\n" + roff_escaped(each.summary) + ": see\n.BR troupe\\-" +
+           roff_escaped(each.word) + " (1).\n";
+    see += (see.empty() ? "" : " ,\n") + (".BR troupe\\-" + roff_escaped(each.word)) + " (1)";
   }
   out += ".SH OPTIONS\n";
   for (auto& each : common_options()) out += paragraph(option_term(each), help_of(each));

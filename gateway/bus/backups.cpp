@@ -14,7 +14,7 @@
 namespace troupe::on_bus {
 namespace {
 
-to_instance target(const call_ptr& c) { return {c->at.head->project, c->at.name()}; }
+to_instance backup_owner(const call_ptr& c) { return {c->at.head->project, c->at.name()}; }
 
 // A backup on its way in. The file is unnamed: it is gone if nobody finishes.
 class spooled_backup {
@@ -135,20 +135,20 @@ kj::Promise<void> list_backups(const call_ptr& c) {
 kj::Promise<void> make_backup(const call_ptr& c) {
   auto post = copy_of<schema::BackupsPost>(c->params<schema::BackupsPost>());
   return begin(c, std::nullopt, role::instances,
-               letter_to_instance{target(c), envelope<schema::BackupsPost>{post, c->at.head}});
+               letter_to_instance{backup_owner(c), envelope<schema::BackupsPost>{post, c->at.head}});
 }
 
 kj::Promise<void> rename_backup(const call_ptr& c) {
   auto params = c->params<bus::Instance::RenameBackupParams>();
   change_backup request{mail::Edit::RENAME, c->at.head, params.getBackup(), params.getName()};
-  return begin(c, std::nullopt, role::instances, letter_to_instance{target(c), std::move(request)});
+  return begin(c, std::nullopt, role::instances, letter_to_instance{backup_owner(c), std::move(request)});
 }
 
 kj::Promise<void> delete_backup(const call_ptr& c) {
   return begin(
       c, std::nullopt, role::instances,
-      letter_to_instance{target(c), change_backup{mail::Edit::REMOVE, c->at.head,
-                                                  c->params<bus::Instance::DeleteBackupParams>().getBackup()}});
+      letter_to_instance{backup_owner(c), change_backup{mail::Edit::REMOVE, c->at.head,
+                                                        c->params<bus::Instance::DeleteBackupParams>().getBackup()}});
 }
 
 kj::Promise<void> export_backup(const call_ptr& c) {
@@ -176,7 +176,7 @@ namespace {
 
 using volume_verb = change_volume_backup::verb;
 
-volume_place volume_at(const call_ptr& c, const snapshot& records) {
+volume_place volume_place_at(const call_ptr& c, const snapshot& records) {
   if (c->at.name(1) != "custom") refuse(fault::invalid, "Only custom volumes have backups here");
   return place_of(records, *c->at.head, c->at.name(0), c->at.name(2));
 }
@@ -190,7 +190,7 @@ change_volume_backup changing_of_volume(const call_ptr& c, volume_verb what) {
 
 kj::Promise<void> list_volume_backups(const call_ptr& c) {
   auto records = c->with().db.read();
-  auto of = volume_at(c, records);
+  auto of = volume_place_at(c, records);
   if (!records.get(table::custom_volumes, of.key())) refuse(fault::not_found, "Storage volume not found");
   auto found = backups_of(records, of);
   auto items = c->results<bus::Volume::BackupsResults>().initItems(static_cast<unsigned>(found.size()));
@@ -206,7 +206,7 @@ kj::Promise<void> list_volume_backups(const call_ptr& c) {
 
 kj::Promise<void> back_up_volume_(const call_ptr& c) {
   auto post = copy_of<schema::VolumeBackupsPost>(c->params<schema::VolumeBackupsPost>());
-  volume_at(c, c->with().db.read());
+  volume_place_at(c, c->with().db.read());
   return begin(c, std::nullopt, role::pools, back_up_volume{c->at.name(0), c->at.name(2), {post, c->at.head}});
 }
 
@@ -226,7 +226,7 @@ kj::Promise<void> export_volume_backup_(const call_ptr& c) {
   auto params = c->params<bus::Volume::ExportBackupParams>();
   auto records = c->with().db.read();
   auto found = load<schema::VolumeBackupSpec>(records, volume_backups_table,
-                                              volume_backup_key(volume_at(c, records), view(params.getBackup())));
+                                              volume_backup_key(volume_place_at(c, records), view(params.getBackup())));
   if (!found) refuse(fault::not_found, "Backup not found");
   return send_backup(c, found->read([](auto b) { return text(b.getFile()); }), params.getTo(),
                      [c](uint64_t size) { c->results<bus::Volume::ExportBackupResults>().setSize(size); });

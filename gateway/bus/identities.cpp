@@ -5,7 +5,7 @@
 #include "gateway/bus/methods.hpp"
 #include "gateway/bus/page.hpp"
 #include "gateway/views/permission_lists.hpp"
-#include "runtime/certificate.hpp"
+#include "runtime/base/certificate.hpp"
 
 #include <kj/encoding.h>
 #include <nlohmann/json.hpp>

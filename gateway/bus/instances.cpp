@@ -8,6 +8,7 @@
 #include "gateway/bus/page.hpp"
 #include "gateway/cluster/destination.hpp"
 #include "gateway/views/instance_view.hpp"
+#include "runtime/base/text.hpp"
 
 namespace troupe::on_bus {
 namespace {

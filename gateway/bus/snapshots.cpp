@@ -9,7 +9,7 @@
 namespace troupe::on_bus {
 namespace {
 
-to_instance target(const call_ptr& c) { return {c->at.head->project, c->at.name()}; }
+to_instance snapshot_owner(const call_ptr& c) { return {c->at.head->project, c->at.name()}; }
 
 } // namespace
 
@@ -28,7 +28,7 @@ kj::Promise<void> list_snapshots(const call_ptr& c) {
 kj::Promise<void> take_snapshot(const call_ptr& c) {
   auto post = copy_of<schema::SnapshotsPost>(c->params<schema::SnapshotsPost>());
   return begin(c, c->at, role::instances,
-               letter_to_instance{target(c), envelope<schema::SnapshotsPost>{post, c->at.head}});
+               letter_to_instance{snapshot_owner(c), envelope<schema::SnapshotsPost>{post, c->at.head}});
 }
 
 kj::Promise<void> restore_snapshot(const call_ptr& c) {
@@ -36,27 +36,27 @@ kj::Promise<void> restore_snapshot(const call_ptr& c) {
   if (name.size() == 0) refuse(fault::invalid, "The snapshot must be named");
   auto put = message<schema::UpdateInstance>::make([&](auto update) { update.setRestore(name); });
   return begin(c, c->at, role::instances,
-               letter_to_instance{target(c), envelope<schema::UpdateInstance>{put, c->at.head}});
+               letter_to_instance{snapshot_owner(c), envelope<schema::UpdateInstance>{put, c->at.head}});
 }
 
 kj::Promise<void> rename_snapshot(const call_ptr& c) {
   auto params = c->params<bus::Instance::RenameSnapshotParams>();
   change_snapshot request{mail::Edit::RENAME, c->at.head, params.getSnapshot(), params.getName()};
-  return begin(c, std::nullopt, role::instances, letter_to_instance{target(c), std::move(request)});
+  return begin(c, std::nullopt, role::instances, letter_to_instance{snapshot_owner(c), std::move(request)});
 }
 
 kj::Promise<void> update_snapshot(const call_ptr& c) {
   auto params = c->params<bus::Instance::UpdateSnapshotParams>();
   change_snapshot request{mail::Edit::UPDATE, c->at.head,           params.getSnapshot(), "",
                           params.getEtag(),   params.getExpiresAt()};
-  return begin(c, std::nullopt, role::instances, letter_to_instance{target(c), std::move(request)});
+  return begin(c, std::nullopt, role::instances, letter_to_instance{snapshot_owner(c), std::move(request)});
 }
 
 kj::Promise<void> delete_snapshot(const call_ptr& c) {
-  return begin(
-      c, std::nullopt, role::instances,
-      letter_to_instance{target(c), change_snapshot{mail::Edit::REMOVE, c->at.head,
-                                                    c->params<bus::Instance::DeleteSnapshotParams>().getSnapshot()}});
+  return begin(c, std::nullopt, role::instances,
+               letter_to_instance{snapshot_owner(c),
+                                  change_snapshot{mail::Edit::REMOVE, c->at.head,
+                                                  c->params<bus::Instance::DeleteSnapshotParams>().getSnapshot()}});
 }
 
 kj::Promise<void> retention_of_snapshots(const call_ptr& c) {
@@ -73,7 +73,7 @@ kj::Promise<void> retention_of_snapshots(const call_ptr& c) {
 }
 
 kj::Promise<void> prune_snapshots_(const call_ptr& c) {
-  return begin(c, std::nullopt, role::instances, letter_to_instance{target(c), prune_snapshots{c->at.head}});
+  return begin(c, std::nullopt, role::instances, letter_to_instance{snapshot_owner(c), prune_snapshots{c->at.head}});
 }
 
 } // namespace troupe::on_bus

@@ -18,7 +18,7 @@ struct guest_request {
   expansion effective; // its configuration and devices with the profiles'
 };
 
-/// Answers it: plain JSON or text without envelopes (rest-api "Guest API"). Must not block.
+/// Answers it: plain JSON or text without envelopes. Must not block.
 void answer_guest(const std::shared_ptr<guest_request>& from);
 
 /// An error is a line of text.

@@ -12,7 +12,7 @@ namespace {
 
 using nlohmann::json;
 
-constexpr std::string_view parameter = "with-access-entitlements";
+constexpr std::string_view entitlements_parameter = "with-access-entitlements";
 
 /// The routes whose things have rights on them, and the fields that make up a thing's name.
 struct source {
@@ -48,7 +48,7 @@ std::optional<source> find_source(const route& of) {
 }
 
 outcome<std::vector<std::string>> wanted_of(const rest_request& from, std::string_view type) {
-  std::istringstream words{std::string{from.http->parameter(parameter)}};
+  std::istringstream words{std::string{from.http->parameter(entitlements_parameter)}};
   std::vector<std::string> out;
   for (std::string word; std::getline(words, word, ',');) {
     if (is_held_by_nobody(type, word)) continue;
@@ -119,7 +119,7 @@ private:
 } // namespace
 
 bool asks_for_entitlements(const rest_request& from) {
-  return from.http->method == "GET" && !from.http->parameter(parameter).empty();
+  return from.http->method == "GET" && !from.http->parameter(entitlements_parameter).empty();
 }
 
 outcome<std::string> with_entitlements(const rest_request& from, std::string_view metadata) {

@@ -1,55 +1,24 @@
 #include "gateway/rest/admission.hpp"
 
-#include <array>
-#include <openssl/evp.h>
-#include <unistd.h>
+#include "runtime/base/sha256.hpp"
 
 namespace troupe {
 namespace {
 
 constexpr std::string_view key_header = "Idempotency-Key";
 
-class digest {
-public:
-  digest() { EVP_DigestInit_ex(context_.get(), EVP_sha256(), nullptr); }
-  // Parts are set off from each other by their sizes.
-  digest& add(std::string_view part) {
-    auto size = std::to_string(part.size()) + ':';
-    EVP_DigestUpdate(context_.get(), size.data(), size.size());
-    EVP_DigestUpdate(context_.get(), part.data(), part.size());
-    return *this;
-  }
-  digest& add_file(const unique_fd& file) {
-    std::array<char, 65536> block;
-    off_t at = 0;
-    for (ssize_t got; (got = pread(file.get(), block.data(), block.size(), at)) > 0; at += got)
-      EVP_DigestUpdate(context_.get(), block.data(), static_cast<size_t>(got));
-    return *this;
-  }
-  std::string hex() {
-    std::array<unsigned char, EVP_MAX_MD_SIZE> bytes;
-    unsigned size = 0;
-    EVP_DigestFinal_ex(context_.get(), bytes.data(), &size);
-    static constexpr char digits[] = "0123456789abcdef";
-    std::string out;
-    for (unsigned i = 0; i < size; ++i) (out += digits[bytes[i] >> 4]) += digits[bytes[i] & 15];
-    return out;
-  }
-
-private:
-  std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> context_{EVP_MD_CTX_new(), EVP_MD_CTX_free};
-};
-
 // All that can make a difference to what the request does.
 std::string digest_of(const http_request& http) {
-  digest out;
-  out.add(http.method).add(http.target).add(http.header("If-Match"));
-  for (auto name : {"X-LXD-filename", "X-LXD-public", "X-LXD-properties", "X-LXD-fingerprint", "X-LXD-name",
+  sha256_sum sum;
+  auto add = [&sum](std::string_view part) { sum.add(std::to_string(part.size()) + ':').add(part); };
+  add(http.method);
+  add(http.target);
+  for (auto name : {"If-Match", "X-LXD-filename", "X-LXD-public", "X-LXD-properties", "X-LXD-fingerprint", "X-LXD-name",
                     "X-LXD-pool", "X-LXD-devices", "X-LXD-type"})
-    out.add(http.header(name));
-  out.add(http.body);
-  if (http.spool) out.add_file(http.spool);
-  return out.hex();
+    add(http.header(name));
+  add(http.body);
+  if (http.spool) static_cast<void>(sum.add_file(http.spool.get(), "the body")); // its handler reports a read error
+  return sum.hex();
 }
 
 void complete(rest_request& request) {

@@ -8,7 +8,7 @@
 namespace troupe {
 namespace {
 
-to_instance target(const rest_request& from) { return {from.head->project, from.parameter(0)}; }
+to_instance backup_owner(const rest_request& from) { return {from.head->project, from.parameter(0)}; }
 
 std::string backup_json(const backup_record& backup) {
   std::string out;
@@ -42,7 +42,8 @@ void get_backups(const rest_request& from) {
 void post_backups(const rest_request& from) {
   auto body = body_of<schema::BackupsPost>(from);
   if (!body) return reply_error(from, body.error());
-  ask_async(from, role::instances, letter_to_instance{target(from), envelope<schema::BackupsPost>{*body, from.head}});
+  ask_async(from, role::instances,
+            letter_to_instance{backup_owner(from), envelope<schema::BackupsPost>{*body, from.head}});
 }
 
 void get_backup(const rest_request& from) {
@@ -53,13 +54,15 @@ void post_backup(const rest_request& from) {
   auto body = body_of<schema::BackupPost>(from);
   if (!body) return reply_error(from, body.error());
   auto name = body->read([](auto post) { return text(post.getName()); });
-  ask_async(from, role::instances,
-            letter_to_instance{target(from), change_backup{mail::Edit::RENAME, from.head, from.parameter(1), name}});
+  ask_async(
+      from, role::instances,
+      letter_to_instance{backup_owner(from), change_backup{mail::Edit::RENAME, from.head, from.parameter(1), name}});
 }
 
 void delete_backup(const rest_request& from) {
-  ask_async(from, role::instances,
-            letter_to_instance{target(from), change_backup{mail::Edit::REMOVE, from.head, from.parameter(1), ""}});
+  ask_async(
+      from, role::instances,
+      letter_to_instance{backup_owner(from), change_backup{mail::Edit::REMOVE, from.head, from.parameter(1), ""}});
 }
 
 void export_backup(const rest_request& from) {

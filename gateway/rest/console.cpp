@@ -5,7 +5,7 @@
 #include "gateway/streams/exec_request.hpp"
 #include "gateway/views/file_events.hpp"
 #include "gateway/views/instance_logs.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>

@@ -4,7 +4,7 @@
 #include "gateway/streams/exec_request.hpp"
 #include "gateway/streams/exec_streams.hpp"
 #include "gateway/streams/live_streams.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <caf/typed_event_based_actor.hpp>
 #include <fcntl.h>

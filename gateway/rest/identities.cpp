@@ -6,7 +6,7 @@
 #include "gateway/trust/join_secret.hpp"
 #include "gateway/views/json_lists.hpp"
 #include "gateway/views/permission_lists.hpp"
-#include "runtime/certificate.hpp"
+#include "runtime/base/certificate.hpp"
 
 #include <map>
 #include <nlohmann/json.hpp>

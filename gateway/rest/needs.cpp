@@ -19,7 +19,7 @@ struct need {
   std::string_view type; // of the thing that the path names
   std::string_view get, post, put, remove;
 };
-constexpr need rows[] = {
+constexpr need need_rows[] = {
     {"/1.0/resources", "server", "can_view_resources", "", "", ""},
     {"/1.0/metrics", "server", "*", "", "", ""},
     {"/1.0/actors", "server", "admin", "", "", ""},
@@ -105,7 +105,7 @@ std::vector<need> needs_of_kinds() {
 
 const need* find_need(const route& row) {
   static const auto derived = needs_of_kinds();
-  for (auto table : {std::span<const need>{derived}, std::span<const need>{rows}})
+  for (auto table : {std::span<const need>{derived}, std::span<const need>{need_rows}})
     for (auto& each : table)
       if (begins(row.pattern, each.pattern)) return &each;
   return nullptr;

@@ -7,6 +7,7 @@
 #include "gateway/views/json_lists.hpp"
 #include "gateway/views/network_view.hpp"
 #include "messages/percent.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
@@ -15,11 +16,6 @@ namespace troupe {
 namespace {
 
 using network_record = message<schema::NetworkSpec>;
-
-std::string in_lower_case(std::string text) {
-  std::transform(text.begin(), text.end(), text.begin(), [](unsigned char c) { return std::tolower(c); });
-  return text;
-}
 
 /// URLs of instances that the caller may see, by the MAC addresses of their cards; `project` empty: of all.
 std::map<std::string, std::string> owners_of_cards(const rest_request& from, const snapshot& records,
@@ -31,7 +27,7 @@ std::map<std::string, std::string> owners_of_cards(const rest_request& from, con
                  if (!from.head->who.may("can_view", {"instance", thing.project, thing.name})) return true;
                  message<schema::InstanceSpec>::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
                    for (auto& nic : nics_of(expand(records, spec)))
-                     out.emplace(in_lower_case(nic.hwaddr), url_of_in("instances", thing.project, thing.name));
+                     out.emplace(lower(nic.hwaddr), url_of_in("instances", thing.project, thing.name));
                  });
                  return true;
                });
@@ -61,7 +57,7 @@ outcome<std::vector<allocation>> allocations_of(const rest_request& from, const 
   if (!leases) return tl::unexpected{leases.error()};
   for (auto& lease : *leases)
     lease.read([&](schema::NetworkLease::Reader l) {
-      auto owner = owners.find(in_lower_case(text(l.getHwaddr())));
+      auto owner = owners.find(lower(text(l.getHwaddr())));
       if (l.getHwaddr().size() == 0 || owner == owners.end()) return;
       auto address = text(l.getAddress());
       out.push_back({address + (address.find(':') == address.npos ? "/32" : "/128"), owner->second, "instance",

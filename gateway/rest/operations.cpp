@@ -6,9 +6,9 @@
 #include "gateway/streams/live_streams.hpp"
 #include "gateway/views/json_lists.hpp"
 #include "gateway/views/visible_operation.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
-#include <cctype>
 #include <map>
 
 namespace troupe {
@@ -16,12 +16,6 @@ namespace {
 
 constexpr size_t list_max = 100'000;        // operations in one answer
 constexpr int64_t shown_ns = 5'000'000'000; // how long a list still shows what has ended, as LXD's does
-
-std::string lower(std::string_view word) {
-  std::string out{word};
-  std::transform(out.begin(), out.end(), out.begin(), [](unsigned char c) { return std::tolower(c); });
-  return out;
-}
 
 // The operations that were asked for, by status word: LXD's form of the list.
 class operation_list {

@@ -6,6 +6,7 @@
 #include "gateway/rest/access_entitlements.hpp"
 #include "gateway/trust/refusals.hpp"
 #include "messages/percent.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
@@ -170,9 +171,7 @@ outcome<std::vector<std::string>> given_fields(const rest_request& from) {
   if (!json->is_object()) return fail(fault::invalid, "The request body must be a JSON object");
   std::vector<std::string> out;
   for (auto& [key, value] : json->items()) {
-    auto lower = key;
-    std::transform(lower.begin(), lower.end(), lower.begin(), [](unsigned char c) { return std::tolower(c); });
-    if (!value.is_null()) out.push_back(lower);
+    if (!value.is_null()) out.push_back(lower(key));
   }
   return out;
 }

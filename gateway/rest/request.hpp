@@ -34,7 +34,7 @@ struct rest_request {
 
 using rest_handler = void (*)(const rest_request& request);
 
-// ---- answers (rest-api section 2)
+// ---- answers
 
 void reply_error(const rest_request& to, const error& why);
 /// `metadata` is JSON.

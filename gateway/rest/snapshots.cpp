@@ -12,7 +12,7 @@
 namespace troupe {
 namespace {
 
-to_instance target(const rest_request& from) { return {from.head->project, from.parameter(0)}; }
+to_instance snapshot_owner(const rest_request& from) { return {from.head->project, from.parameter(0)}; }
 
 bool is_there(const rest_request& from, const snapshot& records) {
   return records.get(table::instances, in_project(from.head->project, from.parameter(0))).has_value();
@@ -33,7 +33,7 @@ outcome<std::string> list_snapshots(const rest_request& from) {
 
 void change(const rest_request& from, mail::Edit verb, const std::string& new_name = {}, int64_t expires_at = 0) {
   change_snapshot request{verb, from.head, from.parameter(1), new_name, from.etag(), expires_at};
-  ask_async(from, role::instances, letter_to_instance{target(from), std::move(request)});
+  ask_async(from, role::instances, letter_to_instance{snapshot_owner(from), std::move(request)});
 }
 
 } // namespace
@@ -45,7 +45,8 @@ void get_snapshots(const rest_request& from) {
 void post_snapshots(const rest_request& from) {
   auto body = body_of<schema::SnapshotsPost>(from);
   if (!body) return reply_error(from, body.error());
-  ask_async(from, role::instances, letter_to_instance{target(from), envelope<schema::SnapshotsPost>{*body, from.head}});
+  ask_async(from, role::instances,
+            letter_to_instance{snapshot_owner(from), envelope<schema::SnapshotsPost>{*body, from.head}});
 }
 
 void get_snapshot(const rest_request& from) {
@@ -95,7 +96,7 @@ void get_retention(const rest_request& from) {
 }
 
 void post_retention(const rest_request& from) {
-  ask_async(from, role::instances, letter_to_instance{target(from), prune_snapshots{from.head}});
+  ask_async(from, role::instances, letter_to_instance{snapshot_owner(from), prune_snapshots{from.head}});
 }
 
 void delete_snapshot(const rest_request& from) { change(from, mail::Edit::REMOVE); }

@@ -20,7 +20,7 @@ volume_place backed_up_volume(const rest_request& from, const snapshot& records)
   return place_of(records, *from.head, from.parameter(0), from.parameter(2));
 }
 
-std::optional<volume_backup> find_backup(const rest_request& from) {
+std::optional<volume_backup> find_volume_backup(const rest_request& from) {
   if (!has_backups(from)) return std::nullopt;
   auto records = from.with().db.read();
   auto found = load<schema::VolumeBackupSpec>(records, volume_backups_table,
@@ -61,7 +61,7 @@ void post_volume_backups(const rest_request& from) {
 }
 
 void get_volume_backup(const rest_request& from) {
-  if (auto found = find_backup(from)) reply_sync(from, to_json(*found), etag_of(found->bytes()));
+  if (auto found = find_volume_backup(from)) reply_sync(from, to_json(*found), etag_of(found->bytes()));
 }
 
 void post_volume_backup(const rest_request& from) {
@@ -76,7 +76,7 @@ void delete_volume_backup(const rest_request& from) {
 }
 
 void export_volume_backup(const rest_request& from) {
-  if (auto found = find_backup(from))
+  if (auto found = find_volume_backup(from))
     send_backup(from, found->read([](auto b) { return text(b.getFile()); }),
                 from.parameter(2) + "-" + from.parameter(3));
 }

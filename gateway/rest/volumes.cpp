@@ -28,7 +28,7 @@ bool is_changeable(const rest_request& from) {
   return false;
 }
 
-void import_backup(const rest_request& from) {
+void restore_volume_archive(const rest_request& from) {
   if (!from.http->spool) return reply_error(from, {fault::invalid, "The backup is missing"});
   bool taken = from.with().blocking.submit([from] {
     auto found = read_volume_import(std::move(from.http->spool), from.head, from.parameter(0),
@@ -40,8 +40,8 @@ void import_backup(const rest_request& from) {
 }
 
 // An ISO image, or a backup.
-void import_file(const rest_request& from) {
-  if (from.http->header("X-LXD-type") != "iso") return import_backup(from);
+void import_volume_file(const rest_request& from) {
+  if (from.http->header("X-LXD-type") != "iso") return restore_volume_archive(from);
   if (!from.http->spool || from.http->spool_size == 0)
     return reply_error(from, {fault::invalid, "The ISO image is missing"});
   auto post = message<schema::VolumesPost>::make([&](schema::VolumesPost::Builder p) {
@@ -53,7 +53,7 @@ void import_file(const rest_request& from) {
 }
 
 void post(const rest_request& from) {
-  if (from.http->header("Content-Type") == "application/octet-stream") return import_file(from);
+  if (from.http->header("Content-Type") == "application/octet-stream") return import_volume_file(from);
   auto body = body_of<schema::VolumesPost>(from);
   if (!body) return reply_error(from, body.error());
   create_volume request{from.parameter(0), {*body, from.head}};
@@ -62,7 +62,7 @@ void post(const rest_request& from) {
   ask_sync(from, role::pools, "", std::move(request));
 }
 
-void update(const rest_request& from, bool patch) {
+void apply_volume_update(const rest_request& from, bool patch) {
   if (is_root_volume_type(from.parameter(1))) return update_volume_notes(from, "", patch);
   if (!is_changeable(from)) return;
   auto body = body_of<schema::VolumePut>(from);
@@ -95,8 +95,8 @@ void get_volume(const rest_request& from) {
   reply_sync(from, out, etag_of(found->first.bytes()));
 }
 
-void put_volume(const rest_request& from) { update(from, false); }
-void patch_volume(const rest_request& from) { update(from, true); }
+void put_volume(const rest_request& from) { apply_volume_update(from, false); }
+void patch_volume(const rest_request& from) { apply_volume_update(from, true); }
 
 void post_volume(const rest_request& from) {
   if (!is_changeable(from)) return;

@@ -14,7 +14,7 @@ class RE2;
 
 namespace troupe {
 
-/// LXD's `filter` parameter: `[not] FIELD eq|ne VALUE` joined by and/or, evaluated left to right (rest-api section 4).
+/// LXD's `filter` parameter: `[not] FIELD eq|ne VALUE` joined by and/or, evaluated left to right.
 /// A value is a pattern in RE2's syntax, which is Go's, for the whole text unless it holds ^ or $; one that is no
 /// pattern is compared as it stands.
 class list_filter {

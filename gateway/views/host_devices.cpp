@@ -2,6 +2,7 @@
 
 #include "gateway/views/sys_files.hpp"
 #include "net/links.hpp"
+#include "runtime/base/text.hpp"
 
 #include <fstream>
 #include <map>
@@ -107,10 +108,10 @@ json storage_devices() {
               {"partitions", partitions_of(at, mounted)}};
     add_addresses(disk, at / "device");
     disk["type"] = kind_of_disk(name, disk);
-    add_if(disk, "model", trimmed(line_of(at / "device/model")));
+    add_if(disk, "model", std::string{trimmed(line_of(at / "device/model"))});
     add_if(disk, "wwn", line_of(at / "wwid"));
-    add_if(disk, "serial", trimmed(line_of(at / "device/serial")));
-    add_if(disk, "firmware_version", trimmed(line_of(at / "device/firmware_rev")));
+    add_if(disk, "serial", std::string{trimmed(line_of(at / "device/serial"))});
+    add_if(disk, "firmware_version", std::string{trimmed(line_of(at / "device/firmware_rev"))});
     add_if(disk, "device_path", paths[name]);
     disks.push_back(std::move(disk));
   }

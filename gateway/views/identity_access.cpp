@@ -4,8 +4,8 @@
 #include "gateway/trust/tls_listeners.hpp"
 #include "messages/far_time.hpp"
 #include "messages/time.hpp"
-#include "runtime/certificate.hpp"
-#include "runtime/uuid.hpp"
+#include "runtime/base/certificate.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>

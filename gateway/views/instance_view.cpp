@@ -14,6 +14,7 @@
 #include "messages/json.hpp"
 #include "messages/time.hpp"
 #include "net/links.hpp"
+#include "runtime/base/text.hpp"
 
 namespace troupe {
 namespace {

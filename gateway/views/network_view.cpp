@@ -9,9 +9,9 @@
 #include "messages/rights.hpp"
 #include "net/links.hpp"
 #include "net/network_service.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
-#include <cctype>
 #include <optional>
 #include <set>
 
@@ -55,11 +55,6 @@ message<schema::NetworkLease> to_message(const dhcp_lease& lease, const std::str
     l.setType(words[static_cast<size_t>(lease.kind)]);
     l.setLocation(location);
   });
-}
-
-std::string to_lower(std::string text) {
-  std::transform(text.begin(), text.end(), text.begin(), [](unsigned char c) { return std::tolower(c); });
-  return text;
 }
 
 // What `fact` says of each card of the instances that somebody may see.
@@ -107,7 +102,7 @@ leases_of(const services& with, const message<schema::NetworkSpec>& network, con
   if (driver == nullptr || driver->service() == nullptr) return out; // it gives out no addresses
   auto leases = driver->service()->leases(it);
   if (!leases) return tl::unexpected{leases.error()};
-  auto shown = of_cards(with, who, [](const nic_facts& nic) { return to_lower(nic.hwaddr); }); // as leases have it
+  auto shown = of_cards(with, who, [](const nic_facts& nic) { return lower(nic.hwaddr); }); // as leases have it
   for (auto& lease : *leases)
     if (!shown || lease.hwaddr.empty() || shown->count(lease.hwaddr))
       out.push_back(to_message(lease, own_name(with.db.read(), "none")));

@@ -4,6 +4,7 @@
 #include "actors/store/references.hpp"
 #include "gateway/views/json_lists.hpp"
 #include "messages/json_plan.hpp"
+#include "runtime/base/text.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -69,6 +70,7 @@ std::string resource_metadata_json() {
                    {"parent", kind.parent},
                    {"in_project", kind.in_project()},
                    {"renamable", kind.renamable},
+                   {"tenants_may_change", kind.tenants_may_change},
                    {"administrators_only", guarding_kind(kind).access == permissions::administrators},
                    {"name_field", kind.name_field},
                    {"command", kind.command},

@@ -1,6 +1,7 @@
 #include "gateway/views/host_devices.hpp"
 #include "gateway/views/server_facts.hpp"
 #include "gateway/views/sys_files.hpp"
+#include "runtime/base/text.hpp"
 
 #include <filesystem>
 #include <fstream>
@@ -142,7 +143,7 @@ bool is_virtual() {
 
 json machine() {
   fs::path dmi{"/sys/class/dmi/id"};
-  auto said = [&](const char* file) { return trimmed(line_of(dmi / file)); };
+  auto said = [&](const char* file) { return std::string{trimmed(line_of(dmi / file))}; };
   return {
       {"uuid", said("product_uuid")},
       {"vendor", said("sys_vendor")},

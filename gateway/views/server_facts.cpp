@@ -357,11 +357,6 @@ void fill_environment(schema::Server::Environment::Builder env, const services& 
 
 } // namespace
 
-const std::vector<std::string_view>& api_extensions() {
-  static const std::vector<std::string_view> all{std::begin(extensions), std::end(extensions)};
-  return all;
-}
-
 namespace {
 
 // What both kinds of callers are told.

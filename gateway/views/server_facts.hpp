@@ -30,9 +30,6 @@ std::string server_json(const services& with, const config_map& config, const an
 /// The same for strangers: nothing of this server but what it can do.
 std::string untrusted_server_json(bool oidc);
 
-/// The names of `api_extensions`: only what is really there.
-const std::vector<std::string_view>& api_extensions();
-
 /// The host's hardware, as far as the stock client shows it. Blocks (reads /proc and /sys).
 std::string resources_json();
 

@@ -21,12 +21,6 @@ uint64_t number_of(const fs::path& file, uint64_t fallback) {
   return end == line.c_str() ? fallback : value;
 }
 
-std::string trimmed(std::string text) {
-  text.erase(0, text.find_first_not_of(" \t"));
-  text.erase(text.find_last_not_of(" \t\n") + 1);
-  return text;
-}
-
 std::string name_of_link(const fs::path& link) {
   std::error_code none;
   auto to = fs::read_symlink(link, none);

@@ -11,8 +11,6 @@ namespace troupe {
 /// The first line.
 std::string line_of(const std::filesystem::path& file);
 uint64_t number_of(const std::filesystem::path& file, uint64_t fallback = 0);
-/// Without blanks at its ends.
-std::string trimmed(std::string text);
 /// The last part of where a link leads.
 std::string name_of_link(const std::filesystem::path& link);
 

@@ -129,16 +129,16 @@ class AuditTest(DaemonTest):
         self.assertIn("until the last client", table("--all"))
         waived = [f for f in self.findings() if f["waived"]]
         self.assertIn("trust-password", {f["check"] for f in waived})
-        for line, why in (("trust-password core.trust_password\n", "REASON"), ("nothing * because\n", "no check")):
+        for line, why in (("trust-password core.trust_password\n", "REASON"), ("nothing * because\n", "unknown check")):
             file.write_text(line)
             refused = self.daemon.troupe("audit", check=False)
             self.assertEqual(refused.returncode, 1)
             self.assertIn(why, refused.stderr)
         file.chmod(0o666)
-        self.assertIn("written to by others", self.daemon.troupe("audit", check=False).stderr)
+        self.assertIn("writable by users other than", self.daemon.troupe("audit", check=False).stderr)
         file.chmod(0o600)
         file.write_text('certificate "abc def" left long ago\n')
-        self.assertIn("Nothing is waived", self.daemon.troupe("audit").stderr)
+        self.assertIn("No finding matches the waiver", self.daemon.troupe("audit").stderr)
 
     def test_every_finding_has_its_parts(self):
         found = self.findings()

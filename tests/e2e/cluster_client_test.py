@@ -162,7 +162,7 @@ class Forming(ClusterTest):
         self.assertEqual(sorted(m1.members()), ["m1", "m2"])
 
         form = Conversation(self, m2, "form", "--expect", "1")
-        form.line_with(f"{m3.ip}: It does not know the passphrase")  # it still waits with the first one
+        form.line_with(f"{m3.ip}: The server does not know the passphrase")  # it still waits with the first one
         Conversation(self, m3, "join", "--wait", "--name", "third", "--address", m3.ip).type(form.line_with("Passphrase:").split()[-1]).succeeds()
         form.succeeds()
         troupe(m2, "cluster", "rename", "third", "m3")

@@ -61,7 +61,7 @@ WORDS = {
 # Tested elsewhere: the reason is the name of a test, or why there is none.
 LEFT_OUT = {
     r"^\./dev ": "CI runs it",
-    r"\b(images|images2|room|far|office):": "remote_images, image_tree, migration: needs another server",
+    r"\b(images|images2|mirror|far|office):": "remote_images, image_tree, migration: needs another server",
     r"remote add|--server |oidc\.issuer|image copy ubuntu:": "the same",
     r"\bv1\b|--vm\b|--type=iso": "machines, machine_state: needs a virtual machine",
     r"image (refresh|serve)": "remote_images, image_tree",

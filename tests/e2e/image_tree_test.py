@@ -393,9 +393,9 @@ class ServeTest(unittest.TestCase):
 
     def test_what_makes_no_sense_is_refused(self):
         refused = lambda *options: run(BIN / "troupe", "image", "serve", *options, check=False).stderr
-        self.assertIn("is no tree", refused(self.folder))
-        self.assertIn("need each other", refused(self.tree, "--key", "x"))
-        self.assertIn("is no address", refused(self.tree, "--listen", "somewhere"))
+        self.assertIn("was not created by", refused(self.folder))
+        self.assertIn("must be used together", refused(self.tree, "--key", "x"))
+        self.assertIn("is not a listen address", refused(self.tree, "--listen", "somewhere"))
         server = self.serve()
         self.assertIn("Address already in use", refused(self.tree, "--listen", f"127.0.0.1:{server.port}"))
 

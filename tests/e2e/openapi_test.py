@@ -118,7 +118,7 @@ class Responses(DaemonTest):
         self.check("GET", f"{instance}/files?path=/")
         self.check("GET", created["operation"] + "?recursion=1")
         self.read_all("/1.0", image, instance, volume, "/1.0/storage-pools/default", f"/1.0/networks/{self.daemon.bridge}")
-        for url in ("/", "/1.0/events/history", "/1.0/events/subscriptions", "/1.0/auth/permissions?recursion=1", "/1.0/metadata/configuration"):
+        for url in ("/", "/1.0/events/history", "/1.0/events/subscriptions", "/1.0/auth/permissions?recursion=1", "/1.0/metadata/configuration", "/1.0/metadata/resources"):
             self.check("GET", url)
         self.check("PUT", f"{instance}/state", {"action": "stop", "force": True})
         self.check("DELETE", instance)

@@ -130,7 +130,7 @@ class RelayTest(HttpsTest):
 
     def test_it_listens_on_all_of_loopback_and_nowhere_else(self):
         for address in (":0", "0.0.0.0:0", "[::]:0", "127.0.0.1:port"):
-            self.assertIn("this host alone", self.daemon.troupe("ui", "--listen", address, check=False).stderr)
+            self.assertIn("limited to this host", self.daemon.troupe("ui", "--listen", address, check=False).stderr)
         port = free_port()
         self.assertEqual(Relay(self, "--listen", f"127.0.0.1:{port}").link.port, port)
         listening = run("ss", "-Hltn", f"sport = :{port}").stdout.split()[3::5]

@@ -8,12 +8,12 @@ set(parsers
   backends/transfer/stream/send_stream.cpp
   gateway/http/http_parser.cpp gateway/http/http_request.cpp gateway/http/proxy_header.cpp
   gateway/http/websocket_frames.cpp gateway/oidc/jwt.cpp gateway/views/filter.cpp
-  runtime/listen_address.cpp)
+  runtime/base/encoding.cpp runtime/listen_address.cpp)
 list(TRANSFORM parsers PREPEND ${CMAKE_SOURCE_DIR}/)
 file(GLOB targets CONFIGURE_DEPENDS *_targets.cpp)
 
 add_library(fuzz_targets OBJECT ${targets} ${parsers})
-target_link_libraries(fuzz_targets PUBLIC troupe_messages Boost::headers OpenSSL::Crypto PkgConfig::yaml re2::re2
+target_link_libraries(fuzz_targets PUBLIC troupe_base Boost::headers OpenSSL::Crypto PkgConfig::yaml re2::re2
   wslay::wslay)
 # What the unused functions of these sources call need not be linked.
 target_compile_options(fuzz_targets PRIVATE -ffunction-sections -fdata-sections)

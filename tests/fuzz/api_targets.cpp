@@ -4,6 +4,7 @@
 #include "gateway/views/filter.hpp"
 #include "messages/json_read.hpp"
 #include "messages/time.hpp"
+#include "runtime/base/encoding.hpp"
 #include "tests/fuzz/target.hpp"
 
 namespace troupe::fuzz {
@@ -22,9 +23,9 @@ std::string_view take_line(std::string_view& text) {
 bool jwt(std::string_view input) {
   static_cast<void>(parse_token(input));
   auto keys = read_key_set(take_line(input));
-  auto text = encode_base64url(take_line(input)) + '.';
-  text += encode_base64url(take_line(input)) + '.';
-  auto token = parse_token(text + encode_base64url(input));
+  auto text = to_base64url(take_line(input)) + '.';
+  text += to_base64url(take_line(input)) + '.';
+  auto token = parse_token(text + to_base64url(input));
   if (!token) return false;
   require(token->signature == input, "base64url decodes to what was encoded");
   if (keys) static_cast<void>(check_signature(*token, *keys));

@@ -94,6 +94,9 @@ inline const std::vector<group> groups = {
         {"GET /1.0/metrics", "Get metrics in the OpenMetrics format", "", "text", "project target"},
         {"GET /1.0/figures", "Stream metrics and instance states over a websocket", "", "upgrade"},
         {"GET /1.0/metadata/configuration", "Get the config keys and entitlements", "", "ConfigurationMetadata"},
+        {"GET /1.0/metadata/resources", "List the resource kinds", "", "[ResourceKind]"},
+        {"GET /1.0/actors", "List the actors of the supervision tree", "", "[Actor]"},
+        {"GET /1.0/actors/trace", "Stream the messages between actors over a websocket", "", "upgrade", "resource"},
     }},
     {"projects", "/1.0/projects/{name}", {
         {"GET /state", "Get a project's usage and limits", "", "ProjectState"},

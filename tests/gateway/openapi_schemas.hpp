@@ -69,6 +69,11 @@ inline const std::vector<shape> shapes = {
     {"HostResources", "cpu:object memory:object gpu:object network:object storage:object usb:object pci:object "
                       "system:object"},
     {"ConfigurationMetadata", "configs:{object} entities:{object}"},
+    {"ResourceKind", "type:string title:string url:string parent:string in_project:bool renamable:bool "
+                     "administrators_only:bool tenants_may_change:bool name_field:string command:string event:string "
+                     "columns:[string] create_fields:[KindField] update_fields:[KindField] example:object"},
+    {"KindField", "name:string type:string"},
+    {"Actor", "id:any parent:any mailbox:integer handled:integer busy_ns:integer restarts:integer waiting_for:any"},
     {"ProjectState", "resources:{ProjectUsage}"},
     {"ProjectUsage", "Limit:integer Usage:integer"},
     {"Certificate", "Certificate access_entitlements:[string]"},

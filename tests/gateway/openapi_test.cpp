@@ -1,7 +1,9 @@
 // docs/reference/openapi.json is generated from the route table and the schemas. TROUPE_WRITE_DOCS=1 writes it.
 
+#include "actors/resources/hooks.hpp"
 #include "gateway/rest/needs.hpp"
 #include "messages/resource_kinds.hpp"
+#include "runtime/base/text.hpp"
 #include "tests/gateway/openapi_routes.hpp"
 #include "tests/gateway/openapi_schemas.hpp"
 #include "tests/support/catch.hpp"
@@ -13,26 +15,6 @@
 
 namespace troupe::openapi {
 namespace {
-
-// BEGIN local hooks_of: replace with #include "actors/resources/hooks.hpp".
-struct kind_schemas {
-  capnp::StructSchema spec, post, put;
-};
-
-kind_schemas hooks_of(const resource_kind& kind) {
-  namespace s = schema;
-  const std::map<std::string_view, std::vector<capnp::StructSchema>> all = {
-      {"project", structs<s::ProjectSpec, s::ProjectsPost, s::ProjectPut>()},
-      {"profile", structs<s::ProfileSpec, s::ProfilesPost, s::ProfilePut>()},
-      {"network", structs<s::NetworkSpec, s::NetworksPost, s::NetworkPut>()},
-      {"sink", structs<s::SinkSpec, s::SinksPost, s::SinkPut>()},
-      {"group", structs<s::AuthGroup, s::AuthGroup, s::AuthGroupPut>()},
-      {"identity_provider_group",
-       structs<s::IdentityProviderGroup, s::IdentityProviderGroup, s::IdentityProviderGroupPut>()}};
-  auto& found = all.at(kind.type);
-  return {found[0], found[1], found[2]};
-}
-// END local hooks_of
 
 /// "network_forward" gives "NetworkForward", and so does "/network-{forward}".
 std::string pascal_case(std::string_view text) {

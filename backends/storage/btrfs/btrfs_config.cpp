@@ -1,6 +1,6 @@
 #include "backends/storage/btrfs/btrfs_config.hpp"
 
-#include "backends/storage/size.hpp"
+#include "runtime/base/size.hpp"
 
 namespace troupe {
 namespace {

@@ -2,7 +2,7 @@
 #include "gateway/cluster/quorum_recovery.hpp"
 #include "gateway/rest/cluster/routes.hpp"
 #include "gateway/views/member_view.hpp"
-#include "runtime/certificate.hpp"
+#include "runtime/base/certificate.hpp"
 
 namespace troupe {
 

@@ -2,25 +2,18 @@
 
 #include "actors/records/members.hpp"
 #include "actors/records/names.hpp"
-
-#include <charconv>
+#include "runtime/base/text.hpp"
 
 namespace troupe {
 namespace {
-
-template <class Number>
-bool read_whole(std::string_view text, Number& into) {
-  auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), into);
-  return problem == std::errc{} && end == text.data() + text.size();
-}
 
 outcome<event_counts> parse_position(std::string_view text) {
   event_counts out;
   for (auto& word : words_of(text)) {
     auto colon = word.find(':');
     uint32_t origin = 0;
-    if (colon == word.npos || !read_whole(word.substr(0, colon), origin) || out.contains(origin) ||
-        !read_whole(word.substr(colon + 1), out[origin]))
+    if (colon == word.npos || !parse_into(word.substr(0, colon), origin) || out.contains(origin) ||
+        !parse_into(word.substr(colon + 1), out[origin]))
       return fail(fault::invalid,
                   "A position is \"now\", or MEMBER:NUMBER once for each member, with commas between them");
   }

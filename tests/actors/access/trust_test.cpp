@@ -58,7 +58,7 @@ TEST_CASE("spans of time") {
 
 TEST_CASE("values of the server's keys") {
   auto good = [](std::string_view key, std::string_view value) {
-    return check_server_value(*find_server_key(key), value).has_value();
+    return check_value(*find_server_key(key), key, value).has_value();
   };
   CHECK(good("core.https_address", ":8443"));
   CHECK_FALSE(good("core.https_address", "example.org:8443"));

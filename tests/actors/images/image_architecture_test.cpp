@@ -13,7 +13,7 @@ TEST_CASE("an image that was stored with an alias of its architecture is shown a
   const std::string fingerprint(64, 'a'), host = host_architecture();
   auto image = message<schema::ImageSpec>::make([&](schema::ImageSpec::Builder i) {
     i.setFingerprint(fingerprint);
-    i.setArchitecture(std::string{architecture_named(host)->aliases.front()});
+    i.setArchitecture(std::string{architecture_named(host)->debian});
   });
   batch change;
   change.writes.push_back(put(table::images, in_project("default", fingerprint), image));

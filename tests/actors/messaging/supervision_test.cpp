@@ -41,7 +41,10 @@ struct family : stage {
     caf::anon_send_exit(children->find("w"), caf::exit_reason::kill);
     d.run();
   }
-  void pass(std::chrono::milliseconds time) { d.advance(time); }
+  void pass(std::chrono::milliseconds time) {
+    d.scheduler.clock().advance_time(time);
+    d.run();
+  }
   names warnings_in_force(const warning_kind& kind) {
     names out;
     for (auto& each : all_warnings(db->read()))

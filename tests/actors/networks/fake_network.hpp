@@ -43,8 +43,8 @@ struct fake_network final : network_driver, network_service {
 
   network_traits traits() const noexcept override { return is; }
   const network_keys& keys() const noexcept override {
-    static constexpr network_key known[] = {{"parent", key_kind::link, "", false, "A link"}};
-    static constexpr network_keys all{known, {}, ""};
+    static constexpr config_key known[] = {{"parent", forms::interface_name, "", "A link", {.when = applies::stopped}}};
+    static constexpr network_keys all{known};
     return all;
   }
   outcome<config_map> complete(const managed_network& wanted, const managed_network*,

@@ -65,8 +65,9 @@ TEST_CASE("a card says nothing that its network decides, or that its kind does n
   scene s;
   CHECK(s.refusal_of({{"network", "up"}, {"name", "wan"}}).empty());
   for (auto [option, value] : {std::pair{"vlan", "6"}, {"mtu", "1300"}})
-    CHECK(has(s.refusal_of({{"network", "up"}, {option, value}}), "is what network \"up\" says"));
-  CHECK(has(s.refusal_of({{"network", "up"}, {"ipv4.address", "10.0.0.2"}}), "a nic-macvlan has no option"));
+    CHECK(has(s.refusal_of({{"network", "up"}, {option, value}}), "it comes from network \"up\""));
+  CHECK(has(s.refusal_of({{"network", "up"}, {"ipv4.address", "10.0.0.2"}}),
+            "Unknown configuration key of a nic-macvlan device"));
   CHECK(s.refusal_of({{"network", "br0"}, {"mtu", "1300"}}).empty());
   constexpr auto machine = schema::InstanceType::VIRTUAL_MACHINE;
   CHECK(s.refusal_of({{"network", "up"}}, machine).empty());

@@ -26,32 +26,32 @@ expansion with_nic(config_map nic) {
 }
 
 // A value that is well-formed and is not what an instance without the key has.
-std::string telling_value(const key_row& row) {
-  static const std::map<value_type, std::string> values{{value_type::text, "x"},
-                                                        {value_type::boolean, "true"},
-                                                        {value_type::whole, "7"},
-                                                        {value_type::size, "1MiB"},
-                                                        {value_type::memory, "64MiB"},
-                                                        {value_type::cpus, "1"},
-                                                        {value_type::allowance, "50%"},
-                                                        {value_type::lines, "a = b"},
-                                                        {value_type::line, "x"},
-                                                        {value_type::integer, "-7"},
-                                                        {value_type::level, "7"},
-                                                        {value_type::rlimit, "64"},
-                                                        {value_type::names, "overlay"},
-                                                        {value_type::span, "3d"},
-                                                        {value_type::times, "@daily"},
-                                                        {value_type::pattern, "x%d"},
-                                                        {value_type::idmap, "both 1000 1000"},
-                                                        {value_type::user_key, "root:gh:me"}};
+std::string telling_value(const config_key& row) {
+  static const std::map<const value_form*, std::string> values{{&forms::text, "x"},
+                                                               {&forms::boolean, "true"},
+                                                               {&forms::whole, "7"},
+                                                               {&forms::size, "1MiB"},
+                                                               {&forms::memory, "64MiB"},
+                                                               {&forms::cpus, "1"},
+                                                               {&forms::allowance, "50%"},
+                                                               {&forms::lines, "a = b"},
+                                                               {&forms::line, "x"},
+                                                               {&forms::integer, "-7"},
+                                                               {&forms::level, "7"},
+                                                               {&forms::rlimit, "64"},
+                                                               {&forms::names, "overlay"},
+                                                               {&forms::span, "3d"},
+                                                               {&forms::times, "@daily"},
+                                                               {&forms::pattern, "x%d"},
+                                                               {&forms::idmap, "both 1000 1000"},
+                                                               {&forms::user_key, "root:gh:me"}};
   if (!row.choices.empty()) return std::string{row.choices.substr(row.choices.rfind(' ') + 1)};
-  if (row.type == value_type::boolean && row.fallback == "true") return "false";
-  REQUIRE(is_well_formed(row.type, values.at(row.type)));
-  return values.at(row.type);
+  if (row.form == &forms::boolean && row.fallback == "true") return "false";
+  REQUIRE(is_well_formed(*row.form, values.at(row.form)));
+  return values.at(row.form);
 }
 
-std::string telling_key(const key_row& row) {
+std::string telling_key(const config_key& row) {
   return row.key.ends_with('*') ? std::string{row.key.substr(0, row.key.size() - 1)} + "some" : std::string{row.key};
 }
 

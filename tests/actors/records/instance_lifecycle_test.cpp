@@ -1,4 +1,5 @@
 #include "actors/records/instance_lifecycle.hpp"
+#include "runtime/base/text.hpp"
 #include "tests/support/catch.hpp"
 
 #include <capnp/schema.h>

@@ -1,6 +1,6 @@
 #include "backends/storage/pool_config.hpp"
-#include "backends/storage/size.hpp"
 #include "backends/storage/storage_driver.hpp"
+#include "runtime/base/size.hpp"
 #include "tests/support/catch.hpp"
 
 using namespace troupe;
