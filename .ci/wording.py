@@ -13,7 +13,7 @@ from plain_words import refused_words
 Texts = Iterator[tuple[int, str]]  # line, text
 
 SOURCES = ["*.cpp", "*.hpp", "cli/python/*.py", "ui/src/*.ts", "ui/src/*.tsx", ":!tests", ":!examples"]
-EXEMPT = {"Containers see the host's figures"}  # the key of stored warnings
+EXEMPT = {"Containers see the host's figures"}  # a released type of warning
 # A string is prose if it has a space or is a capitalized word. Paths, keys, identifiers and quoted words in it are not, nor is a script.
 PROSE = re.compile(r"\s|^[A-Z][a-z]+$")
 NAME = re.compile(r'"[^"\s]+"|`[^`]*`|[\w.-]*(?:[/_=]|\w\.\w|:\S*:)[\w./=-]*')

@@ -14,7 +14,8 @@ namespace {
 
 constexpr std::string_view browser_cookie = "__Host-browser";
 constexpr size_t login_bytes_max = 64 << 10;
-const error foreign_page{fault::forbidden, "A browser logs in and out from the server's own pages only (Origin)"};
+const error foreign_page{fault::forbidden,
+                         "Browser login and logout are allowed only from the server's own pages (Origin)"};
 
 std::shared_ptr<const header> head_in_name_of(principal who) {
   auto head = std::make_shared<header>();
@@ -39,7 +40,7 @@ outcome<std::string> secret_in_body(const rest_request& from) {
     return fail(fault::invalid, "Field \"token\" must be a string");
   auto token = token_fields(body->at("token").get<std::string>());
   if (!token.contains("secret") || !token["secret"].is_string())
-    return fail(fault::invalid, "This is not a whole token. `troupe config trust add --name NAME` prints one");
+    return fail(fault::invalid, "The token is incomplete. `troupe config trust add --name NAME` prints one");
   return token["secret"].get<std::string>();
 }
 
@@ -50,7 +51,7 @@ void join_as_browser(const rest_request& from, const std::string& secret) {
   set_on_success(from.answer, {strict_cookie(browser_cookie, made->cookie, browser_credential::seconds)});
   auto begun = [from](const outcome<operation_record>& record) {
     if (record || record.error().code != fault::forbidden) return reply_at_end(from, record, "");
-    reply_error(from, {fault::forbidden, "The token is not of this server, has been used, or has expired"});
+    reply_error(from, {fault::forbidden, "The token is from another server, has been used, or has expired"});
   };
   if (is_token_of_identity(from.with().db.read(), secret))
     return ask<operation_record>(from, role::identities, begun, join_by_token{from.head, made->certificate, secret});
@@ -90,10 +91,11 @@ bool browser_login::has_authority() const {
 outcome<std::string> browser_login::secret_to_join_by(const rest_request& from) const {
   if (!is_from_own_page(*from.http)) return tl::unexpected{foreign_page};
   if (has_authority())
-    return fail(fault::forbidden, "This server trusts only certificates of its authority (server.ca), so a token "
-                                  "cannot stand in for one: import such a certificate into the browser");
+    return fail(fault::forbidden, "This server trusts only certificates signed by its CA (server.ca), so a token "
+                                  "cannot be used: import such a certificate into the browser");
   if (caller_of(from.http->peer, context_.with.db.read()).who.level != trust::none)
-    return fail(fault::already_exists, "This browser shows a trusted certificate, which goes before any token");
+    return fail(fault::already_exists,
+                "This browser presents a trusted certificate, which takes precedence over a token");
   return secret_in_body(from);
 }
 
@@ -101,7 +103,7 @@ void browser_login::log_in(const rest_request& from) const {
   auto secret = secret_to_join_by(from);
   if (!secret) return reply_error(from, secret.error());
   if (!context_.with.blocking.submit([from, secret = *secret] { join_as_browser(from, secret); }))
-    reply_error(from, {fault::busy, "The server has too much to do right now; try again"});
+    reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 void browser_login::log_out(const rest_request& from) {

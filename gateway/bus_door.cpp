@@ -216,7 +216,7 @@ private:
   }
 
   void turn_away(const http_peer& peer, caller who) {
-    auto why = who.doubt.empty() ? std::string{"The caller has no right to this"} : who.doubt;
+    auto why = who.doubt.empty() ? std::string{"The caller does not have the required permission"} : who.doubt;
     log_.turned_away(*head_of(std::move(who.who)), peer, {{"door", "bus"}}, why);
   }
 

@@ -228,13 +228,14 @@ void wait_for_the_end(const sigset_t& signals, tls_listeners& listeners, service
   int number = 0;
   for (sigwait(&signals, &number); number == SIGHUP; sigwait(&signals, &number)) {
     auto done = listeners.reload();
-    done ? log().info("The certificates were read anew") : log().error("{}; the old ones stay", done.error().message);
+    done ? log().info("The certificates were reloaded")
+         : log().error("{}; keeping the old certificates", done.error().message);
   }
   if (number == SIGPWR) {
-    log().info("The host goes down: stopping instances");
+    log().info("The host is shutting down: stopping instances");
     return stop_instances(with);
   }
-  log().info("Signal {}: stopping; instances go on running", number);
+  log().info("Signal {}: stopping; instances keep running", number);
 }
 
 /// The members of the group may use the sockets as root does.
@@ -244,7 +245,7 @@ outcome<void> open_to_group(const std::string& name, std::initializer_list<std::
   if (!group) return fail(fault::invalid, "There is no group \"" + name + '"');
   for (auto& socket : sockets)
     if (lchown(socket.c_str(), 0, group->gr_gid) != 0 || chmod(socket.c_str(), 0660) != 0)
-      return fail_errno(errno, "Cannot give " + socket + " to the group " + name);
+      return fail_errno(errno, "Cannot change the group of " + socket + " to " + name);
   return {};
 }
 
@@ -307,7 +308,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   outcome<void> listening;
   std::optional<rest_door> rest; // outlives the blocking work of its requests
   if (config.clear_host) {
-    log().info("Taking everything off the host");
+    log().info("Stopping all instances, and removing networks and mounts from the host");
     stop_instances(with);
     has.guests.stop();
     has.migrations.stop();
@@ -351,7 +352,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   system.await_all_actors_done();
   auto ended = config.clear_host && !gave_up ? clear_host(with) : listening;
   blocking.finish(); // its work uses the services, which end before it
-  if (listening && gave_up) return fail(fault::internal, "The daemon's parts fail too often");
+  if (listening && gave_up) return fail(fault::internal, "The daemon's top-level actors fail too often");
   return ended;
 }
 

@@ -183,7 +183,7 @@ bool let_in(entrance& at, const rest_request& one, const route& row, const snaps
   if (judged) return true;
   // A member that has just joined, or was removed, knocks many times a second.
   if (over_network && row.who != access::member)
-    turn_away(at, one, doubt.empty() ? "The caller has no right to this" : doubt);
+    turn_away(at, one, doubt.empty() ? "The caller does not have the required permission" : doubt);
   if (auto settings = oidc_settings_of(records); anonymous && over_network && settings.on())
     tell_how_to_log_in(one.answer, settings);
   reply_error(one, judged.error());
@@ -339,7 +339,7 @@ void rest_door::close() {
 }
 
 void rest_door::open() {
-  pass_over_unknown_fields([](const std::string& path) { log().debug("Passed over the unknown field {}", path); });
+  pass_over_unknown_fields([](const std::string& path) { log().debug("Ignored the unknown field {}", path); });
   auto& context = data_->at.context;
   auto lost = [&context, &at = data_->at](const std::string& user) {
     context.listeners.disconnect([&](const http_peer& peer) { return peer.shown && peer.shown->fingerprint == user; });

@@ -66,9 +66,9 @@ outcome<void> read_scalar(const json& from, capnp::Type type, const std::string&
     case which::INT64:
       if (!from.is_number_integer()) return wrong(path, "a whole number");
       if (from.is_number_unsigned() && from.get<uint64_t>() > uint64_t{INT64_MAX})
-        return wrong(path, "a number of 64 bits");
+        return wrong(path, "a 64-bit number");
       if (type.isInt32() && (from.get<int64_t>() > INT32_MAX || from.get<int64_t>() < INT32_MIN))
-        return wrong(path, "a number of 32 bits");
+        return wrong(path, "a 32-bit number");
       set(from.get<int64_t>());
       return {};
     case which::UINT8:
@@ -76,7 +76,7 @@ outcome<void> read_scalar(const json& from, capnp::Type type, const std::string&
     case which::UINT32:
     case which::UINT64:
       if (!from.is_number_unsigned()) return wrong(path, "a whole number that is not negative");
-      if (type.isUInt32() && from.get<uint64_t>() > UINT32_MAX) return wrong(path, "a number of 32 bits");
+      if (type.isUInt32() && from.get<uint64_t>() > UINT32_MAX) return wrong(path, "a 32-bit number");
       set(from.get<uint64_t>());
       return {};
     case which::FLOAT32:

@@ -72,7 +72,7 @@ outcome<entity> entity_of(std::string_view type, std::string_view url) {
   }
   if (!type.empty() && !find_entity_type(type))
     return fail(fault::invalid, "There is no entity type \"" + std::string{type} + '"');
-  return fail(fault::invalid, "\"" + std::string{url} + "\" is no URL of an entity" +
+  return fail(fault::invalid, "\"" + std::string{url} + "\" is not the URL of an entity" +
                                   (type.empty() ? "" : " of type \"" + std::string{type} + '"'));
 }
 

@@ -138,7 +138,7 @@ outcome<link_facts> get_link(const std::string& name) {
   auto all = list_links();
   if (!all) return tl::unexpected{all.error()};
   auto at = std::find_if(all->begin(), all->end(), [&](const link_facts& link) { return link.name == name; });
-  if (at == all->end()) return fail(fault::not_found, "The host has no link of that name", name);
+  if (at == all->end()) return fail(fault::not_found, "The host has no interface of that name", name);
   return std::move(*at);
 }
 
@@ -147,14 +147,14 @@ outcome<void> mark_link(const std::string& name, const std::string& mark) {
   if (!socket) return tl::unexpected{socket.error()};
   auto link = netlink::find_link(socket->get(), name);
   if (!link) return tl::unexpected{link.error()};
-  if (!is_card(link->get())) return fail(fault::not_found, "There is no card " + name, name);
+  if (!is_card(link->get())) return fail(fault::not_found, "There is no NIC " + name, name);
   if (auto* alias = rtnl_link_get_ifalias(link->get()); alias != nullptr && mark != alias)
-    return fail(fault::already_exists, "The link " + name + " is somebody else's", name);
+    return fail(fault::already_exists, "The interface " + name + " belongs to another owner", name);
   return netlink::set_alias(socket->get(), rtnl_link_get_ifindex(link->get()), mark);
 }
 
 outcome<void> remove_link(const std::string& name, const std::string& mark) {
-  if (!is_interface_name(name)) return fail(fault::invalid, "The link's name is malformed");
+  if (!is_interface_name(name)) return fail(fault::invalid, "The interface name is malformed");
   auto socket = netlink::open_route_socket();
   if (!socket) return tl::unexpected{socket.error()};
   auto link = netlink::find_link(socket->get(), name);
@@ -163,7 +163,7 @@ outcome<void> remove_link(const std::string& name, const std::string& mark) {
   auto* alias = rtnl_link_get_ifalias(link->get());
   if (mark.empty() || alias == nullptr || mark != alias) return {};
   int rc = rtnl_link_delete(socket->get(), link->get()); // by its index, as it was found
-  if (rc < 0 && !netlink::is_gone(rc)) return fail_nl(rc, "Cannot remove link " + name);
+  if (rc < 0 && !netlink::is_gone(rc)) return fail_nl(rc, "Cannot remove interface " + name);
   return {};
 }
 

@@ -43,7 +43,7 @@ outcome<socket_ptr> open_route_socket() {
 outcome<socket_ptr> open_route_socket_of(pid_t leader) {
   unique_fd space{open(("/proc/" + std::to_string(leader) + "/ns/net").c_str(), O_RDONLY | O_CLOEXEC)};
   if (!space) return fail_errno(errno, "Cannot open the network namespace of process " + std::to_string(leader));
-  outcome<socket_ptr> socket = fail(fault::internal, "No socket was made");
+  outcome<socket_ptr> socket = fail(fault::internal, "No socket was created");
   // A socket belongs for ever to the namespace it was made in, so only its making has to happen inside: in a thread
   // that ends there. The way back, which could fail and leave a worker in an instance's namespace, is not needed.
   try {
@@ -74,7 +74,7 @@ outcome<cache_ptr> dump_routes(nl_sock* socket) {
 outcome<link_ptr> find_link(nl_sock* socket, const std::string& name) {
   rtnl_link* link = nullptr;
   int rc = rtnl_link_get_kernel(socket, 0, name.c_str(), &link);
-  if (rc < 0 && !is_gone(rc)) return fail_nl(rc, "Cannot read link " + name);
+  if (rc < 0 && !is_gone(rc)) return fail_nl(rc, "Cannot read interface " + name);
   return link_ptr{rc < 0 ? nullptr : link};
 }
 
@@ -86,12 +86,12 @@ outcome<void> set_alias(nl_sock* socket, int index, const std::string& text) {
       nla_put_string(request.get(), IFLA_IFALIAS, text.c_str()) < 0)
     return fail(fault::backend_failed, "Cannot allocate a message");
   int rc = nl_send_sync(socket, request.release());
-  return rc < 0 ? fail_nl(rc, "Cannot mark a link") : outcome<void>{};
+  return rc < 0 ? fail_nl(rc, "Cannot set the alias of an interface") : outcome<void>{};
 }
 
 outcome<link_ptr> need_link(nl_sock* socket, const std::string& name) {
   auto link = find_link(socket, name);
-  if (link && !*link) return fail(fault::not_found, "There is no link " + name, name);
+  if (link && !*link) return fail(fault::not_found, "There is no interface " + name, name);
   return link;
 }
 

@@ -70,7 +70,7 @@ outcome<void> add_veth(nl_sock* socket, const nic_link& nic, pid_t leader) {
   card.mtu = mtu;
   TRY(fill_inside(inside.get(), card, leader));
   if (int rc = rtnl_link_add(socket, pair.get(), NLM_F_CREATE | NLM_F_EXCL); rc < 0)
-    return fail_nl(rc, "Cannot make the card " + nic.name + " (" + nic.host_name + " on the host)");
+    return fail_nl(rc, "Cannot create the NIC " + nic.name + " (" + nic.host_name + " on the host)");
   return {};
 }
 
@@ -82,7 +82,7 @@ outcome<void> add_macvlan(nl_sock* socket, const nic_link& nic, pid_t leader) {
   rtnl_link_macvlan_set_mode(card.get(), rtnl_link_macvlan_str2mode("bridge"));
   TRY(fill_inside(card.get(), nic, leader));
   if (int rc = rtnl_link_add(socket, card.get(), NLM_F_CREATE | NLM_F_EXCL); rc < 0)
-    return fail_nl(rc, "Cannot make the card " + nic.name + " on " + nic.parent);
+    return fail_nl(rc, "Cannot create the NIC " + nic.name + " on " + nic.parent);
   return {};
 }
 
@@ -96,7 +96,7 @@ outcome<void> add_ipvlan(nl_sock* socket, const nic_link& nic, pid_t leader) {
   TRY(fill_inside(card.get(), nic, leader));
   int rc = rtnl_link_add(socket, card.get(), NLM_F_CREATE | NLM_F_EXCL);
   if (rc == -NLE_OPNOTSUPP) return fail(fault::unsupported, "The kernel of this host has no ipvlan");
-  return rc < 0 ? fail_nl(rc, "Cannot make the card " + nic.name + " on " + nic.parent) : outcome<void>{};
+  return rc < 0 ? fail_nl(rc, "Cannot create the NIC " + nic.name + " on " + nic.parent) : outcome<void>{};
 }
 
 outcome<void> move_in(nl_sock* socket, const nic_link& nic, pid_t leader) {
@@ -244,7 +244,8 @@ outcome<void> answer_for(nl_sock* socket, const nic_link& nic, bool add) {
     rtnl_neigh_set_dst(entry.get(), netlink::to_nl(*value).get());
     int rc = add ? rtnl_neigh_add(socket, entry.get(), NLM_F_CREATE | NLM_F_REPLACE)
                  : rtnl_neigh_delete(socket, entry.get(), 0);
-    if (add && rc < 0 && rc != -NLE_EXIST) return fail_nl(rc, "Cannot answer for " + text + " on " + nic.parent);
+    if (add && rc < 0 && rc != -NLE_EXIST)
+      return fail_nl(rc, "Cannot add a neighbor proxy entry for " + text + " on " + nic.parent);
   }
   return {};
 }
@@ -261,7 +262,7 @@ outcome<void> settle_shared(nl_sock* socket, const nic_link& nic) {
     // It is not switched on for the host: it would not listen to routers any more.
     if (address.find(':') != address.npos && read_net_sysctl(forwarding) != "1")
       return fail(fault::invalid,
-                  "IPv6 addresses of an ipvlan card need the host's sysctl net/" + forwarding + " to be 1");
+                  "IPv6 addresses of an ipvlan NIC need the host's sysctl net/" + forwarding + " to be 1");
     for (auto table : tables)
       if (done) done = add_route(socket, address, loopback, table);
   }
@@ -289,7 +290,7 @@ outcome<void> set_queue(nl_sock* socket, rtnl_link* link, uint32_t length) {
   link_ptr change{rtnl_link_alloc()};
   rtnl_link_set_txqlen(change.get(), length);
   if (int rc = rtnl_link_change(socket, link, change.get(), 0); rc < 0)
-    return fail_nl(rc, "Cannot set the length of the queue");
+    return fail_nl(rc, "Cannot set the transmit queue length");
   return {};
 }
 
@@ -308,7 +309,7 @@ outcome<void> shape(nl_sock* socket, int index, uint64_t bits) {
   rtnl_qdisc_tbf_set_rate(queue.get(), static_cast<int>(bytes), static_cast<int>(burst), 0);
   rtnl_qdisc_tbf_set_limit(queue.get(), static_cast<int>(std::min(burst + bytes / 20, rate_max)));
   if (int rc = rtnl_qdisc_add(socket, queue.get(), NLM_F_CREATE | NLM_F_REPLACE); rc < 0)
-    return fail_nl(rc, "Cannot limit what the instance receives");
+    return fail_nl(rc, "Cannot set the ingress limit");
   return {};
 }
 

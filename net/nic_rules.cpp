@@ -102,7 +102,7 @@ struct texts {
 outcome<void> add_nic(texts& to, const nic_rules& nic) {
   if (!nic.any()) return {};
   if (!is_interface_name(nic.host_name) || !is_hwaddr(nic.hwaddr))
-    return fail(fault::invalid, "The card's name or MAC is malformed");
+    return fail(fault::invalid, "The NIC's name or MAC address is malformed");
   auto in = "    iifname \"" + nic.host_name + "\" ";
   auto& rules = nic.bridged ? to.bridge : to.inet;
   if (nic.egress > 0) {

@@ -37,7 +37,7 @@ outcome<int> own_namespace_id(nl_sock* inside) {
   if (rc >= 0) rc = nl_recvmsgs_default(inside); // the answer
   if (rc >= 0) rc = nl_wait_for_ack(inside);
   nl_socket_modify_cb(inside, NL_CB_VALID, NL_CB_DEFAULT, nullptr, nullptr);
-  if (rc < 0) return fail_nl(rc, "Cannot ask for the host's network namespace");
+  if (rc < 0) return fail_nl(rc, "Cannot get the host's network namespace");
   return id;
 }
 
@@ -92,8 +92,8 @@ outcome<link_ptr> find_card(nl_sock* host, nl_sock* inside, const nic_link& nic)
   });
   auto* found = named != nullptr ? named : count == 1 ? any : nullptr;
   if (found == nullptr && (count > 0 || (!ours && !on_vlan)))
-    return fail(fault::wrong_state,
-                "The card " + nic.name + " cannot be told from others inside; it comes back when the instance stops");
+    return fail(fault::wrong_state, "Cannot identify the NIC " + nic.name +
+                                        " inside the instance; it returns to the host when the instance stops");
   if (found != nullptr) nl_object_get(OBJ_CAST(found)); // the cache goes
   return link_ptr{found};
 }
@@ -111,7 +111,7 @@ outcome<void> unplug_nic(const nic_link& nic, pid_t leader) {
   if (!*link) return {};
   if (nic.what != nic_link::kind::physical) {
     int rc = rtnl_link_delete(inside->get(), link->get());
-    if (rc < 0 && !netlink::is_gone(rc)) return fail_nl(rc, "Cannot remove the card " + nic.name);
+    if (rc < 0 && !netlink::is_gone(rc)) return fail_nl(rc, "Cannot remove the NIC " + nic.name);
     return {};
   }
   unique_fd host{::open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC)};
@@ -119,7 +119,7 @@ outcome<void> unplug_nic(const nic_link& nic, pid_t leader) {
   rtnl_link_set_name(change.get(), nic.parent.c_str());
   rtnl_link_set_ns_fd(change.get(), host.get());
   if (int rc = rtnl_link_change(inside->get(), link->get(), change.get(), 0); rc < 0)
-    return fail_nl(rc, "Cannot take " + nic.parent + " back");
+    return fail_nl(rc, "Cannot move " + nic.parent + " back to the host");
   return {};
 }
 

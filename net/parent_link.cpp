@@ -18,9 +18,10 @@ tl::unexpected<error> bad(fault code, const std::string& link, const std::string
 /// Who else it belongs to: what this server, or another on this host, has made bears its mark.
 outcome<void> check_owner(const link_facts& link) {
   if (link.alias == network_mark)
-    return bad(fault::in_use, link.name, "it is a network itself; let cards say \"network=" + link.name + "\"");
-  if (link.alias.starts_with("troupe-")) return bad(fault::in_use, link.name, "it is part of an instance's card");
-  if (link.type == "loopback") return bad(fault::invalid, link.name, "it leads nowhere");
+    return bad(fault::in_use, link.name,
+               "it is a managed network; set \"network=" + link.name + "\" on the NIC instead");
+  if (link.alias.starts_with("troupe-")) return bad(fault::in_use, link.name, "it belongs to an instance's NIC");
+  if (link.type == "loopback") return bad(fault::invalid, link.name, "it is a loopback interface");
   if (!link.master.empty()) return bad(fault::in_use, link.name, "it is a port of " + link.master);
   return {};
 }
@@ -57,18 +58,19 @@ outcome<void> check_parent(const managed_network& wanted, const managed_network*
   auto is_same = [&](auto* key) { return get(config, key) == get(before->config, key); };
   if (before != nullptr && std::all_of(std::begin(keys), std::end(keys), is_same)) return {};
   auto parent = std::string{get(config, "parent")}, on = link_on_parent(config);
-  if (parent.empty()) return fail(fault::invalid, "\"parent\" is required: the host's link that the network lies on");
+  if (parent.empty()) return fail(fault::invalid, "\"parent\" is required: the host interface that the network uses");
   if (is_true(get(config, "gvrp")) && get(config, "vlan").empty())
     return fail(fault::invalid, "\"gvrp\" needs \"vlan\"");
   if (!is_interface_name(on))
-    return fail(fault::invalid, "The VLAN's link would be " + on + ", which is too long for a name");
+    return fail(fault::invalid, "The name of the VLAN interface, " + on + ", would be too long");
   auto link = get_link(parent);
-  if (!link) return bad(fault::invalid, parent, "the host has no such link now");
+  if (!link) return bad(fault::invalid, parent, "the host has no such interface");
   if (auto good = check_owner(*link); !good) return good;
   if (on == parent && moves)
-    return link->kind == "bridge" ? bad(fault::invalid, parent, "a bridge stays on the host") : outcome<void>{};
+    return link->kind == "bridge" ? bad(fault::invalid, parent, "a bridge cannot be moved into an instance")
+                                  : outcome<void>{};
   if (std::strtol(std::string{get(config, "mtu")}.c_str(), nullptr, 10) > link->mtu)
-    return fail(fault::invalid, "\"mtu\" can be " + std::to_string(link->mtu) + " at most, which is that of " + parent);
+    return fail(fault::invalid, "\"mtu\" can be at most " + std::to_string(link->mtu) + ", the MTU of " + parent);
   return on == parent ? outcome<void>{} : try_vlan(wanted, moves);
 }
 

@@ -48,7 +48,7 @@ outcome<int> make_macvtap(const nic_link& nic) {
   if (nic.mtu > 0) rtnl_link_set_mtu(card.get(), nic.mtu);
   rtnl_link_macvtap_set_mode(card.get(), static_cast<uint32_t>(rtnl_link_macvtap_str2mode("bridge")));
   if (int rc = rtnl_link_add(socket.get(), card.get(), NLM_F_CREATE | NLM_F_EXCL); rc < 0)
-    return netlink::fail_nl(rc, "Cannot make the card " + nic.host_name + " on " + nic.parent);
+    return netlink::fail_nl(rc, "Cannot create the NIC " + nic.host_name + " on " + nic.parent);
   auto made = TRY(netlink::need_link(socket.get(), nic.host_name));
   return rtnl_link_get_ifindex(made.get());
 }
@@ -88,12 +88,13 @@ outcome<unique_fd> open_tap(const nic_link& nic) {
   if (!tap) return fail_errno(errno, "Cannot open /dev/net/tun");
   ifreq request{};
   if (nic.host_name.size() >= sizeof request.ifr_name)
-    return fail(fault::invalid, "The name of a link has at most 15 characters: " + nic.host_name);
+    return fail(fault::invalid, "An interface name can have at most 15 characters: " + nic.host_name);
   nic.host_name.copy(request.ifr_name, nic.host_name.size());
   request.ifr_flags = static_cast<short>(tap_flags | IFF_TUN_EXCL);
   if (ioctl(tap.get(), TUNSETIFF, &request) != 0) {
-    if (errno == EBUSY || errno == EINVAL) return fail(fault::already_exists, "There is a link " + nic.host_name);
-    return fail_errno(errno, "Cannot make the link " + nic.host_name);
+    if (errno == EBUSY || errno == EINVAL)
+      return fail(fault::already_exists, "The interface " + nic.host_name + " already exists");
+    return fail_errno(errno, "Cannot create the interface " + nic.host_name);
   }
   TRY(mark_link(nic.host_name, nic.mark));
   TRY(connect(nic));

@@ -67,10 +67,11 @@ outcome<void> make_aware(nl_sock* socket, const std::string& bridge) {
   if (!link) return tl::unexpected{link.error()};
   auto* alias = *link ? rtnl_link_get_ifalias(link->get()) : nullptr;
   if (alias == nullptr || std::string_view{alias} != network_mark)
-    return fail(fault::invalid, "The bridge " + bridge + " looks at no VLANs (vlan_filtering): switch that on first");
+    return fail(fault::invalid,
+                "The bridge " + bridge + " has VLAN filtering disabled (vlan_filtering): enable it first");
   std::ofstream out{file};
   out << "1" << std::flush;
-  return out.good() ? outcome<void>{} : fail(fault::backend_failed, "Cannot make " + bridge + " look at VLANs");
+  return out.good() ? outcome<void>{} : fail(fault::backend_failed, "Cannot enable VLAN filtering on " + bridge);
 }
 
 uint16_t own_vlan(const std::string& bridge) {
@@ -113,11 +114,11 @@ outcome<void> make_link(nl_sock* socket, const std::string& name, const vlan_lin
   rtnl_link_set_flags(link.get(), IFF_UP);
   int rc = rtnl_link_add(socket, link.get(), NLM_F_CREATE | NLM_F_EXCL);
   if (rc == -NLE_OPNOTSUPP) return fail(fault::unsupported, "The kernel of this host has no VLANs (8021q)");
-  if (rc < 0) return fail_nl(rc, "Cannot make the VLAN " + name);
+  if (rc < 0) return fail_nl(rc, "Cannot create the VLAN " + name);
   auto made = netlink::find_link(socket, name);
   if (!made) return tl::unexpected{made.error()};
   return *made ? netlink::set_alias(socket, rtnl_link_get_ifindex(made->get()), made_by_us)
-               : fail(fault::not_found, "There is no link " + name, name);
+               : fail(fault::not_found, "There is no interface " + name, name);
 }
 
 } // namespace
@@ -127,7 +128,7 @@ outcome<void> set_port_vlans(nl_sock* socket, const std::string& bridge, const s
   if (!wanted.any()) return {};
   auto link = netlink::find_link(socket, port);
   if (!link) return tl::unexpected{link.error()};
-  if (!*link) return fail(fault::not_found, "There is no link " + port, port);
+  if (!*link) return fail(fault::not_found, "There is no interface " + port, port);
   if (auto aware = make_aware(socket, bridge); !aware) return aware;
   auto index = rtnl_link_get_ifindex(link->get());
   uint16_t untagged = wanted.untagged.empty()     ? own_vlan(bridge)
@@ -146,7 +147,7 @@ outcome<void> hold_vlan(nl_sock* socket, const std::string& name, const vlan_lin
                         bool alone) {
   auto parent = netlink::find_link(socket, what.of);
   if (!parent) return tl::unexpected{parent.error()};
-  if (!*parent) return fail(fault::not_found, "There is no link " + what.of, what.of);
+  if (!*parent) return fail(fault::not_found, "There is no interface " + what.of, what.of);
   auto lock = lock_holders();
   auto link = netlink::find_link(socket, name);
   if (!link) return tl::unexpected{link.error()};
@@ -155,12 +156,13 @@ outcome<void> hold_vlan(nl_sock* socket, const std::string& name, const vlan_lin
   std::error_code none;
   if (*link && !is_that_vlan(link->get(), below, what.number))
     return fail(fault::already_exists,
-                "The link " + name + " is no VLAN " + std::to_string(what.number) + " of " + what.of, name);
+                "The interface " + name + " is not VLAN " + std::to_string(what.number) + " of " + what.of, name);
   for (auto& other : fs::directory_iterator{folder, none})
     if (alone && other.path().filename() != mark)
-      return fail(fault::already_exists, "The link " + name + " is in use", name);
+      return fail(fault::already_exists, "The interface " + name + " is in use", name);
   if (*link && alone && !is_made_by_us(link->get()))
-    return fail(fault::already_exists, "The link " + name + " is the host's; give it as parent without a VLAN", name);
+    return fail(fault::already_exists,
+                "The interface " + name + " belongs to the host; use it as parent without a VLAN", name);
   if (!*link)
     if (auto made = make_link(socket, name, what, below); !made) return made;
   fs::create_directories(folder, none);

@@ -8,12 +8,12 @@ mount_points() {
 
 # delete_state FOLDER: all of it but what is mounted there, which is somebody else's once the daemon has cleared the host.
 delete_state() (
-  case $1 in /*/*) ;; *) echo "Not deleted, as it is no state folder: \"$1\"" >&2; exit 1 ;; esac
+  case $1 in /*/*) ;; *) echo "Not deleted, because it is not a state directory: \"$1\"" >&2; exit 1 ;; esac
   [ -r /proc/self/mountinfo ] || exit 1
   newline='
 '
   case $(mount_points)$newline in
-    *"$newline$1/$newline"*) [ -n "${inside:-}" ] && { echo "Kept, as something is mounted there: $1" >&2; return; } ;;
+    *"$newline$1/$newline"*) [ -n "${inside:-}" ] && { echo "Not deleted, because it is a mount point: $1" >&2; return; } ;;
     *"$newline$1/"*) ;;
     *) rm -rf -- "$1" 2>/dev/null || { chattr -R -f -i -a -- "$1" || true; rm -rf -- "$1"; }; return ;;
   esac

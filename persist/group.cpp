@@ -22,8 +22,7 @@ outcome<void> check_key(std::string_view key) {
 outcome<void> check_write(const write& w) {
   bool own = w.where == table::meta && w.key.starts_with(own_meta_prefix);
   if (own || !row_of(w.where).writable)
-    return fail(fault::invalid,
-                std::string{"Records of the store's own in "} + row_of(w.where).name + " cannot be set");
+    return fail(fault::invalid, std::string{"Internal records in "} + row_of(w.where).name + " cannot be set");
   return check_key(w.key);
 }
 
@@ -33,7 +32,7 @@ outcome<void> check_event(const message<schema::Event>& event) {
       return fail(fault::invalid, "The project, kind and entity of an event are too long together");
     return {};
   } catch (const kj::Exception& e) {
-    return fail(fault::invalid, std::string{"An event does not parse: "} + e.getDescription().cStr());
+    return fail(fault::invalid, std::string{"An event cannot be parsed: "} + e.getDescription().cStr());
   }
 }
 
@@ -124,7 +123,7 @@ void group::put(table where, std::string key, std::optional<std::string> value) 
 void group::apply(size_t number) {
   const batch& b = batches_[number];
   if (!holds(b)) {
-    results_[number] = fail(fault::precondition, "The record has changed meanwhile");
+    results_[number] = fail(fault::precondition, "The resource was changed by another request");
     return;
   }
   committed done{++next_.index, {}};

@@ -129,7 +129,7 @@ outcome<std::span<const migration>> due_steps(const std::string& folder, formats
   if (fits && reached == history.newest) return due;
   return fail(fault::corrupt, "The database " + folder + " cannot be migrated: cluster.mdb has format " +
                                   std::to_string(found.cluster) + " and local.mdb has format " +
-                                  std::to_string(found.local) + ", which no release has left together");
+                                  std::to_string(found.local) + ", which no release combines");
 }
 
 outcome<void> migrate(environment& cluster, environment& local, std::span<const migration> due) {

@@ -21,7 +21,7 @@ namespace {
 outcome<unique_fd> claim_folder(const std::string& path) {
   std::error_code made;
   std::filesystem::create_directories(std::filesystem::path{path}.parent_path(), made);
-  if (made) return fail_errno(made.value(), "Cannot create the folder of " + path);
+  if (made) return fail_errno(made.value(), "Cannot create the directory of " + path);
   if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) return fail_errno(errno, "Cannot create " + path);
   unique_fd folder{::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW)};
   if (!folder) return fail_errno(errno, "Cannot open " + path);
@@ -29,7 +29,7 @@ outcome<unique_fd> claim_folder(const std::string& path) {
     if (errno == EWOULDBLOCK) return fail(fault::busy, "Another daemon uses the database in " + path);
     return fail_errno(errno, "Cannot lock " + path);
   }
-  if (::fchmod(folder.get(), 0700) != 0) return fail_errno(errno, "Cannot make " + path + " private");
+  if (::fchmod(folder.get(), 0700) != 0) return fail_errno(errno, "Cannot restrict access to " + path);
   return folder;
 }
 

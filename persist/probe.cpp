@@ -53,7 +53,7 @@ outcome<void> check_length(const std::string& path, MDB_env* env, uint64_t size)
   int64_t used = code ? code : count_used(begun, (size + stat.ms_psize - 1) / stat.ms_psize, info.me_last_pgno);
   if (used == 0) return {};
   txn.reset();
-  if (::truncate(path.c_str(), static_cast<off_t>(size)) != 0) return fail_errno(errno, "Cannot cut " + path);
+  if (::truncate(path.c_str(), static_cast<off_t>(size)) != 0) return fail_errno(errno, "Cannot truncate " + path);
   return damaged(path, "its end is missing");
 }
 
@@ -88,7 +88,7 @@ outcome<std::optional<uint32_t>> probe_format(const std::string& path) {
   mdb_env_set_maxdbs(created, 1);
   int code = mdb_env_open(created, path.c_str(), MDB_NOSUBDIR | MDB_RDONLY | MDB_NOLOCK, 0600);
   if (code == MDB_VERSION_MISMATCH)
-    return fail(fault::newer_format, "The database " + path + " is in a format of another LMDB");
+    return fail(fault::newer_format, "The database " + path + " has the format of another LMDB version");
   if (code > 0 && code != EINVAL && code != ENOMEM) return fail_errno(code, "Cannot open " + path);
   if (code != MDB_SUCCESS) return damaged(path, mdb_strerror(code));
   if (auto whole = check_length(path, created, static_cast<uint64_t>(st.st_size)); !whole)

@@ -122,7 +122,7 @@ outcome<void> write_ahead_log::make_room(segment& in) {
   if (in.room == segment_bytes) return {};
   if (in.room > segment_bytes) { // one record was larger than that
     if (::ftruncate(in.file.get(), static_cast<off_t>(segment_bytes)) != 0)
-      return fail_errno(errno, "Cannot shorten " + in.path);
+      return fail_errno(errno, "Cannot truncate " + in.path);
     in.room = segment_bytes;
     return {};
   }

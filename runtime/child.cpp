@@ -134,7 +134,7 @@ outcome<std::unique_ptr<child>> adopt(loop& on, pid_t pid, uint64_t start_time, 
   unique_fd pidfd{static_cast<int>(::syscall(SYS_pidfd_open, pid, 0))};
   // The start time is read after the pidfd is open: what it names had this pid then, and still has it now.
   if (!pidfd || start_time == 0 || process_start_time(pid) != start_time || has_ended(pidfd.get()))
-    return fail(fault::not_found, "The process " + std::to_string(pid) + " is gone");
+    return fail(fault::not_found, "The process " + std::to_string(pid) + " no longer exists");
   return watch(on, std::make_shared<process>(pid, std::move(pidfd), false, [call = std::move(ended)](child_exit) {
                  if (call) call();
                }));

@@ -8,23 +8,22 @@ namespace troupe {
 
 outcome<daemon_config> parse_command_line(int argc, const char* const* argv) {
   daemon_config made;
-  CLI::App app{"The daemon of Troupe, which runs system containers and virtual machines", "trouped"};
-  app.add_option("--dir", made.directory, "Where the daemon keeps its state")
+  CLI::App app{"The Troupe daemon, which runs system containers and virtual machines", "trouped"};
+  app.add_option("--dir", made.directory, "State directory of the daemon")
       ->envname("TROUPE_DIR")
       ->type_name("DIR")
       ->capture_default_str();
   app.add_option("--group", made.group,
-                 "Whose members may use the daemon's sockets, and so are as good as root; by default those of \"" +
-                     std::string{usual_group} + "\", if there is such a group")
+                 "Group whose members may use the daemon's sockets, which is equivalent to root access (default: \"" +
+                     std::string{usual_group} + "\", if it exists)")
       ->type_name("GROUP");
-  app.add_flag(
-      "--clear-host", made.clear_host,
-      "Do not serve: stop all instances, take networks and mounts off the host, and end. What is stored stays");
-  app.add_option("--lxcfs", made.lxcfs, "Where lxcfs is mounted, by which containers see their own limits; or none")
+  app.add_flag("--clear-host", made.clear_host,
+               "Stop all instances, remove networks and mounts from the host, and exit. Stored data is kept");
+  app.add_option("--lxcfs", made.lxcfs, "Mount point of lxcfs, which shows containers their own limits; or none")
       ->envname("TROUPE_LXCFS")
       ->type_name("DIR")
       ->capture_default_str();
-  app.add_flag("--debug", made.debug, "Log what is done in detail");
+  app.add_flag("--debug", made.debug, "Enable debug logging");
   app.set_version_flag("--version", std::string{TROUPE_VERSION});
   try {
     app.parse(argc, argv);
@@ -37,7 +36,7 @@ outcome<daemon_config> parse_command_line(int argc, const char* const* argv) {
   }
   if (made.lxcfs == "none") made.lxcfs.clear();
   if (!made.lxcfs.empty()) made.lxcfs = std::filesystem::absolute(made.lxcfs).string();
-  if (made.directory.empty()) return fail(fault::invalid, "The state directory has no name");
+  if (made.directory.empty()) return fail(fault::invalid, "The path of the state directory is empty");
   if (made.group.empty() && ::getgrnam(usual_group)) made.group = usual_group;
   return made;
 }

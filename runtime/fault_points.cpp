@@ -22,7 +22,7 @@ outcome<void> fault_points::arm(std::string_view list) {
     auto equals = entry.find('=');
     auto what = equals == entry.npos ? std::string_view{} : entry.substr(equals + 1);
     if (what != "kill" && what != "fail")
-      return fail(fault::invalid, "TROUPE_FAULTS is a list of POINT=kill or POINT=fail");
+      return fail(fault::invalid, "TROUPE_FAULTS must be a list of POINT=kill or POINT=fail");
     wanted[std::string{entry.substr(0, equals)}] = what == "kill" ? effect::kill : effect::fail;
   }
   std::lock_guard lock{guard_};

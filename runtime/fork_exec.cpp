@@ -76,7 +76,7 @@ IN_CHILD const char* become(plan& p) {
   if (!place_descriptors(p)) return "pass the descriptors to";
   if (::syscall(SYS_chdir, "/") < 0) return "change to / for";
   if (p.daemon) {
-    if (::syscall(SYS_prctl, PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) < 0) return "tie to the daemon the program";
+    if (::syscall(SYS_prctl, PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) < 0) return "set the parent death signal of";
     if (::syscall(SYS_getppid) != p.daemon) ::syscall(SYS_exit_group, 127); // it died before we were tied to it
   }
   reset_signals();
@@ -157,7 +157,7 @@ outcome<started> fork_exec(const child_spec& spec) {
                     &pidfd, nullptr, nullptr);
     number = errno;
   }
-  if (pid < 0) return fail_errno(number, "Cannot make a process for " + spec.command[0]);
+  if (pid < 0) return fail_errno(number, "Cannot create a process for " + spec.command[0]);
   started made{pid, unique_fd{pidfd}};
   if (!p.failed) return made;
   siginfo_t info{};

@@ -149,11 +149,11 @@ struct loop::data {
 loop::loop(std::string name) : data_{std::make_unique<data>()} {
   auto* d = data_.get();
   if (int e = uv_loop_init(&d->uv))
-    throw std::runtime_error{std::string{"Cannot make an event loop: "} + uv_strerror(e)};
+    throw std::runtime_error{std::string{"Cannot create an event loop: "} + uv_strerror(e)};
   d->wake.data = d;
   if (int e = uv_async_init(&d->uv, &d->wake, [](uv_async_t* a) { static_cast<data*>(a->data)->drain(); })) {
     uv_loop_close(&d->uv);
-    throw std::runtime_error{std::string{"Cannot make an event loop: "} + uv_strerror(e)};
+    throw std::runtime_error{std::string{"Cannot create an event loop: "} + uv_strerror(e)};
   }
   d->thread = std::thread{[d] { d->run(); }};
   pthread_setname_np(d->thread.native_handle(), name.substr(0, 15).c_str()); // the kernel's limit

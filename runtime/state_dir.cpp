@@ -53,7 +53,7 @@ outcome<unique_fd> make_directory(const std::string& path, mode_t mode, bool& fr
   if (::mkdir(path.c_str(), mode) == 0)
     fresh = true;
   else if (errno != EEXIST)
-    return fail_errno(errno, "Cannot make the directory " + path);
+    return fail_errno(errno, "Cannot create the directory " + path);
   unique_fd dir{::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
   struct stat found {};
   if (!dir || ::fstat(dir.get(), &found) != 0) return fail_errno(errno, "Cannot open the directory " + path);
@@ -66,10 +66,10 @@ outcome<unique_fd> make_directory(const std::string& path, mode_t mode, bool& fr
 outcome<std::string> make_top(const std::string& wanted) {
   std::error_code failed;
   auto absolute = std::filesystem::absolute(wanted, failed).lexically_normal();
-  if (wanted.empty() || failed) return fail(fault::invalid, "The state directory has no name");
+  if (wanted.empty() || failed) return fail(fault::invalid, "The path of the state directory is empty");
   if (!absolute.has_filename()) absolute = absolute.parent_path();
   std::filesystem::create_directories(absolute.parent_path(), failed);
-  if (failed) return fail_errno(failed.value(), "Cannot make the directory " + absolute.parent_path().string());
+  if (failed) return fail_errno(failed.value(), "Cannot create the directory " + absolute.parent_path().string());
   bool fresh = false;
   if (auto made = make_directory(absolute, walkable, fresh); !made) return tl::unexpected{made.error()};
   std::unique_ptr<char, decltype(&std::free)> real{::realpath(absolute.c_str(), nullptr), &std::free};

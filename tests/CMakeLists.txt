@@ -28,6 +28,7 @@ add_dependencies(test_backends troupe-unpack troupe-pack troupe-convert troupe-r
 target_link_options(test_backends PRIVATE -Wl,--no-as-needed ${archive_LINK_LIBRARIES} -Wl,--as-needed)
 
 add_test(NAME lint_rules COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/lint_test.py)
+add_test(NAME lint_wording COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/wording_test.py)
 add_test(NAME lint_tidy COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/tidy_test.py)
 
 # A storage driver for tests, whose volumes are mounted while somebody uses them, and a daemon that has it.

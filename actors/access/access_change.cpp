@@ -33,7 +33,8 @@ outcome<void> check_gift(const principal& who, const rights& given) {
     return one.on == the_server() && one.entitlement == "admin";
   });
   if (who.level == trust::granted && (who.given->cover(given) || (manager && !makes_administrators))) return {};
-  return fail(fault::forbidden, "You cannot give or change what gives a right that you do not have");
+  return fail(fault::forbidden,
+              "You cannot grant a permission that you do not have, or change a group or identity that grants one");
 }
 
 outcome<void> check_groups(const snapshot& records, const std::vector<std::string>& groups) {
@@ -59,10 +60,10 @@ outcome<certificate> usable_certificate(std::string_view given) {
 outcome<void> check_access_name(std::string_view noun, std::string_view name) {
   constexpr size_t bytes_max = 200;
   if (name.empty() || name.size() > bytes_max)
-    return fail(fault::invalid, std::string{noun} + " names have 1 to 200 bytes");
+    return fail(fault::invalid, std::string{noun} + " names must be 1 to 200 bytes long");
   if (auto good = check_text("name", name); !good) return good;
   if (name.find_first_of("/\n\t") == name.npos && name != "." && name != "..") return {};
-  return fail(fault::invalid, std::string{noun} + " names have neither slashes nor line breaks");
+  return fail(fault::invalid, std::string{noun} + " names must not contain slashes or line breaks");
 }
 
 } // namespace troupe

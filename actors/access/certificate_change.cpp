@@ -161,13 +161,13 @@ outcome<void> check_certificate(const snapshot& records, put_reader put) {
   if (auto good = check_text("name", view(put.getName())); !good) return good;
   if (view(put.getType()) == "server")
     return fail(fault::unsupported,
-                "Certificates of type \"server\" are not kept here: a server joins a cluster with a token");
+                "Certificates of type \"server\" are not supported: a server joins a cluster with a join token");
   if (std::find(std::begin(types), std::end(types), view(put.getType())) == std::end(types))
-    return fail(fault::invalid, "A certificate's type is client or metrics");
+    return fail(fault::invalid, "Certificate type must be client or metrics");
   auto projects = to_vector(put.getProjects());
   if (!projects.empty() && !put.getRestricted())
     return fail(fault::invalid, "Only a restricted certificate can have projects");
-  if (projects.size() > projects_max) return fail(fault::too_large, "A certificate can have 1000 projects");
+  if (projects.size() > projects_max) return fail(fault::too_large, "A certificate can have at most 1000 projects");
   for (auto& project : projects)
     if (project.empty() || !records.get(table::projects, project))
       return fail(fault::not_found, "Project \"" + project + "\" not found");
@@ -192,7 +192,7 @@ outcome<std::string> full_certificate_fingerprint(const snapshot& records, std::
       return found.size() < 2;
     });
   if (found.empty()) return fail(fault::not_found, "Certificate not found");
-  if (found.size() > 1) return fail(fault::invalid, "More than one certificate begins like this");
+  if (found.size() > 1) return fail(fault::invalid, "More than one certificate matches the fingerprint");
   return found.front();
 }
 

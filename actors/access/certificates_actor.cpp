@@ -189,7 +189,7 @@ answers<operation_record> join(const trust_ptr& me, const join_by_secret& reques
     refuse(me, request, refused);
     return refused;
   }
-  if (me->checks >= checks_max) return error{fault::busy, "Too many others are trying to join; try again"};
+  if (me->checks >= checks_max) return error{fault::busy, "Too many password checks are in progress; try again"};
   auto promise = promise_of(me->self);
   ++me->checks;
   auto stored = server_text(me->with.db.read(), "core.trust_password");

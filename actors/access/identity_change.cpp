@@ -44,7 +44,7 @@ outcome<certificate> new_certificate(const snapshot& records, std::string_view g
   if (!parsed) return parsed;
   if (records.get(table::certificates, parsed->fingerprint) ||
       records.get(records_of, identity_key("tls", parsed->fingerprint)))
-    return fail(fault::already_exists, "The certificate is trusted already");
+    return fail(fault::already_exists, "The certificate is already trusted");
   return parsed;
 }
 
@@ -87,7 +87,7 @@ outcome<void> replace_certificate(const snapshot& records, saga& plan, identity_
   auto given = decode_certificate(certificate_given);
   if (given && !pem.empty() && to_pem(*given) == pem) return {};
   if (method != "tls" || pending)
-    return fail(fault::invalid, "Only an identity with a certificate can be given another");
+    return fail(fault::invalid, "Only a TLS identity that has a certificate can be given a new one");
   auto shown = new_certificate(records, certificate_given);
   if (!shown) return tl::unexpected{shown.error()};
   after = with_certificate(after, *shown);
@@ -209,10 +209,10 @@ outcome<plan_ptr> plan_login(const snapshot& records, const note_login& request)
     return std::tuple{text(i.getSubject()), to_vector(i.getGroups()), i.getToldAt()};
   });
   if (subject != request.subject)
-    return fail(fault::forbidden, "The identity provider says that this e-mail address is now another person's; an "
-                                  "administrator has to delete the identity of before");
+    return fail(fault::forbidden, "The identity provider says that this e-mail address now belongs to another user; an "
+                                  "administrator has to delete the old identity");
   if (request.told_at < told_at)
-    return fail(fault::precondition, "The identity provider has said something newer of this identity");
+    return fail(fault::precondition, "The identity provider has sent newer data for this identity");
   auto after = record_of(request, groups);
   auto plan = identity_plan(*request.head, "Updating identity", key);
   plan->commit.conditions.push_back(unchanged(records, records_of, key));

@@ -44,7 +44,7 @@ progress_sink report_to(const services& with, const std::string& operation, cons
 
 void perform(const archives_ptr& me, const step_act& act, step_promise promise) {
   auto row = std::find_if(std::begin(acts), std::end(acts), [&](auto& each) { return each.kind == act.kind(); });
-  if (row == std::end(acts)) return promise.deliver(error{fault::internal, "No archive performs " + act.kind()});
+  if (row == std::end(acts)) return promise.deliver(error{fault::internal, "Unknown archive step: " + act.kind()});
   auto stop = me->working[act.operation()] = std::make_shared<cancel_token>();
   on_blocking_thread(
       me->self, me->with,

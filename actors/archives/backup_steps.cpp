@@ -51,7 +51,7 @@ outcome<void> send_into(volume_streams& streams, const root_mount& volume, const
 outcome<volume_streams*> streams_of(storage_driver& driver) {
   if (auto* streams = driver.streams()) return streams;
   return fail(fault::unsupported,
-              "The storage driver \"" + std::string{driver.traits().name} + "\" has no optimized form of backups");
+              "The storage driver \"" + std::string{driver.traits().name} + "\" does not support optimized backups");
 }
 
 // Streams of the volumes, each against the one before, and a list of them.
@@ -236,7 +236,7 @@ outcome<step_done> pack_backup(const services& with, const step_act& act, const 
 outcome<step_done> unpack_import(const services& with, const step_act& act, const progress_sink& progress,
                                  const cancel_token& stop) {
   auto started = input_of<started_import>(act);
-  if (!started) return fail(fault::internal, "The upload is gone");
+  if (!started) return fail(fault::internal, "The uploaded file no longer exists");
   auto& from = *started;
   auto step = act.step();
   auto driver = driver_of_pool(with, get(step.args, "pool"));

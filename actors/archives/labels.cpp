@@ -106,7 +106,7 @@ void remove_stale(const services& with) {
 void note_failed(const labels_ptr& me, const writing_result& done) {
   if (done.failed.empty()) return;
   if (std::exchange(me->told, done.why) != done.why)
-    log().warn("{} volumes have old labels for now: {}", done.failed.size(), done.why);
+    log().warn("The recovery labels of {} volumes are out of date: {}", done.failed.size(), done.why);
   if (me->failed.empty()) send_later(me->self, again_after, try_failed_again{});
   me->failed.insert(done.failed.begin(), done.failed.end());
 }

@@ -39,8 +39,9 @@ json read_label(const volume_labels& labels, const volume_id& volume) {
 
 outcome<void> check_label(const json& says, const volume_id& volume) {
   if (!says.is_array()) return {};
-  return fail(fault::corrupt, "Its label, .labels/" + volume.kind + '/' + volume.name +
-                                  " in the pool, is empty or damaged: mend it, or delete it, and what it said is lost");
+  return fail(fault::corrupt,
+              "Its label, .labels/" + volume.kind + '/' + volume.name +
+                  " in the pool, is empty or damaged: repair it, or delete it and lose the configuration that it held");
 }
 
 // ---- what the server itself kept of an instance, each in its form: a pool may come from anywhere
@@ -139,7 +140,7 @@ outcome<void> describe_instance(lost_thing& out, const json& says, const labelle
   if (!what) return tl::unexpected{what.error()};
   auto name = what->instance.read([](auto i) { return text(i.getName()); });
   if (name != out.name || what->is_machine() != (out.volume.kind == "virtual-machines"))
-    return fail(fault::invalid, "Its label is that of another instance");
+    return fail(fault::invalid, "Its label belongs to another instance");
   out.own = own_config(member(container, "config"));
   out.id = number_in(says, "id");
   out.ids = {static_cast<uint32_t>(number_in(says, "idmap_base")),
@@ -156,7 +157,7 @@ outcome<void> describe_custom(lost_thing& out, const json& says, const labelled_
                                 {"volume_snapshots", take_snapshots(out, snapshots)}});
   if (!what) return tl::unexpected{what.error()};
   if (what->volume.read([](auto v) { return text(v.getName()); }) != out.name)
-    return fail(fault::invalid, "Its label is that of another volume");
+    return fail(fault::invalid, "Its label belongs to another volume");
   out.custom = std::make_shared<volume_index>(std::move(*what));
   return {};
 }
@@ -216,7 +217,7 @@ void tell_of_orphans(found_things& out, const std::string& pool, const labelled_
     if (slash == owner.npos || std::any_of(out.lost.begin(), out.lost.end(), is_it)) continue;
     out.left.push_back(std::to_string(snapshots.size()) + " snapshots on pool \"" + pool + "\" of \"" +
                        owner.substr(slash + 1) + "\" in project \"" + owner.substr(0, slash) +
-                       "\", which is not among what was found");
+                       "\", which was not found");
   }
 }
 
@@ -258,7 +259,7 @@ outcome<found_things> find_lost_things(const store& db, const std::string& pool,
     auto done = check_label(says, volume);
     if (done) done = custom ? describe_custom(it, says, of_volumes) : describe_instance(it, says, of_instances);
     if (done && has_name_of_instance(records, it))
-      done = fail(fault::already_exists, "There is an instance of that name already");
+      done = fail(fault::already_exists, "An instance with that name already exists");
     if (done)
       out.lost.push_back(std::move(it));
     else
@@ -266,7 +267,7 @@ outcome<found_things> find_lost_things(const store& db, const std::string& pool,
   }
   if (unknown > 0)
     out.left.push_back(std::to_string(unknown) + " snapshots on pool \"" + pool +
-                       "\": nothing says whose they are, as an older release made them");
+                       "\": their owner is unknown, because an older release created them");
   tell_of_orphans(out, pool, of_instances, false);
   tell_of_orphans(out, pool, of_volumes, true);
   std::stable_partition(out.lost.begin(), out.lost.end(), [](auto& each) { return each.custom != nullptr; });

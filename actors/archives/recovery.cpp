@@ -178,7 +178,7 @@ void need_profiles(needs& out, const snapshot& records, const lost_thing& it, de
       now = *was;
     }
     if (now && was != it.profiles.end() && !is_same(*now, *was))
-      out.changed.insert(title_of(key) + ", which is another than it was: what comes back follows it as it is now");
+      out.changed.insert(title_of(key) + " has changed: recovered instances use its current configuration");
     if (!now) out.missing.insert("Profile \"" + name + "\" in project \"" + home + '"');
     if (now)
       for (auto& [device, options] : now->read([](auto p) { return to_map(p.getDevices()); }))
@@ -355,7 +355,7 @@ outcome<recovery_plan> plan_alone(const services& with, const wanted_pools& pool
 outcome<std::unique_lock<std::mutex>> one_at_a_time() {
   static std::mutex recovering;
   std::unique_lock alone{recovering, std::try_to_lock};
-  if (!alone) return fail(fault::busy, "Another recovery is under way");
+  if (!alone) return fail(fault::busy, "Another recovery is in progress");
   return alone;
 }
 
@@ -372,8 +372,7 @@ outcome<void> recover_all(const services& with, const wanted_pools& pools, const
   if (!alone) return tl::unexpected{alone.error()};
   auto plan = plan_alone(with, pools);
   if (!plan) return tl::unexpected{plan.error()};
-  if (!plan->missing.empty())
-    return fail(fault::wrong_state, "These have to be made first: " + joined(plan->missing, "; "));
+  if (!plan->missing.empty()) return fail(fault::wrong_state, "Create these first: " + joined(plan->missing, "; "));
   std::vector<std::string> failed;
   auto note = [&](const std::string& title, const outcome<void>& done) {
     if (!done) failed.push_back(title + ": " + done.error().message);

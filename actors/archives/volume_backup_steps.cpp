@@ -24,7 +24,7 @@ volume_backup volume_backup_record(const saga_step& step, uint64_t size) {
 outcome<void> settle_disk(storage_driver& driver, const volume_id& disk, std::string_view size) {
   auto done = driver.limit_volume(disk, parse_size(size).value_or(0));
   if (!done && done.error().code == fault::invalid)
-    return fail(fault::invalid, "The disk in the backup is larger than the size that its index names");
+    return fail(fault::invalid, "The disk in the backup is larger than the size in its index");
   return done;
 }
 
@@ -62,7 +62,7 @@ outcome<step_done> pack_volume(const services& with, const step_act& act, const 
 outcome<step_done> unpack_volume(const services& with, const step_act& act, const progress_sink& progress,
                                  const cancel_token& stop) {
   auto from = input_of<started_volume_import>(act);
-  if (!from) return fail(fault::internal, "The upload is gone");
+  if (!from) return fail(fault::internal, "The uploaded file no longer exists");
   auto driver = driver_of_pool(with, act.arg("pool"));
   if (!driver) return tl::unexpected{driver.error()};
   std::vector<root_mount> lent;

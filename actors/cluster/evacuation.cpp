@@ -88,8 +88,9 @@ outcome<void> for_each_evacuee(const member_job& job, const std::vector<evacuee>
   for (auto& one : all)
     if (auto done = act(job.in(one.project), one); !done && job.with.db.read().get(table::instances, one.key()))
       failures += (failures.empty() ? "" : "; ") + one.key() + ": " + done.error().message;
-  return failures.empty() ? outcome<void>{}
-                          : fail(fault::backend_failed, "Some instances have not come along: " + failures);
+  return failures.empty()
+             ? outcome<void>{}
+             : fail(fault::backend_failed, "Some instances could not be migrated, stopped or started: " + failures);
 }
 
 outcome<void> reach_state(const member_job& job, member_state to) {

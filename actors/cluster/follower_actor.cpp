@@ -47,7 +47,7 @@ bool has_changed(const std::set<record_key>& changed, std::initializer_list<tabl
 
 void perform_quietly(const follower_ptr& me, std::vector<saga_step> steps) {
   perform_steps(me->self, me->with, std::move(steps), [](const outcome<void>& done) {
-    if (!done) log().warn("This member does not follow the cluster: {}", done.error().message);
+    if (!done) log().warn("This member cannot apply the cluster's configuration: {}", done.error().message);
   });
 }
 
@@ -97,7 +97,7 @@ void plan_things(const follower_ptr& me, const snapshot& records, const std::set
 void drop_image(const follower_ptr& me, const snapshot& records, const std::string& fingerprint) {
   perform_steps(me->self, me->with, steps_after_removal(records, fingerprint),
                 [me, fingerprint](const outcome<void>& done) {
-                  if (!done) return log().warn("This member keeps a deleted image: {}", done.error().message);
+                  if (!done) return log().warn("This member cannot remove a deleted image: {}", done.error().message);
                   auto now = me->with.db.read();
                   if (!projects_with_image(now, fingerprint).empty()) return;
                   batch unloaded;

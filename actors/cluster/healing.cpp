@@ -20,7 +20,7 @@ outcome<std::vector<member_facts>> heirs_of(const member_job& job, schema::Insta
   auto records = job.with.db.read();
   auto effective = expand(records, instance);
   if (get(effective.config, "cluster.evacuate", "auto") == "auto" && is_bound_to_host(effective.devices))
-    return fail(fault::wrong_state, "It has a device of its member's host, or a custom volume");
+    return fail(fault::wrong_state, "The instance uses a host device or a custom volume");
   auto all = place_instance(records, job.head->who, wish_of(records, instance));
   if (auto any = all.and_then(&placement::chosen); !any) return tl::unexpected{any.error()};
   std::ranges::stable_sort(all->members, {}, &placement::candidate::instances);
@@ -101,7 +101,8 @@ outcome<void> heal_instances(const member_job& job, member_id lost) {
       raise_warning(job.with, warnings::not_healed, project, url, done.error().message);
       failures += (failures.empty() ? "" : "; ") + in_project(project, view(s.getName())) + ": " + done.error().message;
     });
-  return failures.empty() ? outcome<void>{} : fail(fault::backend_failed, "Some instances are not healed: " + failures);
+  return failures.empty() ? outcome<void>{}
+                          : fail(fault::backend_failed, "Some instances did not fail over: " + failures);
 }
 
 } // namespace troupe

@@ -40,12 +40,11 @@ outcome<void> check_newcomer(const snapshot& records, schema::JoinRequest::Reade
   auto address = member_address(view(request.getAddress()));
   if (!address) return tl::unexpected{address.error()};
   auto all = all_members(records);
-  if (all.size() >= members_max) return fail(fault::too_large, "A cluster has 250 members at most");
+  if (all.size() >= members_max) return fail(fault::too_large, "A cluster can have at most 250 members");
   auto lowest = UINT32_MAX;
   for (auto& one : all) {
     if (one.address == *address || one.fingerprint == view(request.getFingerprint()))
-      return fail(fault::already_exists,
-                  "Cluster member \"" + one.name + "\" is the server at " + one.address + " already");
+      return fail(fault::already_exists, "Cluster member \"" + one.name + "\" already exists at " + one.address);
     lowest = std::min(lowest, one.record.read([](auto m) { return m.getFormat(); }));
   }
   if (request.getFormat() >= lowest) return {};

@@ -102,7 +102,7 @@ void keep_guard(const lease_ptr& me, const lease_then& then) {
   on_thread_of(me->threads, me->self, find, [me, has_ended, then](const outcome<std::shared_ptr<child>>& found) {
     me->finding_guard = false;
     if (!found || *has_ended) find_guard_later(me);
-    if (found && *has_ended) return then(fail(fault::backend_failed, "troupe-fence has ended at once"));
+    if (found && *has_ended) return then(fail(fault::backend_failed, "troupe-fence exited immediately"));
     if (found) me->guard = *found;
     then(found.map([](auto&&) {}));
   });

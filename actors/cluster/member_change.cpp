@@ -21,11 +21,11 @@ struct own_state_row {
 };
 const std::vector<own_state_row>& own_state_rows() {
   static const std::vector<own_state_row> rows{
-      {member_state::ACTIVE, {member_state::JOINING}, "cluster-member-joined", "has joined already"},
+      {member_state::ACTIVE, {member_state::JOINING}, "cluster-member-joined", "has already joined"},
       {member_state::EVACUATING,
        {member_state::ACTIVE, member_state::EVACUATING, member_state::RESTORING},
        "cluster-member-evacuating",
-       "is evacuated already, or is joining or leaving"},
+       "is already evacuated, or is joining or leaving"},
       {member_state::EVACUATED, {member_state::EVACUATING}, "cluster-member-evacuated", "is not being evacuated"},
       {member_state::RESTORING,
        {member_state::EVACUATED, member_state::EVACUATING, member_state::RESTORING},
@@ -54,7 +54,7 @@ outcome<void> check_member_config(const config_map& config) {
 outcome<void> check_roles(const std::vector<std::string>& roles) {
   for (auto& one : roles) {
     if (one == "event-hub")
-      return fail(fault::unsupported, "No member needs the role \"event-hub\": the leader passes all events on");
+      return fail(fault::unsupported, "The role \"event-hub\" is not needed: the leader relays all events");
     if (one == "ovn-chassis")
       return fail(fault::unsupported, "The role \"ovn-chassis\" is for OVN networks, which are not supported yet");
     if (one != "database" && one != "database-leader" && one != "database-standby")
@@ -65,7 +65,7 @@ outcome<void> check_roles(const std::vector<std::string>& roles) {
 
 outcome<void> check_member_put(schema::ClusterMemberPut::Reader put, const config_map& config, bool sets_groups) {
   if (sets_groups && put.getGroups().size() == 0)
-    return fail(fault::invalid, "A cluster member has to be in one group at least");
+    return fail(fault::invalid, "A cluster member must be in at least one group");
   return check_member_config(config)
       .and_then([&] { return check_roles(to_vector(put.getRoles())); })
       .and_then([&] { return check_distinct("Cluster group", to_vector(put.getGroups())); })
@@ -76,7 +76,7 @@ outcome<void> check_member_put(schema::ClusterMemberPut::Reader put, const confi
 outcome<void> check_orderly_removal(const snapshot& records, const member_facts& member) {
   if (!member.online)
     return fail(fault::unavailable,
-                "Cluster member \"" + member.name + "\" is offline; --force removes it all the same");
+                "Cluster member \"" + member.name + "\" is offline; use --force to remove it anyway");
   auto stays = [&](const member_facts& other) {
     return other.id != member.id && other.online && other.state != member_state::LEAVING;
   };
@@ -110,8 +110,7 @@ outcome<void> check_member_name(const std::string& name) {
 }
 
 outcome<void> check_new_member_name(const snapshot& records, const std::string& name) {
-  if (member_named(records, name))
-    return fail(fault::already_exists, "The cluster has a member \"" + name + "\" already");
+  if (member_named(records, name)) return fail(fault::already_exists, "Cluster member \"" + name + "\" already exists");
   return check_clustered(records).and_then([&] { return check_member_name(name); });
 }
 

@@ -69,7 +69,7 @@ outcome<void> regroup(batch& into, const member_facts& member, const group_facts
   std::erase(groups, before.name);
   if (is_in) groups.push_back(after.name);
   if (groups.empty())
-    return fail(fault::invalid, "Cluster member \"" + member.name + "\" has to be in one group at least");
+    return fail(fault::invalid, "Cluster member \"" + member.name + "\" must be in at least one group");
   change_member(into, member, [&](schema::MemberSpec::Builder m) {
     fill(m.initGroups(static_cast<unsigned>(groups.size())), groups);
   });

@@ -107,7 +107,7 @@ void end_used_tokens(const members_ptr& me, const snapshot& records) {
     if (me->inviting.contains(operation) || operation_of_invitation(records, name) == operation) continue;
     end_token(me, operation,
               member_named(records, name) ? outcome<void>{}
-                                          : fail(fault::cancelled, "A newer token has taken its place"));
+                                          : fail(fault::cancelled, "The token was replaced by a newer one"));
   }
 }
 
@@ -160,12 +160,12 @@ answers<invited_member> invite(const members_ptr& me, const invite_member& reque
 // ---- without a leader
 
 void become_single(const members_ptr& me, const std::function<void()>& then) {
-  log().warn("This server is no member of its cluster any more");
+  log().warn("This server is no longer a member of its cluster");
   ask<void>(me->self, me->with.find(role::store), end_membership{leaving_batch}, [me, then](const outcome<void>& done) {
     if (!done) log().error("The server cannot leave its cluster: {}", done.error().message);
     if (done && !keys_of(me->with.db.read(), table::instances).empty())
       raise_warning(me->with, warnings::left_cluster, "", "/1.0",
-                    "Its instances are still here, and the cluster does not know them");
+                    "Its instances are still on this server, but not in the cluster's database");
     then();
   });
 }
@@ -254,8 +254,9 @@ sure_promise wait_for_departure(const members_ptr& me, member_id who) {
   me->departures.emplace(who, promise);
   send_later(me->self, departure_patience, resume{[promise] {
                if (promise.pending())
-                 promise.deliver(error{fault::unavailable,
-                                       "The member leaves as soon as the other voters have a majority without it"});
+                 promise.deliver(
+                     error{fault::unavailable,
+                           "The member will be removed as soon as the other voters have a quorum without it"});
              }});
   look_after_members(me);
   return promise;

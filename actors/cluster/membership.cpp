@@ -26,7 +26,7 @@ std::string shut_out_key(const std::string& fingerprint) { return "shut out/" + 
 
 // Such an operation was planned for a server without a cluster.
 outcome<void> check_at_rest(const snapshot& records, std::initializer_list<std::string_view> kinds) {
-  if (is_clustered(records)) return fail(fault::wrong_state, "This server is part of a cluster already");
+  if (is_clustered(records)) return fail(fault::wrong_state, "This server is already part of a cluster");
   for (auto& id : keys_of(records, table::journal)) {
     auto record = load<schema::Operation>(records, table::operations, id);
     auto kind = record ? record->read([](auto op) { return text(op.getKind()); }) : std::string{};
@@ -133,7 +133,7 @@ outcome<void> check_may_join(const snapshot& records) {
   if (auto good = check_at_rest(records, {"pool.", "network.", "instance.", "volume."}); !good) return good;
   auto things = things_at(records, own_location(records));
   if (things.empty()) return {};
-  return fail(fault::in_use, "A server joins a cluster without instances and custom volumes; this one has \"" +
+  return fail(fault::in_use, "A server must have no instances or custom volumes to join a cluster; this one has \"" +
                                  things.front().second + '"');
 }
 
@@ -204,10 +204,10 @@ message<schema::Peers> known_peers(const services& with) {
 
 outcome<void> check_own_place(const snapshot& records) {
   if (is_clustered(records) || all_members(records).empty()) return {};
-  return fail(fault::corrupt,
-              "This server was a member of a cluster and has lost local.mdb, which says which one. Remove it from the "
-              "cluster with "
-              "--force, move the folder \"database\" away, and bring its instances back with troupe recover");
+  return fail(
+      fault::corrupt,
+      "This server was a cluster member and has lost local.mdb, which holds its member identity. Remove it from the "
+      "cluster with --force, move the directory \"database\" away, and restore its instances with troupe recover");
 }
 
 message<schema::Event> cluster_event(header head, std::string_view action) {

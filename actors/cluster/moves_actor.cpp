@@ -70,7 +70,8 @@ void depart(const moves_ptr& me, const step_act& act, const step_promise& promis
     settle_departure(me, act.operation(), act.step(), [promise, arrived](const outcome<bool>& has_gone) {
       if (!has_gone) return promise.deliver(has_gone.error());
       if (!*has_gone)
-        return promise.deliver(arrived ? error{fault::internal, "The instance is still here"} : arrived.error());
+        return promise.deliver(arrived ? error{fault::internal, "The instance is still on this member"}
+                                       : arrived.error());
       promise.deliver(step_done{});
     });
   };
@@ -84,7 +85,7 @@ void depart(const moves_ptr& me, const step_act& act, const step_promise& promis
 answers<operation_record> begin_job(const moves_ptr& me, begin_live live, move_work work) {
   if (live.head->plan || !live.head->request_id.empty())
     return error{fault::unsupported,
-                 "What goes from one member to another can neither be planned nor have an Idempotency-Key"};
+                 "A move or copy between cluster members supports neither plans nor an Idempotency-Key"};
   live.type = schema::Operation::Class::TASK;
   auto promise = promise_of(me->self);
   auto begun = [me, promise, asked = live.head,
@@ -131,14 +132,16 @@ nlohmann::json other_changes(schema::InstanceSpec::Reader is, schema::RenameInst
 outcome<member_facts> judge_move(const snapshot& records, const move_to_member& request,
                                  schema::InstanceSpec::Reader is, schema::RenameInstance::Reader post) {
   if (post.getInstanceOnly() || post.getContainerOnly())
-    return fail(fault::unsupported, "An instance moves to another member with its snapshots");
+    return fail(fault::unsupported,
+                "An instance cannot move to another member without its snapshots; omit --instance-only");
   if (is_running_here(records, in_project(view(is.getProject()), request.name))) {
     if (!other_changes(is, post).empty())
-      return fail(fault::wrong_state, "A running instance keeps its name, pool and project; stop it first");
+      return fail(fault::wrong_state, "Cannot change the name, pool or project of a running instance; stop it first");
     if (auto good = post.getLive() ? check_live_move(is.getType(), expand(records, is)) : outcome<void>{}; !good)
       return tl::unexpected{good.error()};
     if (!post.getLive() && is.getEphemeral())
-      return fail(fault::wrong_state, "An ephemeral instance would be deleted by the stop that the move needs");
+      return fail(fault::wrong_state,
+                  "Cannot move a running ephemeral instance: the move stops it, which would delete it");
   }
   auto wish = wish_of(records, is);
   wish.target = request.target;
@@ -199,15 +202,15 @@ answers<operation_record> begin_evacuation(const moves_ptr& me,
     return std::pair{text(post.getAction()), text(post.getMode())};
   });
   bool restores = action == "restore";
-  if (!restores && action != "evacuate") return error{fault::invalid, "The action is evacuate or restore"};
+  if (!restores && action != "evacuate") return error{fault::invalid, "The action must be evacuate or restore"};
   auto modes = words_of(restores ? "skip" : "auto,stop,migrate,live-migrate");
   if (!mode.empty() && std::count(modes.begin(), modes.end(), mode) == 0)
-    return error{fault::invalid,
-                 restores ? "The only mode of a restore is skip" : "The mode is auto, stop, migrate or live-migrate"};
+    return error{fault::invalid, restores ? "The mode of a restore must be skip, or empty"
+                                          : "The mode must be auto, stop, migrate or live-migrate"};
   auto records = me->with.db.read();
   if (auto good = plan_own_state(records, {}, restores ? member_state::RESTORING : member_state::EVACUATING); !good)
     return good.error();
-  if (!me->evacuation.expired()) return error{fault::busy, "The member is being evacuated or restored already"};
+  if (!me->evacuation.expired()) return error{fault::busy, "The member is already being evacuated or restored"};
   auto held = std::make_shared<bool>();
   me->evacuation = held;
   begin_live live{.kind = "cluster." + action,
@@ -222,7 +225,7 @@ answers<operation_record> begin_evacuation(const moves_ptr& me,
 answers<operation_record> begin_healing(const moves_ptr& me, member_id lost) {
   auto records = me->with.db.read();
   if (!me->healings[lost].expired() || instances_to_heal(records, lost).empty())
-    return error{fault::precondition, "There is nothing to heal now"};
+    return error{fault::precondition, "No instance needs to fail over now"};
   auto held = std::make_shared<bool>();
   me->healings[lost] = held;
   begin_live live{.kind = "cluster.heal",

@@ -41,14 +41,14 @@ std::string refusal_by_choice(const member_facts& member, const placement_wish& 
                               const std::vector<std::string>& allowed) {
   auto scheduler =
       member.record.read([](auto m) { return std::string{get(to_map(m.getConfig()), "scheduler.instance", "all")}; });
-  if (member.id == wish.not_on) return "has the instance already";
+  if (member.id == wish.not_on) return "already has the instance";
   if (auto refusal = refusal_by_groups(member, allowed); !refusal.empty()) return refusal;
   if (names_member(wish)) return {};
   if (!wish.target.empty() && !is_in_group(member, wish.target.substr(1)))
     return "is not in group " + wish.target.substr(1);
-  if (scheduler == "manual") return "takes only what is targeted at it (scheduler.instance)";
+  if (scheduler == "manual") return "accepts only instances that are targeted at it (scheduler.instance)";
   if (scheduler == "group" && wish.target.empty() && allowed.empty())
-    return "takes only what is targeted at it or its groups (scheduler.instance)";
+    return "accepts only instances that are targeted at it or its groups (scheduler.instance)";
   return {};
 }
 
@@ -121,8 +121,9 @@ outcome<member_facts> placement::chosen() const {
   std::string why;
   for (size_t i = 0; i < std::min(members.size(), named_max); ++i)
     why += (i == 0 ? ": " : "; ") + members[i].member.name + ' ' + members[i].refusal;
-  return fail(fault::wrong_state, "No cluster member can take the instance" + why +
-                                      (members.size() > named_max ? "; troupe placement explain has the rest" : ""));
+  return fail(fault::wrong_state,
+              "No cluster member can take the instance" + why +
+                  (members.size() > named_max ? "; see troupe placement explain for the other members" : ""));
 }
 
 outcome<placement> place_instance(const snapshot& records, const principal& who, const placement_wish& wish,
@@ -146,7 +147,7 @@ outcome<void> check_may_target(const snapshot& records, const principal& who, co
   if (!is_true(get(config, "restricted")) || project_value_of(config, "restricted.cluster.target") == "allow" ||
       who.may("can_edit", the_server()))
     return {};
-  return fail(fault::forbidden, "The project does not allow to choose a cluster member (restricted.cluster.target)");
+  return fail(fault::forbidden, "The project does not allow choosing a cluster member (restricted.cluster.target)");
 }
 
 } // namespace troupe

@@ -168,7 +168,7 @@ constexpr config_key instance_rows[] = {
     {"security.syscalls.intercept.setxattr", forms::boolean, "false",
      "Emulate setxattr of trusted.overlay.opaque on the container's directories", restricted(interception)},
     {"security.syscalls.intercept.sysinfo", forms::boolean, "false",
-     "Make sysinfo report the container's limits instead of the host's", restricted(interception)},
+     "Whether sysinfo reports the container's limits instead of the host's", restricted(interception)},
     {"smbios11.*", forms::line, "", "A string KEY=VALUE in the firmware's tables (SMBIOS, type 11)", next_start},
     {"snapshots.expiry", forms::span, "", "How long after its creation a snapshot expires", live},
     {"snapshots.expiry.manual", forms::text, "", "When manual snapshots are deleted", refused(of_incus)},

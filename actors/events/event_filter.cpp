@@ -76,7 +76,8 @@ std::string subject_of(const event_facts& facts) {
 
 outcome<event_matcher::pattern> event_matcher::parse_subject(std::string_view subject) {
   auto bad = [&](std::string_view why) {
-    return fail(fault::invalid, "\"" + std::string{subject.substr(0, 100)} + "\" is no subject: " + std::string{why});
+    return fail(fault::invalid,
+                "\"" + std::string{subject.substr(0, 100)} + "\" is not a valid subject: " + std::string{why});
   };
   if (subject.size() > subject_bytes_max) return bad("it is too long");
   pattern out;
@@ -84,14 +85,14 @@ outcome<event_matcher::pattern> event_matcher::parse_subject(std::string_view su
     auto dot = std::min(subject.find('.', at), subject.size());
     auto part = subject.substr(at, dot - at);
     at = dot + 1;
-    if (out.rest) return bad("\">\" is the last part");
+    if (out.rest) return bad("\">\" must be the last part");
     if (out.parts.size() == parts_max) return bad("it has more than the four parts project.kind.name.verb");
     if (part == ">")
       out.rest = true;
     else if (is_part(part))
       out.parts.emplace_back(part);
     else
-      return bad(part.empty() ? "a part is empty" : "a part is a word, \"*\" or \">\"");
+      return bad(part.empty() ? "a part is empty" : "a part must be a word, \"*\" or \">\"");
   }
   if (!out.rest && out.parts.size() < parts_max)
     return bad("it has fewer than the four parts project.kind.name.verb and does not end in \">\"");
@@ -99,7 +100,7 @@ outcome<event_matcher::pattern> event_matcher::parse_subject(std::string_view su
 }
 
 outcome<event_matcher> event_matcher::parse(const event_filter& filter) {
-  if (filter.subjects.size() > subjects_max) return fail(fault::invalid, "A filter has at most 64 subjects");
+  if (filter.subjects.size() > subjects_max) return fail(fault::invalid, "A filter can have at most 64 subjects");
   event_matcher out;
   for (auto& subject : filter.subjects) {
     auto parsed = parse_subject(subject);
@@ -117,7 +118,7 @@ outcome<event_matcher> event_matcher::parse(const event_filter& filter) {
   }
   if (filter.types.empty()) out.types_ = 0xff;
   if (static_cast<size_t>(filter.least_level) >= std::size(level_names))
-    return fail(fault::invalid, "The least level of a filter is debug, info, warning or error");
+    return fail(fault::invalid, "The minimum level of a filter must be debug, info, warning or error");
   out.least_level_ = filter.least_level;
   out.operation_ = filter.operation;
   out.principal_ = filter.principal;

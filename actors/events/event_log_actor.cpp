@@ -84,8 +84,9 @@ subscription_ptr take_over(const log_ptr& log, const open_subscription& request,
 void reopen_durable(const log_ptr& log, const open_subscription& request, const durable_facts& known,
                     sure_promise promise) {
   if (request.filter != event_filter{} && request.filter != known.filter)
-    return promise.deliver(error{fault::already_exists, "The subscription \"" + known.name +
-                                                            "\" has another filter; leave it out, or delete it"});
+    return promise.deliver(
+        error{fault::already_exists, "The subscription \"" + known.name +
+                                         "\" has a different filter; omit the filter, or delete the subscription"});
   auto wanted = event_matcher::parse(known.filter);
   auto where = begin_behind(*log, known.acknowledged);
   if (!wanted || !where) return promise.deliver(wanted ? where.error() : wanted.error());
@@ -122,7 +123,7 @@ sure_promise open(const log_ptr& log, const open_subscription& request) {
   if (!wanted) return refuse(wanted.error());
   if (log->clients.size() >= readers_max) return refuse({fault::busy, "There are too many subscribers"});
   if (request.snapshot && (request.start != start_at::now || !request.durable.empty()))
-    return refuse({fault::invalid, "A subscription that begins with a snapshot has neither a cursor nor a name"});
+    return refuse({fault::invalid, "A subscription that starts with a snapshot cannot have a cursor or a name"});
   if (request.snapshot) {
     open_with_rows(log, request, *wanted, promise);
     return promise;

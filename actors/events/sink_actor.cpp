@@ -93,7 +93,7 @@ void save_soon(const sink_ptr& me) {
   }
   me->unsaved = false;
   commit(me, {}, [me](const outcome<void>& saved) {
-    if (!saved) log().warn("The state of sink {} could not be kept: {}", me->name, saved.error().message);
+    if (!saved) log().warn("Cannot save the state of sink {}: {}", me->name, saved.error().message);
     send_later(me->self, sink_save_period, sink_saved_a_while_ago{});
   });
 }
@@ -150,7 +150,8 @@ void rest(const sink_ptr& me, const error& why, std::chrono::seconds pause = {},
   save_soon(me);
   me->resting = true;
   if (gone)
-    return raise_warning(me->with, warnings::sink_stopped, "", url_of(me), why.message + "; change the sink to go on");
+    return raise_warning(me->with, warnings::sink_stopped, "", url_of(me),
+                         why.message + "; update the sink to resume delivery");
   // Where only the first event is not taken, the way is free.
   auto delay = delay_after(me->refusals > 0 ? me->refusals - 1 : attempt);
   send_later(me->self, std::max<std::chrono::milliseconds>(delay, pause), sink_retry{});
@@ -174,7 +175,7 @@ void subscribe(const sink_ptr& me) {
     send_later(me->self, delay_after(me->failures), sink_subscribe{});
   };
   auto events = me->with.find(role::events);
-  if (!events) return again({fault::busy, "It is being restarted"});
+  if (!events) return again({fault::busy, "The event log is restarting"});
   ask<subscription_ptr>(me->self, events, std::move(wanted), [me, again](const outcome<subscription_ptr>& made) {
     if (!made) return again(made.error());
     me->subscription = *made;
@@ -189,10 +190,10 @@ void bury_first(const sink_ptr& me, const error& why) {
   size_t buried = 0;
   records.scan(table::dead_letters, dead_letters_of(me->name), [&](auto, auto) { return ++buried < dead_letters_max; });
   if (buried == dead_letters_max)
-    return rest(me, {why.code, why.message + " (there are " + std::to_string(buried) + " dead letters already)"});
+    return rest(me, {why.code, why.message + " (the sink already has " + std::to_string(buried) + " dead letters)"});
   auto letter = to_record(me->waiting.front());
   auto at = me->waiting.front().at;
-  log().warn("Sink {} gives the event {} up: {}", me->name, letter.id, why.message);
+  log().warn("Sink {} gives up on event {}: {}", me->name, letter.id, why.message);
   char key[32];
   std::snprintf(key, sizeof key, "%010u/%020llu", at.epoch, static_cast<unsigned long long>(at.seq));
   batch change;
@@ -290,7 +291,7 @@ void write_next(const sink_ptr& me) {
     auto how = compares ? compare(*writer, batch) : write_all(*writer, batch);
     post(back, resume{[me, how] { after_write(me, how); }});
   });
-  if (!taken) after_write(me, {0, error{fault::busy, "The server has too much to do right now"}});
+  if (!taken) after_write(me, {0, error{fault::busy, "The server is overloaded"}});
 }
 
 answers<void> stop(const sink_ptr& me) {

@@ -28,7 +28,7 @@ outcome<void> check_file(const snapshot& records, const std::string& name, const
     sink_spec::from_bytes(bytes).read([&](schema::SinkSpec::Reader spec) {
       if (other != name && view(spec.getType()) == "file" &&
           sink_file_name(std::string{other}, to_map(spec.getConfig())) == file)
-        good = fail(fault::in_use, "The sink \"" + std::string{other} + "\" writes to \"" + file + "\" already");
+        good = fail(fault::in_use, "The sink \"" + std::string{other} + "\" already writes to \"" + file + '"');
     });
     return good.has_value();
   });

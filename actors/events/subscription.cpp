@@ -24,7 +24,8 @@ outcome<event_cursor> parse_event_cursor(std::string_view text) {
   auto first = text.find(':'), last = text.rfind(':');
   if (first == text.npos || first == last || !parse_into(text.substr(0, first), out.epoch) ||
       !parse_into(text.substr(last + 1), out.seq))
-    return fail(fault::invalid, "\"" + std::string{text.substr(0, 100)} + "\" is no cursor EPOCH:MEMBER:SEQ");
+    return fail(fault::invalid,
+                "\"" + std::string{text.substr(0, 100)} + "\" is not a cursor of the form EPOCH:MEMBER:SEQ");
   out.member = text.substr(first + 1, last - first - 1);
   return out;
 }

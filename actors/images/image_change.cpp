@@ -127,7 +127,7 @@ outcome<std::shared_ptr<saga>> plan_update(const services& with, const update_im
       return !request.patch || std::find(request.given.begin(), request.given.end(), field) != request.given.end();
     };
     if (has("auto_update") && put_.getAutoUpdate() && !record->read([](auto i) { return i.hasUpdateSource(); }))
-      return fail(fault::invalid, "The image came from no server: there is nothing to update it from");
+      return fail(fault::invalid, "The image has no source server to update it from");
     auto properties = to_map(put_.getProperties());
     for (auto& [key, value] : properties)
       if (auto good = check_text("properties." + key, value); !good) return tl::unexpected{good.error()};

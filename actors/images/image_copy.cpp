@@ -15,7 +15,7 @@ outcome<void> check_copy(const snapshot& records, const copy_image& request) {
   if (request.place.what.name.empty() && request.place.protocol != "direct")
     return fail(fault::invalid, "The image must be given by alias or fingerprint");
   if (request.auto_update && !request.place.secret.empty())
-    return fail(fault::invalid, "An image that is not public at its server cannot be updated by itself");
+    return fail(fault::invalid, "An image that is not public on its server cannot be updated automatically");
   if (auto good = check_text("filename", request.filename); !good) return good;
   for (auto& [key, value] : request.properties)
     if (auto good = check_text("properties." + key, value); !good) return good;
@@ -48,7 +48,7 @@ outcome<batch> adopt(const snapshot& now, const copy_image& request, const found
   auto fingerprint = found.read([](auto i) { return text(i.getSpec().getFingerprint()); });
   auto key = in_project(request.head->project, fingerprint);
   auto record = load<schema::ImageSpec>(now, table::images, key);
-  if (!record) return fail(fault::not_found, "The image was deleted as soon as it was here");
+  if (!record) return fail(fault::not_found, "The image was deleted right after it was downloaded");
   batch out;
   out.conditions.push_back(unchanged(now, table::images, key));
   bool apart = has_own_image_profiles(now, request.asked);
@@ -90,7 +90,7 @@ outcome<std::shared_ptr<saga>> plan_copy(const services& with, const copy_image&
   auto& project = request.head->project;
   auto answer = answer_key(request.place);
   auto found = answer_at(records, answer);
-  if (!found) return fail(fault::busy, "The server has to be asked again; try again");
+  if (!found) return fail(fault::busy, "The image server's answer is no longer cached; try again");
   auto [fingerprint, size] = found->read([](auto i) {
     return std::pair{text(i.getSpec().getFingerprint()), std::to_string(i.getSpec().getSize())};
   });

@@ -54,9 +54,9 @@ outcome<image_facts> check_promise(outcome<image_facts> facts, const found_image
     auto server = shown_web_url(place.server);
     if (facts->fingerprint != view(i.getSpec().getFingerprint()))
       return fail(fault::invalid,
-                  server + " sent another image than it had promised: its fingerprint is " + facts->fingerprint);
+                  server + " sent a different image than it announced: its fingerprint is " + facts->fingerprint);
     if (!is_of_type(*facts, i))
-      return fail(fault::invalid, server + " sent an image for another type of instances than it had promised");
+      return fail(fault::invalid, server + " sent an image for a different instance type than it announced");
     return std::move(*facts);
   });
 }
@@ -87,7 +87,7 @@ outcome<image_upload> open_known(services& with, const found_image& found, const
     if (split) out.rootfs = std::move(files->back());
     return out;
   }
-  return fail(fault::not_found, "No project has this image from there");
+  return fail(fault::not_found, "No project has this image from that server");
 }
 
 // The operation that brings an image is a part of the one that wanted it first.
@@ -119,7 +119,7 @@ outcome<import_image> download_of(services& with, const step_act& wanted,
                                   std::function<void(const operation_progress&)> tell) {
   auto records = with.db.read();
   auto found = answer_at(records, std::string{wanted.arg("answer")});
-  if (!found) return fail(fault::not_found, "Nobody knows any more which server has the image; try again");
+  if (!found) return fail(fault::not_found, "The source server of the image is no longer known; try again");
   auto [place, trusted] = found->read([](schema::FoundImage::Reader i) {
     auto out = place_of(i.getSpec());
     out.secret = text(i.getSecret());

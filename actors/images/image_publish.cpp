@@ -106,7 +106,7 @@ outcome<packed_archive> pack_within(uint64_t room, std::vector<archive_part> par
     progress(done, total);
   };
   auto packed = pack_archive(std::move(parts), how, file, watched, stop);
-  if (full) return fail(fault::forbidden, "The image would be larger than its project has room for (limits.disk)");
+  if (full) return fail(fault::forbidden, "The image would exceed the project's disk limit (limits.disk)");
   return packed;
 }
 
@@ -151,14 +151,14 @@ outcome<publish_image> publication_of(schema::ImagesPost::Reader post, std::shar
   if (std::find(std::begin(instances), std::end(instances), type) == std::end(instances))
     return fail(fault::invalid, "Unknown source type of an image: \"" + std::string{type} + '"');
   if (post.getAutoUpdate())
-    return fail(fault::invalid, "An image of an instance comes from no server: there is nothing to update it from");
+    return fail(fault::invalid, "An image published from an instance has no source server to update it from");
   auto source = text(post.getSource().getName());
   auto slash = source.find('/');
   publish_image out{std::move(head), std::move(project), source.substr(0, slash)};
   if (slash != source.npos) out.snapshot = source.substr(slash + 1);
-  if (out.instance.empty()) return fail(fault::invalid, "The instance to publish must be named");
+  if (out.instance.empty()) return fail(fault::invalid, "The name of the instance to publish is missing");
   if ((type == "snapshot") != !out.snapshot.empty())
-    return fail(fault::invalid, type == "snapshot" ? "The source is no snapshot" : "The source is a snapshot");
+    return fail(fault::invalid, type == "snapshot" ? "The source is not a snapshot" : "The source is a snapshot");
   if (post.hasProperties()) out.properties = to_map(post.getProperties());
   out.is_public = post.getPublic();
   out.expires_at = post.getExpiresAt();

@@ -45,7 +45,7 @@ outcome<find_remote_image> question_of(const snapshot& records, const refresh_im
   if (!fingerprint) return tl::unexpected{fingerprint.error()};
   auto image = load<schema::ImageSpec>(records, table::images, in_project(project, *fingerprint));
   return image->read([&](schema::ImageSpec::Reader i) -> outcome<find_remote_image> {
-    if (!i.hasUpdateSource()) return fail(fault::invalid, "The image came from no server: it cannot be refreshed");
+    if (!i.hasUpdateSource()) return fail(fault::invalid, "The image has no source server, so it cannot be refreshed");
     find_remote_image out{in_project_asked(request.head, request.asked), place_of(i)};
     out.anew = true;
     out.trusted = i.getUpdateSource().getTrusted();
@@ -61,7 +61,7 @@ outcome<std::shared_ptr<saga>> plan_refresh(const services& with, const refresh_
   if (!old) return tl::unexpected{old.error()};
   auto answer = answer_key(place);
   auto found = answer_at(records, answer);
-  if (!found) return fail(fault::busy, "The server has to be asked again; try again");
+  if (!found) return fail(fault::busy, "The image server's answer is no longer cached; try again");
   auto next = found->read([](auto i) { return text(i.getSpec().getFingerprint()); });
   auto plan = image_saga(in_project_asked(request.head, request.asked), "image.refresh", "Refreshing image", *old);
   plan->resources = {{"images", {url_of_in("images", project, next)}}};

@@ -209,7 +209,9 @@ outcome<image_facts> look_at(image_store& files, const std::string& spool, const
   // A qcow2 disk stays as it is, and is judged like that of any image: converted, it would lose what lies in other
   // files.
   if (!request.disk_format.empty() && request.disk_format != "qcow2") {
-    if (!upload.rootfs) return fail(fault::invalid, "A disk to be converted comes beside its metadata, not within");
+    if (!upload.rootfs)
+      return fail(fault::invalid,
+                  "A disk that needs conversion must be uploaded as a separate file, not inside the metadata tarball");
     auto disk = repack_disk(upload.rootfs, request.disk_format, spool, progress, stop);
     if (!disk) return tl::unexpected{disk.error()};
     upload.rootfs = std::move(*disk);
@@ -219,7 +221,7 @@ outcome<image_facts> look_at(image_store& files, const std::string& spool, const
 
 void store_upload(const images_ptr& me, const step_act& act, step_promise promise) {
   auto came = input_of<import_image>(act);
-  if (!came) return promise.deliver(error{fault::internal, "The upload is gone"});
+  if (!came) return promise.deliver(error{fault::internal, "The uploaded file no longer exists"});
   auto& request = *came;
   auto stop = me->reading[act.operation()] = std::make_shared<cancel_token>();
   on_thread_of(

@@ -23,7 +23,7 @@ outcome<image_record> find_ours(const snapshot& records, const std::string& home
 outcome<image_record> find_ours(const snapshot& records, const std::string& home,
                                 schema::InstanceSource::Reader source) {
   if (source.getProtocol().size() && view(source.getProtocol()) != "lxd")
-    return fail(fault::invalid, "The server of the image must be named");
+    return fail(fault::invalid, "The image server is missing from the request");
   if (source.getAlias().size()) {
     auto key = in_project(home, view(source.getAlias()));
     if (auto alias = load<schema::ImageAliasEntry>(records, table::aliases, key))
@@ -38,7 +38,8 @@ outcome<image_record> find_ours(const snapshot& records, const std::string& home
 outcome<image_record> find_answered(const snapshot& records, const std::string& home, const image_place& place) {
   auto answer = answer_at(records, answer_key(place));
   if (!answer)
-    return fail(fault::busy, "Image server " + shown_web_url(place.server) + " has to be asked again; try again");
+    return fail(fault::busy,
+                "The answer of image server " + shown_web_url(place.server) + " is no longer cached; try again");
   return answer->read([&](schema::FoundImage::Reader found) {
     auto here =
         load<schema::ImageSpec>(records, table::images, in_project(home, view(found.getSpec().getFingerprint())));

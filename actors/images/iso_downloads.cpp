@@ -52,7 +52,7 @@ std::shared_ptr<void> held_claim(const caf::actor& instances, const std::string&
 outcome<web_route> iso_downloads::judge(const snapshot& records, const volume_download& download) const {
   auto& head = *download.request.request.head;
   if (std::ranges::any_of(running_, [&](auto& each) { return each.second.volume == download.where.key(); }))
-    return fail(fault::already_exists, "A volume by that name is being downloaded already");
+    return fail(fault::already_exists, "A volume by that name is already being downloaded");
   return route_to(records, head, {"direct", download.from.url}, may_ask_anybody(head));
 }
 
@@ -66,7 +66,7 @@ outcome<std::shared_ptr<saga>> iso_downloads::plan(const create_volume& request)
 
 void iso_downloads::fetch(const step_act& act, const step_promise& promise) {
   auto download = input_of<volume_download>(act);
-  if (!download) return promise.deliver(error{fault::internal, "Nobody knows any more what was to be downloaded"});
+  if (!download) return promise.deliver(error{fault::internal, "The URL to download is no longer known; try again"});
   auto route = judge(with_.db.read(), *download);
   if (!route) return promise.deliver(route.error());
   auto stop = running_.insert_or_assign(act.operation(), running{download->where.key()}).first->second.stop;

@@ -105,7 +105,7 @@ void remote_images::take_answer(const find_remote_image& request, const std::str
   bool here = before && records.get(table::images, in_project(home, fingerprint_of(*before)));
   bool down = answer.error().code == fault::backend_failed || answer.error().code == fault::timed_out;
   if (!here || !down || request.anew) return answer_all(key, tl::unexpected{answer.error()});
-  log().warn("{}; the image that it had before is used", answer.error().message);
+  log().warn("{}; using the cached image", answer.error().message);
   answer_all(key, {});
 }
 

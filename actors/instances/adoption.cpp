@@ -129,14 +129,14 @@ void tell_of_losses(const services& with, const lost_files& lost, const found_ru
   std::vector<std::string> said;
   if (lost.local && with.db.epoch() > 1) // else a new daemon was killed while it made its files
     said.emplace_back(
-        "the file local.mdb was gone, and with it the lists of operations and warnings, the addresses that the "
-        "server listened on, and how far sinks had come");
+        "the file local.mdb was missing, so operations, warnings, listen addresses and sink positions were lost");
   else if (lost.log)
-    said.emplace_back("a file of the database's log was gone, and with it perhaps the last second before that");
-  if (!found.adopted.empty()) said.push_back("instances that run were taken over: " + listed(found.adopted));
+    said.emplace_back("a file of the database's log was missing, so the last second of changes may be lost");
+  if (!found.adopted.empty()) said.push_back("running instances were adopted: " + listed(found.adopted));
   if (!said.empty()) tell(warnings::records_lost, "When the server started, " + listed(said));
   if (!found.unknown.empty())
-    tell(warnings::unknown_instance, "Processes of instances without a record go on: " + listed(found.unknown));
+    tell(warnings::unknown_instance,
+         "Instances that are not in the database are still running: " + listed(found.unknown));
 }
 
 } // namespace troupe

@@ -67,7 +67,8 @@ struct host_power {
     run_operation(self, with, role::instances,
                   letter_to_instance{whom, change_to(whom.project, action, timeout, force, saved)},
                   [key, then](const outcome<void>& done) {
-                    if (!done) log().warn("Instance {} did not come along: {}", key, done.error().message);
+                    if (!done)
+                      log().warn("Instance {} did not start or stop with the host: {}", key, done.error().message);
                     then(done);
                   });
   }

@@ -16,7 +16,7 @@ void inside_instance(Self* self, services& with, const std::string& key, Work wo
                                                  auto go_on = [then, value]() mutable { then(std::move(*value)); };
                                                  post(back, resume{go_on});
                                                }});
-  if (!taken) then(result{fail(fault::busy, "The instance has too much to do right now; try again")});
+  if (!taken) then(result{fail(fault::busy, "The instance is handling too many requests; try again")});
 }
 
 } // namespace troupe

@@ -302,7 +302,7 @@ void follow(const instance_ptr& me, const spec_record& spec, const std::function
       record_state(me, "");
       return then();
     }
-    log().error("Instance {} does not follow its profiles: {}", me->id(), done.error().message);
+    log().error("Cannot apply the profiles of instance {}: {}", me->id(), done.error().message);
     adapt(me, had, true, {to}, [then](const outcome<void>&) { then(); });
   });
 }
@@ -313,7 +313,7 @@ void follow_record(const instance_ptr& me, std::function<void()> then) {
   if (!me->spec()) return then();
   settle_record(me, [me, then](const outcome<spec_record>& settled) {
     if (settled) return is_up(*me) ? follow(me, *settled, then) : then();
-    log().error("Instance {} does not follow its profiles: {}", me->id(), settled.error().message);
+    log().error("Cannot apply the profiles of instance {}: {}", me->id(), settled.error().message);
     then();
   });
 }
@@ -353,8 +353,7 @@ void watch_optional_nodes(const instance_ptr& me) {
   auto watch = path_watch::start(me->with.io, std::move(paths), changed);
   if (!watch)
     return raise_warning(me->with, nodes_not_watched, me->project, me->url(),
-                         "Devices with required=false are not added or removed by themselves: " +
-                             watch.error().message);
+                         "Devices with required=false are not hot-plugged: " + watch.error().message);
   resolve_warning(me->with, nodes_not_watched, me->project, me->url());
   me->node_watch = std::move(*watch);
   changed(); // a node may have appeared before the watch began

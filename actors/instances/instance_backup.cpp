@@ -51,7 +51,7 @@ outcome<void> check_storage(const snapshot& records, schema::InstanceSpec::Reade
   auto driver = pool ? pool->read([](auto p) { return text(p.getDriver()); }) : "";
   if (!optimized || !traits_of(driver).streams.empty()) return {};
   return fail(fault::unsupported,
-              "The storage driver \"" + driver + "\" has no optimized form of backups: it is for btrfs pools");
+              "The storage driver \"" + driver + "\" does not support optimized backups; only btrfs does");
 }
 
 // Deleted, renamed or made anew while its backup was made: then there is nothing to keep.
@@ -59,7 +59,7 @@ auto still_there(const instance_data& me, uint64_t id) {
   return [key = me.id(), id](const snapshot& now) -> outcome<batch> {
     auto spec = load<schema::InstanceSpec>(now, table::instances, key);
     if (!spec || spec->read([](auto s) { return s.getId(); }) != id)
-      return fail(fault::not_found, "The instance is not there any more");
+      return fail(fault::not_found, "The instance no longer exists");
     batch marks;
     marks.conditions.push_back(unchanged(now, table::instances, key));
     return marks;

@@ -123,7 +123,7 @@ outcome<void> check_profiles(const snapshot& records, schema::InstanceSpec::Read
   auto home = home_of(records, view(spec.getProject()), feature::profiles);
   for (auto profile : spec.getProfiles())
     if (!records.get(table::profiles, in_project(home, view(profile))))
-      return fail(fault::not_found, "Profile \"" + text(profile) + "\", which the instance names, does not exist");
+      return fail(fault::not_found, "Profile \"" + text(profile) + "\" of the instance does not exist");
   return {};
 }
 

@@ -184,7 +184,7 @@ outcome<std::shared_ptr<saga>> plan_change(const instance_data& me, const envelo
         return fail(fault::precondition, "The instance was changed in the meantime (ETag does not match)");
       bool restores = put.getRestore().size() > 0;
       if (put.getStateful() && !is.getStateful() && !restores) // what a client has read it may send back
-        return fail(fault::invalid, "An instance becomes stateful by a stop that keeps its state");
+        return fail(fault::invalid, "\"stateful\" cannot be set directly; use a stateful stop");
       if (auto good = check_volatile_names(to_map(put.getConfig())); !good) return tl::unexpected{good.error()};
       auto to = read_change(me, is, put);
       if (auto good = check_architecture(is, to.architecture, restores); !good) return tl::unexpected{good.error()};
@@ -194,7 +194,7 @@ outcome<std::shared_ptr<saga>> plan_change(const instance_data& me, const envelo
       if (!it) return tl::unexpected{it.error()};
       auto& before = *it->before;
       if (it->root("pool") != view(is.getPool()))
-        return fail(fault::unsupported, "The root disk moves to another pool with the instance only (lxc move -s)");
+        return fail(fault::unsupported, "To change the pool of the root disk, move the instance (lxc move -s)");
       if (auto good = down ? outcome<void>{} : check_running(me, before, it->effective); !good)
         return tl::unexpected{good.error()};
       auto config = it->wanted().config;
@@ -280,7 +280,7 @@ outcome<std::shared_ptr<saga>> plan_state_change(const instance_data& me,
     if (action == "stop" && me.now == instance_state::STOPPED)
       return fail(fault::wrong_state, "The instance is already stopped");
     if (!me.still_for.empty() && needs != trigger::force_stop)
-      return fail(fault::busy, "The instance stands still while its disk is copied: wait, or stop it with force");
+      return fail(fault::busy, "The instance is paused while its disk is copied: wait, or stop it with force");
     if (!resume && !early_kill && !next(me.now, needs))
       return fail(fault::wrong_state, std::string{words_of(me.now).refusal});
 

@@ -128,7 +128,7 @@ outcome<refreshing> begin_refresh(const instance_data& me, const std::shared_ptr
   auto spec = load<schema::InstanceSpec>(records, table::instances, me.id());
   if (!spec) return fail(fault::not_found, "Instance not found");
   if (!head->who.may("can_edit", {"instance", me.project, me.name}))
-    return fail(fault::forbidden, "Refreshing an instance needs the right to change it");
+    return fail(fault::forbidden, "Refreshing an instance requires permission to edit it");
   if (!is_down(me)) return fail(fault::wrong_state, "A running instance cannot be refreshed; stop it first");
   refreshing out;
   spec->read([&](schema::InstanceSpec::Reader is) {
@@ -161,7 +161,8 @@ outcome<std::shared_ptr<saga>> plan_refresh(const instance_data& me, const envel
     auto in = find_project(records, me.project);
     if (auto good = from->snapshots.empty() ? outcome<void>{} : check_snapshots_allowed(in); !good)
       return tl::unexpected{good.error()};
-    if (from->type != me.type) return fail(fault::invalid, "An instance is refreshed from one of its own type");
+    if (from->type != me.type)
+      return fail(fault::invalid, "An instance can be refreshed only from an instance of the same type");
     if (from->volume == me.volume()) return fail(fault::invalid, "An instance cannot be refreshed from itself");
     auto& plan = *begun->plan;
     copy_at_rest(plan, from->runs, copy_step(begun->pool, begun->volume, from->pool, from->volume, begun->size));

@@ -35,7 +35,7 @@ struct beginning {
 
 // `live` is set by the stock client whenever the source runs; a copy on one server never takes processes along.
 outcome<void> check_copy(schema::InstanceSource::Reader source) {
-  if (source.getSource().size() == 0) return fail(fault::invalid, "The instance to copy must be named");
+  if (source.getSource().size() == 0) return fail(fault::invalid, "The name of the instance to copy is missing");
   return {};
 }
 
@@ -71,7 +71,7 @@ outcome<void> check_request(schema::CreateInstance::Reader post, const snapshot&
   // What a client has read of the original it sends along.
   auto type = view(post.getSource().getType());
   if ((post.getStateful() && type != "copy" && type != "migration") || post.getRestore().size())
-    return fail(fault::invalid, "A new instance has no saved state to begin with");
+    return fail(fault::invalid, "A new instance cannot be stateful: it has no saved state");
   if (auto good = check_text("description", view(post.getDescription())); !good) return good;
   if (auto good = check_source(post); !good) return good;
   if (records.get(table::instances, in_project(wanted.project, wanted.name)))
@@ -202,7 +202,7 @@ saga_step volume_step(const admitted_instance& it, const beginning& from, const 
 
 outcome<void> judge_start(const header& head, const admitted_instance& it) {
   if (!head.who.may("can_update_state", {"instance", it.project.name, it.wanted().name}))
-    return fail(fault::forbidden, "Starting the instance needs the right to change its state");
+    return fail(fault::forbidden, "Starting the instance requires permission to change its state");
   if (is_true(get(it.effective.config, "security.protection.start")))
     return fail(fault::forbidden, "Instance is protected from being started (security.protection.start)");
   return {};

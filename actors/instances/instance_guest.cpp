@@ -47,7 +47,7 @@ reply_promise<void> note_ready(const instance_ptr& me, bool ready) {
   auto promise = promise_of(me->self);
   outcome<void> good;
   if (me->now != instance_state::RUNNING) good = fail(fault::wrong_state, "Instance is not running");
-  if (good && me->telling_ready) good = fail(fault::busy, "The last change is not recorded yet");
+  if (good && me->telling_ready) good = fail(fault::busy, "The previous state change is still being saved; try again");
   bool was = me->status.read([](schema::InstanceStatus::Reader s) { return s.getReady(); });
   if (!good || was == ready) {
     answer(promise, good);

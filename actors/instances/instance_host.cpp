@@ -25,7 +25,7 @@ void warn_of(const instance_ptr& me, const std::vector<pid_t>& hanging) {
   for (auto pid : hanging) list += (list.empty() ? "" : ", ") + std::to_string(pid);
   log().warn("Instance {}: processes {} hang in the kernel", me->id(), list);
   raise_warning(me->with, warnings::hanging_processes, me->project, me->url(),
-                "They are killed and wait for a device or file system of the host: " + list);
+                "The processes were killed, but are blocked on a device or file system of the host: " + list);
 }
 
 // What the last life left on the host goes before the next begins: they would bear the same names.
@@ -72,7 +72,8 @@ void start_again(const instance_ptr& me) {
   auto now = std::chrono::steady_clock::now();
   std::erase_if(me->restarts, [now](auto before) { return now - before > restarts_time; });
   if (me->restarts.size() == restarts_max)
-    return raise_warning(me->with, warnings::ends_again, me->project, me->url(), "It is not started any more");
+    return raise_warning(me->with, warnings::ends_again, me->project, me->url(),
+                         "The instance exited too often and is no longer restarted (boot.autorestart)");
   me->restarts.push_back(now);
   post(handle_of(me->self), change_to(me->project, "start"));
 }
@@ -133,7 +134,7 @@ namespace {
 // A container's init just ends; a machine says why, unless it was killed.
 config_map end_of(const instance_data& me) {
   if (!me.is_machine()) return {};
-  return {{"reason", me.last_words.empty() ? "its process was ended" : me.last_words}};
+  return {{"reason", me.last_words.empty() ? "its process was killed" : me.last_words}};
 }
 
 } // namespace

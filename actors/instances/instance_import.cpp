@@ -55,8 +55,7 @@ taken_things find_taken(const snapshot& records) {
 outcome<void> lay_over(device_map& devices, const device_map& effective, const device_map& changes) {
   for (auto& [name, change] : changes) {
     auto known = effective.find(name);
-    if (known == effective.end())
-      return fail(fault::invalid, "The backup has no device \"" + name + "\" that could be changed");
+    if (known == effective.end()) return fail(fault::invalid, "The backup has no device \"" + name + "\" to override");
     auto& device = devices.try_emplace(name, known->second).first->second;
     for (auto& [key, value] : change) device.insert_or_assign(key, value);
   }
@@ -141,10 +140,9 @@ outcome<void> check_form(const snapshot& records, const backup_index& index, con
   auto into = load<schema::PoolSpec>(records, table::pools, pool);
   auto driver = into ? into->read([](auto p) { return text(p.getDriver()); }) : "";
   if (auto streams = traits_of(driver).streams; !streams.empty() && index.backend == streams) return {};
-  return fail(fault::unsupported, "The backup is in the own form of the storage driver \"" +
-                                      index.backend.substr(0, 60) + "\" and cannot go into the pool \"" + pool +
-                                      "\" of driver \"" + driver +
-                                      "\": only btrfs into btrfs can; export it without --optimized-storage");
+  return fail(fault::unsupported, "An optimized backup of the storage driver \"" + index.backend.substr(0, 60) +
+                                      "\" cannot be imported into the pool \"" + pool + "\" of driver \"" + driver +
+                                      "\": only btrfs to btrfs is supported; export it without --optimized-storage");
 }
 
 // Whether it may have those of before: it is isolated, nobody has said which ids it gets, and they are free.
@@ -192,9 +190,8 @@ outcome<void> take_found(saga& plan, const import_backup& request, const spec_re
   auto& volume = plan.before.front();
   if (get(volume.args, "volume") != request.found->volume)
     return fail(fault::invalid, "Its volume is " + request.found->volume +
-                                    ", which is not the place of an instance of "
-                                    "that name in project \"" +
-                                    request.head->project + '"');
+                                    ", which does not match the instance's name in project \"" + request.head->project +
+                                    '"');
   volume = {"volume.check", {{"pool", request.pool}, {"volume", request.found->volume}}};
   plan.kind = "instance.recover";
   plan.description = "Recovering instance";

@@ -50,7 +50,8 @@ outcome<void> check_member_allowed(const snapshot& records, const std::string& p
 
 outcome<void> check_destination(const snapshot& records, const planned_move& m, const principal& who) {
   if (auto good = check_instance_name(m.to.name); !good) return good;
-  if (!m.changes_pool() && !m.changes_key()) return fail(fault::invalid, "The instance is there already");
+  if (!m.changes_pool() && !m.changes_key())
+    return fail(fault::invalid, "The instance is already in that pool and project");
   if (!records.get(table::pools, m.to.pool))
     return fail(fault::not_found, "Storage pool \"" + m.to.pool + "\" does not exist");
   if (m.changes_project() &&
@@ -175,7 +176,8 @@ outcome<std::shared_ptr<saga>> plan_rename(const instance_data& me, const envelo
   if (!spec) return fail(fault::not_found, "Instance not found");
   return request.body.read([&](schema::RenameInstance::Reader post) -> outcome<std::shared_ptr<saga>> {
     if (post.hasTarget())
-      return fail(fault::unsupported, "Migrations begin over REST only: their streams are websockets");
+      return fail(fault::unsupported,
+                  "Migrations can be started only through the REST API, because they use websockets");
     auto m = read_move(me, *spec, post);
     auto& head = *request.head;
     bool moves = m.changes_pool() || m.changes_project();

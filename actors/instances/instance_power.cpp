@@ -330,7 +330,8 @@ void halt(const instance_ptr& me, const step_act& step, step_promise promise) {
   }
   if (!move(me, force ? trigger::force_stop : trigger::stop))
     return promise.deliver(error{fault::wrong_state, std::string{words_of(me->now).refusal}});
-  if (me->halting.pending()) me->halting.deliver(error{fault::cancelled, "A forced stop took over"});
+  if (me->halting.pending())
+    me->halting.deliver(error{fault::cancelled, "The operation was superseded by a forced stop"});
   me->halting = promise;
   me->halted_by = step.head;
   me->halt_forced = force;
@@ -474,14 +475,14 @@ step_promise perform(const instance_ptr& me, const step_act& act) {
     else if (kind == "instance.follow")
       follow_record(me, [promise] { promise.deliver(step_done{}); });
     else
-      promise.deliver(error{fault::internal, "No instance performs " + kind});
+      promise.deliver(error{fault::internal, "Unknown instance step: " + kind});
   });
 }
 
 // A graceful stop may wait for ever for its end: whoever undoes it waits no longer.
 undo_promise take_back(const instance_ptr& me, const step_undo& undo) {
   if (undo.kind() == "instance.halt" && is_asked_to_stop(*me)) // a forced one ends soon by itself
-    give_up_halting(me, {fault::cancelled, "The stop was taken back"});
+    give_up_halting(me, {fault::cancelled, "The stop was cancelled"});
   return in_turn(me->self, me->with, undo,
                  [me, undo](const auto& promise) { take_back(me, undo.step(), undo.operation(), promise); });
 }

@@ -33,7 +33,7 @@ outcome<std::shared_ptr<saga>> plan_rebuild(const instance_data& me, const envel
   return request.body.read([&](schema::RebuildInstance::Reader post) -> outcome<std::shared_ptr<saga>> {
     auto type = view(post.getSource().getType());
     if (type != "image" && type != "none")
-      return fail(fault::invalid, "An instance is rebuilt from a source of type \"image\" or \"none\"");
+      return fail(fault::invalid, "The source type of a rebuild must be \"image\" or \"none\"");
     outcome<chosen_image> image = chosen_image{};
     if (type == "image") image = choose_image(records, me.project, post.getSource(), me.type);
     if (!image) return tl::unexpected{image.error()};

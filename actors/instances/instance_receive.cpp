@@ -109,12 +109,12 @@ outcome<void> check_migration(schema::InstanceSource::Reader source, schema::Ins
     return fail(fault::unsupported, "Live migration of containers is not supported; stop it, or use --stateless");
   auto mode = view(source.getMode());
   if (mode == "push") return {};
-  if (mode != "pull") return fail(fault::invalid, "The mode of a migration is pull or push");
+  if (mode != "pull") return fail(fault::invalid, "The migration mode must be pull or push");
   auto secrets = to_map(source.getSecrets());
   if (!view(source.getOperation()).starts_with("https://"))
     return fail(fault::invalid, "The operation of the source must be an https:// URL");
   if (source.getCertificate().size() == 0)
-    return fail(fault::invalid, "The certificate of the source is missing: nobody is trusted without");
+    return fail(fault::invalid, "The certificate of the source server is missing");
   for (auto name : {"control", "fs"})
     if (get(secrets, name).empty())
       return fail(fault::invalid, "The secret \"" + std::string{name} + "\" of the source is missing");
@@ -221,7 +221,8 @@ outcome<std::shared_ptr<saga>> plan_receive_again(const instance_data& me,
     auto source = post.getSource();
     auto begun = begin_refresh(me, request.head);
     if (!begun) return tl::unexpected{begun.error()};
-    if (source.getLive()) return fail(fault::unsupported, "An instance is refreshed from one that stands still");
+    if (source.getLive())
+      return fail(fault::unsupported, "Cannot combine --refresh with live migration; use --stateless");
     if (auto good = check_migration(source, me.type); !good) return tl::unexpected{good.error()};
     to_instance whom{me.project, me.name};
     bool with_snapshots = !source.getInstanceOnly() && !source.getContainerOnly();

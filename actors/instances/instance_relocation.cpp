@@ -66,7 +66,7 @@ std::string departure_mark(std::string_view instance) { return "departure/" + st
 
 outcome<void> check_may_depart(const snapshot& records, schema::InstanceSpec::Reader instance) {
   if (backups_of(records, view(instance.getProject()), view(instance.getName())).empty()) return {};
-  return fail(fault::in_use, "The instance has backups, whose files stay on its member; delete them first");
+  return fail(fault::in_use, "The instance has backups, which cannot move to another member; delete them first");
 }
 
 outcome<std::shared_ptr<saga>> plan_departure(const instance_data& me, const depart_instance& request) {
@@ -143,7 +143,8 @@ outcome<std::shared_ptr<saga>> plan_takeover(const services& with, const envelop
                   {"pool", pool},
                   {"holders", holders},
                   {"volumes", all_volumes(records, whom, type)}};
-  auto plan = std::make_shared<saga>(saga{"instance.takeover", "Taking over instance of a lost member", request.head});
+  auto plan =
+      std::make_shared<saga>(saga{"instance.takeover", "Taking over instance of an offline member", request.head});
   plan->resources = resources_of(type, whom.project, whom.name);
   plan->before.push_back({"instance.reach", args});
   auto status = status_record::make([&](auto s) {

@@ -32,7 +32,7 @@ outcome<void> save_to(machine_states& states, const std::string& key, const root
   auto part = root.path + part_name, whole = root.path + file_name;
   ::unlink(part.c_str());
   unique_fd file{::open(part.c_str(), O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600)};
-  if (!file) return fail_errno(errno, "Cannot make the file for the virtual machine's state");
+  if (!file) return fail_errno(errno, "Cannot create the file for the virtual machine's state");
   if (auto saved = states.save(key, file); !saved) return saved;
   if (::fsync(file.get()) != 0 || ::rename(part.c_str(), whole.c_str()) != 0)
     return fail_errno(errno, "Cannot write the virtual machine's state");
@@ -69,12 +69,12 @@ outcome<void> check_savable(const instance_data& me, schema::InstanceSpec::Reade
     return fail(fault::wrong_state, is_down(me) ? "The instance is not running: it has no state to save"
                                                 : std::string{words_of(me.now).refusal});
   if (!is_true(get(expand(me.with.db.read(), is).config, "migration.stateful")))
-    return fail(fault::invalid, "The state of a virtual machine is saved with migration.stateful=true only");
+    return fail(fault::invalid, "Saving the state of a virtual machine requires migration.stateful=true");
   for (auto& [name, device] : me.live.devices)
     if (is_folder(device))
       return fail(fault::unsupported, "Device \"" + name +
-                                          "\": a state cannot be saved while the virtual machine has a folder of the "
-                                          "host; take it away first");
+                                          "\": the state of a virtual machine cannot be saved while it shares a host "
+                                          "directory; remove the device first");
   return {};
 }
 
@@ -84,7 +84,7 @@ outcome<void> plan_stateful_stop(const instance_data& me, saga& plan) {
   if (!spec) return fail(fault::not_found, "Instance not found");
   if (auto good = spec->read([&](auto is) { return check_savable(me, is); }); !good) return good;
   if (spec->read([](auto is) { return is.getEphemeral(); }))
-    return fail(fault::invalid, "An ephemeral instance is deleted when it stops, and its state with it");
+    return fail(fault::invalid, "An ephemeral instance cannot be stopped statefully: it is deleted when it stops");
   plan.before = {step_of(me, "instance.save")};
   plan.commit.conditions.push_back(unchanged(records, table::instances, me.id()));
   plan.commit.writes.push_back(put_record(me, changed(*spec, [](auto b) { b.setStateful(true); })));
@@ -100,10 +100,11 @@ outcome<unique_fd> take_state(const root_mount& root, bool wanted) {
   }
   auto path = root.path + file_name;
   if (struct stat facts{}; ::lstat(path.c_str(), &facts) == 0 && !S_ISREG(facts.st_mode)) // sent by another server
-    return fail(fault::not_found, "The saved state of the instance is no regular file; start it again to boot");
+    return fail(fault::not_found, "The saved state of the instance is not a regular file; start it again to boot");
   unique_fd file{::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC)};
   if (file) return file;
-  if (errno == ENOENT) return fail(fault::not_found, "The saved state of the instance is gone; start it again to boot");
+  if (errno == ENOENT)
+    return fail(fault::not_found, "The saved state of the instance is missing; start it again to boot");
   return fail_errno(errno, "Cannot open the saved state of the instance");
 }
 
@@ -116,7 +117,7 @@ outcome<void> become_itself(machine_states& states, const boot_plan& plan, const
   for (auto& nic : plan.nics) who.cards.push_back(nic.device);
   return states.wake_as(plan.key, who).or_else([](const error& why) -> outcome<void> {
     return fail(fault::not_found,
-                "It cannot go on from another machine's state; start it again to boot: " + why.message);
+                "Cannot resume from the saved state of another VM; start it again to boot: " + why.message);
   });
 }
 
@@ -245,7 +246,7 @@ void hold_disks(const instance_ptr& me, const std::string& operation, bool still
   on_blocking_thread(
       me->self, me->with,
       [&driver = me->driver(), key = me->key(), id = me->id(), still, stops]() -> outcome<void> {
-        if (!still || stops) tell_of_hold(id, "held for a copy", machine_states::of(driver)->hold_writes(key));
+        if (!still || stops) tell_of_hold(id, "frozen for a copy", machine_states::of(driver)->hold_writes(key));
         return stops ? driver.freeze(key) : outcome<void>{};
       },
       [me, stops, promise](const outcome<void>& done) {
@@ -266,7 +267,7 @@ void release_disks(const instance_ptr& me, const std::string& operation, bool st
       me->self, me->with,
       [&driver = me->driver(), key = me->key(), id = me->id(), goes_on]() -> outcome<void> {
         if (auto awake = goes_on ? let_go_on(driver, key) : outcome<void>{}; !awake) return awake;
-        tell_of_hold(id, "held until the copy's end", machine_states::of(driver)->release_writes(key));
+        tell_of_hold(id, "frozen until the end of the copy", machine_states::of(driver)->release_writes(key));
         return {};
       },
       [me, goes_on, then](const outcome<void>& done) {

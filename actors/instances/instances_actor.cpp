@@ -122,7 +122,7 @@ outcome<void> grant(const instances_ptr& all, const std::string& project, const 
                     const project_use& most) {
   auto first = all->unaccounted.lower_bound(project + "/");
   if (first != all->unaccounted.end() && first->starts_with(project + "/"))
-    return fail(fault::busy, "An earlier creation in this project has not ended yet; try again");
+    return fail(fault::busy, "An earlier instance creation in this project has not finished; try again");
   return all->claims.grant(all->with.db.read(), project, name, most);
 }
 
@@ -131,7 +131,7 @@ outcome<void> grant(const instances_ptr& all, const claim_use& wanted) {
   auto instance = text(wanted->getInstance()), by = text(wanted->getBy());
   bool moves = instance != by;
   if (moves && all->reserved.count(instance))
-    return fail(fault::already_exists, "This instance is being created already");
+    return fail(fault::already_exists, "This instance is already being created");
   auto [project, name] = split_key(instance);
   auto granted = grant(all, project, name, wanted.most());
   if (!granted || !moves) return granted;
@@ -163,7 +163,7 @@ void create(const instances_ptr& all, outcome<std::shared_ptr<saga>> plan, const
   if (!plan) return promise.deliver(plan.error());
   auto key = (*plan)->entity.substr((*plan)->entity.find('/') + 1);
   if (all->reserved.count(key))
-    return promise.deliver(error{fault::already_exists, "This instance is being created already"});
+    return promise.deliver(error{fault::already_exists, "This instance is already being created"});
   if (auto& claim = (*plan)->claim) {
     auto [project, name] = split_key(key);
     if (auto granted = grant(all, project, name, *claim); !granted) return promise.deliver(granted.error());
@@ -225,7 +225,7 @@ void find_processes(const instances_ptr& all, const step_act& act, const step_pr
       all->self, all->with,
       [&with = all->with, act]() -> outcome<step_done> {
         auto spec = input_of<spec_record>(act);
-        if (!spec) return fail(fault::internal, "The record is gone");
+        if (!spec) return fail(fault::internal, "The instance's database record is missing");
         auto status = look_for_running(with, *spec);
         if (!status) return tl::unexpected{status.error()};
         auto id = spec->read([](auto s) { return in_project(view(s.getProject()), view(s.getName())); });

@@ -51,7 +51,7 @@ outcome<void> move_guard::allow_delete(const instance_parts& parts, uint64_t lif
   if (!is_active()) return {};
   const char* change = life != life_                          ? "it was started"
                        : written_                             ? "a file was written"
-                       : !std::ranges::includes(sent_, parts) ? "it got other settings, a snapshot or a backup"
+                       : !std::ranges::includes(sent_, parts) ? "its configuration, snapshots or backups changed"
                                                               : nullptr;
   deleting_ = change == nullptr;
   if (deleting_) return {};

@@ -80,7 +80,7 @@ outcome<std::shared_ptr<saga>> plan_prune(const instance_data& me, const prune_s
   auto spec = me.spec();
   if (!spec) return fail(fault::not_found, "Instance not found");
   auto tiers = retention_of(spec->read([&](auto s) { return expand(records, s); }).config);
-  auto plan = instance_saga(me, request.head, "snapshot.prune", "Deleting snapshots that no tier keeps");
+  auto plan = instance_saga(me, request.head, "snapshot.prune", "Deleting snapshots outside of the retention policy");
   std::vector<std::string> urls;
   for (auto& [taken, kept_by] : retain(snapshots_of(records, me.project, me.name), tiers)) {
     if (!kept_by.empty()) continue;

@@ -28,7 +28,7 @@ outcome<Reply> read_answer(const response& answer) {
   else if (auto value = answer.what.get<Reply>())
     return *value;
   else
-    return fail(fault::internal, "An actor answered something else than it was asked for");
+    return fail(fault::internal, "An actor sent a reply of the wrong type");
 }
 
 /// What calls `then(outcome<Reply>)` with an answer.

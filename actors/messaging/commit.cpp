@@ -66,7 +66,7 @@ void commit(caf::event_based_actor* self, const services& with, const batch& wha
 
 void propose_quietly(caf::event_based_actor* self, const services& with, const batch& what) {
   commit(self, with, std::move(what), [](const outcome<void>& done) {
-    if (!done) log().error("A change could not be recorded: {}", done.error().message);
+    if (!done) log().error("Cannot commit a change to the database: {}", done.error().message);
   });
 }
 

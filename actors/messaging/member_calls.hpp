@@ -10,7 +10,8 @@ namespace troupe {
 /// How long a change waits for a leader; then it fails with `no_majority`.
 inline constexpr std::chrono::seconds leader_patience{5};
 inline error no_majority() {
-  return {fault::unavailable, "This member does not reach a majority of the cluster's voters; nothing was changed"};
+  return {fault::unavailable,
+          "This member has no quorum: it does not reach a majority of the cluster's voters; nothing was changed"};
 }
 
 struct member_request {

@@ -98,7 +98,7 @@ void on_thread_of(blocking_pool& threads, caf::event_based_actor* self, Work wor
     auto value = std::make_shared<result>(work());
     post(back, resume{[then, value]() mutable { then(std::move(*value)); }});
   });
-  if (!taken) then(result{fail(fault::busy, "The server has too much to do right now; try again")});
+  if (!taken) then(result{fail(fault::busy, "The server is overloaded; try again")});
 }
 
 /// The same on a blocking thread that all share.

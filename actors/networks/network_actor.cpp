@@ -41,7 +41,7 @@ constexpr warning_kind not_given{"Fixed address is not given", schema::Warning::
 outcome<driven_ptr> driven(const network_data& me, outcome<managed_network> network) {
   if (!network) return tl::unexpected{network.error()};
   auto* driver = me.with.network_drivers(network->type);
-  if (driver == nullptr) return fail(fault::unsupported, "There are no networks of type \"" + network->type + '"');
+  if (driver == nullptr) return fail(fault::unsupported, "Unknown network type \"" + network->type + '"');
   return std::make_shared<const driven_network>(driven_network{std::move(*network), driver});
 }
 
@@ -131,7 +131,7 @@ void enter_host(const network_ptr& me, const driven_ptr& on, const dhcp_host& ho
   if (!change) return promise.deliver(change.error());
   if (!change->doubled.empty())
     raise_warning(me->with, doubled_mac, "default", me->url(),
-                  "The card " + host.key + " has the MAC address of " + change->doubled + ", which runs as well");
+                  "NIC " + host.key + " has the same MAC address as " + change->doubled + ", which is also running");
   on_blocking_thread(
       me->self, me->with,
       [on, change = std::move(*change)] {
@@ -205,7 +205,7 @@ void allocate_and_enter(const network_ptr& me, const driven_ptr& on, const annou
 void warn_of_address(const network_ptr& me, const driven_network& on, const dhcp_host& host) {
   for (auto& address : {host.ipv4, host.ipv6})
     if (auto good = on.service()->check_address(on.network, address); !good && good.error().code == fault::invalid)
-      raise_warning(me->with, not_given, "default", me->url(), "The card " + host.key + ": " + good.error().message);
+      raise_warning(me->with, not_given, "default", me->url(), "NIC " + host.key + ": " + good.error().message);
 }
 
 // Whether another instance runs with the only card there can be. Which one is not everybody's business.
@@ -226,8 +226,8 @@ bool is_taken(const snapshot& records, const std::string& network, const std::st
 // Nobody has to be told of the card. But an instance may have changed the link that it had, or has it still.
 void announce_quietly(const network_ptr& me, const driven_ptr& on, const dhcp_host& host, const host_promise& promise) {
   if (on->driver->traits().exclusive && is_taken(me->with.db.read(), me->name, host.key))
-    return promise.deliver(error{fault::in_use, "Card " + host.key + ": network " + me->name +
-                                                    " has room for one card, and another instance runs with it"});
+    return promise.deliver(error{fault::in_use, "NIC " + host.key + ": network " + me->name +
+                                                    " supports only one NIC, and another running instance uses it"});
   on_blocking_thread(
       me->self, me->with, [on] { return on->driver->apply(on->network); },
       [host, promise](const outcome<void>& done) { done ? promise.deliver(host) : promise.deliver(done.error()); });
@@ -246,10 +246,10 @@ void announce(const network_ptr& me, const announce_host& request, const host_pr
       [me, on, request, promise](outcome<std::string> holder) {
         if (!holder || holder->empty()) return allocate_and_enter(me, on, request, promise);
         if (me->hosts && me->hosts->is_up(me->with.db.read(), *holder))
-          return promise.deliver(
-              error{fault::in_use,
-                    "NIC " + request.host().key +
-                        ": its static address is in use by another instance that runs and has a DHCP lease for it"});
+          return promise.deliver(error{
+              fault::in_use,
+              "NIC " + request.host().key +
+                  ": its static address is in use by another instance that is running and has a DHCP lease for it"});
         on_blocking_thread(
             me->self, me->with, [on, mac = *holder] { return on->service()->release(on->network, mac); },
             [me, on, request, promise](const outcome<void>&) { allocate_and_enter(me, on, request, promise); });

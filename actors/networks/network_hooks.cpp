@@ -202,11 +202,12 @@ outcome<std::shared_ptr<saga>> plan_following(const services& with, const follow
   auto records = with.db.read();
   record_key place{table::networks, request.key};
   auto difference = difference_to_cluster(records, place);
-  if (difference == own_difference::none) return fail(fault::precondition, "The network is as it should be");
+  if (difference == own_difference::none)
+    return fail(fault::precondition, "The network already matches the cluster's configuration");
   auto name = request.key.substr(request.key.find('/') + 1);
   auto before = find_network(records, name);
   auto plan = std::make_shared<saga>(saga{"network." + verb_of(difference),
-                                          "Following the cluster's network",
+                                          "Applying the cluster's network configuration",
                                           internal_header(),
                                           {{"networks", {"/1.0/networks/" + name}}},
                                           "network/" + request.key});

@@ -100,7 +100,7 @@ outcome<network_hosts::change> network_hosts::announce(const snapshot& records, 
         out.remove.push_back(key);
       else if (!address.empty())
         return fail(fault::in_use,
-                    "Card " + host.key + ": address " + address + " is in use by another instance that runs");
+                    "NIC " + host.key + ": address " + address + " is in use by another instance that is running");
       else
         out.doubled = key;
     } else if (!host.hostname.empty() && lower(other.host.hostname) == lower(host.hostname)) {

@@ -47,7 +47,7 @@ void rebuild(const networks_ptr& me, std::function<void(outcome<void>)> then) {
   on_blocking_thread(
       me->self, me->with, [&with = me->with] { return set_firewall(with); },
       [me, told = std::exchange(me->when_rebuilt, {})](const outcome<void>& done) {
-        if (!done) log().error("The firewall could not be set: {}", done.error().message);
+        if (!done) log().error("Cannot apply the firewall rules: {}", done.error().message);
         me->rebuilding = false;
         if (!me->when_rebuilt.empty()) rebuild(me, [](const outcome<void>&) {});
         for (auto& each : told) each(done);

@@ -12,10 +12,10 @@ constexpr unsigned backoff_max = 6; // doublings of 250 ms
 constexpr auto healthy_after = std::chrono::seconds{10};
 
 std::string reason_of(const network_service& by, const std::string& program, const child_exit& how) {
-  auto out = program.substr(program.rfind('/') + 1) + " ended and is started again";
+  auto out = program.substr(program.rfind('/') + 1) + " exited and is restarted";
   if (how.signal > 0) return out + " (signal " + std::to_string(how.signal) + ")";
   auto reason = by.reason(how.code);
-  return reason.empty() ? out : out + "; it says that the reason is " + std::string{reason};
+  return reason.empty() ? out : out + "; the reported cause is " + std::string{reason};
 }
 
 } // namespace

@@ -9,7 +9,6 @@
 #include "actors/records/records.hpp"
 
 #include <caf/event_based_actor.hpp>
-#include <nlohmann/json.hpp>
 
 namespace troupe {
 namespace {
@@ -91,7 +90,7 @@ bool fails_at(const operation_ptr& op, moment when, const saga_step* step = null
   return op->with.faults->reach(point) == fault_points::effect::fail;
 }
 
-const error fault_on_purpose{fault::backend_failed, "This step was made to fail"};
+const error fault_on_purpose{fault::backend_failed, "This step failed by fault injection"};
 
 condition journal_says(const operation_ptr& op, std::string_view phase) {
   return {table::journal, id_of(op->record), std::string{phase}};
@@ -124,7 +123,7 @@ void end(operation_ptr op, state how, std::string_view journal, error why) {
     if (op->revoked.pending()) op->revoked.deliver();
   };
   put_on_disk(op, std::move(last), done, [op, done](const error& disk) {
-    log().error("The end of operation {} could not be recorded: {}", id_of(op->record), disk.message);
+    log().error("Cannot store the result of operation {}: {}", id_of(op->record), disk.message);
     done();
   });
 }
@@ -301,10 +300,6 @@ void begin_undo(operation_ptr op, size_t steps, error why, state how) {
 
 // ---- requests
 
-operation_record with_progress_text(const operation_record& record, const operation_progress& progress) {
-  return with_metadata(record, {{progress->getKey(), nlohmann::json(text(progress->getText())).dump()}});
-}
-
 void take_progress(const operation_ptr& op, const operation_progress& progress) {
   if (op->now != phase::before && op->now != phase::after) return;
   if (progress->getKey().size() > 0) op->record = with_progress_text(op->record, progress);
@@ -316,7 +311,7 @@ answers<void> cancel(const operation_ptr& op) {
   auto how = cancel_effect(*op);
   if (how == effect::NO)
     return error{fault::invalid,
-                 op->cancel_asked ? "The operation is being cancelled already" : "This operation can't be cancelled"};
+                 op->cancel_asked ? "The operation is already being cancelled" : "This operation can't be cancelled"};
   op->cancel_asked = true;
   op->record = with_cancel(op->record, effect::NO, true);
   auto promise = promise_of(op->self);
@@ -390,11 +385,11 @@ operation_ptr make_data(caf::event_based_actor* self, services& with, operation_
 }
 
 void recover(operation_ptr op, std::string_view phase) {
-  log().info("{} operation {}", phase == journal_committed ? "Completing the" : "Undoing the", id_of(op->record));
+  log().info("{} operation {}", phase == journal_committed ? "Completing the" : "Rolling back the", id_of(op->record));
   if (phase == journal_committed) return run_after(op, 0);
   bool cancelled = state_of(op->record) == state::CANCELLING;
-  error why{fault::cancelled, cancelled ? "The operation was cancelled"
-                                        : "The daemon was restarted; what the operation had done was undone"};
+  error why{fault::cancelled,
+            cancelled ? "The operation was cancelled" : "The daemon was restarted; the operation was rolled back"};
   auto how = cancelled ? state::CANCELLED : state::ROLLED_BACK;
   op->record.read([&](schema::Operation::Reader record) { // tried before: the reason stays the first one
     if (record.hasError())
@@ -410,7 +405,7 @@ void recover(operation_ptr op, std::string_view phase) {
     if (auto stored = load<schema::Operation>(records, table::operations, id_of(op->record))) op->record = *stored;
     if (now && *now == journal_committed) return run_after(op, 0);
     if (!now) return leave(op, state_of(op->record) == state::SUCCEEDED); // its commit came through
-    log().error("Operation {} stays as it is: {}", id_of(op->record), refused.message);
+    log().error("Operation {} is left unchanged: {}", id_of(op->record), refused.message);
     leave(op, false);
   };
   put_on_disk(

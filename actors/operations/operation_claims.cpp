@@ -30,7 +30,7 @@ outcome<std::optional<claim_answer>> request_claims::begun(const std::string& ke
   auto [digest, operation] = read_request_row(*row);
   if (digest != head.request_digest) return tl::unexpected{reused()};
   auto record = load<schema::Operation>(records, table::operations, operation);
-  if (!record) return fail(fault::corrupt, "The operation of this request id is lost");
+  if (!record) return fail(fault::corrupt, "The operation of this request id no longer exists");
   return claim_answer{*record, {}};
 }
 

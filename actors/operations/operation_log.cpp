@@ -20,7 +20,8 @@ constexpr ending endings[] = {
     {state::CANCELLED, spdlog::level::info, " was cancelled"},
     {state::FAILED, spdlog::level::warn, " failed"},
     {state::ROLLED_BACK, spdlog::level::warn, " failed"},
-    {state::UNKNOWN, spdlog::level::err, " failed and left something, which the next change of it cleans up"},
+    {state::UNKNOWN, spdlog::level::err,
+     " failed and was not fully rolled back; the next change of the resource cleans up"},
 };
 
 // What is neither done nor undone, and why.

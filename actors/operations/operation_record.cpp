@@ -89,7 +89,7 @@ operation_record make_forecast(const saga& what, const std::string& id, const st
   for (auto& each : what.commit.conditions) {
     auto found = records.get(each.where, each.key);
     if (found.has_value() != each.value.has_value() || (found && *found != *each.value))
-      restrictions.push_back({fault::precondition, "The record has changed meanwhile"});
+      restrictions.push_back({fault::precondition, "The resource was changed by another request"});
   }
   return operation_record::make([&](schema::Operation::Builder op) {
     fill_common(op, id, location, what.kind, what.description, *what.head, what.resources, what.entity, what.metadata);
@@ -157,6 +157,10 @@ operation_record with_step(const operation_record& from, size_t step, schema::St
       row.setEndedAt(now_ns());
     }
   });
+}
+
+operation_record with_progress_text(const operation_record& record, const operation_progress& progress) {
+  return with_metadata(record, {{progress->getKey(), nlohmann::json(text(progress->getText())).dump()}});
 }
 
 operation_record with_progress(const operation_record& from, size_t step, const operation_progress& progress) {

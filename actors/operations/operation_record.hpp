@@ -20,6 +20,8 @@ operation_record with_step(const operation_record& from, size_t step, schema::St
                            const std::string& problem = {});
 /// The progress of a running step, its rate worked out.
 operation_record with_progress(const operation_record& from, size_t step, const operation_progress& progress);
+/// The record with the text of the progress in its metadata.
+operation_record with_progress_text(const operation_record& record, const operation_progress& progress);
 /// The metadata object with these keys set (values are JSON).
 operation_record with_metadata(const operation_record& from, const config_map& keys);
 

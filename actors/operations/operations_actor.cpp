@@ -132,10 +132,10 @@ answers<operation_record> refuse_until_settled(const operations_ptr& all, const 
   all->waiting[before].push_back([promise, before](const operation_record& last) mutable {
     auto url = "/1.0/operations/" + before;
     if (is_settled(last))
-      promise.deliver(error{fault::busy, "What an earlier operation had left behind was cleaned up; try again", url});
+      promise.deliver(error{fault::busy, "The leftovers of an earlier operation were cleaned up; try again", url});
     else
-      promise.deliver(error{fault::wrong_state,
-                            "An earlier operation left something behind that cannot be removed now; see " + url, url});
+      promise.deliver(
+          error{fault::wrong_state, "The leftovers of an earlier operation cannot be removed now; see " + url, url});
   });
   return promise;
 }
@@ -148,7 +148,7 @@ bool is_forced_stop(const saga& what) {
 answers<operation_record> begin_or_refuse(const operations_ptr& all, const begin_saga& request) {
   auto plan = request.what();
   auto& what = *plan;
-  if (!saga_kinds().contains(what.kind)) return error{fault::internal, "No saga is known as " + what.kind};
+  if (!saga_kinds().contains(what.kind)) return error{fault::internal, "Unknown saga kind: " + what.kind};
   if (what.head->plan) return forecast(all, what);
   if (all->running.all().size() >= running_max)
     return error{fault::busy, "Too many operations are running; try again later"};

@@ -11,12 +11,12 @@ constexpr bool cuts = true; // its act can be interrupted
 
 // Every kind of step there is: who does it, and what undoing it does.
 constexpr step_kind rows[] = {
-    {"image.store", role::images, "remove the files of the upload", cuts},
+    {"image.store", role::images, "remove the uploaded files", cuts},
     {"image.fetch", role::images, "", cuts}, // from another server; it stays for the next who wants it
     {"image.forget", role::images},          // remove an image's files (after the commit)
     {"pool.create", role::pools, "destroy the pool"},
-    {"pool.take", role::pools, "let the pool go, with all that it holds"}, // one that was there before
-    {"pool.adapt", role::pools, "give the pool back the options that it had"},
+    {"pool.take", role::pools, "release the pool and keep its contents"}, // one that was there before
+    {"pool.adapt", role::pools, "restore the pool's previous options"},
     {"pool.grow", role::pools},    // (after the commit)
     {"pool.vacate", role::pools},  // unpacked images go; nothing to undo
     {"pool.destroy", role::pools}, // (after the commit)
@@ -25,41 +25,42 @@ constexpr step_kind rows[] = {
     {"volume.create", role::pools, "destroy the volume"},
     {"volume.download", role::images, "", cuts},          // an ISO image, into a file that goes with the operation
     {"volume.import", role::pools, "destroy the volume"}, // with what was uploaded or downloaded
-    {"volume.limit", role::pools, "set the limit it had"},
+    {"volume.limit", role::pools, "restore the previous limit"},
     {"volume.replace", role::pools}, // another volume takes its place (after the commit)
     {"volume.check", role::pools},   // one that was there before is what it should be; nothing to undo
     {"volume.destroy", role::pools}, // (after the commit)
     {"volume.rename", role::pools, "rename the volume back"},
-    {"image.unload", role::pools},                               // unpacked volumes of an image (after the commit)
-    {"instance.expect", role::instances, "forget the instance"}, // one that runs comes from another server
+    {"image.unload", role::pools}, // unpacked volumes of an image (after the commit)
+    {"instance.expect", role::instances, "stop expecting the instance"}, // one that runs comes from another server
     {"instance.find", role::instances}, // whether one whose record was lost runs; nothing to undo
     {"instance.boot", role::instances, "kill the instance"},
     {"instance.halt", role::instances}, // down, gracefully or not; nothing to undo
-    {"instance.freeze", role::instances, "thaw the instance"},
+    {"instance.freeze", role::instances, "unfreeze the instance"},
     {"instance.thaw", role::instances, "freeze the instance"},
-    {"instance.save", role::instances, "let the instance go on, without its saved state"},
+    {"instance.save", role::instances, "resume the instance and discard its saved state"},
     {"instance.wake", role::instances}, // it goes on from a saved state (after the commit)
     {"instance.hold", role::instances, "let the instance write to its disks"},
     {"instance.release", role::instances}, // it may write to its disks again; nothing to undo
-    {"instance.adapt", role::instances, "give the instance back what it had"},
+    {"instance.adapt", role::instances, "restore the instance's previous configuration"},
     {"instance.receive", role::doors, "destroy the volumes", cuts},
-    {"instance.depart", role::moves, "keep the instance here, unless it has arrived"}, // to another member
-    {"instance.close", role::instances, "let clients at the instance's files again"},  // before it departs
+    {"instance.depart", role::moves,
+     "keep the instance on this member, unless the target has received it"},           // to another member
+    {"instance.close", role::instances, "allow access to the instance's files again"}, // before it departs
     {"instance.reach", role::lease},      // whether this member can take it over from a lost one; nothing to undo
     {"instance.take", role::lease},       // its volumes become this member's (after the commit)
     {"instance.settle", role::doors},     // replaced snapshots' volumes go, the sender is told (after the commit)
     {"instance.follow", role::instances}, // it gets what its profiles say now (after the commit)
     {"instance.forget", role::instances}, // logs and leases (after the commit)
-    {"backup.pack", role::archives, "remove the file of the backup", cuts},
+    {"backup.pack", role::archives, "remove the backup file", cuts},
     {"backup.unpack", role::archives, "", cuts}, // into volumes that the saga has made
     {"backup.forget", role::archives},           // remove the file (after the commit)
-    {"volume.pack", role::archives, "remove the file of the backup", cuts},
+    {"volume.pack", role::archives, "remove the backup file", cuts},
     {"volume.unpack", role::archives, "", cuts}, // as an instance's
     {"network.make", role::networks, "take the network down"},
     {"network.apply", role::networks, "", false,
      capnp::typeId<mail::NetworkStep>()}, // bridge, firewall, dnsmasq (after the commit)
     {"network.remove", role::networks, "", false, capnp::typeId<mail::NetworkStep>()}, // (after the commit)
-    {"door.listen", role::doors, "stop listening there"},
+    {"door.listen", role::doors, "stop listening on the address"},
     {"door.apply", role::doors},    // listen where the configuration says, and nowhere else (after the commit)
     {"oidc.discover", role::doors}, // the identity provider answers, and is who it should be; nothing to undo
     {"sink.apply", role::sinks, "", false,

@@ -45,7 +45,7 @@ outcome<void> check_paths(const expansion& it) {
     auto path = path_inside(device);
     if (path.empty()) continue;
     if (auto other = paths.take(path, name); !other.empty())
-      return bad(fault::invalid, name, "its path " + path + " is that of device \"" + other + "\" already");
+      return bad(fault::invalid, name, "its path " + path + " is already used by device \"" + other + '"');
   }
   return {};
 }
@@ -57,13 +57,13 @@ outcome<void> check_cards(const expansion& it) {
     auto name = std::string{own.empty() ? kept : own};
     auto other = name.empty() ? std::string{} : names.take(name, nic.device);
     if (!other.empty())
-      return bad(fault::invalid, nic.device, "its name " + name + " is that of device \"" + other + "\" already");
+      return bad(fault::invalid, nic.device, "its name " + name + " is already used by device \"" + other + '"');
     auto link = nic.kind == nic_kind::physical ? plan_of(nic).parent : std::string{};
     if (auto same = link.empty() ? link : links.take(link, nic.device); !same.empty())
-      return bad(fault::in_use, nic.device, "device \"" + same + "\" has the link " + link + " already");
+      return bad(fault::in_use, nic.device, "device \"" + same + "\" already uses the interface " + link);
     if (nic.hwaddr.empty() || nic.bridge.empty()) continue;
     if (auto same = macs.take(nic.bridge + " " + lower(nic.hwaddr), nic.device); !same.empty())
-      return bad(fault::invalid, nic.device, "device \"" + same + "\" has its MAC address " + nic.hwaddr + " already");
+      return bad(fault::invalid, nic.device, "device \"" + same + "\" already uses the MAC address " + nic.hwaddr);
   }
   return {};
 }
@@ -72,7 +72,7 @@ outcome<void> check_nats(const expansion& it) {
   for (auto& [name, device] : it.devices)
     if (get(device, "type") == "proxy" && is_true(get(device, "nat")) && !nat_of(it, device))
       return bad(fault::invalid, name,
-                 "\"connect\" to any address with \"nat\" needs a card with a fixed address of that kind");
+                 "\"nat\" with a wildcard address in \"connect\" needs a NIC with a static IP address of that family");
   return {};
 }
 
@@ -122,7 +122,7 @@ std::vector<wish> belongings_of(const expansion& it) {
 outcome<void> check_on_foreign_bridge(const nic_facts& nic, const family& of) {
   if (is_true(get(nic.config, of.filtering))) return {};
   return bad(fault::invalid, nic.device,
-             "bridge " + nic.bridge + " is none of this server's networks, and gives nobody an address: \"" +
+             "bridge " + nic.bridge + " is not a managed network and assigns no addresses: \"" +
                  std::string{of.address} + "\" needs \"" + std::string{of.filtering} + "\" there");
 }
 
@@ -215,7 +215,7 @@ outcome<void> check_among_others(const snapshot& records, const expansion& it, c
         if (std::find(theirs.begin(), theirs.end(), one) != theirs.end())
           good = bad(fault::in_use, one.device,
                      std::string{one.option} + " " + one.value + " is in use on network " + one.network +
-                         " by another instance's card");
+                         " by another instance's NIC");
     });
     return good.has_value();
   });

@@ -71,7 +71,8 @@ outcome<void> check_leaving(const principal& who, const instance_draft& wanted) 
   auto slash = wanted.replaces.find('/');
   entity instance{"instance", wanted.replaces.substr(0, slash), wanted.replaces.substr(slash + 1)};
   if (who.may("can_delete", instance) && may_read(who, instance)) return {};
-  return fail(fault::forbidden, "An instance leaves its project only with the right to delete it and to read it");
+  return fail(fault::forbidden,
+              "Moving an instance out of its project requires permission to delete it and to read it");
 }
 
 outcome<void> check_brought_along(const project_facts& in, const instance_draft& wanted) {

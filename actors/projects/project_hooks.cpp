@@ -16,8 +16,9 @@ outcome<void> validate_project_name(const resource_change& change) {
   auto& name = change.new_name();
   TRY(check_plain_name("Project", name));
   if (name.find_first_of("_:") != name.npos || name.find("--") != name.npos || name.ends_with('-'))
-    return fail(fault::invalid,
-                "Project name must not have underscores, colons and two dashes in a row, nor end with a dash");
+    return fail(
+        fault::invalid,
+        "Project name must not contain underscores, colons or two dashes in a row, and must not end with a dash");
   return {};
 }
 
@@ -68,8 +69,9 @@ outcome<void> check_left(const snapshot& records, std::string_view project, cons
   bool has_rules = is_true(get(config, "restricted")) || is_limited(config);
   auto left = has_rules ? something_in(records, project) : std::string{};
   if (left.empty()) return {};
-  return fail(fault::in_use, "There are still things of an earlier project of this name, like " + left +
-                                 ": make it without restrictions and limits, and set these when it is tidy");
+  return fail(fault::in_use,
+              "Resources of an earlier project with this name still exist, such as " + left +
+                  ": create the project without restrictions and limits, and set them after cleaning up");
 }
 
 outcome<void> check_features(const snapshot& records, const std::string& name, const config_map& before,

@@ -89,10 +89,10 @@ inline constexpr instance_status_word instance_status_words[] = {
     {instance_state::STARTING, "Starting", 106, "The instance is starting: wait, or stop it with force"},
     {instance_state::RUNNING, "Running", 103, "The instance is already running"},
     {instance_state::STOPPING, "Stopping", 107, "The instance is stopping: wait, or stop it with force"},
-    {instance_state::FREEZING, "Freezing", 109, "The instance is being frozen: wait"},
+    {instance_state::FREEZING, "Freezing", 109, "The instance is being frozen; try again"},
     {instance_state::FROZEN, "Frozen", 110, "The instance is frozen"},
     {instance_state::ERROR, "Error", 112, "The instance is in an error state"},
-    {instance_state::THAWING, "Thawed", 111, "The instance is being thawed: wait"},
+    {instance_state::THAWING, "Thawed", 111, "The instance is being unfrozen; try again"},
 };
 constexpr const instance_status_word& words_of(instance_state state) {
   for (auto& row : instance_status_words)

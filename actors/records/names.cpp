@@ -100,7 +100,7 @@ outcome<void> check_text(std::string_view field, std::string_view value) {
   bool prose = field == "description" || field.starts_with("properties.") || field.starts_with("user.");
   if (std::any_of(value.begin(), value.end(),
                   [=](char c) { return prose ? c == '\0' : is_control(c) && c != '\n' && c != '\t'; }))
-    return fail(fault::invalid, "Field \"" + std::string{field} + "\" must not hold control characters");
+    return fail(fault::invalid, "Field \"" + std::string{field} + "\" must not contain control characters");
   return {};
 }
 

@@ -4,6 +4,7 @@
 #include "actors/records/expander.hpp"
 #include "actors/resources/resource_id.hpp"
 #include "actors/resources/resources.hpp"
+#include "messages/config_key.hpp"
 #include "messages/try.hpp"
 
 #include <capnp/dynamic.h>
@@ -62,8 +63,9 @@ using user_lookup = std::function<std::vector<std::string>(const std::string& ke
 
 /// What is special about one kind. `TYPE_hooks.cpp` defines `resource_hooks TYPE_hooks()`. All functions are optional.
 struct resource_hooks {
-  capnp::StructSchema spec, post, put; // fields of the same name are copied from a Post or Put to the Spec
-  std::string_view example;            // a valid Post in JSON, for the manual, the web UI and the contract test
+  capnp::StructSchema spec, post, put;   // fields of the same name are copied from a Post or Put to the Spec
+  std::string_view example;              // a valid Post in JSON, for the manual, the web UI and the contract test
+  std::span<const config_key> keys = {}; // of its config, unless `validate` checks that
   /// Of a create or rename, instead of check_plain_name.
   outcome<void> (*validate_name)(const resource_change&) = nullptr;
   /// Of a create or update. It may complete `after`.

@@ -73,6 +73,9 @@ outcome<void> validate_request(resource_change& change, const resource_hooks& ho
   merge_request(change);
   if (auto* description = find_field(change.body.getSchema(), "description"))
     TRY(check_text("description", view(change.body.get(description->field).as<capnp::Text>())));
+  if (!hooks.keys.empty())
+    TRY(check_config({.owner = change.id.kind->noun(), .keys = hooks.keys},
+                     to_map(change.after.asReader().get("config").as<capnp::List<schema::KeyValue>>())));
   return hooks.validate ? hooks.validate(change) : outcome<void>{};
 }
 

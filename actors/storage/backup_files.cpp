@@ -40,7 +40,7 @@ outcome<uint64_t> write_backup(const services& with, const saga_step& step, std:
   if (!folder) return tl::unexpected{folder.error()};
   std::string file{get(step.args, "file")};
   unique_fd into{openat(folder->get(), file.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600)};
-  if (!into) return fail_errno(errno, "Cannot make the file of the backup");
+  if (!into) return fail_errno(errno, "Cannot create the backup file");
   auto packed = pack_archive(std::move(parts), *how, into, progress, &stop);
   if (!packed) return tl::unexpected{packed.error()};
   if (auto synced = sync_folder(folder->get(), folder_of(with)); !synced) return tl::unexpected{synced.error()};
@@ -49,13 +49,13 @@ outcome<uint64_t> write_backup(const services& with, const saga_step& step, std:
 
 outcome<unique_fd> open_backup(const services& with, std::string_view file) {
   unique_fd opened{open(path_of(with, file).c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC)};
-  if (!opened) return fail_errno(errno, "Cannot open the file of the backup");
+  if (!opened) return fail_errno(errno, "Cannot open the backup file");
   return opened;
 }
 
 outcome<void> forget_backup(const services& with, const saga_step& step) {
   if (unlink(path_of(with, get(step.args, "file")).c_str()) != 0 && errno != ENOENT)
-    return fail_errno(errno, "Cannot remove the file of the backup");
+    return fail_errno(errno, "Cannot remove the backup file");
   return {};
 }
 

@@ -108,7 +108,7 @@ outcome<bool> check_names(const json& index, const std::vector<std::string>& des
   if (auto names = part(index, "snapshots"); names.is_array())
     for (auto& each : names) named.push_back(each.is_string() ? last_part(each.get<std::string>()) : "");
   if (!named.empty() && named != described)
-    return fail(fault::invalid, "The backup's index names other snapshots than it describes");
+    return fail(fault::invalid, "The two snapshot lists in the backup's index differ");
   return !named.empty();
 }
 
@@ -207,7 +207,8 @@ outcome<backup_description> instance_described(const json& config) {
   out.instance = with_notes(*spec, notes_in(part(config, "volume")));
   auto notes = notes_by_name(part(config, "volume_snapshots"));
   auto snapshots = part(config, "snapshots");
-  if (!snapshots.is_null() && !snapshots.is_array()) return fail(fault::invalid, "The backup's snapshots are no list");
+  if (!snapshots.is_null() && !snapshots.is_array())
+    return fail(fault::invalid, "The backup's snapshots are not a list");
   for (auto& each : snapshots) {
     auto own = common_fields(each);
     own.erase("description");
@@ -228,7 +229,7 @@ outcome<backup_index> parse_backup_index(std::string_view yaml) {
     return fail(fault::unsupported, "A backup of type \"" + type.substr(0, 60) + "\" is not supported yet");
   if (part(*all, "config").is_null())
     return fail(fault::unsupported,
-                "The backup is of a server before LXD 4.12: its index does not describe the instance");
+                "The backup is from a server older than LXD 4.12: its index does not describe the instance");
   auto what = instance_described(part(*all, "config"));
   if (!what) return tl::unexpected{what.error()};
   if (what->is_machine() != (type == "virtual-machine"))
@@ -312,7 +313,8 @@ backup_texts describe_backup(const snapshot& records, schema::InstanceSpec::Read
 outcome<volume_index> volume_described(const json& config) {
   auto volume = part(config, "volume"), snapshots = part(config, "volume_snapshots");
   if (!volume.is_object()) return fail(fault::invalid, "The backup does not say which volume it holds");
-  if (!snapshots.is_null() && !snapshots.is_array()) return fail(fault::invalid, "The backup's snapshots are no list");
+  if (!snapshots.is_null() && !snapshots.is_array())
+    return fail(fault::invalid, "The backup's snapshots are not a list");
   if (auto good = check_volume_ids(volume); !good) return tl::unexpected{good.error()};
   auto spec = message_from<schema::VolumeSpec>(volume_fields(volume, word(volume, "name")));
   if (!spec) return tl::unexpected{spec.error()};

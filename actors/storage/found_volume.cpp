@@ -39,7 +39,7 @@ bool is_good(const volume_id& volume, const root_mount& root) {
 outcome<void> close_to_others(const std::string& folder) {
   unique_fd fd{open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
   if (fd && fchown(fd.get(), 0, 0) == 0 && fchmod(fd.get(), 0700) == 0) return {};
-  return fail_errno(errno, "Cannot close " + folder + " to others");
+  return fail_errno(errno, "Cannot restrict access to " + folder);
 }
 
 } // namespace
@@ -58,7 +58,7 @@ outcome<void> check_found(storage_driver& driver, const volume_id& volume) {
   if (!root) return tl::unexpected{root.error()};
   if (!is_good(volume, *root))
     return fail(fault::invalid,
-                "The volume " + volume.kind + '/' + volume.name + " is not built as one of this server");
+                "The volume " + volume.kind + '/' + volume.name + " does not have the layout that this server expects");
   if (volume.kind == "custom" || volume.kind == "disks") return {};
   if (volume.kind != "snapshots")
     if (auto closed = close_to_others(root->folder); !closed) return closed;

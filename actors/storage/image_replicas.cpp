@@ -26,7 +26,7 @@ outcome<void> fetch_from(const services& with, member_id whom, const std::string
   image_upload files{std::move(*metadata), std::move(*rootfs)};
   auto facts = with.image_files.inspect(files, nullptr);
   if (!facts) return tl::unexpected{facts.error()};
-  if (facts->fingerprint != fingerprint) return fail(fault::corrupt, "A member's files of it are damaged");
+  if (facts->fingerprint != fingerprint) return fail(fault::corrupt, "The image files on the other member are damaged");
   return with.image_files.keep(files, *facts);
 }
 
@@ -81,7 +81,7 @@ outcome<void> fetch_from_members(const services& with, const std::string& finger
   if (!is_clustered(with.db.read())) return {};
   auto split = is_split_image(with.db.read(), fingerprint);
   if (!split || with.image_files.open(fingerprint, *split)) return {};
-  std::string why = "no member that is online has them";
+  std::string why = "no online member has them";
   auto sources = members_to_ask(with.db.read(), fingerprint);
   for (auto whom : sources) {
     auto done = fetch_from(with, whom, fingerprint, *split);

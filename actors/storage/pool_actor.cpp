@@ -303,7 +303,7 @@ void import(const pool_ptr& me, const step_act& act, step_promise promise) {
   run(me, promise, act.operation(), [act](const volume_work& at) -> outcome<void> {
     auto download = input_of<volume_download>(act);
     auto upload = download ? download->came->upload : input_of<volume_upload>(act);
-    if (!upload) return fail(fault::internal, "The upload is gone");
+    if (!upload) return fail(fault::internal, "The uploaded file no longer exists");
     return take_name(at, volume_in(act.step()),
                      [&](auto& volume) { return import_disk(at.driver, volume, upload->file); });
   });
@@ -320,7 +320,7 @@ void perform(const pool_ptr& me, const step_act& act, step_promise promise) {
   if (step.kind == "image.unload") return unload_image(me, std::string{get(step.args, "image")}, promise);
   auto row = std::find_if(std::begin(volume_acts), std::end(volume_acts), [&](auto& r) { return r.kind == step.kind; });
   if (row == std::end(volume_acts))
-    return finish(me, promise, operation, fail(fault::internal, "No pool performs " + step.kind));
+    return finish(me, promise, operation, fail(fault::internal, "Unknown storage pool step: " + step.kind));
   if (row->fills_trash) me->trash_grows.insert(operation);
   run(me, promise, operation, [row, step](auto& at) { return row->act(at, step); });
 }

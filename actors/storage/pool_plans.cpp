@@ -165,9 +165,10 @@ pool_plan plan_pool(const services& with, const follow_record_of& request) {
   auto& name = request.key;
   record_key thing{table::pools, name};
   auto difference = difference_to_cluster(records, thing);
-  if (difference == own_difference::none) return fail(fault::precondition, "The storage pool is as it should be");
+  if (difference == own_difference::none)
+    return fail(fault::precondition, "The storage pool already matches the cluster's configuration");
   auto plan = pool_saga(std::make_shared<header>(), name, "pool." + verb_of(difference),
-                        "Following the cluster's storage pool");
+                        "Applying the cluster's storage pool configuration");
   if (difference == own_difference::gone) {
     plan->commit = following_commit(records, thing, std::nullopt);
     remove_pool_here(*plan, records, name);

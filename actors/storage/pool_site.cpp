@@ -26,7 +26,7 @@ outcome<void> check_site(const services& with, const pool_site& found) {
   records.scan(table_here(records, table::pools), "", [&](std::string_view name, std::string_view bytes) {
     auto config = message<schema::PoolSpec>::from_bytes(bytes).read([](auto p) { return to_map(p.getConfig()); });
     if (is_same_pool(with, found, {std::string{name}, std::move(config)}))
-      out = fail(fault::already_exists, "It is the storage pool \"" + std::string{name} + "\" already");
+      out = fail(fault::already_exists, "The source is already used by the storage pool \"" + std::string{name} + '"');
     return out.has_value();
   });
   return out;

@@ -64,7 +64,7 @@ auto still_there(const volume_place& of, int64_t created) {
   return [of, created](const snapshot& now) -> outcome<batch> {
     auto volume = find_volume(now, of);
     if (!volume || volume->read([](auto v) { return v.getCreatedAt(); }) != created)
-      return fail(fault::not_found, "The storage volume is not there any more");
+      return fail(fault::not_found, "The storage volume no longer exists");
     batch marks;
     marks.conditions.push_back(unchanged(now, table::custom_volumes, of.key()));
     marks.writes.push_back(new_mark(of));
@@ -93,7 +93,7 @@ outcome<plan_ptr> plan_of(const snapshot& records, const back_up_volume& request
   if (auto good = check_of_one_moment(records, of, content, of.pool); !good) return tl::unexpected{good.error()};
   return request.request.body.read([&](schema::VolumeBackupsPost::Reader post) -> outcome<plan_ptr> {
     if (post.getOptimizedStorage())
-      return fail(fault::unsupported, "Backups of volumes have no optimized form yet: leave --optimized-storage out");
+      return fail(fault::unsupported, "Optimized backups of volumes are not supported yet: omit --optimized-storage");
     auto name = new_name(records, of, view(post.getName()));
     if (!name) return tl::unexpected{name.error()};
     auto chosen = chosen_compression(records, head->project, "backups.compression_algorithm",

@@ -10,16 +10,17 @@ namespace {
 
 outcome<remote_file> iso_file_of(schema::VolumesPost::Reader post) {
   if (view(post.getContentType()) != "iso")
-    return fail(fault::invalid, "Only volumes of content type \"iso\" are made from a URL");
+    return fail(fault::invalid, "Only volumes of content type \"iso\" can be created from a URL");
   remote_file out{
       .url = text(post.getSource().getUrl()), .sha256 = text(post.getSource().getSha256()), .own_sum = true};
   out.sha256 = lower(out.sha256);
   if (!is_plain_url(out.url))
-    return fail(fault::invalid, "An ISO image comes from an https or http URL, without a user name and without spaces");
+    return fail(fault::invalid,
+                "The URL of an ISO image must be https or http, without a user name and without spaces");
   if (!out.sha256.empty() && !is_fingerprint(out.sha256))
     return fail(fault::invalid, "\"sha256\" must be 64 hexadecimal digits");
   if (out.sha256.empty() && out.url.starts_with("http://"))
-    return fail(fault::invalid, "An http URL needs \"sha256\": anybody on the way could change what comes");
+    return fail(fault::invalid, "An http URL needs \"sha256\", because the download could be modified in transit");
   return out;
 }
 

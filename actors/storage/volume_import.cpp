@@ -57,8 +57,8 @@ outcome<void> take_found(saga& plan, const import_volume_backup& request, const 
   auto& step = plan.before.front();
   auto& volume = request.found.front();
   if (get(step.args, "volume") != volume)
-    return fail(fault::invalid, "Its volume is " + volume + ", which is not the place of a volume of that name in " +
-                                    "project \"" + of.project + '"');
+    return fail(fault::invalid, "Its volume is " + volume + ", which does not match the volume's name in project \"" +
+                                    of.project + '"');
   step = {"volume.check", {{"pool", of.pool}, {"volume", volume}}};
   plan.kind = "volume.recover";
   plan.description = "Recovering storage volume";

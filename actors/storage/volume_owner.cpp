@@ -80,9 +80,10 @@ outcome<void> make_way(const volume_work& at, const volume_id& name) {
     return at.driver.destroy_volume(of(name, maker));
   if (at.driver.maker_of(name).empty()) return {}; // its deletion has ended meanwhile
   auto where = name.kind + '/' + name.name;
-  return fail(fault::already_exists, "The storage pool " + at.pool + " has a volume " + where +
-                                         " that no record knows: use another name, or move or delete storage-pools/" +
-                                         at.pool + '/' + where + " in the server's state folder first");
+  return fail(fault::already_exists,
+              "The storage pool " + at.pool + " has a volume " + where +
+                  " that is not in the database: use another name, or move or delete storage-pools/" + at.pool + '/' +
+                  where + " in the server's state directory first");
 }
 
 // As the operation's own; nothing: it is surely another's.
@@ -189,10 +190,11 @@ outcome<void> vacate_pool(const volume_work& at, bool for_good) {
   });
   if (stays != all->end()) {
     bool lost = is_lost(records, at.pool, at.driver, *stays);
-    return fail(fault::in_use, "The storage pool " + at.pool + " still holds " + stays->kind + '/' + stays->name +
-                                   (lost ? ", which no record knows: bring it back (troupe recover), or delete that "
-                                           "folder first"
-                                         : ""));
+    return fail(fault::in_use,
+                "The storage pool " + at.pool + " still holds " + stays->kind + '/' + stays->name +
+                    (lost
+                         ? ", which is not in the database: recover it (troupe recover), or delete that directory first"
+                         : ""));
   }
   for (auto& volume : *all)
     if (auto gone = at.driver.destroy_volume(volume); !gone) return gone;

@@ -72,7 +72,7 @@ outcome<int64_t> expiry_of(int64_t given, const config_map& config) {
 outcome<void> check_no_running_user(const snapshot& records, const volume_place& of) {
   auto users = running_users(records, of);
   if (users.empty()) return {};
-  return fail(fault::in_use, "The storage volume is in use by \"" + users.front().second + "\", which runs");
+  return fail(fault::in_use, "The storage volume is in use by the running instance \"" + users.front().second + '"');
 }
 
 outcome<plan_ptr> plan_rename(const snapshot& records, const volume_place& of, const change_volume_snapshot& request,

@@ -101,7 +101,7 @@ outcome<beginning> begin_volume(const snapshot& records, const create_volume& re
     auto content = content_named(view(post.getContentType()));
     if (!content) return tl::unexpected{content.error()};
     if (*content == "iso" && !request.restores)
-      return fail(fault::invalid, "An ISO image is made by uploading it, or from a URL");
+      return fail(fault::invalid, "An ISO volume is created by an upload, or from a URL");
     if (auto good = settle_size(*content, "", config); !good) return tl::unexpected{good.error()};
     config_map args{
         {"pool", where.pool}, {"volume", where.volume(*content)}, {"size", std::string{get(config, "size")}}};
@@ -121,7 +121,7 @@ outcome<beginning> begin_volume(const snapshot& records, const create_volume& re
   if (!post.hasConfig()) config = had;
   auto content = content_of(*original);
   if (auto wanted = view(post.getContentType()); !wanted.empty() && wanted != content)
-    return fail(fault::invalid, "A copy has its original's content type, which is " + content);
+    return fail(fault::invalid, "A copy must have the content type of its source, which is " + content);
   if (auto good = settle_size(content, get(had, "size"), config); !good) return tl::unexpected{good.error()};
   auto volume = from.volume(content);
   if (slash == named.size())
@@ -146,11 +146,11 @@ outcome<void> judge_leaving(const snapshot& records, const header& head, const v
     return fail(fault::not_found, "Project not found");
   if (!head.who.may(make, the_project(to.project)))
     return fail(fault::forbidden,
-                "The project uses the custom volumes of project \"" + to.project + "\", where you may not make any");
+                "The project uses the custom volumes of project \"" + to.project + "\", where you may not create any");
   if (from.project == to.project) return {};
   entity volume{"storage_volume", head.project, from.pool + "/custom/" + from.name};
   if (!head.who.may("can_delete", volume) || !may_read(head.who, volume))
-    return fail(fault::forbidden, "A volume leaves its project only with the right to delete it and to read it");
+    return fail(fault::forbidden, "Moving a volume out of its project requires permission to delete it and to read it");
   if (!snapshots_of(records, from).empty())
     if (auto good = check_snapshots_allowed(find_project(records, to.project)); !good) return good;
   return backups_of(records, from).empty() ? outcome<void>{} : check_backups_allowed(find_project(records, to.project));
@@ -183,7 +183,7 @@ outcome<plan_ptr> plan_of(const snapshot& records, const create_volume& request)
     auto& head = *request.request.head;
     auto where = place_of(records, head, request.pool, text(post.getName()));
     if (auto type = view(post.getType()); !type.empty() && type != "custom")
-      return fail(fault::invalid, "Only volumes of type \"custom\" can be made");
+      return fail(fault::invalid, "Only volumes of type \"custom\" can be created");
     if (auto good = check_new(records, where); !good) return tl::unexpected{good.error()};
     if (auto good = check_text("description", view(post.getDescription())); !good) return tl::unexpected{good.error()};
     auto config = to_map(post.getConfig());
@@ -273,7 +273,7 @@ outcome<plan_ptr> plan_of(const snapshot& records, const move_volume& request) {
   return request.request.body.read([&](schema::VolumePost::Reader post) -> outcome<plan_ptr> {
     auto& head = *request.request.head;
     if (post.hasTarget() || (post.getMigration() && post.getPool().size() == 0 && post.getProject().size() == 0))
-      return fail(fault::unsupported, "Volumes cannot go to other servers yet");
+      return fail(fault::unsupported, "Volumes cannot be sent to other servers yet");
     auto to = from;
     if (post.getName().size()) to.name = text(post.getName());
     if (post.getPool().size()) to.pool = text(post.getPool());

@@ -33,7 +33,7 @@ outcome<batch> complete_change(const snapshot& records, const batch& what) try {
   count_instances(out, records);
   return out;
 } catch (const std::exception& e) {
-  return fail(fault::corrupt, std::string{"Who names what is changed cannot be read: "} + e.what());
+  return fail(fault::corrupt, std::string{"Cannot read the references to the changed resources: "} + e.what());
 }
 
 } // namespace
@@ -130,7 +130,7 @@ milliseconds member_store::settle() {
 }
 
 void member_store::publish() {
-  if (trouble_ != replica_->trouble()) log().error("Replication begins anew: {}", trouble_ = replica_->trouble());
+  if (trouble_ != replica_->trouble()) log().error("Replication restarts: {}", trouble_ = replica_->trouble());
   cluster_view::standing next{self_, leader(), replica_->is_current()};
   for (auto& one : replica_->members()) next.votes.emplace(one.id, one.as == replication::duty::voter);
   with_.cluster->set(std::move(next));

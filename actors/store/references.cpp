@@ -163,7 +163,7 @@ constexpr std::pair<table, std::string_view> nouns[] = {
     {table::members, "Cluster member"},
     {table::member_groups, "Cluster group"},
     {table::reports, "Report"},
-    {table::member_parts, "Pending part"},
+    {table::member_parts, "Pending member configuration"},
 };
 
 /// At the beginning of a sentence.

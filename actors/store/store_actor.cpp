@@ -111,7 +111,7 @@ private:
     if (auto good = check_references(records, what); !good) return tl::unexpected{good.error()};
     return needs_upkeep(records, what);
   } catch (const std::exception& e) {
-    return fail(fault::corrupt, std::string{"Who names what is changed cannot be read: "} + e.what());
+    return fail(fault::corrupt, std::string{"Cannot read the references to the changed resources: "} + e.what());
   }
 
   void join(batch what, reference_ties ties = {}) {

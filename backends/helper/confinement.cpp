@@ -140,7 +140,7 @@ outcome<void> drop_rights(uid_t user, gid_t group, std::initializer_list<int> ke
 
 outcome<void> die_with(pid_t parent) {
   TRY(check(prctl(PR_SET_PDEATHSIG, SIGKILL) == 0, "death signal"));
-  if (getppid() != parent) return fail(fault::cancelled, "The daemon is gone");
+  if (getppid() != parent) return fail(fault::cancelled, "The daemon has exited");
   return {};
 }
 

@@ -24,7 +24,8 @@ const std::string kernel_place = "/sys/kernel/security/apparmor";
 std::string space_place(const std::string& name) { return kernel_place + "/policy/namespaces/" + name; }
 
 std::string_view look_up() {
-  if (!read_small("/sys/module/apparmor/parameters/enabled").starts_with('Y')) return "AppArmor is not in force here";
+  if (!read_small("/sys/module/apparmor/parameters/enabled").starts_with('Y'))
+    return "AppArmor is not enabled on this host";
   if (::access((kernel_place + "/.replace").c_str(), F_OK) != 0) return "securityfs is not mounted";
   if (::prctl(PR_CAPBSET_READ, CAP_MAC_ADMIN) != 1) return "the daemon may not load AppArmor profiles";
   return ::access(parser, X_OK) == 0 ? "" : "apparmor_parser is not installed";
@@ -57,9 +58,9 @@ bool stays_within(std::string_view lines) {
 } // namespace
 
 outcome<void> check_profile_lines(std::string_view lines) {
-  if (!stays_within(lines)) return fail(fault::invalid, "Lines of an AppArmor profile need braces and quotes in pairs");
+  if (!stays_within(lines)) return fail(fault::invalid, "AppArmor rules must have balanced braces and quotes");
   if (auto why = why_no_apparmor(); !why.empty())
-    return fail(fault::unsupported, "Lines of an AppArmor profile have no effect: " + std::string{why});
+    return fail(fault::unsupported, "AppArmor rules have no effect: " + std::string{why});
   return {};
 }
 
@@ -83,7 +84,7 @@ unsigned profile_parser_version() {
 }
 
 outcome<void> load_profile(const std::string& folder, const std::string& text) {
-  if (::mkdir(folder.c_str(), 0700) != 0 && errno != EEXIST) return fail_errno(errno, "Cannot make " + folder);
+  if (::mkdir(folder.c_str(), 0700) != 0 && errno != EEXIST) return fail_errno(errno, "Cannot create " + folder);
   auto file = folder + "/profile";
   if (read_small(file) != text) // the parser goes by the time of the file
     if (auto written = replace_file(file, text); !written) return written;
@@ -99,7 +100,7 @@ void unload_profile(const std::string& name) {
 
 outcome<void> make_policy_space(const std::string& name) {
   if (::mkdir(space_place(name).c_str(), 0755) == 0 || errno == EEXIST) return {};
-  return fail_errno(errno, "Cannot make the policy namespace " + name);
+  return fail_errno(errno, "Cannot create the policy namespace " + name);
 }
 
 void remove_policy_space(const std::string& name) { ::rmdir(space_place(name).c_str()); }

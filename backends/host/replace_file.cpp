@@ -18,7 +18,7 @@ outcome<void> replace_file(const std::string& path, const std::string& content) 
 }
 
 outcome<void> sync_folder(int folder, const std::string& path) {
-  if (::fsync(folder) != 0) return fail_errno(errno, "Cannot bring the names in " + path + " to the disk");
+  if (::fsync(folder) != 0) return fail_errno(errno, "Cannot sync the directory " + path);
   return {};
 }
 
@@ -33,7 +33,7 @@ outcome<unique_fd> open_own_folder(const std::string& path) {
   if (::mkdir(path.c_str(), 0700) == 0) {
     if (auto synced = sync_folder_of(path); !synced) return tl::unexpected{synced.error()};
   } else if (errno != EEXIST) {
-    return fail_errno(errno, "Cannot make " + path);
+    return fail_errno(errno, "Cannot create " + path);
   }
   unique_fd folder{::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
   if (!folder) return fail_errno(errno, "Cannot open " + path);

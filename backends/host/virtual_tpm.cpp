@@ -24,11 +24,10 @@ bool read_manager(const virtual_tpm& tpm, tpm_numbers& into) {
 
 outcome<virtual_tpm> make_virtual_tpm() {
   unique_fd control{::open("/dev/vtpmx", O_RDWR | O_CLOEXEC)};
-  if (!control)
-    return fail(fault::unsupported, "The kernel of this host has no proxy for TPMs (tpm_vtpm_proxy, /dev/vtpmx)");
+  if (!control) return fail(fault::unsupported, "The host's kernel has no vTPM proxy (tpm_vtpm_proxy, /dev/vtpmx)");
   vtpm_proxy_new_dev made{};
   made.flags = VTPM_PROXY_FLAG_TPM2;
-  if (::ioctl(control.get(), VTPM_PROXY_IOC_NEW_DEV, &made) < 0) return fail_errno(errno, "Cannot make a TPM");
+  if (::ioctl(control.get(), VTPM_PROXY_IOC_NEW_DEV, &made) < 0) return fail_errno(errno, "Cannot create a TPM");
   virtual_tpm out{unique_fd{static_cast<int>(made.fd)}, made.tpm_num, {}};
   ::fcntl(out.end.get(), F_SETFD, FD_CLOEXEC);
   out.nodes.major = made.major;

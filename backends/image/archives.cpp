@@ -26,7 +26,7 @@ constexpr uint64_t machine_bytes_max = uint64_t{1} << 40; // of a disk, or of a 
 
 outcome<unique_fd> file_with(const std::string& name, const std::string& content) {
   unique_fd file{memfd_create(name.c_str(), MFD_CLOEXEC)};
-  if (!file) return fail_errno(errno, "Cannot make " + name);
+  if (!file) return fail_errno(errno, "Cannot create " + name);
   TRY(write_all(file.get(), content, name));
   return file;
 }
@@ -69,7 +69,7 @@ outcome<helper_call::order> unpacker(const char* mode, std::string_view what, co
 outcome<void> make_room_for_disk(const unique_fd& volume) {
   bool good = (unlinkat(volume.get(), root_disk_name, 0) == 0 || errno == ENOENT) &&
               (unlinkat(volume.get(), "rootfs", AT_REMOVEDIR) == 0 || errno == ENOENT);
-  return good ? outcome<void>{} : fail_errno(errno, "Cannot make room for a disk");
+  return good ? outcome<void>{} : fail_errno(errno, "Cannot remove the volume's old disk or rootfs");
 }
 
 outcome<std::string> run(helper_call::order what, const progress_sink& progress, const cancel_token* stop) {
@@ -109,8 +109,8 @@ outcome<std::vector<archive_part>> backup_parts(backup_kind kind, const std::str
 outcome<unique_fd> pack_disk(const root_mount& volume, const progress_sink& progress, const cancel_token* stop) {
   auto size = TRY(root_disk_size(volume.disk));
   if (auto most = unpack_limits{}.disk_max; size > most)
-    return fail(fault::too_large, "The disk has " + std::to_string(size) + " bytes, and that of an image may have " +
-                                      std::to_string(most));
+    return fail(fault::too_large, "The disk has " + std::to_string(size) +
+                                      " bytes, but an image's disk may have at most " + std::to_string(most));
   unique_fd disk{::open(volume.disk.c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC)};
   auto beside = volume.path + "/root.qcow2";
   unique_fd packed{::open(beside.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600)};

@@ -89,8 +89,8 @@ private:
   tl::unexpected<error> broken() const {
     auto why = std::string{parser_.problem ? parser_.problem : "not enough memory"};
     if (parser_.error == YAML_READER_ERROR)
-      return refuse("is no text in UTF-8 or UTF-16: " + why + " at byte " + std::to_string(parser_.problem_offset));
-    return refuse("is no valid YAML: line " + std::to_string(parser_.problem_mark.line + 1) + ": " + why);
+      return refuse("is not UTF-8 or UTF-16 text: " + why + " at byte " + std::to_string(parser_.problem_offset));
+    return refuse("is not valid YAML: line " + std::to_string(parser_.problem_mark.line + 1) + ": " + why);
   }
 
   outcome<void> take(const yaml_event_t& next) {
@@ -137,7 +137,7 @@ private:
     if (open_.size() + weight.depth > limits_.nesting) return refuse("is nested too deep");
     if (auto good = count(weight.nodes); !good) return good;
     if (!expects_key()) return add(at->second);
-    if (!at->second.is_string()) return refuse("has a key that is no plain value");
+    if (!at->second.is_string()) return refuse("has a key that is not a plain value");
     return begin_member(at->second.get_ref<const std::string&>(), false);
   }
 
@@ -154,7 +154,7 @@ private:
 
   outcome<void> begin_member(std::string_view key, bool merges) {
     auto& here = open_.back();
-    if (here.value.contains(key)) return refuse("says \"" + std::string{key.substr(0, 100)} + "\" twice");
+    if (here.value.contains(key)) return refuse("has the key \"" + std::string{key.substr(0, 100)} + "\" twice");
     here.key = key;
     here.merges = merges;
     return {};
@@ -162,7 +162,7 @@ private:
 
   outcome<void> enter(json empty, std::string anchor) {
     if (open_.size() >= limits_.nesting) return refuse("is nested too deep");
-    if (expects_key()) return refuse("has a key that is no plain value");
+    if (expects_key()) return refuse("has a key that is not a plain value");
     open_.push_back({std::move(empty), std::move(anchor)});
     return count(1);
   }
@@ -183,7 +183,7 @@ private:
   outcome<void> merge(json& into, json maps) {
     if (maps.is_object()) return add_missing(into, maps), outcome<void>{};
     for (auto& one : maps) {
-      if (!one.is_object()) return refuse("merges (<<) something that is no map");
+      if (!one.is_object()) return refuse("merges (<<) something that is not a map");
       add_missing(into, one);
     }
     return {};

@@ -86,11 +86,11 @@ public:
     auto* root = in_.root();
     auto* users = in_.member(root, "users");
     if (users)
-      return users->type == YAML_SEQUENCE_NODE ? add_to(*users, wanted) : not_added("its \"users\" are no list");
+      return users->type == YAML_SEQUENCE_NODE ? add_to(*users, wanted) : not_added("its \"users\" is not a list");
     std::string list = "\"users\": [default"; // the image's own, as without any list
     for (auto& [user, entry] : wanted) list += ", " + as_flow(entry);
     list += ']';
-    if (root) return root->type == YAML_MAPPING_NODE ? put_first(*root, list) : not_added("it is no mapping");
+    if (root) return root->type == YAML_MAPPING_NODE ? put_first(*root, list) : not_added("it is not a mapping");
     parts_.emplace(text_.size(), (text_.ends_with('\n') ? "" : "\n") + list + '\n');
     return {};
   }
@@ -115,7 +115,7 @@ private:
                      : into.data.mapping.style == YAML_FLOW_MAPPING_STYLE;
     // Something with a name (&x) or a tag (!x) begins with that.
     if (at >= text_.size() || text_[at] == '&' || text_[at] == '!')
-      return not_added("it has YAML anchors or tags there");
+      return not_added("it uses YAML anchors or tags in the affected part");
     if (flow)
       parts_.emplace(at + 1, part + ", ");
     else
@@ -145,7 +145,7 @@ private:
       auto* keys = in_.member(own, name);
       if (!keys) keys = in_.member(own, older);
       if (!keys || !entry.contains(name)) continue;
-      if (keys->type != YAML_SEQUENCE_NODE) return not_added("a user's \"" + std::string{name} + "\" is no list");
+      if (keys->type != YAML_SEQUENCE_NODE) return not_added("a user's \"" + std::string{name} + "\" is not a list");
       for (auto& key : entry[name])
         if (auto done = put_first(*keys, as_flow(key)); !done) return done;
       entry.erase(name);
@@ -177,11 +177,11 @@ bool lists_users(std::string_view cloud_config) {
 outcome<std::string> with_login_keys(std::string_view cloud_config, std::span<const login_key> logins) {
   if (is_blank(cloud_config)) cloud_config = "#cloud-config\n";
   yaml_outline in{cloud_config};
-  if (!in.good()) return not_added("it is no valid YAML, or larger than 64 KiB");
+  if (!in.good()) return not_added("it is not valid YAML, or is larger than 64 KiB");
   text_additions more{in, cloud_config};
   if (auto done = more.add(entries_of(logins)); !done) return tl::unexpected{done.error()};
   auto out = more.result();
-  if (!yaml_outline{out}.good()) return not_added("it is written in an unusual way");
+  if (!yaml_outline{out}.good()) return not_added("it uses unsupported YAML syntax");
   return out;
 }
 

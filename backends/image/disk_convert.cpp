@@ -20,12 +20,12 @@ constexpr size_t pending_max = 4096;
 /// The part of its identity that the helper shares with us is the group.
 outcome<void> open_to_group(const unique_fd& file, mode_t bits) {
   struct stat facts {};
-  if (fstat(file.get(), &facts) != 0) return fail_errno(errno, "Cannot look at a disk");
-  if (!S_ISREG(facts.st_mode)) return fail(fault::invalid, "The disk is no regular file");
+  if (fstat(file.get(), &facts) != 0) return fail_errno(errno, "Cannot stat a disk");
+  if (!S_ISREG(facts.st_mode)) return fail(fault::invalid, "The disk is not a regular file");
   if (facts.st_gid != 0 && fchown(file.get(), static_cast<uid_t>(-1), 0) != 0)
-    return fail_errno(errno, "Cannot give a disk to be converted");
+    return fail_errno(errno, "Cannot give the converter access to a disk");
   if ((facts.st_mode & bits) != bits && fchmod(file.get(), (facts.st_mode & 07777) | bits) != 0)
-    return fail_errno(errno, "Cannot give a disk to be converted");
+    return fail_errno(errno, "Cannot give the converter access to a disk");
   return {};
 }
 

@@ -17,7 +17,7 @@ outcome<unique_fd> name_file(const unique_fd& file, const std::string& path) {
   auto self = "/proc/self/fd/" + std::to_string(file.get());
   bool linked = ::linkat(AT_FDCWD, self.c_str(), AT_FDCWD, path.c_str(), AT_SYMLINK_FOLLOW) == 0;
   unique_fd out{linked ? ::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC) : -1};
-  if (!out) return fail_errno(errno, "Cannot name " + path);
+  if (!out) return fail_errno(errno, "Cannot link the disk to " + path);
   return out;
 }
 
@@ -35,7 +35,7 @@ outcome<unique_fd> repack_disk(const unique_fd& disk, const std::string& format,
                                const progress_sink& progress, const cancel_token* stop) {
   auto path = spool + "/disk.XXXXXX";
   unique_fd packed{::mkostemp(path.data(), O_CLOEXEC)};
-  if (!packed) return fail_errno(errno, "Cannot make a file in " + spool);
+  if (!packed) return fail_errno(errno, "Cannot create a file in " + spool);
   auto source = name_file(disk, path + ".source");
   auto done = source ? to_qcow2(*source, format, unpack_limits{}.disk_max, packed, progress, stop)
                      : tl::unexpected{source.error()};

@@ -116,8 +116,8 @@ outcome<helper_call::findings> helper_call::wait(const progress_sink& progress, 
   if ((done_ || status_tells_) && status == 0) return std::move(findings_);
   // A parser that crashes or runs out of time does so because of what it read; SIGKILL comes from the system.
   if (status > 0 && WIFSIGNALED(status) && WTERMSIG(status) != SIGKILL && WTERMSIG(status) != SIGTERM)
-    return fail(fault::invalid, "What was given cannot be read: the " + noun_ + " ended with signal " +
-                                    std::to_string(WTERMSIG(status)));
+    return fail(fault::invalid,
+                "The input cannot be read: the " + noun_ + " ended with signal " + std::to_string(WTERMSIG(status)));
   auto why = complaint();
   return fail(fault::backend_failed, "The " + noun_ + " ended early" + (why.empty() ? "" : ": " + why));
 }
@@ -142,8 +142,8 @@ outcome<void> helper_call::listen(const progress_sink& progress, const cancel_to
                               pollfd{input_ && !stuck ? input_->changed : -1, POLLIN, 0}};
     int patience = input_ ? static_cast<int>(input_->patience.count()) : -1;
     int ready = poll(fds.data(), fds.size(), patience);
-    if (ready < 0 && errno != EINTR) return fail_errno(errno, "Cannot hear the " + noun_);
-    if (ready == 0) return fail(fault::timed_out, "Nothing more comes for the " + noun_);
+    if (ready < 0 && errno != EINTR) return fail_errno(errno, "Cannot poll the " + noun_);
+    if (ready == 0) return fail(fault::timed_out, "Timed out waiting for input for the " + noun_);
     if (stop && stop->cancelled()) return fail(fault::cancelled, "The operation was cancelled");
     if (fds[0].revents != 0) {
       auto more = TRY(take_report(progress));
@@ -192,7 +192,7 @@ outcome<void> helper_call::feed_more() {
 }
 
 tl::unexpected<error> helper_call::nonsense() const {
-  return fail(fault::backend_failed, "The " + noun_ + " answers nonsense");
+  return fail(fault::backend_failed, "The " + noun_ + " sent an invalid reply");
 }
 
 outcome<bool> helper_call::take_report(const progress_sink& progress) {
@@ -254,7 +254,7 @@ outcome<void> helper_call::obey(std::string_view line, const progress_sink& prog
 outcome<std::string> helper_program(const char* name) {
   std::error_code problem;
   auto self = std::filesystem::read_symlink("/proc/self/exe", problem);
-  if (problem) return fail_errno(problem.value(), "Cannot find the helpers");
+  if (problem) return fail_errno(problem.value(), "Cannot find the helper programs");
   return self.parent_path().string() + '/' + name;
 }
 

@@ -37,7 +37,7 @@ outcome<void> copy_by_hand(const unique_fd& source, uint64_t from, uint64_t coun
 outcome<uint64_t> size_of(const unique_fd& file) {
   struct stat facts {};
   if (fstat(file.get(), &facts) != 0) return fail_errno(errno, "Cannot read an image file");
-  if (!S_ISREG(facts.st_mode)) return fail(fault::invalid, "The image is no regular file");
+  if (!S_ISREG(facts.st_mode)) return fail(fault::invalid, "The image is not a regular file");
   return static_cast<uint64_t>(facts.st_size);
 }
 

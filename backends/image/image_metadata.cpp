@@ -106,9 +106,9 @@ std::vector<template_row> read_templates(const json& node) {
 }
 
 message<schema::ImageMetadata> convert(const json& root) {
-  if (!root.is_object()) refuse("The image's metadata.yaml is no map");
+  if (!root.is_object()) refuse("The image's metadata.yaml is not a map");
   const auto architecture = one_line(part(root, "architecture"), "architecture");
-  if (architecture.empty()) refuse("The image's metadata.yaml names no architecture");
+  if (architecture.empty()) refuse("The image's metadata.yaml has no architecture");
   if (!root.contains("creation_date")) refuse("The image's metadata.yaml has no creation_date");
   const auto created = seconds(root["creation_date"], "creation_date");
   const auto expiry = part(root, "expiry_date");

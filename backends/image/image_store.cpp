@@ -58,8 +58,8 @@ outcome<disk_facts> judge_file(const unique_fd& file, uint64_t size_max) {
 outcome<uint64_t> check_formats(const image_upload& upload, uint64_t disk_max) {
   auto first = TRY(format_in(upload.metadata));
   if (!is_tar(first))
-    return fail(fault::invalid,
-                upload.rootfs ? "The metadata of the image is no tarball" : "The file is no image: it is no tarball");
+    return fail(fault::invalid, upload.rootfs ? "The metadata of the image is not a tarball"
+                                              : "The file is not an image: it is not a tarball");
   if (!upload.rootfs) return 0;
   auto second = TRY(format_in(upload.rootfs));
   if (second == image_format::unknown)
@@ -90,7 +90,7 @@ outcome<void> link_file(const unique_fd& directory, const std::string& path, con
     if (static_cast<uint64_t>(there.st_size) == wanted) return {};
     // One file and two files can have the same sum, when the one is both joined.
     return fail(fault::already_exists,
-                "An image with the fingerprint " + name.substr(0, 64) + " but other files is stored");
+                "An image with the fingerprint " + name.substr(0, 64) + " but different files is already stored");
   }
   if (fchmod(file.get(), 0600) != 0) return fail_errno(errno, "Cannot set the mode of image file " + name);
   TRY(sync(file, name));

@@ -101,6 +101,5 @@ outcome<void> run(int count, char** words) {
 } // namespace troupe::unpack
 
 int main(int count, char** words) {
-  troupe::unpack::run_and_exit(troupe::unpack::run, count, words,
-                               "The archive needs more memory to pack than it may have");
+  troupe::unpack::run_and_exit(troupe::unpack::run, count, words, "Packing the archive exceeds the memory limit");
 }

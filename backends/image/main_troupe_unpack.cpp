@@ -125,7 +125,7 @@ outcome<void> take_image(const order& what, std::vector<unique_fd> roots) {
 
 outcome<void> walk_backup(backup_judge& judge, report& to, const archive_file& file) {
   auto format = TRY(format_at(file));
-  if (!is_tar(format)) return fail(fault::invalid, "The file is no backup: it is no tarball");
+  if (!is_tar(format)) return fail(fault::invalid, "The file is not a backup: it is not a tarball");
   TRY(walk_tar(file, judge, to));
   return judge.finish();
 }
@@ -151,7 +151,7 @@ outcome<void> take_backup(const order& what, std::vector<unique_fd> roots) {
 outcome<void> take_streams(const order& what) {
   auto file = TRY(open_archive(first_archive, 0));
   auto format = TRY(format_at(file));
-  if (!is_tar(format)) return fail(fault::invalid, "The file is no backup: it is no tarball");
+  if (!is_tar(format)) return fail(fault::invalid, "The file is not a backup: it is not a tarball");
   report to{file.size};
   unpack_limits limits;
   limits.bytes_max = what.bytes_max;
@@ -179,6 +179,5 @@ outcome<void> run(int count, char** words) {
 } // namespace troupe::unpack
 
 int main(int count, char** words) {
-  troupe::unpack::run_and_exit(troupe::unpack::run, count, words,
-                               "The archive needs more memory to unpack than it may have");
+  troupe::unpack::run_and_exit(troupe::unpack::run, count, words, "Unpacking the archive exceeds the memory limit");
 }

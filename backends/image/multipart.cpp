@@ -37,7 +37,7 @@ outcome<std::string> take_quoted(std::string_view& rest) {
     if (rest[i] == '\\' && i + 1 < rest.size() && (rest[i + 1] == '"' || rest[i + 1] == '\\')) ++i;
     out += rest[i];
   }
-  return malformed("an open quotation mark");
+  return malformed("an unclosed quotation mark");
 }
 
 outcome<header_value> parse_value(std::string_view text) {
@@ -148,7 +148,7 @@ private:
       if (!same_word(trimmed(line.substr(0, colon)), "Content-Disposition")) continue;
       auto value = parse_value(line.substr(colon + 1));
       if (!value) return tl::unexpected{value.error()};
-      if (found || !same_word(value->value, "form-data")) return malformed("a part is no form data");
+      if (found || !same_word(value->value, "form-data")) return malformed("a part is not form data");
       found = true;
       out.name = get(value->parameters, "name");
       out.filename = get(value->parameters, "filename");

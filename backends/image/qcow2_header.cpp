@@ -50,9 +50,9 @@ outcome<void> check_features(const header& h) {
   auto features = h.features();
   if (features & data_elsewhere) return refuse_disk("keeps its data in another file");
   if (features & corrupt) return refuse_disk("is marked as corrupt");
-  if (features & ~known) return refuse_disk("uses features of qcow2 that are not known here");
+  if (features & ~known) return refuse_disk("uses unsupported qcow2 features");
   if (h.compression() > 1 || ((features & other_compression) != 0) != (h.compression() != 0))
-    return refuse_disk("is compressed in a way that is not known here");
+    return refuse_disk("uses an unsupported compression");
   return {};
 }
 
@@ -64,7 +64,7 @@ outcome<void> check_table(const header& h, uint64_t file_size) {
   const uint64_t bytes = h.l1_entries() * 8;
   if (h.l1_entries() < wanted || bytes > l1_bytes_max || h.l1_offset() == 0 || h.l1_offset() % cluster != 0)
     return refuse_disk("has a table of clusters that does not fit its size");
-  if (h.l1_offset() > file_size || bytes > file_size - h.l1_offset()) return refuse_disk("is cut short");
+  if (h.l1_offset() > file_size || bytes > file_size - h.l1_offset()) return refuse_disk("is truncated");
   return {};
 }
 
@@ -73,18 +73,18 @@ outcome<void> check_table(const header& h, uint64_t file_size) {
 bool is_qcow2(std::string_view head) noexcept { return head.starts_with(magic); }
 
 outcome<qcow2_facts> read_qcow2_header(std::string_view head, uint64_t file_size, uint64_t size_max) {
-  if (!is_qcow2(head)) return refuse_disk("is no qcow2 disk");
+  if (!is_qcow2(head)) return refuse_disk("is not a qcow2 disk");
   const header h{head};
-  if (head.size() < header_v2) return refuse_disk("is cut short");
+  if (head.size() < header_v2) return refuse_disk("is truncated");
   if (h.version() != 2 && h.version() != 3)
-    return refuse_disk("is of version " + std::to_string(h.version()) + " of qcow, and only 2 and 3 can be read");
-  if (h.version() == 3 && head.size() < header_v3) return refuse_disk("is cut short");
-  if (h.backed()) return refuse_disk("builds on another file");
+    return refuse_disk("has qcow version " + std::to_string(h.version()) + "; only 2 and 3 are supported");
+  if (h.version() == 3 && head.size() < header_v3) return refuse_disk("is truncated");
+  if (h.backed()) return refuse_disk("has a backing file");
   if (h.encrypted()) return refuse_disk("is encrypted");
-  if (h.cluster_bits() < 9 || h.cluster_bits() > 21) return refuse_disk("has clusters of a size that cannot be");
+  if (h.cluster_bits() < 9 || h.cluster_bits() > 21) return refuse_disk("has an invalid cluster size");
   if (h.version() == 3 &&
       (h.length() < header_v3 || h.length() % 8 != 0 || h.length() > uint64_t{1} << h.cluster_bits()))
-    return refuse_disk("has a header of a length that cannot be");
+    return refuse_disk("has an invalid header length");
   if (auto ok = check_features(h); !ok) return tl::unexpected{ok.error()};
   if (auto ok = check_size(h.size(), size_max); !ok) return tl::unexpected{ok.error()};
   if (auto ok = check_table(h, file_size); !ok) return tl::unexpected{ok.error()};

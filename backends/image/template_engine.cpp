@@ -79,14 +79,14 @@ private:
     auto over = evaluate(n.value);
     std::visit(cases{[](std::monostate) {}, [&](const config_map* map) { turns(n, *map); },
                      [&](const device_map* map) { turns(n, *map); },
-                     [&](const auto&) { refuse(fault::unsupported, n.line, "\"for\" goes over maps only"); }},
+                     [&](const auto&) { refuse(fault::unsupported, n.line, "\"for\" supports maps only"); }},
                over);
   }
   template <class Map>
   void turns(const node& n, const Map& map) {
     const auto outer = variables_.size();
     for (const auto& [key, content] : map) {
-      if (++turns_ > turns_max) refuse(fault::too_large, n.line, "the loops run too often");
+      if (++turns_ > turns_max) refuse(fault::too_large, n.line, "the loops have too many iterations");
       variables_.push_back({n.word, key});
       if (!n.second.empty()) variables_.push_back({n.second, member(map, key)});
       walk(n.body);
@@ -220,7 +220,7 @@ private:
                             [&](const config_map* map) { return map->contains(item); },
                             [&](const device_map* map) { return map->contains(item); },
                             [&](const auto&) -> bool {
-                              refuse(fault::unsupported, e.line, "\"in\" looks into texts and maps only");
+                              refuse(fault::unsupported, e.line, "\"in\" supports strings and maps only");
                             }},
                       where);
   }

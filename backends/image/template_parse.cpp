@@ -33,7 +33,7 @@ std::vector<token> tokens_of(std::string_view code, unsigned line) {
         if (code[size] == '\\' && size + 1 < code.size()) ++size;
         text += code[size];
       }
-      if (size == code.size()) refuse(fault::invalid, line, "a text is not closed");
+      if (size == code.size()) refuse(fault::invalid, line, "a string is not closed");
       ++size;
       out.push_back({token_kind::text, std::move(text)});
     } else if (is_word(c)) {
@@ -47,7 +47,7 @@ std::vector<token> tokens_of(std::string_view code, unsigned line) {
     } else {
       auto sign = std::find_if(signs.begin(), signs.end(), [&](auto s) { return code.starts_with(s); });
       if (sign == signs.end())
-        refuse(fault::unsupported, line, "the sign " + quoted(code.substr(0, 1)) + " is not supported");
+        refuse(fault::unsupported, line, "the character " + quoted(code.substr(0, 1)) + " is not supported");
       size = sign->size();
       out.push_back({token_kind::sign, std::string{*sign}});
     }
@@ -77,8 +77,7 @@ public:
   bool take_word(std::string_view word) { return take(token_kind::word, word); }
   bool take_sign(std::string_view sign) { return take(token_kind::sign, sign); }
   void expect_end() {
-    if (here().kind != token_kind::end)
-      refuse(fault::unsupported, line_, quoted(here().value) + " is not understood here");
+    if (here().kind != token_kind::end) refuse(fault::unsupported, line_, quoted(here().value) + " is unexpected here");
   }
 
 private:
@@ -120,7 +119,7 @@ private:
     if (take_sign("!=")) return join(operation::unequal, std::move(left), parse_filtered());
     if (take_word("in")) return join(operation::in, std::move(left), parse_filtered());
     if (take_word("not")) {
-      if (!take_word("in")) refuse(fault::invalid, line_, "\"not\" stands where only \"not in\" can");
+      if (!take_word("in")) refuse(fault::invalid, line_, "\"not\" is allowed here only as \"not in\"");
       return join(operation::not_in, std::move(left), parse_filtered());
     }
     return left;
@@ -151,7 +150,7 @@ private:
     auto [kind, value] = here();
     if (kind == token_kind::end || kind == token_kind::sign)
       refuse(fault::invalid, line_,
-             kind == token_kind::end ? "a value is missing" : quoted(value) + " stands where a value must be");
+             kind == token_kind::end ? "a value is missing" : quoted(value) + " found where a value is expected");
     ++at_;
     if (kind == token_kind::text) return {operation::text, value, {}, line_};
     if (kind == token_kind::number) {
@@ -322,7 +321,7 @@ private:
       condition = rest_of(tag);
       if (word == "endif") return condition.expect_end();
       if (otherwise || word == "endfor")
-        refuse(fault::invalid, tag.line, quoted(word) + " stands where \"endif\" must be");
+        refuse(fault::invalid, tag.line, quoted(word) + " found where \"endif\" is expected");
       otherwise = word == "else";
     }
   }
@@ -339,7 +338,7 @@ private:
     out.body = parse_list();
     const auto& tag = closing_of(out, "\"for\"");
     if (word_of(tag) != "endfor")
-      refuse(fault::invalid, tag.line, quoted(word_of(tag)) + " stands where \"endfor\" must be");
+      refuse(fault::invalid, tag.line, quoted(word_of(tag)) + " found where \"endfor\" is expected");
     rest_of(tag).expect_end();
   }
 

@@ -39,7 +39,8 @@ outcome<std::string> unpack_rules::normalise(archive_form form, std::string_view
     auto part = path.substr(0, path.find('/'));
     path.remove_prefix(part.size() == path.size() ? part.size() : part.size() + 1);
     if (part.empty() || part == ".") continue;
-    if (part == "..") return fail(fault::invalid, the_ + " has a path that leaves it, " + shown(out + "/.."));
+    if (part == "..")
+      return fail(fault::invalid, the_ + " has a path that points outside of it, " + shown(out + "/.."));
     if (part.size() > 255) return fail(fault::invalid, the_ + " has a name longer than 255 bytes, " + shown(part));
     if (++depth > limits_.depth_max)
       return fail(fault::too_large, the_ + " nests directories too deep (more than " +
@@ -70,30 +71,31 @@ outcome<std::optional<placement>> unpack_rules::admit(archive_form form, const a
     case area::disk:
       if (form != archive_form::unified) return std::nullopt;
       if (entry.kind != entry_kind::file)
-        return fail(fault::invalid, the_ + " has a \"rootfs.img\" that is no regular file");
+        return fail(fault::invalid, the_ + " has a \"rootfs.img\" that is not a regular file");
       virtual_machine_ = true;
       path = root_disk_name;
       break;
     case area::metadata:
-      if (entry.kind != entry_kind::file) return fail(fault::invalid, "metadata.yaml in the image is no regular file");
+      if (entry.kind != entry_kind::file)
+        return fail(fault::invalid, "metadata.yaml in the image is not a regular file");
       if (entry.size > metadata_size_max)
         return fail(fault::too_large, "metadata.yaml in the image is larger than 1 MiB");
       break;
     case area::boot:
       if (entry.kind != entry_kind::file)
-        return fail(fault::invalid, shown(*path) + " in the image is no regular file");
+        return fail(fault::invalid, shown(*path) + " in the image is not a regular file");
       break;
     case area::templates:
       // Templates are read by the daemon: nothing there may point elsewhere.
       if (entry.kind != entry_kind::file && entry.kind != entry_kind::directory)
-        return fail(fault::invalid, "The image's template " + shown(*path) + " is no regular file");
+        return fail(fault::invalid, "The image's template " + shown(*path) + " is not a regular file");
       if (*path == "templates" && entry.kind != entry_kind::directory)
-        return fail(fault::invalid, the_ + " has a \"templates\" that is no directory");
+        return fail(fault::invalid, the_ + " has a \"templates\" that is not a directory");
       break;
     case area::rootfs:
       if (form == archive_form::metadata) return std::nullopt;
       if (*path == "rootfs" && entry.kind != entry_kind::directory)
-        return fail(fault::invalid, the_ + " has a \"rootfs\" that is no directory");
+        return fail(fault::invalid, the_ + " has a \"rootfs\" that is not a directory");
       break;
   }
   return place(std::move(*path), entry, form);
@@ -109,7 +111,7 @@ outcome<void> unpack_rules::claim_parents(std::string_view path) {
     auto [at, added] = known_.try_emplace(prefix, entry_kind::directory);
     if (at->second != entry_kind::directory)
       return fail(fault::invalid,
-                  the_ + " puts " + shown(path) + " below " + shown(prefix) + ", which is no directory");
+                  the_ + " puts " + shown(path) + " below " + shown(prefix) + ", which is not a directory");
     if (end == parent.npos) break;
   }
   last_parent_ = parent;
@@ -130,8 +132,8 @@ outcome<std::optional<placement>> unpack_rules::place(std::string path, const ar
     if (!target) return tl::unexpected{target.error()};
     auto at = known_.find(*target);
     if (at == known_.end() || at->second == entry_kind::directory || area_of(*target) != area::rootfs)
-      return fail(fault::invalid,
-                  the_ + " links " + shown(path) + " to " + shown(*target) + ", which is no earlier file of its root");
+      return fail(fault::invalid, the_ + " links " + shown(path) + " to " + shown(*target) +
+                                      ", which is not an earlier file of its root");
     if (*target == path) return std::nullopt;
     kind = at->second; // a link to a device that was left out is left out
     out.link = std::move(*target);
@@ -141,7 +143,7 @@ outcome<std::optional<placement>> unpack_rules::place(std::string path, const ar
   if (!added) {
     const auto before = at->second;
     if (before == entry_kind::directory && kind != entry_kind::directory)
-      return fail(fault::invalid, the_ + " puts something in the place of its directory " + shown(path));
+      return fail(fault::invalid, the_ + " replaces its directory " + shown(path) + " with another file type");
     out.replaces = before != entry_kind::directory && before != entry_kind::skipped;
     // Left out, but not what it was before either: the earlier entry stays.
     if (kind == entry_kind::skipped) return std::nullopt;
@@ -154,11 +156,11 @@ outcome<std::optional<placement>> unpack_rules::place(std::string path, const ar
 
 outcome<void> unpack_rules::finish(bool needs_rootfs, bool needs_metadata) const {
   if (needs_metadata && !known_.contains("metadata.yaml"))
-    return fail(fault::invalid, "The file is no image: it has no metadata.yaml");
+    return fail(fault::invalid, "The file is not an image: it has no metadata.yaml");
   const bool rootfs = known_.contains("rootfs");
   if (rootfs && virtual_machine_) return fail(fault::invalid, the_ + " has both a rootfs and a rootfs.img");
   if (needs_rootfs && !rootfs && !virtual_machine_)
-    return fail(fault::invalid, "The file is no image: it has neither rootfs nor rootfs.img");
+    return fail(fault::invalid, "The file is not an image: it has neither rootfs nor rootfs.img");
   return {};
 }
 

@@ -38,7 +38,7 @@ outcome<std::string> read_whole(const unique_fd& file, const std::string& path) 
   struct stat info {};
   if (::fstat(file.get(), &info) != 0 || !S_ISREG(info.st_mode) ||
       info.st_size > static_cast<off_t>(volume_metadata::template_bytes_max))
-    return fail(fault::invalid, path + " of the image is no file of at most 1 MiB");
+    return fail(fault::invalid, path + " of the image is not a file of at most 1 MiB");
   std::string out(static_cast<size_t>(info.st_size), '\0');
   size_t have = 0;
   while (have < out.size()) {
@@ -81,7 +81,7 @@ outcome<void> list_into(std::map<std::string, bool>& found, int dir) {
 outcome<void> check_template_name(const std::string& name) {
   bool bad = name.empty() || name.size() > 200 || name.front() == '.' || name.find('/') != name.npos ||
              std::any_of(name.begin(), name.end(), [](unsigned char c) { return c < 0x20 || c == 0x7f; });
-  if (bad) return fail(fault::invalid, "Not a template's name: it must be a plain file name");
+  if (bad) return fail(fault::invalid, "Invalid template name: it must be a plain file name");
   return {};
 }
 
@@ -141,7 +141,7 @@ outcome<std::string> volume_metadata::read_file(const std::string& folder, const
     auto file = dir ? open_beneath(dir.get(), path, O_RDONLY) : unique_fd{};
     if (file) return read_whole(file, path);
     if (errno == ENXIO) break;
-    if (errno == EXDEV) return fail(fault::invalid, path + " leads out of where the image's own files are");
+    if (errno == EXDEV) return fail(fault::invalid, path + " points outside of the image's files");
     if (errno != ENOENT) return fail_errno(errno, "Cannot read " + path + " of the image");
   }
   return fail(fault::not_found, path + " is missing");
@@ -189,7 +189,7 @@ outcome<std::string> volume_metadata::read_template(const std::string& name) con
 
 outcome<unique_fd> volume_metadata::own_templates() {
   if (::mkdirat(top(), templates_name, 0755) != 0 && errno != EEXIST)
-    return fail_errno(errno, "Cannot make the directory of templates");
+    return fail_errno(errno, "Cannot create the directory of templates");
   auto dir = open_beneath(top(), templates_name, O_PATH | O_DIRECTORY);
   if (!dir) return fail_errno(errno, "Cannot open the templates");
   return dir;
@@ -197,7 +197,7 @@ outcome<unique_fd> volume_metadata::own_templates() {
 
 outcome<void> volume_metadata::write_template(const std::string& name, std::string_view content) {
   TRY(check_template_name(name));
-  if (content.size() > template_bytes_max) return fail(fault::too_large, "A template has at most 1 MiB");
+  if (content.size() > template_bytes_max) return fail(fault::too_large, "A template can be at most 1 MiB");
   TRY(check_template(content));
   auto held = lock_volume(top());
   if (!held) return tl::unexpected{held.error()};

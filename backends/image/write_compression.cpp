@@ -53,7 +53,7 @@ bool skip_tuning(std::string_view option, std::istream& rest) {
 
 outcome<compression> parse_compression(std::string_view text) {
   auto invalid = [&](const std::string& why) {
-    return fail(fault::invalid, '"' + std::string{text.substr(0, 200)} + "\" is no compression: " + why);
+    return fail(fault::invalid, '"' + std::string{text.substr(0, 200)} + "\" is not a valid compression: " + why);
   };
   std::istringstream words{std::string{text}};
   std::string first;
@@ -63,7 +63,7 @@ outcome<compression> parse_compression(std::string_view text) {
   auto row = std::find_if(std::begin(compressors), std::end(compressors),
                           [name = first.substr(0, dash)](auto& each) { return each.name == name; });
   if (row == std::end(compressors))
-    return invalid("it is none, gzip, bzip2, lzma, xz or zstd, and may have a level as in \"zstd-19\"");
+    return invalid("use none, gzip, bzip2, lzma, xz or zstd, optionally with a level as in \"zstd-19\"");
   std::optional<int> level;
   if (dash != first.npos) level = whole_number(first.substr(dash + 1)).value_or(0);
   for (std::string option; words >> option;) {

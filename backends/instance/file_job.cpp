@@ -32,7 +32,7 @@ void fill_write(schema::FileJob::Write::Builder to, const file_write& how) {
 
 outcome<file_info> read_info(job_reply& reply) {
   return reply.answer.read([&](auto a) -> outcome<file_info> {
-    if (!a.isFile()) return fail(fault::internal, "The helper gave a wrong answer");
+    if (!a.isFile()) return fail(fault::internal, "The helper sent an invalid reply");
     auto f = a.getFile();
     file_info info;
     info.type = static_cast<char>(f.getType());

@@ -100,7 +100,7 @@ outcome<frame> receive_frame(int socket) {
   frame result;
   if (n > 0) take_descriptors(header, result.fds);
   if (n == 0 || (n < 0 && errno == ECONNRESET))
-    return fail(fault::cancelled, "The other end of the helper's socket has gone");
+    return fail(fault::cancelled, "The other end of the helper's socket was closed");
   if (n < 0) return receive_failed();
   auto got = static_cast<size_t>(n);
   if (auto rest = receive_all(socket, reinterpret_cast<char*>(&length) + got, sizeof length - got); !rest)

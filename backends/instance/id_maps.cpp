@@ -53,9 +53,8 @@ outcome<exception_row> parse_row(const std::string& line) {
               parse_range(inside, row.ids.inside, count) && count == row.ids.count;
   if (!good)
     return fail(fault::invalid,
-                "\"" + line + "\" in raw.idmap is not like \"both 1000 1000\" or \"uid 50-60 500-510\"");
-  if (row.ids.inside == 0)
-    return fail(fault::invalid, "raw.idmap cannot map the root inside: the instance begins with it");
+                "\"" + line + "\" in raw.idmap is not of the form \"both 1000 1000\" or \"uid 50-60 500-510\"");
+  if (row.ids.inside == 0) return fail(fault::invalid, "raw.idmap cannot map the instance's root user or group (ID 0)");
   return row;
 }
 
@@ -155,7 +154,7 @@ bool leaves_ranges(std::string_view exceptions, std::string_view users, std::str
 outcome<void> check_id_exceptions(std::string_view exceptions) {
   auto rows = parse(exceptions);
   if (rows && std::any_of(rows->begin(), rows->end(), [](auto& row) { return row.rest; }))
-    return fail(fault::invalid, "raw.idmap knows \"both\", \"uid\" and \"gid\" only");
+    return fail(fault::invalid, "raw.idmap supports only \"both\", \"uid\" and \"gid\"");
   auto good = maps_of({1'000'000'000, ids_least}, exceptions);
   return good ? outcome<void>{} : tl::unexpected{good.error()};
 }

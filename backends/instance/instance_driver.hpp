@@ -332,7 +332,7 @@ public:
   }
 
 private:
-  static tl::unexpected<error> no_machine() { return fail(fault::unsupported, "Only virtual machines have that"); }
+  static tl::unexpected<error> no_machine() { return fail(fault::unsupported, "Only virtual machines support this"); }
 };
 
 } // namespace troupe

@@ -72,7 +72,7 @@ private:
   }
 
   outcome<void> cut(off_t keep, off_t size) {
-    if (keep != size && ::ftruncate(file_.get(), keep) != 0) return fail_errno(errno, "Cannot shorten " + path());
+    if (keep != size && ::ftruncate(file_.get(), keep) != 0) return fail_errno(errno, "Cannot truncate " + path());
     return {};
   }
 

@@ -31,7 +31,7 @@ outcome<void> fill(const std::string& directory, const unique_fd& file) {
 outcome<void> import_disk(storage_driver& driver, const volume_id& id, const unique_fd& file) {
   struct stat facts {};
   if (!file || fstat(file.get(), &facts) != 0 || facts.st_size == 0)
-    return fail(fault::invalid, "There is nothing in the file to be imported");
+    return fail(fault::invalid, "The file to import is empty");
   return driver.fill_volume(id, [&file](const std::string& directory) { return fill(directory, file); });
 }
 

@@ -107,7 +107,7 @@ outcome<void> remount_device(const std::string& type, const std::string& target,
   // Where a remount says nothing of access times, the kernel keeps what was said before.
   if ((how.flags & (MS_NOATIME | MS_NODIRATIME | MS_RELATIME | MS_STRICTATIME)) == 0) how.flags |= MS_RELATIME;
   if (mount(nullptr, target.c_str(), nullptr, how.flags | MS_REMOUNT, how.data.c_str()) == 0) return {};
-  return fail_errno(errno, "Cannot give the " + type + " on " + target + " the options \"" + how.data + '"');
+  return fail_errno(errno, "Cannot remount the " + type + " on " + target + " with the options \"" + how.data + '"');
 }
 
 outcome<void> unmount(const std::string& path) {

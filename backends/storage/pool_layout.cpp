@@ -152,10 +152,10 @@ outcome<void> pool_layout::make() const {
 outcome<void> pool_layout::make_directories() const {
   for (auto& row : directories) {
     auto path = directory_ + '/' + std::string{row.name};
-    if (mkdir(path.c_str(), row.mode) != 0 && errno != EEXIST) return fail_errno(errno, "Cannot make " + path);
+    if (mkdir(path.c_str(), row.mode) != 0 && errno != EEXIST) return fail_errno(errno, "Cannot create " + path);
     struct stat made; // a pool that comes from elsewhere may have a link there
     if (lstat(path.c_str(), &made) != 0 || !S_ISDIR(made.st_mode))
-      return fail(fault::corrupt, path + " is no directory");
+      return fail(fault::corrupt, path + " is not a directory");
     if (chmod(path.c_str(), row.mode) != 0)
       return fail_errno(errno, "Cannot set the mode of " + path); // not the umask's
   }
@@ -190,7 +190,7 @@ outcome<void> pool_layout::unmake() const {
 
 outcome<void> pool_layout::require_made() const {
   if (is_there(trash())) return {};
-  return fail(fault::wrong_state, "The storage pool " + pool_ + " is not there: nothing is mounted on " + directory_);
+  return fail(fault::wrong_state, "The storage pool " + pool_ + " is unavailable: nothing is mounted on " + directory_);
 }
 
 outcome<void> pool_layout::check(const volume_id& id) const {
@@ -226,7 +226,7 @@ outcome<std::vector<volume_id>> pool_layout::list() const {
 outcome<pool_space> pool_layout::space() const {
   if (auto made = require_made(); !made) return tl::unexpected{made.error()};
   struct statfs facts;
-  if (statfs(directory_.c_str(), &facts) != 0) return fail_errno(errno, "Cannot measure " + directory_);
+  if (statfs(directory_.c_str(), &facts) != 0) return fail_errno(errno, "Cannot get the free space of " + directory_);
   auto block = static_cast<uint64_t>(facts.f_bsize);
   return pool_space{(facts.f_blocks - facts.f_bfree) * block, facts.f_blocks * block, facts.f_files - facts.f_ffree,
                     facts.f_files};
@@ -314,7 +314,7 @@ outcome<unique_fd> pool_layout::lock_image(const volume_id& id, bool exclusive) 
   struct stat held, there; // it may have gone to the trash while we waited
   bool same = fstat(claim->get(), &held) == 0 && lstat(path(id).c_str(), &there) == 0 && held.st_ino == there.st_ino &&
               held.st_dev == there.st_dev;
-  if (!same) return fail(fault::not_found, "The image volume " + path(id) + " is gone");
+  if (!same) return fail(fault::not_found, "The image volume " + path(id) + " no longer exists");
   return claim;
 }
 

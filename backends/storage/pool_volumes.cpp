@@ -25,7 +25,7 @@ outcome<void> make_pool_directory(const std::string& directory) {
   if (mkdir(directory.c_str(), 0711) == 0)
     return chmod(directory.c_str(), 0711) == 0 ? sync_folder_of(directory)
                                                : fail_errno(errno, "Cannot set the mode of " + directory);
-  if (errno != EEXIST) return fail_errno(errno, "Cannot make " + directory);
+  if (errno != EEXIST) return fail_errno(errno, "Cannot create " + directory);
   return {};
 }
 
@@ -47,7 +47,7 @@ outcome<void> make_root(const std::string& volume, const volume_id& id) {
   }
   auto rootfs = volume + "/rootfs";
   if (mkdir(rootfs.c_str(), 0755) != 0 || chmod(rootfs.c_str(), 0755) != 0) // whatever the umask says
-    return fail_errno(errno, "Cannot make " + rootfs);
+    return fail_errno(errno, "Cannot create " + rootfs);
   return {};
 }
 
@@ -96,13 +96,13 @@ outcome<void> sync_volume(const std::string& volume, const volume_id& id) {
   auto fd = open_directory(volume);
   if (!fd) return tl::unexpected{fd.error()};
   bool closed = id.kind == "custom" || (fchown(fd->get(), 0, 0) == 0 && fchmod(fd->get(), 0700) == 0);
-  if (!closed || syncfs(fd->get()) != 0) return fail_errno(errno, "Cannot bring the volume " + volume + " to the disk");
+  if (!closed || syncfs(fd->get()) != 0) return fail_errno(errno, "Cannot sync the volume " + volume);
   return {};
 }
 
 outcome<void> sync_limit(int volume, const volume_id& id) {
   if (id.kind != "custom" || syncfs(volume) == 0) return {};
-  return fail_errno(errno, "Cannot bring the limit of the volume " + id.name + " to the disk");
+  return fail_errno(errno, "Cannot sync the limit of the volume " + id.name);
 }
 
 outcome<uint64_t> volume_usage(const pool_layout& layout, const volume_id& id) {

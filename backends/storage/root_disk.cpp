@@ -19,8 +19,8 @@ outcome<unique_fd> open_disk(const std::string& path, int flags) {
 
 outcome<uint64_t> size_of(const unique_fd& disk, const std::string& path) {
   struct stat facts;
-  if (fstat(disk.get(), &facts) != 0) return fail_errno(errno, "Cannot measure the disk " + path);
-  if (!S_ISREG(facts.st_mode)) return fail(fault::corrupt, "The disk " + path + " is no regular file");
+  if (fstat(disk.get(), &facts) != 0) return fail_errno(errno, "Cannot get the size of the disk " + path);
+  if (!S_ISREG(facts.st_mode)) return fail(fault::corrupt, "The disk " + path + " is not a regular file");
   return static_cast<uint64_t>(facts.st_size);
 }
 
@@ -28,7 +28,7 @@ outcome<uint64_t> size_of(const unique_fd& disk, const std::string& path) {
 
 outcome<unique_fd> make_root_disk(int directory) {
   unique_fd disk{openat(directory, root_disk_name, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600)};
-  if (!disk || fchmod(disk.get(), 0600) != 0) return fail_errno(errno, "Cannot make the disk of the volume");
+  if (!disk || fchmod(disk.get(), 0600) != 0) return fail_errno(errno, "Cannot create the disk of the volume");
   turn_off_cow(disk.get());
   return disk;
 }
@@ -53,7 +53,7 @@ outcome<unique_fd> open_disk_at_rest(const std::string& path, bool still) {
   lock.l_len = 1;
   lock.l_type = F_RDLCK;
   lock.l_start = alone;
-  if (fcntl(disk->get(), F_OFD_SETLK, &lock) != 0) return fail_errno(errno, "Cannot hold the disk " + path);
+  if (fcntl(disk->get(), F_OFD_SETLK, &lock) != 0) return fail_errno(errno, "Cannot lock the disk " + path);
   lock.l_type = F_WRLCK;
   lock.l_start = writes;
   if (fcntl(disk->get(), F_OFD_GETLK, &lock) != 0 || lock.l_type != F_UNLCK)
@@ -73,7 +73,7 @@ outcome<void> grow_root_disk(const std::string& path, uint64_t bytes) {
   if (*now == bytes) return {};
   if (*now > bytes)
     return fail(fault::invalid, "A disk cannot shrink: it has " + std::to_string(*now) + " bytes, and " +
-                                    std::to_string(bytes) + " are wanted");
+                                    std::to_string(bytes) + " were requested");
   if (ftruncate(disk->get(), static_cast<off_t>(bytes)) != 0)
     return errno == EFBIG
                ? fail(fault::invalid, "The file system cannot hold a disk of " + std::to_string(bytes) + " bytes")

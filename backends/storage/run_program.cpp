@@ -48,7 +48,7 @@ std::string last_complaint(const unique_fd& complaints) { return last_line(conte
 outcome<std::string> run_program(std::vector<std::string> arguments, int kept_open) {
   auto name = arguments.front();
   unique_fd out{memfd_create("out", MFD_CLOEXEC)}, err{memfd_create("err", MFD_CLOEXEC)};
-  if (!out || !err) return fail_errno(errno, "Cannot make room for the output of " + name);
+  if (!out || !err) return fail_errno(errno, "Cannot create a buffer for the output of " + name);
   auto child = start_program(std::move(arguments), out.get(), err.get(), kept_open);
   if (!child) return tl::unexpected{child.error()};
   int status = 0;

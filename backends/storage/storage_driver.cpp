@@ -11,14 +11,14 @@ namespace troupe {
 outcome<config_map> storage_driver::judge_change(const config_map& now, config_map wanted) const {
   if (wanted.contains("size"))
     return fail(fault::unsupported, "A storage pool of type " + std::string{traits().name} +
-                                        " has no size of its own: it may fill the file system that it lies on, " +
+                                        " has no size of its own: it can fill the file system that contains " +
                                         std::string{get(now, "source")});
   return check_pool_change(traits().name, now, std::move(wanted));
 }
 
 outcome<config_map> storage_driver::recognise(config_map) {
   return fail(fault::unsupported,
-              "Storage pools of type " + std::string{traits().name} + " cannot be found again without their records");
+              "Storage pools of type " + std::string{traits().name} + " cannot be recovered without the database");
 }
 
 volume_labels storage_driver::labels() const { return volume_labels{""}; }
@@ -27,7 +27,7 @@ outcome<void> storage_driver::adapt(const config_map&) { return {}; }
 outcome<void> storage_driver::grow(const config_map&) { return {}; }
 
 outcome<root_mount> storage_driver::use_copy(const volume_id&) {
-  return fail(fault::unsupported, "The storage driver " + std::string{traits().name} + " has no snapshots");
+  return fail(fault::unsupported, "The storage driver " + std::string{traits().name} + " does not support snapshots");
 }
 
 outcome<void> storage_driver::limit_volume(const volume_id&, uint64_t) {

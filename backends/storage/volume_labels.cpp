@@ -27,7 +27,7 @@ outcome<void> volume_labels::write(const volume_id& volume, const std::string& t
   if (folder_.empty() || read(volume) == text) return {};
   auto refuse = [&](int why) { return fail_errno(why, "Cannot write the label of " + volume.name + " in " + folder_); };
   if (text.size() > bytes_max)
-    return fail(fault::too_large, "What is known of " + volume.name + " is too much for a label");
+    return fail(fault::too_large, "The configuration of " + volume.name + " is too large for a recovery label");
   constexpr const char* fresh = ".new";
   auto kind = open_kind(volume, true);
   if (!kind || (unlinkat(kind.get(), fresh, 0) != 0 && errno != ENOENT)) return refuse(errno);

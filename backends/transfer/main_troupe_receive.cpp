@@ -27,7 +27,8 @@ outcome<void> receive(stream_tree& tree) {
     if (command.verb == send_verb::end) break;
     TRY(tree.apply(command));
   }
-  if (char more; ::read(stream_at, &more, 1) != 0) return fail(fault::invalid, "Something follows behind the stream");
+  if (char more; ::read(stream_at, &more, 1) != 0)
+    return fail(fault::invalid, "Unexpected data after the end of the stream");
   TRY(tree.finish());
   to.text(text_of(tree.id()));
   to.done();
@@ -56,5 +57,5 @@ outcome<void> run(int count, char** words) {
 } // namespace troupe::transfer
 
 int main(int count, char** words) {
-  troupe::unpack::run_and_exit(troupe::transfer::run, count, words, "The stream needs more memory than it may have");
+  troupe::unpack::run_and_exit(troupe::transfer::run, count, words, "Receiving the stream exceeds the memory limit");
 }

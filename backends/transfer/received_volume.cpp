@@ -20,15 +20,15 @@ bool is_file(const unique_fd& volume, const char* name) {
 
 // Files that QEMU is given: a device node of that name would be the host's.
 outcome<void> check_machine(const unique_fd& volume) {
-  if (!is_file(volume, root_disk_name)) return fail(fault::invalid, "What was sent holds no disk");
+  if (!is_file(volume, root_disk_name)) return fail(fault::invalid, "The received volume has no disk");
   if (!is_file(volume, "nvram") && faccessat(volume.get(), "nvram", F_OK, AT_SYMLINK_NOFOLLOW) == 0)
-    return fail(fault::invalid, "What was sent holds firmware variables that are no regular file");
+    return fail(fault::invalid, "The firmware variables in the received volume are not a regular file");
   return {};
 }
 
 outcome<void> check_container(const unique_fd& volume) {
   unique_fd root{openat(volume.get(), "rootfs", O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
-  return root ? outcome<void>{} : fail(fault::invalid, "What was sent holds no directory rootfs");
+  return root ? outcome<void>{} : fail(fault::invalid, "The received volume has no directory rootfs");
 }
 
 } // namespace
@@ -42,7 +42,7 @@ outcome<std::optional<std::string>> settle_received(const std::string& directory
   if (!file && errno == ENOENT) return std::nullopt;
   struct stat facts {};
   if (!file || fstat(file.get(), &facts) != 0 || !S_ISREG(facts.st_mode))
-    return fail(fault::invalid, "The backup.yaml is no regular file");
+    return fail(fault::invalid, "The backup.yaml is not a regular file");
   if (static_cast<uint64_t>(facts.st_size) > metadata_size_max)
     return fail(fault::too_large, "The backup.yaml is larger than 1 MiB");
   std::string text(static_cast<size_t>(facts.st_size), '\0');

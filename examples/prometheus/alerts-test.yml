@@ -17,7 +17,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: troupe, instance: "a:9100"}
             exp_annotations:
-              summary: a:9100 gives no metrics. Instances run without the daemon, but nobody looks after them
+              summary: a:9100 returns no metrics. Instances keep running without the daemon, but are not managed
 
   - name: a daemon that does not stay up, and one that was upgraded
     interval: 1m
@@ -97,7 +97,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: troupe, instance: "a:9100", subscription: billing}
             exp_annotations:
-              summary: Who reads billing on a:9100 is 150000 events late, and loses them once they are not kept any more
+              summary: The subscriber of billing on a:9100 is 150000 events late, and loses them once they are not kept any more
 
   - name: one alert for a full pool, whatever lies on it
     interval: 1m
@@ -134,7 +134,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: troupe, instance: "a:9100", name: c1, project: default, type: container}
             exp_annotations:
-              summary: A process in default/c1 was killed for want of memory
+              summary: A process in default/c1 was killed by the OOM killer
       - alertname: TroupeInstanceNearItsMemoryLimit
         eval_time: 16m
         exp_alerts:

@@ -8,7 +8,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} gives no metrics. Instances run without the daemon, but nobody looks after them"
+          summary: "{{ $labels.instance }} returns no metrics. Instances keep running without the daemon, but are not managed"
 
       - alert: TroupeRestartsOften
         expr: resets(lxd_uptime_seconds[30m]) > 2
@@ -47,7 +47,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Who reads {{ $labels.subscription }} on {{ $labels.instance }} is {{ $value }} events late, and loses them once they are not kept any more"
+          summary: "The subscriber of {{ $labels.subscription }} on {{ $labels.instance }} is {{ $value }} events late, and loses them once they are not kept any more"
 
   - name: troupe-instances
     rules:
@@ -70,4 +70,4 @@ groups:
         expr: increase(lxd_memory_OOM_kills_total[10m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "A process in {{ $labels.project }}/{{ $labels.name }} was killed for want of memory"
+          summary: "A process in {{ $labels.project }}/{{ $labels.name }} was killed by the OOM killer"

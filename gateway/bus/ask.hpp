@@ -57,7 +57,7 @@ auto on_blocking_thread(const place& at, Work work) {
   using value = typename std::invoke_result_t<Work>::value_type;
   auto [ticket, answer] = make_ticket<value>();
   bool taken = at.with().blocking.submit([back = ticket, work = std::move(work)]() mutable { back->fill(work()); });
-  if (!taken) refuse(fault::busy, "The server has too much to do right now; try again");
+  if (!taken) refuse(fault::busy, "The server is overloaded; try again");
   return kj::mv(answer);
 }
 

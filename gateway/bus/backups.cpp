@@ -29,7 +29,7 @@ public:
   }
   const place& at() const noexcept { return at_; }
   unique_fd take() {
-    if (!file_) refuse(fault::wrong_state, "The upload was finished already");
+    if (!file_) refuse(fault::wrong_state, "The upload has already finished");
     return unique_fd{fcntl(std::exchange(file_, nullptr)->get(), F_DUPFD_CLOEXEC, 0)};
   }
 
@@ -108,7 +108,7 @@ kj::Promise<void> send_backup(const call_ptr& c, std::string name, bus::ByteStre
   };
   return on_blocking_thread(c->at, open_it).then([c, to = kj::mv(to), tell](file&& opened) mutable {
     struct stat info {};
-    if (fstat(opened->get(), &info) != 0) refuse(fail_errno(errno, "Cannot look at the backup").value());
+    if (fstat(opened->get(), &info) != 0) refuse(fail_errno(errno, "Cannot stat the backup").value());
     auto size = static_cast<uint64_t>(info.st_size);
     tell(size);
     return send_file(c->at, opened, size, kj::mv(to));

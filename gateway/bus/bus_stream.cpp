@@ -72,7 +72,7 @@ kj::Promise<void> bus_stream::hand_on(std::shared_ptr<std::deque<piece>> rest, t
 kj::Promise<void> bus_stream::put(std::string data, bool binary) {
   auto [ticket, taken] = make_ticket<bool>();
   on_.post([self = shared_from_this(), one = arrival{std::move(data), binary, ticket}] {
-    if (self->finished_) return one.taken->fill(fail(fault::wrong_state, "Nobody reads this any more"));
+    if (self->finished_) return one.taken->fill(fail(fault::wrong_state, "The stream has no reader any more"));
     self->inbox_.push_back(one);
     self->deliver_inbox();
   });
@@ -122,7 +122,8 @@ void bus_stream::finish() {
   auto closed = std::exchange(close_calls_, {});
   auto message = std::exchange(message_call_, nullptr); // they may hold whoever holds us
   auto drained = std::exchange(drain_call_, nullptr);
-  for (auto& one : std::exchange(inbox_, {})) one.taken->fill(fail(fault::wrong_state, "Nobody reads this any more"));
+  for (auto& one : std::exchange(inbox_, {}))
+    one.taken->fill(fail(fault::wrong_state, "The stream has no reader any more"));
   for (auto& call : closed) call();
 }
 

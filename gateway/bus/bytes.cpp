@@ -72,7 +72,7 @@ public:
   kj::Promise<void> write(WriteContext context) override {
     if (!file_) refuse(fault::wrong_state, "The stream was ended");
     auto bytes = context.getParams().getBytes().asChars();
-    if (bytes.size() > left_) refuse(fault::too_large, "There is no room for so many bytes");
+    if (bytes.size() > left_) refuse(fault::too_large, "The data exceeds the size limit");
     left_ -= bytes.size();
     return on_thread([file = file_, chunk = std::string{bytes.begin(), bytes.size()}] {
              return write_chunk(file->get(), chunk);

@@ -73,7 +73,8 @@ kj::Promise<void> invite_by_certificate(const call_ptr& c) {
       .then([c, &listeners](std::shared_ptr<const tls_identity>&& identity) {
         auto addresses = reachable_at(listeners.present().https);
         if (addresses.empty())
-          refuse(fault::invalid, "A token is of no use while the server listens on no network address");
+          refuse(fault::invalid,
+                 "A token cannot be used while the server listens on no network address; set core.https_address");
         auto post = copy_of<schema::CertificatesPost>(c->params<schema::CertificatesPost>());
         return ask<issued_token>(c->at, role::certificates,
                                  issue_token{c->at.head, post, identity->own().fingerprint, addresses});

@@ -13,8 +13,8 @@ void check_value(capnp::DynamicValue::Reader value);
 void check_text(capnp::Text::Reader text) {
   auto bytes = text.asArray();
   for (char c : bytes)
-    if (c == '\0') refuse(fault::invalid, "A text holds a NUL character");
-  if (kj::encodeUtf32(bytes).hadErrors) refuse(fault::invalid, "A text is not valid UTF-8");
+    if (c == '\0') refuse(fault::invalid, "A string contains a NUL character");
+  if (kj::encodeUtf32(bytes).hadErrors) refuse(fault::invalid, "A string is not valid UTF-8");
 }
 
 void check_struct(capnp::DynamicStruct::Reader from) {

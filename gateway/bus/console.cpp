@@ -132,7 +132,8 @@ kj::Promise<void> sit_at_console(const call_ptr& c) {
 
 kj::Promise<void> sit_at_screen(const call_ptr& c) {
   auto protocol = text(c->params<bus::Instance::ScreenParams>().getProtocol());
-  if (protocol != "spice" && protocol != "vnc") refuse(fault::invalid, "A screen speaks \"spice\" or \"vnc\"");
+  if (protocol != "spice" && protocol != "vnc")
+    refuse(fault::invalid, "The screen protocol must be \"spice\" or \"vnc\"");
   auto make = [protocol](console_place at, const std::string& id) {
     return std::make_shared<display_streams>(std::move(at), id, protocol);
   };

@@ -142,7 +142,7 @@ std::vector<std::string> subjects_of(const call_ptr& c, bus::EventStream::Subscr
   if (subjects.empty()) subjects = usual_subjects(c->at.head->who, project);
   for (auto& subject : subjects)
     if (!subject.starts_with(project + ".") && !subject.starts_with("_."))
-      refuse(fault::forbidden, "This stream tells of the subjects \"" + project + ".>\" and \"_.>\" only");
+      refuse(fault::forbidden, "This stream carries only the subjects \"" + project + ".>\" and \"_.>\"");
   value_of(judge_event_scope(c->at.head->who, params.getDurable().size() > 0, subjects));
   return subjects;
 }
@@ -193,7 +193,7 @@ kj::Promise<void> list_history(const call_ptr& c) {
   using results = bus::EventStream::HistoryResults;
   auto params = c->params<bus::EventStream::HistoryParams>();
   if (view(params.getKind()).find('/') != std::string_view::npos) // it would reach into other projects' keys
-    refuse(fault::invalid, "A kind has no slash");
+    refuse(fault::invalid, "A kind must not contain a slash");
   if (!may_follow(c->at.head->who, c->at.head->project)) refuse(fault::not_found, "Project not found");
   auto limit = params.getLimit() == 0 ? history_shown : params.getLimit();
   if (limit > history_max) refuse(fault::invalid, "\"limit\" must be between 1 and 10000");

@@ -33,8 +33,8 @@ public:
     return seat_->end()
         .then([sits = seat_, id = operation_] {
           if (sits->is_lost())
-            refuse(fault::in_use,
-                   "The command goes on without you: another sits there now, or you took nothing for long");
+            refuse(fault::in_use, "You were detached from the command, which keeps running: another client attached, "
+                                  "or you did not read its output in time");
           return ask<operation_record>(sits->at(), role::operations, await_operation{id});
         })
         .then([context, sits = seat_](operation_record&& ended) mutable {

@@ -104,7 +104,7 @@ private:
     auto type = std::find_if(interfaces().begin(), interfaces().end(),
                              [&](auto& one) { return one.getProto().getId() == asked.getType(); });
     if (type == interfaces().end())
-      refuse(fault::unsupported, "That cluster member has an older release, which does not know this");
+      refuse(fault::unsupported, "That cluster member runs an older release, which does not support this call");
     place where{of_,
                 std::make_shared<header>(header{of_->who, text(asked.getProject())}),
                 to_vector(asked.getNames()),

@@ -89,7 +89,7 @@ kj::Promise<void> view_identity(const call_ptr& c) {
 
 kj::Promise<void> current_identity(const call_ptr& c) {
   auto& who = c->at.head->who;
-  if (who.protocol != "tls") refuse(fault::invalid, "Who comes by the unix socket has no identity");
+  if (who.protocol != "tls") refuse(fault::invalid, "A client of the unix socket has no identity");
   auto records = c->with().db.read();
   auto identity = troupe::identity_at(records, "tls", who.username);
   auto results = c->results<bus::Identities::CurrentResults>();

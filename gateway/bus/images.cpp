@@ -67,7 +67,7 @@ bus::Image::Client image_made_by(const place& at, const std::string& operation) 
         auto metadata = ended.read([](auto op) { return text(op.getMetadata()); });
         auto json = nlohmann::json::parse(metadata, nullptr, false);
         if (!json.is_object() || !json.contains("fingerprint"))
-          refuse(fault::internal, "The operation does not tell the image's fingerprint");
+          refuse(fault::internal, "The operation does not report the image's fingerprint");
         return handle_of<bus::Image>(at.below(json["fingerprint"].get<std::string>()));
       });
 }
@@ -79,7 +79,7 @@ public:
 
   bus::ByteStream::Client receive(open_file& into) {
     into = std::make_shared<const unique_fd>(open(at_.with().dir.spool.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, 0600));
-    if (!*into) refuse(fail_errno(errno, "Cannot make a temporary file").value());
+    if (!*into) refuse(fail_errno(errno, "Cannot create a temporary file").value());
     return receive_file(
         at_, into, [] {}, room_for_image(at_.with().db.read(), at_.head->project));
   }
@@ -87,7 +87,7 @@ public:
   bus::ByteStream::Client rootfs() { return receive(rootfs_); }
 
   kj::Promise<void> finish(FinishContext context) override {
-    if (!metadata_) refuse(fault::wrong_state, "The upload was finished already");
+    if (!metadata_) refuse(fault::wrong_state, "The upload has already finished");
     struct stat info {};
     if (fstat(metadata_->get(), &info) != 0 || info.st_size == 0) refuse(fault::invalid, "The image is missing");
     bool split = fstat(rootfs_->get(), &info) == 0 && info.st_size > 0;
@@ -113,7 +113,7 @@ private:
 
 kj::Promise<void> send_whole(const place& at, unique_fd file, bus::ByteStream::Client to) {
   struct stat info {};
-  if (fstat(file.get(), &info) != 0) refuse(fail_errno(errno, "Cannot look at the image").value());
+  if (fstat(file.get(), &info) != 0) refuse(fail_errno(errno, "Cannot stat the image").value());
   return send_file(at, std::make_shared<const unique_fd>(std::move(file)), static_cast<uint64_t>(info.st_size),
                    kj::mv(to));
 }

@@ -15,7 +15,7 @@ auto inside_instance(const place& at, Work work) {
   keyed_work job{instance_key(at.head->project, at.name()),
                  [back = ticket, work = std::move(work)]() mutable { back->fill(work()); }};
   if (!at.with().blocking.submit(std::move(job)))
-    refuse(fault::busy, "The instance has too much to do right now; try again");
+    refuse(fault::busy, "The instance is handling too many requests; try again");
   return kj::mv(answer);
 }
 

@@ -67,7 +67,7 @@ kj::Promise<void> list_all_instances(const call_ptr& c) {
 kj::Promise<void> create_instance(const call_ptr& c) {
   auto params = c->params<schema::CreateInstance>();
   if (auto project = view(params.getProject()); !project.empty() && project != c->at.head->project)
-    refuse(fault::invalid, "The project is the handle's own");
+    refuse(fault::invalid, "The project must be the handle's project, or empty");
   if (view(params.getSource().getType()) == "migration") return receive_instance(c);
   envelope request{copy_of<schema::CreateInstance>(params), c->at.head};
   auto made = c->at.below(text(params.getName()));
@@ -127,7 +127,7 @@ kj::Promise<void> update_instance(const call_ptr& c) {
 kj::Promise<void> rename_instance(const call_ptr& c) {
   auto params = c->params<schema::RenameInstance>();
   if (auto project = view(params.getProject()); !project.empty() && project != c->at.head->project)
-    refuse(fault::invalid, "The project is the handle's own");
+    refuse(fault::invalid, "The project must be the handle's project, or empty");
   auto where = params.getName().size() ? c->at.beside(text(params.getName())) : c->at;
   return change(c, where, copy_of<schema::RenameInstance>(params));
 }

@@ -14,7 +14,9 @@ inline bool names_member(const place& at) { return !at.target.empty() && !at.tar
 
 /// A pool or a network is made on all members at once.
 inline void refuse_target(const place& at) {
-  if (!at.target.empty()) refuse(fault::invalid, "It is created for all members: `prepare` gives one its own keys");
+  if (!at.target.empty())
+    refuse(fault::invalid,
+           "Pools and networks are created on all members at once; use `prepare` to set the keys of one member");
 }
 
 } // namespace troupe::on_bus

@@ -15,7 +15,7 @@ kj::Promise<void> list_permissions(const call_ptr& c) {
   size_t before = 0;
   auto [end, problem] = std::from_chars(after.data(), after.data() + after.size(), before);
   if (!after.empty() && (problem != std::errc{} || end != after.data() + after.size()))
-    refuse(fault::invalid, "\"after\" is what the page before gave as \"next\"");
+    refuse(fault::invalid, "\"after\" must be the \"next\" value of the previous page");
   auto most = page.getLimit() == 0 ? page_max : std::min(page.getLimit(), page_max);
   auto work = [&db = c->with().db, head = c->at.head, type, project = text(params.getProject()), before, most,
                filter = filter_of(page)]() -> outcome<message<results>> {

@@ -33,7 +33,7 @@ kj::Promise<void> take_snapshot(const call_ptr& c) {
 
 kj::Promise<void> restore_snapshot(const call_ptr& c) {
   auto name = c->params<bus::Instance::RestoreParams>().getSnapshot();
-  if (name.size() == 0) refuse(fault::invalid, "The snapshot must be named");
+  if (name.size() == 0) refuse(fault::invalid, "The snapshot name is missing");
   auto put = message<schema::UpdateInstance>::make([&](auto update) { update.setRestore(name); });
   return begin(c, c->at, role::instances,
                letter_to_instance{snapshot_owner(c), envelope<schema::UpdateInstance>{put, c->at.head}});

@@ -12,7 +12,7 @@ namespace {
 
 // A volume's names: pool, type, name.
 void require_custom(const call_ptr& c) {
-  if (c->at.name(1) != "custom") refuse(fault::invalid, "Only custom volumes can be made, changed and deleted");
+  if (c->at.name(1) != "custom") refuse(fault::invalid, "Only custom volumes can be created, changed and deleted");
 }
 
 place volume_in(const call_ptr& c, const std::string& pool, const std::string& name) {
@@ -56,7 +56,7 @@ kj::Promise<void> move_volume_(const call_ptr& c) {
   require_custom(c);
   auto params = c->params<schema::VolumePost>();
   if (auto project = view(params.getProject()); !project.empty() && project != c->at.head->project)
-    refuse(fault::invalid, "The project is the handle's own");
+    refuse(fault::invalid, "The project must be the handle's project, or empty");
   auto pool = params.getPool().size() ? text(params.getPool()) : c->at.name(0);
   auto name = params.getName().size() ? text(params.getName()) : c->at.name(2);
   return begin(c, volume_in(c, pool, name), role::pools,
@@ -104,7 +104,7 @@ kj::Promise<void> take_volume_snapshot(const call_ptr& c) {
 kj::Promise<void> restore_volume(const call_ptr& c) {
   require_custom(c);
   auto name = c->params<bus::Volume::RestoreParams>().getSnapshot();
-  if (name.size() == 0) refuse(fault::invalid, "The snapshot must be named");
+  if (name.size() == 0) refuse(fault::invalid, "The snapshot name is missing");
   auto put = message<schema::VolumePut>::make([&](auto wish) { wish.setRestore(name); });
   return begin(c, std::nullopt, role::pools, update_volume{c->at.name(0), c->at.name(2), {}, {put, c->at.head}, false});
 }
@@ -122,7 +122,7 @@ kj::Promise<void> update_volume_snapshot(const call_ptr& c) {
   auto guard = c->params<params_type>().getGuard();
   if (is_root_volume_type(c->at.name(1))) {
     auto name = text(c->params<params_type>().getSnapshot());
-    if (name.empty()) refuse(fault::invalid, "The snapshot must be named");
+    if (name.empty()) refuse(fault::invalid, "The snapshot name is missing");
     auto put = message<schema::VolumePut>::make([&](schema::VolumePut::Builder wish) {
       if (body.hasDescription()) wish.setDescription(body.getDescription());
     });

@@ -137,7 +137,7 @@ void cluster_door::ask(member_id whom, const std::shared_ptr<const header>& head
     if (all && !all->client.way_to(whom)) all->client.refresh();
     auto* way = all ? all->client.way_to(whom) : nullptr;
     if (!way)
-      return refused(all ? error{fault::unavailable, "That server is no member of the cluster any more"} : door_closed);
+      return refused(all ? error{fault::unavailable, "That server is no longer a member of the cluster"} : door_closed);
     auto hears = answer(all->client, *held);
     all->client.ask(whom, *way, std::move(*held), std::move(hears));
   });

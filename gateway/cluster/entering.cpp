@@ -29,7 +29,7 @@ outcome<void> read_join_token(cluster_entry& into, schema::ClusterPut::Reader pu
   if (given.empty()) return {};
   auto token = message_from<schema::ClusterJoinToken>(token_fields(given));
   if (!token || token->read([](auto t) { return t.getServerName().size() == 0 || t.getAddresses().size() == 0; }))
-    return fail(fault::invalid, "That is no join token; \"troupe cluster add NAME\" on a member makes one");
+    return fail(fault::invalid, "Invalid join token; create one with \"troupe cluster add NAME\" on a member");
   token->read([&](schema::ClusterJoinToken::Reader t) {
     if (into.name.empty()) into.name = text(t.getServerName());
     for (auto address : t.getAddresses()) into.members.push_back(text(address));
@@ -88,9 +88,10 @@ outcome<void> await_catching_up(const services& with, const cluster_entry& entry
       role::rest_door, with, role::follower,
       [result = std::move(result)](const outcome<void>& done) { result->set_value(done); }, catch_up{});
   if (coming.wait_for(join_patience) != std::future_status::ready)
-    return fail(fault::unavailable, "The cluster has not reached this server at " + entry.address +
-                                        ". It joins as soon as that works; \"troupe cluster remove --force " +
-                                        entry.name + "\" on a member gives up");
+    return fail(fault::unavailable,
+                "The cluster has not reached this server at " + entry.address +
+                    ". It joins as soon as that works; to cancel, run \"troupe cluster remove --force " + entry.name +
+                    "\" on a member");
   return coming.get().map_error([](const error& why) {
     return error{why.code, "The server has joined, but lacks " + why.message};
   });
@@ -102,7 +103,7 @@ outcome<void> await_catching_up(const services& with, const cluster_entry& entry
 
 outcome<cluster_entry> read_entry(const services& with, const message<schema::ClusterPut>& request) {
   auto records = with.db.read();
-  if (is_clustered(records)) return fail(fault::wrong_state, "This server is part of a cluster already");
+  if (is_clustered(records)) return fail(fault::wrong_state, "This server is already part of a cluster");
   return request.read([&](schema::ClusterPut::Reader put) -> outcome<cluster_entry> {
     cluster_entry out{request, text(put.getServerName()), text(put.getServerAddress())};
     if (put.getClusterAddress().size() > 0) out.members.push_back(text(put.getClusterAddress()));
@@ -124,7 +125,7 @@ outcome<void> enter_cluster(services& with, tls_listeners& listeners, const std:
                             const cluster_entry& entry) {
   static std::mutex one_at_a_time;
   std::unique_lock entering{one_at_a_time, std::try_to_lock};
-  if (!entering || is_clustered(with.db.read())) return fail(fault::busy, "This server is entering a cluster already");
+  if (!entering || is_clustered(with.db.read())) return fail(fault::busy, "This server is already joining a cluster");
   auto server = listen_as_member(with, head, entry.address).and_then([&] {
     return load_or_make_server_certificate(with.dir.path, with.server_name);
   });

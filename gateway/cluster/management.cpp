@@ -42,13 +42,13 @@ outcome<void> check_pending(const services& with, const record_key& thing, const
 void cluster_management::enter(tls_listeners& listeners, const message<schema::ClusterPut>& request,
                                const std::function<void(const outcome<operation_record>&)>& then) const {
   if (!request.read([](auto put) { return put.getEnabled(); }))
-    return then(fail(fault::invalid, "A member leaves its cluster by being removed from it"));
+    return then(fail(fault::invalid, "Clustering cannot be disabled on a member; use \"troupe cluster remove\""));
   auto entry = read_entry(with, request);
   if (!entry) return then(tl::unexpected{entry.error()});
   bool founds = entry->members.empty();
   begin_live live{.type = schema::Operation::Class::TASK,
                   .kind = founds ? "cluster.found" : "cluster.join",
-                  .description = founds ? "Founding cluster" : "Joining cluster",
+                  .description = founds ? "Creating cluster" : "Joining cluster",
                   .entity = "cluster-member/" + entry->name,
                   .head = head};
   auto begun = [it = *this, &listeners, entry, then](const outcome<operation_record>& record) {
@@ -138,7 +138,7 @@ void cluster_management::await_followers(const std::string& url, const done& the
   ask_all("POST", "/internal/cluster/catch-up?url=" + percent_encoded(url), [only = target, then](const replies& all) {
     for (auto& [name, got] : all)
       if (!got && got.error().code != fault::unavailable && (only.empty() || only == name))
-        return then(fail(got.error().code, "The change is recorded, but has failed on cluster member \"" + name +
+        return then(fail(got.error().code, "The change is saved, but has failed on cluster member \"" + name +
                                                "\": " + got.error().message));
     then({});
   });
@@ -146,7 +146,8 @@ void cluster_management::await_followers(const std::string& url, const done& the
 
 void cluster_management::prepare(const record_key& thing, const std::string& type, const config_map& config,
                                  const done& then) const {
-  if (target.empty() || target.starts_with('@')) return then(fail(fault::invalid, "The target has to be one member"));
+  if (target.empty() || target.starts_with('@'))
+    return then(fail(fault::invalid, "The target must be a single cluster member"));
   if (auto good = check_pending(with, thing, type); !good) return then(good);
   change([thing, type, config](const snapshot& records) { return plan_part(records, thing, type, config); },
          [it = *this, thing, then](const outcome<void>& noted) {
@@ -157,10 +158,12 @@ void cluster_management::prepare(const record_key& thing, const std::string& typ
 
 void cluster_management::abandon(const record_key& thing, const done& then) const {
   auto plan = [thing](const snapshot& records) -> outcome<batch> {
-    if (records.get(thing.first, thing.second)) return fail(fault::wrong_state, "It is not pending: it has been made");
+    if (records.get(thing.first, thing.second))
+      return fail(fault::wrong_state, "The pool or network is not pending: it has already been created");
     batch out{{absent(thing.first, thing.second)}};
     erase_parts(out, records, thing);
-    return out.writes.empty() ? fail(fault::not_found, "Nothing of that name is pending") : outcome<batch>{out};
+    return out.writes.empty() ? fail(fault::not_found, "No pool or network of that name is pending")
+                              : outcome<batch>{out};
   };
   change(plan, then);
 }

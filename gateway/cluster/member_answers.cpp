@@ -50,7 +50,7 @@ private:
   outcome<std::string> read() const {
     auto json = parse_json_text(body_).value_or(nlohmann::json{});
     if (!json.is_object() || !json["error"].is_string())
-      return fail(fault::backend_failed, "The answer of the other server does not parse");
+      return fail(fault::backend_failed, "The answer of the other server cannot be parsed");
     if (head_.status >= 400) return fail(fault_of_status(head_.status), json["error"].get<std::string>());
     return json["metadata"].dump();
   }
@@ -69,7 +69,7 @@ public:
 private:
   void on_head(answer_head head, http_exchange& from) override {
     from_ = &from;
-    if (head.status != 200) return end(fail(fault_of_status(head.status), "The member has not given it"));
+    if (head.status != 200) return end(fail(fault_of_status(head.status), "The member did not return the file"));
     spool_ = std::make_shared<http_spool>(context_, [self = shared_from_this()] { self->moved(); });
   }
   void on_body(std::string_view bytes) override {

@@ -94,7 +94,7 @@ private:
   }
   void on_failed() override {
     auto who = whom == 0 ? "The cluster" : "Cluster member \"" + way_.name + '"';
-    auto what = may_have_changed_ ? " has stopped answering; it may have done what was asked"
+    auto what = may_have_changed_ ? " has stopped answering; it may have carried out the request"
                                   : " cannot be reached at " + way_.address;
     if (auto answer = std::exchange(answer_, nullptr)) answer->on_failed({fault::unavailable, who + what});
   }

@@ -24,7 +24,7 @@ public:
   /// Returns who has the stream now, if anybody does.
   using stream_user = std::shared_ptr<http_stream::user>;
   virtual stream_user on_upgrade(std::unique_ptr<http_stream>, const std::string& /*early*/) {
-    on_failed({fault::internal, "The member speaks another protocol"});
+    on_failed({fault::internal, "The member uses an incompatible protocol"});
     return nullptr;
   }
   virtual void on_failed(const error& why) = 0;

@@ -44,14 +44,14 @@ outcome<roll_call> call_the_roll(const services& with) {
       out.gone.push_back(all[i]);
     else if (position->read([](auto p) { return p.getHasLeader(); }))
       return fail(fault::wrong_state,
-                  "The cluster has a leader, as member \"" + all[i].name + "\" says: there is nothing to recover");
+                  "The cluster has a leader, according to member \"" + all[i].name + "\": there is nothing to recover");
     else if (log_order(*position) > log_order(own))
       return fail(fault::wrong_state,
                   "Member \"" + all[i].name + "\" has newer changes than this one; recover the cluster there");
   }
   if (majority > 0)
     return fail(fault::wrong_state,
-                "A majority of the voters answers, and elects a leader: there is nothing to recover");
+                "A majority of the voters is reachable and can elect a leader: there is nothing to recover");
   return out;
 }
 
@@ -94,7 +94,7 @@ outcome<message<schema::ClusterRecovery>> recover_quorum(const services& with, c
       confirms) {
     if (!std::is_permutation(named.begin(), named.end(), roll->lost.begin(), roll->lost.end()))
       return fail(fault::precondition,
-                  "The members that do not answer are others than those that were named as lost; look again");
+                  "The unreachable members differ from those that were named as lost; check them again");
     if (auto done = go_on_without(with, head, roll->gone); !done) return tl::unexpected{done.error()};
   }
   return message<schema::ClusterRecovery>::make([&](schema::ClusterRecovery::Builder r) {

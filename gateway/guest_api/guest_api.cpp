@@ -175,7 +175,7 @@ void export_image_to_guest(const request_ptr& from) {
     auto file = image_export(from->with, fingerprint, split);
     file ? from->answer.send(std::move(*file)) : refuse(from, to_http(file.error().code), file.error().message);
   });
-  if (!taken) refuse(from, 503, "The server has too much to do right now; try again");
+  if (!taken) refuse(from, 503, "The server is overloaded; try again");
 }
 
 struct guest_route {

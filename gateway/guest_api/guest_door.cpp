@@ -37,7 +37,7 @@ outcome<std::string> guest_door::open(const open_guest& whom) {
   if (stopped_) return fail(fault::busy, "The server is stopping");
   for (auto& made : {with_.dir.lxc + "/.guests", where})
     if ((::mkdir(made.c_str(), 0711) != 0 && errno != EEXIST) || ::chmod(made.c_str(), 0711) != 0)
-      return fail_errno(errno, "Cannot make the folder " + made);
+      return fail_errno(errno, "Cannot create the directory " + made);
   if (!server_)
     server_ = std::make_unique<http_server>(
         with_.io, http_limits_of(door_kind::guests), with_.dir.spool,

@@ -60,7 +60,7 @@ outcome<std::shared_ptr<const certificate_authority>> certificate_authority::loa
     X509_STORE_set_flags(made->store_, X509_V_FLAG_CRL_CHECK);
   }
   ERR_clear_error();
-  if (!good) return fail(fault::invalid, "The authority in server.ca or the list in ca.crl cannot be read");
+  if (!good) return fail(fault::invalid, "The CA in server.ca or the revocation list in ca.crl cannot be read");
   made->texts_ = *authorities + '\0' + revoked.value_or("");
   return made;
 }

@@ -27,11 +27,11 @@ outcome<void> remove_stale(const std::string& path, const sockaddr_un& address) 
   struct stat found {};
   if (::lstat(path.c_str(), &found) != 0) {
     if (errno == ENOENT) return {};
-    return fail_errno(errno, "Cannot look at " + path);
+    return fail_errno(errno, "Cannot stat " + path);
   }
   if (!S_ISSOCK(found.st_mode))
     return fail(fault::wrong_state, "Cannot listen on " + path + ": it is not a socket", path);
-  if (somebody_answers(address)) return fail(fault::in_use, "Somebody listens on " + path + " already", path);
+  if (somebody_answers(address)) return fail(fault::in_use, "Another process already listens on " + path, path);
   if (::unlink(path.c_str()) != 0 && errno != ENOENT)
     return fail_errno(errno, "Cannot remove the stale socket " + path);
   return {};
@@ -51,7 +51,7 @@ outcome<unix_listener> unix_listener::open(const std::string& path, int mode) {
   if (auto removed = remove_stale(path, address); !removed) return tl::unexpected{removed.error()};
 
   made.socket_ = make_socket();
-  if (!made.socket_) return fail_errno(errno, "Cannot make a socket");
+  if (!made.socket_) return fail_errno(errno, "Cannot create a socket");
   if (::bind(made.socket_.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) != 0)
     return fail_errno(errno, "Cannot bind " + path);
   made.path_ = path;
@@ -74,7 +74,7 @@ void set(int fd, int level, int option, int value) { ::setsockopt(fd, level, opt
 outcome<unique_fd> listen_tcp(const listen_address& where, std::span<const int> own) {
   bool v6 = where.socket.ss_family == AF_INET6;
   unique_fd made{::socket(where.socket.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
-  if (!made) return fail_errno(errno, "Cannot make a socket for " + where.text);
+  if (!made) return fail_errno(errno, "Cannot create a socket for " + where.text);
   set(made.get(), SOL_SOCKET, SO_REUSEADDR, 1); // connections of before may linger
   if (v6) set(made.get(), IPPROTO_IPV6, IPV6_V6ONLY, 0);
   auto size = static_cast<socklen_t>(v6 ? sizeof(sockaddr_in6) : sizeof(sockaddr_in));
@@ -96,7 +96,7 @@ outcome<unique_fd> listen_tcp(const listen_address& where, std::span<const int> 
     errno = why;
   }
   if (listens) return made;
-  if (errno == EADDRINUSE) return fail(fault::in_use, "Cannot listen on " + where.text + ": somebody else does");
+  if (errno == EADDRINUSE) return fail(fault::in_use, "Cannot listen on " + where.text + ": the address is in use");
   return fail_errno(errno, "Cannot listen on " + where.text);
 }
 

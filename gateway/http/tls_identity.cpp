@@ -76,7 +76,7 @@ outcome<std::shared_ptr<const tls_identity>> tls_identity::make(std::string_view
   SSL_CTX_set_alpn_select_cb(context, choose_protocol, nullptr);
   if (!use(context, certificate_pem, key_pem)) {
     ERR_clear_error();
-    return fail(fault::invalid, "The server's certificate and key do not parse or do not belong together");
+    return fail(fault::invalid, "The server's certificate and key cannot be parsed or do not belong together");
   }
   ERR_clear_error(); // the chain's end is one
   made->own_ = std::move(*own);

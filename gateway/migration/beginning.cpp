@@ -126,7 +126,7 @@ outcome<outgoing> gather(const services& with, const sending& what) {
   out.driver = std::move(*driver);
   if (out.is_machine() && runs && !out.live() && what.snapshot.empty() && !out.driver->traits().snapshots)
     return fail(fault::wrong_state, "The disk of a running virtual machine cannot be sent from a storage pool without "
-                                    "snapshots of its own; stop it, or send a snapshot");
+                                    "native snapshots; stop it, or send a snapshot");
   return out;
 }
 

@@ -34,7 +34,7 @@ uint64_t place_of(std::string_view text) {
 
 outcome<uint64_t> size_of(const unique_fd& disk) {
   struct stat facts {};
-  if (::fstat(disk.get(), &facts) != 0) return fail_errno(errno, "Cannot measure the disk");
+  if (::fstat(disk.get(), &facts) != 0) return fail_errno(errno, "Cannot get the size of the disk");
   return static_cast<uint64_t>(facts.st_size);
 }
 
@@ -70,13 +70,12 @@ outcome<void> receive_disk(message_channel& over, const unique_fd& disk, bool sp
     if (piece.ends_part()) return {};
     std::string_view data{piece.data};
     if (sparse) {
-      if (data.size() <= place_bytes)
-        return fail(fault::invalid, "The other server sends a piece of a disk without any");
+      if (data.size() <= place_bytes) return fail(fault::invalid, "The other server sent a disk block without data");
       at = place_of(data);
       data.remove_prefix(place_bytes);
     }
     if (at > size || data.size() > size - at)
-      return fail(fault::too_large, "The other server sends more of a disk than it has offered");
+      return fail(fault::too_large, "The other server sent more disk data than it offered");
     if (!is_empty(data)) TRY(write_all(disk.get(), data, "the disk", at));
     at += data.size();
     moved(data.size());

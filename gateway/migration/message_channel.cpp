@@ -103,7 +103,7 @@ outcome<std::string> message_channel::receive_part(std::chrono::milliseconds wit
     if (!next) return tl::unexpected{next.error()};
     if (next->ends_part()) return whole;
     if (whole.size() + next->data.size() > bytes_max)
-      return fail(fault::too_large, "The other server says more than is reasonable");
+      return fail(fault::too_large, "The other server sent too much data");
     whole += next->data;
   }
 }
@@ -118,7 +118,7 @@ outcome<void> message_channel::push(std::string data) const {
     if (has_room()) break;
     pollfd wait{changed_.get(), POLLIN, 0};
     int ready = ::poll(&wait, 1, static_cast<int>(std::chrono::milliseconds{silence_max}.count()));
-    if (ready == 0) return fail(fault::timed_out, "The other server takes nothing more");
+    if (ready == 0) return fail(fault::timed_out, "The other server has stopped reading");
   }
   if (send(std::move(data))) return {};
   return fail(fault::backend_failed, "The other server has closed the connection");

@@ -29,18 +29,19 @@ bool is_live(const saga_step& step) { return get(step.args, "live") == "true"; }
 outcome<void> check_offer(const transfer_header& offer, const saga_step& step) {
   bool has_disk = offer.disk_size > 0 || offer.by_disk;
   if (is_machine(step) != has_disk && offer.streams.empty())
-    return fail(fault::invalid, "The other server sends another type of instance than it was asked for");
+    return fail(fault::invalid, "The other server sends a different instance type than was requested");
   if (!offer.by_rsync && offer.streams.empty())
-    return fail(fault::unsupported, "The other server does not speak rsync");
+    return fail(fault::unsupported, "The other server does not support rsync");
   if (is_live(step) == offer.machine.empty())
-    return fail(fault::invalid, "The other server's virtual machine has stopped, or begun to run, in the meantime");
+    return fail(fault::invalid, "The other server's virtual machine has stopped or started in the meantime");
   if (offer.shifted_ids)
     return fail(fault::unsupported,
                 "The other server stores this container's files with shifted ids, which cannot be received");
   if (offer.snapshot_names.size() != offer.snapshots.size())
-    return fail(fault::unsupported, "The other server tells of its snapshots by their names only");
+    return fail(fault::unsupported,
+                "The other server sends only the names of its snapshots, without their configuration");
   if (!offer.snapshots.empty() && get(step.args, "snapshots").empty())
-    return fail(fault::invalid, "The other server sends snapshots that were not asked for");
+    return fail(fault::invalid, "The other server sends snapshots that were not requested");
   for (size_t i = 0; i < offer.snapshots.size(); ++i)
     if (offer.snapshots[i].name != offer.snapshot_names[i])
       return fail(fault::invalid, "The other server's two lists of snapshots differ");
@@ -79,7 +80,7 @@ outcome<transfer_notes> receive_index(message_channel& data, bool refresh) {
   auto sent = data.receive_part(header_time, index_bytes_max);
   if (!sent) return tl::unexpected{sent.error()};
   auto index = parse_json_text(*sent);
-  if (!index) return fail(fault::invalid, "The other server's index does not parse");
+  if (!index) return fail(fault::invalid, "The other server's index cannot be parsed");
   auto answer = nlohmann::json{{"StatusCode", 200}, {"Error", ""}, {"Refresh", refresh}}.dump();
   if (data.send(std::move(answer)) && data.end_part()) return notes_in_index(*index);
   return fail(fault::backend_failed, "The other server has closed the connection");
@@ -91,13 +92,13 @@ outcome<void> receive_list(message_channel& data, size_t streams) {
   if (!said) return tl::unexpected{said.error()};
   auto json = parse_json_text(*said);
   if (!json || !json->is_object() || !json->contains("subvolumes") || !(*json)["subvolumes"].is_array())
-    return fail(fault::invalid, "The other server's list of subvolumes does not parse");
+    return fail(fault::invalid, "The other server's list of subvolumes cannot be parsed");
   auto& list = (*json)["subvolumes"];
   for (auto& each : list)
     if (!each.is_object() || each.value("path", nlohmann::json{}) != "/")
-      return fail(fault::unsupported, "The other server sends subvolumes inside of its instance");
+      return fail(fault::unsupported, "The other server sends nested subvolumes, which are not supported");
   if (list.size() == streams) return {};
-  return fail(fault::invalid, "The other server sends other subvolumes than it has offered");
+  return fail(fault::invalid, "The other server sends different subvolumes than it offered");
 }
 
 /// Fails if a sender that does not confirm reports a failure, or leaves, within that time.
@@ -128,7 +129,7 @@ public:
       return fill(directory, with_disk);
     });
     if (done && !came)
-      return fail(fault::already_exists, "The volume " + into.kind + "/" + into.name + " is there already");
+      return fail(fault::already_exists, "The volume " + into.kind + '/' + into.name + " already exists");
     return done;
   }
 
@@ -141,7 +142,7 @@ private:
     auto disk = make_root_disk(volume->get());
     if (!disk) return tl::unexpected{disk.error()};
     if (ftruncate(disk->get(), static_cast<off_t>(disk_size_)) != 0)
-      return fail_errno(errno, "Cannot make a disk of " + std::to_string(disk_size_) + " bytes");
+      return fail_errno(errno, "Cannot create a disk of " + std::to_string(disk_size_) + " bytes");
     if (with_disk)
       if (auto came = receive_disk(data_, *disk, sparse_, session_.moved); !came) return came;
     auto settled = settle_received(directory, true);
@@ -170,7 +171,7 @@ public:
       return fill(directory);
     });
     if (done && !came)
-      return fail(fault::already_exists, "The volume " + into.kind + "/" + into.name + " is there already");
+      return fail(fault::already_exists, "The volume " + into.kind + '/' + into.name + " already exists");
     base_ = into;
     return done;
   }
@@ -212,7 +213,7 @@ outcome<void> limit(storage_driver& driver, const volume_id& volume, const saga_
   auto bytes = parse_size(size);
   if (!bytes) return tl::unexpected{bytes.error()};
   auto used = driver.usage(volume);
-  if (used && *used > *bytes) return fail(fault::too_large, "What was sent does not fit into the root disk's size");
+  if (used && *used > *bytes) return fail(fault::too_large, "The received data does not fit into the root disk's size");
   return driver.limit_volume(volume, *bytes);
 }
 
@@ -234,7 +235,7 @@ outcome<received> receive_instance(transfer_link& from, store& db, storage_drive
   // A refreshed volume is a later state of what is here, which need not be what the other server's stream builds on.
   bool by_streams = !offer->streams.empty() && driver.traits().streams == offer->streams && !refresh;
   bool machine = is_machine(step), live = is_live(step);
-  if (!by_streams && !offer->by_rsync) return fail(fault::unsupported, "The other server does not speak rsync");
+  if (!by_streams && !offer->by_rsync) return fail(fault::unsupported, "The other server does not support rsync");
   auto answer = answer_to(*offer, features, by_streams, refresh, machine, *taken);
   answer.moves = is_true(get(step.args, "moves"));
   if (!from.control().send(encode(answer)))
@@ -280,7 +281,7 @@ outcome<void> undo_receiving(const store& db, storage_driver& driver, const step
   auto there = driver.list();
   if (!there) return tl::unexpected{there.error()};
   auto prefix = received_prefix(step);
-  if (prefix.size() != 24) return fail(fault::internal, "A step without a series");
+  if (prefix.size() != 24) return fail(fault::internal, "The receive step has no valid volume prefix");
   volume_work at{db, std::string{get(step.args, "pool")}, driver, undo.operation(), undo->getRecovered()};
   auto first = undo_making(at, volume_named(get(step.args, "volume")));
   for (auto& volume : *there)

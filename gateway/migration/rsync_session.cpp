@@ -118,7 +118,7 @@ private:
     auto patience = std::chrono::milliseconds{silence_max};
     if (rsync_ended_) patience = std::chrono::ceil<std::chrono::milliseconds>(until_ - clock::now());
     int ready = patience.count() > 0 ? ::poll(waits, 3, static_cast<int>(patience.count())) : 0;
-    if (ready == 0) return fail(fault::timed_out, "The other server sends neither data nor its end");
+    if (ready == 0) return fail(fault::timed_out, "The other server sent neither data nor an end marker");
     if (may_read && waits[0].revents & (POLLIN | POLLHUP | POLLERR)) return read_from_rsync();
     if (waits[2].revents) read_complaint();
     return {};

@@ -69,7 +69,7 @@ outcome<void> send_index(message_channel& data, const outgoing& what) {
   auto answer = data.receive_part(header_time, answer_bytes_max);
   if (!answer) return tl::unexpected{answer.error()};
   auto json = nlohmann::json::parse(*answer, nullptr, false);
-  if (!json.is_object()) return fail(fault::backend_failed, "The other server's answer does not parse");
+  if (!json.is_object()) return fail(fault::backend_failed, "The other server's answer cannot be parsed");
   return {};
 }
 
@@ -227,7 +227,7 @@ outcome<void> await_verdict(transfer_link& to, const outgoing& what) {
   auto verdict = said ? decode_verdict(said->data) : tl::unexpected{said.error()};
   if (verdict || !what.live() || what.departs) return verdict;
   if (auto awake = what.runner->unfreeze(instance_key(what.project, what.name)); !awake)
-    return fail(awake.error().code, verdict.error().message + "; and here: " + awake.error().message);
+    return fail(awake.error().code, verdict.error().message + "; on this server: " + awake.error().message);
   return verdict;
 }
 
@@ -254,7 +254,7 @@ outcome<void> send_instance(transfer_link& to, const outgoing& what, const std::
   if (!answer) return tl::unexpected{answer.error()};
   bool by_streams = !offer.streams.empty() && answer->streams == offer.streams && !answer->refresh;
   if (!by_streams && !(what.is_machine() ? answer->by_disk : answer->by_rsync))
-    return fail(fault::unsupported, "The other server does not speak rsync");
+    return fail(fault::unsupported, "The other server does not support rsync");
   if (answer->moves) report.moves();
   if (answer->index_version > 0)
     if (auto sent = send_index(to.data(), what); !sent) return sent;

@@ -63,7 +63,7 @@ outcome<void> receive_part_into(stream_series& series, const volume_id& into, me
   };
   auto came = series.receive({std::move(theirs), std::move(feed)}, into, nullptr, nullptr);
   if (!came) return tl::unexpected{came.error()};
-  return ended ? outcome<void>{} : fail(fault::invalid, "The other server's stream has no end");
+  return ended ? outcome<void>{} : fail(fault::invalid, "The other server's stream has no end marker");
 }
 
 } // namespace troupe

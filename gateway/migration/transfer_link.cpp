@@ -86,11 +86,11 @@ void transfer_link::refuse(const error& why) {
   if (control_) control_->send(encode_verdict(why_ ? *why_ : why));
 }
 
-void transfer_link::close() { end({fault::cancelled, "The migration is over"}); }
+void transfer_link::close() { end({fault::cancelled, "The migration has ended"}); }
 
 void transfer_link::abandoned() { end({fault::timed_out, "Timed out waiting for the streams of the migration"}); }
 
-void transfer_link::cut() { end({fault::cancelled, "Its owner is not trusted any more"}); }
+void transfer_link::cut() { end({fault::cancelled, "The client that started the operation is not trusted any more"}); }
 
 error transfer_link::explain(error what) {
   std::shared_ptr<message_channel> control;

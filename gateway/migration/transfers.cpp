@@ -238,14 +238,14 @@ void transfers::send(const std::string& operation, std::shared_ptr<transfer_link
   if (!offer(operation, to)) return end(fail(fault::busy, "The server is stopping"));
   bool taken = with_.blocking.submit(
       [this, operation, to, order = std::move(order), end, inside = enter()] { end(send_now(operation, *to, order)); });
-  if (!taken) end(fail(fault::busy, "The server has too much to do right now; try again"));
+  if (!taken) end(fail(fault::busy, "The server is overloaded; try again"));
 }
 
 outcome<step_result> transfers::receive(const step_act& act, storage_driver& driver) {
   auto inside = enter();
   auto mine = place::take(*this);
   auto link = await_link(act.operation());
-  if (!link) return fail(fault::timed_out, "Nobody has opened the streams of the migration");
+  if (!link) return fail(fault::timed_out, "No server connected to the streams of the migration");
   if (!mine) return fail(fault::busy, "Too many migrations are running; try again later");
   if (auto there = link->connect(dialer_); !there) return tl::unexpected{there.error()};
   auto came = receive_instance(*link, with_.db, driver, act, rsync_, report_to(act.operation()));
@@ -279,7 +279,7 @@ void transfers::expect(const step_act& act, const std::shared_ptr<transfer_link>
 outcome<void> transfers::undo(const step_undo& undo, storage_driver& driver) {
   auto inside = enter();
   if (auto link = find(undo.operation())) {
-    link->refuse({fault::backend_failed, "The target has not taken the instance"});
+    link->refuse({fault::backend_failed, "The target did not accept the instance"});
     forget(undo.operation());
   }
   if (undo.arg("live") == "true")
@@ -317,8 +317,8 @@ outcome<void> transfers::check_heard(const step_act& act, bool heard) const {
   bool waits = status && status->read([](auto s) { return s.getState() == schema::InstanceStatus::State::FROZEN; });
   if (heard || !waits) return {};
   return fail(fault::wrong_state,
-              "The other server was not reached when the virtual machine had come: it may run there "
-              "still. Start it here if it does not, else delete it");
+              "The source server could not be reached after the virtual machine was received, so the VM may still be "
+              "running there. If it is not, start it here; otherwise delete this copy");
 }
 
 } // namespace troupe

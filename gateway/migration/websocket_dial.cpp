@@ -81,7 +81,7 @@ outcome<remote_operation> read_remote(std::string_view url, std::string_view pem
                  std::all_of(out.port.begin(), out.port.end(), [](unsigned char c) { return std::isdigit(c); });
   if (!is_port || out.host.size() > 255 || !all_of(out.host, "-.:%")) return refuse();
   auto shown = parse_certificate(pem);
-  if (!shown) return fail(fault::invalid, "The certificate of the other server does not parse");
+  if (!shown) return fail(fault::invalid, "The certificate of the other server cannot be parsed");
   out.certificate = shown->der;
   return out;
 }
@@ -89,7 +89,8 @@ outcome<remote_operation> read_remote(std::string_view url, std::string_view pem
 websocket_dialer::websocket_dialer(loop& on) : on_{on}, context_{on}, client_{tls_identity::make_client()} {}
 
 outcome<std::shared_ptr<websocket>> websocket_dialer::dial(const remote_operation& where, const std::string& secret) {
-  if (secret.size() > 512 || !all_of(secret, "-_")) return fail(fault::invalid, "A secret is letters and digits");
+  if (secret.size() > 512 || !all_of(secret, "-_"))
+    return fail(fault::invalid, "A secret must consist of letters and digits");
   auto until = std::chrono::steady_clock::now() + dial_patience;
   auto socket = std::make_shared<unique_fd>(connect_to(where, until));
   if (!*socket || !client_) return tl::unexpected{unreachable(where)};

@@ -122,7 +122,7 @@ outcome<transfer_header> decode_header(std::string_view bytes) {
     return tl::unexpected{decode_verdict(bytes).error()};
   wire::Header in;
   if (!in.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())))
-    return fail(fault::invalid, "The other server's offer does not parse");
+    return fail(fault::invalid, "The other server's offer cannot be parsed");
   transfer_header out;
   if (in.processes() == machine_state && in.has_machine())
     out.machine = in.machine();
@@ -163,7 +163,7 @@ std::string encode_verdict(const std::optional<error>& why) {
 outcome<void> decode_verdict(std::string_view bytes) {
   wire::Verdict in;
   if (!in.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())))
-    return fail(fault::backend_failed, "The other server's verdict does not parse");
+    return fail(fault::backend_failed, "The other server's result cannot be parsed");
   if (in.success()) return {};
   return fail(fault::backend_failed, "The other server reports: " + harmless(in.message()));
 }

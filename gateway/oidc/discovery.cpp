@@ -45,12 +45,12 @@ outcome<provider_facts> discover(const std::string& issuer, const cancel_token& 
   auto base = issuer.ends_with('/') ? issuer.substr(0, issuer.size() - 1) : issuer;
   auto facts = fetch_object({"GET", base + "/.well-known/openid-configuration"}, stop);
   if (!facts) return tl::unexpected{facts.error()};
-  if (facts->value("issuer", json{}) != issuer) return no_provider(issuer, "says that it is another issuer");
+  if (facts->value("issuer", json{}) != issuer) return no_provider(issuer, "reports a different issuer");
   provider_facts out{url_in(*facts, "authorization_endpoint"), url_in(*facts, "token_endpoint"),
                      url_in(*facts, "userinfo_endpoint"), !takes_basic(*facts)};
   auto keys_at = url_in(*facts, "jwks_uri");
   if (out.authorization_endpoint.empty() || out.token_endpoint.empty() || keys_at.empty())
-    return no_provider(issuer, "does not say where one logs in, gets tokens and finds its keys by https");
+    return no_provider(issuer, "does not publish https URLs for authorization, tokens and keys");
   auto answer = call_web({"GET", keys_at}, stop);
   if (!answer) return tl::unexpected{answer.error()};
   auto keys = read_key_set(answer->body);

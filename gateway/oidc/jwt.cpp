@@ -182,7 +182,8 @@ std::string text_member(const nlohmann::json& object, const char* name) {
 outcome<std::vector<web_key>> read_key_set(std::string_view text) {
   auto set = read_object(text);
   auto keys = set.is_object() ? set.find("keys") : set.end();
-  if (!set.is_object() || keys == set.end() || !keys->is_array()) return fail(fault::invalid, "This is no set of keys");
+  if (!set.is_object() || keys == set.end() || !keys->is_array())
+    return fail(fault::invalid, "The response is not a JSON Web Key Set");
   std::vector<web_key> out;
   for (auto& one : *keys) {
     if (!one.is_object() || text_member(one, "use") == "enc" || out.size() >= keys_max) continue;
@@ -195,7 +196,7 @@ outcome<signed_token> parse_token(std::string_view text) {
   if (text.size() > token_bytes_max) return refuse("The token is too long");
   auto first = text.find('.'), last = text.rfind('.');
   if (first == text.npos || first == last || text.find('.', first + 1) != last)
-    return refuse("This is no signed token");
+    return refuse("The token is not a signed JWT");
   signed_token out;
   auto head = from_base64url(text.substr(0, first)), body = from_base64url(text.substr(first + 1, last - first - 1));
   auto signature = from_base64url(text.substr(last + 1));
@@ -204,12 +205,12 @@ outcome<signed_token> parse_token(std::string_view text) {
   auto header = read_object(*head);
   out.claims = read_object(*body);
   if (header.is_null() || out.claims.is_null()) return refuse("The token is not JSON");
-  if (header.contains("crit")) return refuse("The token wants something that is not understood");
+  if (header.contains("crit")) return refuse("The token requires an unsupported extension (crit)");
   out.algorithm = text_member(header, "alg");
   out.key_id = text_member(header, "kid");
   out.signed_part = text.substr(0, last);
   if (!find_algorithm(out.algorithm)) return refuse("The token's algorithm is not allowed");
-  if (!contains(token_types, lower(text_member(header, "typ")))) return refuse("The token is of another kind");
+  if (!contains(token_types, lower(text_member(header, "typ")))) return refuse("The token has the wrong type");
   return out;
 }
 
@@ -233,11 +234,11 @@ outcome<void> check_claims(const json& claims, const expected_claims& expected) 
   auto ends = time_in(claims, "exp");
   auto begins = claims.contains("nbf") ? time_in(claims, "nbf") : std::optional{now};
   auto made = claims.contains("iat") ? time_in(claims, "iat") : std::optional{now};
-  if (!ends || !begins || !made) return refuse("The token does not say for how long it is good");
+  if (!ends || !begins || !made) return refuse("The token has no valid lifetime");
   if (now >= *ends + leeway_seconds) return refuse("The token has expired");
-  if (now + leeway_seconds < *begins || now + leeway_seconds < *made) return refuse("The token is not good yet");
-  if (text_member(claims, "iss") != expected.issuer) return refuse("The token is another issuer's");
-  if (text_member(claims, "sub").empty()) return refuse("The token says nothing of who it is about");
+  if (now + leeway_seconds < *begins || now + leeway_seconds < *made) return refuse("The token is not valid yet");
+  if (text_member(claims, "iss") != expected.issuer) return refuse("The token is from another issuer");
+  if (text_member(claims, "sub").empty()) return refuse("The token has no subject");
   bool issued_to_us = false;
   for (auto* name : {"azp", "client_id"}) {
     if (!claims.contains(name)) continue;

@@ -37,7 +37,7 @@ std::vector<std::string> groups_of(const json& claims, const std::string& name) 
   bool good = at->is_array() && at->size() <= groups_max && std::all_of(at->begin(), at->end(), [](auto& one) {
                 return one.is_string() && is_plain(one.template get_ref<const std::string&>());
               });
-  if (!good) log().warn("The claim \"{}\" of an identity provider is no list of names, and gives no groups", name);
+  if (!good) log().warn("The claim \"{}\" of an identity provider is not a list of names, and gives no groups", name);
   auto out = good ? at->get<std::vector<std::string>>() : std::vector<std::string>{};
   std::sort(out.begin(), out.end());
   out.erase(std::unique(out.begin(), out.end()), out.end());
@@ -57,7 +57,7 @@ bool say_enough(const json& claims, const oidc_settings& settings) {
 
 outcome<oidc_login> login_of(const json& claims, const oidc_settings& settings) {
   oidc_login out{text_member(claims, "email"), text_member(claims, "name"), text_member(claims, "sub")};
-  if (!is_address(out.email)) return fail(fault::forbidden, "The identity provider names no e-mail address");
+  if (!is_address(out.email)) return fail(fault::forbidden, "The identity provider returned no e-mail address");
   if (is_unverified(claims)) return fail(fault::forbidden, "The identity provider has not verified the e-mail address");
   if (!is_plain(out.name)) out.name.clear();
   out.subject = settings.issuer + ' ' + out.subject;

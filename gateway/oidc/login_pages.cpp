@@ -96,9 +96,9 @@ std::string login_pages::doubt_of(const visit& by, const oidc_settings& settings
   auto issuer = by.http->parameter("iss"); // RFC 9207
   if (!cookies.is_ours(value, now_seconds()) ||
       !same_secret(by.http->parameter("state"), cookies.derive(value, "state")))
-    return "The login was not begun by this browser, or too long ago";
+    return "The login was not started by this browser, or has expired";
   if (!issuer.empty() && issuer != settings.issuer) return "Another identity provider answered";
-  if (by.http->parameter("code").empty()) return "The identity provider has not let him in";
+  if (by.http->parameter("code").empty()) return "The identity provider refused the login";
   return {};
 }
 

@@ -82,8 +82,8 @@ std::optional<caller> oidc_gate::caller_by(const oidc_login& login, const snapsh
   auto identity = identity_at(records, login.email);
   if (!identity) return std::nullopt;
   if (subject_of(*identity) != login.subject)
-    return refused(address, {fault::forbidden, "The identity provider says that this e-mail address is now another "
-                                               "person's; an administrator has to delete the identity of before"});
+    return refused(address, {fault::forbidden, "The identity provider says that this e-mail address now belongs to "
+                                               "another user; an administrator has to delete the old identity"});
   if (is_news(*identity, login)) return std::nullopt;
   return caller{principal_of(*identity, records, address), {}, {}, login.ends + leeway_seconds};
 }
@@ -101,7 +101,7 @@ std::optional<caller> oidc_gate::caller_at_once(const http_request& request, con
     out.doubt = "The session has ended";
     return out;
   }
-  if (token->empty()) return refused(address, {fault::forbidden, "No token was brought"});
+  if (token->empty()) return refused(address, {fault::forbidden, "The request has no token"});
   auto login = asked->judge_at_once(*token);
   if (!login) return std::nullopt;
   if (!*login) return refused(address, login->error());

@@ -40,7 +40,7 @@ void identity_provider::on_pool(std::function<outcome<T>(const cancel_token&)> w
     });
   };
   if (calls_ >= calls_max || !with_.blocking.submit(job))
-    return next(fail(fault::busy, "The server has too much to ask of the identity provider; try again in a moment"));
+    return next(fail(fault::busy, "Too many requests to the identity provider are pending; try again in a moment"));
   ++calls_;
 }
 
@@ -148,7 +148,7 @@ void identity_provider::complete(json claims, const std::string& access_token, t
                   if (refused) return next(login_of(claims, settings_));
                   if (!more) return next(tl::unexpected{more.error()});
                   if (text_member(*more, "sub") != text_member(claims, "sub"))
-                    return next(refuse_login("The identity provider speaks of somebody else"));
+                    return next(refuse_login("The identity provider returned information about another user"));
                   auto told_at = claims.value("iat", json{}), ends = claims.value("exp", json{});
                   claims.update(*more);
                   claims["iat"] = told_at;
@@ -165,7 +165,8 @@ void identity_provider::remember(const std::string& token, const oidc_login& who
 // ---- a browser's code
 
 void identity_provider::redeem(const code_call& call, then<oidc_login> next) {
-  if (!are_usable()) return next(fail(fault::busy, "The identity provider has to be asked first; log in again"));
+  if (!are_usable())
+    return next(fail(fault::busy, "The identity provider's configuration is not loaded yet; log in again"));
   std::vector<std::pair<std::string, std::string>> fields{{"grant_type", "authorization_code"},
                                                           {"code", call.code},
                                                           {"redirect_uri", call.redirect},

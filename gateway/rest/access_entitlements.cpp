@@ -130,9 +130,9 @@ outcome<std::string> with_entitlements(const rest_request& from, std::string_vie
   if (!wanted) return tl::unexpected{wanted.error()};
   bool list = row->list == found.row->pattern;
   if (list && from.recursion() == 0)
-    return fail(fault::invalid, "Entitlements are shown of whole things only: ask with recursion=1");
+    return fail(fault::invalid, "Entitlements are returned only with full objects: use recursion=1");
   if (from.head->who.level != trust::granted)
-    return fail(fault::invalid, "Entitlements are shown only to who has them by groups");
+    return fail(fault::invalid, "Entitlements are returned only to identities that get their permissions from groups");
   auto shown = parse_json_text(metadata);
   if (!shown) return tl::unexpected{shown.error()};
   judge rights{from, *row, std::move(*wanted)};

@@ -37,7 +37,8 @@ void admit(rest_request request, const route& row, std::function<void(const rest
   bool keyed = !request.http->header(key_header).empty(), plan = is_true(request.http->parameter("plan"));
   if (row.method == "GET" || row.method == "HEAD") return then(request);
   if (auto given = request.http->parameter("plan"); !plan && !given.empty() && given != "false" && given != "0")
-    return reply_error(request, {fault::invalid, "plan is true or false"}); // a typing error must not change anything
+    return reply_error(request,
+                       {fault::invalid, "plan must be true or false"}); // a typing error must not change anything
   if (!keyed && !plan) return then(request);
   if (!row.one_saga)
     return reply_error(request, {fault::unsupported, plan ? "This request cannot be planned"
@@ -50,7 +51,7 @@ void admit(rest_request request, const route& row, std::function<void(const rest
     complete(request);
     then(request);
   });
-  if (!taken) reply_error(request, {fault::busy, "The server has too much to do right now; try again"});
+  if (!taken) reply_error(request, {fault::busy, "The server is overloaded; try again"});
 }
 
 } // namespace troupe

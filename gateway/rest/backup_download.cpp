@@ -25,7 +25,7 @@ void send_backup(const rest_request& from, const std::string& file, const std::s
     if (!opened) return reply_error(from, opened.error());
     from.answer.send(file_response(std::move(*opened), shown));
   });
-  if (!taken) reply_error(from, {fault::busy, "The server has too much to do right now; try again"});
+  if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 } // namespace troupe

@@ -50,7 +50,7 @@ public:
       : from_{std::move(from)}, operation_{std::move(operation)}, left_{count} {}
   ~bulk_change() { // also when the door's actor failed meanwhile
     bool good = failures_.empty() && left_ == 0;
-    auto why = left_ > 0 ? error{fault::internal, "The change of all instances was not followed to its end"}
+    auto why = left_ > 0 ? error{fault::internal, "Waiting for the state change of all instances was interrupted"}
                          : error{fault::backend_failed, "Some instances could not be changed: " + failures_};
     post(from_.with().find(role::operations), finish_live{operation_, good, good ? error{} : why, {}});
   }

@@ -33,13 +33,14 @@ void change(const rest_request& from, certificate_verb what) {
 outcome<std::string> meant_certificate(const rest_request& from, schema::CertificatesPost::Reader post) {
   auto& shown = from.http->peer.shown;
   if (post.getCertificate().size() == 0) {
-    if (!shown) return fail(fault::invalid, "No client certificate was given, nor shown by the connection");
+    if (!shown)
+      return fail(fault::invalid, "No client certificate was given in the request or presented by the connection");
     return to_pem(*shown);
   }
   auto given = decode_certificate(view(post.getCertificate()));
   if (!given) return tl::unexpected{given.error()};
   if (!is_admin(from) && (!shown || shown->fingerprint != given->fingerprint))
-    return fail(fault::invalid, "The certificate to be trusted must be the one that the connection shows");
+    return fail(fault::invalid, "The certificate to be trusted must be the one that the connection presents");
   return to_pem(*given);
 }
 
@@ -52,7 +53,9 @@ void issue(const rest_request& from, const message<schema::CertificatesPost>& po
            const std::shared_ptr<const tls_identity>& identity) {
   auto addresses = reachable_at(from.context.listeners.present().https);
   if (addresses.empty())
-    return reply_error(from, {fault::invalid, "A token is of no use while the server listens on no network address"});
+    return reply_error(
+        from, {fault::invalid,
+               "A token cannot be used while the server listens on no network address; set core.https_address"});
   ask<issued_token>(
       from, role::certificates,
       [from](const outcome<issued_token>& token) {
@@ -70,7 +73,7 @@ void issue_token_for(const rest_request& from, const message<schema::Certificate
     if (!identity) return reply_error(from, identity.error());
     issue(from, post, *identity);
   });
-  if (!taken) reply_error(from, {fault::busy, "The server has too much to do right now; try again"});
+  if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 // LXD's clients of 5.0 bring the whole token as the password, later ones in a field of its own.
@@ -96,7 +99,7 @@ void add(const rest_request& from, schema::CertificatesPost::Reader post) {
   if (!is_admin(from) && view(post.getType()) == "server" && is_clustered(from.with().db.read()))
     return introduce_server(from, post);
   if (!is_admin(from) && !from.http->peer.vouched)
-    return reply_error(from, {fault::forbidden, "The server's authority does not vouch for the certificate"});
+    return reply_error(from, {fault::forbidden, "The certificate is not signed by the server's CA, or is revoked"});
   auto certificate = meant_certificate(from, post);
   if (!certificate) return reply_error(from, certificate.error());
   auto put = put_of(post, *certificate);

@@ -34,7 +34,7 @@ void with_log(const rest_request& from, bool clear) {
     out.body.emplace_back(std::move(*text));
     from.answer.send(std::move(out));
   });
-  if (!taken) reply_error(from, {fault::busy, "The server has too much to do right now; try again"});
+  if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 // `required`: the stream that must come; `make`: its streams, from the operation's id.
@@ -64,7 +64,7 @@ void send_screenshot(const rest_request& from) {
     out.body.emplace_back(std::move(*picture));
     from.answer.send(std::move(out));
   });
-  if (!taken) reply_error(from, {fault::busy, "The server has too much to do right now; try again"});
+  if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 /// Shown once for nobody, so that who asks hears at once why there is none; `then` comes on the loop.
@@ -74,7 +74,7 @@ void with_screen(const rest_request& from, const std::string& protocol, const st
     if (!screen) return reply_error(from, screen.error());
     from.with().io.post(then);
   });
-  if (!taken) reply_error(from, {fault::busy, "The server has too much to do right now; try again"});
+  if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 } // namespace

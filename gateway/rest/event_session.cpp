@@ -150,7 +150,7 @@ void event_session::hear(const std::string& text) {
   if (speaks_ == dialect::lxd) return;
   auto said = nlohmann::json::parse(text, nullptr, false);
   if (!said.is_object() || said.size() != 1 || !said.contains("ack") || !said["ack"].is_string())
-    return ended({fault::invalid, R"(The only message known here is {"ack": "EPOCH:MEMBER:SEQ"})"});
+    return ended({fault::invalid, "The only supported message is {\"ack\": \"EPOCH:MEMBER:SEQ\"}"});
   auto cursor = parse_event_cursor(said["ack"].get<std::string>());
   if (!cursor) return ended(cursor.error());
   if (auto events = events_.lock()) events->acknowledge(cursor->seq);

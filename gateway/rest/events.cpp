@@ -57,7 +57,7 @@ outcome<event_filter> filter_within(const rest_request& from, std::vector<std::s
   out.principal = parameter(from, "principal");
   auto level = parameter(from, "level");
   auto at = std::find(std::begin(level_names), std::end(level_names), level.empty() ? "debug" : level);
-  if (at == std::end(level_names)) return fail(fault::invalid, "\"level\" is debug, info, warning or error");
+  if (at == std::end(level_names)) return fail(fault::invalid, "\"level\" must be debug, info, warning or error");
   out.least_level = static_cast<schema::Event::Level>(at - std::begin(level_names));
   return out;
 }
@@ -170,7 +170,7 @@ void search_history(const rest_request& from, const std::shared_ptr<history_sear
     reply_sync(from, history_json(search->found()));
   };
   if (!from.with().blocking.submit(keyed_work{"history for " + from.head->who.username, portion}))
-    reply_error(from, {fault::busy, "The server has too much to do right now; try again"});
+    reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 void open_events(const rest_request& from, open_subscription request, std::optional<event_counts> had = {}) {
@@ -206,12 +206,13 @@ void open_at_position(const rest_request& from, open_subscription request) {
 void events_websocket(const rest_request& from) {
   auto request = subscription_of(from);
   if (!request) return reply_error(from, request.error());
-  if (!from.http->wants_websocket) return reply_error(from, {fault::invalid, "The events are a websocket"});
+  if (!from.http->wants_websocket)
+    return reply_error(from, {fault::invalid, "The events endpoint requires a websocket"});
   if (parameter(from, "position").empty()) return open_events(from, std::move(*request));
   if (request->start != start_at::now || request->snapshot || !request->durable.empty())
     return reply_error(from, {fault::invalid, R"("position" excludes "since", "snapshot" and "durable")"});
   if (!from.with().blocking.submit([from, wanted = *request] { open_at_position(from, wanted); }))
-    reply_error(from, {fault::busy, "The server has too much to do right now; try again"});
+    reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 void get_event_history(const rest_request& from) {

@@ -38,7 +38,7 @@ outcome<void> act(const services& with, fault_points& points, const json& wanted
     return kill_actor(with, wanted["kill"].value("kind", "") + (name.empty() ? "" : '/' + name));
   }
   if (wanted.contains("arm") && wanted["arm"].is_string()) return points.arm(wanted["arm"].get<std::string>());
-  return fail(fault::invalid, "Either \"arm\" or \"kill\" is wanted");
+  return fail(fault::invalid, "Either \"arm\" or \"kill\" is required");
 }
 
 } // namespace

@@ -5,7 +5,7 @@
 namespace troupe {
 
 void figures_websocket(const rest_request& from) {
-  if (!from.http->wants_websocket) return reply_error(from, {fault::invalid, "The figures are a websocket"});
+  if (!from.http->wants_websocket) return reply_error(from, {fault::invalid, "This endpoint requires a websocket"});
   bool over_network = !from.http->peer.address.empty();
   from.answer.accept_websocket(
       [&context = from.context, who = from.head->who, over_network](const std::shared_ptr<websocket>& socket) {

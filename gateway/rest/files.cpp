@@ -24,7 +24,7 @@ using file_work = std::function<void(const located_root&, const std::string& pat
 void with_path(const rest_request& from, file_access access, file_work work) {
   auto path = path_of(from);
   if (path.empty()) return reply_error(from, {fault::invalid, "The parameter \"path\" is missing"});
-  if (path.find('\0') != path.npos) return reply_error(from, {fault::invalid, "The path holds a NUL character"});
+  if (path.find('\0') != path.npos) return reply_error(from, {fault::invalid, "The path contains a NUL character"});
   with_root(from, access, [work = std::move(work), path](const located_root& root) { work(root, path); });
 }
 
@@ -135,7 +135,7 @@ outcome<void> copy(int from, uint64_t size, int to) {
   off_t at = 0;
   while (static_cast<uint64_t>(at) < size) {
     if (std::chrono::steady_clock::now() > end)
-      return fail(fault::timed_out, "The instance takes the upload too slowly");
+      return fail(fault::timed_out, "The instance reads the upload too slowly");
     auto moved = send_part(to, from, at, std::min<uint64_t>(size - static_cast<uint64_t>(at), slowest));
     if (moved < 0 && errno == EINTR) continue;
     if (moved < 0) return fail_errno(errno, "Cannot write the file");
@@ -194,7 +194,7 @@ void delete_file(const rest_request& from) {
 // packet.
 void get_sftp(const rest_request& from) {
   if (from.head->who.protocol == "oidc") // nothing would cut it when his rights end
-    return reply_error(from, {fault::unsupported, "SFTP is for clients with a certificate"});
+    return reply_error(from, {fault::unsupported, "SFTP requires a client certificate"});
   if (from.http->header("Upgrade") != "sftp")
     return reply_error(from, {fault::invalid, "This address is for SFTP: the header \"Upgrade: sftp\" is missing"});
   with_root(from, file_access::write, [from](const located_root& root) {

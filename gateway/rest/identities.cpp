@@ -55,7 +55,7 @@ outcome<identity_record> named(const rest_request& from, std::string_view entitl
 /// By a name, all of them have to be looked at: not on the loop's thread.
 void on_blocking_thread(const rest_request& from, std::function<void()> work) {
   if (!from.with().blocking.submit(std::move(work)))
-    reply_error(from, {fault::busy, "The server has too much to do right now; try again"});
+    reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 void change(const rest_request& from, identity_verb what) {
@@ -111,9 +111,9 @@ void make_pending(const rest_request& from, const message<schema::IdentitiesTlsP
 /// A stranger brings a token, and shows the certificate that he wants to be known by.
 void join(const rest_request& from, schema::IdentitiesTlsPost::Reader post) {
   auto& shown = from.http->peer.shown;
-  if (!shown) return reply_error(from, {fault::invalid, "The connection has shown no client certificate"});
+  if (!shown) return reply_error(from, {fault::invalid, "The connection presented no client certificate"});
   if (!from.http->peer.vouched)
-    return reply_error(from, {fault::forbidden, "The server's authority does not vouch for the certificate"});
+    return reply_error(from, {fault::forbidden, "The certificate is not signed by the server's CA, or is revoked"});
   ask_sync(from, role::identities, url_of_identity("tls", shown->fingerprint),
            join_by_token{from.head, to_pem(*shown), join_secret(text(post.getTrustToken()))});
 }
@@ -154,7 +154,7 @@ void get_identities_of_method(const rest_request& from) {
 void get_current_identity(const rest_request& from) {
   auto& who = from.head->who;
   if (who.protocol != "tls" && who.protocol != "oidc")
-    return reply_error(from, {fault::invalid, "Who comes by the unix socket has no identity"});
+    return reply_error(from, {fault::invalid, "A client of the unix socket has no identity"});
   auto records = from.with().db.read();
   auto record = load<schema::Identity>(records, table::identities, identity_key(who.protocol, who.username));
   auto identity = record ? *record : identity_of_certificate(records, who.username);

@@ -42,7 +42,7 @@ void expect_image(const rest_request& from, const message<schema::ImagesPost>& p
     return std::pair{text(p.getSource().getFingerprint()), wishes_of(p)};
   });
   if (!is_fingerprint(fingerprint))
-    return reply_error(from, {fault::invalid, "An image that is sent here is named by its whole fingerprint"});
+    return reply_error(from, {fault::invalid, "A pushed image must be named by its full fingerprint"});
   auto live = token_operation(from, fingerprint);
   live.metadata = wishes;
   ask<operation_record>(

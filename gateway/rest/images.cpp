@@ -157,7 +157,7 @@ outcome<void> take_wishes(const rest_request& from, import_image& upload) {
                          : std::string{};
   auto wishes = parse_json_text(metadata);
   auto post = wishes ? message_from<schema::ImagesPost>(*wishes) : tl::unexpected{wishes.error()};
-  if (!post) return fail(fault::forbidden, "Nobody expects this image any more");
+  if (!post) return fail(fault::forbidden, "No operation is waiting for this image any more");
   post->read([&](schema::ImagesPost::Reader wanted) {
     upload.is_public |= wanted.getPublic();
     for (auto& [key, value] : to_map(wanted.getProperties())) upload.properties.insert_or_assign(key, value);
@@ -261,7 +261,7 @@ void post_images(const rest_request& from) {
                     reply_operation(from, *record, nlohmann::json{{"secret", secret}}.dump());
                   });
   });
-  if (!taken) reply_error(from, {fault::busy, "The server has too much to do right now; try again"});
+  if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 void get_image(const rest_request& from) {
@@ -303,7 +303,7 @@ void export_image(const rest_request& from) {
     else
       reply_error(from, files.error());
   });
-  if (!taken) reply_error(from, {fault::busy, "The server has too much to do right now; try again"});
+  if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 void get_aliases(const rest_request& from) {

@@ -18,7 +18,7 @@ void with_root(const rest_request& from, file_access access, std::function<void(
         }
         bool taken = from.with().blocking.submit(
             keyed_work{instance_key(from.head->project, from.parameter(0)), [root = *root, work] { work(*root); }});
-        if (!taken) reply_error(from, {fault::busy, "The instance has too much to do right now; try again"});
+        if (!taken) reply_error(from, {fault::busy, "The instance is handling too many requests; try again"});
       },
       letter_to_instance{to_instance{from.head->project, from.parameter(0)}, locate_root{from.head, access}});
 }

@@ -107,7 +107,7 @@ void import_file(const rest_request& from) {
     found->devices = std::move(*devices);
     ask_async(from, role::instances, std::move(*found));
   });
-  if (!taken) reply_error(from, {fault::busy, "The server has too much to do right now; try again"});
+  if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 } // namespace
@@ -150,7 +150,7 @@ void show_instance(const rest_request& from) {
 void get_instance(const rest_request& from) {
   if (from.recursion() == 0) return show_instance(from);
   if (!from.with().blocking.submit([from] { show_instance(from); })) // its state is measured
-    reply_error(from, {fault::busy, "The server has too much to do right now; try again"});
+    reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 void put_instance(const rest_request& from) {

@@ -18,7 +18,7 @@ void with_logs(const rest_request& from, std::function<outcome<void>(const insta
     auto done = work(instance_logs{from.with(), from.head->project, from.parameter(0)});
     if (!done) reply_error(from, done.error());
   });
-  if (!taken) reply_error(from, {fault::busy, "The server has too much to do right now; try again"});
+  if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 std::string below(kind which) { return which == kind::log ? "/logs/" : "/logs/exec-output/"; }

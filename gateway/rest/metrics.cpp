@@ -257,7 +257,7 @@ void get_metrics(const rest_request& from) {
     out.body.emplace_back(std::move(*text));
     from.answer.send(std::move(out));
   });
-  if (!taken) reply_error(from, {fault::busy, "The server has too much to do right now; try again"});
+  if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 } // namespace troupe

@@ -194,7 +194,7 @@ struct asked {
   asked(const rest_request& one) : from{one} {}
   asked(const asked&) = delete;
   ~asked() {
-    if (!answered) reply_error(from, {fault::busy, "This part of the server is being restarted; try again"});
+    if (!answered) reply_error(from, {fault::busy, "This component of the server is being restarted; try again"});
   }
 };
 
@@ -226,7 +226,7 @@ void await_end(const rest_request& from) {
 } // namespace
 
 void operation_websocket(const rest_request& from) {
-  if (!from.http->wants_websocket) return reply_error(from, {fault::invalid, "This is a websocket"});
+  if (!from.http->wants_websocket) return reply_error(from, {fault::invalid, "This endpoint requires a websocket"});
   from.context.streams.connect(from.answer, from.parameter(0), std::string{from.http->parameter("secret")});
 }
 

@@ -152,7 +152,7 @@ void reply_from_blocking_thread(const rest_request& to, std::function<outcome<st
     response.body.emplace_back(std::string{sync_end});
     to.answer.send(std::move(response));
   });
-  if (!taken) reply_error(to, {fault::busy, "The server has too much to do right now; try again"});
+  if (!taken) reply_error(to, {fault::busy, "The server is overloaded; try again"});
 }
 
 outcome<nlohmann::json> json_body(const rest_request& from) {

@@ -48,7 +48,7 @@ void get_resource(const rest_request& from) {
     reply_sync(from, resource_printer{from.with(), records, from.head->who, *id.kind}.json(id, *record),
                etag_of(*record));
   });
-  if (!taken) reply_error(from, {fault::busy, "The server has too much to do right now; try again"});
+  if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 // A create that names a cluster member only records that member's own keys.

@@ -47,7 +47,8 @@ outcome<void> judge_shared(const principal& who, const std::string& project, con
   if (reads(row) || home == project) return {};
   bool may = who.level == trust::granted ? judge_access(who, home, row, names, records).has_value() : who.may_see(home);
   if (may) return {};
-  return fail(fault::forbidden, "The project uses what belongs to project \"" + home + "\": it can be read only");
+  return fail(fault::forbidden,
+              "The project inherits this resource from project \"" + home + "\", where it is read-only for you");
 }
 
 bool is_shared(const route& row) { return row.pattern.starts_with(one_pool) || find_shared_collection(row); }

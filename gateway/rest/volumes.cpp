@@ -24,7 +24,7 @@ std::optional<volume_and_users> find_volume(const rest_request& from) {
 // Volumes of other types are their instances' and images' own.
 bool is_changeable(const rest_request& from) {
   if (from.parameter(1) == "custom") return true;
-  reply_error(from, {fault::invalid, "Only custom volumes can be made, changed and deleted"});
+  reply_error(from, {fault::invalid, "Only custom volumes can be created, changed and deleted"});
   return false;
 }
 
@@ -36,7 +36,7 @@ void restore_volume_archive(const rest_request& from) {
     if (!found) return reply_error(from, found.error());
     ask_async(from, role::pools, std::move(*found));
   });
-  if (!taken) reply_error(from, {fault::busy, "The server has too much to do right now; try again"});
+  if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 // An ISO image, or a backup.

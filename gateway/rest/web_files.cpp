@@ -169,7 +169,7 @@ void get_web_file(const rest_request& from) {
   if (!stays_within(wanted) || wanted.native().find('\0') != std::string::npos)
     return reply_error(from, {fault::not_found, "not found"});
   bool taken = from.with().blocking.submit([from, wanted] { send_file(from, wanted); });
-  if (!taken) reply_error(from, {fault::busy, "The server has too much to do right now; try again"});
+  if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 } // namespace troupe

@@ -31,7 +31,7 @@ void console_streams::abandoned() { finish(fail(fault::timed_out, "Timed out wai
 
 void console_streams::cut() {
   leave();
-  finish(fail(fault::cancelled, "Its owner is not trusted any more"));
+  finish(fail(fault::cancelled, "The client that started the operation is not trusted any more"));
 }
 
 void console_streams::start() {
@@ -80,7 +80,8 @@ void console_streams::ended() {
   if (pump_) pump_->drain_and_stop();
   if (leaving_ || (result && *result == 0)) return finish({});
   if (!result) return finish(tl::unexpected{result.error()});
-  finish(fail(fault::in_use, "The console cannot be attached: somebody else is at it, or the instance is going down"));
+  finish(
+      fail(fault::in_use, "The console cannot be attached: another client is attached, or the instance is stopping"));
 }
 
 void console_streams::finish(const outcome<void>& how) {

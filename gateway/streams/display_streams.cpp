@@ -58,7 +58,9 @@ void display_streams::show(std::shared_ptr<websocket> socket, outcome<unique_fd>
 
 void display_streams::abandoned() { finish(fail(fault::timed_out, "Timed out waiting for websockets to connect")); }
 
-void display_streams::cut() { finish(fail(fault::cancelled, "Its owner is not trusted any more")); }
+void display_streams::cut() {
+  finish(fail(fault::cancelled, "The client that started the operation is not trusted any more"));
+}
 
 void display_streams::finish(const outcome<void>& how) {
   if (std::exchange(finished_, true)) return;

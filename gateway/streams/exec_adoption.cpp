@@ -46,7 +46,7 @@ void end_lost(services& with, const std::set<std::string>& alive) {
       post(with.find(role::operations),
            finish_live{std::string{id},
                        false,
-                       {fault::backend_failed, "The command was lost while the daemon was not there"},
+                       {fault::backend_failed, "The command was lost while the daemon was not running"},
                        {{"return", "-1"}}});
     return true;
   });

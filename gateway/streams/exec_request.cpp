@@ -142,7 +142,7 @@ outcome<exec_facts> facts_in(const std::string& note) {
     out.operation = operation_record::from_bytes({reinterpret_cast<const char*>(record.data()), record.size()});
     return out;
   } catch (const std::exception& broken) { // of another daemon's making
-    return fail(fault::internal, std::string{"A command's note cannot be read: "} + broken.what());
+    return fail(fault::internal, std::string{"The saved state of a command cannot be read: "} + broken.what());
   }
 }
 

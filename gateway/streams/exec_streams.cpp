@@ -61,16 +61,17 @@ void exec_streams::abandoned() { finish(false, {fault::timed_out, "Timed out wai
 
 void exec_streams::cut() {
   kill();
-  if (!session_ && !moving_) return finish(false, {fault::cancelled, "Its owner is not trusted any more"}, -1);
+  if (!session_ && !moving_)
+    return finish(false, {fault::cancelled, "The client that started the operation is not trusted any more"}, -1);
   for (auto& [name, socket] : open_) socket->close();
 }
 
 outcome<std::vector<std::string>> exec_streams::offer_seat(window_size size) {
-  if (!session_ && !moving_) return fail(fault::wrong_state, "The command has not begun yet");
+  if (!session_ && !moving_) return fail(fault::wrong_state, "The command has not started yet");
   if (status_ || finished_) return fail(fault::wrong_state, "The command has ended");
   bool has_streams = facts_.output == exec_output::streams || facts_.interactive;
-  if (!has_streams) return fail(fault::unsupported, "Nobody can attach to a command without streams");
-  if (!kept_) return fail(fault::unsupported, "Nobody can attach to a command in a virtual machine yet");
+  if (!has_streams) return fail(fault::unsupported, "Cannot attach to a command without streams");
+  if (!kept_) return fail(fault::unsupported, "Attaching to a command in a virtual machine is not supported yet");
   auto names = required_streams(facts_.interactive);
   expect(names);
   size_ = size;
@@ -134,7 +135,7 @@ outcome<void> exec_streams::make_pipes() {
       continue;
     }
     int ends[2];
-    if (pipe2(ends, O_CLOEXEC) != 0) return fail_errno(errno, "Cannot make a pipe");
+    if (pipe2(ends, O_CLOEXEC) != 0) return fail_errno(errno, "Cannot create a pipe");
     bool input = i == 0;
     plan_->stdio[i].reset(ends[input ? 0 : 1]);
     ends_[std::to_string(i)].reset(ends[input ? 1 : 0]);

@@ -42,7 +42,7 @@ struct live_streams::data {
   outcome<std::vector<std::string>> offer_seat(const std::string& operation, const std::string& user,
                                                window_size size) {
     auto at = open.find(operation);
-    if (at == open.end()) return fail(fault::not_found, "The command does not run any more");
+    if (at == open.end()) return fail(fault::not_found, "The command is no longer running");
     auto names = at->second.streams->offer_seat(size);
     if (!names) return names;
     at->second.secrets.clear();

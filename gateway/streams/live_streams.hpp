@@ -35,7 +35,7 @@ public:
   virtual void cut() = 0;
   /// Another takes a seat here: once all of these have connected. Error: there is none to take.
   virtual outcome<std::vector<std::string>> offer_seat(window_size) {
-    return fail(fault::unsupported, "Not such an operation");
+    return fail(fault::unsupported, "This operation does not support attaching");
   }
   /// That other is not trusted any more: only he goes.
   virtual void dismiss() {}

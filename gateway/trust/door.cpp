@@ -28,7 +28,7 @@ void ask_untyped(role door, const services& with, role whom, letter request,
   auto work = [to = with.find(whom), request = std::move(request),
                then = std::move(then)](caf::event_based_actor* self) {
     if (to) return ask_untyped(self, to, request, then);
-    then({{}, to_caf({fault::busy, "This part of the server is being restarted; try again"})});
+    then({{}, to_caf({fault::busy, "This component of the server is being restarted; try again"})});
   };
   post(with.find(door), door_work{std::move(work)});
 }

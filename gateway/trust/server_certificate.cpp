@@ -43,7 +43,7 @@ outcome<void> write_file(const std::string& path, const std::string& text, mode_
   auto fresh = path + ".new";
   unlink(fresh.c_str());
   unique_fd file{open(fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode)};
-  if (!file) return fail_errno(errno, "Cannot make " + fresh);
+  if (!file) return fail_errno(errno, "Cannot create " + fresh);
   fchmod(file.get(), mode); // whatever the umask is
   bool written = ::write(file.get(), text.data(), text.size()) == static_cast<ssize_t>(text.size()) &&
                  fsync(file.get()) == 0 && rename(fresh.c_str(), path.c_str()) == 0;
@@ -63,7 +63,7 @@ outcome<key_pair> load_or_make_server_certificate(const std::string& folder, con
     return key_pair{certificate_text, key_text};
   }
   if (have_certificate)
-    return fail(fault::wrong_state, certificate + " is there without its key: put the key back, or remove both");
+    return fail(fault::wrong_state, certificate + " exists without its key: restore the key, or remove both");
   auto made = TRY(make_server_keys(host_name, "P-384")); // a key alone is what a crash of the lines below leaves
   TRY(write_file(key, made.key, 0600));
   TRY(write_file(certificate, made.certificate, 0644));

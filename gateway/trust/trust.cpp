@@ -37,7 +37,7 @@ caller caller_of(const http_peer& peer, const snapshot& records) {
     return out;
   }
   if (!peer.vouched) {
-    out.doubt = "The server's authority does not vouch for the certificate";
+    out.doubt = "The certificate is not signed by the server's CA, or is revoked";
     return out;
   }
   auto record = load<schema::Certificate>(records, table::certificates, peer.shown->fingerprint);

@@ -52,7 +52,7 @@ outcome<instance_names> wished_instances(const nlohmann::json& list) {
   if (list.is_null()) return out;
   if (!list.is_array()) return fail(fault::invalid, "\"instances\" must be a list");
   if (list.size() > wished_instances_max)
-    return fail(fault::too_large, "A wish names " + std::to_string(wished_instances_max) + " instances at most");
+    return fail(fault::too_large, "A request can name at most " + std::to_string(wished_instances_max) + " instances");
   for (auto& each : list) {
     auto one = wished_instance(each);
     if (!one) return tl::unexpected{one.error()};
@@ -101,10 +101,10 @@ std::set<member_id> members_running(const snapshot& records, const principal& wh
 
 outcome<figure_wish> read_figure_wish(std::string_view text) {
   if (text.size() > wish_bytes_max)
-    return fail(fault::too_large, "A wish has " + std::to_string(wish_bytes_max) + " bytes at most");
+    return fail(fault::too_large, "A request can be at most " + std::to_string(wish_bytes_max) + " bytes");
   auto said = parse_json_text(text);
   if (!said) return tl::unexpected{said.error()};
-  if (auto good = check_wished_fields(*said, "A wish", {"instances", "metrics"}); !good)
+  if (auto good = check_wished_fields(*said, "A request", {"instances", "metrics"}); !good)
     return tl::unexpected{good.error()};
   auto instances = wished_instances((*said)["instances"]);
   auto metrics = wished_metrics((*said)["metrics"]);

@@ -30,7 +30,7 @@ outcome<std::vector<std::string>> filter_words(std::string_view text) {
       word += c;
     }
   }
-  if (quote) return fail(fault::invalid, "The filter has an open quote");
+  if (quote) return fail(fault::invalid, "The filter has an unclosed quote");
   if (!word.empty() || open) out.push_back(word);
   return out;
 }

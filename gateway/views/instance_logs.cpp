@@ -17,7 +17,7 @@ constexpr size_t console_bytes_max = 32 << 10; // as much as a running container
 
 outcome<void> check_log_name(const std::string& name) {
   if (name.empty() || name.find('/') != name.npos || name.starts_with('.') || name.find('\0') != name.npos)
-    return fail(fault::invalid, "Not a log file's name");
+    return fail(fault::invalid, "Invalid log file name");
   return {};
 }
 
@@ -116,12 +116,12 @@ outcome<void> make_room(const std::string& folder) {
 
 outcome<unique_fd> instance_logs::record(const std::string& name) const {
   for (auto& dir : {root_, folder(kind::exec_output)})
-    if (::mkdir(dir.c_str(), 0700) != 0 && errno != EEXIST) return fail_errno(errno, "Cannot make " + dir);
+    if (::mkdir(dir.c_str(), 0700) != 0 && errno != EEXIST) return fail_errno(errno, "Cannot create " + dir);
   if (auto room = make_room(folder(kind::exec_output)); !room) return tl::unexpected{room.error()};
   unique_fd made{::open((folder(kind::exec_output) + "/" + name).c_str(),
                         O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600)};
   if (!made || ::flock(made.get(), LOCK_EX | LOCK_NB) != 0)
-    return fail_errno(errno, "Cannot make the recording " + name);
+    return fail_errno(errno, "Cannot create the recording " + name);
   return made;
 }
 

@@ -4,6 +4,7 @@
 #include "actors/config/device_options.hpp"
 #include "actors/config/project_keys.hpp"
 #include "actors/config/server_keys.hpp"
+#include "actors/resources/hooks.hpp"
 #include "actors/storage/volume_keys.hpp"
 #include "backends/sink/sink_config.hpp"
 #include "backends/storage/storage_drivers.hpp"
@@ -58,6 +59,8 @@ json all_configs() {
   for (auto& kind : device_kinds())
     if (!kind.options.empty()) add_keys(out[entity_of(kind.kind)]["device-conf"], kind.options);
   for (auto& type : sink_types()) add_keys(out["sink-" + std::string{type.name}]["sink-conf"], type.keys);
+  for (auto& kind : resource_kinds())
+    if (auto keys = hooks_of(kind).keys; !keys.empty()) add_keys(out[kind.event_prefix()]["conf"], keys);
   return out;
 }
 

@@ -17,22 +17,23 @@ namespace {
 
 // By member_state.
 constexpr std::pair<const char*, const char*> member_words[] = {
-    {"Joining", "Getting the cluster's records"},
+    {"Joining", "Receiving the cluster's database"},
     {"Online", "Fully operational"},
-    {"Evacuating", "Its instances are being moved or stopped; evacuate it again if that was cut short"},
+    {"Evacuating", "Its instances are being moved or stopped; evacuate it again if that was interrupted"},
     {"Evacuated", "Unavailable due to maintenance"},
-    {"Restoring", "Its instances are being brought back; restore it again if that was cut short"},
+    {"Restoring", "Its instances are being moved back; restore it again if that was interrupted"},
     {"Leaving", "Being removed from the cluster"},
 };
 
 std::pair<std::string, std::string> status_of_member(const snapshot& records, const member_facts& member,
                                                      const cluster_view::standing& now) {
   if (now.leader == 0 && member.id == now.self) return {"Blocked", "Does not reach a majority of the voters"};
-  if (is_shut_out(records, member.fingerprint)) return {"Offline", "Shut out; remove it with --force"};
+  if (is_shut_out(records, member.fingerprint))
+    return {"Offline", "Excluded by a quorum recovery; remove it with --force"};
   if (auto since = member.record.read([](auto m) { return m.getOfflineSince(); }))
     return {"Offline", "No heartbeat since " + to_rfc3339(since / second_ns * second_ns)};
   if (now.leader == 0 || static_cast<size_t>(member.state) >= std::size(member_words))
-    return {"Unknown", "The member that was asked cannot tell"};
+    return {"Unknown", "The member that was asked does not know the state"};
   return member_words[static_cast<size_t>(member.state)];
 }
 

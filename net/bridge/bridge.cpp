@@ -24,7 +24,7 @@ using netlink::link_ptr;
 constexpr int answers_within = 100; // hundredths of a second, to a question for listeners
 
 tl::unexpected<error> no_bridge(const std::string& name) {
-  return fail(fault::in_use, "The host has a link " + name + " that is no bridge", name);
+  return fail(fault::in_use, "The host has an interface " + name + " that is not a bridge", name);
 }
 
 outcome<netlink::nl_addr_ptr> parse_hwaddr(const std::string& text) {
@@ -54,7 +54,7 @@ outcome<link_ptr> find_or_create(nl_sock* socket, const bridge_plan& plan, nl_ad
     if (auto ok = create_link(socket, plan, hwaddr); !ok) return tl::unexpected{ok.error()};
     found = netlink::find_link(socket, plan.name);
     if (!found) return found;
-    if (!*found) return fail(fault::backend_failed, "Bridge " + plan.name + " went away", plan.name);
+    if (!*found) return fail(fault::backend_failed, "Bridge " + plan.name + " has disappeared", plan.name);
   }
   if (!netlink::is_bridge(found->get())) return no_bridge(plan.name);
   return found;

@@ -54,7 +54,7 @@ public:
     if (!plan) return tl::unexpected{plan.error()};
     std::error_code failed;
     std::filesystem::create_directories(it.dir, failed);
-    if (failed) return fail(fault::backend_failed, "Cannot make " + it.dir + ": " + failed.message());
+    if (failed) return fail(fault::backend_failed, "Cannot create " + it.dir + ": " + failed.message());
     return apply_bridge(*plan);
   }
 

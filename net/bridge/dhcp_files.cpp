@@ -43,7 +43,7 @@ outcome<dhcp_account> find_dhcp_account() {
     out.group = row.gr_name;
     return out;
   }
-  return fail(fault::unsupported, "The host has neither a user dnsmasq nor a user nobody");
+  return fail(fault::unsupported, "The host has neither the user \"dnsmasq\" nor the user \"nobody\"");
 }
 
 std::string lease_path(const std::string& dir) { return dir + "/dnsmasq.leases"; }

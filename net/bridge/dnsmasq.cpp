@@ -152,9 +152,9 @@ outcome<void> check_dhcp_ports(const bridge_plan& plan) {
     auto what = "Port " + std::to_string(wish.number) + " on " + (wish.shared ? "this host" : wish.address) +
                 " is in use by " + (holder.empty() ? "another program" : holder);
     return fail(fault::in_use,
-                what + (wish.number == 53 ? ", so that the network has no name server: let that one listen on its own "
-                                            "addresses only, or set \"dns.mode\" to none"
-                                          : ", so that the network has no DHCP server"));
+                what + (wish.number == 53 ? ", so the network has no DNS server: configure that program to listen only "
+                                            "on its own addresses, or set \"dns.mode\" to none"
+                                          : ", so the network has no DHCP server"));
   }
   return {};
 }
@@ -163,7 +163,7 @@ outcome<arguments> dnsmasq_command(const bridge_plan& plan, const std::string& d
   if (!is_interface_name(plan.name)) return fail(fault::invalid, "The bridge's name is malformed");
   if (!is_needed(plan)) return arguments{};
   if (!is_plain_path(dir))
-    return fail(fault::invalid, "The network's folder must be absolute and without spaces and commas");
+    return fail(fault::invalid, "The network's directory must be absolute and without spaces and commas");
   auto program = TRY(find_dnsmasq());
   auto account = TRY(find_dhcp_account());
   TRY(prepare_dhcp_dir(dir, account));

@@ -19,7 +19,7 @@ std::string fault_of(const cidr& address, const cidr& subnet, const std::string&
   if (!contains(whole, address)) return "is outside of the subnet " + cidr_text(whole) + " of network " + network;
   if (address.bytes == subnet.bytes) return "is the address of network " + network + " itself";
   bool broadcast = address.family == AF_INET && address.bytes == nth_address(whole, -1).bytes;
-  if (broadcast || address.bytes == whole.bytes) return "is no host's address in the subnet " + cidr_text(whole);
+  if (broadcast || address.bytes == whole.bytes) return "is not a host address in the subnet " + cidr_text(whole);
   return {};
 }
 
@@ -92,7 +92,7 @@ public:
     bool gives = subnet && (v4 ? plan->ipv4_dhcp : plan->ipv6_dhcp && plan->ipv6_stateful);
     if (!gives)
       return fail(fault::unsupported,
-                  address + " cannot be given: network " + of.name + " gives no " +
+                  address + " cannot be assigned: network " + of.name + " assigns no " +
                       (v4 ? "IPv4 addresses by DHCP (ipv4.dhcp)" : "IPv6 addresses by DHCP (ipv6.dhcp.stateful)"));
     auto why = fault_of(*wanted, *subnet, of.name);
     return why.empty() ? outcome<void>{} : fail(fault::invalid, address + " " + why);
@@ -106,7 +106,7 @@ public:
     if (!subnet) return std::string{};
     bool dhcp = v4 ? plan->ipv4_dhcp : plan->ipv6_dhcp && plan->ipv6_stateful, slaac = !v4 && subnet->prefix == 64;
     if (!dhcp && !slaac)
-      return fail(fault::unsupported, "network " + of.name + " gives out no " + (v4 ? "IPv4" : "IPv6") + " addresses");
+      return fail(fault::unsupported, "network " + of.name + " assigns no " + (v4 ? "IPv4" : "IPv6") + " addresses");
     auto preferred = request.preferred;
     if (slaac) preferred.push_back(ip_text(eui64_address(*subnet, request.hwaddr)));
     if (!dhcp) return preferred.back();

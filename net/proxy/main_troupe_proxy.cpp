@@ -104,7 +104,7 @@ int main(int argc, char** argv) {
   if (!listeners) give_up(listeners.error().message);
   // Back, or over: with the files of that side, wherever this one's were.
   if (inside && listen->what == proxy_address::kind::unix_path && ::setns(host.mounts.get(), CLONE_NEWNS) < 0)
-    give_up("Cannot come back from the instance");
+    give_up("Cannot return from the instance's namespaces");
   step_to(inside ? host : instance, *connect);
   if (is_guest_path && ::fchdir(descriptors.get()) < 0) give_up("Cannot mount /proc/self/fd");
   host = {};

@@ -15,7 +15,7 @@ std::optional<decision> decider::decide(uint64_t member, schema::Proposal::Reade
   proposer now = decode_proposer(value_at(records, table::proposers, key));
   if (!follows(proposal.getNumber(), now.number)) return std::nullopt;
 
-  outcome<batch> judged = fail(fault::invalid, "The change is damaged, or of a release that can say more");
+  outcome<batch> judged = fail(fault::invalid, "The change is damaged, or comes from a newer release");
   try {
     judged = judge(records, proposal);
     if (judged)
@@ -42,7 +42,7 @@ outcome<batch> decider::judge(const snapshot& records, schema::Proposal::Reader 
   for (auto one : proposal.getConditions()) {
     write wanted = decode_write(one);
     if (value_at(records, wanted.where, wanted.key) != wanted.value)
-      return fail(fault::precondition, "The record has changed meanwhile");
+      return fail(fault::precondition, "The resource was changed by another request");
   }
   batch what;
   for (auto one : proposal.getWrites()) what.writes.push_back(decode_write(one));

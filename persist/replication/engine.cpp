@@ -16,7 +16,8 @@ extern "C" {
 // Who owns what is in no manual of the library: an entry's bytes lie in its batch, which is ours again when the step
 // hands the entries back, and the library's if it does not. Lists of members in an event become the library's. Arrays
 // of entries stay ours.
-static_assert(RAFT_VERSION_NUMBER == 2201, "see what another version does with memory, and with what is mended here");
+static_assert(RAFT_VERSION_NUMBER == 2201,
+              "check the memory ownership and the workarounds in this file against the new libraft version");
 
 namespace troupe::replication {
 namespace {
@@ -34,7 +35,7 @@ void must(const char* doing, int code) {
 template <class Type>
 Type* allocate(size_t count) {
   auto* memory = static_cast<Type*>(raft_malloc(std::max<size_t>(count, 1) * sizeof(Type)));
-  if (memory == nullptr) stop("go on", RAFT_NOMEM);
+  if (memory == nullptr) stop("continue", RAFT_NOMEM);
   return memory;
 }
 
@@ -119,7 +120,7 @@ struct engine::library {
     raft_update update{};
     event.time = now;
     bool followed = it.state == RAFT_FOLLOWER;
-    must("go on", raft_step(&it, &event, &update));
+    must("continue", raft_step(&it, &event, &update));
     effects out;
     out.promises = (update.flags & ((RAFT_UPDATE_CURRENT_TERM) | (RAFT_UPDATE_VOTED_FOR))) != 0;
     // The only voter elects itself in the term that another one, or itself before a restart, may have led already.
@@ -358,10 +359,10 @@ effects engine::submit(uint64_t now, std::string command) {
 outcome<effects> engine::change(uint64_t now, const std::vector<server>& members) {
   if (!leads()) return fail(fault::wrong_state, "Only the leader of a cluster can change its members");
   if (library_->it.configuration_uncommitted_index != 0)
-    return fail(fault::busy, "Another change of the cluster's members is on its way");
+    return fail(fault::busy, "Another change of the cluster's members is in progress");
   auto before = this->members();
   if (std::find(members.begin(), members.end(), server{library_->it.id, duty::voter}) == members.end())
-    return fail(fault::wrong_state, "Another member has to lead before this one can lose its vote");
+    return fail(fault::wrong_state, "Leadership must move to another member before this one can lose its vote");
   for (auto& one : members)
     if (one.as == duty::voter && std::find(before.begin(), before.end(), one) == before.end() &&
         (matched(one.id) == 0 || matched(one.id) + lag_max < last()))
@@ -374,7 +375,7 @@ outcome<effects> engine::change(uint64_t now, const std::vector<server>& members
 }
 
 outcome<effects> engine::hand_over(uint64_t now, uint64_t to) {
-  if (!leads()) return fail(fault::wrong_state, "Only the leader of a cluster can name the next one");
+  if (!leads()) return fail(fault::wrong_state, "Only the leader of a cluster can transfer leadership");
   auto all = members();
   if (to == library_->it.id || std::find(all.begin(), all.end(), server{to, duty::voter}) == all.end())
     return fail(fault::invalid, "Only another member that votes can become the leader");
@@ -445,7 +446,7 @@ std::string engine::encode(const std::vector<server>& members) {
   raft_configuration_init(&all);
   for (auto& one : members) {
     int code = raft_configuration_add(&all, one.id, std::to_string(one.id).c_str(), roles[static_cast<int>(one.as)]);
-    must("make a list of members", code);
+    must("create a list of members", code);
   }
   auto out = save_members(all);
   raft_configuration_close(&all);

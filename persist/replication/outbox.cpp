@@ -69,7 +69,7 @@ std::vector<outbox::local_change> outbox::sort() {
     } else if (own_conditions_hold(db_.read(), change.what)) {
       propose(std::move(change), std::move(records));
     } else {
-      change.then(fail(fault::precondition, "The record has changed meanwhile"));
+      change.then(fail(fault::precondition, "The resource was changed by another request"));
     }
   }
   return now;

@@ -12,7 +12,7 @@ namespace {
 
 constexpr size_t entry_bytes = 256 << 10; // proposals beyond that wait for the next entry
 constexpr uint64_t entries_at_once = 512; // to be applied by one write
-const error forgotten{fault::precondition, "The change was refused while this member was away"};
+const error forgotten{fault::precondition, "The change was refused while this member was disconnected"};
 constexpr uint64_t disk_pause_ms = 1000;
 constexpr uint64_t sync_after_ms = 5; // what needs no write of its own: another one may come meanwhile
 

@@ -13,8 +13,8 @@ batch replica::founding(uint64_t self) {
 
 outcome<void> replica::lead_alone(uint64_t now, std::vector<::troupe::write> also) {
   constexpr uint64_t terms_ahead = 1000; // of all that the lost members may have reached meanwhile
-  if (!engine_ || applied_ == 0) return fail(fault::wrong_state, "This member has no copy of the cluster's records");
-  stop(now, "This member goes on as the only voter");
+  if (!engine_ || applied_ == 0) return fail(fault::wrong_state, "This member has no copy of the cluster's database");
+  stop(now, "This member continues as the only voter");
   retry_at_ = now;
   auto kept = read_log(db_.read());
   uint64_t term = kept.term + terms_ahead, next = kept.first + kept.entries.size();

@@ -178,7 +178,7 @@ outcome<key_pair> make_self_signed(const certificate_options& options) {
 outcome<void> judge_client_certificate(const certificate& shown, int64_t now) {
   if (now < shown.valid_from) return fail(fault::forbidden, "The certificate is not valid yet");
   if (now > shown.valid_until) return fail(fault::forbidden, "The certificate has expired");
-  if (!shown.for_clients) return fail(fault::forbidden, "The certificate is not made for TLS clients");
+  if (!shown.for_clients) return fail(fault::forbidden, "The certificate is not valid for TLS client authentication");
   if (!shown.strong) return fail(fault::forbidden, "The certificate's key is too weak");
   return {};
 }

@@ -152,28 +152,28 @@ TEST_CASE("a backup that reaches out of its trees is refused") {
   auto victim = s.dir / "victim";
   spill(victim, "secret");
   auto [bad, word] = GENERATE_COPY(table<item, std::string>(
-      {{item{"../escaped", AE_IFREG, "x"}, "leaves it"},
-       {item{"backup/container/../../escaped", AE_IFREG, "x"}, "leaves it"},
-       {item{"/../escaped", AE_IFREG, "x"}, "leaves it"},
-       {hard_link("backup/container/rootfs/shadow", "/etc/shadow"), "leaves its tree"},
-       {hard_link("backup/container/rootfs/shadow", "../../etc/shadow"), "leaves it"},
-       {hard_link("backup/container/rootfs/x", "backup/index.yaml"), "leaves its tree"},
-       {hard_link("backup/container/rootfs/x", "backup/container/backup.yaml"), "no earlier file"},
-       {link_to("backup/container/metadata.yaml", victim), "no regular file"},
-       {link_to("backup/container/templates", "/etc"), "no regular file"},
-       {link_to("backup/container/templates/x", victim), "no regular file"},
-       {link_to("backup/container/rootfs", "/etc"), "no directory"},
-       {link_to("backup/container/backup.yaml", victim), "no regular file"},
-       {link_to("backup/index.yaml", victim), "no regular file"},
-       {link_to("backup/snapshots", "/etc"), "no directory"},
-       {link_to("backup", "/etc"), "no directory"},
-       {link_to("backup/container", "/etc"), "no directory"},
-       {item{"backup/container", AE_IFCHR}, "no directory"},
+      {{item{"../escaped", AE_IFREG, "x"}, "points outside of it"},
+       {item{"backup/container/../../escaped", AE_IFREG, "x"}, "points outside of it"},
+       {item{"/../escaped", AE_IFREG, "x"}, "points outside of it"},
+       {hard_link("backup/container/rootfs/shadow", "/etc/shadow"), "outside of its tree"},
+       {hard_link("backup/container/rootfs/shadow", "../../etc/shadow"), "points outside of it"},
+       {hard_link("backup/container/rootfs/x", "backup/index.yaml"), "outside of its tree"},
+       {hard_link("backup/container/rootfs/x", "backup/container/backup.yaml"), "not an earlier file"},
+       {link_to("backup/container/metadata.yaml", victim), "not a regular file"},
+       {link_to("backup/container/templates", "/etc"), "not a regular file"},
+       {link_to("backup/container/templates/x", victim), "not a regular file"},
+       {link_to("backup/container/rootfs", "/etc"), "not a directory"},
+       {link_to("backup/container/backup.yaml", victim), "not a regular file"},
+       {link_to("backup/index.yaml", victim), "not a regular file"},
+       {link_to("backup/snapshots", "/etc"), "not a directory"},
+       {link_to("backup", "/etc"), "not a directory"},
+       {link_to("backup/container", "/etc"), "not a directory"},
+       {item{"backup/container", AE_IFCHR}, "not a directory"},
        {text_item, "more than one"},
-       {item{"backup/snapshots/unnamed/rootfs/x", AE_IFREG, "x"}, "does not name"},
+       {item{"backup/snapshots/unnamed/rootfs/x", AE_IFREG, "x"}, "does not list"},
        {item{"backup/container/rootfs.img", AE_IFREG, "x"}, "disk of a virtual machine"},
-       {item{"backup/virtual-machine.img", AE_IFREG, "x"}, "does not name"},
-       {item{"backup/virtual-machine/metadata.yaml", AE_IFREG, "x"}, "does not name"}}));
+       {item{"backup/virtual-machine.img", AE_IFREG, "x"}, "does not list"},
+       {item{"backup/virtual-machine/metadata.yaml", AE_IFREG, "x"}, "does not list"}}));
   INFO(bad.path << " -> " << bad.content);
   auto archive = file_of(pack(with_container({bad})));
   auto taken = s.take(archive);
@@ -190,7 +190,7 @@ TEST_CASE("two indexes are refused, and one that is a link is not read") {
   CHECK(read_backup_index(twice, nullptr).has_value()); // what it says is looked at, and then the whole
   CHECK_THAT(s.take(twice).error().message, has_text("more than one"));
   auto link = file_of(pack({link_to("backup/index.yaml", "/etc/shadow")}));
-  CHECK_THAT(read_backup_index(link, nullptr).error().message, has_text("no regular file"));
+  CHECK_THAT(read_backup_index(link, nullptr).error().message, has_text("not a regular file"));
   auto large = file_of(pack({{"backup/index.yaml", AE_IFREG, std::string(2 << 20, ' ')}}));
   CHECK(read_backup_index(large, nullptr).error().code == fault::too_large);
 }
@@ -217,8 +217,8 @@ TEST_CASE("what is no backup, or only a part of one, is refused with a reason") 
     REQUIRE_FALSE(index.has_value());
     return index.error().message;
   };
-  CHECK_THAT(refusal(""), has_text("no tarball"));
-  CHECK_THAT(refusal(std::string(5000, 'g')), has_text("no tarball"));
+  CHECK_THAT(refusal(""), has_text("not a tarball"));
+  CHECK_THAT(refusal(std::string(5000, 'g')), has_text("not a tarball"));
   CHECK_THAT(refusal("\x1f\x8b" + std::string(5000, 'g')), has_text("broken"));
   CHECK_THAT(refusal(pack(with_root({}))), has_text("no \"backup/index.yaml\""));
   CHECK_THAT(s.take(file_of(pack({index_item, text_item}))).error().message, has_text("no rootfs"));
@@ -293,7 +293,7 @@ TEST_CASE("a virtual machine is packed with its disk, whose holes nobody reads")
     CHECK(slurp(at + "/templates/a.tpl") == "template");
     CHECK_FALSE(std::filesystem::exists(at + "/rootfs"));
   }
-  CHECK_THAT(s.take(file, {{"virtual-machine", s.into}}).error().message, has_text("does not name"));
+  CHECK_THAT(s.take(file, {{"virtual-machine", s.into}}).error().message, has_text("does not list"));
 }
 
 TEST_CASE("YAML is read within bounds, and a key twice is refused") {

@@ -66,9 +66,9 @@ TEST_CASE("cloud-config that cannot be added to says why") {
   auto [config, why] = GENERATE(table<std::string, std::string>({
       {"#cloud-config\nusers: [", "YAML"},
       {"#cloud-config\njust words", "mapping"},
-      {"#cloud-config\nusers: bob", "no list"},
+      {"#cloud-config\nusers: bob", "not a list"},
       {"#cloud-config\nx: &x [a]\nusers: *x", "anchors"},
-      {"#cloud-config\nusers: [{name: root, ssh_authorized_keys: ssh-rsa B}]", "no list"},
+      {"#cloud-config\nusers: [{name: root, ssh_authorized_keys: ssh-rsa B}]", "not a list"},
   }));
   auto out = with_login_keys(config, {&root_key, 1});
   REQUIRE_FALSE(out.has_value());

@@ -133,15 +133,15 @@ TEST_CASE("a qcow2 header that asks for more than its own file is refused") {
     uint64_t value;
     std::string word;
   };
-  auto c = GENERATE(values<change>({{8, 8, 256, "builds on another file"},
+  auto c = GENERATE(values<change>({{8, 8, 256, "has a backing file"},
                                     {32, 4, 1, "encrypted"},
                                     {32, 4, 2, "encrypted"},
                                     {4, 4, 1, "version 1"},
                                     {4, 4, 4, "version 4"},
                                     {4, 4, 0, "version 0"},
-                                    {20, 4, 8, "clusters of a size"},
-                                    {20, 4, 22, "clusters of a size"},
-                                    {20, 4, 0xffffffff, "clusters of a size"},
+                                    {20, 4, 8, "invalid cluster size"},
+                                    {20, 4, 22, "invalid cluster size"},
+                                    {20, 4, 0xffffffff, "invalid cluster size"},
                                     {24, 8, 0, "empty"},
                                     {24, 8, 2049 * mib, "more than the"},
                                     {24, 8, ~uint64_t{0}, "more than the"},
@@ -149,17 +149,17 @@ TEST_CASE("a qcow2 header that asks for more than its own file is refused") {
                                     {36, 4, 0xffffffff, "table of clusters"},
                                     {40, 8, 0, "table of clusters"},
                                     {40, 8, 100, "table of clusters"},
-                                    {40, 8, uint64_t{1} << 63, "cut short"},
-                                    {40, 8, mib, "cut short"},
+                                    {40, 8, uint64_t{1} << 63, "truncated"},
+                                    {40, 8, mib, "truncated"},
                                     {72, 8, 4, "another file"},
                                     {72, 8, 2, "corrupt"},
-                                    {72, 8, 32, "not known"},
-                                    {72, 8, uint64_t{1} << 63, "not known"},
-                                    {72, 8, 8, "compressed in a way"},
-                                    {104, 1, 2, "compressed in a way"},
+                                    {72, 8, 32, "unsupported qcow2 features"},
+                                    {72, 8, uint64_t{1} << 63, "unsupported qcow2 features"},
+                                    {72, 8, 8, "unsupported compression"},
+                                    {104, 1, 2, "unsupported compression"},
                                     {100, 4, 96, "length"},
                                     {100, 4, 0xfffffff8, "length"},
-                                    {0, 4, 0, "no qcow2"}}));
+                                    {0, 4, 0, "not a qcow2"}}));
   auto header = good_header();
   put(header, c.offset, c.bytes, c.value);
   auto facts = read_qcow2_header(header, good_file_size, 2048 * mib);
@@ -211,7 +211,7 @@ TEST_CASE("hostile disks are refused when they are uploaded, split and unified")
   };
   auto backed = s.dir / "backed.qcow2";
   REQUIRE(run({"qemu-img", "create", "-f", "qcow2", "-b", "/etc/passwd", "-F", "raw", backed}));
-  check(slurp(backed), "builds on another file");
+  check(slurp(backed), "has a backing file");
   auto apart = s.dir / "apart.qcow2";
   REQUIRE(run({"qemu-img", "create", "-f", "qcow2", "-o", "data_file=" + (s.dir / "data.raw") + ",data_file_raw=on",
                apart, "1M"}));
@@ -219,10 +219,10 @@ TEST_CASE("hostile disks are refused when they are uploaded, split and unified")
   check(with(4, 4, 1), "version 1");
   check(with(32, 4, 1), "encrypted");
   check(with(24, 8, uint64_t{1} << 50), "more than the", fault::too_large);
-  check(good.substr(0, 60), "cut short");
-  check(good.substr(0, 4096), "cut short");
+  check(good.substr(0, 60), "truncated");
+  check(good.substr(0, 4096), "truncated");
   auto no_file = s.store.inspect(stage::upload(pack({yaml_item, link_to("rootfs.img", "/etc/passwd")})), nullptr);
-  CHECK_THAT(no_file.error().message, has_text("no regular file"));
+  CHECK_THAT(no_file.error().message, has_text("not a regular file"));
   image_store small{s.dir / "images", unpack_program(), mib};
   for (auto& from :
        {stage::upload(pack({yaml_item}), good), stage::upload(pack({yaml_item, {"rootfs.img", AE_IFREG, good}}))})

@@ -26,19 +26,19 @@ void claim_size(std::string& tar, const std::string& name, uint64_t size) {
 TEST_CASE("an archive that reaches out of its tree is refused") {
   stage s;
   auto [bad, word] = GENERATE(
-      table<item, std::string>({{item{"../escaped", AE_IFREG, "x"}, "leaves it"},
-                                {item{"rootfs/../../escaped", AE_IFREG, "x"}, "leaves it"},
-                                {item{"rootfs/a/..", AE_IFREG, "x"}, "leaves it"},
-                                {item{"/../escaped", AE_IFREG, "x"}, "leaves it"},
-                                {hard_link("rootfs/shadow", "/etc/shadow"), "no earlier file"},
-                                {hard_link("rootfs/shadow", "../../etc/shadow"), "leaves it"},
-                                {hard_link("rootfs/shadow", "rootfs/nowhere"), "no earlier file"},
-                                {hard_link("rootfs/yaml", "metadata.yaml"), "no earlier file"},
-                                {link_to("metadata.yaml", "/etc/shadow"), "no regular file"},
-                                {link_to("templates/x.tpl", "/etc/shadow"), "no regular file"},
-                                {link_to("templates", "/etc"), "no regular file"},
-                                {link_to("boot/kernel", "/etc/shadow"), "no regular file"},
-                                {link_to("rootfs", "/etc"), "no directory"},
+      table<item, std::string>({{item{"../escaped", AE_IFREG, "x"}, "points outside of it"},
+                                {item{"rootfs/../../escaped", AE_IFREG, "x"}, "points outside of it"},
+                                {item{"rootfs/a/..", AE_IFREG, "x"}, "points outside of it"},
+                                {item{"/../escaped", AE_IFREG, "x"}, "points outside of it"},
+                                {hard_link("rootfs/shadow", "/etc/shadow"), "not an earlier file"},
+                                {hard_link("rootfs/shadow", "../../etc/shadow"), "points outside of it"},
+                                {hard_link("rootfs/shadow", "rootfs/nowhere"), "not an earlier file"},
+                                {hard_link("rootfs/yaml", "metadata.yaml"), "not an earlier file"},
+                                {link_to("metadata.yaml", "/etc/shadow"), "not a regular file"},
+                                {link_to("templates/x.tpl", "/etc/shadow"), "not a regular file"},
+                                {link_to("templates", "/etc"), "not a regular file"},
+                                {link_to("boot/kernel", "/etc/shadow"), "not a regular file"},
+                                {link_to("rootfs", "/etc"), "not a directory"},
                                 {item{"rootfs/owner", AE_IFREG, "x", 0644, int64_t{1} << 33}, "out of range"}}));
   INFO(bad.path);
   auto error = s.refusal(pack(with_root({bad})));
@@ -67,7 +67,7 @@ TEST_CASE("nothing is unpacked through a symbolic link") {
   std::filesystem::create_directory(target);
   for (const auto& way : {target, std::string{"../.."}, std::string{"."}}) {
     auto error = s.refusal(pack(with_root({link_to("rootfs/way", way), {"rootfs/way/file", AE_IFREG, "x"}})));
-    CHECK_THAT(error.message, has_text("no directory"));
+    CHECK_THAT(error.message, has_text("not a directory"));
   }
   CHECK(std::filesystem::is_empty(target));
 }
@@ -104,8 +104,8 @@ TEST_CASE("a directory is not replaced by something else") {
 
 TEST_CASE("what is no image is refused with a reason") {
   stage s;
-  CHECK_THAT(s.refusal("").message, has_text("no tarball"));
-  CHECK_THAT(s.refusal(std::string(5000, 'g')).message, has_text("no tarball"));
+  CHECK_THAT(s.refusal("").message, has_text("not a tarball"));
+  CHECK_THAT(s.refusal(std::string(5000, 'g')).message, has_text("not a tarball"));
   CHECK_THAT(s.refusal("\x1f\x8b" + std::string(5000, 'g')).message, has_text("broken"));
   CHECK_THAT(s.refusal(std::string{"\xfd"} + "7zXZ" + std::string(5000, 'g')).message, has_text("broken"));
   CHECK_THAT(s.refusal(pack({{"readme", AE_IFREG, "hi"}})).message, has_text("no metadata.yaml"));

@@ -62,8 +62,8 @@ templates:
 }
 
 TEST_CASE("metadata.yaml that lacks or mistypes something is refused by name") {
-  CHECK_THAT(refusal("").message, has_text("no map"));
-  CHECK_THAT(refusal("just text").message, has_text("no map"));
+  CHECK_THAT(refusal("").message, has_text("not a map"));
+  CHECK_THAT(refusal("just text").message, has_text("not a map"));
   CHECK_THAT(refusal("creation_date: 1").message, has_text("architecture"));
   CHECK_THAT(refusal("architecture: x86_64").message, has_text("creation_date"));
   CHECK_THAT(refusal("architecture: [x]\ncreation_date: 1").message, has_text("architecture"));
@@ -82,7 +82,7 @@ TEST_CASE("metadata.yaml that lacks or mistypes something is refused by name") {
   CHECK_THAT(refusal(head + "templates: {/a/../../x: {template: a}}").message, has_text("absolute"));
   CHECK_THAT(refusal(head + "templates: {/x: {template: a, when: create}}").message, has_text("when"));
   CHECK_THAT(refusal(head + "templates: {/x: {template: a, create_only: perhaps}}").message, has_text("create_only"));
-  CHECK_THAT(refusal("a: [unclosed").message, has_text("no valid YAML"));
+  CHECK_THAT(refusal("a: [unclosed").message, has_text("not valid YAML"));
 }
 
 TEST_CASE("metadata.yaml may come from Windows, and text in it is kept as it is") {

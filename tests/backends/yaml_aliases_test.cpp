@@ -28,7 +28,7 @@ TEST_CASE("YAML merge keys add what a map lacks") {
   CHECK(yaml_read_as(maps + "z: {<<: [*b, *a]}") == R"({"p":"a","q":"b","r":"b"})");
   CHECK(yaml_read_as(maps + "c: &c {<<: *a, s: c}\nz: {!!merge <<: *c}") == R"({"p":"a","q":"a","s":"c"})");
   CHECK(yaml_read_as(maps + "z: {<<: *a}", "a") == R"({"p":"a","q":"a"})");
-  CHECK(yaml_read_as("z: {<<: [x]}") == "It merges (<<) something that is no map");
+  CHECK(yaml_read_as("z: {<<: [x]}") == "It merges (<<) something that is not a map");
   CHECK(yaml_read_as("z: {<<: text}") == R"({"<<":"text"})");
   CHECK(yaml_read_as(yaml_of_json(nlohmann::json::parse(R"({"z":{"<<":{"p":"1"}}})"))) == R"({"<<":{"p":"1"}})");
 }

@@ -31,7 +31,7 @@ class ApparmorTest(DaemonTest):
     @unittest.skipIf(HAS_IT, "this kernel has AppArmor")
     def test_lines_without_effect_are_refused(self):
         refused = self.daemon.lxc("launch", "busybox", self.daemon.name("none"), "-c", "raw.apparmor=deny /x w,", check=False)
-        self.assertIn("have no effect: AppArmor is not in force here", refused.stderr)
+        self.assertIn("have no effect: AppArmor is not enabled on this host", refused.stderr)
         self.assertEqual(self.daemon.outcome("PATCH", "/1.0/profiles/default", {"config": {"raw.apparmor": "deny /x w,"}})[0], 400)
 
     @unittest.skipUnless(HAS_IT, "this kernel has no AppArmor")

@@ -468,7 +468,7 @@ class BusAuthTest(RolesTest):
         self.assertIn("not authorized", self.bus("auth.identities.invite", {"name": "x"}, who=people["editors"]))
         admin = {"body": {"permissions": [self.permission("server", "/1.0", "admin")]}, "given": ["permissions"]}
         said = self.bus("auth.groups.get(editors).update", admin, who=people["editors"])  # nobody gives what he does not have
-        self.assertIn("You cannot give", said)
+        self.assertIn("You cannot grant", said)
         self.assertEqual(self.bus("auth.groups.list", who=people["plain"]).get("items", []), [])
         self.assertIn("not authorized", self.bus("auth.groups.list", who=tenant))
         self.assertIn("Group", self.daemon.troupe("bus", "describe", "Groups").stdout)

@@ -18,7 +18,7 @@ class AutostartTest(DaemonTest):
         return name, directory
 
     def failures(self, name):
-        return (self.daemon.dir / "logs/troupe.log").read_text().count(f"Instance default/{name} did not come along")
+        return (self.daemon.dir / "logs/troupe.log").read_text().count(f"Instance default/{name} did not start or stop with the host")
 
     def warnings(self):
         return {one["entity_url"].rsplit("/", 1)[1]: one for one in self.daemon.get("/1.0/warnings?recursion=1")

@@ -125,7 +125,7 @@ class Backups:
             self.assertEqual(self.read(copy), "now")
             self.daemon.delete(copy)
         refused = self.daemon.lxc("export", name, self.file("no"), "--compression", "gzip -d", check=False)
-        self.assertIn("no compression", refused.stderr)
+        self.assertIn("not a valid compression", refused.stderr)
         self.daemon.lxc("config", "set", "backups.compression_algorithm", "zstd-3")
         self.addCleanup(self.daemon.lxc, "config", "unset", "backups.compression_algorithm")
         self.daemon.lxc("export", name, self.file("by-default"))
@@ -406,7 +406,7 @@ class OnBtrfs(Backups, DaemonTest):
         self.daemon.lxc("export", name, file, "--optimized-storage", "--compression", "none")
         before = self.kept_files()
         refused = self.daemon.lxc("import", file, self.daemon.name("nowhere"), "-s", other, check=False)
-        self.assertIn("only btrfs into btrfs", refused.stderr)
+        self.assertIn("only btrfs to btrfs", refused.stderr)
         self.assertEqual(self.kept_files(), before)
 
     def optimized(self, name, *streams, header=None, more=(), snapshots=(), **changes):
@@ -497,7 +497,7 @@ class OnDir(Backups, DaemonTest):
     def test_an_optimized_backup_is_refused(self):
         name = self.launch("plain")
         refused = self.daemon.lxc("export", name, self.file("no"), "--optimized-storage", check=False)
-        self.assertIn("no optimized form", refused.stderr)
+        self.assertIn("does not support optimized backups", refused.stderr)
 
 
 if __name__ == "__main__":

@@ -70,7 +70,7 @@ class BusInsideTest(DaemonTest):
         first.send(b"echo fir''st\r")
         first.expect(b"first")
         second = Terminal(self.daemon, "operation", "attach", operation, program=str(BIN / "troupe"))
-        first.expect(b"goes on without you")  # there is one seat
+        first.expect(b"detached from the command")  # there is one seat
         self.assertEqual(first.end(), 1)
         second.send(b"echo sec''ond\r")
         second.expect(b"second")

@@ -130,7 +130,7 @@ class BusTlsTest(DaemonTest):
             taken.listen()
             status, error = self.daemon.outcome("PATCH", "/1.0", {"config": {"core.bus_address": f"127.0.0.1:{taken.getsockname()[1]}"}})
         self.assertEqual(status, 400)
-        self.assertIn("somebody else", error)
+        self.assertIn("the address is in use", error)
         self.assertEqual(self.daemon.get("/1.0")["config"]["core.bus_address"], f"127.0.0.1:{self.port}")
 
     def test_strangers_are_closed_with_an_event(self):

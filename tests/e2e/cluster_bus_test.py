@@ -70,8 +70,8 @@ class OverTheBus(ClusterTest):
         folder = self.cluster[1].home / "data"
         folder.mkdir()
         pool = {"name": "data", "driver": "dir"}
-        self.assertRefused("one member", "pools.prepare", pool)
-        self.assertRefused("for all members", "on(m2).pools.create", pool)
+        self.assertRefused("a single cluster member", "pools.prepare", pool)
+        self.assertRefused("on all members at once", "on(m2).pools.create", pool)
         self.call("on(m2).pools.prepare", pool | {"config": {"source": str(folder)}})
         self.call("pools.create", pool, wait=True)
         eventually(lambda: self.cluster[0].get("/1.0/storage-pools/data")["status"] == "Created", "the pool on all members")
@@ -79,7 +79,7 @@ class OverTheBus(ClusterTest):
         self.call("on(m3).networks.prepare", {"name": "lan", "type": "macvlan", "config": {"parent": "eth0"}})
         self.assertEqual(self.cluster[0].get("/1.0/networks/lan")["status"], "Pending")
         self.call("networks.get(lan).abandon")
-        self.assertRefused("Nothing of that name", "networks.get(lan).abandon")
+        self.assertRefused("No pool or network of that name", "networks.get(lan).abandon")
         self.assertRefused("not pending", "pools.get(data).abandon")
 
     def test_leases_and_warnings_are_those_of_all_members(self):

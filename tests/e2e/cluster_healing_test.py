@@ -86,7 +86,7 @@ class Healing(ClusterTest):
         eventually(lambda: self.near.locations()[stopped] != self.lost.member, "the stopped one on another member")
         self.assertEqual(self.near.status(stopped), "Stopped")
         warning, = eventually(lambda: [one for one in self.near.get("/1.0/warnings?recursion=1") if one["entity_url"].endswith(bound)], "a warning")
-        self.assertIn("device of its member's host", warning["last_message"])
+        self.assertIn("uses a host device", warning["last_message"])
         heir.lxc("restore", self.name, "one")
         self.mend()
         eventually(lambda: self.near.status(stays) == "Running", "the start of the one that has stayed")

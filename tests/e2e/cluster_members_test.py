@@ -74,7 +74,7 @@ class Failures(ClusterTest):
             alone.lxc("restart", "--force", own)
             self.assertEqual(alone.exec(own, "hostname").stdout.strip(), own)
             alone.lxc("pause", own)
-            self.assertEqual(change.result(), (503, "This member does not reach a majority of the cluster's voters; nothing was changed"))
+            self.assertEqual(change.result(), (503, "This member has no quorum: it does not reach a majority of the cluster's voters; nothing was changed"))
         self.cluster.heal()
         eventually(lambda: self.near.status(own) == "Frozen", "what has happened there")
         self.near.lxc("start", own)
@@ -96,7 +96,7 @@ class Failures(ClusterTest):
         self.far.stop()
         self.cluster.cut(self.far)
         self.far.start().turn("stop", ends, force=True)
-        eventually(lambda: f"{starts} did not come along" in self.far.log_tail(), "the refusal of its first start")
+        eventually(lambda: f"{starts} did not start or stop with the host" in self.far.log_tail(), "the refusal of its first start")
         time.sleep(1)  # the deletion began a moment later
         self.cluster.heal()
         eventually(lambda: self.near.status(starts) == "Running" and ends not in self.near.locations(), "the start and the deletion")
@@ -144,7 +144,7 @@ class Failures(ClusterTest):
         with EventStream(self.cluster[2].dir, 60, position="1:0") as stream:
             self.assertEqual([frame["type"] for frame, _ in zip(stream, range(2))], ["position", "gap"], "it joined later")
         for wrong in ("1", "1:x", "1:2,1:3", "-1:2"):
-            self.assertRaisesRegex(Refused, "A position is", EventStream, self.near.dir, position=wrong)
+            self.assertRaisesRegex(Refused, "A position must be", EventStream, self.near.dir, position=wrong)
 
     def test_actors_fail(self):
         for one in (self.near, self.leader):
@@ -194,7 +194,7 @@ class ComingAndGoing(ClusterTest):
         new, join = self.spare, lambda token, **more: new.outcome("PUT", "/1.0/cluster", {"enabled": True, "cluster_token": token, **more})[1]
         new.lxc("cluster", "remove", new.member)
         self.refused(self.leader, "cluster", "add", self.voter.member, saying="already")
-        self.assertIn("no join token", join("secret"))
+        self.assertIn("Invalid join token", join("secret"))
         revoked = self.cluster.token(new.member, self.leader)
         eventually(lambda: new.member in self.voter.lxc_out("cluster", "list-tokens"), "the token in another member's list")
         self.voter.lxc("cluster", "revoke-token", new.member)
@@ -203,7 +203,7 @@ class ComingAndGoing(ClusterTest):
         self.assertIn("is for a member named", join(token, server_name="other"))
         self.assertIn("no storage-pool", join(token, member_config=[{"entity": "storage-pool", "name": "none", "key": "source", "value": "/srv"}]))
         new.create("own")
-        self.assertIn("without instances", join(token))
+        self.assertIn("must have no instances", join(token))
         new.delete("own")
         self.assertEqual(join(f" {token[:70]}\r\n{token[70:]}\n"), "")
         self.leader.lxc("cluster", "remove", new.member)

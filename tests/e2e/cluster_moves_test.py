@@ -53,7 +53,7 @@ class Moves(ClusterTest):
         self.m1.must("POST", f"/1.0/instances/{self.name}?target=m3", {"migration": True})
         self.assertEqual((self.m1.status(self.name), self.holders(), self.read(), same()), ("Running", ["m3"], b"new", before))
         self.m1.lxc("stop", "--force", self.name)
-        self.refused(self.m1, "move", self.name, "--target", "m3", saying="has the instance already")
+        self.refused(self.m1, "move", self.name, "--target", "m3", saying="already has the instance")
         self.m1.lxc("move", self.name, "renamed", "--target", "m2")
         self.m1.lxc("restore", "renamed", "one")
         self.assertEqual((self.m1.locations(), self.read("renamed")), ({"renamed": "m2"}, b"old"))

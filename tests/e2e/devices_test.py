@@ -141,7 +141,7 @@ class DevicesTest(DaemonTest):
         self.add("d4", "disk", f"source={folder}/none", "path=/none", "required=false")
         self.add("d6", "disk", f"source={folder}/none", "path=nothing", "optional=True")
         self.remove("d6")
-        self.assertIn("path /scratch is that of device", self.refused("d6", "disk", f"source={folder}", "path=scratch/"))
+        self.assertIn("path /scratch is already used by device", self.refused("d6", "disk", f"source={folder}", "path=scratch/"))
         self.add("d5", "disk", f"source={folder}/file", "path=etc/one-file")
         self.assertEqual(self.inside("cat", "/etc/one-file"), "host")
         for again in (False, True):
@@ -503,7 +503,7 @@ class DevicesTest(DaemonTest):
                 self.remove("i")
             self.assertFalse(below(8))
             run("ip", "link", "add", "link", a, "name", f"{a}.9", "type", "vlan", "id", "9")  # the host's own
-            self.assertIn("the host's", self.refused("p", "nic", "nictype=physical", f"parent={a}", "vlan=9"))
+            self.assertIn("belongs to the host", self.refused("p", "nic", "nictype=physical", f"parent={a}", "vlan=9"))
             self.add("m", "nic", "nictype=macvlan", f"parent={a}", "name=mac9", "vlan=9")
             self.remove("m")
             self.assertTrue(below(9))
@@ -568,7 +568,7 @@ class DevicesTest(DaemonTest):
     def test_a_tpm(self):
         self.assertIn("path", self.refused("t", "tpm"))
         if not os.path.exists("/dev/vtpmx"):
-            return self.assertIn("has no proxy for TPMs", self.refused("t", "tpm", "path=/dev/tpm0"))
+            return self.assertIn("has no vTPM proxy", self.refused("t", "tpm", "path=/dev/tpm0"))
         servers = lambda: [int(pid) for pid in os.listdir("/proc") if pid.isdigit() and f"{self.c}.t\0".encode() in self.command_line(pid)]
         # TPM2_GetRandom of 8 bytes: the answer has 20
         ask = (r"exec 3<>{}; printf '\x80\x01\x00\x00\x00\x0c\x00\x00\x01\x7b\x00\x08' >&3; dd bs=64 count=1 <&3 2>/dev/null | wc -c")

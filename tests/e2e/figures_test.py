@@ -141,7 +141,7 @@ class FiguresTest(RolesTest):
             self.assertEqual(process.returncode, 0)
 
     def test_it_is_a_websocket_for_the_trusted(self):
-        self.assertEqual(self.daemon.outcome("GET", "/1.0/figures"), (400, "The figures are a websocket"))
+        self.assertEqual(self.daemon.outcome("GET", "/1.0/figures"), (400, "This endpoint requires a websocket"))
         self.assertEqual(self.remote().status, 403)
 
     def test_a_tenant_gets_the_figures_of_his_projects_only(self):

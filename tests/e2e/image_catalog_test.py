@@ -136,7 +136,7 @@ class CatalogTest(RolesTest):
         ask = lambda project="tenants": self.call("GET", self.path(project=project), identity=tenant)
         allow = lambda servers: self.daemon.lxc("project", "set", "tenants", "restricted.images.servers", servers)
         self.assertEqual(ask("default")[0], 404)
-        self.assertIn("has an address that not everybody can reach", ask()[1]["error"])
+        self.assertIn("does not have a public address", ask()[1]["error"])
         allow("images.invalid")
         self.assertIn("restricted.images.servers=images.invalid", ask()[1]["error"])
         self.assertEqual(self.streams.asked, [])

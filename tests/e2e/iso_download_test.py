@@ -125,7 +125,7 @@ class IsoDownloads(HttpsTest):
     def test_it_comes_over_http_if_its_sum_is_known(self):
         self.assert_fails(self.fetch(url=self.plain.url + "/a.iso"), 'An http URL needs "sha256"')
         self.web.faults["latest"] = lambda handler, path: handler.reply(302, b"", {"Location": self.plain.url + "/a.iso"})
-        self.assert_fails(self.fetch(path="/latest"), "is no HTTPS address")
+        self.assert_fails(self.fetch(path="/latest"), "is not an HTTPS address")
         self.assertEqual(self.fetch(url=self.plain.url + "/a.iso", sha256=SUM), (200, ""))
         self.assert_came()
 
@@ -163,7 +163,7 @@ class IsoDownloads(HttpsTest):
         step = lambda: self.daemon.get(operation + "?recursion=2")["steps"][0]
         eventually(lambda: step().get("done"), "its first bytes")
         self.assertEqual((step()["unit"], step()["total"], step()["rate"] > 0, len(self.spooled())), ("bytes", len(CONTENT), True, 1))
-        self.assertEqual(self.fetch(), (409, "A volume by that name is being downloaded already"))
+        self.assertEqual(self.fetch(), (409, "A volume by that name is already being downloaded"))
         self.assertEqual(self.daemon.request("DELETE", operation)[0], 200)
         self.assertEqual(self.daemon.request("GET", operation + "/wait")[0], 200)
         self.assertEqual(self.daemon.get(operation)["status"], "Cancelled")
@@ -175,7 +175,7 @@ class IsoDownloads(HttpsTest):
         eventually(lambda: self.daemon.get(operation + "?recursion=2")["steps"][0].get("done"), "its first bytes")
         self.daemon.stop(signal.SIGKILL)
         self.daemon.start()
-        self.assertIn("what the operation had done was undone", self.daemon.get(operation + "/wait")["err"])
+        self.assertIn("the operation was rolled back", self.daemon.get(operation + "/wait")["err"])
         self.assert_nothing_is_left()
         self.assertEqual(list((self.daemon.dir / "spool").iterdir()), [])
 
@@ -197,7 +197,7 @@ class IsoDownloads(HttpsTest):
         self.assertEqual((self.daemon.get(VOLUMES + "/cd")["content_type"], self.disks()), ("filesystem", []))
 
     def test_what_is_not_the_file_leaves_nothing(self):
-        self.assert_fails(self.fetch(sha256="0" * 64), "/a.iso is not the file that was asked for: its SHA-256 is another one")
+        self.assert_fails(self.fetch(sha256="0" * 64), "/a.iso is not the file that was requested: its SHA-256 differs")
         self.assert_fails(self.fetch(path="/empty.iso"), "/empty.iso is an empty file")
         self.web.faults["gone"] = lambda handler, path: handler.reply(404, b"words of the server")
         self.assertEqual(self.fetch(path="/gone")[1], self.web.url + "/gone answered with status 404")
@@ -254,7 +254,7 @@ class IsoDownloads(HttpsTest):
             operation = answer["operation"].split("?")[0]
             self.daemon.request("GET", operation + "/wait")
             return self.daemon.get(operation)["status_code"], self.daemon.get(operation)["err"]
-        self.assert_fails(fetch(), "has an address that not everybody can reach")
+        self.assert_fails(fetch(), "does not have a public address")
         self.daemon.lxc("project", "set", "own", "restricted.images.servers", self.plain.url.removeprefix("http://"))
         self.assert_fails(fetch(), "is not allowed in project")
         self.assertEqual(self.web.asked, [])

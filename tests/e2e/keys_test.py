@@ -135,7 +135,7 @@ class KeysTest(DaemonTest):
         self.assertEqual(self.group("cpu", "cpu.shares"), "512")
         self.set("limits.cpu.allowance=25ms/100ms", "limits.cpu.priority=3")
         self.assertEqual([self.group("cpu", f"cpu.{file}") for file in ("cfs_quota_us", "cfs_period_us", "shares")], ["25000", "100000", "1017"])
-        self.assertIn("this host has not", self.refused("limits.cpu=4094-4095"))
+        self.assertIn("this host does not have", self.refused("limits.cpu=4094-4095"))
         self.unset("limits.cpu", "limits.cpu.allowance", "limits.cpu.priority", "limits.cpu.nodes")
         self.assertEqual([self.group("cpuset", "cpuset.cpus"), self.group("cpu", "cpu.cfs_quota_us"), self.group("cpu", "cpu.shares")], [every, "-1", "1024"])
 

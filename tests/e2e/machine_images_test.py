@@ -311,7 +311,7 @@ class Archives(Machine):
         metadata.write_bytes(archive([("metadata.yaml", b"architecture: x86_64\ncreation_date: 1\n")]))
         before = (self.kept_files(), self.daemon.get("/1.0/images"))
         refused = self.daemon.lxc("image", "import", metadata, path, check=False)
-        self.assertIn("builds on another file", refused.stderr)
+        self.assertIn("has a backing file", refused.stderr)
         extent = self.daemon.home / "extent.vmdk"
         extent.write_text(f'# Disk DescriptorFile\nversion=1\nCID=1\nparentCID=ffffffff\ncreateType="monolithicFlat"\nRW 8 FLAT "{secret}" 0\n')
         for disk, *more in ((extent,), (path,), (path, "--format", "vmdk"), (path, "--format", "nbd")):

@@ -254,7 +254,7 @@ class OnDir(DaemonTest):
         container = self.daemon.name("container")
         self.daemon.lxc("init", "busybox", container)
         refused = self.daemon.lxc("copy", "--refresh", container, name, check=False)
-        self.assertIn("of its own type", refused.stderr)
+        self.assertIn("of the same type", refused.stderr)
 
     def test_a_link_leads_no_tenant_out(self):
         folder, secret = self.daemon.home / "theirs", self.daemon.home / "secret.img"

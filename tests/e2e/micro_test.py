@@ -46,7 +46,7 @@ class Micro(MachineTest):
         self.assertIn("virtual machines only", self.refusal("init", "busybox", self.daemon.name("not"), "-c", "boot.profile=micro"))
         empty = self.daemon.name("empty")
         self.daemon.lxc("init", "--empty", "--vm", empty, "-c", "boot.profile=micro")
-        self.assertIn("brought no kernel", self.refusal("start", empty))
+        self.assertIn("has no kernel", self.refusal("start", empty))
         self.daemon.lxc("delete", empty)
 
     def test_a_folder_may_come_while_it_runs(self):
@@ -104,7 +104,7 @@ class Micro(MachineTest):
         self.daemon.exec(self.vm, "sh", "-c", "(dd if=/dev/zero bs=64k count=64; echo after) >/dev/vda 2>/dev/null </dev/null & sync /dev/vda &", check=False)
         eventually(lambda: self.daemon.status(self.vm) == "Frozen", "the machine to stand still")
         told = json.dumps(self.daemon.get("/1.0/warnings?recursion=1"))
-        self.assertIn("make room and start it again", told)
+        self.assertIn("free some space and start it again", told)
         run("mount", "-o", "remount,size=16M", small)
         self.daemon.turn("start", self.vm)
         self.assertEqual((self.daemon.status(self.vm), self.daemon.exec(self.vm, "echo", "on").stdout), ("Running", "on\n"))

@@ -159,7 +159,7 @@ class BtrfsToDir(Copies, Kills, Pulls, Pair):
         before = self.volumes(self.far)
         snapshot = lambda name, **config: Header.snapshot(name, config=config, profiles=["default"])
         offers = {
-            b"\xff\xff\xff\xff": "does not parse",
+            b"\xff\xff\xff\xff": "cannot be parsed",
             Header.make(snapshots=[snapshot("../../x")]): "Snapshot",
             Header.make(snapshots=[snapshot("a/b")]): "Snapshot",
             Header.make(snapshots=[snapshot("a"), snapshot("a")]): "twice",

@@ -107,7 +107,7 @@ class ParentNetworksTest(DaemonTest):
         self.assertEqual((self.card(one)["mtu"], self.is_on_host(parent)), (1400, False))
         two = daemon.name("two")
         daemon.lxc("init", "busybox", two, "--network", "lab")
-        self.assertIn("another instance runs with it", self.refused("start", two))
+        self.assertIn("another running instance uses it", self.refused("start", two))
         self.assertIn("in use", self.refused("network", "set", "lab", f"parent={self.links[0]}"))
         self.assertIn(parent, self.refused("network", "set", "lab", "mtu=1300"))  # it is with the instance
         daemon.lxc("network", "set", "lab", "user.note=mine")

@@ -192,7 +192,7 @@ class ProgramsTest(HttpsTest):
             states = [step.state async for step in start.steps()]
             self.assertEqual(states[-1], "done")
             self.daemon.note_cards()
-            with self.assertRaisesRegex(troupe.Error, "begins no operation"):
+            with self.assertRaisesRegex(troupe.Error, "does not start an operation"):
                 await client.begin("GET", "/1.0")
 
         asyncio.run(go())

@@ -197,7 +197,7 @@ class Recovery(DaemonTest):
         shutil.move(volumes / names["sham"], volumes / (names["sham"] + "x"))
         (volumes / names["sham"]).symlink_to("/etc")
         self.assertEqual(daemon.troupe("recover", "--auto").returncode, 0)
-        for pool, why in ((f"again,dir,{daemon.dir}/storage-pools/default", 'It is the storage pool "default" already'), (f"..,dir,{source}", "Storage pool name must be")):
+        for pool, why in ((f"again,dir,{daemon.dir}/storage-pools/default", 'The source is already used by the storage pool "default"'), (f"..,dir,{source}", "Storage pool name must be")):
             done = daemon.troupe("recover", "--auto", "--pool", pool, check=False)
             self.assertIn(why, done.stderr)
         daemon.troupe("image", "build", "busybox")
@@ -208,7 +208,7 @@ class Recovery(DaemonTest):
         self.assertIn("raw.nonsense", said)
         self.assertIn(f".labels/containers/{names['torn']} in the pool, is empty or damaged", said)
         self.assertIn(names["sham"], said)
-        self.assertIn("There is an instance of that name already", said)
+        self.assertIn("An instance with that name already exists", said)
         there = {each["name"] for each in daemon.get("/1.0/instances?recursion=1")}
         self.assertEqual(there, {names["plain"], names["old"], names["twin"], names["sham"] + "x"})
         self.assertTrue((volumes / names["bad"]).is_dir() and (volumes / names["twin"]).is_dir(), "nothing that was found is touched")
@@ -217,7 +217,7 @@ class Recovery(DaemonTest):
             self.assertEqual(daemon.exec(names[each], "echo", "up").stdout, "up\n")
         for name in there:
             daemon.lxc("delete", "-f", name)
-        self.assertIn("which no record knows", self.refused("storage", "delete", "far"))
+        self.assertIn("which is not in the database", self.refused("storage", "delete", "far"))
         for name in volumes.iterdir():
             name.unlink() if name.is_symlink() else shutil.rmtree(name)
         daemon.lxc("storage", "delete", "far")

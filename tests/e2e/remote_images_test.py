@@ -140,10 +140,10 @@ class RemoteImagesTest(StreamsTest):
         before = self.daemon.get("/1.0/images")
         lies = {
             "not the file": lambda handler, _: handler.reply(200, whole[::-1]),
-            "had said": lambda handler, _: handler.reply(200, whole + b"more"),
+            "announced": lambda handler, _: handler.reply(200, whole + b"more"),
             "is longer than": lambda handler, _: endless(handler),
             "status 404": lambda handler, _: handler.reply(404, b""),
-            "no HTTPS address": lambda handler, _: handler.reply(302, b"", {"Location": "file:///etc/passwd"}),
+            "not an HTTPS address": lambda handler, _: handler.reply(302, b"", {"Location": "file:///etc/passwd"}),
             "too many times": lambda handler, _: handler.reply(302, b"", {"Location": path}),
         }
 
@@ -176,7 +176,7 @@ class RemoteImagesTest(StreamsTest):
         self.streams.publish()
         _, status, error = self.create("swapped", alias="swapped")
         self.assertEqual(status, 400)
-        self.assertIn("sent another image than it had promised: its fingerprint is " + fingerprint, error)
+        self.assertIn("sent a different image than it announced: its fingerprint is " + fingerprint, error)
 
     def test_a_server_that_never_answers_is_named(self):
         released = threading.Event()
@@ -315,7 +315,7 @@ class RemoteImagesTest(StreamsTest):
         before = peak()
         _, status, error = self.create("large", alias="large")
         self.assertEqual(status, 400)
-        self.assertIn("no tarball", error)
+        self.assertIn("not a tarball", error)
         self.assertLess(peak() - before, 32)
 
 
@@ -358,7 +358,7 @@ class TenantsTest(StreamsTest, HttpsTest):
     def test_a_tenant_reaches_public_servers_and_those_that_are_named(self):
         status, error = self.copy(self.tenant)
         self.assertEqual(status, 403)
-        self.assertIn("has an address that not everybody can reach", error)
+        self.assertIn("does not have a public address", error)
         self.assertEqual(self.streams.asked, [])
         self.allow("images.example.org")
         status, error = self.copy(self.tenant)
@@ -377,7 +377,7 @@ class TenantsTest(StreamsTest, HttpsTest):
         self.streams.faults["index.json"] = lambda handler, path: handler.reply(302, b"", {"Location": other.url + path})
         status, error = self.copy(self.tenant)
         self.assertEqual(status, 403)
-        self.assertIn("has an address that not everybody can reach", error)
+        self.assertIn("does not have a public address", error)
         self.assertEqual(other.asked, [])
 
 

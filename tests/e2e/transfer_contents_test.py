@@ -119,7 +119,7 @@ class Contents(Pair):
         volume = self.near.dir / "storage-pools/default/virtual-machines" / name
         for link in ("boot", "tpm.t"):
             (volume / link).symlink_to(outside)
-        self.assertIn('"boot" is no directory', self.near.lxc("start", name, check=False).stderr)
+        self.assertIn('"boot" is not a directory', self.near.lxc("start", name, check=False).stderr)
         self.near.lxc("config", "device", "add", name, "t", "tpm")
         self.assertIn("tpm.t/state", self.near.lxc("start", name, check=False).stderr)
         self.assertEqual(os.listdir(outside), ["kernel"])

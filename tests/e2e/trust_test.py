@@ -50,7 +50,7 @@ class TrustTest(HttpsTest):
             port = taken.getsockname()[1]
             status, error = self.daemon.outcome("PATCH", "/1.0", {"config": {"core.https_address": f"127.0.0.1:{port}"}})
         self.assertEqual(status, 400)
-        self.assertIn("somebody else", error)
+        self.assertIn("the address is in use", error)
         self.assertEqual(self.daemon.get("/1.0")["config"]["core.https_address"], f"127.0.0.1:{self.port}")
         self.assertEqual(self.call("GET", "/1.0")[0], 200)
 
@@ -144,8 +144,8 @@ class TrustTest(HttpsTest):
         self.assertEqual(self.call("GET", "/1.0/instances", identity=good)[0], 200)
         twin = Identity(self.folder, "twin", "-subj", "/O=test/CN=good")
         self.assertEqual(self.call("GET", "/1.0/instances", identity=twin)[0], 403)
-        for name, options, reason in (("usage", ("-addext", "extendedKeyUsage=serverAuth"), "not made for"),
-                                      ("signing", ("-addext", "keyUsage=keyCertSign"), "not made for")):
+        for name, options, reason in (("usage", ("-addext", "extendedKeyUsage=serverAuth"), "not valid for TLS client"),
+                                      ("signing", ("-addext", "keyUsage=keyCertSign"), "not valid for TLS client")):
             bad = Identity(self.folder, name, *options)
             status, error = self.daemon.outcome("POST", "/1.0/certificates", {"type": "client", "certificate": bad.base64})
             self.assertEqual(status, 400)

@@ -150,7 +150,7 @@ class VolumeBackups:
         volume = lambda **more: {"volume": {"name": name, "type": "custom", "content_type": "filesystem", "config": {}, **more}}
         block = volume(content_type="block", config={"size": "1MiB"})
         cases = (
-            (b"x" * 5000, "no tarball"),
+            (b"x" * 5000, "not a tarball"),
             (volume_backup(name, type="container"), "not of a custom volume"),
             (volume_backup(name, optimized=True), "optimized"),
             (volume_backup(name, config={"volume_snapshots": []}), "which volume"),
@@ -158,11 +158,11 @@ class VolumeBackups:
             (volume_backup(name, config=volume(config={"volatile.idmap.last": '[{"Isuid":true}]'})), "another server"),
             (volume_backup(name, snapshots=["one"], config={**volume(), "volume_snapshots": [{"name": "one", "config": {"odd.key": "x"}}]}), "odd.key"),
             (volume_backup("../x"), "name"),
-            (volume_backup(name, snapshots=["one"]), "other snapshots"),
-            (volume_backup(name, [("backup/volume-snapshots/two/file", b"x")]), "does not name"),
-            (volume_backup(name, [("backup/volume/../../x", b"x")]), "leaves it"),
-            (volume_backup(name, [link("backup/volume/x", "backup/index.yaml", tarfile.LNKTYPE)]), "leaves its tree"),
-            (volume_backup(name, [link("backup/volume/way", "/etc"), ("backup/volume/way/file", b"x")]), "no directory"),
+            (volume_backup(name, snapshots=["one"]), "two snapshot lists"),
+            (volume_backup(name, [("backup/volume-snapshots/two/file", b"x")]), "does not list"),
+            (volume_backup(name, [("backup/volume/../../x", b"x")]), "points outside of it"),
+            (volume_backup(name, [link("backup/volume/x", "backup/index.yaml", tarfile.LNKTYPE)]), "outside of its tree"),
+            (volume_backup(name, [link("backup/volume/way", "/etc"), ("backup/volume/way/file", b"x")]), "not a directory"),
             (volume_backup(name, config=block), "no disk"),
             (volume_backup(name, [("backup/volume.img", b"x" * (2 << 20))], config=block), "larger than the size"),
             (archive([("backup/index.yaml", json.dumps({"name": name, "type": "custom", "config": volume()}).encode())]), "missing"),

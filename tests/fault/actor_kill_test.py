@@ -221,7 +221,7 @@ class ActorKillTest(DaemonTest):
         self.assertEqual(self.daemon.request("POST", "/internal/faults", {"kill": {"kind": "instance", "name": f"default/{name}"}})[0], 200)
         done = self.daemon.get(f"/1.0/operations/{envelope['metadata']['id']}/wait?timeout=60")
         self.assertEqual(done["status"], "Failure")
-        self.assertIn("started anew", done["err"])
+        self.assertIn("is being restarted", done["err"])
         self.assertEqual(self.daemon.outcome("PUT", f"/1.0/instances/{name}/state", {"action": "stop", "force": True})[0], 200)
 
 

@@ -3,6 +3,7 @@
 #include "actors/config/config_keys.hpp"
 #include "actors/config/device_options.hpp"
 #include "actors/config/instance_kinds.hpp"
+#include "actors/resources/hooks.hpp"
 #include "gateway/views/key_metadata.hpp"
 #include "tests/support/catch.hpp"
 
@@ -132,12 +133,44 @@ std::string metadata_page(const option_page& page) {
              "\nKeys of LXD that are not listed are refused: see [limits](../limits.md).\n";
   const auto metadata = nlohmann::json::parse(*key_metadata_json());
   for (const auto& [entity, sections] : metadata.at("configs").items()) {
-    if (!entity.starts_with(page.entities)) continue;
+    if (!entity.starts_with(page.entities) || sections.contains("conf")) continue; // "conf": of a resource kind
     for (const auto& [section, listed] : sections.items()) {
       out +=
           "\n## " + heading_of(page, entity, section) + "\n\n| key | meaning | value | default |\n|---|---|---|---|\n";
       for (const auto& row : listed.at("keys")) out += metadata_line(row.begin().key(), row.begin().value());
     }
+  }
+  return out;
+}
+
+std::string permissions_of(const resource_kind& kind) {
+  auto& guard = guarding_kind(kind);
+  if (guard.access == permissions::administrators) return "administrators only";
+  if (&guard != &kind) return "`can_view` and `can_edit` on the " + guard.noun();
+  return "`can_view`, `can_edit` and `can_delete` on it; " + code("can_create_" + plural_of(kind.type)) + " on the " +
+         (kind.in_project() ? "project" : "server");
+}
+
+std::string kinds_page() {
+  std::string out = "# Resource kinds\n\nThese resources share their [REST routes](rest-api.md) and [bus "
+                    "methods](bus.md): list (with `recursion` and `filter`), create, get, replace,\n"
+                    "patch and delete. An update accepts `If-Match`, and every change accepts `plan=true`. Renaming or "
+                    "deleting a resource includes the resources below it.\n";
+  const auto configs = nlohmann::json::parse(*key_metadata_json()).at("configs");
+  for (auto& kind : resource_kinds()) {
+    auto event = kind.event_prefix();
+    out += "\n## " + std::string{kind.title} + "\n\n- URL: " + code(kind.url) +
+           (kind.renamable ? "; POST renames it" : "") + "\n";
+    if (kind.in_project())
+      out += "- Belongs to a project that has " + code(kind.feature) + "; other projects use those of `default`\n";
+    out += "- Entitlements: " + permissions_of(kind) + "\n- Events: " + code(event + "-created") + ", `-updated`" +
+           (kind.renamable ? ", `-renamed`" : "") + ", `-deleted`\n";
+    if (!kind.command.empty()) out += "- Commands: " + code("troupe " + std::string{kind.command}) + "\n";
+    out += "- Example: " + code(hooks_of(kind).example) + "\n";
+    if (hooks_of(kind).keys.empty()) continue;
+    out += "\n| key | meaning | value | default |\n|---|---|---|---|\n";
+    for (const auto& row : configs.at(event).at("conf").at("keys"))
+      out += metadata_line(row.begin().key(), row.begin().value());
   }
   return out;
 }
@@ -154,6 +187,7 @@ void check_page(std::string_view name, const std::string& content) {
 } // namespace
 
 TEST_CASE("docs list the options as the tables define them") {
+  check_page("resource-kinds.md", kinds_page());
   check_page("instance-options.md", instance_page());
   for (const auto& page : option_pages) check_page(page.file, metadata_page(page));
 }

@@ -84,7 +84,7 @@ TEST_CASE("a parent must be a link that nobody else needs") {
     CHECK(complete(with({{"parent", "trngone"}, {"user.x", "y"}}), &before));
     CHECK(has(refusal_of(with({{"parent", "trngone"}, {"mtu", "1400"}}), &before), "trngone"));
   }
-  CHECK(has(refusal_of({"physical", "up", {{"parent", "trnbr0"}}, {}}), "a bridge stays on the host"));
+  CHECK(has(refusal_of({"physical", "up", {{"parent", "trnbr0"}}, {}}), "a bridge cannot be moved into an instance"));
   CHECK(has(refusal_of({"physical", "up", {{"parent", "trnup0"}, {"ipv4.gateway", "10.0.0.1/24"}}, {}}), "OVN"));
   ip("link delete trnbr0");
   ip("link delete trnnet0");
@@ -148,7 +148,7 @@ TEST_CASE("a link that is away is no error for its network, but for the card tha
     return !get_link("trnup0");
   }));
   CHECK(driver_of(network).apply(network));
-  CHECK(prepare_nic(card).error().message == "There is no link trnup0");
+  CHECK(prepare_nic(card).error().message == "There is no interface trnup0");
 }
 
 TEST_CASE("a card gets what its network decides") {

@@ -55,7 +55,7 @@ bool is_place(std::string_view path) {
 }
 
 tl::unexpected<error> no_directory(std::string_view path) {
-  return fail(fault::invalid, "The backup has a \"" + std::string{path} + "\" that is no directory");
+  return fail(fault::invalid, "The backup has a \"" + std::string{path} + "\" that is not a directory");
 }
 
 } // namespace
@@ -98,7 +98,7 @@ outcome<std::optional<entry_judge::verdict>> backup_judge::judge(const archive_e
     return layout_->is_instance ? into(*to, rest, entry) : into_volume(*to, rest, entry);
   }
   if (is_place(*path))
-    return fail(fault::invalid, "The backup holds \"" + path->substr(0, 200) + "\", which its index does not name");
+    return fail(fault::invalid, "The backup contains \"" + path->substr(0, 200) + "\", which its index does not list");
   return std::nullopt;
 }
 
@@ -113,7 +113,7 @@ outcome<std::optional<entry_judge::verdict>> backup_judge::take_disk(tree& to, a
 outcome<std::optional<entry_judge::verdict>> backup_judge::take_text(std::string path,
                                                                      const archive_entry_facts& entry) {
   auto& seen = path == wanted_ ? text_seen_ : index_seen_;
-  if (entry.kind != entry_kind::file) return fail(fault::invalid, "\"" + path + "\" is no regular file");
+  if (entry.kind != entry_kind::file) return fail(fault::invalid, "\"" + path + "\" is not a regular file");
   if (entry.size > metadata_size_max) return fail(fault::too_large, "\"" + path + "\" is larger than 1 MiB");
   if (std::exchange(seen, true)) return fail(fault::invalid, "The backup has more than one \"" + path + "\"");
   if (path != wanted_) return std::nullopt;
@@ -126,7 +126,8 @@ outcome<std::optional<placement>> backup_judge::place(tree& to, archive_form for
   if (entry.kind == entry_kind::hardlink) {
     auto target = whole_.normalise(archive_form::unified, entry.link);
     if (!target) return tl::unexpected{target.error()};
-    if (!is_below(*target, to.path)) return fail(fault::invalid, "The backup has a hard link that leaves its tree");
+    if (!is_below(*target, to.path))
+      return fail(fault::invalid, "The backup has a hard link that points outside of its tree");
     link = std::string{below(*target, to.path)};
     entry.link = link;
   }
@@ -158,7 +159,7 @@ outcome<std::optional<entry_judge::verdict>> backup_judge::into(tree& to, std::s
     return std::nullopt;
   }
   if (rest == description) { // of a snapshot: the instance's says the same
-    if (entry.kind != entry_kind::file) return fail(fault::invalid, "A backup.yaml is no regular file");
+    if (entry.kind != entry_kind::file) return fail(fault::invalid, "A backup.yaml is not a regular file");
     return std::nullopt;
   }
   if (layout_->has_disk && rest == stored_variables) { // a link of LXD's: the firmware begins anew
@@ -173,7 +174,7 @@ outcome<std::optional<entry_judge::verdict>> backup_judge::into(tree& to, std::s
     return verdict{{std::string{tpm} + "/state/" + tpm_state_file, {}, false}, to.sink};
   }
   if (layout_->kind == backup_kind::machine && rest == stored_state) {
-    if (entry.kind != entry_kind::file) return fail(fault::invalid, "The saved state of the VM is no regular file");
+    if (entry.kind != entry_kind::file) return fail(fault::invalid, "The saved state of the VM is not a regular file");
     if (auto fits = to.rules.count(entry); !fits) return tl::unexpected{fits.error()};
     return verdict{{std::string{saved_state}, {}, std::exchange(to.has_state, true)}, to.sink};
   }
@@ -188,12 +189,12 @@ outcome<std::optional<entry_judge::verdict>> backup_judge::into(tree& to, std::s
 }
 
 outcome<void> backup_judge::finish() const {
-  if (!layout_ && !text_seen_) return fail(fault::invalid, "The file is no backup: it has no \"" + wanted_ + "\"");
+  if (!layout_ && !text_seen_) return fail(fault::invalid, "The file is not a backup: it has no \"" + wanted_ + '"');
   for (auto& each : trees_) {
     bool whole = layout_->is_instance ? each.rules.finish(true, false).has_value() : each.seen || each.has_disk;
     if (whole) continue;
     auto missing = layout_->has_disk ? "has no disk" : layout_->is_instance ? "has no rootfs" : "is missing";
-    return fail(fault::invalid, "The backup is not whole: \"" + each.path + "\" " + missing);
+    return fail(fault::invalid, "The backup is incomplete: \"" + each.path + "\" " + missing);
   }
   return {};
 }

@@ -176,7 +176,7 @@ outcome<void> disk_sink::begin_file(const placement& at, uint64_t size) {
 
 outcome<void> disk_sink::write(uint64_t offset, const char* data, size_t size) {
   if (offset > file_size_ || size > file_size_ - offset)
-    return fail(fault::invalid, "The image has a file longer than it says, \"" + file_path_ + "\"");
+    return fail(fault::invalid, "The image has a file that is longer than its declared size, \"" + file_path_ + '"');
   if (!sparse_) return write_at(offset, data, size);
   for (size_t done = 0; done < size;) {
     const bool zeros = is_zero(data + done, std::min(hole_block, size - done));

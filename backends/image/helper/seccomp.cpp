@@ -21,7 +21,7 @@ constexpr uint32_t this_machine = AUDIT_ARCH_X86_64;
 #elif defined(__aarch64__)
 constexpr uint32_t this_machine = AUDIT_ARCH_AARCH64;
 #else
-#error "Name the audit architecture of this machine"
+#error "Add the audit architecture of this CPU"
 #endif
 
 constexpr int allowed[] = {

@@ -158,7 +158,7 @@ outcome<void> walker::list(const pending_directory& of) {
     memory<sqfs_dir_entry_t> entry{raw};
     std::string_view name{reinterpret_cast<const char*>(entry->name), size_t{entry->size} + 1};
     if (name == "." || name.find('/') != name.npos || name.find('\0') != name.npos)
-      return fail(fault::invalid, "The squashfs of the image has a name that is none");
+      return fail(fault::invalid, "The squashfs of the image has an invalid file name");
     sqfs_inode_generic_t* inode = nullptr;
     if (e = sqfs_dir_reader_get_inode(directories_.get(), &inode); e != 0) return broken(e);
     if (auto ok = take(of.path + "/" + std::string{name}, memory<sqfs_inode_generic_t>{inode}); !ok) return ok;

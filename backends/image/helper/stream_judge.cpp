@@ -36,8 +36,9 @@ outcome<std::optional<entry_judge::verdict>> stream_judge::judge(const archive_e
   auto named = std::find_if(streams_.begin(), streams_.end(), [&](auto& each) { return each.path == *path; });
   bool known = named != streams_.end(), index = *path == index_path, header = *path == header_path;
   if (!known && !index && !header)
-    return fail(fault::unsupported, "The backup holds what its index does not name (subvolumes inside, perhaps)");
-  if (entry.kind != entry_kind::file) return fail(fault::invalid, "\"" + *path + "\" is no regular file");
+    return fail(fault::unsupported,
+                "The backup contains files that its index does not list (nested subvolumes, perhaps)");
+  if (entry.kind != entry_kind::file) return fail(fault::invalid, "\"" + *path + "\" is not a regular file");
   if (header && entry.size > metadata_size_max) return fail(fault::too_large, "The backup's header is too large");
   if (std::exchange(known ? named->seen : index ? index_seen_ : text_seen_, true))
     return fail(fault::invalid, "The backup has more than one \"" + *path + "\"");
@@ -47,7 +48,7 @@ outcome<std::optional<entry_judge::verdict>> stream_judge::judge(const archive_e
 
 outcome<void> stream_judge::finish() const {
   for (auto& each : streams_)
-    if (!each.seen) return fail(fault::invalid, "The backup is not whole: it has no \"" + each.path + "\"");
+    if (!each.seen) return fail(fault::invalid, "The backup is incomplete: it has no \"" + each.path + '"');
   return {};
 }
 

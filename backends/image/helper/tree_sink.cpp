@@ -59,7 +59,7 @@ outcome<void> check_sink::write(uint64_t offset, const char* data, size_t size) 
     std::copy_n(data, std::min(size, disk_head_.size() - offset), disk_head_.begin() + static_cast<ptrdiff_t>(offset));
   if (!in_text_) return {};
   if (offset > text_.size() || size > text_.size() - offset)
-    return fail(fault::invalid, wanted_ + " is longer than it says");
+    return fail(fault::invalid, wanted_ + " is longer than its declared size");
   std::copy_n(data, size, text_.begin() + static_cast<ptrdiff_t>(offset));
   return {};
 }

@@ -59,7 +59,7 @@ private:
     total_ = std::max(what_.size, reply.total);
     if (what_.size > 0 && reply.total > 0 && reply.total != what_.size)
       return fail(fault::invalid, place() + " has " + std::to_string(reply.total) +
-                                      " bytes, where its server had said " + std::to_string(what_.size));
+                                      " bytes, but its server announced " + std::to_string(what_.size));
     if (reply.total > bytes_max_) return no_room();
     if (reply.from == have_) return {};
     have_ = reply.from; // all anew
@@ -71,7 +71,7 @@ private:
   outcome<void> take(std::string_view bytes) {
     if (what_.size > 0 && have_ + bytes.size() > what_.size)
       return fail(fault::invalid,
-                  place() + " is longer than the " + std::to_string(what_.size) + " bytes that its server had said");
+                  place() + " is longer than the " + std::to_string(what_.size) + " bytes that its server announced");
     if (have_ + bytes.size() > bytes_max_) return no_room();
     while (!bytes.empty()) {
       auto n = pwrite(file_.get(), bytes.data(), bytes.size(), static_cast<off_t>(have_));
@@ -87,13 +87,12 @@ private:
 
   outcome<fetched_file> finish(web_reply reply) {
     if (what_.sha256.empty() || sum_.hex() == what_.sha256) return fetched_file{std::move(file_), std::move(reply)};
-    std::string which = what_.own_sum ? "was asked for" : "its server had promised";
-    return fail(fault::invalid, place() + " is not the file that " + which + ": its SHA-256 is another one");
+    std::string which = what_.own_sum ? "was requested" : "its server announced";
+    return fail(fault::invalid, place() + " is not the file that " + which + ": its SHA-256 differs");
   }
 
   tl::unexpected<error> no_room() const {
-    return fail(fault::too_large,
-                place() + " is larger than the " + std::to_string(bytes_max_) + " bytes that may come");
+    return fail(fault::too_large, place() + " is larger than the limit of " + std::to_string(bytes_max_) + " bytes");
   }
   tl::unexpected<error> broken() const {
     return fail(fault::backend_failed,
@@ -159,7 +158,7 @@ web_transfer text_request(const std::string& url, const web_route& by) {
 
 outcome<void> check_text_status(const std::string& url, int status) {
   if (status == 200) return {};
-  if (status == 404) return fail(fault::not_found, shown_web_url(url) + " is not there");
+  if (status == 404) return fail(fault::not_found, shown_web_url(url) + " does not exist");
   return fail(fault::backend_failed, shown_web_url(url) + " answered with status " + std::to_string(status));
 }
 

@@ -13,7 +13,7 @@ constexpr std::string_view one_wait = "20";         // seconds, less than a sile
 constexpr uint64_t answer_max = 1 << 20;
 
 tl::unexpected<error> refused(const image_target& to, const std::string& why) {
-  return fail(fault::backend_failed, shown_web_url(to.server) + " did not take the image: " + why);
+  return fail(fault::backend_failed, shown_web_url(to.server) + " did not accept the image: " + why);
 }
 
 // An answer of LXD's API: its `metadata`, which is an operation.

@@ -49,10 +49,9 @@ outcome<void> check_image_place(const image_place& place) {
     return fail(fault::invalid, "Unknown protocol of an image server: \"" + place.protocol + '"');
   auto& url = place.server;
   if (!url.starts_with("https://") || !is_plain_url(url))
-    return fail(fault::invalid,
-                "Images come from servers with an https URL, not from \"" + url.substr(0, url_bytes_max) + '"');
+    return fail(fault::invalid, "An image server must have an https URL, not \"" + url.substr(0, url_bytes_max) + '"');
   if (place.protocol != "direct" && url.find_first_of("?#") != url.npos)
-    return fail(fault::invalid, "The URL of an image server has no query");
+    return fail(fault::invalid, "The URL of an image server must not have a query");
   return {};
 }
 
@@ -78,8 +77,8 @@ outcome<image_upload> fetch_image(const found_image& image, const image_place& p
   auto total = size_of_files(image);
   auto room = std::min(bytes_max, room_in(spool));
   if (total > room)
-    return fail(fault::too_large,
-                "The image has " + std::to_string(total) + " bytes, and there is room for " + std::to_string(room));
+    return fail(fault::too_large, "The image has " + std::to_string(total) + " bytes, but only " +
+                                      std::to_string(room) + " are available");
   image_upload out;
   uint64_t before = 0;
   std::string form;

@@ -101,8 +101,7 @@ outcome<found_image> ask_lxd(const image_place& place, const server_call& call) 
   if (!image) return tl::unexpected{image.error()};
   auto fingerprint = word(*image, "fingerprint");
   if (!is_fingerprint(fingerprint) || !fingerprint.starts_with(*wanted))
-    return fail(fault::backend_failed,
-                shown_web_url(place.server) + " answered with another image than it was asked for");
+    return fail(fault::backend_failed, shown_web_url(place.server) + " returned a different image than was requested");
   return described(place, *image);
 }
 

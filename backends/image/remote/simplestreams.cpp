@@ -277,7 +277,7 @@ found_image describe(const choice& of) {
 outcome<std::vector<std::string>> product_lists(std::string_view index) {
   auto document = parse_json_text(index).value_or(json{});
   auto& entries = part(document, "index");
-  if (!entries.is_object()) return fail(fault::backend_failed, "its index is no simplestreams index");
+  if (!entries.is_object()) return fail(fault::backend_failed, "its index is not a simplestreams index");
   std::vector<std::string> out;
   for (auto& entry : entries) {
     auto path = word(entry, "path");

@@ -24,13 +24,13 @@ constexpr auto mount_patience = 20 * kj::SECONDS; // the device may have been pl
 constexpr uint32_t content_seconds = 60;          // for one piece of it
 
 tl::unexpected<error> no_agent() {
-  return fail(fault::wrong_state, "No agent answers in the instance: it has not started yet, or there is none");
+  return fail(fault::wrong_state, "No agent answers in the instance: it has not started yet, or is not installed");
 }
 tl::unexpected<error> too_late() { return fail(fault::timed_out, "The agent in the instance did not answer in time"); }
 tl::unexpected<error> broken(const kj::Exception& why) {
   if (why.getType() == kj::Exception::Type::UNIMPLEMENTED)
-    return fail(fault::unsupported, "The agent in the instance is too old for that");
-  return fail(fault::backend_failed, "The agent in the instance has gone, or gave a wrong answer");
+    return fail(fault::unsupported, "The agent in the instance is too old for this request");
+  return fail(fault::backend_failed, "The agent in the instance has disconnected, or sent an invalid reply");
 }
 
 class client final : public agent_client {
@@ -75,7 +75,7 @@ public:
     }
     auto end = std::make_shared<command_end>();
     end->done.reset(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
-    if (!end->done) return fail_errno(errno, "Cannot make an eventfd");
+    if (!end->done) return fail_errno(errno, "Cannot create an eventfd");
     auto running = ask<std::unique_ptr<remote_command>>(patience, [&](agent_session& with) {
       auto command = std::make_unique<remote_command>(connection_->port(), plan, std::move(loops), end);
       auto request = with.agent().execRequest();

@@ -39,7 +39,7 @@ void agent_session::gate::look_at(capnp::MessageReader& message) {
   switch (message.getRoot<capnp::rpc::Message>().which()) {
     case capnp::rpc::Message::CALL:
     case capnp::rpc::Message::BOOTSTRAP:
-      KJ_REQUIRE(++open_calls_ <= open_calls_max, "The guest calls too much");
+      KJ_REQUIRE(++open_calls_ <= open_calls_max, "The guest has too many open calls");
       break;
     case capnp::rpc::Message::FINISH: // of a call that there is: the RPC ends with any other
       if (open_calls_ > 0) --open_calls_;

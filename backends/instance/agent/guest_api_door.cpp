@@ -33,7 +33,7 @@ private:
 kj::Promise<void> guest_api_door::connect(ConnectContext context) {
   if (counted_.use_count() > connections_max) return KJ_EXCEPTION(OVERLOADED, "Too many connections");
   auto socket = connect_to_path(socket_);
-  if (!socket) return KJ_EXCEPTION(DISCONNECTED, "The guest API does not listen");
+  if (!socket) return KJ_EXCEPTION(DISCONNECTED, "The guest API is not listening");
   context.getResults().setInput(
       kj::heap<connection>(port_, std::move(socket), context.getParams().getOutput(), counted_));
   return kj::READY_NOW;

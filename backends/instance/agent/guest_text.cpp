@@ -82,7 +82,7 @@ guest_report report_of(Report::Reader from) {
 
 outcome<file_info> tame(file_info info) {
   bool whole = info.type == 'f' ? info.streamed : info.type == 'd' || info.type == 'l';
-  if (!whole) return fail(fault::backend_failed, "The agent in the instance tells of no kind of file");
+  if (!whole) return fail(fault::backend_failed, "The agent in the instance reported an unknown file type");
   return info;
 }
 

@@ -47,7 +47,7 @@ void append_marked(std::string& to, std::string_view plain) {
   }
 }
 
-kj::Exception is_over() { return KJ_EXCEPTION(DISCONNECTED, "The session is over"); }
+kj::Exception is_over() { return KJ_EXCEPTION(DISCONNECTED, "The session has ended"); }
 
 } // namespace
 

@@ -30,7 +30,7 @@ constexpr char delimiter = '\xff'; // in no JSON: whoever reads forgets what cam
 
 tl::unexpected<error> silent() { return fail(fault::timed_out, "QEMU's agent in the instance did not answer in time"); }
 tl::unexpected<error> nonsense() {
-  return fail(fault::backend_failed, "QEMU's agent in the instance answers nonsense");
+  return fail(fault::backend_failed, "QEMU's agent in the instance sent an invalid reply");
 }
 
 /// The port as a stream of lines, which may begin with what others were told.

@@ -39,7 +39,7 @@ remote_command::remote_command(kj::UnixEventPort& port, exec_plan& plan, unique_
 
 remote_command::~remote_command() {
   close_all();
-  end_->tell(fail(fault::cancelled, "The command was given up"));
+  end_->tell(fail(fault::cancelled, "The command was abandoned"));
 }
 
 void remote_command::fill(Agent::ExecParams::Builder params, const exec_plan& plan) {
@@ -69,19 +69,19 @@ void remote_command::run(Process::Client process, ByteStream::Client input) {
     sender_ = std::make_unique<fd_sender>(fds_[0], kj::mv(input));
     sent_ = sender_->run().catch_([](kj::Exception&&) {}).eagerlyEvaluate(nullptr);
   }
-  ended_ =
-      process.waitRequest()
-          .send()
-          .then(
-              [this](capnp::Response<Process::WaitResults>&& answer) {
-                close_all();
-                end_->tell(answer.getStatus() & 0xff);
-              },
-              [this](kj::Exception&&) {
-                close_all();
-                end_->tell(fail(fault::backend_failed, "The agent in the instance has gone, and the command with it"));
-              })
-          .eagerlyEvaluate(nullptr);
+  ended_ = process.waitRequest()
+               .send()
+               .then(
+                   [this](capnp::Response<Process::WaitResults>&& answer) {
+                     close_all();
+                     end_->tell(answer.getStatus() & 0xff);
+                   },
+                   [this](kj::Exception&&) {
+                     close_all();
+                     end_->tell(fail(fault::backend_failed,
+                                     "The agent in the instance has disconnected, and the command was lost"));
+                   })
+               .eagerlyEvaluate(nullptr);
 }
 
 /// Who reads from us sees the end of it, also while the guest still holds its streams.

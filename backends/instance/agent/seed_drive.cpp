@@ -176,7 +176,7 @@ outcome<void> write_share(const std::filesystem::path& directory, const std::map
 outcome<void> write_seed_drive(const std::string& path, const std::map<std::string, std::string>& files,
                                const std::string& agent_program) {
   for (auto& [name, text] : files)
-    if (!is_plain(name)) return fail(fault::invalid, "The config drive has no place for a file " + name);
+    if (!is_plain(name)) return fail(fault::invalid, "Invalid file name for the config drive: " + name);
   auto agent = mapped_file::open(agent_program);
   if (!agent) return tl::unexpected{agent.error()};
   return replace_image(path, seed_label, files, agent->bytes());

@@ -54,7 +54,7 @@ kj::Promise<void> loop_fd::write(const void* data, size_t size) {
     } else if (errno == EAGAIN) {
       return observer().whenBecomesWritable().then([this, from, size] { return write(from, size); });
     } else if (errno != EINTR) {
-      return KJ_EXCEPTION(DISCONNECTED, "Nobody reads");
+      return KJ_EXCEPTION(DISCONNECTED, "The stream has no reader");
     }
   }
   return kj::READY_NOW;

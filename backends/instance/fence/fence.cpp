@@ -66,21 +66,22 @@ outcome<void> fence::set_deadline(time until) const {
   ::unlink(fresh.c_str());
   if (::symlink((this_boot() + std::to_string(until.count())).c_str(), fresh.c_str()) != 0 ||
       ::rename(fresh.c_str(), (folder_ + "/until").c_str()) != 0)
-    return fail_errno(errno, "Cannot write the end of the lease in " + folder_);
+    return fail_errno(errno, "Cannot write the expiry of the member lease in " + folder_);
   return is_first ? sync_folder(folder_) : outcome<void>{};
 }
 
 outcome<void> fence::lift() const {
   if (::unlink((folder_ + "/until").c_str()) == 0 || errno == ENOENT) return {};
-  return fail_errno(errno, "Cannot remove the end of the lease in " + folder_);
+  return fail_errno(errno, "Cannot remove the expiry of the member lease in " + folder_);
 }
 
 outcome<void> fence::admit(const std::string& key) const {
   if (is_closed())
-    return fail(fault::unavailable, "This member has no lease, so another one may start the instance; it gets one when "
-                                    "it reaches a majority of the cluster's voters");
+    return fail(fault::unavailable, "This member has no lease, so another member may start the instance; it gets a "
+                                    "lease when it reaches a majority of the cluster's voters");
   if (auto made = make_folders(); !made) return made;
-  if (!make_mark(inside_folder() + '/' + key)) return fail_errno(errno, "Cannot note the instance in " + folder_);
+  if (!make_mark(inside_folder() + '/' + key))
+    return fail_errno(errno, "Cannot register the instance for fencing in " + folder_);
   return {};
 }
 

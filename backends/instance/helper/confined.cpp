@@ -35,7 +35,7 @@ outcome<unique_fd> make_directories(int root, const std::string& path) {
   auto parent = make_directories(root, parts.parent);
   if (!parent) return parent;
   if (::mkdirat(parent->get(), parts.name.c_str(), 0755) < 0 && errno != EEXIST)
-    return fail_errno(errno, "Cannot make the directory " + path);
+    return fail_errno(errno, "Cannot create the directory " + path);
   auto made = open_confined(root, path, O_PATH | O_DIRECTORY);
   if (!made) return fail_errno(errno, "Cannot open the directory " + path);
   return made;

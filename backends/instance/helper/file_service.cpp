@@ -94,7 +94,7 @@ outcome<void> stream_out(int socket, int from) {
     if (!write_all(socket, {buffer.data(), static_cast<size_t>(got)}, "the stream")) ::_exit(1);
   }
   char byte = 0;
-  if (::read(socket, &byte, 1) != 1) return fail_errno(errno, "The daemon has gone");
+  if (::read(socket, &byte, 1) != 1) return fail_errno(errno, "The daemon has disconnected");
   ::shutdown(socket, SHUT_WR);
   return {};
 }
@@ -105,7 +105,7 @@ outcome<void> stream_in(int socket, unique_fd to, const std::string& path) {
     ::alarm(0);
     auto got = ::read(socket, buffer.data(), buffer.size());
     if (got < 0 && errno == EINTR) continue;
-    if (got < 0) return fail_errno(errno, "The upload of " + path + " broke off");
+    if (got < 0) return fail_errno(errno, "The upload of " + path + " was interrupted");
     ::alarm(patience_seconds);
     if (got == 0) break;
     TRY(write_all(to.get(), {buffer.data(), static_cast<size_t>(got)}, path));
@@ -126,7 +126,7 @@ outcome<void> read_path(int socket, const opened_root& root, const std::string& 
   if (type == 'l') {
     char buffer[PATH_MAX];
     auto n = ::readlinkat(file.get(), "", buffer, sizeof buffer);
-    if (n < 0) return fail_errno(errno, "Cannot read the link " + path);
+    if (n < 0) return fail_errno(errno, "Cannot read the symbolic link " + path);
     target = absolute_target(path, std::string{buffer, static_cast<size_t>(n)});
   } else {
     content = reopen(root.proc.get(), file.get(), O_RDONLY | (type == 'd' ? O_DIRECTORY : 0));
@@ -199,7 +199,7 @@ outcome<void> make_other(const opened_root& root, const std::string& path, schem
     if (how.getType() == 'd' ? static_cast<bool>(open_confined(root.directory.get(), path, O_PATH | O_DIRECTORY))
                              : is_link_to(parent.get(), name, view(how.getTarget())))
       return {};
-    return fail(fault::already_exists, "There is already something else at " + path);
+    return fail(fault::already_exists, "A file of another type already exists at " + path);
   }
   if (made < 0) return fail_errno(errno, "Cannot create " + path);
   unique_fd fd{::openat(parent.get(), name, O_PATH | O_NOFOLLOW | O_CLOEXEC)};
@@ -219,7 +219,7 @@ outcome<void> write_path(int socket, const opened_root& root, const std::string&
     return stream_in(socket, std::move(fd), path);
   }
   if (how.getType() != 'd' && how.getType() != 'l')
-    return fail(fault::invalid, "Only files, directories and links can be made");
+    return fail(fault::invalid, "Only files, directories and symbolic links can be created");
   auto made = make_other(root, path, how);
   return made ? send_message(socket, done_answer()) : made;
 }

@@ -29,7 +29,7 @@ int wait_for_end(void*) {
 outcome<unique_fd> open_user_namespace(const id_maps& maps) {
   alignas(16) std::array<char, 16 << 10> stack;
   pid_t child = ::clone(wait_for_end, stack.data() + stack.size(), CLONE_NEWUSER | CLONE_VM | SIGCHLD, nullptr);
-  if (child < 0) return fail(fault::unsupported, "This kernel makes no user namespace");
+  if (child < 0) return fail(fault::unsupported, "The kernel cannot create a user namespace");
   auto proc = "/proc/" + std::to_string(child);
   auto written =
       write_file(proc + "/uid_map", maps.uids).and_then([&] { return write_file(proc + "/gid_map", maps.gids); });

@@ -155,7 +155,7 @@ outcome<void> write_limits(const cgroup_tree& groups, const std::string& key, co
   protect_memory(groups, key);
   if (left.empty()) return {};
   auto& failed = *left.front();
-  return fail(fault::backend_failed, "The kernel does not take " + failed.file + " = " +
+  return fail(fault::backend_failed, "The kernel rejects " + failed.file + " = " +
                                          wanted_of(failed, groups.path(key, failed.controller)) +
                                          (failed.file.starts_with("memory.") ? "; more may be in use" : ""));
 }
@@ -166,8 +166,7 @@ outcome<std::vector<cgroup_value>> disk_limits_of(const std::vector<disk_limit>&
     bool bounded = std::any_of(std::begin(throttles), std::end(throttles), [&](auto& t) { return disk.*t.amount > 0; });
     if (!bounded) continue;
     auto device = disk_below(disk.path);
-    if (device.empty())
-      return fail(fault::unsupported, "No disk lies below " + disk.path + " whose I/O could be bound");
+    if (device.empty()) return fail(fault::unsupported, "Cannot limit I/O: no block device backs " + disk.path);
     for (auto& t : throttles) {
       if (disk.*t.amount == 0) continue;
       auto amount = std::to_string(disk.*t.amount);
@@ -193,7 +192,7 @@ outcome<void> write_disk_limits(const cgroup_tree& groups, const std::string& ke
     for (auto& t : throttles) clear(t.v1_file, " 0");
   for (auto& limit : wanted)
     if (!put(group + "/" + limit.file, limit.value))
-      return fail(fault::backend_failed, "The kernel does not take " + limit.file + " = " + limit.value);
+      return fail(fault::backend_failed, "The kernel rejects " + limit.file + " = " + limit.value);
   return {};
 }
 

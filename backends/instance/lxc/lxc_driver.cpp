@@ -64,7 +64,7 @@ outcome<void> ask_init(pid_t leader) {
   auto number = has(blocked, SIGRTMIN + 3) ? SIGRTMIN + 3 : SIGPWR;
   auto sent = signal_process(leader, number);
   if (!sent || has(expected, number)) return sent;
-  return fail(fault::busy, "The instance's init may not have heard that it is to stop"); // sigwait() does not show here
+  return fail(fault::busy, "The instance's init may have missed the shutdown signal"); // sigwait() does not show here
 }
 
 /// The groups of all containers lie in one, which the host's other groups leave as much processor time as one of them
@@ -121,7 +121,7 @@ public:
     if (auto ready = prepare(); !ready) return tl::unexpected{ready.error()};
     if (host_.syscalls.empty() && !notified_calls(plan.config).empty())
       return fail(fault::unsupported,
-                  "This kernel does not tell of system calls: security.syscalls.intercept.* cannot work");
+                  "The kernel does not support seccomp notifications, which security.syscalls.intercept.* requires");
     auto maps = maps_of(plan.ids, get(plan.config, "raw.idmap"));
     if (!maps) return tl::unexpected{maps.error()};
     auto settings = make_settings(plan, *maps, host_);
@@ -145,7 +145,8 @@ public:
       return tl::unexpected{reply.error()};
     }
     auto found = read_found(*reply);
-    if (!found || !*found || reply->fds.size() != 2) return fail(fault::internal, "The lxc helper gave a wrong answer");
+    if (!found || !*found || reply->fds.size() != 2)
+      return fail(fault::internal, "The lxc helper sent an invalid reply");
     protect_memory(cgroups_, plan.key);
     return boot_result{(*found)->leader, (*found)->monitor, (*found)->monitor_start, std::move(reply->fds[0]),
                        std::move(reply->fds[1])};
@@ -189,7 +190,7 @@ public:
     job_place place{key, leader, job_place::trade::commands};
     auto reply = ask_job(place, request, fds);
     if (!reply) return tl::unexpected{reply.error()};
-    if (plan.interactive && reply->fds.size() != 1) return fail(fault::internal, "The lxc helper gave no terminal");
+    if (plan.interactive && reply->fds.size() != 1) return fail(fault::internal, "The lxc helper returned no terminal");
     auto pty = plan.interactive ? std::move(reply->fds[0]) : unique_fd{};
     return std::make_unique<lxc_exec>(std::move(reply->socket), std::move(pty), waiting_, std::move(place));
   }
@@ -202,7 +203,7 @@ public:
   outcome<std::unique_ptr<exec_session>> console(const std::string& key, uint16_t width, uint16_t height) override {
     auto reply = zygote_.run(attach_request(job(key, entry_job), width, height));
     if (!reply) return tl::unexpected{reply.error()};
-    if (reply->fds.size() != 1) return fail(fault::internal, "The lxc helper gave no console");
+    if (reply->fds.size() != 1) return fail(fault::internal, "The lxc helper returned no console");
     return std::make_unique<lxc_console>(std::move(reply->socket), std::move(reply->fds[0]));
   }
 
@@ -317,7 +318,7 @@ private:
     for (auto folder : {exec_sockets, entrances}) ::mkdir((place_.lxcpath + folder).c_str(), 0700);
     auto locks = place_.lxcpath + start_locks;
     if (unique_fd file{::open(locks.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600)}; !file)
-      return fail_errno(errno, "Cannot make " + locks);
+      return fail_errno(errno, "Cannot create " + locks);
     bool there = policies_written_ && ::access(host_.seccomp_deny.c_str(), F_OK) == 0 &&
                  ::access(host_.seccomp_deny_nesting.c_str(), F_OK) == 0;
     if (there) return {};
@@ -414,7 +415,7 @@ outcome<void> driver::set_frozen(const std::string& key, bool frozen) {
     return reply ? outcome<void>{} : tl::unexpected{reply.error()};
   }
   if (!cgroups_.write(key, "", "cgroup.freeze", frozen ? "1" : "0"))
-    return fail_errno(errno, frozen ? "Cannot freeze the instance" : "Cannot thaw the instance");
+    return fail_errno(errno, frozen ? "Cannot freeze the instance" : "Cannot unfreeze the instance");
   for (;;) {
     char text[256] = {};
     if (::pread(events.get(), text, sizeof text - 1, 0) < 0)

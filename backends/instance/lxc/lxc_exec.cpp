@@ -34,7 +34,7 @@ outcome<int> lxc_exec::result() {
   ended_ = true;
   return reply->answer.read([](auto a) -> outcome<int> {
     if (a.isEnded()) return a.getEnded();
-    return fail(fault::internal, "The lxc helper gave a wrong answer");
+    return fail(fault::internal, "The lxc helper sent an invalid reply");
   });
 }
 
@@ -68,7 +68,7 @@ void lxc_exec::forget() {
   forgotten_ = send_message(socket_.get(), done).has_value();
 }
 
-outcome<void> lxc_console::signal(int) { return fail(fault::unsupported, "A console takes no signals"); }
+outcome<void> lxc_console::signal(int) { return fail(fault::unsupported, "Signals cannot be sent to a console"); }
 
 outcome<void> lxc_console::resize(uint16_t width, uint16_t height) {
   send_message(socket_.get(), message<schema::HelperSignal>::make([&](schema::HelperSignal::Builder s) {
@@ -85,14 +85,14 @@ constexpr uint32_t visit_seconds = 10; // with a job that may have been stopped
 /// A socket's name may be longer than the kernel takes: it is named through its folder.
 outcome<unique_fd> call(const std::string& folder, const std::string& operation) {
   unique_fd dir{::open(folder.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC)};
-  if (!dir) return fail_errno(errno, "Cannot open the folder of commands");
+  if (!dir) return fail_errno(errno, "Cannot open the directory of running commands");
   sockaddr_un name{};
   name.sun_family = AF_UNIX;
   auto path = "/proc/self/fd/" + std::to_string(dir.get()) + "/" + operation;
   if (path.size() >= sizeof name.sun_path) return fail(fault::not_found, "There is no such command");
   path.copy(name.sun_path, path.size());
   unique_fd socket{::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
-  if (!socket) return fail_errno(errno, "Cannot make a socket");
+  if (!socket) return fail_errno(errno, "Cannot create a socket");
   limit_waiting(socket.get(), visit_seconds); // also of connect
   if (::connect(socket.get(), reinterpret_cast<sockaddr*>(&name), sizeof name) == 0) return socket;
   if (errno != ECONNREFUSED && errno != ENOENT) return fail_errno(errno, "The command does not answer");
@@ -131,7 +131,7 @@ outcome<found_exec> find_exec(const std::string& lxcpath, const std::string& ope
   limit_waiting(socket->get(), 0);
   found_exec out;
   auto pty = reply->answer.read([&](schema::HelperAnswer::Reader a) -> outcome<unique_fd> {
-    if (!a.isKept()) return fail(fault::internal, "The lxc helper gave a wrong answer");
+    if (!a.isKept()) return fail(fault::internal, "The lxc helper sent an invalid reply");
     auto kept = a.getKept();
     out.note = bytes_of(kept.getNote());
     out.output = bytes_of(kept.getOutput());

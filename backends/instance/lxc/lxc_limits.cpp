@@ -91,7 +91,7 @@ outcome<std::string> cpu_set(std::string_view limit, const std::string& key, con
   if (wanted.empty()) return fail(fault::invalid, "limits.cpu is neither a number nor a set: " + std::string{limit});
   for (int cpu : wanted)
     if (std::find(host.cpus.begin(), host.cpus.end(), cpu) == host.cpus.end())
-      return fail(fault::invalid, "limits.cpu names CPU " + std::to_string(cpu) + ", which this host has not");
+      return fail(fault::invalid, "limits.cpu names CPU " + std::to_string(cpu) + ", which this host does not have");
   return std::string{limit};
 }
 
@@ -100,10 +100,11 @@ outcome<void> add_cpus(collector& to) {
   to.add({"cpuset", "cpuset.cpus", "", "cpuset.cpus", ""}, set);
   auto nodes = to.get("limits.cpu.nodes");
   auto wanted = parse_cpu_list(nodes);
-  if (!nodes.empty() && wanted.empty()) return fail(fault::invalid, "limits.cpu.nodes is no set of nodes");
+  if (!nodes.empty() && wanted.empty()) return fail(fault::invalid, "limits.cpu.nodes is not a set of nodes");
   for (int node : wanted)
     if (std::find(to.host.nodes.begin(), to.host.nodes.end(), node) == to.host.nodes.end())
-      return fail(fault::invalid, "limits.cpu.nodes names node " + std::to_string(node) + ", which this host has not");
+      return fail(fault::invalid,
+                  "limits.cpu.nodes names node " + std::to_string(node) + ", which this host does not have");
   to.add({"cpuset", "cpuset.mems", "", "cpuset.mems", ""}, std::string{nodes});
   return {};
 }
@@ -128,7 +129,7 @@ outcome<void> add_shares(collector& to) {
   auto allowance = to.get("limits.cpu.allowance");
   auto rest = to.get("limits.cpu.priority", "10");
   uint64_t priority = take_number(rest).value_or(11), percent = 100;
-  if (priority > 10) return fail(fault::invalid, "limits.cpu.priority is not within 0 and 10");
+  if (priority > 10) return fail(fault::invalid, "limits.cpu.priority must be between 0 and 10");
   quota hard;
   if (allowance.ends_with('%')) {
     rest = allowance;
@@ -158,7 +159,7 @@ outcome<void> add_disk_weight(collector& to) {
   auto level = to.get("limits.disk.priority");
   if (to.host.disk_weight.empty() && level.empty()) return {};
   if (to.host.disk_weight.empty())
-    return fail(fault::unsupported, "limits.disk.priority: the kernel of this host cannot weigh disk I/O");
+    return fail(fault::unsupported, "limits.disk.priority: the host's kernel does not support I/O weights");
   auto rest = level;
   auto weight =
       level.empty() ? std::string{} : std::to_string(std::max<uint64_t>(take_number(rest).value_or(5) * 100, 10));
@@ -177,7 +178,8 @@ outcome<void> add_huge_pages(collector& to) {
     bool has = std::find(to.host.huge_pages.begin(), to.host.huge_pages.end(), page) != to.host.huge_pages.end();
     if (!has && limit.empty()) continue;
     if (!has)
-      return fail(fault::unsupported, "limits.hugepages." + page + ": this host has no control group for such pages");
+      return fail(fault::unsupported,
+                  "limits.hugepages." + page + ": this host has no hugetlb cgroup for this page size");
     auto bytes = TRY(limit.empty() ? outcome<uint64_t>{0} : parse_size(limit, to.host.memory));
     auto v1 = "hugetlb." + page + ".limit_in_bytes", v2 = "hugetlb." + page + ".max";
     to.add({"hugetlb", v1.c_str(), "-1", v2.c_str(), "max"}, limit.empty() ? "" : std::to_string(bytes));

@@ -200,7 +200,7 @@ job_request write_request(const job_address& job, const file_root& root, const s
 
 outcome<std::optional<instance_found>> read_found(const job_reply& reply) {
   return reply.answer.read([](auto a) -> outcome<std::optional<instance_found>> {
-    if (!a.isFound()) return fail(fault::internal, "The lxc helper gave a wrong answer");
+    if (!a.isFound()) return fail(fault::internal, "The lxc helper sent an invalid reply");
     auto f = a.getFound();
     if (f.getLeader() <= 0) return std::nullopt;
     return instance_found{f.getLeader(), f.getMonitor(), f.getMonitorStart(), false};
@@ -209,7 +209,7 @@ outcome<std::optional<instance_found>> read_found(const job_reply& reply) {
 
 outcome<std::string> read_log(const job_reply& reply) {
   return reply.answer.read([](auto a) -> outcome<std::string> {
-    if (!a.isLog()) return fail(fault::internal, "The lxc helper gave a wrong answer");
+    if (!a.isLog()) return fail(fault::internal, "The lxc helper sent an invalid reply");
     auto data = a.getLog();
     return std::string{reinterpret_cast<const char*>(data.begin()), data.size()};
   });

@@ -189,7 +189,7 @@ outcome<void> check_line(std::string_view line) {
   if (is_card_key(key)) return {};
   auto row = std::find_if(std::begin(keys), std::end(keys), [key](auto& each) { return fits(each, key); });
   if (row == std::end(keys)) return wrong("has a key that liblxc does not know");
-  return can_be(*row, value) ? outcome<void>{} : wrong("has a value that its key does not take");
+  return can_be(*row, value) ? outcome<void>{} : wrong("has an invalid value for its key");
 }
 
 // "mount", "mount errno 1 [3,0,SCMP_CMP_MASKED_EQ,1]", or the name of an architecture: "[all]".
@@ -223,8 +223,7 @@ outcome<void> check_policy(std::string_view text, bool whole) {
   if (whole) {
     constexpr std::string_view kinds = "allowlist denylist whitelist blacklist";
     if (lines.size() < 2 || lines[0] != "2" || !is_one_of(words_in(lines[1])[0], kinds))
-      return fail(fault::invalid,
-                  "A policy of system calls begins with the lines \"2\" and \"allowlist\" or \"denylist\"");
+      return fail(fault::invalid, "A seccomp policy must start with the lines \"2\" and \"allowlist\" or \"denylist\"");
     lines.erase(lines.begin(), lines.begin() + 2);
   }
   for (auto line : lines) TRY(line == "reject_force_umount" ? outcome<void>{} : check_rule(line));

@@ -95,7 +95,7 @@ outcome<job_reply> zygote::run(const job_request& request, std::span<const int> 
     if (reply) reply->socket = std::move(job->socket);
     return reply;
   }
-  return fail(fault::backend_failed, "The lxc helper cannot begin a job");
+  return fail(fault::backend_failed, "The lxc helper cannot start a job");
 }
 
 } // namespace troupe::lxc

@@ -35,7 +35,7 @@ outcome<void> make_variables(const std::string& source, const std::string& targe
   if (!from || ::fstat(from.get(), &st) < 0) return fail_errno(errno, "Cannot open the firmware's template " + source);
   auto fresh = target + ".new";
   unique_fd to{::open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600)};
-  if (!to) return fail_errno(errno, "Cannot make " + fresh);
+  if (!to) return fail_errno(errno, "Cannot create " + fresh);
   for (off_t left = st.st_size; left > 0;) {
     auto n = ::sendfile(to.get(), from.get(), nullptr, static_cast<size_t>(left));
     if (n <= 0) return fail_errno(n < 0 ? errno : EIO, "Cannot write " + fresh);
@@ -69,7 +69,7 @@ outcome<boot_mode> boot_mode_of(const config_map& config, const architecture& ar
     return fail(fault::invalid, "security.csm=true needs security.secureboot=false: a BIOS checks no signatures");
   if (mode.empty()) mode = legacy ? "bios" : secure ? "uefi-secureboot" : "uefi-nosecureboot";
   if (mode == "bios" && !x86)
-    return fail(fault::unsupported, "Machines of the architecture " + std::string{arch.name} + " have no BIOS");
+    return fail(fault::unsupported, "VMs of the architecture " + std::string{arch.name} + " have no BIOS");
   return mode == "bios" ? boot_mode::bios : mode == "uefi-secureboot" ? boot_mode::secure : boot_mode::uefi;
 }
 

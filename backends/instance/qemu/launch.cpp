@@ -93,7 +93,7 @@ outcome<unique_fd> bounded_output() {
   unique_fd file{::memfd_create("qemu-output", MFD_CLOEXEC | MFD_ALLOW_SEALING)};
   if (!file || ::ftruncate(file.get(), output_max) < 0 ||
       ::fcntl(file.get(), F_ADD_SEALS, F_SEAL_GROW | F_SEAL_SHRINK | F_SEAL_SEAL) < 0)
-    return fail_errno(errno, "Cannot make room for QEMU's output");
+    return fail_errno(errno, "Cannot create a buffer for QEMU's output");
   return file;
 }
 

@@ -114,7 +114,7 @@ outcome<std::string> machine::free_port(port_use use) {
   if (ports == 0) return std::string{};
   for (int port : port_order(layout, use, ports))
     if (!taken.contains(port_name(port))) return port_name(port);
-  return fail(fault::unsupported, "The virtual machine has no free place for another device");
+  return fail(fault::unsupported, "The virtual machine has no free slot for another device");
 }
 
 outcome<void> machine::add(const drive_plan& drive) {
@@ -154,7 +154,7 @@ outcome<void> machine::remove_device(const std::string& device) {
   if (deletions_->changed.wait_for(hold, guest_patience, [&] { return !deletions_->awaited.contains(device); }))
     return {};
   deletions_->awaited.erase(device);
-  return fail(fault::timed_out, "Somebody inside the virtual machine does not let go of it");
+  return fail(fault::timed_out, "The guest does not release the device");
 }
 
 outcome<void> machine::remove(const drive_plan& drive) {
@@ -213,7 +213,7 @@ outcome<void> machine::add(const nic_plan& nic) {
   auto there = TRY(has(device_id(name)));
   if (there) return {};
   if (nic.queues.empty())
-    return fail(fault::unsupported, "Device \"" + name + "\": virtual machines cannot have such a card");
+    return fail(fault::unsupported, "Device \"" + name + "\": virtual machines do not support this NIC type");
   auto port = free_port(port_use::nic);
   if (!port) return tl::unexpected{named(name, port.error())};
   auto vhost = TRY(open_vhost_net(nic, launched_accelerator(process.pid) == "kvm"));
@@ -300,7 +300,8 @@ outcome<void> machine::hide(const mount_plan& folder) {
   if (served) TRY(unmount());
   auto let_go = remove_device(device_id(folder.device));
   if (!let_go && !served && let_go.error().code == fault::timed_out)
-    let_go = fail(fault::in_use, "virtiofsd has died, and somebody inside waits for it; restart the virtual machine");
+    let_go = fail(fault::in_use,
+                  "virtiofsd has died, and a process in the guest is waiting for it; restart the virtual machine");
   if (!let_go) return tl::unexpected{named(folder.device, let_go.error())};
   if (!served) // only now nobody waits for an answer any more
     TRY(unmount());
@@ -317,12 +318,12 @@ outcome<void> machine::has_screen() {
 
 outcome<unique_fd> machine::display(std::string_view protocol) {
   if (protocol != "spice" && protocol != "vnc")
-    return fail(fault::invalid, "The screen does not speak " + std::string{protocol});
+    return fail(fault::invalid, "The screen does not support " + std::string{protocol});
   TRY(has_screen());
   auto has_spice = [&] { return member_of(qmp->call("query-spice").value_or(json{}), "enabled") == true; };
   if (protocol == "spice" && !has_spice())
     return fail(fault::unsupported, "The virtual machine was started without SPICE: install it for QEMU (on Debian 13 "
-                                    "the package qemu-system-modules-spice) and start it anew");
+                                    "the package qemu-system-modules-spice) and restart the VM");
   auto sockets = TRY(make_socket_pair());
   // A viewer opens several at once: QEMU would take one for another under one name.
   static std::atomic<unsigned> viewers{0};
@@ -339,7 +340,7 @@ outcome<std::string> machine::screenshot() {
   TRY(has_screen());
   unique_fd file{::memfd_create("screenshot", MFD_CLOEXEC)};
   unique_fd to_write{file ? ::open(("/proc/self/fd/" + std::to_string(file.get())).c_str(), O_WRONLY | O_CLOEXEC) : -1};
-  if (!to_write) return fail_errno(errno, "Cannot make room for a screenshot");
+  if (!to_write) return fail_errno(errno, "Cannot create a buffer for a screenshot");
   auto set = TRY(qmp->call("add-fd", json::object(), to_write.get()));
   auto number = number_of(set, "fdset-id", -1);
   auto done = qmp->call("screendump", {{"filename", "/dev/fdset/" + std::to_string(number)}, {"format", "png"}});
@@ -347,7 +348,7 @@ outcome<std::string> machine::screenshot() {
   if (!done) return tl::unexpected{done.error()};
   struct stat st {};
   if (::fstat(file.get(), &st) < 0 || st.st_size <= 0 || static_cast<size_t>(st.st_size) > picture_max)
-    return fail(fault::backend_failed, "QEMU made no picture of the screen");
+    return fail(fault::backend_failed, "QEMU returned no screenshot");
   std::string picture(static_cast<size_t>(st.st_size), '\0');
   if (::pread(file.get(), picture.data(), picture.size(), 0) != st.st_size)
     return fail_errno(errno, "Cannot read the screenshot");

@@ -119,13 +119,12 @@ outcome<void> check(const boot_plan& plan) {
     if (auto value = get(plan.config, key); !value.empty() && value != harmless)
       return fail(fault::unsupported, std::string{key} + " is not supported for virtual machines");
   if (!plan.nodes.empty())
-    return fail(fault::unsupported, "Device \"" + plan.nodes[0].device + "\" cannot be given to virtual machines");
+    return fail(fault::unsupported, "Device \"" + plan.nodes[0].device + "\" is not supported for virtual machines");
   return {};
 }
 
 outcome<void> add_kernel(command_line& to, const std::string& volume) {
-  if (!to.arch().starter)
-    return fail(fault::unsupported, "boot.profile=micro is not there for machines of this architecture");
+  if (!to.arch().starter) return fail(fault::unsupported, "boot.profile=micro is not supported on this architecture");
   auto kernel = find_kernel(volume);
   if (!kernel) return tl::unexpected{kernel.error()};
   to.add("-bios", to.arch().starter);
@@ -318,7 +317,7 @@ outcome<void> add_seed(command_line& to, const std::string& seed) {
 
 outcome<void> add_nic(command_line& to, const nic_plan& plan, bool kvm) {
   if (plan.queues.empty())
-    return fail(fault::unsupported, "Device \"" + name_of(plan) + "\": virtual machines cannot have such a card");
+    return fail(fault::unsupported, "Device \"" + name_of(plan) + "\": virtual machines do not support this NIC type");
   auto id = device_id(name_of(plan));
   const bool vhost_ready = !to.layout() || to.layout()->vhost_ready.contains(id);
   auto vhost = open_vhost_net(plan, kvm && vhost_ready);
@@ -343,7 +342,7 @@ void add_share(command_line& to, machine_share& share) {
 
 outcome<void> add_tpm(command_line& to, unique_fd socket) {
   if (!socket) return {};
-  if (!to.arch().tpm) return fail(fault::unsupported, "Machines of this architecture have no TPM");
+  if (!to.arch().tpm) return fail(fault::unsupported, "VMs of this architecture do not support a TPM");
   to.add("-chardev", "socket,id=tpm,fd=" + to.give(std::move(socket)));
   to.add("-tpmdev", "emulator,id=tpm,chardev=tpm");
   to.add_device(json{{"driver", to.arch().tpm}, {"tpmdev", "tpm"}});
@@ -394,14 +393,14 @@ outcome<uint64_t> machine_memory(const config_map& config, const machine_host& h
   auto whole = *bytes - *bytes % (huge ? host.huge_page : 1 << 20);
   if (whole >= memory_min) return whole;
   return fail(fault::invalid, huge && *bytes >= memory_min ? "limits.memory is less than one of this host's huge pages"
-                                                           : "limits.memory is too little for a virtual machine");
+                                                           : "limits.memory is too small for a virtual machine");
 }
 
 outcome<machine_cpus> machine_processors(const config_map& config, const machine_host& host) {
   auto text = get(config, "limits.cpu");
   if (text.empty()) return machine_cpus{};
   if (unsigned count = 0; parse_into(text, count)) {
-    if (count == 0 || count > cpus_max) return fail(fault::invalid, "limits.cpu is not within 1 and 255");
+    if (count == 0 || count > cpus_max) return fail(fault::invalid, "limits.cpu must be between 1 and 255");
     return machine_cpus{count, ""};
   }
   auto set = lxc::parse_cpu_list(text);
@@ -409,7 +408,7 @@ outcome<machine_cpus> machine_processors(const config_map& config, const machine
     return fail(fault::invalid, "limits.cpu is neither a number nor a set: " + std::string{text});
   for (int cpu : set)
     if (std::find(host.cpus.begin(), host.cpus.end(), cpu) == host.cpus.end())
-      return fail(fault::invalid, "limits.cpu names CPU " + std::to_string(cpu) + ", which this host has not");
+      return fail(fault::invalid, "limits.cpu names CPU " + std::to_string(cpu) + ", which this host does not have");
   return machine_cpus{static_cast<unsigned>(set.size()), std::string{text}};
 }
 
@@ -443,7 +442,8 @@ outcome<std::vector<std::string>> split_words(std::string_view text) {
 
 outcome<machine_command> make_command(const boot_plan& plan, const machine_host& host, machine_ends ends) {
   auto* arch = find_architecture(plan.architecture);
-  if (!arch) return fail(fault::unsupported, "There are no virtual machines of architecture " + plan.architecture);
+  if (!arch)
+    return fail(fault::unsupported, "Virtual machines of architecture " + plan.architecture + " are not supported");
   if (auto good = check(plan); !good) return tl::unexpected{good.error()};
   auto raw = split_words(get(plan.config, "raw.qemu"));
   if (!raw) return tl::unexpected{raw.error()};

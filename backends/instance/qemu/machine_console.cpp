@@ -122,7 +122,7 @@ public:
   int done_fd() const noexcept override { return joint_->done.get(); }
   int pty() const noexcept override { return pty_.get(); }
   outcome<int> result() override { return 0; }
-  outcome<void> signal(int) override { return fail(fault::unsupported, "A console takes no signals"); }
+  outcome<void> signal(int) override { return fail(fault::unsupported, "Signals cannot be sent to a console"); }
   outcome<void> resize(uint16_t, uint16_t) override { return {}; } // a serial line has no size
 
 private:

@@ -11,7 +11,8 @@ namespace troupe::qemu {
 namespace {
 
 outcome<void> make_link(const std::string& to, const std::string& path) {
-  return ::symlink(to.c_str(), path.c_str()) == 0 ? outcome<void>{} : fail_errno(errno, "Cannot make the link " + path);
+  return ::symlink(to.c_str(), path.c_str()) == 0 ? outcome<void>{}
+                                                  : fail_errno(errno, "Cannot create the link " + path);
 }
 
 } // namespace

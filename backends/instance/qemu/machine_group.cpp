@@ -27,7 +27,7 @@ void prepare(const lxc::cgroup_place& place, const std::string& parent, const st
 }
 
 outcome<void> make_group(const lxc::cgroup_place& place, const std::string& parent, const std::string& group) {
-  if (::mkdir(group.c_str(), 0755) < 0 && errno != EEXIST) return fail_errno(errno, "Cannot make " + group);
+  if (::mkdir(group.c_str(), 0755) < 0 && errno != EEXIST) return fail_errno(errno, "Cannot create " + group);
   prepare(place, parent, group);
   return {};
 }

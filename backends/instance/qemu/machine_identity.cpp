@@ -48,17 +48,17 @@ outcome<void> adopt(agent_client& agent, const machine_identity& who) {
   if (!running) return tl::unexpected{running.error()};
   pollfd end{(*running)->done_fd(), POLLIN, 0};
   if (::poll(&end, 1, adoption_patience) != 1)
-    return fail(fault::timed_out, "The virtual machine's agent does not come to an end with its identity");
+    return fail(fault::timed_out, "The virtual machine's agent did not apply the new identity in time");
   auto status = (*running)->result();
   if (!status) return tl::unexpected{status.error()};
   if (*status == 0) return {};
-  return fail(fault::backend_failed, "The virtual machine's agent could not give it an identity of its own");
+  return fail(fault::backend_failed, "The virtual machine's agent could not apply the new identity");
 }
 
 } // namespace
 
 outcome<void> go_on_as(machine& it, const machine_identity& who) {
-  if (!it.agent) return fail(fault::unsupported, "There is nobody who could give the virtual machine an identity");
+  if (!it.agent) return fail(fault::unsupported, "The virtual machine has no agent that could apply a new identity");
   return connect_cards(it, who, false)
       .and_then([&] { return go_on(it); })
       .and_then([&] {

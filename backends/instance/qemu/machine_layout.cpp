@@ -16,7 +16,7 @@ constexpr int64_t layout_cpus_max = 255, ports_max = 128, scsi_id_max = 255;
 constexpr int64_t memory_max = int64_t{1} << 46;
 constexpr size_t abilities_max = 1024;
 
-tl::unexpected<error> no_layout() { return fail(fault::corrupt, "The saved state does not begin as one"); }
+tl::unexpected<error> no_layout() { return fail(fault::corrupt, "The saved state has an invalid header"); }
 
 outcome<json> property(qmp_client& of, const std::string& path, const char* name) {
   return of.call("qom-get", {{"path", path}, {"property", name}});
@@ -147,7 +147,7 @@ outcome<void> check_fit(const machine_layout& layout, const std::map<std::string
   auto differs = [](const std::string& device) {
     return fail(fault::wrong_state, "The saved state does not fit any more: device \"" +
                                         device.substr(device_prefix.size()) +
-                                        "\" is another one since. Put it right, or start without the state");
+                                        "\" has changed. Revert the change, or start without the state");
   };
   for (const auto& [device, on_scsi] : devices) {
     auto place = layout.places.find(device);

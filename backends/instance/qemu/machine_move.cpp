@@ -29,7 +29,7 @@ std::optional<int64_t> bytes_mirrored(machine& it) {
 }
 
 tl::unexpected<error> mirror_failed() {
-  return fail(fault::backend_failed, "The virtual machine's disk could not be sent to the end");
+  return fail(fault::backend_failed, "The virtual machine's disk could not be sent completely");
 }
 
 /// Until the other disk is what this one is, and gets every write as well.
@@ -111,7 +111,7 @@ outcome<void> await_arrival(machine& it) {
     auto state = it.jobs->await(job_watch::migration, {"completed", "failed", "cancelled"}, mirror_poll_period);
     if (state == "completed") return {};
     if (!state.empty() || it.qmp->over())
-      return fail(fault::backend_failed, "The virtual machine has not arrived whole");
+      return fail(fault::backend_failed, "The virtual machine was not received completely");
   }
 }
 

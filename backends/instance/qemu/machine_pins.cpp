@@ -58,7 +58,7 @@ outcome<void> pin_processors(pid_t process, const std::vector<int>& cpus, const 
     cpu_set_t set;
     CPU_ZERO(&set);
     CPU_SET(static_cast<size_t>(least->first), &set);
-    if (::sched_setaffinity(thread, sizeof set, &set) < 0) return fail_errno(errno, "Cannot pin a processor");
+    if (::sched_setaffinity(thread, sizeof set, &set) < 0) return fail_errno(errno, "Cannot pin a vCPU");
     ++least->second;
   }
   return {};

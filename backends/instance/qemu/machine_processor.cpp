@@ -92,8 +92,7 @@ outcome<std::string> same_processor(const abilities& had, const abilities& here)
     if (each != never_used && !here.contains(each) && ++count <= names_max) missing += (count > 1 ? ", " : "") + each;
   if (count > names_max) missing += " and " + std::to_string(count - names_max) + " more";
   if (count > 0)
-    return fail(fault::unsupported,
-                "The virtual machine cannot go on with this host's processor, which lacks " + missing);
+    return fail(fault::unsupported, "The virtual machine cannot resume on this host's CPU, which lacks " + missing);
   for (const auto& each : here)
     if (!had.contains(each) && each.find('=') == std::string::npos) surplus += "," + each + "=off";
   return surplus;

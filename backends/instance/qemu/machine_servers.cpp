@@ -15,7 +15,7 @@ outcome<unique_fd> start_tpm(const share_host& host, const tpm_plan& plan, const
   auto refused = [&plan](const error& why) { return fail(why.code, "Device \"" + plan.device + "\": " + why.message); };
   std::error_code problem;
   std::filesystem::create_directories(plan.folder, problem);
-  if (problem) return refused({fault::backend_failed, "cannot make " + plan.folder + ": " + problem.message()});
+  if (problem) return refused({fault::backend_failed, "cannot create " + plan.folder + ": " + problem.message()});
   unique_fd folder{::open(plan.folder.c_str(), O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
   if (!folder) return refused(fail_errno(errno, "cannot open " + plan.folder).value());
   auto sockets = make_socket_pair();

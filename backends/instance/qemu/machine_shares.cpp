@@ -86,7 +86,8 @@ outcome<std::optional<machine_share>> start_share(const share_host& host, const 
   auto folder = open_beneath(plan.source, plan.beneath, O_PATH | O_DIRECTORY);
   if (!folder && errno == ENOENT && !plan.required) return std::nullopt;
   if (!folder && errno == ENOTDIR)
-    return refused(fault::invalid, plan.source + " is no folder; a disk of a virtual machine has no \"path\"");
+    return refused(fault::invalid,
+                   plan.source + " is not a directory; a block disk of a virtual machine must not have a \"path\"");
   if (!folder) return refused(fail_errno(errno, "").value().code, "cannot open " + plan.source);
   auto sockets = make_meeting(host.directory);
   if (!sockets) return refused(sockets.error().code, sockets.error().message);

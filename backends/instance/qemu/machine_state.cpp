@@ -27,14 +27,14 @@ constexpr still_row still_states[] = {
     {"paused", ""},
     {"postmigrate", ""}, // its state is written
     {"prelaunch", ""},
-    {"io-error", "one of its disks cannot be written to; make room and start it again"},
-    {"internal-error", "its processor cannot go on; restart it by force"},
+    {"io-error", "one of its disks cannot be written to; free some space and start it again"},
+    {"internal-error", "its vCPU has failed; restart it with --force"},
 };
 
 error why_not(machine& it) {
   auto said = it.qmp->call("query-migrate");
   auto why = said ? text_of(*said, "error-desc") : "";
-  return {fault::backend_failed, "The virtual machine's state was not moved" + (why.empty() ? "" : ": " + why)};
+  return {fault::backend_failed, "The virtual machine's state was not transferred" + (why.empty() ? "" : ": " + why)};
 }
 
 int64_t bytes_moved(machine& it) {
@@ -50,7 +50,7 @@ outcome<void> await_settled(machine& it) {
     if (text_of(*status, "status") != "finish-migrate") return {};
     it.jobs->await(job_watch::migration, {}, settle_every);
   }
-  return fail(fault::timed_out, "The virtual machine's QEMU does not come to an end with saving");
+  return fail(fault::timed_out, "QEMU did not finish saving the virtual machine's state in time");
 }
 
 outcome<void> write_header(machine& it, const unique_fd& to) {
@@ -120,7 +120,7 @@ outcome<void> await_migration(machine& it, std::string_view before, const machin
     if (it.qmp->over()) return fail(fault::wrong_state, "The virtual machine is not running");
     if (now - since > stall_patience) {
       it.qmp->post("migrate_cancel");
-      return fail(fault::timed_out, "The virtual machine's state cannot be moved: nothing is taken");
+      return fail(fault::timed_out, "The transfer of the virtual machine's state has stalled");
     }
   }
 }
@@ -141,7 +141,7 @@ outcome<void> save_state(machine& it, const unique_fd& to) {
 outcome<machine_layout> read_header(const unique_fd& from) {
   std::string text(header_bytes, '\0');
   if (::pread(from.get(), text.data(), text.size(), 0) != header_bytes)
-    return fail(fault::corrupt, "The saved state is not whole");
+    return fail(fault::corrupt, "The saved state is incomplete");
   if (::lseek(from.get(), header_bytes, SEEK_SET) != header_bytes)
     return fail_errno(errno, "Cannot read the saved state");
   return parse_layout(std::string_view{text}.substr(0, text.find('\n')));
@@ -167,7 +167,7 @@ outcome<void> go_on(machine& it) {
   if (auto settled = await_settled(it); !settled) return settled;
   auto done = only_success(it.qmp->call("cont"));
   if (done || done.error().message.find("Resetting") == std::string::npos) return done;
-  return fail(fault::wrong_state, "The virtual machine's processor cannot go on; restart it by force");
+  return fail(fault::wrong_state, "The virtual machine's vCPU has failed; restart it with --force");
 }
 
 } // namespace troupe::qemu

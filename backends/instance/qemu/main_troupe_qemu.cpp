@@ -44,7 +44,7 @@ int tell(const outcome<void>& how) {
 outcome<start_order> read_order(int count, char** words, bool shares) {
   start_order order;
   auto groups = count > 2 ? std::atoi(words[2]) : -1;
-  if (groups < 0 || count < groups + 4) return fail(fault::internal, "The order cannot be read");
+  if (groups < 0 || count < groups + 4) return fail(fault::internal, "The launch request cannot be read");
   (shares ? order.flags : order.boot) = words[shares ? 0 : 1];
   if (shares) order.map = words[1];
   order.kvm = !shares && std::string_view{words[0]} == "kvm";
@@ -67,7 +67,7 @@ outcome<void> note_process(pid_t pid) {
   auto text = std::to_string(pid) + " " + std::to_string(lxc::read_proc(pid).start) + " " + boot;
   unique_fd file{::openat(directory_descriptor, pid_file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)};
   if (!file || ::write(file.get(), text.data(), text.size()) != static_cast<ssize_t>(text.size()))
-    return fail_errno(errno, "Cannot write the machine's pid file");
+    return fail_errno(errno, "Cannot write the VM's pid file");
   return {};
 }
 
@@ -119,7 +119,7 @@ outcome<void> start(int count, char** words, bool shares) {
   auto number = make_pipe(), failure = make_pipe();
   if (!number) return tl::unexpected{number.error()};
   if (!failure) return tl::unexpected{failure.error()};
-  if (::unshare(CLONE_NEWPID) != 0) return fail_errno(errno, "Cannot make a PID namespace");
+  if (::unshare(CLONE_NEWPID) != 0) return fail_errno(errno, "Cannot create a PID namespace");
   pid_t child = ::fork();
   if (child < 0) return fail_errno(errno, "Cannot fork");
   if (child == 0) {

@@ -55,7 +55,7 @@ unique_fd open_process(pid_t pid) { return unique_fd{static_cast<int>(::syscall(
 tl::unexpected<error> not_running() { return fail(fault::wrong_state, "The virtual machine is not running"); }
 tl::unexpected<error> no_agent() { return fail(fault::wrong_state, "The virtual machine's agent is not running"); }
 tl::unexpected<error> not_in_machines(const std::string& device) {
-  return fail(fault::unsupported, "Device \"" + device + "\" cannot be given to virtual machines");
+  return fail(fault::unsupported, "Device \"" + device + "\" is not supported for virtual machines");
 }
 
 class driver final : public instance_driver, public machine_states, public vm_accelerators {
@@ -260,7 +260,7 @@ private:
   }
   outcome<std::shared_ptr<agent_client>> agent_of(const file_root& root) {
     if (root.leader == 0)
-      return fail(fault::wrong_state, "The files of a virtual machine are reached while it runs only");
+      return fail(fault::wrong_state, "The files of a virtual machine are accessible only while it is running");
     return agent_of(root.key);
   }
 
@@ -292,7 +292,7 @@ outcome<std::shared_ptr<machine>> driver::boot(const boot_plan& plan, const std:
                                                const origin* from) {
   std::error_code problem;
   fs::create_directories(directory, problem);
-  if (problem) return fail(fault::backend_failed, "Cannot make " + directory + ": " + problem.message());
+  if (problem) return fail(fault::backend_failed, "Cannot create " + directory + ": " + problem.message());
   auto ends = hardware_for(plan, from ? &from->layout : nullptr).and_then([&](hardware_layout hardware) {
     return fill_folder(plan, hardware, directory, parts_, place_.agent);
   });
@@ -330,7 +330,7 @@ outcome<std::shared_ptr<machine>> driver::boot(const boot_plan& plan, const std:
 
 outcome<boot_result> driver::start_with(const boot_plan& plan, const origin* from) {
   auto directory = directory_of(plan.key);
-  if (read_process(directory)) return fail(fault::wrong_state, "The virtual machine is running already");
+  if (read_process(directory)) return fail(fault::wrong_state, "The virtual machine is already running");
   sweep(plan.key);
   auto it = boot(plan, directory, from);
   if (!it) {
@@ -408,7 +408,7 @@ outcome<void> driver::send(const std::string& key, unique_fd disk, unique_fd mem
   return with_machine(key, [&](machine& m) -> outcome<void> {
     auto mark = directory_of(key) + leaving_mark;
     if (!unique_fd{::open(mark.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600)})
-      return fail_errno(errno, "Cannot begin to send the virtual machine");
+      return fail_errno(errno, "Cannot start sending the virtual machine");
     auto sent = send_machine(m, disk, memory, moved);
     if (!sent) static_cast<void>(unfreeze(key));
     return sent;
@@ -421,7 +421,7 @@ outcome<boot_result> driver::start_arriving(const boot_plan& plan) {
     std::lock_guard hold{lock_};
     if (auto at = arrivals_.extract(plan.key)) what = std::move(at.mapped());
   }
-  if (!what.ready) return fail(fault::not_found, "No virtual machine is on its way here");
+  if (!what.ready) return fail(fault::not_found, "No incoming migration of the virtual machine is in progress");
   auto layout = parse_layout(what.description);
   if (!layout) return tl::unexpected{layout.error()};
   origin from{*layout, [&](machine& m) { return receive_machine(m, directory_of(plan.key), what); }};

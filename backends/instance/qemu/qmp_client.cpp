@@ -65,7 +65,7 @@ outcome<uint64_t> qmp_client::submit(std::string_view command, json arguments, i
   std::unique_lock hold{lock_};
   if (over_) return gone(*over_);
   if (out_.size() >= waiting_max || waiting_.size() >= waiting_max)
-    return fail(fault::busy, "The virtual machine's QEMU has too much to answer");
+    return fail(fault::busy, "QEMU has too many pending commands");
   auto id = ++last_id_;
   json request{{"execute", command}, {"id", id}};
   if (!arguments.empty()) request["arguments"] = std::move(arguments);
@@ -137,12 +137,11 @@ bool qmp_client::receive() {
   pending_.append(block.data(), static_cast<size_t>(n));
   size_t begin = 0;
   for (auto at = pending_.find('\n', searched); at != std::string::npos; at = pending_.find('\n', begin)) {
-    if (!obey(std::string_view{pending_}.substr(begin, at - begin)))
-      return end("The virtual machine's QEMU answers nonsense"), false;
+    if (!obey(std::string_view{pending_}.substr(begin, at - begin))) return end("QEMU sent an invalid reply"), false;
     begin = at + 1;
   }
   pending_.erase(0, begin);
-  if (pending_.size() > line_max) return end("The virtual machine's QEMU answers too much"), false;
+  if (pending_.size() > line_max) return end("QEMU sent a reply that is too large"), false;
   return true;
 }
 

@@ -125,8 +125,9 @@ private:
     if (auto lost = problem_of(flushed, "The NATS server did not acknowledge")) return {0, lost};
     const char* complaint = nullptr; // e.g. that this user may not publish there; it comes before the flush's answer
     if (auto heard = natsConnection_GetLastError(connection_.get(), &complaint); heard != NATS_OK)
-      return {0, error{fault::forbidden, "The NATS server objects: " + std::string{complaint ? complaint : ""}}, false,
-              true}; // this user may be allowed other subjects
+      return {0,
+              error{fault::forbidden, "The NATS server returned an error: " + std::string{complaint ? complaint : ""}},
+              false, true}; // this user may be allowed other subjects
     return {sent, failure, failure.has_value()};
   }
 
@@ -144,7 +145,7 @@ private:
       how.MaxWait = timeout_.count();
       status = make_message(message, records[sent]);
       if (status == NATS_OK) status = js_PublishMsg(nullptr, stream.get(), message.get(), &how, &code);
-      if (auto failure = problem_of(status, "The NATS stream did not take it"))
+      if (auto failure = problem_of(status, "The NATS stream rejected the event"))
         return {sent, failure, refuses_event(status, code), status == NATS_NO_RESPONDERS}; // no stream has its subject
     }
     return {records.size()};

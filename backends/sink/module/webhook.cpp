@@ -96,7 +96,7 @@ public:
 
 private:
   sink_progress post(const std::string& body, const header_list& headers) {
-    if (!curl_ && !(curl_ = prepared())) return {0, error{fault::backend_failed, "The HTTP client cannot be made"}};
+    if (!curl_ && !(curl_ = prepared())) return {0, error{fault::backend_failed, "Cannot create the HTTP client"}};
     received_.clear();
     problem_[0] = 0;
     curl_easy_setopt(curl_, CURLOPT_HTTPHEADER, headers.first);

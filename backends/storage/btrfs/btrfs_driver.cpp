@@ -48,7 +48,8 @@ outcome<config_map> btrfs_driver::complete(config_map config) {
 outcome<void> btrfs_driver::complete_loop(config_map& config) const {
   if (get(config, "size").empty()) {
     struct statfs facts;
-    if (statfs(place_.disks.c_str(), &facts) != 0) return fail_errno(errno, "Cannot measure " + place_.disks);
+    if (statfs(place_.disks.c_str(), &facts) != 0)
+      return fail_errno(errno, "Cannot get the free space of " + place_.disks);
     auto free_gib = (static_cast<uint64_t>(facts.f_bavail) * static_cast<uint64_t>(facts.f_bsize)) >> 30;
     if (free_gib < 5)
       return fail(fault::invalid, "There is less than 5GiB free for a storage pool: give the config key size");
@@ -70,7 +71,7 @@ outcome<void> btrfs_driver::complete_source(config_map& config) const {
   } else if (S_ISDIR(found.st_mode)) {
     if (btrfs_uuid_at(source).empty()) return refuse("The source " + source + " is not on a btrfs");
     if (config.contains("btrfs.mount_options"))
-      return refuse("The config key btrfs.mount_options does nothing for an existing directory");
+      return refuse("The config key btrfs.mount_options has no effect on an existing directory");
     if (auto usable = check_empty_source(source, place_); !usable) return usable;
   } else {
     return refuse("The source " + source + " is neither a block device nor a directory");
@@ -121,7 +122,7 @@ outcome<std::string> btrfs_driver::find_device() const {
 outcome<void> btrfs_driver::bring_up() const {
   if (is_ours_mounted()) return {};
   if (is_mount_point(place_.directory))
-    return fail(fault::wrong_state, "Something else than the storage pool is mounted on " + place_.directory);
+    return fail(fault::wrong_state, "Another file system than the storage pool is mounted on " + place_.directory);
   std::string source{get(config_, "source")};
   if (where() == origin::directory) return bind_mount(source, place_.directory);
   auto device = find_device();
@@ -147,7 +148,7 @@ outcome<config_map> btrfs_driver::judge_change(const config_map& now, config_map
     return refuse("is as large as its source, " + source + ", and has no size of its own");
   if (now.contains("size")) wanted.try_emplace("size", get(now, "size"));
   if (!now.contains("volatile.fs_uuid") && wanted.contains("btrfs.mount_options"))
-    return refuse("lies in a directory: btrfs.mount_options would do nothing");
+    return refuse("is in an existing directory, where btrfs.mount_options has no effect");
   auto checked = check_pool_change("btrfs", now, std::move(wanted));
   if (!checked || get(*checked, "size") == get(now, "size")) return checked;
   auto judged = judge_growth(parse_size(get(*checked, "size")).value_or(0));
@@ -161,8 +162,9 @@ outcome<void> btrfs_driver::judge_growth(uint64_t bytes) const {
   auto refuse = [&](fault code, const std::string& why) { return fail(code, "The storage pool " + place_.name + why); };
   struct stat file;
   struct statfs below, pool;
-  if (stat(loop_file().c_str(), &file) != 0) return fail_errno(errno, "Cannot measure " + loop_file());
-  if (statfs(place_.disks.c_str(), &below) != 0) return fail_errno(errno, "Cannot measure " + place_.disks);
+  if (stat(loop_file().c_str(), &file) != 0) return fail_errno(errno, "Cannot get the free space of " + loop_file());
+  if (statfs(place_.disks.c_str(), &below) != 0)
+    return fail_errno(errno, "Cannot get the free space of " + place_.disks);
   auto has = static_cast<uint64_t>(file.st_size);
   auto free = static_cast<uint64_t>(below.f_bavail) * static_cast<uint64_t>(below.f_bsize);
   if (bytes < has) return refuse(fault::invalid, " can only grow, and it has " + size_text(has) + " already");
@@ -202,7 +204,7 @@ outcome<void> btrfs_driver::make_loop_file() const {
   auto size = parse_size(get(config_, "size"));
   if (!size) return tl::unexpected{size.error()};
   unique_fd fd{::open(file.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600)};
-  if (!fd) return fail_errno(errno, "Cannot make the loop file " + file);
+  if (!fd) return fail_errno(errno, "Cannot create the loop file " + file);
   turn_off_cow(fd.get());
   if (ftruncate(fd.get(), static_cast<off_t>(*size)) != 0)
     return fail_errno(errno, "Cannot size the loop file " + file);

@@ -62,7 +62,7 @@ outcome<void> make_btrfs(const std::string& device, const std::string& uuid, con
   auto claim = TRY(lock_device(device));
   auto found = btrfs_uuid_on(device);
   if (found == uuid) return {};
-  if (!found.empty()) return fail(fault::in_use, "There is a file system of somebody else on " + device);
+  if (!found.empty()) return fail(fault::in_use, "There is a foreign file system on " + device);
   std::vector<std::string> arguments{"mkfs.btrfs", "-q", "-U", uuid, "-L", label};
   if (overwrite) arguments.emplace_back("-f");
   arguments.emplace_back("--");

@@ -34,7 +34,7 @@ int turn_on(int subvolume) {
 
 outcome<void> limit_subvolume(int subvolume, uint64_t bytes) {
   uint64_t id = 0;
-  if (!id_of(subvolume, id)) return fail_errno(errno, "Cannot tell which subvolume is to be limited");
+  if (!id_of(subvolume, id)) return fail_errno(errno, "Cannot identify the subvolume to limit");
   int error = set_limit(subvolume, id, bytes);
   if (are_off(error) && bytes == 0) return {};
   if (are_off(error)) {

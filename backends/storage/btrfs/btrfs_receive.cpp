@@ -22,7 +22,7 @@ outcome<helper_call::order> order_of(stream_input stream, const std::string& dir
   std::error_code problem;
   auto self = std::filesystem::read_symlink("/proc/self/exe", problem);
   if (!tree) return tl::unexpected{tree.error()};
-  if (problem) return fail_errno(problem.value(), "Cannot find the helpers");
+  if (problem) return fail_errno(problem.value(), "Cannot find the helper programs");
   helper_call::order out;
   out.noun = "receiver";
   out.words = {self.parent_path().string() + "/troupe-receive", std::to_string(getpid()), std::to_string(bytes_max)};
@@ -40,7 +40,7 @@ outcome<void> begin_as(const std::string& base, const std::string& directory) {
   for (auto* each : {&above, &made, &from})
     if (!*each) return tl::unexpected{each->error()};
   if (!delete_subvolume(above->get(), directory.c_str() + slash + 1, made->get()))
-    return fail_errno(errno, "Cannot make room for a snapshot at " + directory);
+    return fail_errno(errno, "Cannot replace the subvolume at " + directory + " with a snapshot");
   return make_snapshot(from->get(), directory);
 }
 
@@ -60,7 +60,7 @@ public:
       return {};
     };
     TRY(driver_.fill_volume(into, fill));
-    if (!id) return fail(fault::already_exists, "The volume " + into.kind + "/" + into.name + " is there already");
+    if (!id) return fail(fault::already_exists, "The volume " + into.kind + '/' + into.name + " already exists");
     auto base = TRY(driver_.use(into));
     last_ = received{std::move(base), std::move(*id)};
     return description;

@@ -49,7 +49,7 @@ outcome<void> btrfs_streams::check(const root_mount& volume) {
   auto opened = open_directory(volume.path);
   if (!opened) return tl::unexpected{opened.error()};
   if (is_subvolume(opened->get()) && !has_nested_subvolumes(opened->get())) return {};
-  return fail(fault::unsupported, "The instance has made subvolumes of its own, which a stream cannot hold");
+  return fail(fault::unsupported, "The instance contains nested subvolumes, which a btrfs stream cannot include");
 }
 
 outcome<std::unique_ptr<outgoing_stream>> btrfs_streams::send(const root_mount& volume, const root_mount* base,
@@ -69,7 +69,7 @@ outcome<std::string> btrfs_streams::id_of(const root_mount& volume) {
   struct btrfs_util_subvolume_info info {};
   auto code = btrfs_util_subvolume_info(volume.path.c_str(), 0, &info);
   if (code != BTRFS_UTIL_OK)
-    return fail(fault::backend_failed, "Cannot look at " + volume.path + ": " + btrfs_util_strerror(code));
+    return fail(fault::backend_failed, "Cannot stat " + volume.path + ": " + btrfs_util_strerror(code));
   std::string out;
   for (size_t i = 0; i < sizeof info.uuid; ++i) {
     char digits[3];

@@ -26,7 +26,7 @@ iterator_ptr nested(int subvolume, int flags) {
 }
 
 outcome<void> failed(btrfs_util_error code, int number, const std::string& what) {
-  if (number == EEXIST) return fail(fault::already_exists, what + ": it exists");
+  if (number == EEXIST) return fail(fault::already_exists, what + ": it already exists");
   if (number != 0) return fail_errno(number, what);
   return fail(fault::backend_failed, what + ": " + btrfs_util_strerror(code));
 }
@@ -46,7 +46,7 @@ outcome<void> snapshot_nested(int source, int target, const std::string& path, s
   unique_fd into{open_below(target, slash == path.npos ? "." : path.substr(0, slash).c_str(), O_RDONLY)};
   if (!from || !into) return fail_errno(errno, "Cannot open the nested subvolume " + path);
   if (unlinkat(into.get(), name.c_str(), AT_REMOVEDIR) != 0 && errno != ENOENT)
-    return fail_errno(errno, "Cannot make room for the nested subvolume " + path);
+    return fail_errno(errno, "Cannot remove the placeholder of the nested subvolume " + path);
   auto code = btrfs_util_create_snapshot_fd2(from.get(), into.get(), name.c_str(), 0, nullptr, nullptr);
   if (code != BTRFS_UTIL_OK) return failed(code, errno, "Cannot snapshot the nested subvolume " + path);
   if (is_read_only(from.get())) sealed.push_back(path);
@@ -57,7 +57,7 @@ outcome<void> snapshot_nested(int source, int target, const std::string& path, s
 outcome<void> seal(int target, const std::vector<std::string>& nested) {
   for (auto& path : nested)
     if (unique_fd made{open_below(target, path.c_str(), O_RDONLY)}; !made || !set_read_only(made.get(), true))
-      return fail_errno(errno, "Cannot make the nested subvolume " + path + " read-only");
+      return fail_errno(errno, "Cannot set the nested subvolume " + path + " read-only");
   return {};
 }
 
@@ -87,7 +87,7 @@ bool set_read_only(int subvolume, bool wanted) noexcept {
 outcome<void> make_subvolume(const std::string& path) {
   errno = 0;
   auto code = btrfs_util_create_subvolume(path.c_str(), 0, nullptr, nullptr);
-  return code == BTRFS_UTIL_OK ? outcome<void>{} : failed(code, errno, "Cannot make the subvolume " + path);
+  return code == BTRFS_UTIL_OK ? outcome<void>{} : failed(code, errno, "Cannot create the subvolume " + path);
 }
 
 outcome<void> make_subvolume(int parent, const char* name) {
@@ -100,7 +100,7 @@ outcome<void> make_subvolume(int parent, const char* name) {
 outcome<void> make_snapshot(int source, const std::string& target) {
   errno = 0;
   auto code = btrfs_util_create_snapshot_fd(source, target.c_str(), 0, nullptr, nullptr);
-  if (code != BTRFS_UTIL_OK) return failed(code, errno, "Cannot make the snapshot " + target);
+  if (code != BTRFS_UTIL_OK) return failed(code, errno, "Cannot create the snapshot " + target);
   if (!has_nested_subvolumes(source)) return {};
   unique_fd made{open(target.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
   auto all = nested(source, 0);

@@ -42,7 +42,7 @@ outcome<config_map> dir_driver::complete(config_map config) {
   if (is_true(get(config, shared_key))) {
     if (source == place_.directory || !read_names(source))
       return fail(fault::invalid,
-                  "A storage pool with dir.shared needs a source: a folder that all members have mounted");
+                  "A storage pool with dir.shared needs a source: a directory that all members have mounted");
     config.insert_or_assign(std::string{holder_key}, make_uuid_v4());
   } else if (source.empty()) {
     config.insert_or_assign("source", place_.directory);
@@ -56,8 +56,8 @@ outcome<config_map> dir_driver::complete(config_map config) {
 outcome<config_map> dir_driver::recognise(config_map config) {
   if (auto checked = check_pool_config("dir", config); !checked) return tl::unexpected{checked.error()};
   if (is_true(get(config, shared_key)))
-    return fail(fault::unsupported, "A member's part of a shared pool is recovered as a pool of its own: leave out "
-                                    "dir.shared, and give that member's folder as the source");
+    return fail(fault::unsupported, "A member's directory in a shared pool is recovered as a separate pool: omit "
+                                    "dir.shared, and use that member's directory as the source");
   auto source = config.try_emplace("source", place_.directory).first->second;
   if (!holds_pool(source)) return fail(fault::not_found, "There is no storage pool in " + source);
   if (source != place_.directory) config.try_emplace("volatile.initial_source", source);
@@ -81,7 +81,7 @@ outcome<void> dir_driver::bring_up() {
   if (source.empty()) return {};
   if (!is_mount_point(place_.directory)) return bind_mount(source, place_.directory);
   if (is_same_file(source, place_.directory)) return {};
-  return fail(fault::wrong_state, "Something else than the storage pool is mounted on " + place_.directory);
+  return fail(fault::wrong_state, "Another file system than the storage pool is mounted on " + place_.directory);
 }
 
 // A trash entry: removed here and now, or with the trash if we die.
@@ -149,7 +149,7 @@ outcome<std::vector<volume_id>> dir_driver::list() { return layout_.list(); }
 /// Before anything is in it, since links and nodes stay in the project that they were made in. Images have no limits,
 /// and are shared by projects.
 outcome<void> dir_driver::make_directory(const std::string& staged, const volume_id& id) const {
-  if (mkdir(staged.c_str(), 0700) != 0) return fail_errno(errno, "Cannot make the volume " + layout_.path(id));
+  if (mkdir(staged.c_str(), 0700) != 0) return fail_errno(errno, "Cannot create the volume " + layout_.path(id));
   if (!quotas_ || id.kind == "images") return {};
   auto made = open_directory(staged);
   return made ? make_project(made->get()) : tl::unexpected{made.error()};
@@ -205,10 +205,10 @@ std::string dir_driver::lower_of(const volume_id& id) const {
 
 outcome<void> dir_driver::fill_overlay(const std::string& directory, const std::string& image) const {
   for (const char* name : {"/work", "/merged"})
-    if (mkdir((directory + name).c_str(), 0700) != 0) return fail_errno(errno, "Cannot make " + directory + name);
+    if (mkdir((directory + name).c_str(), 0700) != 0) return fail_errno(errno, "Cannot create " + directory + name);
   // A link, because its text is written with the directory itself: it cannot be empty after a power cut.
   if (symlink(image.c_str(), (directory + "/lower").c_str()) != 0)
-    return fail_errno(errno, "Cannot make " + directory + "/lower");
+    return fail_errno(errno, "Cannot create " + directory + "/lower");
   return {};
 }
 
@@ -249,7 +249,7 @@ outcome<void> dir_driver::clone_volume(const volume_id& source, const volume_id&
   if (!staged) return tl::unexpected{staged.error()};
   if (auto made = make_directory(staged->path, target); !made) return made;
   if (mkdir((staged->path + "/upper").c_str(), 0700) != 0)
-    return fail_errno(errno, "Cannot make the volume " + layout_.path(target));
+    return fail_errno(errno, "Cannot create the volume " + layout_.path(target));
   if (auto filled = fill_overlay(staged->path, source.name); !filled) return filled;
   return publish(std::move(*staged), target);
 }

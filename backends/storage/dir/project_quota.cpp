@@ -43,10 +43,10 @@ outcome<uint32_t> free_project(int directory) {
     uint32_t project = (random_number() >> 1) | 1 << 16; // small ones are people's own
     if_dqblk known{};
     if (control(directory, Q_GETQUOTA, project, &known) != 0 && errno != ENOENT && errno != ESRCH)
-      return fail_errno(errno, "Cannot ask for the quota of a project");
+      return fail_errno(errno, "Cannot read the project quota");
     if (known.dqb_curspace == 0 && known.dqb_curinodes == 0 && known.dqb_bhardlimit == 0) return project;
   }
-  return fail(fault::backend_failed, "No free project could be found for the volume");
+  return fail(fault::backend_failed, "No free quota project ID was found for the volume");
 }
 
 outcome<void> bring_along(unique_fd directory, uint32_t project) {
@@ -57,7 +57,7 @@ outcome<void> bring_along(unique_fd directory, uint32_t project) {
                          : open_below(entry.parent, entry.name, O_RDONLY)};
     if (!below) return unique_fd{}; // a mount, or gone
     if (!join_project(below.get(), project, !file))
-      return fail_errno(errno, "Cannot make a file part of the volume's project");
+      return fail_errno(errno, "Cannot assign a file to the volume's quota project");
     return file ? unique_fd{} : std::move(below);
   });
 }
@@ -78,13 +78,13 @@ outcome<void> make_project(int directory) {
   if (auto done = bring_along(std::move(top), *project); !done) return done;
   // The top last: it tells that all the others are.
   return join_project(directory, *project) ? outcome<void>{}
-                                           : fail_errno(errno, "Cannot make the volume a project of its own");
+                                           : fail_errno(errno, "Cannot assign a quota project to the volume");
 }
 
 outcome<void> limit_project(int directory, uint64_t bytes) {
   auto project = project_of(directory);
   if (project == 0 && bytes == 0) return {};
-  if (project == 0) return fail(fault::unsupported, "The volume is no project, and has no limit");
+  if (project == 0) return fail(fault::unsupported, "The volume has no quota project, and so no limit");
   if_dqblk wanted{};
   wanted.dqb_valid = QIF_BLIMITS;
   wanted.dqb_bhardlimit = (bytes + block - 1) / block;

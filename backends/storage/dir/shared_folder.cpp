@@ -32,8 +32,8 @@ outcome<std::optional<pool_layout>> shared_folder::find(const std::vector<std::s
     pool_layout theirs{pool_, source_ + '/' + holder};
     if (!is_holder(holder) || theirs.directory() == own_.directory()) continue;
     if (!theirs.require_made())
-      return fail(fault::not_found, "The other member's part of storage pool " + pool_ + " is not in " + source_ +
-                                        "; the source has to be the same shared folder on all members");
+      return fail(fault::not_found, "The other member's directory of storage pool " + pool_ + " is not in " + source_ +
+                                        "; the source must be the same shared directory on all members");
     auto there = theirs.exists(id);
     if (!there) return tl::unexpected{there.error()};
     if (*there) return std::optional{theirs};

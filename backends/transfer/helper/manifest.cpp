@@ -78,7 +78,7 @@ public:
     if (S_ISLNK(facts.st_mode)) {
       char target[PATH_MAX];
       auto size = readlink(path, target, sizeof target);
-      if (size < 0) return failed("read the link", path);
+      if (size < 0) return failed("read the symbolic link", path);
       line.append(target, static_cast<size_t>(size));
     }
     ++entries_;
@@ -185,7 +185,7 @@ outcome<void> apply_manifest(int wire) {
   if (!walked) return walked;
   auto form = get_field(from.get());
   if (!form) return tl::unexpected{form.error()};
-  if (*form != stable_tree && *form != changing_tree) return fail(fault::invalid, "The manifest does not parse");
+  if (*form != stable_tree && *form != changing_tree) return fail(fault::invalid, "The manifest cannot be parsed");
   if (auto set = set_attributes(from.get(), *form == changing_tree); !set) return set;
   auto theirs = get_field(from.get());
   if (!theirs) return tl::unexpected{theirs.error()};

@@ -116,7 +116,7 @@ outcome<attributes> attributes_in(std::string_view body) {
     body.remove_prefix(4);
     if (size > body.size()) return broken("an attribute is longer than its command");
     if (number > 0 && number < attribute_end) {
-      if (out[number]) return broken("an attribute comes twice");
+      if (out[number]) return broken("an attribute occurs twice");
       out[number] = body.substr(0, size);
     }
     body.remove_prefix(size);
@@ -184,7 +184,7 @@ outcome<send_command> command_of(uint16_t number, const attributes& all) {
   from.time(a_modified, out.modified);
   from.id(a_id, out.id);
   from.id(a_clone_id, out.clone_id);
-  return from.good() ? outcome<send_command>{out} : broken("an attribute has another size");
+  return from.good() ? outcome<send_command>{out} : broken("an attribute has the wrong size");
 }
 
 } // namespace
@@ -220,7 +220,7 @@ outcome<void> send_stream::read(char* into, size_t size) {
 outcome<void> send_stream::read_head() {
   char head[sizeof magic + 4];
   TRY(read(head, sizeof head));
-  if (std::memcmp(head, magic, sizeof magic) != 0) return fail(fault::invalid, "This is no stream of btrfs send");
+  if (std::memcmp(head, magic, sizeof magic) != 0) return fail(fault::invalid, "The data is not a btrfs send stream");
   auto of = number_at<uint32_t>(head + sizeof magic);
   if (of != version) return fail(fault::unsupported, "Streams of version " + std::to_string(of) + " are not supported");
   begun_ = true;

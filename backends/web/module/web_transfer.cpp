@@ -69,7 +69,7 @@ outcome<void> begin(exchange& of) {
   read_head(of);
   if (!of.is_wanted()) return {};
   if (of.reply.status == 206 && of.reply.from != of.what.from)
-    return fail(fault::backend_failed, place(of) + " sent another part of the file than it was asked for");
+    return fail(fault::backend_failed, place(of) + " sent a different range of the file than was requested");
   return of.to.begin ? of.to.begin(of.reply) : outcome<void>{};
 }
 
@@ -82,7 +82,7 @@ outcome<void> take(exchange& of, std::string_view bytes) {
                : fail(fault::backend_failed, place(of) + " answered with status " + std::to_string(of.reply.status));
   if (of.came > of.what.bytes_max)
     return fail(fault::too_large,
-                place(of) + " sent more than the " + std::to_string(of.what.bytes_max) + " bytes that may come");
+                place(of) + " sent more than the limit of " + std::to_string(of.what.bytes_max) + " bytes");
   return of.to.take(bytes);
 }
 
@@ -137,8 +137,7 @@ constexpr std::string_view way_out = "; this project may use it if restricted.im
 curl_socket_t on_socket(void* data, curlsocktype, curl_sockaddr* to) {
   auto& of = *static_cast<exchange*>(data);
   if (is_bound(of.what.by, of.reply.url) && !is_public_address(&to->addr)) {
-    of.refused =
-        error{fault::forbidden, place(of) + " has an address that not everybody can reach" + std::string{way_out}};
+    of.refused = error{fault::forbidden, place(of) + " does not have a public address" + std::string{way_out}};
     return CURL_SOCKET_BAD;
   }
   of.refused.reset(); // a server may have several addresses
@@ -262,7 +261,7 @@ outcome<web_reply> exchange_with(const web_transfer& what, const std::string& ur
                                  const cancel_token& stop) {
   handle curl{curl_easy_init(), curl_easy_cleanup};
   multi_handle all{curl_multi_init(), curl_multi_cleanup};
-  if (!curl || !all) return fail(fault::backend_failed, "The HTTP client cannot be made");
+  if (!curl || !all) return fail(fault::backend_failed, "Cannot create the HTTP client");
   auto headers = headers_of(what);
   exchange of{what, to, curl.get()};
   of.reply.url = url;
@@ -273,7 +272,7 @@ outcome<web_reply> exchange_with(const web_transfer& what, const std::string& ur
   if (of.refused) return tl::unexpected{*of.refused};
   if (!ended || *ended != CURLE_OK)
     return fail(ended == CURLE_OPERATION_TIMEDOUT ? fault::timed_out : fault::backend_failed,
-                "Cannot ask " + place(of) + ": " +
+                "Request to " + place(of) + " failed: " +
                     (problem[0] ? problem
                      : ended    ? curl_easy_strerror(*ended)
                                 : "the HTTP client failed"));
@@ -282,11 +281,11 @@ outcome<web_reply> exchange_with(const web_transfer& what, const std::string& ur
 }
 
 outcome<void> judge(const web_transfer& what, const std::string& url) {
-  auto place = (url == what.url ? "" : shown_web_url(what.url) + " sends us on: ") + shown_web_url(url);
+  auto place = (url == what.url ? "" : shown_web_url(what.url) + " redirects: ") + shown_web_url(url);
   if (!url.starts_with("https://") && !(what.plain_http && url.starts_with("http://")))
-    return fail(fault::forbidden, place + " is no HTTPS address");
+    return fail(fault::forbidden, place + " is not an HTTPS address");
   if (is_bound(what.by, url) && !proxy_for(what.by, url).empty())
-    return fail(fault::forbidden, place + " is asked through a proxy" + std::string{way_out});
+    return fail(fault::forbidden, place + " is reached through a proxy" + std::string{way_out});
   return {};
 }
 
@@ -307,7 +306,7 @@ std::string next_of(const web_reply& reply) {
 
 outcome<web_reply> follow(const web_transfer& what, const web_receiver& to, const cancel_token& stop) {
   static const CURLcode once = curl_global_init(CURL_GLOBAL_DEFAULT);
-  if (once != CURLE_OK) return fail(fault::backend_failed, "The HTTP client cannot be made");
+  if (once != CURLE_OK) return fail(fault::backend_failed, "Cannot create the HTTP client");
   auto url = what.url;
   for (unsigned left = what.redirects_max;; --left) {
     if (auto good = judge(what, url); !good) return tl::unexpected{good.error()};
@@ -315,7 +314,7 @@ outcome<web_reply> follow(const web_transfer& what, const web_receiver& to, cons
     if (!reply || what.redirects_max == 0) return reply;
     auto next = next_of(*reply);
     if (next.empty()) return reply;
-    if (left == 0) return fail(fault::backend_failed, shown_web_url(what.url) + " sends us on too many times");
+    if (left == 0) return fail(fault::backend_failed, shown_web_url(what.url) + " redirects too many times");
     url = std::move(next);
   }
 }

@@ -52,7 +52,7 @@ class Address:
         shown = writer.get_extra_info("ssl_object").getpeercert(binary_form=True)
         if self.server_certificate not in (None, shown):
             writer.close()
-            raise Error(f"{self.where} shows another certificate than the one that is expected of it")
+            raise Error(f"{self.where} presents a different certificate than expected")
         return reader, writer
 
 
@@ -64,7 +64,7 @@ def address_of(url: str | None, certificate: File | None, key: File | None, serv
     """`url`: https://HOST:PORT, or a socket's path, also as unix:PATH; None: the daemon's usual socket."""
     if url is None or not url.startswith("https://"):
         if certificate or key or server_certificate:
-            raise ValueError("Certificates go with an address that begins with https://")
+            raise ValueError("Certificates require an https:// address")
         path = (url or default_socket()).removeprefix("unix:")
         return Address(where="/" + path.lstrip("/") if path.startswith("//") else path, host="unix")
     parts = urlsplit(url)

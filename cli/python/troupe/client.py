@@ -45,7 +45,7 @@ class Client:
                     raise
                 await pauses.after(why)
         if not said.get("operation"):
-            raise Error(f"{method} {path} begins no operation: use request()")
+            raise Error(f"{method} {path} does not start an operation: use request()")
         return self.operation(said["operation"].split("?")[0].rsplit("/", 1)[1])
 
     def operation(self, id: str) -> Operation:

@@ -18,6 +18,6 @@ class Gap(Error):
     of another event log: then nobody knows how many there were."""
 
     def __init__(self, first: int, last: int, cursor: str) -> None:
-        what = f"The events {first} to {last} are not kept any more" if first else "The cursor is of another event log"
+        what = f"The events {first} to {last} are not kept any more" if first else "The cursor belongs to another event log"
         super().__init__(what, 410)
         self.first, self.last, self.cursor = first, last, cursor

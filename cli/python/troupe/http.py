@@ -58,7 +58,7 @@ async def _request(address: Address, method: str, target: str, headers: Mapping[
         pairs = (field.partition(":") for field in fields if field)
         yield reader, writer, int(status.split()[1]), {name.lower(): value.strip() for name, _, value in pairs}
     except (OSError, EOFError) as why:
-        raise Gone(f"The daemon at {address.where} has gone, or has closed the connection") from why
+        raise Gone(f"The daemon at {address.where} has exited, or has closed the connection") from why
     finally:
         writer.close()
 

@@ -15,7 +15,7 @@ outcome<event_counts> parse_position(std::string_view text) {
     if (colon == word.npos || !parse_into(word.substr(0, colon), origin) || out.contains(origin) ||
         !parse_into(word.substr(colon + 1), out[origin]))
       return fail(fault::invalid,
-                  "A position is \"now\", or MEMBER:NUMBER once for each member, with commas between them");
+                  "A position must be \"now\", or a comma-separated list with one MEMBER:NUMBER for each member");
   }
   return out;
 }

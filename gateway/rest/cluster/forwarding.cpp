@@ -20,9 +20,8 @@ std::string json_text_of(const http_request& request) {
 void bound_waiting(const rest_request& one) {
   one.context.streams.after(2 * leader_patience, [answer = one.answer, cluster = one.with().cluster] {
     if (auto now = cluster->now(); now.self != 0 && now.leader == 0)
-      answer.send(error_response(
-          {fault::unavailable,
-           "This member has lost the majority of the cluster's voters; the change may still be made when it is back"}));
+      answer.send(error_response({fault::unavailable, "This member has lost the majority of the cluster's voters; the "
+                                                      "change may still be applied when quorum returns"}));
   });
 }
 

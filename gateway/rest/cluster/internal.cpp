@@ -90,7 +90,7 @@ void get_image_part(const rest_request& from) {
     out.body.emplace_back(file_range{std::move(files->back()), 0, static_cast<uint64_t>(facts.st_size)});
     from.answer.send(std::move(out));
   });
-  if (!taken) reply_error(from, {fault::busy, "The server has too much to do right now; try again"});
+  if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 } // namespace troupe

@@ -14,7 +14,8 @@ cluster_management::done reply_about(const rest_request& from, const record_key&
 /// True: it has been answered.
 bool refuse_planning(const rest_request& from) {
   if (!from.head->plan && from.head->request_id.empty()) return false;
-  reply_error(from, {fault::unsupported, "What is pending can neither be planned nor have an Idempotency-Key"});
+  reply_error(from, {fault::unsupported,
+                     "A request for a pending pool or network supports neither plans nor an Idempotency-Key"});
   return true;
 }
 

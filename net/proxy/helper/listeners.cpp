@@ -73,9 +73,9 @@ outcome<void> bind_to_file(listener& it, const std::string& path, const owner_of
   auto directory = path.substr(0, slash + 1);
   it.folder = root < 0 ? unique_fd{::open(directory.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC)}
                        : open_without_magic_links(directory.c_str(), O_PATH | O_DIRECTORY);
-  if (!it.folder) return fail_errno(errno, "Cannot open the folder of " + path);
+  if (!it.folder) return fail_errno(errno, "Cannot open the directory of " + path);
   int problem = root < 0 ? make_file(it, owner) : make_file_as(root, it, owner);
-  if (::chdir("/") < 0) return fail_errno(errno, "Cannot leave the folder of " + path);
+  if (::chdir("/") < 0) return fail_errno(errno, "Cannot leave the directory of " + path);
   return problem == 0 ? outcome<void>{} : fail_errno(problem, "Cannot listen on " + path);
 }
 
@@ -86,7 +86,7 @@ outcome<listener> open_one(const proxy_address& where, size_t index, const owner
   auto address = to_socket_address(where, index);
   int type = (out.datagrams ? SOCK_DGRAM : SOCK_STREAM) | SOCK_CLOEXEC | SOCK_NONBLOCK;
   out.socket = unique_fd{::socket(address.get()->sa_family, type, 0)};
-  if (!out.socket) return fail_errno(errno, "Cannot make a socket");
+  if (!out.socket) return fail_errno(errno, "Cannot create a socket");
   int one = 1;
   ::setsockopt(out.socket.get(), SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
   if (where.what == proxy_address::kind::unix_path) {

@@ -3,7 +3,8 @@
 #include "actors/access/entities.hpp"
 #include "actors/access/rights_cache.hpp"
 #include "actors/store/permission_upkeep.hpp"
-#include "tests/actors/fakes.hpp"
+#include "tests/actors/resource_request.hpp"
+#include "tests/actors/saga_stage.hpp"
 
 #include <algorithm>
 
@@ -239,11 +240,14 @@ TEST_CASE("who is put into a group is not, if the group is another by then") {
     i.setName("x");
     fill(i.initGroups(1), names{"g"});
   });
-  change_provider_group mapping;
-  mapping.head = identity.head;
-  mapping.name = "staff";
-  mapping.body = message<schema::IdentityProviderGroupPut>::make([](auto put) { fill(put.initGroups(1), names{"g"}); });
-  auto plans = {plan_identity(r.db->read(), identity), plan_provider_group(r.db->read(), mapping)};
+  auto mapping = message<schema::IdentityProviderGroup>::make([](auto post) {
+    post.setName("staff");
+    fill(post.initGroups(1), names{"g"});
+  });
+  stage s;
+  services with{s.d.system, s.io, s.blocking, *r.db, s.containers, s.containers, s.files, {}, "m1", {}};
+  auto plans = {plan_identity(r.db->read(), identity),
+                plan_resource(with, resource_request("identity_provider_group", change_verb::CREATE, {}, mapping))};
   r.write(erase(table::auth_groups, "g"));
   r.group("g", {{the_server(), "admin"}});
   for (auto& plan : plans) {

@@ -39,7 +39,7 @@ TEST_CASE("without SSH keys, and with data that takes none, cloud-init is told w
   config["cloud-init.vendor-data"] = "#cloud-config\nusers: bob";
   kept = told(config);
   CHECK(kept.keys["cloud-init.vendor-data"] == config["cloud-init.vendor-data"]);
-  CHECK_THAT(kept.refused, has_text("no list"));
+  CHECK_THAT(kept.refused, has_text("not a list"));
   auto none = with_ssh_keys({{"cloud-init.ssh-keys.one", "none"}, {"user.a", "1"}});
   CHECK(none.keys == config_map{{"user.a", "1"}});
 }

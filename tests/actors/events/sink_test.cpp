@@ -321,7 +321,7 @@ TEST_CASE("a sink with too many dead letters waits instead of losing an event", 
   });
   auto said = [&] { return s.status().read([](auto status) { return text(status.getLastError()); }); };
   auto until = std::chrono::steady_clock::now() + std::chrono::seconds{30};
-  while (said().find("there are 1000 dead letters already") == std::string::npos) {
+  while (said().find("already has 1000 dead letters") == std::string::npos) {
     REQUIRE(std::chrono::steady_clock::now() < until);
     s.commit(1); // waits for a commit
   }

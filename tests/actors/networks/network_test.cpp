@@ -235,7 +235,7 @@ TEST_CASE("what serves a network and ends is started again, each time later, and
   s.until([&] { return s.warning().count == 1; });
   s.d.advance({}); // the first time it is tried again at once
   s.until([&] { return s.warning().count == 2; });
-  CHECK(s.warning().last == "false ended and is started again; it says that the reason is a bad mood");
+  CHECK(s.warning().last == "false exited and is restarted; the reported cause is a bad mood");
   s.d.advance(std::chrono::milliseconds{249});
   CHECK(s.warning().count == 2);
   s.d.advance(std::chrono::milliseconds{1});
@@ -284,7 +284,7 @@ TEST_CASE("a network with room for one card gives it to one instance that runs")
   REQUIRE(s.end_of(s.create("a")) == "done");
   CHECK(s.end_of(s.announce("a", card)) == "done");
   s.run_instance("c2", "a");
-  CHECK(s.end_of(s.announce("a", card)).find("another instance runs with it") != std::string::npos);
+  CHECK(s.end_of(s.announce("a", card)).find("another running instance uses it") != std::string::npos);
   CHECK(s.end_of(s.announce("a", {"c2.eth0", "", "c2", "", ""})) == "done"); // itself, as it reboots
   s.run_instance("c2", "");
   CHECK(s.end_of(s.announce("a", card)) == "done");

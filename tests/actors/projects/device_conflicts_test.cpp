@@ -63,7 +63,7 @@ TEST_CASE("two devices do not share a path or a name") {
   stage s;
   config_map a{{"type", "disk"}, {"source", "/a"}, {"path", "/opt"}},
       b{{"type", "disk"}, {"source", "/b"}, {"path", "opt/"}};
-  CHECK(has(s.refused({{"a", a}, {"b", b}}), "\"b\": its path /opt is that of device \"a\""));
+  CHECK(has(s.refused({{"a", a}, {"b", b}}), "\"b\": its path /opt is already used by device \"a\""));
   config_map n{{"type", "nic"}, {"nictype", "p2p"}, {"name", "eth7"}};
   CHECK(has(s.refused({{"m", n}, {"n", n}}), "its name eth7"));
   config_map nameless{{"type", "nic"}, {"nictype", "p2p"}};
@@ -81,18 +81,18 @@ TEST_CASE("a fixed address is one that its network can give, and nobody else's")
   CHECK(s.refused({{"eth0", s.card("10.1.2.40")}}).empty());
   CHECK(has(s.refused({{"eth0", s.card("10.9.2.40")}}), "outside of the subnet 10.1.2.0/24"));
   CHECK(has(s.refused({{"eth0", s.card("10.1.2.1")}}), "of network br0 itself"));
-  CHECK(has(s.refused({{"eth0", s.card("10.1.2.255")}}), "no host's address"));
+  CHECK(has(s.refused({{"eth0", s.card("10.1.2.255")}}), "not a host address"));
   CHECK(has(s.refused({{"eth0", s.card("10.1.2.50")}}), "in use"));
   // The same bridge by its older name.
   config_map parent{{"type", "nic"}, {"nictype", "bridged"}, {"parent", "br0"}, {"ipv4.address", "10.1.2.50"}};
   CHECK(has(s.refused({{"eth0", parent}}), "in use"));
   parent["parent"] = "host0";
-  CHECK(has(s.refused({{"eth0", parent}}), "none of this server's networks"));
+  CHECK(has(s.refused({{"eth0", parent}}), "not a managed network"));
   parent["security.ipv4_filtering"] = "true";
   CHECK(s.refused({{"eth0", parent}}).empty());
   auto v6 = s.card("");
   v6["ipv6.address"] = "fd00::7";
-  CHECK(has(s.refused({{"eth0", v6}}), "gives no IPv6 addresses"));
+  CHECK(has(s.refused({{"eth0", v6}}), "assigns no IPv6 addresses"));
   v6["security.ipv6_filtering"] = "True";
   CHECK(s.refused({{"eth0", v6}}).empty());
 }
@@ -112,5 +112,5 @@ TEST_CASE("a proxy by the firewall leads to the instance's own address") {
   stage s;
   config_map proxy{{"type", "proxy"}, {"nat", "true"}, {"listen", "tcp:10.1.2.1:80"}, {"connect", "tcp:0.0.0.0:80"}};
   CHECK(s.refused({{"eth0", s.card("10.1.2.40")}, {"web", proxy}}).empty());
-  CHECK(has(s.refused({{"eth0", s.card("")}, {"web", proxy}}), "needs a card with a fixed address"));
+  CHECK(has(s.refused({{"eth0", s.card("")}, {"web", proxy}}), "needs a NIC with a static IP address"));
 }

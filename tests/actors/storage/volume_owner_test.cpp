@@ -249,7 +249,7 @@ TEST_CASE("A pool does not go while something lies in it whose record was lost")
   REQUIRE(s.make("of lost records", a, "precious"));
   auto refused = vacate_pool(s.by("deleting"), false);
   CHECK(fault_of(refused) == fault::in_use);
-  CHECK(refused.error().message.find("containers/a, which no record knows") != std::string::npos);
+  CHECK(refused.error().message.find("containers/a, which is not in the database") != std::string::npos);
   CHECK(s.who(a) == "precious");
   REQUIRE(s.commit(s.deletion("deleting it", "a")));
   CHECK(vacate_pool(s.by("deleting"), false));

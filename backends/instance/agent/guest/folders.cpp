@@ -108,8 +108,8 @@ kj::Promise<outcome<void>> in_process(kj::UnixEventPort& port, const std::functi
       .then([what = std::move(what)](int status) -> outcome<void> {
         int problem = WIFEXITED(status) ? WEXITSTATUS(status) : EIO;
         if (problem == 0) return {};
-        if (problem == ENODEV) return fail(fault::unsupported, "The kernel inside the machine has no virtio-fs");
-        if (problem == EBUSY) return fail(fault::in_use, what + ": somebody inside uses it");
+        if (problem == ENODEV) return fail(fault::unsupported, "The VM's kernel does not support virtio-fs");
+        if (problem == EBUSY) return fail(fault::in_use, what + ": it is in use inside the VM");
         return fail_errno(problem, what);
       })
       .attach(kj::mv(process));

@@ -31,7 +31,7 @@ outcome<unique_fd> listen_at(const std::string& path) {
 } // namespace
 
 outcome<kj::Own<guest_api>> guest_api::open(kj::UnixEventPort& port, const std::string& folder, Door::Client door) {
-  if (::mkdir(folder.c_str(), 0755) != 0 && errno != EEXIST) return fail_errno(errno, "Cannot make " + folder);
+  if (::mkdir(folder.c_str(), 0755) != 0 && errno != EEXIST) return fail_errno(errno, "Cannot create " + folder);
   auto path = folder + "/sock";
   auto listener = listen_at(path);
   if (!listener) return tl::unexpected{listener.error()};

@@ -36,10 +36,10 @@ outcome<std::map<std::string, std::string>> read_words(int input) {
   char part[512];
   for (ssize_t n = 1; n > 0 && text.size() <= input_max;) {
     n = ::read(input, part, sizeof part);
-    if (n < 0 && errno != EINTR) return fail_errno(errno, "Cannot read the machine's identity");
+    if (n < 0 && errno != EINTR) return fail_errno(errno, "Cannot read the VM's identity");
     if (n > 0) text.append(part, static_cast<size_t>(n));
   }
-  if (text.size() > input_max) return fail(fault::invalid, "The machine's identity is too long");
+  if (text.size() > input_max) return fail(fault::invalid, "The VM's identity is too long");
   std::map<std::string, std::string> out;
   std::istringstream lines{text};
   for (std::string word, value; lines >> word >> value;) out[word] = value;

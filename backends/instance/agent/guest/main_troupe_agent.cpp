@@ -26,7 +26,7 @@ constexpr const char* port_name = "troupe.agent.0";
 constexpr const char* api_folder = "/dev/lxd";
 
 int usage() {
-  std::fprintf(stderr, "usage: troupe-agent [--prepare FOLDER | --fd N FOLDER]\n");
+  std::fprintf(stderr, "usage: troupe-agent [--prepare DIRECTORY | --fd N DIRECTORY]\n");
   return 64;
 }
 

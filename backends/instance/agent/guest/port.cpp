@@ -32,10 +32,10 @@ std::string path_of(const std::string& name) {
 
 outcome<unique_fd> open_port(const std::string& name) {
   auto path = path_of(name);
-  if (path.empty()) return fail(fault::not_found, "This machine has no serial port " + name);
+  if (path.empty()) return fail(fault::not_found, "This VM has no serial port " + name);
   unique_fd port{::open(path.c_str(), O_RDWR | O_NONBLOCK | O_CLOEXEC | O_NOCTTY)};
   if (port) return port;
-  if (errno == EBUSY) return fail(fault::in_use, "Somebody else has the serial port " + name + " open");
+  if (errno == EBUSY) return fail(fault::in_use, "Another process has the serial port " + name + " open");
   return fail_errno(errno, "Cannot open " + path);
 }
 

@@ -35,7 +35,7 @@ kj::Promise<outcome<void>> go_down(kj::UnixEventPort& port, bool reboot) {
         if (status == 0) return {};
         ::sync();
         if (::reboot(reboot ? RB_AUTOBOOT : RB_POWER_OFF) == 0) return {};
-        return fail_errno(errno, "The machine cannot be shut down");
+        return fail_errno(errno, "The VM cannot be shut down");
       })
       .attach(kj::mv(program));
 }

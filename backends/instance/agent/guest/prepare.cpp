@@ -34,7 +34,7 @@ constexpr const char* done_once = "/var/lib/troupe-prepared";
 outcome<void> make_parents(const std::string& path) {
   for (auto slash = path.find('/', 1); slash != path.npos; slash = path.find('/', slash + 1))
     if (::mkdir(path.substr(0, slash).c_str(), 0755) != 0 && errno != EEXIST)
-      return fail_errno(errno, "Cannot make " + path.substr(0, slash));
+      return fail_errno(errno, "Cannot create " + path.substr(0, slash));
   return {};
 }
 
@@ -146,15 +146,15 @@ outcome<void> obey(Preparation::Reader what) {
 outcome<void> prepare(const std::string& folder) {
   unique_fd file{::open((folder + "/preparation").c_str(), O_RDONLY | O_CLOEXEC)};
   struct stat facts {};
-  if (!file) return errno == ENOENT ? outcome<void>{} : fail_errno(errno, "Cannot read the preparation");
+  if (!file) return errno == ENOENT ? outcome<void>{} : fail_errno(errno, "Cannot read the boot settings");
   if (::fstat(file.get(), &facts) != 0 || facts.st_size > file_bytes_max)
-    return fail(fault::invalid, "The preparation cannot be read");
+    return fail(fault::invalid, "The boot settings cannot be read");
   outcome<void> done;
   auto broken = kj::runCatchingExceptions([&] {
     capnp::StreamFdMessageReader message{file.get(), {static_cast<uint64_t>(file_bytes_max), 16}};
     done = obey(message.getRoot<Preparation>());
   });
-  return broken == nullptr ? done : fail(fault::invalid, "The preparation cannot be understood");
+  return broken == nullptr ? done : fail(fault::invalid, "The boot settings cannot be parsed");
 }
 
 void notify_ready() {

@@ -72,7 +72,7 @@ outcome<device_tree> open_tmpfs(const std::string& size, uint32_t owner) {
   unique_fd mount{good ? static_cast<int>(::syscall(SYS_fsmount, context.get(), FSMOUNT_CLOEXEC,
                                                     MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV))
                        : -1};
-  if (!mount) return fail_errno(errno, "Cannot make a tmpfs");
+  if (!mount) return fail_errno(errno, "Cannot create a tmpfs");
   return device_tree{std::move(mount), true};
 }
 
@@ -122,7 +122,7 @@ std::string entry(const std::string& staged, const std::string& path, const devi
 
 outcome<void> make_target(const device_tree& tree, const std::string& path) {
   if (tree.is_directory ? ::mkdir(path.c_str(), 0755) < 0 : ::mknod(path.c_str(), S_IFREG | 0644, 0) < 0)
-    return fail_errno(errno, "Cannot make " + path);
+    return fail_errno(errno, "Cannot create " + path);
   return {};
 }
 
@@ -163,7 +163,7 @@ outcome<device_tree> open_node(const std::string& stage, schema::NodeView::Reade
   bool made = ::mknod(path.c_str(), kind | 0600, ::makedev(from.getMajor(), from.getMinor())) == 0 &&
               ::chown(path.c_str(), host_id(ids.uids, from.getUid()), host_id(ids.gids, from.getGid())) == 0 &&
               ::chmod(path.c_str(), from.getMode() & 0777) == 0;
-  if (!made) return fail_errno(errno, "Cannot make the node " + text(from.getPath()));
+  if (!made) return fail_errno(errno, "Cannot create the node " + text(from.getPath()));
   unique_fd node{::open(path.c_str(), O_PATH | O_CLOEXEC)};
   auto tree = clone_mount(node.get(), false);
   if (tree)
@@ -201,7 +201,7 @@ outcome<std::vector<std::string>> stage_devices(const std::string& stage, schema
   }
   for (auto node : request.getNodes()) {
     auto workshop = stage + "/nodes" + std::to_string(entries.size());
-    if (::mkdir(workshop.c_str(), 0700) < 0) return fail_errno(errno, "Cannot make " + workshop);
+    if (::mkdir(workshop.c_str(), 0700) < 0) return fail_errno(errno, "Cannot create " + workshop);
     auto tree = open_node(workshop, node, ids);
     if (!tree) return tl::unexpected{tree.error()};
     auto done = place(*tree, text(node.getPath()), false, false);

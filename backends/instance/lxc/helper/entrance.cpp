@@ -76,11 +76,11 @@ outcome<entrance> describe_entrance(const job_context& job, schema::StartJob::Re
   auto folders = groups.folders(job.key);
   for (auto& folder : folders)
     if (::access((folder + "/cgroup.procs").c_str(), F_OK) < 0)
-      return fail(fault::unsupported, "The instance has control groups of its own choice");
+      return fail(fault::unsupported, "The instance uses a custom cgroup layout");
   auto unified = groups.path(job.key, "");
   std::erase(folders, unified);
   bool filtered = read_status(leader, "Seccomp_filters") != read_status(::getpid(), "Seccomp_filters");
-  if (filtered && policy.empty()) return fail(fault::unsupported, "Nobody knows the instance's system call policy");
+  if (filtered && policy.empty()) return fail(fault::unsupported, "The instance's seccomp policy is unknown");
   auto limits = limits_in(request.getSettings());
   auto proc_files = proc_files_in(request.getSettings());
   return entrance::make([&](schema::Entrance::Builder e) {

@@ -45,17 +45,17 @@ exec_keeper::~exec_keeper() {
 outcome<void> exec_keeper::open_socket() {
   if (what_.operation.empty()) return {};
   unique_fd folder{::open(folder_.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC)};
-  if (!folder) return fail_errno(errno, "Cannot open the folder of commands");
+  if (!folder) return fail_errno(errno, "Cannot open the directory of running commands");
   auto path = "/proc/self/fd/" + std::to_string(folder.get()) + "/" + what_.operation;
   sockaddr_un name{};
   name.sun_family = AF_UNIX;
   if (what_.operation.find('/') != std::string::npos || path.size() >= sizeof name.sun_path)
-    return fail(fault::internal, "A command cannot have this name");
+    return fail(fault::internal, "Invalid command ID");
   path.copy(name.sun_path, path.size());
   unique_fd made{::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
   if (!made || ::bind(made.get(), reinterpret_cast<sockaddr*>(&name), sizeof name) < 0 ||
       ::listen(made.get(), visitors_waiting) < 0)
-    return fail_errno(errno, "Cannot make the command's socket");
+    return fail_errno(errno, "Cannot create the command's socket");
   listener_ = std::move(made);
   return {};
 }

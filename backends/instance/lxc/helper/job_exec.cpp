@@ -36,7 +36,7 @@ struct pty_pair {
 outcome<pty_pair> open_pty(const job_context& job, schema::ExecJob::Reader request) {
   auto c = TRY(open_container(job));
   unique_fd devpts{c->devpts_fd(c.get())};
-  if (!devpts) return fail(fault::backend_failed, "liblxc does not give the instance's devpts");
+  if (!devpts) return fail(fault::backend_failed, "liblxc did not return the instance's devpts");
   pty_pair pty;
   pty.master = unique_fd{::openat(devpts.get(), "ptmx", O_RDWR | O_NOCTTY | O_CLOEXEC)};
   int unlock = 0;
@@ -118,7 +118,7 @@ outcome<pid_t> enter_guided(const job_context& job, command_line& line, const ne
   options.initial_cwd = root;
   for (int tries = 0; tries < enter_tries; ++tries) {
     guided me{line};
-    if (::pipe2(me.go, O_CLOEXEC) < 0) return fail_errno(errno, "Cannot make a pipe");
+    if (::pipe2(me.go, O_CLOEXEC) < 0) return fail_errno(errno, "Cannot create a pipe");
     unique_fd read_end{me.go[0]}, write_end{me.go[1]};
     pid_t command = -1;
     if (c->attach(c.get(), begin_guided, &me, &options, &command) < 0 || command <= 0) continue;

@@ -28,7 +28,7 @@ outcome<device_tree> open_device(const job_context& job, schema::PlugJob::Reader
   auto ids = request.getIdCount() > 0 ? maps_of_process(request.getLeader()) : id_maps{};
   if (request.isMount()) return open_mount(request.getMount(), ids);
   if (::unshare(CLONE_NEWNS) < 0 || ::mount(nullptr, "/", nullptr, MS_SLAVE | MS_REC, nullptr) < 0)
-    return fail_errno(errno, "Cannot make a mount namespace");
+    return fail_errno(errno, "Cannot create a mount namespace");
   return open_node(job.stage, request.getNode(), ids);
 }
 
@@ -51,7 +51,7 @@ outcome<unique_fd> make_target(int root, const std::string& path, bool directory
   if (auto parent = make_directories(root, parts->parent); !parent) return parent;
   if (auto there = open_confined(root, path, O_PATH)) return there;
   if (!open_confined(root, path, O_WRONLY | O_CREAT | O_EXCL | O_NONBLOCK, 0644))
-    return fail_errno(errno, "Cannot make " + path);
+    return fail_errno(errno, "Cannot create " + path);
   auto made = open_confined(root, path, O_PATH);
   if (!made) return fail_errno(errno, "Cannot open " + path);
   return made;
@@ -104,7 +104,7 @@ outcome<void> detach(int root, int proc, const std::string& path, const look& de
   if (auto whole = device.is_disk() ? open_confined(root, path, O_RDONLY | O_DIRECTORY) : unique_fd{})
     ::syncfs(whole.get());
   if (::fchdir(proc) < 0 || ::umount2(std::to_string(target.get()).c_str(), MNT_DETACH) < 0)
-    return fail_errno(errno, "Cannot take away " + path);
+    return fail_errno(errno, "Cannot remove " + path);
   return {};
 }
 

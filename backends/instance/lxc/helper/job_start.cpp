@@ -65,7 +65,7 @@ outcome<void> configure(lxc_container* c, schema::StartJob::Reader request, cons
                         const std::vector<std::string>& devices) {
   auto set = [&](const std::string& key, const std::string& value) -> outcome<void> {
     if (c->set_config_item(c, key.c_str(), value.c_str())) return {};
-    return fail(fault::invalid, "liblxc does not take " + key + " = " + value);
+    return fail(fault::invalid, "liblxc rejects " + key + " = " + value);
   };
   auto log_file = text(request.getLogFile());
   // What it says on its console is still there when it, or the host, has ended.

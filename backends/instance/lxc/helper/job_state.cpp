@@ -51,7 +51,7 @@ outcome<void> run_freeze(job_context& job, bool freeze) {
   bool good = freeze ? (*c)->freeze(c->get()) : (*c)->unfreeze(c->get());
   if (!good)
     return fail(fault::backend_failed,
-                freeze ? "liblxc could not freeze the instance" : "liblxc could not thaw the instance");
+                freeze ? "liblxc could not freeze the instance" : "liblxc could not unfreeze the instance");
   return send_message(job.socket, done_answer());
 }
 

@@ -71,14 +71,14 @@ constexpr int patience_ms = 3'000; // with a daemon that may have more to do
 
 outcome<container> open_container(const job_context& job) {
   container c{lxc_container_new(job.key.c_str(), job.lxcpath.c_str())};
-  if (!c) return fail(fault::backend_failed, "liblxc gives no handle for " + job.key);
+  if (!c) return fail(fault::backend_failed, "liblxc returned no handle for " + job.key);
   c->clear_config(c.get());
   return c;
 }
 
 outcome<unique_fd> lock_key(const job_context& job, hold how) {
   unique_fd file{::open((job.lxcpath + start_locks).c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW)};
-  if (!file) return fail_errno(errno, "Cannot open the lock of starts");
+  if (!file) return fail_errno(errno, "Cannot open the start lock file");
   // One file for all keys: each has a byte of its own, at an offset that need not exist.
   struct flock range {};
   range.l_type = how == hold::alone ? F_WRLCK : F_RDLCK;

@@ -82,7 +82,7 @@ public:
         return fail_errno(errno, "Cannot mount lxcfs on " + path);
       }
       if (::fchdir(proc_.get()) < 0 || ::umount2(std::to_string(target.get()).c_str(), MNT_DETACH) < 0)
-        return fail_errno(errno, "Cannot take the old lxcfs away from " + path);
+        return fail_errno(errno, "Cannot unmount the old lxcfs from " + path);
     }
   }
 

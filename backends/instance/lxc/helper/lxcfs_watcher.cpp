@@ -54,7 +54,7 @@ outcome<void> lxcfs_watcher::open_shelf() {
     ::umount2(path_.c_str(), MNT_DETACH); // where the host's mounts are private, it would stay here for ever
     shelf_ = open_own("/proc/self/ns/mnt");
   }
-  return shelf_ ? outcome<void>{} : fail_errno(errno, "Cannot make a mount namespace for what lxcfs shows");
+  return shelf_ ? outcome<void>{} : fail_errno(errno, "Cannot create a mount namespace for lxcfs");
 }
 
 void lxcfs_watcher::run() {

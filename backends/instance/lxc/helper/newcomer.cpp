@@ -165,11 +165,11 @@ outcome<pid_t> newcomer::start(command_line& line, const person& who) {
   if (has_own_time_ && ::setns(leader_.get(), CLONE_NEWTIME) < 0) // only who shares no memory can change it
     return fail(fault::wrong_state, "The instance is not running any more");
   auto ahead = ::clone(lead, stack_ahead + sizeof stack_ahead, CLONE_VM | SIGCHLD, this);
-  if (ahead < 0) return fail_errno(errno, "Cannot make a process");
+  if (ahead < 0) return fail_errno(errno, "Cannot create a process");
   while (::waitpid(ahead, nullptr, 0) < 0 && errno == EINTR) {
   }
   if (problem_ == ESRCH) return fail(fault::wrong_state, "The instance is not running any more");
-  if (made_ <= 0) return fail_errno(problem_, "Cannot make a process in the instance");
+  if (made_ <= 0) return fail_errno(problem_, "Cannot create a process in the instance");
   return made_;
 }
 

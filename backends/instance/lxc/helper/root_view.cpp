@@ -29,14 +29,14 @@ id_maps maps_of_process(pid_t process) {
 namespace {
 
 outcome<void> enter_private_mounts(const std::string& stage) {
-  if (::unshare(CLONE_NEWNS) < 0) return fail_errno(errno, "Cannot make a mount namespace");
+  if (::unshare(CLONE_NEWNS) < 0) return fail_errno(errno, "Cannot create a mount namespace");
   // Unmounts on the host still arrive here, so that a running instance does not hold the host's other mounts.
   if (::mount(nullptr, "/", nullptr, MS_SLAVE | MS_REC, nullptr) < 0)
-    return fail_errno(errno, "Cannot make the mount namespace private");
+    return fail_errno(errno, "Cannot set private propagation in the mount namespace");
   if (::mount("troupe", stage.c_str(), "tmpfs", MS_NOSUID | MS_NODEV, "mode=0755,size=64k") < 0)
     return fail_errno(errno, "Cannot mount on " + stage);
   for (auto name : {"/lower", "/disk", "/merged"})
-    if (::mkdir((stage + name).c_str(), 0755) < 0) return fail_errno(errno, "Cannot make a directory in " + stage);
+    if (::mkdir((stage + name).c_str(), 0755) < 0) return fail_errno(errno, "Cannot create a directory in " + stage);
   return {};
 }
 

@@ -203,7 +203,7 @@ namespace troupe::qemu {
 
 outcome<void> probe_kvm() {
   if (::access("/dev/kvm", R_OK | W_OK) == 0) return {};
-  return fail(fault::unsupported, "There is no /dev/kvm");
+  return fail(fault::unsupported, "/dev/kvm does not exist");
 }
 
 } // namespace troupe::qemu

@@ -17,7 +17,7 @@ outcome<shared_folder> open_shared(const start_order& order) {
   out.users = std::move(*users);
   unsigned deep = has(is_recursive) ? AT_RECURSIVE : 0;
   out.mount.reset(open_tree(directory_descriptor, "", AT_EMPTY_PATH | OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | deep));
-  if (!out.mount) return fail_errno(errno, "Cannot clone the mount of the folder");
+  if (!out.mount) return fail_errno(errno, "Cannot clone the mount of the shared directory");
   mount_attr wanted{};
   wanted.attr_set = MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV;
   wanted.propagation = MS_SLAVE; // what is unmounted on the host goes here, too
@@ -28,8 +28,8 @@ outcome<shared_folder> open_shared(const start_order& order) {
   }
   if (mount_setattr(out.mount.get(), "", AT_EMPTY_PATH | deep, &wanted, sizeof wanted) == 0) return out;
   if (errno == EINVAL && has(is_shifted))
-    return fail(fault::unsupported, "The kernel cannot map the ids of the folder's file system");
-  return fail_errno(errno, "Cannot protect the mount of the folder");
+    return fail(fault::unsupported, "The kernel cannot map the ids of the directory's file system");
+  return fail_errno(errno, "Cannot protect the mount of the directory");
 }
 
 } // namespace troupe::qemu

@@ -52,7 +52,7 @@ outcome<void> copy_bytes(int from, uint64_t at, int to, uint64_t into, uint64_t 
   while (size > 0) {
     auto got = pread(from, block.data(), std::min<uint64_t>(size, block.size()), static_cast<off_t>(at));
     if (got < 0) return failed("read", path);
-    if (got == 0) return fail(fault::invalid, "The stream clones behind the end of " + shown(path));
+    if (got == 0) return fail(fault::invalid, "The stream clones beyond the end of " + shown(path));
     auto put = pwrite(to, block.data(), static_cast<size_t>(got), static_cast<off_t>(into));
     if (put <= 0) return failed("write", path);
     at += static_cast<uint64_t>(put);
@@ -65,7 +65,7 @@ outcome<void> copy_bytes(int from, uint64_t at, int to, uint64_t into, uint64_t 
 } // namespace
 
 outcome<void> stream_tree::check(std::string_view path) const {
-  auto refused = [&] { return fail(fault::invalid, "The stream has a path that cannot be, " + shown(path)); };
+  auto refused = [&] { return fail(fault::invalid, "The stream has an invalid path, " + shown(path)); };
   if (path.size() > limits_.path_max || path.find('\0') != path.npos) return refused();
   for (size_t begin = 0; begin <= path.size();) {
     auto end = std::min(path.find('/', begin), path.size());
@@ -101,7 +101,7 @@ outcome<unique_fd> stream_tree::open_file(int root, std::string_view path, int f
   if (!file) return failed("open", path);
   struct stat facts {};
   if (fstat(file.get(), &facts) != 0 || !S_ISREG(facts.st_mode))
-    return fail(fault::invalid, "The stream takes " + shown(path) + " for a file");
+    return fail(fault::invalid, "The stream uses " + shown(path) + " as a regular file, which it is not");
   return file;
 }
 
@@ -126,13 +126,13 @@ tl::unexpected<error> stream_tree::too_many() const {
 
 outcome<void> stream_tree::apply(const send_command& command) {
   bool begins = command.verb == send_verb::subvolume || command.verb == send_verb::snapshot;
-  if (begins == begun_) return fail(fault::invalid, "The stream is not of one subvolume");
+  if (begins == begun_) return fail(fault::invalid, "The stream does not contain exactly one subvolume");
   return begins ? begin(command) : act(command);
 }
 
 outcome<void> stream_tree::begin(const send_command& command) {
   if ((command.verb == send_verb::snapshot) != base_.has_value() || (base_ && command.clone_id != base_->id))
-    return fail(fault::invalid, "The stream builds on another subvolume than the one before it");
+    return fail(fault::invalid, "The stream's parent is not the previous subvolume");
   id_ = command.id;
   begun_ = true;
   return {};
@@ -181,7 +181,7 @@ outcome<void> stream_tree::make(const send_command& command) {
   };
   switch (command.verb) {
     case send_verb::make_directory:
-      return done(mkdirat(at->parent, name, 0700) == 0, "make the directory", command.path);
+      return done(mkdirat(at->parent, name, 0700) == 0, "create the directory", command.path);
     case send_verb::make_fifo:
       return node(S_IFIFO);
     case send_verb::make_socket:
@@ -194,8 +194,8 @@ outcome<void> stream_tree::make(const send_command& command) {
     case send_verb::symlink: {
       std::string target{command.link};
       if (target.empty() || target.size() >= 4096 || target.find('\0') != target.npos)
-        return fail(fault::invalid, "The stream has a symbolic link to nowhere, " + shown(command.path));
-      return done(symlinkat(target.c_str(), at->parent, name) == 0, "make the link", command.path);
+        return fail(fault::invalid, "The stream has a symbolic link with an invalid target, " + shown(command.path));
+      return done(symlinkat(target.c_str(), at->parent, name) == 0, "create the link", command.path);
     }
     default:
       return node(S_IFREG);
@@ -298,7 +298,7 @@ outcome<void> stream_tree::change_mode(const send_command& command) {
   auto at = locate(command.path, true);
   if (!at) return tl::unexpected{at.error()};
   struct stat facts {};
-  if (fstatat(at->parent, at->name.c_str(), &facts, AT_SYMLINK_NOFOLLOW) != 0) return failed("look at", command.path);
+  if (fstatat(at->parent, at->name.c_str(), &facts, AT_SYMLINK_NOFOLLOW) != 0) return failed("stat", command.path);
   if (S_ISLNK(facts.st_mode)) return fail(fault::invalid, "The stream sets the mode of a link, " + shown(command.path));
   auto mode = static_cast<mode_t>(command.mode) & 07777;
   return done(fchmodat(at->parent, at->name.c_str(), mode, 0) == 0, "set the mode of", command.path);
