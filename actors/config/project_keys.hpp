@@ -6,7 +6,7 @@ namespace troupe {
 
 std::span<const config_key> project_keys();
 
-/// Keys and values as such; whether the project's instances agree is the PROJECTS actor's question.
+/// Keys and values as such; whether the project's instances agree is checked in project_hooks.cpp.
 outcome<void> check_project_config(const config_map& config);
 
 /// The value in force: what is set, else the key's default.

@@ -273,6 +273,8 @@ constexpr std::string_view extensions[] = {
     "troupe_image_catalog",              // ours: see docs/how-to/images.md
     "troupe_event_history",              // ours: see docs/reference/events.md
     "troupe_volume_url",                 // ours: see docs/how-to/volumes.md
+    "troupe_actors",                     // ours: see docs/reference/actors.md
+    "troupe_resource_kinds",             // ours: see docs/reference/resource-kinds.md
     "troupe_browser_login",              // ours: see docs/how-to/authentication.md
 };
 

@@ -50,7 +50,7 @@ struct scene {
     enter(role::pools, d.system.spawn([this](caf::event_based_actor* self) -> caf::behavior {
       return handlers{[this, self](const borrow_volume&) {
         instance = self->current_sender();
-        return root_mount_ptr{std::make_shared<root_mount>(root_mount{disk.path + "/volume"})};
+        return mount_reply{std::make_shared<root_mount>(root_mount{disk.path + "/volume"})};
       }};
     }));
     enter(role::networks, d.system.spawn([]() -> caf::behavior { return handlers{[](const forget_host&) {}}; }));

@@ -272,7 +272,7 @@ TEST_CASE("a card is known to its network before that is applied, and until its 
   s.host.applying.open();
   auto gone = std::make_shared<std::string>();
   s.d.system.spawn([&](caf::event_based_actor* self) {
-    ask<void>(self, s.subject, forget_host{"", "c1", ""}, [gone](const outcome<void>&) { *gone = "done"; });
+    ask<void>(self, s.subject, forget_host{"c1"}, [gone](const outcome<void>&) { *gone = "done"; });
   });
   CHECK(s.end_of(gone) == "done");
   CHECK_FALSE(s.host.knows("a", "c1.eth0"));
