@@ -59,14 +59,14 @@ outcome<void> send_to_member(const services& with, const step_act& departure) {
   bool live = is_true(departure.arg("live"));
   auto to = find_member(with.db.read(), member_at(departure.arg("to")));
   if (!to) return fail(fault::not_found, "The other member has left the cluster");
-  if (auto marked = job.commit({{}, {{table::counters, departure_mark(key), departure.operation}}}); !marked)
+  if (auto marked = job.commit({{}, {{table::counters, departure_mark(key), departure.operation()}}}); !marked)
     return marked;
   auto last_used =
       load<schema::InstanceStatus>(with.db.read(), table::statuses, key).value_or(status_record{}).read([](auto s) {
         return s.getLastUsedAt();
       });
   auto arrival = job.ask(to->id, "POST", "/internal/cluster/arrivals",
-                         {{"name", name}, {"mark", departure.operation}, {"live", live}, {"last_used_at", last_used}});
+                         {{"name", name}, {"mark", departure.operation()}, {"live", live}, {"last_used_at", last_used}});
   if (!arrival) return tl::unexpected{arrival.error()};
   auto request = push_request(with.db.read(), *to, *arrival, live);
   auto sending = job.ask(job.self(), "POST", "/1.0/instances/" + name, request);

@@ -231,7 +231,7 @@ void serve_volume(const agenda_ptr& me, const snapshot& records, const volume_re
   for (auto& taken : snapshots_of(records, of)) {
     auto [name, expires] = taken.read([](auto s) { return std::pair{text(s.getName()), s.getExpiresAt()}; });
     if (expires <= 0 || expires > now_ns()) continue;
-    change_volume_snapshot gone{mail::Edit::REMOVE, of.pool, of.name, name};
+    change_volume_snapshot gone{change_volume_snapshot::verb::remove, of.pool, of.name, name};
     gone.head = head_in(of.project);
     request_of_volume(me, of, std::move(gone));
   }
@@ -239,7 +239,7 @@ void serve_volume(const agenda_ptr& me, const snapshot& records, const volume_re
     auto [name, expires] = backup.read([](auto b) { return std::pair{text(b.getName()), b.getExpiresAt()}; });
     if (expires <= 0 || expires > now_ns()) continue;
     request_of_volume(me, of,
-                      change_volume_backup{mail::Edit::REMOVE, of.pool, of.name, name, "", head_in(of.project)});
+                      change_volume_backup{change_volume_backup::verb::remove, of.pool, of.name, name, "", head_in(of.project)});
   }
   if (schedule_of(volume).next_after(moment - 1) != moment) return;
   auto post = message<schema::VolumeSnapshotsPost>::make([](auto) {});

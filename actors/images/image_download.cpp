@@ -94,7 +94,7 @@ outcome<image_upload> open_known(services& with, const found_image& found, const
 std::shared_ptr<const header> part_of(const step_act& first) {
   auto out = std::make_shared<header>(*first.head);
   out->project = first.arg("project");
-  out->parent = first.operation;
+  out->parent = first.operation();
   out->request_id.clear();
   out->request_digest.clear();
   return out;

@@ -97,9 +97,9 @@ outcome<batch> admit_beside(const snapshot& now, driver_lookup drivers, const ma
 outcome<void> check_change(const snapshot& records, const network_keys& keys, const managed_network& before,
                            const config_map& after) {
   for (auto& row : keys.known)
-    if (!row.in_use && get(before.config, row.name) != get(after, row.name))
+    if (row.when == applies::stopped && get(before.config, row.key) != get(after, row.key))
       if (auto unused = check_unused(records, before.name); !unused)
-        return fail(fault::in_use, "\"" + std::string{row.name} + "\" cannot be changed: " + unused.error().message);
+        return fail(fault::in_use, "\"" + std::string{row.key} + "\" cannot be changed: " + unused.error().message);
   return {};
 }
 

@@ -18,6 +18,17 @@ namespace {
 
 using nlohmann::json;
 
+void add_keys(json& section, std::span<const config_key> keys) {
+  for (auto& row : keys) {
+    if (!row.refused.empty()) continue;
+    auto form = row.choices.empty() ? "Must be " + describe(*row.form) : "One of: " + std::string{row.choices};
+    json about{{"type", row.form->json_type}, {"shortdesc", row.meaning}, {"longdesc", form}};
+    if (!row.fallback.empty()) about["defaultdesc"] = '`' + std::string{row.fallback} + '`';
+    if (row.per_member) about["scope"] = "local";
+    section["keys"].push_back(json::object({{row.key, std::move(about)}}));
+  }
+}
+
 constexpr config_key cluster_member_keys[] = {{"scheduler.instance",
                                                forms::text,
                                                "all",
@@ -74,17 +85,6 @@ json entities() {
 }
 
 } // namespace
-
-void add_keys(json& section, std::span<const config_key> keys) {
-  for (auto& row : keys) {
-    if (!row.refused.empty()) continue;
-    auto form = row.choices.empty() ? "Must be " + describe(*row.form) : "One of: " + std::string{row.choices};
-    json about{{"type", row.form->json_type}, {"shortdesc", row.meaning}, {"longdesc", form}};
-    if (!row.fallback.empty()) about["defaultdesc"] = '`' + std::string{row.fallback} + '`';
-    if (row.per_member) about["scope"] = "local";
-    section["keys"].push_back(json::object({{row.key, std::move(about)}}));
-  }
-}
 
 std::shared_ptr<const std::string> key_metadata_json() {
   static const auto made =
