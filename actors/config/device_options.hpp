@@ -4,6 +4,7 @@
 #include "messages/instance.capnp.h"
 
 #include <functional>
+#include <memory>
 #include <optional>
 
 namespace troupe {
