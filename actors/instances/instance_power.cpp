@@ -101,9 +101,10 @@ void boot_done(const instance_ptr& me, const boot_request& request, boot_outcome
   if (me->boot_abandoned) {
     me->boot_abandoned = false;
     send_later(me->self, std::chrono::seconds{force_patience}, halt_timeout{me->life, true});
-    send(me->self, me->self, resume{[me] {
-           static_cast<void>(me->driver().kill(me->key(), me->status.read([](auto s) { return s.getLeader(); })));
-         }});
+    auto leader = me->status.read([](auto s) { return s.getLeader(); });
+    on_blocking_thread(
+        me->self, me->with, [&driver = me->driver(), key = me->key(), leader] { return driver.kill(key, leader); },
+        [](const outcome<void>&) {}); // the timeout above handles a failure
   }
   request.promise.deliver(step_done{result});
   if (request.arriving) return;

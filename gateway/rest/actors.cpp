@@ -47,7 +47,10 @@ void trace_websocket(const rest_request& from) {
     socket->on_drain([weak = std::weak_ptr{stream}] {
       if (auto alive = weak.lock()) alive->pull();
     });
-    socket->on_close([stream] { stream->reader = nullptr, stream->socket = nullptr; });
+    socket->on_close([stream] {
+      stream->reader = nullptr;
+      stream->socket = nullptr;
+    });
     stream->pull();
   });
 }

@@ -3,9 +3,11 @@
 #include "gateway/rest/request.hpp"
 #include "gateway/rest/routes.hpp"
 #include "gateway/views/bond_view.hpp"
+#include "gateway/views/filter.hpp"
 #include "gateway/views/json_lists.hpp"
 #include "gateway/views/member_view.hpp"
 #include "gateway/views/network_view.hpp"
+#include "messages/try.hpp"
 
 namespace troupe {
 namespace {
@@ -55,9 +57,11 @@ std::string host_link_json(const snapshot& records, const host_link& link) {
 outcome<std::string> list_networks(const rest_request& from) {
   auto records = from.with().db.read();
   bool all = is_true(from.http->parameter("all-projects")); // then they are shown as those of their own project
+  auto filter = TRY(list_filter::parse(from.http->parameter("filter")));
   json_list list;
   auto show = [&](std::string_view name, auto&& full) {
     if (!all && !shows_network(records, from.project, name)) return;
+    if (!filter.empty() && !filter.matches(full())) return;
     if (from.recursion() == 0)
       list.url("/1.0/networks/", name);
     else

@@ -17,10 +17,6 @@ class ActorsTest(RolesTest):
     driver = "dir"
     process_env = {"TROUPE_FAULTS": ""}
 
-    @classmethod
-    def furnish(cls):
-        cls.daemon.add_busybox()
-
     def actor(self, wanted):
         return next((actor for actor in self.daemon.get("/1.0/actors") if actor["id"] == wanted), None)
 

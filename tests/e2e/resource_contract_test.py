@@ -150,7 +150,7 @@ class ContractTest(Requests, RolesTest):
         guard = next((each for each in reversed(it.lineage()) if each.type in entities), None)
         self.assertEqual(guard is None, it.kind["administrators_only"])
         # Some kinds grant permissions themselves, so the client must hold what the example grants.
-        granted = [tuple(one.values()) for one in it.body.get("permissions", [])]
+        granted = [(one["entity_type"], one["url"], one["entitlement"]) for one in it.body.get("permissions", [])]
         self.group(f"for-{it.type}", *granted)
         client = Identity(self.folder, it.type)
         self.must("POST", f"{self.IDENTITIES}/tls", {"name": it.type, "certificate": client.base64, "groups": [f"for-{it.type}"]})
