@@ -104,7 +104,7 @@ void boot_done(const instance_ptr& me, const boot_request& request, boot_outcome
     auto leader = me->status.read([](auto s) { return s.getLeader(); });
     on_blocking_thread(
         me->self, me->with, [&driver = me->driver(), key = me->key(), leader] { return driver.kill(key, leader); },
-        [](const outcome<void>&) {}); // the timeout above handles a failure
+        [](const auto&) {}); // the timeout above handles a failure
   }
   request.promise.deliver(step_done{result});
   if (request.arriving) return;

@@ -169,7 +169,7 @@ std::string sustained(stage& on, size_t subscribers, int count) {
   std::deque<caf::response_handle<caf::blocking_actor, caf::message, true>> waiting;
   int sent = 0;
   for (; sent < count / 10; ++sent) {
-    waiting.push_back(self->request(on.writer, caf::infinite, letter{propose{change}}));
+    waiting.push_back(self->request(on.writer, caf::infinite, letter{propose{*change}}));
     if (waiting.size() < 64) continue;
     waiting.front().receive([](letter&) {}, [](caf::error&) { give_up("commit"); });
     waiting.pop_front();

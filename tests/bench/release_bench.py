@@ -1,4 +1,4 @@
-"""exec, launch and backup beside another build, in turns in one run. TROUPE_OLDER names its programs' directory; without it the build runs beside
+"""exec, launch, backup, operations and lists beside another build, in turns in one run. TROUPE_OLDER names its programs' directory; without it the build runs beside
 itself, which shows the noise. The ratio is this build's median to the other's."""
 
 import os
@@ -9,6 +9,7 @@ from exec_bench import running
 from troupe_e2e import BIN
 
 ROUNDS = int(os.environ.get("BENCH_ROUNDS", "40"))
+LISTED = 200
 BUILDS = {"older": pathlib.Path(os.environ.get("TROUPE_OLDER", BIN)), "this": BIN}
 
 
@@ -23,6 +24,11 @@ def one_round(daemon, client, timings):
     client.call("PUT", f"{url}/state", {"action": "stop", "force": True})
     with timings.time("backup"):
         client.call("POST", f"{url}/backups", {"name": "b"})
+    for number in range(25):
+        with timings.time("operation"):
+            client.call("PATCH", url, {"config": {"user.n": str(number)}})
+        with timings.time("list"):
+            client.raw("GET", "/1.0/instances?recursion=1")
     client.call("DELETE", url)
 
 
@@ -33,6 +39,9 @@ def compare(driver):
         daemon.program = BUILDS[build] / "trouped"
         daemon.start().set_up().add_busybox()
     clients = {build: daemon.client() for build, daemon in daemons.items()}
+    for build, client in clients.items():
+        for number in range(LISTED):
+            client.call("POST", "/1.0/instances", {"name": daemons[build].name(f"listed{number}"), "source": {"type": "none"}})
     for at in range(ROUNDS):
         for build in sorted(BUILDS, reverse=at % 2 == 1):
             one_round(daemons[build], clients[build], timings[build])

@@ -73,7 +73,7 @@ inline const std::vector<shape> shapes = {
                      "administrators_only:bool tenants_may_change:bool name_field:string command:string event:string "
                      "columns:[string] create_fields:[KindField] update_fields:[KindField] example:object"},
     {"KindField", "name:string type:string"},
-    {"Actor", "id:any parent:any mailbox:integer handled:integer busy_ns:integer restarts:integer waiting_for:any"},
+    {"Actor", "id:string parent:string mailbox:integer handled:integer busy_ns:integer restarts:integer waiting_for:string"},
     {"ProjectState", "resources:{ProjectUsage}"},
     {"ProjectUsage", "Limit:integer Usage:integer"},
     {"Certificate", "Certificate access_entitlements:[string]"},

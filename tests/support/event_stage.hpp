@@ -138,7 +138,7 @@ struct stage {
   Reply ask(const caf::actor& whom, Request request) {
     auto reply = try_ask<Reply>(whom, std::move(request));
     if (!reply) throw std::runtime_error{reply.error().message};
-    return *reply;
+    if constexpr (!std::is_void_v<Reply>) return *reply;
   }
 };
 

@@ -84,7 +84,7 @@ TEST_CASE("the scheduler removes what has expired of this server's instances and
     s.with->enter(who, actors.back());
   };
   enter(role::instances, [&](caf::event_based_actor*) -> caf::behavior {
-    return handlers{[&](const letter_to_instance& what) { return asked.take(what.to.name); }};
+    return handlers{[&](const instance_request& what) { return asked.take(what.to.name); }};
   });
   enter(role::pools, [&](caf::event_based_actor*) -> caf::behavior {
     return handlers{[&](const change_volume_snapshot& what) { return asked.take("volume " + what.name); }};

@@ -242,7 +242,7 @@ TEST_CASE("who names something and who takes it away at the same time see each o
     for (int each = 0; each < 4; ++each) {
       auto what = std::make_shared<const batch>(of({any()}));
       s.d.system.spawn([&, what](caf::event_based_actor* self) {
-        ask<void>(self, s.real_store, propose{what}, [&](const outcome<void>& done) { ++(done ? came : refused); });
+        ask<void>(self, s.real_store, propose{*what}, [&](const outcome<void>& done) { ++(done ? came : refused); });
       });
     }
     s.d.run();

@@ -7,7 +7,6 @@ using namespace troupe::test;
 namespace {
 
 constexpr std::string_view line = "STARTTLS\n";
-constexpr auto question = test::get; // the name has another meaning among what trust needs
 
 /// What the server knows of who asks: "UID ADDRESS SOCKET FINGERPRINT".
 void tell_peer(http_request request, responder answer) {
@@ -60,10 +59,10 @@ TEST_CASE("behind STARTTLS the caller is who his certificate says, and not the s
   for (auto begin : {in_one_packet, line_first, byte_by_byte}) {
     tls_client client{fixture.connect(), &own.pair, begin};
     REQUIRE(client.shaken());
-    for (int i = 0; i < 3; ++i) CHECK(client.ask(question).body == "4294967295 @  " + own.fingerprint);
+    for (int i = 0; i < 3; ++i) CHECK(client.ask(test::get).body == "4294967295 @  " + own.fingerprint);
   }
   tls_client nobody{fixture.connect(), nullptr, in_one_packet};
-  CHECK(nobody.ask(question).body == "4294967295 @  ");
+  CHECK(nobody.ask(test::get).body == "4294967295 @  ");
   CHECK(eventually([&] { return fixture.server->connections() == 1; }));
 }
 
@@ -71,14 +70,14 @@ TEST_CASE("plain HTTP on a socket with STARTTLS is what it was") {
   starttls_fixture fixture;
   auto me = std::to_string(getuid()) + "  " + fixture.path + " ";
   raw_client client{fixture.path};
-  for (int i = 0; i < 3; ++i) CHECK(ask(client, question).body == me);
+  for (int i = 0; i < 3; ++i) CHECK(ask(client, test::get).body == me);
   CHECK(ask(client, "STARTTLS\nGET / HTTP/1.1\r\nHost: a\r\n\r\n").status == 400); // first bytes only
   raw_client pipelined{fixture.path};
-  pipelined.send(std::string{question} + std::string{question});
+  pipelined.send(std::string{test::get} + std::string{test::get});
   CHECK(read_reply(pipelined).body == me);
   CHECK(read_reply(pipelined).body == me);
   raw_client ended{fixture.path};
-  ended.send(question);
+  ended.send(test::get);
   ended.end_sending();
   CHECK(read_reply(ended).body == me);
   raw_client alike{fixture.path}; // a method that begins so
@@ -91,7 +90,7 @@ TEST_CASE("what is no handshake behind STARTTLS is closed, and never taken for H
   http_limits limits;
   limits.handshake_timeout = limits.header_timeout = std::chrono::seconds{1};
   starttls_fixture fixture{tell_peer, limits};
-  for (auto bytes : {std::string{question}, std::string(5000, '\0'), std::string{"\x16\x03\x01"}, std::string{}}) {
+  for (auto bytes : {std::string{test::get}, std::string(5000, '\0'), std::string{"\x16\x03\x01"}, std::string{}}) {
     raw_client raw{fixture.path};
     raw.send(std::string{line} + bytes);
     CHECK(raw.rest().find("HTTP") == std::string::npos);
@@ -124,16 +123,16 @@ TEST_CASE("a connection by STARTTLS counts for its user, and is cut by its certi
   client_key own, others;
   tls_client mine{fixture.connect(), &own.pair, in_one_packet};
   tls_client other{fixture.connect(), &others.pair, in_one_packet};
-  CHECK(mine.ask(question).status == 200);
-  CHECK(other.ask(question).status == 200);
+  CHECK(mine.ask(test::get).status == 200);
+  CHECK(other.ask(test::get).status == 200);
   fixture.server->disconnect(
       [&](const http_peer& peer) { return peer.shown && peer.shown->fingerprint == own.fingerprint; });
   CHECK(mine.take(1).empty());
-  CHECK(other.ask(question).status == 200);
+  CHECK(other.ask(test::get).status == 200);
   raw_client third{fixture.path}, fourth{fixture.path}; // the place of the first, and of who is idle for longest
-  CHECK(ask(third, question).status == 200);
+  CHECK(ask(third, test::get).status == 200);
   CHECK(other.take(1).empty());
-  CHECK(ask(fourth, question).status == 200);
+  CHECK(ask(fourth, test::get).status == 200);
 }
 
 TEST_CASE("an identity that comes when everything has ended is nobody's") {
@@ -163,10 +162,10 @@ TEST_CASE("trust behind STARTTLS never falls back to the rights of the socket's 
   auto none = std::to_string(static_cast<int>(trust::none));
   client_key own;
   tls_client nobody{fixture.connect(), nullptr, in_one_packet}, stranger{fixture.connect(), &own.pair, in_one_packet};
-  CHECK(nobody.ask(question).body == "tls  " + none + " ");
-  auto judged = stranger.ask(question).body; // with the reason
+  CHECK(nobody.ask(test::get).body == "tls  " + none + " ");
+  auto judged = stranger.ask(test::get).body; // with the reason
   CHECK(judged.starts_with("tls  " + none + " "));
   CHECK(judged.size() > 8);
   raw_client peer{fixture.path};
-  CHECK(ask(peer, question).body.starts_with("unix "));
+  CHECK(ask(peer, test::get).body.starts_with("unix "));
 }
