@@ -16,7 +16,11 @@ struct guest_directory : command<mail::GuestApiOpened> {
 /// To role::doors, before an instance runs: listen for it, instead of any earlier listener. `id` is InstanceSpec::id.
 struct open_guest : command<mail::OpenGuestApi, guest_directory> {
   open_guest(const std::string& project, const std::string& name, uint64_t id)
-      : command{[&](auto m) { m.setProject(project), m.setName(name), m.setId(id); }} {}
+      : command{[&](auto m) {
+          m.setProject(project);
+          m.setName(name);
+          m.setId(id);
+        }} {}
 };
 /// To the same actor when the instance has stopped: stop listening, and remove the directory.
 struct close_guest : command<mail::CloseGuestApi> {

@@ -64,7 +64,11 @@ using host_changed = command<mail::HostChanged>;
 
 struct vm_event : command<mail::VmEvent> {
   explicit vm_event(const machine_news& from)
-      : command{[&](auto m) { m.setKey(from.key), m.setWhat(from.what), m.setDetail(from.detail); }} {}
+      : command{[&](auto m) {
+          m.setKey(from.key);
+          m.setWhat(from.what);
+          m.setDetail(from.detail);
+        }} {}
 };
 
 /// The actor's own timers and watches; `life` tells this boot from an older one.

@@ -9,7 +9,12 @@ namespace troupe {
 struct change_backup : command<mail::ChangeBackup, operation_record> {
   change_backup(mail::Edit verb, std::shared_ptr<const header> by, const std::string& name,
                 const std::string& new_name = {})
-      : command{[&](auto m) { m.setVerb(verb), m.setName(name), m.setNewName(new_name); }, std::move(by)} {}
+      : command{[&](auto m) {
+                  m.setVerb(verb);
+                  m.setName(name);
+                  m.setNewName(new_name);
+                },
+                std::move(by)} {}
 };
 
 outcome<std::shared_ptr<saga>> plan_backup(const instance_data& me, const envelope<schema::BackupsPost>& request);

@@ -14,7 +14,11 @@ struct change_snapshot : command<mail::ChangeSnapshot, operation_record> {
   change_snapshot(mail::Edit verb, std::shared_ptr<const header> by, const std::string& name,
                   const std::string& new_name = {}, const std::string& etag = {}, int64_t expires_at = 0)
       : command{[&](auto m) {
-                  m.setVerb(verb), m.setName(name), m.setNewName(new_name), m.setEtag(etag), m.setExpiresAt(expires_at);
+                  m.setVerb(verb);
+                  m.setName(name);
+                  m.setNewName(new_name);
+                  m.setEtag(etag);
+                  m.setExpiresAt(expires_at);
                 },
                 std::move(by)} {}
 };

@@ -13,7 +13,11 @@ struct change_volume_notes : command<mail::ChangeVolumeNotes, operation_record> 
                       const std::string& snapshot, const std::string& etag, bool patch)
       : command{[&](auto m) {
                   put.body.read([&](auto notes) { m.setPut(notes); });
-                  m.setPool(pool), m.setType(type), m.setSnapshot(snapshot), m.setEtag(etag), m.setPatch(patch);
+                  m.setPool(pool);
+                  m.setType(type);
+                  m.setSnapshot(snapshot);
+                  m.setEtag(etag);
+                  m.setPatch(patch);
                 },
                 put.head} {}
 };

@@ -22,8 +22,10 @@ constexpr char neighbours_mark[] = "networks";
 constexpr char name_argument[] = "@network", type_argument[] = "@type";
 
 saga_step step_of(const char* kind, const managed_network& network) {
-  return typed_step<mail::NetworkStep>(kind,
-                                       [&](auto args) { args.setNetwork(network.name), args.setType(network.type); });
+  return typed_step<mail::NetworkStep>(kind, [&](auto args) {
+    args.setNetwork(network.name);
+    args.setType(network.type);
+  });
 }
 
 saga_step making_step(const managed_network& network) {

@@ -9,7 +9,11 @@
 namespace troupe {
 
 struct host_addresses_reply : command<mail::HostAddresses> {
-  host_addresses_reply(const dhcp_host& host) : command{[&](auto m) { m.setIpv4(host.ipv4), m.setIpv6(host.ipv6); }} {}
+  host_addresses_reply(const dhcp_host& host)
+      : command{[&](auto m) {
+          m.setIpv4(host.ipv4);
+          m.setIpv6(host.ipv6);
+        }} {}
 };
 /// A NIC is about to be used: DHCP and DNS learn its name and MAC address. An allocated address is reserved until the
 /// NIC is forgotten.

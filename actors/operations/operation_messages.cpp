@@ -95,7 +95,12 @@ error finish_live::why() const {
 operation_progress::operation_progress(const std::string& id, const std::string& key, const std::string& text,
                                        const std::string& unit, uint64_t done, uint64_t total)
     : command{[&](auto m) {
-        m.setId(id), m.setKey(key), m.setText(text), m.setUnit(unit), m.setDone(done), m.setTotal(total);
+        m.setId(id);
+        m.setKey(key);
+        m.setText(text);
+        m.setUnit(unit);
+        m.setDone(done);
+        m.setTotal(total);
       }} {}
 
 operation_progress operation_progress::of(const std::string& id) const {

@@ -152,7 +152,11 @@ std::span<const moment_row> moments(); // by number
 /// From an operation to its owner, after its end was committed.
 struct operation_ended : command<mail::OperationEnded> {
   explicit operation_ended(const std::string& id, bool succeeded = false, const std::string& why = {})
-      : command{[&](auto m) { m.setId(id), m.setSucceeded(succeeded), m.setError(why); }} {}
+      : command{[&](auto m) {
+          m.setId(id);
+          m.setSucceeded(succeeded);
+          m.setError(why);
+        }} {}
   std::string id() const { return text((*this)->getId()); }
 };
 

@@ -40,12 +40,16 @@ void project_claims::release(const std::string& project, const std::string& name
 
 claim_use::claim_use(const std::string& instance, const std::string& by, const project_use& most)
     : command{[&](mail::ClaimUse::Builder m) {
-        m.setInstance(instance), m.setBy(by);
+        m.setInstance(instance);
+        m.setBy(by);
         m.setTotals(
             {most.instances, most.containers, most.virtual_machines, most.cpu, most.disk, most.memory, most.processes});
         auto pools = m.initPools(count(most.pools));
         unsigned at = 0;
-        for (auto& [name, bytes] : most.pools) pools[at].setName(name), pools[at++].setBytes(bytes);
+        for (auto& [name, bytes] : most.pools) {
+          pools[at].setName(name);
+          pools[at++].setBytes(bytes);
+        }
       }} {}
 
 project_use claim_use::most() const {

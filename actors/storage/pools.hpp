@@ -26,7 +26,11 @@ using mount_reply = handle_reply<const root_mount>;
 /// Mounts a volume until the reply and all copies of its root_mount are destroyed, on any thread.
 struct borrow_volume : command<mail::AcquireVolume, mount_reply> {
   borrow_volume(const std::string& pool, const volume_id& volume)
-      : command{[&](auto m) { m.setPool(pool), m.setKind(volume.kind), m.setName(volume.name); }} {}
+      : command{[&](auto m) {
+          m.setPool(pool);
+          m.setKind(volume.kind);
+          m.setName(volume.name);
+        }} {}
 };
 
 using driver_ptr = std::shared_ptr<storage_driver>;
