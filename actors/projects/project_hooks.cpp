@@ -35,7 +35,7 @@ void add_default_profile(saga& plan, const std::string& project) {
 
 bool has_profiles(const config_map& config) { return is_true(project_value_of(config, "features.profiles")); }
 
-// The URLs of the project's own resources, including its default profile.
+// The URLs of the project's own resources, including its default profile. Clients see profiles first.
 std::vector<std::string> users_of_project(const snapshot& records, std::string_view project) {
   std::vector<std::string> out;
   auto prefix = std::string{project} + '/';
@@ -50,6 +50,7 @@ std::vector<std::string> users_of_project(const snapshot& records, std::string_v
     out.push_back(place_of(volume_record::from_bytes(bytes)).url());
     return true;
   });
+  std::stable_partition(out.begin(), out.end(), [](auto& url) { return url.starts_with("/1.0/profiles/"); });
   return out;
 }
 
