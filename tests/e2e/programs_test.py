@@ -237,7 +237,7 @@ class ProgramsTest(HttpsTest):
             with self.assertRaisesRegex(troupe.Error, "not authorized|forbidden|not authenticated"):
                 await stranger.request("GET", "/1.0/instances")
             wrong = troupe.Client(self.url, server_certificate=other.crt)
-            with self.assertRaisesRegex(troupe.Error, "another certificate"):
+            with self.assertRaisesRegex(troupe.Error, "a different certificate"):
                 await wrong.request("GET", "/1.0")
             with self.assertRaisesRegex(troupe.Error, "CERTIFICATE_VERIFY_FAILED"):
                 await troupe.Client(self.url).request("GET", "/1.0")

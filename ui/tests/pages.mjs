@@ -148,7 +148,8 @@ scene("every page shows markup as text, passes axe in light and dark, and fits a
 
 scene("so do plans, refusals, menus and the search", async () => {
   const page = await visit(`instances/${name}/configuration`);
-  await field(page, "limits.cpu").fill(markup);
+  await page.getByLabel("Show all keys").check();
+  await field(page, "raw.lxc").fill(markup); // its error quotes the line
   await button(page, "Review").click();
   await shows(dialog(page).getByRole("alert"), markup);
   await hasNoForeignElement(page, "a refusal");

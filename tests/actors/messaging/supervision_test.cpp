@@ -37,6 +37,10 @@ struct family : stage {
       }};
     });
   }
+  void in_parent(std::function<void()> work) {
+    post(actors.back(), resume{std::move(work)});
+    d.run();
+  }
   void kill() {
     caf::anon_send_exit(children->find("w"), caf::exit_reason::kill);
     d.run();
@@ -100,14 +104,16 @@ TEST_CASE("an overdue request raises a warning that names the actor which has it
   family f;
   f.answers_pings = false;
   stall_watch watch{f.with};
-  auto forwarder = f.children->start("forwarder", [&](caf::event_based_actor* self) -> caf::behavior {
+  caf::actor forwarder;
+  f.in_parent([&] {
+ forwarder = f.children->start("forwarder", [&](caf::event_based_actor* self) -> caf::behavior {
     return handlers{[&, self](ping) { return hand_over(self, f.children->find("w"), ping{}); }};
   });
   f.children->start("asker", [&](caf::event_based_actor* self) -> caf::behavior {
     tell(self, forwarder, ping{});
     return handlers{[](ping) {}};
   });
-  f.d.run();
+  });
   auto check_after = [&](std::chrono::minutes time) {
     watch.check(std::chrono::steady_clock::now() + time);
     f.d.run();

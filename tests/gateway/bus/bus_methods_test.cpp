@@ -26,13 +26,14 @@ TEST_CASE("whatever REST can do, the bus can") {
   // Beside these: PATCH is PUT with a guard or the fields that are given, lists hold what single ones show, and some
   // routes are there for LXD's own clients only. Figures and catalogs are for web pages, which may neither poll nor
   // call other hosts; a program on the bus can do both. ACLs, forwards and placement groups are empty lists and
-  // refusals.
+  // refusals. In place of metadata, the bus has Bus.describe.
   const std::set<std::string> without{"GET /",
                                       "GET /ui",
                                       "GET /ui/{path...}",
                                       "GET /1.0/figures",
                                       "GET /1.0/image-catalog",
                                       "GET /1.0/metadata/configuration",
+"GET /1.0/metadata/resources",
                                       "GET /1.0/network-allocations",
                                       "GET /1.0/network-acls",
                                       "POST /1.0/network-acls",
