@@ -78,7 +78,11 @@ std::string host_name() {
 }
 
 std::shared_ptr<actor_info> top_level_info(const services& with, const std::string& id, const char* parent) {
-  return std::make_shared<actor_info>(id, parent, "", with.counted->restarts()[id]);
+  auto info = std::make_shared<actor_info>();
+  info->id = id;
+  info->parent = parent;
+  info->restarts = with.counted->restarts()[id];
+  return info;
 }
 
 template <caf::spawn_options Options = caf::no_spawn_options, class Behavior>

@@ -16,7 +16,7 @@ struct entity {
   std::string project = {}; // of a project itself, too; empty: it is the server's
   std::string name = {};    // without a project's and the server's; of several parts: "POOL/TYPE/VOLUME"
 
-  auto operator<=>(const entity&) const = default;
+  auto operator<=>(const entity&) const = default; // NOLINT(modernize-use-nullptr): the compiler writes the 0
 };
 inline entity the_server() { return {"server"}; }
 inline entity the_project(std::string_view name) { return {"project", std::string{name}}; }
@@ -31,7 +31,7 @@ struct permission {
   entity on;
   std::string entitlement;
 
-  auto operator<=>(const permission&) const = default;
+  auto operator<=>(const permission&) const = default; // NOLINT(modernize-use-nullptr): the compiler writes the 0
 };
 
 /// What somebody's groups give him. Immutable; any thread.

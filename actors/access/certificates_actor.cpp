@@ -50,7 +50,7 @@ std::string hash_of(const std::string& secret) { return etag_of(secret); }
 void record_event(const trust_ptr& me, message<schema::Event> event) {
   batch told;
   told.events.push_back(std::move(event));
-  propose_quietly(me->self, me->with, std::move(told));
+  propose_quietly(me->self, me->with, told);
 }
 
 void begin(

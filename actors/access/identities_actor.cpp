@@ -33,7 +33,7 @@ answers<operation_record> join(const access_ptr& me, const join_by_token& reques
   batch told;
   told.events.push_back(
       security_event(*request.head, "join-refused", schema::Event::Level::WARNING, "A wrong token was given"));
-  propose_quietly(me->self, me->with, std::move(told));
+  propose_quietly(me->self, me->with, told);
   return plan.error();
 }
 

@@ -219,7 +219,7 @@ void write_upkeep(const members_ptr& me, const snapshot& records, const cluster_
   drop_ended_invitations(change, *me, records);
   if (change.writes.empty()) return;
   me->writing = true;
-  commit(me->self, me->with, std::move(change), [me](const outcome<void>& done) {
+  commit(me->self, me->with, change, [me](const outcome<void>& done) {
     me->writing = false;
     if (done) return look_after_members(me);
     if (!std::exchange(me->ticking, true)) send_later(me->self, members_period, members_tick{});

@@ -56,7 +56,7 @@ void settle_departure(const moves_ptr& me, const std::string& operation, const s
                       const std::function<void(outcome<bool>)>& then) {
   auto key = in_project(get(step.args, "project"), get(step.args, "name"));
   batch unmark{{{table::counters, departure_mark(key), operation}}, {erase(table::counters, departure_mark(key))}};
-  commit(me->self, me->with, std::move(unmark), [=](const outcome<void>& done) {
+  commit(me->self, me->with, unmark, [=](const outcome<void>& done) {
     if (!done && done.error().code == fault::unavailable) return settle_departure(me, operation, step, then);
     if (!done && done.error().code != fault::precondition) return then(tl::unexpected{done.error()});
     if (own_instance(me->with.db.read(), key)) return go_on_here(me, step, [then] { then(false); });

@@ -116,7 +116,7 @@ void report(const news_ptr& me) {
     return;
   }
   me->reporting = true;
-  commit(me->self, me->with, std::move(change), [me, covered](const outcome<void>& done) {
+  commit(me->self, me->with, change, [me, covered](const outcome<void>& done) {
     me->reporting = false;
     if (!done) return report_everything(*me); // at the next tick
     me->may_leave = covered;
@@ -144,7 +144,7 @@ void append_news(const news_ptr& me, member_id from, const std::shared_ptr<news_
   // The sender has them, whatever its last wish says.
   if (auto reader = me->readers.find(from); reader != me->readers.end())
     for (auto [origin, number] : counts) reader->second.has[origin] = std::max(reader->second.has[origin], number);
-  commit(me->self, me->with, std::move(change), [me, from, source, up_to = up_to, counts](const outcome<void>& done) {
+  commit(me->self, me->with, change, [me, from, source, up_to = up_to, counts](const outcome<void>& done) {
     source->taking = false;
     if (!done) return;
     source->after = std::max(source->after, up_to);

@@ -105,7 +105,7 @@ void create_durable(const log_ptr& log, const open_subscription& request, const 
   batch change;
   change.conditions.push_back(absent(table::subscriptions, request.durable));
   change.writes.push_back(log->durables.add(std::move(made)));
-  commit(log->self, log->with, std::move(change), [log, request, wanted, where, promise](const outcome<void>& kept) {
+  commit(log->self, log->with, change, [log, request, wanted, where, promise](const outcome<void>& kept) {
     if (kept) return promise.deliver(take_over(log, request, wanted, where));
     static_cast<void>(log->durables.erase(request.durable));
     end_reader_of(*log, request.durable, kept.error());
@@ -173,7 +173,7 @@ sure_promise remove_durable(const log_ptr& log, const std::string& name) {
   end_reader_of(*log, name, {fault::cancelled, "The subscription was deleted"});
   batch change;
   change.writes.push_back(log->durables.erase(name));
-  commit(log->self, log->with, std::move(change), [promise](const outcome<void>& done) { answer(promise, done); });
+  commit(log->self, log->with, change, [promise](const outcome<void>& done) { answer(promise, done); });
   return promise;
 }
 

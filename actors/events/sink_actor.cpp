@@ -82,7 +82,7 @@ void note(const sink_ptr& me, Change&& change) {
 
 void commit(const sink_ptr& me, batch change, std::function<void(outcome<void>)> then) {
   change.writes.push_back(put(table::sink_statuses, me->name, me->status));
-  commit(me->self, me->with, std::move(change), std::move(then));
+  commit(me->self, me->with, change, std::move(then));
 }
 
 // At once if the last time is a while ago, else when it is.

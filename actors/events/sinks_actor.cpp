@@ -43,7 +43,7 @@ void forget_state(const sinks_ptr& me, const std::string& name, const step_promi
     change.writes.push_back(erase(table::dead_letters, std::string{key}));
     return true;
   });
-  commit(me->self, me->with, std::move(change), [promise](const outcome<void>& done) { answer_step(promise, done); });
+  commit(me->self, me->with, change, [promise](const outcome<void>& done) { answer_step(promise, done); });
 }
 
 // `before` has ended: the record as it is now holds from here on.

@@ -4,6 +4,7 @@
 #include "actors/images/remote_place.hpp"
 #include "actors/storage/disk_room.hpp"
 
+#include <cmath>
 #include <cstdio>
 
 namespace troupe {
@@ -22,7 +23,7 @@ std::string size_text(double bytes) {
 }
 
 std::string time_text(double seconds) {
-  auto all = static_cast<int64_t>(seconds + 0.5);
+  auto all = static_cast<int64_t>(std::llround(seconds));
   if (all < 60) return std::to_string(all) + "s";
   return all < 3600 ? std::to_string(all / 60) + "m" + std::to_string(all % 60) + "s"
                     : std::to_string(all / 3600) + "h" + std::to_string(all / 60 % 60) + "m";
@@ -136,10 +137,9 @@ outcome<import_image> download_of(services& with, const step_act& wanted,
   out.expected_fingerprint = wanted.arg("image");
   *out.size = found->read([](auto i) { return static_cast<uint64_t>(i.getSpec().getSize()); });
   out.tell = told_transfer();
-  out.found = changed(*found, [&](schema::FoundImage::Builder image) {
-    auto cached = inherited_setting(records, out.head->project, "images.auto_update_cached");
-    image.getSpec().setAutoUpdate(is_true(cached) && place.secret.empty() && place.protocol != "direct");
-  });
+  bool updates = is_true(inherited_setting(records, out.head->project, "images.auto_update_cached")) &&
+                 place.secret.empty() && place.protocol != "direct";
+  out.found = changed(*found, [&](schema::FoundImage::Builder image) { image.getSpec().setAutoUpdate(updates); });
   out.make = [&with, place = place, found = *found, files = out.upload, text = out.tell, tell,
               home = out.head->project](const progress_sink& progress, cancel_token* stop) -> outcome<image_facts> {
     auto both = now_and_then([&](uint64_t done, uint64_t total) {

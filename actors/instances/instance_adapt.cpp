@@ -285,7 +285,7 @@ void settle_record(const instance_ptr& me, std::function<void(outcome<spec_recor
   batch change;
   change.conditions.push_back(unchanged(records, table::instances, me->id()));
   change.writes.push_back(put_record(*me, settled));
-  commit(me->self, me->with, std::move(change),
+  commit(me->self, me->with, change,
          [settled, then](outcome<void> done) { done ? then(settled) : then(tl::unexpected{done.error()}); });
 }
 
@@ -340,7 +340,7 @@ void tell_of_nodes(const instance_ptr& me, const device_map& before) {
   };
   tell(before, me->live.devices, "instance-device-unplugged");
   tell(me->live.devices, before, "instance-device-plugged");
-  if (!change.events.empty()) propose_quietly(me->self, me->with, std::move(change));
+  if (!change.events.empty()) propose_quietly(me->self, me->with, change);
 }
 
 } // namespace

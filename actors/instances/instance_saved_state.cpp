@@ -127,7 +127,7 @@ void forget_state(const instance_ptr& me) {
   if (!spec || !spec->read([](auto is) { return is.getStateful(); })) return;
   batch change{{unchanged(records, table::instances, me->id())}};
   change.writes.push_back(put_record(*me, changed(*spec, [](auto b) { b.setStateful(false); })));
-  propose_quietly(me->self, me->with, std::move(change));
+  propose_quietly(me->self, me->with, change);
 }
 
 void save_machine(const instance_ptr& me, step_promise promise) {

@@ -29,7 +29,7 @@ void tell_soon(const instance_ptr& me) {
          me->status = changed(me->status, [&](schema::InstanceStatus::Builder status) { status.setState(me->now); });
          batch change;
          add_status(me, change);
-         propose_quietly(me->self, me->with, std::move(change));
+         propose_quietly(me->self, me->with, change);
        }});
 }
 
@@ -101,7 +101,7 @@ void record_unasked(const instance_ptr& me, std::string_view action, const confi
   add_status(me, change);
   change.events.push_back(
       lifecycle_event(internal_head(me->project), "instance", me->name, action, me->url(), context));
-  propose_quietly(me->self, me->with, std::move(change));
+  propose_quietly(me->self, me->with, change);
 }
 
 void record_state(const instance_ptr& me, const std::string& reason) {
@@ -111,7 +111,7 @@ void record_state(const instance_ptr& me, const std::string& reason) {
   });
   batch change;
   add_status(me, change);
-  propose_quietly(me->self, me->with, std::move(change));
+  propose_quietly(me->self, me->with, change);
 }
 
 void enter_error(const instance_ptr& me, const error& why) {

@@ -285,7 +285,7 @@ void forget_expected(const instances_ptr& all, const step_act& step, undo_promis
     batch change;
     change.conditions.push_back(unchanged(records, table::instances, id));
     change.writes.push_back(erase(table::statuses, id));
-    commit(all->self, all->with, std::move(change), [promise](const outcome<void>&) { promise.deliver(); });
+    commit(all->self, all->with, change, [promise](const outcome<void>&) { promise.deliver(); });
   });
 }
 

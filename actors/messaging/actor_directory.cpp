@@ -1,5 +1,6 @@
 #include "actors/messaging/actor_directory.hpp"
 
+#include <caf/actor.hpp>
 #include <caf/actor_cast.hpp>
 
 namespace troupe {

@@ -39,7 +39,10 @@ void child_set::supervise(std::function<void(const std::string& name, bool faile
 
 caf::actor child_set::start(const std::string& name, actor_start behavior, const std::string& entity) {
   auto* parent = supervised_actor::info_of(parent_);
-  auto info = std::make_shared<actor_info>(kind_ + '/' + name, parent ? parent->id : "", entity);
+  auto info = std::make_shared<actor_info>();
+  info->id = kind_ + '/' + name;
+  if (parent) info->parent = parent->id;
+  info->entity = entity;
   if (auto delay = delay_of(name); delay.count() > 0) behavior = delayed(std::move(behavior), delay);
   if (auto at = failed_.find(name); at != failed_.end()) info->restarts = at->second.restarts;
   auto child = parent_->spawn<supervised_actor, caf::monitored>(with_.actors, info, std::move(behavior));

@@ -65,7 +65,7 @@ void commit(caf::event_based_actor* self, const services& with, const batch& wha
 }
 
 void propose_quietly(caf::event_based_actor* self, const services& with, const batch& what) {
-  commit(self, with, std::move(what), [](const outcome<void>& done) {
+  commit(self, with, what, [](const outcome<void>& done) {
     if (!done) log().error("Cannot commit a change to the database: {}", done.error().message);
   });
 }
@@ -75,7 +75,7 @@ void commit_planned(caf::event_based_actor* self, const services& with, change_p
   auto change = plan(with.db.read());
   if (!change) return then(tl::unexpected{change.error()});
   if (change->writes.empty() && change->events.empty()) return then({});
-  commit(self, with, std::move(*change),
+  commit(self, with, *change,
          [self, &with, plan = std::move(plan), then = std::move(then), tries](const outcome<void>& done) {
            if (done || done.error().code != fault::precondition || tries <= 1) return then(done);
            commit_planned(self, with, plan, then, tries - 1);

@@ -43,8 +43,8 @@ void supervised_actor::note_request(caf::mailbox_element& message) {
   auto overdue = patience == std::chrono::seconds::max() ? actor_info::time::max() : steady::now() + patience;
   {
     std::lock_guard hold{sender->lock};
-    sender->requests.try_emplace(message.mid.request_id().integer_value(), info_, overdue).first->second.receiver =
-        info_;
+    auto id = message.mid.request_id().integer_value();
+    sender->requests.try_emplace(id, actor_info::open_request{{}, overdue}).first->second.receiver = info_;
   }
   if (!directory_->has_requests.exchange(true)) directory_->has_requests.notify_one();
 }

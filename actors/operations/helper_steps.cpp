@@ -38,7 +38,7 @@ void perform_steps(caf::event_based_actor* self, const services& with, std::vect
   if (steps.empty()) return then({});
   auto head = std::make_shared<header>();
   head->project = get(steps.front().args, "project", "default");
-  step_act act{make_uuid_v7(), head, std::move(steps.front())};
+  step_act act{make_uuid_v7(), head, steps.front()};
   steps.erase(steps.begin());
   auto go_on = [self, &with, steps = std::move(steps), then = std::move(then)](const outcome<void>& done) {
     done ? perform_steps(self, with, steps, then) : then(done);

@@ -54,7 +54,7 @@ using on_error = std::function<void(error)>;
 
 void put_on_disk(const operation_ptr& op, batch what, std::function<void()> then, on_error otherwise) {
   mark_cause(what, id_of(op->record));
-  commit(op->self, op->with, std::move(what),
+  commit(op->self, op->with, what,
          [then, otherwise](const outcome<void>& done) { done ? then() : otherwise(done.error()); });
 }
 
@@ -135,7 +135,7 @@ void show_now_and_then(const operation_ptr& op, bool soon = true) {
     batch seen;
     seen.writes.push_back(put(table::operations, id_of(op->record), op->record));
     seen.events.push_back(operation_event(op->record));
-    propose_quietly(op->self, op->with, std::move(seen));
+    propose_quietly(op->self, op->with, seen);
   };
   soon ? op->pace.tell_soon(op->self, tell) : op->pace.tell_later(op->self, tell);
 }
@@ -470,7 +470,7 @@ caf::behavior live_operation(caf::event_based_actor* self, services& with, opera
     add_index(begin, op->record, {});
     begin.events.push_back(operation_event(op->record));
     // Nobody waits for this commit: it only has to be there after a crash, and the end comes behind it.
-    propose_quietly(self, with, std::move(begin));
+    propose_quietly(self, with, begin);
   }
   return envelope_handlers(
       [op](const finish_live& last) {

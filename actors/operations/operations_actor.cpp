@@ -262,7 +262,7 @@ void trim(const operations_ptr& all) {
   });
   if (count == 0) return;
   bool more = count == trim_batch;
-  commit(all->self, all->with, std::move(change), [all, more](const outcome<void>& removed) {
+  commit(all->self, all->with, change, [all, more](const outcome<void>& removed) {
     if (!removed) return log().warn("Old operations could not be removed: {}", removed.error().message);
     if (more) send(all->self, all->self, trim_old{});
   });

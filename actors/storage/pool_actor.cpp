@@ -104,7 +104,7 @@ void loaded(const pool_ptr& me, const std::string& fingerprint, const outcome<vo
   batch change;
   change.writes.push_back(
       put(table::image_volumes, key, image_volume(me->name, fingerprint, own_location(me->with.db.read()))));
-  commit(me->self, me->with, std::move(change),
+  commit(me->self, me->with, change,
          [me, fingerprint](const outcome<void>& done) { answer_waiters(me, fingerprint, done); });
 }
 

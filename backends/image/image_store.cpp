@@ -216,6 +216,7 @@ outcome<void> image_store::unpack(const std::string& fingerprint, bool split, co
   unique_fd target{::open(volume_dir.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC)};
   if (!target) return fail_errno(errno, "Cannot open " + volume_dir);
   std::vector<int> archives;
+  archives.reserve(files.size());
   for (const auto& file : files) archives.push_back(file.get());
   auto format = TRY(split ? format_in(files.back()) : outcome<image_format>{image_format::unknown});
   const bool apart = format == image_format::qcow2; // then all the work is in the disk

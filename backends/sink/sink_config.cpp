@@ -9,7 +9,7 @@
 namespace troupe {
 namespace {
 
-constexpr size_t value_bytes_max = 64 * 1024;
+constexpr size_t value_bytes_max = 64UL * 1024;
 
 // They are the request's own, or would change where it ends.
 constexpr std::string_view reserved_headers[] = {"connection", "content-length",    "content-type", "expect",

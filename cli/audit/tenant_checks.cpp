@@ -60,7 +60,7 @@ std::vector<finding> raw_keys(const facts& of) {
     std::string keys;
     auto config = one.value("expanded_config", json::object());
     for (auto& [key, value] : config.items())
-      if (key.starts_with("raw.") && value != "") keys += (keys.empty() ? "The instance sets " : ", ") + key;
+      if (key.starts_with("raw.") && value != json("")) keys += (keys.empty() ? "The instance sets " : ", ") + key;
     return keys;
   });
 }

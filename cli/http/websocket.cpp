@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstring>
 #include <poll.h>
 #include <sys/random.h>
 #include <wslay/wslay.h>
@@ -20,7 +19,7 @@ struct websocket_callbacks {
     auto& of = *static_cast<websocket*>(self);
     if (!of.early_.empty()) {
       auto count = std::min(size, of.early_.size());
-      std::memcpy(data, of.early_.data(), count);
+      std::copy_n(of.early_.begin(), count, data);
       of.early_.erase(0, count);
       return static_cast<ssize_t>(count);
     }

@@ -83,6 +83,7 @@ bool parse_into(std::string_view text, Number& value) {
 /// The null-terminated array that execve takes, which does not write to it.
 inline std::vector<char*> c_strings(const std::vector<std::string>& texts) {
   std::vector<char*> out;
+  out.reserve(texts.size() + 1);
   for (auto& text : texts) out.push_back(const_cast<char*>(text.c_str()));
   out.push_back(nullptr);
   return out;

@@ -39,6 +39,7 @@ void agent_session::gate::look_at(capnp::MessageReader& message) {
   switch (message.getRoot<capnp::rpc::Message>().which()) {
     case capnp::rpc::Message::CALL:
     case capnp::rpc::Message::BOOTSTRAP:
+      // NOLINTNEXTLINE(bugprone-suspicious-semicolon): the macro ends in a loop without a body
       KJ_REQUIRE(++open_calls_ <= open_calls_max, "The guest has too many open calls");
       break;
     case capnp::rpc::Message::FINISH: // of a call that there is: the RPC ends with any other
