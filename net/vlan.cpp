@@ -166,7 +166,7 @@ outcome<void> hold_vlan(nl_sock* socket, const std::string& name, const vlan_lin
   if (!*link)
     if (auto made = make_link(socket, name, what, below); !made) return made;
   fs::create_directories(folder, none);
-  std::ofstream{folder / mark};
+  std::ofstream created{folder / mark};
   return {};
 }
 

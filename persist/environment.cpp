@@ -30,7 +30,7 @@ std::span<std::byte> find_mapping(int fd) {
   for (std::string line; std::getline(maps, line);) {
     unsigned long begin = 0, end = 0, inode = 0;
     if (std::sscanf(line.c_str(), "%lx-%lx %*s %*s %*s %lu", &begin, &end, &inode) == 3 && inode == st.st_ino)
-      return {reinterpret_cast<std::byte*>(begin), end - begin};
+      return {reinterpret_cast<std::byte*>(begin), end - begin}; // NOLINT(performance-no-int-to-ptr)
   }
   return {};
 }

@@ -21,6 +21,7 @@
 #define IN_CHILD __attribute__((no_sanitize("address", "thread", "undefined")))
 
 // The C library's other name of clone(2): the thread sanitizer does not know it. It would take the child for a fork.
+// NOLINTNEXTLINE(clang-diagnostic-reserved-identifier)
 extern "C" int __clone(int (*child)(void*), void* stack, int flags, void* argument, ...);
 
 namespace troupe {
@@ -145,7 +146,7 @@ outcome<started> fork_exec(const child_spec& spec) {
   unique_fd null{::open("/dev/null", O_RDWR | O_CLOEXEC)};
   if (!null) return fail_errno(errno, "Cannot open /dev/null");
   auto p = TRY(make_plan(spec, null.get()));
-  constexpr size_t stack_bytes = 64 * 1024;
+  constexpr size_t stack_bytes = 64UL * 1024;
   std::unique_ptr<char[]> stack{new char[stack_bytes]};
   auto top = reinterpret_cast<uintptr_t>(stack.get() + stack_bytes) & ~uintptr_t{63};
   int pidfd = -1;
@@ -153,6 +154,7 @@ outcome<started> fork_exec(const child_spec& spec) {
   int number = 0;
   {
     signals_blocked quiet;
+    // NOLINTNEXTLINE(performance-no-int-to-ptr)
     pid = ::__clone(child_main, reinterpret_cast<void*>(top), CLONE_VM | CLONE_VFORK | CLONE_PIDFD | SIGCHLD, &p,
                     &pidfd, nullptr, nullptr);
     number = errno;

@@ -107,6 +107,7 @@ begin_live operation_of(const rest_request& from, const bulk_action& what, const
   live.description = what.description;
   live.head = from.head;
   std::vector<std::string> urls;
+  urls.reserve(names.size());
   for (auto& name : names) urls.push_back("/1.0/instances/" + name);
   if (!urls.empty()) live.resources = {{"instances", std::move(urls)}};
   return live;

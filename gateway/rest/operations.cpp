@@ -209,7 +209,7 @@ void await_end(const rest_request& from) {
   uint64_t timer = 0;
   if (bounded)
     timer =
-        streams.after(std::chrono::seconds{std::min<long long>(seconds, 7 * 86400)}, [from] { show_operation(from); });
+        streams.after(std::chrono::seconds{std::min<long long>(seconds, 7LL * 86400)}, [from] { show_operation(from); });
   ask<operation_record>(
       from, role::operations,
       [from, timer, &streams, asked = std::make_shared<asked>(from)](const outcome<operation_record>& record) {

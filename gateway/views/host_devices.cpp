@@ -163,7 +163,7 @@ void add_driver(json& to, const fs::path& device) {
   auto driver = name_of_link(device / "driver");
   to["driver"] = driver;
   to["driver_version"] = driver.empty() ? "" : line_of("/sys/module/" + driver + "/version");
-  if (!driver.empty() && to["driver_version"] == "") {
+  if (!driver.empty() && to["driver_version"].get<std::string>().empty()) {
     utsname host{};
     uname(&host);
     to["driver_version"] = host.release; // built with the kernel

@@ -226,7 +226,7 @@ void replica::decide(uint64_t now) {
     auto& [member, text] = inbox_.front();
     bytes += text.bytes().size();
     auto one =
-        text.read([&](schema::MemberMessage::Reader m) { return decider_->decide(member, m.getPropose(), last_ + 1); });
+        text.read([&, from = member](schema::MemberMessage::Reader m) { return decider_->decide(from, m.getPropose(), last_ + 1); });
     if (one) decisions.push_back(std::move(*one));
   }
   decider_->applied(applied_);

@@ -78,7 +78,7 @@ TEST_CASE("whatever is in its cells, a table is aligned and fits the terminal", 
     }
     auto room = 30 + dice() % 120;
     auto text = to_text(shown, {.width_max = room});
-    auto least = name + 3 * (3 + 2); // the name is whole, the others are never wholly gone
+    auto least = name + 3UL * (3 + 2); // the name is whole, the others are never wholly gone
     for (auto& line : lines(text)) {
       INFO(line);
       CHECK(width_of(line) <= std::max<size_t>(room, least));

@@ -195,7 +195,7 @@ TEST_CASE("links of a process are those of its namespace, and the caller stays i
   auto later = list_links_of(inner.pid()).value();
   auto counters = std::find_if(later.begin(), later.end(), [](auto& link) { return link.name == "eth0"; })->counters;
   CHECK(counters.tx_packets >= 2);
-  CHECK(counters.rx_bytes >= 2 * 64);
+  CHECK(counters.rx_bytes >= 2UL * 64);
   CHECK(get_link(bridge.name)); // still here
 }
 

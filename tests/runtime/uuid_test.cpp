@@ -25,6 +25,7 @@ TEST_CASE("a version 7 id has its form and begins with the milliseconds since 19
 TEST_CASE("version 7 ids grow in the order of their making, in every thread") {
   std::vector<std::vector<std::string>> made(4);
   std::vector<std::thread> makers;
+  makers.reserve(made.size());
   for (auto& mine : made)
     makers.emplace_back([&mine] {
       for (int i = 0; i < 5000; ++i) mine.push_back(make_uuid_v7());

@@ -18,7 +18,7 @@ constexpr size_t answer_bytes_max = 1 << 20; // who sends more is cut off
 constexpr long passing[] = {401, 403, 404, 405, 407, 408, 410, 421, 425, 426, 429, 451};
 constexpr long busy[] = {408, 425, 429, 503}; // about now, whatever is sent
 constexpr long gone = 410;
-constexpr curl_off_t pause_seconds_max = 24 * 60 * 60; // who errs there is asked again one day
+constexpr curl_off_t pause_seconds_max = 24L * 60 * 60; // who errs there is asked again one day
 
 bool is_among(std::span<const long> list, long status) {
   return std::find(list.begin(), list.end(), status) != list.end();

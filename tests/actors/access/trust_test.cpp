@@ -46,7 +46,7 @@ TEST_CASE("a password matches its hash and no other") {
 }
 
 TEST_CASE("spans of time") {
-  constexpr int64_t day = 24 * 3600, start = 1'700'000'000; // 2023-11-14
+  constexpr int64_t day = 24L * 3600, start = 1'700'000'000; // 2023-11-14
   CHECK(later_by(start, "") == start);
   CHECK(later_by(start, "90S") == start + 90);
   CHECK(later_by(start, "1H 30M") == start + 5400);

@@ -174,7 +174,10 @@ TEST_CASE("handshakes of random, broken and cut bytes end alone") {
         for (auto& c : bytes) c = static_cast<char>(random());
         break;
       case 1:
-        for (int flips = 0; flips < 8; ++flips) bytes[random() % bytes.size()] ^= static_cast<char>(1 + random() % 255);
+        for (int flips = 0; flips < 8; ++flips) {
+auto& byte = bytes[random() % bytes.size()];
+byte = static_cast<char>(static_cast<unsigned char>(byte) ^ (1 + random() % 255));
+}
         break;
       default:
         bytes.resize(random() % bytes.size());
@@ -320,7 +323,7 @@ TEST_CASE("addresses to listen on") {
     for (auto& one : *parsed) out += one.text + " ";
     return out;
   };
-  CHECK(text("") == "");
+  CHECK(text("").empty());
   CHECK(text(":8443") == "[::]:8443 ");
   CHECK(text("10.0.0.1, [::1]:9") == "10.0.0.1:8443 [::1]:9 ");
   CHECK(text("fd00::1") == "[fd00::1]:8443 ");

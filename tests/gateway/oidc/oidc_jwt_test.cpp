@@ -166,7 +166,7 @@ TEST_CASE("what is no token is refused") {
   auto keys = keys_of({ec.jwk()});
   auto good = ec.sign(claims);
   std::string deep(40, '[');
-  for (auto bad :
+  for (const auto& bad :
        {std::string{}, std::string{"."}, std::string{".."}, std::string{"a.b"}, std::string{"a.b.c.d"},
         std::string{"e30.e30.e30"}, good + ".", good + "=", " " + good, "!" + good, std::string(20'000, 'a'),
         to_base64url(deep) + ".e30.AA", to_base64url("\"x\"") + ".e30.AA", to_base64url("{\"alg\":7}") + ".e30.AA"}) {
