@@ -103,8 +103,7 @@ void drop_image(const follower_ptr& me, const snapshot& records, const std::stri
                   batch unloaded;
                   for (auto& key : keys_of(now, table::image_volumes))
                     if (key.ends_with('/' + fingerprint)) unloaded.writes.push_back(erase(table::image_volumes, key));
-                  if (!unloaded.writes.empty())
-                    commit(me->self, me->with, unloaded, [](const outcome<void>&) {});
+                  if (!unloaded.writes.empty()) commit(me->self, me->with, unloaded, [](const outcome<void>&) {});
                 });
 }
 

@@ -33,7 +33,7 @@ void add_kinds(std::vector<device_kind>& into, const device_type& type) {
 } // namespace
 
 #define ADD_DEVICE_TYPE(name)                                                                                          \
-  extern const device_type& name; /* NOLINT(bugprone-macro-parentheses): a declarator */                                                                                     \
+  extern const device_type& name; /* NOLINT(bugprone-macro-parentheses): a declarator */                               \
   add_kinds(out, name)
 
 // The registry: one line for each file that defines a type.

@@ -21,7 +21,7 @@ struct exception_row {
   extent ids;
 };
 
-constexpr uint32_t ids_least = 65536;           // of each instance
+constexpr uint32_t ids_least = 65536;             // of each instance
 constexpr uint64_t isolated_least = 64UL * 65536; // ids that are kept for isolated instances, if there are so many
 constexpr std::string_view rest_word = "rest";
 

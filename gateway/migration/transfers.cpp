@@ -155,8 +155,7 @@ transfer_progress transfers::report_to(const std::string& operation) const {
     auto took = std::chrono::duration<double>(time - now->begun).count();
     auto text = part + ": " + amount(static_cast<double>(now->bytes)) + " (" +
                 amount(static_cast<double>(now->bytes) / took) + "/s)";
-    post(with_.find(role::operations),
-         operation_progress{operation, "fs_progress", text, "bytes", now->all, 0});
+    post(with_.find(role::operations), operation_progress{operation, "fs_progress", text, "bytes", now->all, 0});
   };
 }
 

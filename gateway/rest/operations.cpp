@@ -208,8 +208,8 @@ void await_end(const rest_request& from) {
   bool bounded = !from.http->parameter("timeout").empty() && seconds >= 0;
   uint64_t timer = 0;
   if (bounded)
-    timer =
-        streams.after(std::chrono::seconds{std::min<long long>(seconds, 7LL * 86400)}, [from] { show_operation(from); });
+    timer = streams.after(std::chrono::seconds{std::min<long long>(seconds, 7LL * 86400)},
+                          [from] { show_operation(from); });
   ask<operation_record>(
       from, role::operations,
       [from, timer, &streams, asked = std::make_shared<asked>(from)](const outcome<operation_record>& record) {

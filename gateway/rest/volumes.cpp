@@ -76,8 +76,7 @@ void apply_volume_update(const rest_request& from, bool patch) {
 void update_volume_notes(const rest_request& from, std::string snapshot, bool patch) {
   auto body = body_of<schema::VolumePut>(from);
   if (!body) return reply_error(from, body.error());
-  change_volume_notes change{{*body, from.head},  from.parameter(0), from.parameter(1),
-                             snapshot, from.etag(),       patch};
+  change_volume_notes change{{*body, from.head}, from.parameter(0), from.parameter(1), snapshot, from.etag(), patch};
   ask_sync(from, role::instances, "", letter_to_instance{{from.head->project, from.parameter(2)}, std::move(change)});
 }
 

@@ -225,8 +225,9 @@ void replica::decide(uint64_t now) {
   for (size_t bytes = 0; !inbox_.empty() && bytes < entry_bytes; inbox_.pop_front()) {
     auto& [member, text] = inbox_.front();
     bytes += text.bytes().size();
-    auto one =
-        text.read([&, from = member](schema::MemberMessage::Reader m) { return decider_->decide(from, m.getPropose(), last_ + 1); });
+    auto one = text.read([&, from = member](schema::MemberMessage::Reader m) {
+      return decider_->decide(from, m.getPropose(), last_ + 1);
+    });
     if (one) decisions.push_back(std::move(*one));
   }
   decider_->applied(applied_);

@@ -106,13 +106,13 @@ TEST_CASE("an overdue request raises a warning that names the actor which has it
   stall_watch watch{f.with};
   caf::actor forwarder;
   f.in_parent([&] {
- forwarder = f.children->start("forwarder", [&](caf::event_based_actor* self) -> caf::behavior {
-    return handlers{[&, self](ping) { return hand_over(self, f.children->find("w"), ping{}); }};
-  });
-  f.children->start("asker", [&](caf::event_based_actor* self) -> caf::behavior {
-    tell(self, forwarder, ping{});
-    return handlers{[](ping) {}};
-  });
+    forwarder = f.children->start("forwarder", [&](caf::event_based_actor* self) -> caf::behavior {
+      return handlers{[&, self](ping) { return hand_over(self, f.children->find("w"), ping{}); }};
+    });
+    f.children->start("asker", [&](caf::event_based_actor* self) -> caf::behavior {
+      tell(self, forwarder, ping{});
+      return handlers{[](ping) {}};
+    });
   });
   auto check_after = [&](std::chrono::minutes time) {
     watch.check(std::chrono::steady_clock::now() + time);

@@ -33,7 +33,7 @@ TEST_CASE("whatever REST can do, the bus can") {
                                       "GET /1.0/figures",
                                       "GET /1.0/image-catalog",
                                       "GET /1.0/metadata/configuration",
-"GET /1.0/metadata/resources",
+                                      "GET /1.0/metadata/resources",
                                       "GET /1.0/network-allocations",
                                       "GET /1.0/network-acls",
                                       "POST /1.0/network-acls",

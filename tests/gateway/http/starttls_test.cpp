@@ -90,7 +90,8 @@ TEST_CASE("what is no handshake behind STARTTLS is closed, and never taken for H
   http_limits limits;
   limits.handshake_timeout = limits.header_timeout = std::chrono::seconds{1};
   starttls_fixture fixture{tell_peer, limits};
-  for (const auto& bytes : {std::string{test::get}, std::string(5000, '\0'), std::string{"\x16\x03\x01"}, std::string{}}) {
+  for (const auto& bytes :
+       {std::string{test::get}, std::string(5000, '\0'), std::string{"\x16\x03\x01"}, std::string{}}) {
     raw_client raw{fixture.path};
     raw.send(std::string{line} + bytes);
     CHECK(raw.rest().find("HTTP") == std::string::npos);

@@ -175,9 +175,9 @@ TEST_CASE("handshakes of random, broken and cut bytes end alone") {
         break;
       case 1:
         for (int flips = 0; flips < 8; ++flips) {
-auto& byte = bytes[random() % bytes.size()];
-byte = static_cast<char>(static_cast<unsigned char>(byte) ^ (1 + random() % 255));
-}
+          auto& byte = bytes[random() % bytes.size()];
+          byte = static_cast<char>(static_cast<unsigned char>(byte) ^ (1 + random() % 255));
+        }
         break;
       default:
         bytes.resize(random() % bytes.size());
