@@ -65,8 +65,9 @@ outcome<void> send_to_member(const services& with, const step_act& departure) {
       load<schema::InstanceStatus>(with.db.read(), table::statuses, key).value_or(status_record{}).read([](auto s) {
         return s.getLastUsedAt();
       });
-  auto arrival = job.ask(to->id, "POST", "/internal/cluster/arrivals",
-                         {{"name", name}, {"mark", departure.operation()}, {"live", live}, {"last_used_at", last_used}});
+  auto arrival =
+      job.ask(to->id, "POST", "/internal/cluster/arrivals",
+              {{"name", name}, {"mark", departure.operation()}, {"live", live}, {"last_used_at", last_used}});
   if (!arrival) return tl::unexpected{arrival.error()};
   auto request = push_request(with.db.read(), *to, *arrival, live);
   auto sending = job.ask(job.self(), "POST", "/1.0/instances/" + name, request);

@@ -86,8 +86,9 @@ void iso_downloads::claim(const step_act& act, const std::shared_ptr<saga>& uplo
   auto came = input_of<volume_download>(act)->came;
   came->upload = std::any_cast<std::shared_ptr<const volume_upload>>(upload->input);
   came->admit = upload->admit;
-  auto granted = [promise, result = step_done{{upload->commit, {}}}](
-                     const outcome<void>& yes) { yes ? promise.deliver(result) : promise.deliver(yes.error()); };
+  auto granted = [promise, result = step_done{{upload->commit, {}}}](const outcome<void>& yes) {
+    yes ? promise.deliver(result) : promise.deliver(yes.error());
+  };
   if (!upload->claim) return granted({});
   auto instances = with_.find(role::instances);
   auto claimant = upload->claimant + "\n@" + act.operation(); // not that of another change of the same name
