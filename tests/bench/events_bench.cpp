@@ -171,10 +171,10 @@ std::string sustained(stage& on, size_t subscribers, int count) {
   for (; sent < count / 10; ++sent) {
     waiting.push_back(self->request(on.writer, caf::infinite, letter{propose{*change}}));
     if (waiting.size() < 64) continue;
-    waiting.front().receive([](letter&) {}, [](caf::error&) { give_up("commit"); });
+    waiting.front().receive([] {}, [](caf::error&) { give_up("commit"); });
     waiting.pop_front();
   }
-  for (auto& one : waiting) one.receive([](letter&) {}, [](caf::error&) { give_up("commit"); });
+  for (auto& one : waiting) one.receive([] {}, [](caf::error&) { give_up("commit"); });
   auto persisted = now_us();
   wait_until([&] {
     return std::all_of(all.begin(), all.end(),
