@@ -3,6 +3,7 @@ add_subdirectory(libtroupe)
 find_library(archive_static libarchive.a REQUIRED)
 troupe_library(cli USES troupe_base troupe_client Boost::headers wslay::wslay yaml-cpp nlohmann_json::nlohmann_json
   ${archive_static} z OpenSSL::SSL OpenSSL::Crypto avahi::avahi)
+troupe_compile_fast(troupe_cli)
 target_link_options(troupe_cli PUBLIC -Wl,--gc-sections)
 target_precompile_headers(troupe_cli PRIVATE <nlohmann/json.hpp> <string> <vector> <functional>)
 
