@@ -26,7 +26,7 @@ using resource_change = std::function<outcome<void>(nlohmann::json& writable)>;
 
 outcome<nlohmann::json> read_resource(const resource& one);
 
-/// Applies a change, anew if somebody else has changed the resource in the meantime.
+/// Applies a change, and retries if another client has changed the resource meanwhile.
 outcome<void> change_resource(const resource& one, const resource_change& change);
 
 /// Sends a request without or with a body (null: none), and waits for what it begins.
