@@ -87,16 +87,34 @@ class ActorsTest(RolesTest):
         self.assertGreater(len({message["message"] for message in exchanged}), 15)
         self.assertEqual({message["message"] for message in exchanged if message["body"] is None} - {"down_msg", "exit_msg"}, set())
 
-    def test_the_client_and_the_bus_follow_a_trace(self):
+    @contextlib.contextmanager
+    def client(self, *words):
+        """Yields the running client and the file of its output."""
+        output = self.folder / "trace.txt"
+        with output.open("w") as file, subprocess.Popen([BIN / "troupe", *words], env=self.daemon.env, stdout=file, stderr=subprocess.STDOUT) as client:
+            try:
+                yield client, output
+            finally:
+                client.terminate()
+
+    def test_the_client_follows_a_trace(self):
         name = self.daemon.launch("followed")
         self.addCleanup(self.daemon.delete, name)
-        for command in (["trace", name], ["bus", "call", f"trace(instance/default/{name}).next"]):
-            output = self.folder / "trace.txt"
-            with output.open("w") as file, subprocess.Popen([BIN / "troupe", *command], env=self.daemon.env, stdout=file, stderr=subprocess.STDOUT) as client:
-                try:
-                    eventually(lambda: self.daemon.exec(name, "true") and f"instance/default/{name}" in output.read_text(), "a traced message")
-                finally:
-                    client.terminate()
+        with self.client("trace", name) as (_, output):
+            eventually(lambda: self.daemon.exec(name, "true") and f"instance/default/{name}" in output.read_text(), "a traced message")
+
+    def test_the_bus_returns_the_next_messages_of_a_trace(self):
+        name = self.daemon.launch("polled")
+        self.addCleanup(self.daemon.delete, name)
+        own = f"instance/default/{name}"
+        with self.client("bus", "call", f"trace({own}).next") as (client, output):
+            eventually(lambda: self.daemon.exec(name, "true") and client.poll() is not None, "the end of the call")
+        self.assertEqual(client.returncode, 0, output.read_text())
+        messages = json.loads(output.read_text())["messages"]
+        self.assertNotEqual(messages, [])
+        # The trace may begin in the middle of a command, so the first batch may hold only messages of its operation.
+        for message in messages:
+            self.assertTrue(any(actor == own or actor.startswith("operation/") for actor in (message["from"], message["to"])), message)
 
     def test_only_administrators_see_them(self):
         self.group("viewers", ("server", "/1.0", "viewer"))
