@@ -54,7 +54,7 @@ outcome<void> evacuate_instance(const member_job& job, const evacuee& one, const
     return runs ? stop_for_move(job, one.name) : outcome<void>{};
   }
   auto wish = one.spec.read([&](auto s) { return wish_of(db.read(), s); });
-  auto to = place_instance(db.read(), job.head->who, wish).and_then(&placement::chosen);
+  auto to = place_instance(db.read(), job.head->who, wish).and_then(&placement_result::chosen);
   if (!to) return tl::unexpected{to.error()};
   job.tell(evacuation_progress, "Moving \"" + one.key() + "\" to \"" + to->name + '"');
   return move_instance(job, one.name, to->id, mode == "live-migrate");

@@ -22,8 +22,8 @@ outcome<std::vector<member_facts>> heirs_of(const member_job& job, schema::Insta
   if (get(effective.config, "cluster.evacuate", "auto") == "auto" && is_bound_to_host(effective.devices))
     return fail(fault::wrong_state, "The instance uses a host device or a custom volume");
   auto all = place_instance(records, job.head->who, wish_of(records, instance));
-  if (auto any = all.and_then(&placement::chosen); !any) return tl::unexpected{any.error()};
-  std::ranges::stable_sort(all->members, {}, &placement::candidate::instances);
+  if (auto any = all.and_then(&placement_result::chosen); !any) return tl::unexpected{any.error()};
+  std::ranges::stable_sort(all->members, {}, &placement_result::candidate::instances);
   std::vector<member_facts> out;
   for (auto& one : all->members)
     if (one.refusal.empty() && out.size() < heirs_max) out.push_back(one.member);

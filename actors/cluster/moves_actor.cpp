@@ -150,7 +150,7 @@ outcome<member_facts> judge_move(const snapshot& records, const move_to_member& 
       return tl::unexpected{good.error()};
   return check_may_depart(records, is)
       .and_then([&] { return place_instance(records, request.request.head->who, wish); })
-      .and_then(&placement::chosen);
+      .and_then(&placement_result::chosen);
 }
 
 answers<operation_record> begin_move(const moves_ptr& me, const move_to_member& request) {
@@ -163,7 +163,8 @@ answers<operation_record> begin_move(const moves_ptr& me, const move_to_member& 
       auto to = judge_move(records, request, is, post);
       if (!to) return to.error();
       auto rest = other_changes(is, post);
-      instance_data it{me->with, me->self, head->project, request.name, is.getType()};
+      instance_data it{me->with, me->self, head->project, request.name};
+      it.type = is.getType();
       if (auto good = rest.empty() ? outcome<void>{} : check_rename(it, request.request, to->id); !good)
         return good.error();
       auto work = [name = request.name, to = to->id, live = post.getLive(), rest](const member_job& job) {

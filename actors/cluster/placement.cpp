@@ -109,7 +109,7 @@ placement_wish wish_of(const snapshot& records, schema::InstanceSpec::Reader ins
           member_at(view(instance.getLocation()))};
 }
 
-outcome<member_facts> placement::chosen() const {
+outcome<member_facts> placement_result::chosen() const {
   constexpr size_t named_max = 5;
   const candidate* best = nullptr;
   for (auto& one : members)
@@ -126,12 +126,12 @@ outcome<member_facts> placement::chosen() const {
                   (members.size() > named_max ? "; see troupe placement explain for the other members" : ""));
 }
 
-outcome<placement> place_instance(const snapshot& records, const principal& who, const placement_wish& wish,
-                                  const std::map<member_id, size_t>& coming) {
+outcome<placement_result> place_instance(const snapshot& records, const principal& who, const placement_wish& wish,
+                                         const std::map<member_id, size_t>& coming) {
   auto all = check_clustered(records).and_then([&] { return members_in_question(records, who, wish); });
   if (!all) return tl::unexpected{all.error()};
   auto allowed = allowed_groups(records, wish.project);
-  placement out;
+  placement_result out;
   for (auto& member : *all) {
     auto refusal = refusal_by_choice(member, wish, allowed);
     if (refusal.empty()) refusal = refusal_by_state(member);

@@ -16,7 +16,7 @@ placement_wish wish_of(const snapshot& records, const std::string& project, sche
 /// Anywhere but where it is.
 placement_wish wish_of(const snapshot& records, schema::InstanceSpec::Reader instance);
 
-struct placement {
+struct placement_result {
   struct candidate {
     member_facts member;
     size_t instances = 0;
@@ -30,8 +30,8 @@ struct placement {
 
 /// `coming`: instances that are on their way to members, and have no record yet. Fails if the target does not exist, or
 /// the caller may not name it.
-outcome<placement> place_instance(const snapshot& records, const principal& who, const placement_wish& wish,
-                                  const std::map<member_id, size_t>& coming = {});
+outcome<placement_result> place_instance(const snapshot& records, const principal& who, const placement_wish& wish,
+                                         const std::map<member_id, size_t>& coming = {});
 
 /// Whether the project lets that caller put something on a member of his choice.
 outcome<void> check_may_target(const snapshot& records, const principal& who, const std::string& project);

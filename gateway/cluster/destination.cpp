@@ -105,7 +105,7 @@ outcome<member_id> to_new_volume(const routing& it) {
 }
 
 // The repeat of a request has to come to the same member, from whichever one it is asked.
-outcome<member_id> by_request_id(const placement& all, const std::string& request_id) {
+outcome<member_id> by_request_id(const placement_result& all, const std::string& request_id) {
   std::map<std::string, member_id> lots;
   for (auto& one : all.members)
     if (one.refusal.empty()) lots.emplace(etag_of(request_id + std::to_string(one.member.id)), one.member.id);
@@ -131,7 +131,7 @@ outcome<member_id> to_new_instance(const routing& it) {
     auto all = cluster_door::of(it.with)->placements().place(it.records, request.head.who, wish, name,
                                                              !request.head.plan && !is_keyed);
     if (all && is_keyed) return by_request_id(*all, request.head.request_id);
-    return all.and_then(&placement::chosen).map([](const member_facts& one) { return one.id; });
+    return all.and_then(&placement_result::chosen).map([](const member_facts& one) { return one.id; });
   });
 }
 
@@ -226,7 +226,7 @@ outcome<member_id> destination_of_copy(const snapshot& records, const header& he
   auto all = place_instance(records, head.who, wish);
   auto may_stay = [&](auto& one) { return one.member.id == own_member(records) && one.refusal.empty(); };
   if (all && std::any_of(all->members.begin(), all->members.end(), may_stay)) return 0;
-  return all.and_then(&placement::chosen).map([](const member_facts& one) { return one.id; });
+  return all.and_then(&placement_result::chosen).map([](const member_facts& one) { return one.id; });
 }
 
 } // namespace troupe

@@ -2,8 +2,8 @@
 
 namespace troupe {
 
-outcome<placement> recent_placements::place(const snapshot& records, const principal& who, const placement_wish& wish,
-                                            const std::string& name, bool keeps) {
+outcome<placement_result> recent_placements::place(const snapshot& records, const principal& who,
+                                                   const placement_wish& wish, const std::string& name, bool keeps) {
   constexpr std::chrono::seconds counted_for{10};
   constexpr size_t recent_max = 1000;
   auto now = std::chrono::steady_clock::now();
@@ -15,7 +15,7 @@ outcome<placement> recent_placements::place(const snapshot& records, const princ
   std::map<member_id, size_t> coming;
   for (auto& one : recent_) ++coming[one.on];
   auto out = place_instance(records, who, wish, coming);
-  if (auto chosen = out.and_then(&placement::chosen); chosen && keeps && recent_.size() < recent_max)
+  if (auto chosen = out.and_then(&placement_result::chosen); chosen && keeps && recent_.size() < recent_max)
     recent_.push_back({key, chosen->id, now + counted_for});
   return out;
 }

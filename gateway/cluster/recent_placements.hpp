@@ -13,8 +13,8 @@ namespace troupe {
 class recent_placements {
 public:
   /// `name` may be empty. `keeps`: the instance will be asked for; a dry run counts for nobody.
-  outcome<placement> place(const snapshot& records, const principal& who, const placement_wish& wish,
-                           const std::string& name, bool keeps);
+  outcome<placement_result> place(const snapshot& records, const principal& who, const placement_wish& wish,
+                                  const std::string& name, bool keeps);
 
 private:
   struct placed {
