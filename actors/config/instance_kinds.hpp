@@ -13,6 +13,9 @@ outcome<void> check_kind(schema::InstanceType type, const expansion& effective);
 inline constexpr std::string_view no_container_states =
     "CRIU of Debian 12 can restore neither an unprivileged container with a veth NIC nor one with systemd";
 
+/// Why some keys and device options are refused.
+inline constexpr std::string_view vm_option = "it is a VM option that is not implemented yet";
+
 /// Which kind has the key, for docs: "containers", "virtual machines"; empty: both.
 std::string_view kind_with(std::string_view key);
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "actors/config/device_options.hpp"
+#include "actors/config/instance_kinds.hpp"
 #include "actors/config/instance_nics.hpp"
 #include "actors/devices/disk_volumes.hpp"
 #include "actors/messaging/services.hpp"
@@ -10,8 +11,7 @@
 namespace troupe {
 
 // Reasons for refusals that several types share.
-inline constexpr std::string_view vm_option = "it is a VM option that is not implemented yet",
-                                  incus_option = "it is an option of Incus",
+inline constexpr std::string_view incus_option = "it is an option of Incus",
                                   no_vfio = "passthrough needs VFIO, which QEMU's sandbox does not allow",
                                   no_vm_nodes =
                                       "a VM cannot use the host's device nodes; attach a block device as a disk";
