@@ -5,7 +5,6 @@
 #include "runtime/base/io.hpp"
 
 #include <algorithm>
-#include <boost/crc.hpp>
 #include <cerrno>
 #include <cstring>
 #include <fcntl.h>
@@ -13,6 +12,7 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
+#include <zlib.h>
 
 namespace troupe {
 namespace {
@@ -30,10 +30,10 @@ struct header {
 static_assert(sizeof(header) == 32);
 
 uint32_t checksum_of(const header& h, std::string_view bytes) {
-  boost::crc_32_type sum;
-  sum.process_bytes(reinterpret_cast<const char*>(&h) + sizeof h.checksum, sizeof h - sizeof h.checksum);
-  sum.process_bytes(bytes.data(), bytes.size());
-  return sum.checksum();
+  auto sum = crc32_z(0, reinterpret_cast<const Bytef*>(&h) + sizeof h.checksum, sizeof h - sizeof h.checksum);
+  if (!bytes.empty()) // zlib resets the sum for a null pointer
+    sum = crc32_z(sum, reinterpret_cast<const Bytef*>(bytes.data()), bytes.size());
+  return static_cast<uint32_t>(sum);
 }
 
 // btrfs writes elsewhere each time, and needs room for it, unless the file was told not to while it was empty.
