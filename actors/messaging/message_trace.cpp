@@ -55,7 +55,8 @@ nlohmann::json redact(const capnp::DynamicValue::Reader& value, std::string_view
     case capnp::DynamicValue::UINT:
       return value.as<uint64_t>();
     case capnp::DynamicValue::ENUM:
-      return json_detail::name_of(KJ_ASSERT_NONNULL(value.as<capnp::DynamicEnum>().getEnumerant()));
+      KJ_IF_MAYBE (known, value.as<capnp::DynamicEnum>().getEnumerant()) return json_detail::name_of(*known);
+      return value.as<capnp::DynamicEnum>().getRaw();
     case capnp::DynamicValue::TEXT:
       return value.as<capnp::Text>().size() == 0 || std::ranges::count(public_fields, field) > 0
                  ? text(value.as<capnp::Text>())
@@ -82,11 +83,13 @@ std::string name_of_letter(const letter& sent) {
 
 } // namespace
 
-std::string redacted_json(const typed_bytes& content) {
+std::string redacted_json(const typed_bytes& content) try {
   return message<capnp::AnyPointer>::from_bytes(content.bytes).read([&](capnp::AnyPointer::Reader any) {
     return redact_struct(any.getAs<capnp::DynamicStruct>(content.schema))
         .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
   });
+} catch (const kj::Exception&) {
+  return R"("malformed")"; // a client's message must not fail the traced actor
 }
 
 void message_trace::reader::next(std::function<void(messages)> then) {

@@ -55,6 +55,7 @@ void supervised_actor::enqueue(caf::mailbox_element_ptr message, caf::execution_
   if (bool traced = directory_->trace.is_on(); traced || message->mid.is_response()) {
     std::lock_guard hold{info_->lock};
     if (traced) arrivals_[message.get()] = steady::now();
+    if (traced) has_arrivals_ = true;
     if (message->mid.is_response()) info_->requests.erase(message->mid.request_id().integer_value());
   }
   caf::event_based_actor::enqueue(std::move(message), on);
@@ -70,6 +71,11 @@ caf::invoke_message_result supervised_actor::consume(caf::mailbox_element& messa
   info_->handled.fetch_add(1, std::memory_order_relaxed);
   info_->waiting.fetch_sub(1, std::memory_order_relaxed);
   if (seen) trace(std::move(*seen), &message, begun);
+  if (!seen && has_arrivals_.load(std::memory_order_relaxed)) { // the trace has ended
+    std::lock_guard hold{info_->lock};
+    arrivals_.clear();
+    has_arrivals_ = false;
+  }
   return result;
 }
 

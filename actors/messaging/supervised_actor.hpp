@@ -33,6 +33,7 @@ private:
   std::shared_ptr<actor_info> info_;
   actor_start start_;
   std::map<const caf::mailbox_element*, actor_info::time> arrivals_; // while a trace runs; under the info's lock
+  std::atomic<bool> has_arrivals_ = false;
 };
 
 } // namespace troupe
