@@ -23,7 +23,8 @@ actor_start delayed(actor_start behavior, std::chrono::milliseconds delay) {
 } // namespace
 
 void child_set::supervise(std::function<void(const std::string& name, bool failed)> ended) {
-  parent_->attach_functor([this, owner = ended] { // `ended` keeps the set alive
+  resolve_warnings(with_, warnings::actor_fails, "/1.0/actors/" + kind_ + '/'); // those of an earlier parent
+  parent_->attach_functor([this, owner = ended] {                               // `ended` keeps the set alive
     for (auto& [name, child] : running_) caf::anon_send_exit(child, caf::exit_reason::user_shutdown);
   });
   parent_->set_down_handler([this, ended = std::move(ended)](const caf::down_msg& down) {
@@ -43,7 +44,10 @@ caf::actor child_set::start(const std::string& name, actor_start behavior, const
   info->id = kind_ + '/' + name;
   if (parent) info->parent = parent->id;
   info->entity = entity;
-  if (auto delay = delay_of(name); delay.count() > 0) behavior = delayed(std::move(behavior), delay);
+  if (auto delay = delay_of(name); delay.count() > 0) {
+    behavior = delayed(std::move(behavior), delay);
+    failed_[name].delayed_until = parent_->clock().now() + delay;
+  }
   if (auto at = failed_.find(name); at != failed_.end()) info->restarts = at->second.restarts;
   auto child = parent_->spawn<supervised_actor, caf::monitored>(with_.actors, info, std::move(behavior));
   with_.actors->enter(info, child);
@@ -55,6 +59,11 @@ caf::actor child_set::start(const std::string& name, actor_start behavior, const
 caf::actor child_set::find(const std::string& name) const {
   auto at = running_.find(name);
   return at == running_.end() ? nullptr : at->second;
+}
+
+bool child_set::is_delayed(const std::string& name) const {
+  auto at = failed_.find(name);
+  return at != failed_.end() && parent_->clock().now() < at->second.delayed_until;
 }
 
 void child_set::stop(const std::string& name) {

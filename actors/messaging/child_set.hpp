@@ -28,6 +28,8 @@ public:
   caf::actor start(const std::string& name, actor_start behavior, const std::string& entity = {});
   /// Null if it does not run.
   caf::actor find(const std::string& name) const;
+  /// Whether the child has not started yet, because it waits after a failure.
+  bool is_delayed(const std::string& name) const;
   /// Ends the child, and forgets its failures.
   void stop(const std::string& name);
   /// The same for a child that ends by itself.
@@ -38,6 +40,7 @@ private:
   struct history {
     uint64_t restarts = 0;
     std::deque<caf::actor_clock::time_point> failures; // within the last period
+    caf::actor_clock::time_point delayed_until;
   };
   void record_failure(const std::string& name, const caf::error& why);
   std::chrono::milliseconds delay_of(const std::string& name);

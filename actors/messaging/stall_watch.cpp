@@ -7,7 +7,9 @@
 namespace troupe {
 
 stall_watch::stall_watch(const services& with)
-    : with_{with}, thread_{[this](const std::stop_token& stop) { run(stop); }} {}
+    : with_{with}, thread_{[this](const std::stop_token& stop) { run(stop); }} {
+  resolve_warnings(with_, warnings::actor_stalled, "/1.0/actors/"); // those of an earlier daemon
+}
 
 stall_watch::~stall_watch() {
   thread_.request_stop();

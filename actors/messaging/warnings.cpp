@@ -75,6 +75,11 @@ void resolve_warning(const services& with, const warning_kind& kind, const std::
          changed(*known, [](schema::Warning::Builder w) { w.setStatus(status::RESOLVED); }));
 }
 
+void resolve_warnings(const services& with, const warning_kind& kind, const std::string& url_prefix) {
+  auto keys = keys_of(with.db.read(), table::warnings, key_of(kind, "", url_prefix));
+  for (auto& key : keys) resolve_warning(with, kind, "", key.substr(kind.type.size() + 1));
+}
+
 std::vector<stored_warning> all_warnings(const snapshot& records) {
   std::vector<stored_warning> out;
   auto add = [&](table where, const std::string& prefix, member_id of, const std::string& name) {

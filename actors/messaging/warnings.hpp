@@ -37,6 +37,8 @@ inline constexpr warning_kind not_healed{"Instance of a lost member is not start
                                          schema::Warning::Severity::HIGH};
 inline constexpr warning_kind left_cluster{"Server was removed from its cluster", schema::Warning::Severity::MODERATE};
 inline constexpr warning_kind no_kvm{"Virtual machines run without KVM", schema::Warning::Severity::HIGH};
+inline constexpr warning_kind not_applied{"Configuration is not applied to a running instance",
+                                          schema::Warning::Severity::MODERATE};
 inline constexpr warning_kind autostart_failed{"Failed to autostart instance", schema::Warning::Severity::MODERATE};
 } // namespace warnings
 
@@ -46,6 +48,8 @@ void raise_warning(const services& with, const warning_kind& kind, const std::st
 /// The same about the same thing is over.
 void resolve_warning(const services& with, const warning_kind& kind, const std::string& project,
                      const std::string& url);
+/// The same for all warnings of no project whose URL starts with `url_prefix`.
+void resolve_warnings(const services& with, const warning_kind& kind, const std::string& url_prefix);
 
 struct stored_warning {
   std::string key; // in its member's table

@@ -125,6 +125,23 @@ TEST_CASE("an overdue request raises a warning that names the actor which has it
   CHECK(check_after(7min).empty());
 }
 
+TEST_CASE("a new stall watch resolves the warnings of an earlier daemon") {
+  family f;
+  raise_warning(f.with, warnings::actor_stalled, "", "/1.0/actors/worker/w", "late");
+  f.d.run();
+  REQUIRE(f.warnings_in_force(warnings::actor_stalled).size() == 1);
+  stall_watch watch{f.with};
+  f.d.run();
+  CHECK(f.warnings_in_force(warnings::actor_stalled).empty());
+}
+
+TEST_CASE("a trace shows an unknown enum value as its number") {
+  envelope<schema::CreateInstance> request;
+  request.body =
+      message<schema::CreateInstance>::make([](auto post) { post.setType(static_cast<schema::InstanceType>(7)); });
+  CHECK(redacted_json(*letter{request}.content()) == R"({"type":7})");
+}
+
 TEST_CASE("a batch passes through a mailbox unchanged") {
   auto size = GENERATE(size_t{0}, size_t{1}, size_t{100'000});
   batch sent{{{table::config, std::string{"a\0b", 3}, std::nullopt}, {table::meta, "c", ""}},
