@@ -376,7 +376,9 @@ caf::behavior sink(caf::event_based_actor* self, services& with, blocking_pool& 
 }
 
 caf::behavior sink(caf::event_based_actor* self, services& with, blocking_pool& threads, const std::string& name) {
-  return sink(self, with, threads, name, recorded_writer(with, name));
+  if (auto writer = recorded_writer(with, name)) return sink(self, with, threads, name, std::move(writer));
+  self->quit(); // the sink was deleted before its actor started
+  return {};
 }
 
 } // namespace troupe

@@ -59,6 +59,7 @@ void go_on(const sinks_ptr& me, const std::string& name, const caf::actor& befor
 
 void apply(const sinks_ptr& me, const saga_step& step, const step_promise& promise) {
   auto name = text(arguments_of<mail::SinkStep>(step)->getSink());
+  if (me->all.is_delayed(name)) me->all.stop(name); // it has written nothing, and the change may repair it
   auto before = me->all.find(name);
   if (!before) return go_on(me, name, {}, promise);
   // An error says that it has ended by itself.

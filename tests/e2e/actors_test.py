@@ -116,6 +116,15 @@ class ActorsTest(RolesTest):
         for message in messages:
             self.assertTrue(any(actor == own or actor.startswith("operation/") for actor in (message["from"], message["to"])), message)
 
+    def test_a_sink_can_be_deleted_while_its_restart_is_delayed(self):
+        self.must("POST", "/1.0/sinks", {"name": "failing", "type": "file"})
+        for count in range(1, 10):  # one more than the restart budget
+            self.must("POST", "/internal/faults", {"kill": {"kind": "sink", "name": "failing"}})
+            eventually(lambda: (self.actor("sink/failing") or {}).get("restarts") == count, "the restart")
+        self.must("DELETE", "/1.0/sinks/failing")
+        eventually(lambda: not self.actor("sink/failing"), "the end of the actor")
+        self.assertEqual(self.daemon.get("/1.0/sinks"), [])
+
     def test_only_administrators_see_them(self):
         self.group("viewers", ("server", "/1.0", "viewer"))
         viewer, tenant = Identity(self.folder, "viewer"), Identity(self.folder, "tenant")
