@@ -112,6 +112,8 @@ constexpr verb verbs[] = {
 int work(const verb& what, int parent, const option_list& options) {
   auto ready = confinement::die_with(parent).and_then([&] { return transfer::confine(unique_fd{tree_fd}, what.use); });
   if (ready) ready = confinement::die_with(parent); // a change of identity clears the death signal
+  bool runs_rsync = what.use == transfer::tree_use::read || what.use == transfer::tree_use::write;
+  if (ready && !runs_rsync) ready = transfer::allow_manifest_calls_only();
   return ready ? what.run(options) : refuse(ready.error());
 }
 

@@ -192,7 +192,7 @@ class Pins(Pulls, Pair):
         name = self.small("packed", self.far, snapshots=())
         url = f"/1.0/instances/{name}"
         self.far.outcome("POST", f"{url}/files?path=/root/noise", os.urandom(4 << 20))
-        self.far.lxc("snapshot", name, "one")
+        eventually(lambda: self.far.outcome("POST", f"{url}/snapshots", {"name": "one"})[0] == 200, "a snapshot after the write has left its pin")
         with self.packing(self.far, url):
             self.assert_refused(self.far, [("DELETE", f"{url}/snapshots/one"), ("DELETE", url), ("PUT", url, {"restore": "one"})])
             self.assertEqual(self.far.outcome("POST", f"{url}/files?path=/root/later", b"x"), (200, ""), "a copy of the instance is packed")
@@ -284,6 +284,15 @@ class Pins(Pulls, Pair):
             arrived.append(tree_of(self.near, restored))
             self.near.delete(restored)
         self.assertEqual([tree["root"]["attributes"] for tree in arrived], [{"trusted.overlay.opaque": b"y"}] * 3)
+
+    def test_manifests_are_read_under_a_seccomp_filter(self):
+        tree = self.folder / "empty"
+        tree.mkdir()
+        process, wire = start_rsync("verify", tree, [])
+        with wire:
+            status = pathlib.Path(f"/proc/{process.pid}/status")
+            eventually(lambda: "Uid:\t0" not in (text := status.read_text()) and "Seccomp:\t2" in text, "the filter")
+        self.assertEqual(process.wait(), 1, "the manifest ends early")
 
     def test_the_target_commits_only_what_the_source_confirms(self):
         tree, other = self.folder / "sent", self.folder / "described"

@@ -1,11 +1,13 @@
 #include "backends/transfer/helper/confine.hpp"
 
+#include "backends/helper/call_filter.hpp"
 #include "messages/try.hpp"
 
 #include <cerrno>
 #include <fcntl.h>
 #include <linux/capability.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 namespace troupe::transfer {
@@ -54,6 +56,21 @@ outcome<void> confine(unique_fd tree, tree_use how) {
   if (how == tree_use::read) return keep_only({CAP_DAC_READ_SEARCH});
   if (how != tree_use::write) return keep_only({CAP_DAC_READ_SEARCH, CAP_SYS_ADMIN});
   return keep_only({CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER, CAP_FSETID, CAP_SETFCAP, CAP_MKNOD});
+}
+
+outcome<void> allow_manifest_calls_only() {
+  if (sanitized) return {};
+  constexpr int allowed[] = {SYS_read,       SYS_write,      SYS_lseek,      SYS_close,     SYS_fcntl,
+                             SYS_openat,     SYS_fstat,      SYS_newfstatat, SYS_statx,     SYS_getdents64,
+                             SYS_readlinkat, SYS_llistxattr, SYS_lgetxattr,  SYS_lsetxattr, SYS_lremovexattr,
+                             SYS_brk,        SYS_mmap,       SYS_munmap,     SYS_mremap,    SYS_futex,
+                             SYS_getrandom,  SYS_exit_group};
+  call_filter calls;
+  calls.allow(allowed);
+#ifdef SYS_readlink
+  calls.answer(SYS_readlink, SECCOMP_RET_ALLOW);
+#endif
+  return calls.install();
 }
 
 } // namespace troupe::transfer

@@ -16,6 +16,9 @@ enum class tree_use : uint8_t { read, write, read_attributes, write_attributes }
 /// `tree`: a directory of a volume, or a mount that has no place yet. Nothing hostile may be read before.
 outcome<void> confine(unique_fd tree, tree_use how);
 
+/// For the uses that keep CAP_SYS_ADMIN, with which a process could otherwise leave the sandbox.
+outcome<void> allow_manifest_calls_only();
+
 /// Where this program is found in there.
 constexpr const char* own_path = "/join";
 
