@@ -1,12 +1,14 @@
 #include "backends/storage/tpm_state.hpp"
 
 #include "backends/storage/tree.hpp"
+#include "messages/try.hpp"
 
 #include <cerrno>
 #include <cstdio>
 #include <fcntl.h>
 #include <filesystem>
 #include <sys/stat.h>
+#include <unistd.h>
 
 namespace troupe {
 namespace {
@@ -25,10 +27,28 @@ unique_fd open_tpm_directory(int parent, const char* name) {
   return unique_fd{open_below(parent, name, O_PATH)};
 }
 
-bool has_tpm_state_file(const unique_fd& directory) {
+/// nullopt: the directory has no state, or only a link to one.
+std::optional<std::pair<time_t, long>> time_of_tpm_state(const unique_fd& directory) {
   struct stat facts {};
-  return directory && fstatat(directory.get(), tpm_state_file, &facts, AT_SYMLINK_NOFOLLOW) == 0 &&
-         S_ISREG(facts.st_mode);
+  if (!directory || fstatat(directory.get(), tpm_state_file, &facts, AT_SYMLINK_NOFOLLOW) != 0) return std::nullopt;
+  if (!S_ISREG(facts.st_mode)) return std::nullopt;
+  return std::pair{facts.st_mtim.tv_sec, facts.st_mtim.tv_nsec};
+}
+
+// An instance that has run on both LXD and Troupe can have a state in each place.
+bool is_state_of_lxd_newer(const unique_fd& directory, const unique_fd& state) {
+  return time_of_tpm_state(directory) > time_of_tpm_state(state);
+}
+
+// LXD's swtpm reads through the link, and replaces it with its first write.
+outcome<void> link_state_for_lxd(const unique_fd& directory, const unique_fd& state) {
+  if (is_state_of_lxd_newer(directory, state)) return {};
+  auto target = std::string{"state/"} + tpm_state_file, kept = std::string{tpm_state_file} + ".old";
+  if (time_of_tpm_state(directory) && renameat(directory.get(), tpm_state_file, directory.get(), kept.c_str()) != 0)
+    return fail_errno(errno, "Cannot rename the TPM's older state");
+  if (symlinkat(target.c_str(), directory.get(), tpm_state_file) != 0 && errno != EEXIST)
+    return fail_errno(errno, "Cannot link the TPM's state");
+  return {};
 }
 
 } // namespace
@@ -39,10 +59,17 @@ outcome<std::string> prepare_tpm_directory(const std::string& volume, const std:
   auto directory = top ? open_tpm_directory(top.get(), name.c_str()) : unique_fd{};
   auto state = directory ? open_tpm_directory(directory.get(), "state") : unique_fd{};
   if (!state) return fail_errno(errno, "Cannot open the directory " + name + "/state in the instance's volume");
-  if (has_tpm_state_file(directory) && !has_tpm_state_file(state) &&
+  if (is_state_of_lxd_newer(directory, state) &&
       renameat(directory.get(), tpm_state_file, state.get(), tpm_state_file) != 0)
     return fail_errno(errno, "Cannot move the TPM's state from LXD");
+  TRY(link_state_for_lxd(directory, state));
   return volume + '/' + name;
+}
+
+outcome<void> link_tpm_states(const std::string& volume) {
+  auto states = TRY(open_tpm_states(volume));
+  for (auto& found : states) TRY(prepare_tpm_directory(volume, found.directory.substr(tpm_prefix.size())));
+  return {};
 }
 
 outcome<std::vector<tpm_state>> open_tpm_states(const std::string& volume) {
@@ -56,8 +83,8 @@ outcome<std::vector<tpm_state>> open_tpm_states(const std::string& volume) {
     unique_fd state{directory ? open_below(directory.get(), "state", O_PATH) : -1};
     if (!state && errno != ENOENT && errno != ENOTDIR && errno != ELOOP)
       return fail_errno(errno, "Cannot open " + name);
-    const auto& holder = has_tpm_state_file(state) ? state : directory;
-    if (!has_tpm_state_file(holder)) continue;
+    const auto& holder = is_state_of_lxd_newer(directory, state) ? directory : state;
+    if (!time_of_tpm_state(holder)) continue;
     unique_fd file{openat(holder.get(), tpm_state_file, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)};
     if (!file) return fail_errno(errno, "Cannot open the state in " + name);
     out.push_back({name, std::move(file)});

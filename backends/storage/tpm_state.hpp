@@ -18,7 +18,10 @@ inline constexpr std::string_view tpm_prefix = "tpm.";
 inline constexpr const char* tpm_state_file = "tpm2-00.permall";
 
 /// Creates "tpm.DEVICE/state" if needed, and returns the path of "tpm.DEVICE". Both are real directories.
+/// A link in LXD's place leads to the state, so that the instance keeps it when it is migrated to LXD.
 outcome<std::string> prepare_tpm_directory(const std::string& volume, const std::string& device);
+/// Does that for each TPM that has a state. Older releases created no links.
+outcome<void> link_tpm_states(const std::string& volume);
 
 struct tpm_state {
   std::string directory; // "tpm.DEVICE"
