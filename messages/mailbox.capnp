@@ -77,7 +77,7 @@ struct ChangeVolumeNotes { put @0 :VolumePut; pool @1 :Text; type @2 :Text; snap
 struct RunCommand { console @0 :Bool; }
 struct LocateRoot { write @0 :Bool; }
 struct MoveBegan { sent @0 :List(Text); }
-struct MoveEnded { succeeded @0 :Bool; }
+struct MoveEnded { succeeded @0 :Bool; paused @1 :Bool; }   # paused: by the move, and still so
 struct HostChanged {}
 struct LxcfsChanged {}
 struct VmEvent { key @0 :Text; what @1 :Text; detail @2 :Text; }

@@ -165,6 +165,16 @@ uint64_t last_boot(const instance_data& me) {
   return static_cast<uint64_t>(me.status.read([](auto status) { return status.getBootedAt(); }));
 }
 
+void end_move(const instance_ptr& me, const move_ended& move) {
+  me->moved.end(move->getSucceeded());
+  if (!move->getPaused()) return;
+  auto resume_if_kept = [me, boot = last_boot(*me)] {
+    if (me->now == instance_state::FROZEN && boot == last_boot(*me) && !me->moved.was_resumed())
+      post(handle_of(me->self), change_to(me->project, "unfreeze"));
+  };
+  send_later(me->self, move_guard::pause_after_copy, resume{resume_if_kept});
+}
+
 outcome<std::shared_ptr<saga>> plan_guarded_delete(instance_data& me, const delete_instance& request) {
   auto plan = plan_delete(me, request);
   if (!plan || !me.moved.is_active()) return plan;
@@ -230,7 +240,7 @@ caf::behavior instance(caf::event_based_actor* self, services& with, std::string
         return change(me, [me, request] { return plan_guarded_delete(*me, request); });
       },
       [me](const move_began& move) { me->moved.begin(move.sent(), last_boot(*me)); },
-      [me](const move_ended& move) { me->moved.end(move->getSucceeded()); },
+      [me](const move_ended& move) { end_move(me, move); },
       [me](const depart_instance& request) {
         return change(me, [me, request] { return plan_departure(*me, request); });
       },

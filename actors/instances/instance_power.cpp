@@ -357,6 +357,7 @@ void change_freezer(const instance_ptr& me, const step_act& step, bool freeze, s
           return;
         }
         move(me, freeze ? trigger::frozen : trigger::thawed);
+        if (!freeze) me->moved.note_resumed();
         me->status = status_now(me, nullptr);
         promise.deliver(step_done{result_with(me, *head, freeze ? "instance-paused" : "instance-resumed")});
       });
@@ -366,10 +367,9 @@ void change_freezer(const instance_ptr& me, const step_act& step, bool freeze, s
 
 void change_devices(const instance_ptr& me, const saga_step& step, step_promise promise) {
   adapt(me, from_arguments(step.args), false, {}, [me, promise](outcome<void> done) {
-    if (done)
-      promise.deliver(step_done{result_with(me, "")});
-    else
-      promise.deliver(done.error());
+    if (!done) return promise.deliver(done.error());
+    resolve_warning(me->with, warnings::not_applied, me->project, me->url());
+    promise.deliver(step_done{result_with(me, "")});
   });
 }
 

@@ -32,7 +32,7 @@ instance_parts parts_of_instance(const snapshot& records, std::string_view proje
 void move_guard::begin(instance_parts sent, uint64_t life) {
   sent_ = std::move(sent);
   life_ = life;
-  written_ = deleting_ = false;
+  written_ = resumed_ = deleting_ = false;
   until_ = clock::time_point::max();
 }
 
@@ -50,6 +50,7 @@ bool move_guard::allow_write(bool operation_runs) {
 outcome<void> move_guard::allow_delete(const instance_parts& parts, uint64_t life) {
   if (!is_active()) return {};
   const char* change = life != life_                          ? "it was started"
+                       : resumed_                             ? "it was resumed"
                        : written_                             ? "a file was written"
                        : !std::ranges::includes(sent_, parts) ? "its configuration, snapshots or backups changed"
                                                               : nullptr;

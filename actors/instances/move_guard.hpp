@@ -25,7 +25,11 @@ struct move_began : command<mail::MoveBegan> {
   }
 };
 struct move_ended : command<mail::MoveEnded> {
-  explicit move_ended(bool succeeded) : command{[&](auto m) { m.setSucceeded(succeeded); }} {}
+  move_ended(bool succeeded, bool paused)
+      : command{[&](auto m) {
+          m.setSucceeded(succeeded);
+          m.setPaused(paused);
+        }} {}
 };
 
 class move_guard {
@@ -33,6 +37,8 @@ public:
   using clock = std::chrono::steady_clock;
   /// A deletion that comes later than this after the copy is not part of the move.
   static constexpr std::chrono::minutes duration{10};
+  /// A running instance is paused for its move. It resumes if the client has not deleted it this long after the copy.
+  static constexpr std::chrono::seconds pause_after_copy{60};
 
   /// `life`: the number of the instance's current or last boot.
   void begin(instance_parts sent, uint64_t life);
@@ -41,13 +47,16 @@ public:
 
   /// Before a file is written. False: the deletion is under way, and the write must be refused.
   bool allow_write(bool operation_runs);
+  /// The guest runs again, and can write.
+  void note_resumed() { resumed_ = true; }
+  bool was_resumed() const { return resumed_; }
   /// Before the instance is deleted. It refuses only once: the user knows of the change after that.
   outcome<void> allow_delete(const instance_parts& parts, uint64_t life);
 
 private:
   instance_parts sent_;
   uint64_t life_ = 0;
-  bool written_ = false, deleting_ = false;
+  bool written_ = false, resumed_ = false, deleting_ = false;
   clock::time_point until_ = clock::time_point::min();
 };
 

@@ -98,6 +98,7 @@ outcome<outgoing> gather(const services& with, const sending& what) {
   out.departs = records.get(table::counters, departure_mark(key)).has_value();
   out.runs = runs && what.snapshot.empty();
   out.allow_inconsistent = what.may_change;
+  out.may_pause = what.may_pause && !what.live;
   if (what.live && runs && what.snapshot.empty()) {
     if (auto good = spec->read([&](auto is) { return check_live_move(out.type, expand(records, is)); }); !good)
       return tl::unexpected{good.error()};

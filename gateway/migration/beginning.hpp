@@ -15,6 +15,7 @@ struct sending {
   std::string snapshot = {}; // empty: the instance itself
   bool live = false, with_snapshots = false, may_change = false;
   std::optional<transfer_link::remote> to = {}; // none: the other server connects to us
+  bool may_pause = false;                       // a running instance, if the target reports a move
 };
 outcome<sending> sending_of(const header& head, const std::string& name, schema::RenameInstance::Reader post);
 outcome<sending> sending_of(const header& head, const std::string& name, const std::string& snapshot,

@@ -3,9 +3,11 @@
 #include "backends/instance/sockets.hpp"
 #include "backends/storage/pool_layout.hpp"
 #include "backends/storage/root_disk.hpp"
+#include "backends/storage/tpm_state.hpp"
 #include "backends/storage/volume_tree.hpp"
 #include "gateway/migration/disk_session.hpp"
 #include "gateway/migration/stream_session.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
@@ -255,7 +257,9 @@ outcome<void> send_instance(transfer_link& to, const outgoing& what, const std::
   bool by_streams = !offer.streams.empty() && answer->streams == offer.streams && !answer->refresh;
   if (!by_streams && !(what.is_machine() ? answer->by_disk : answer->by_rsync))
     return fail(fault::unsupported, "The other server does not support rsync");
-  if (answer->moves) report.moves();
+  if (answer->moves) TRY(report.moves());
+  if (bool may_be_lxd = !answer->confirmed; may_be_lxd && what.volume.kind != "snapshots")
+    TRY(what.driver->use(what.volume).and_then([](auto&& volume) { return link_tpm_states(volume.written()); }));
   if (answer->index_version > 0)
     if (auto sent = send_index(to.data(), what); !sent) return sent;
   auto sent = by_streams ? send_streams(what, to.data(), report.progress)

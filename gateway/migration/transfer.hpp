@@ -34,6 +34,7 @@ struct outgoing {
   instance_parts parts;            // what the instance had when the client asked for the transfer
   bool runs = false;               // the guest may write to `volume` meanwhile
   bool allow_inconsistent = false; // then files may vanish while they are read
+  bool may_pause = false;          // a running instance, if the target reports a move
   bool departs = false;            // to another member: the records say where it goes on
   bool is_machine() const { return type == schema::InstanceType::VIRTUAL_MACHINE; }
   bool live() const { return runner != nullptr; }
@@ -42,7 +43,7 @@ struct outgoing {
 /// What a sender reports while it works.
 struct send_report {
   transfer_progress progress;
-  std::function<void()> moves;           // the client will delete the instance afterwards
+  std::function<outcome<void>()> moves;  // the client will delete the instance afterwards
   std::function<void()> all_read;        // the volumes are not read any more
   std::function<void()> attributes_lost; // the other server cannot receive the trusted.* attributes that the files have
 };

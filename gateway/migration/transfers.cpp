@@ -2,6 +2,7 @@
 
 #include "actors/instances/instance.hpp"
 #include "actors/messaging/warnings.hpp"
+#include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/operations/saga_pins.hpp"
 #include "actors/records/instance_records.hpp"
@@ -41,9 +42,15 @@ bool has_ended_there(transfer_link& sender) {
 
 std::string key_in(const saga_step& step) { return instance_key(get(step.args, "project"), get(step.args, "name")); }
 
-bool is_stopped(const snapshot& records, const outgoing& what) {
+instance_state state_of_source(const snapshot& records, const outgoing& what) {
   auto status = load<schema::InstanceStatus>(records, table::statuses, in_project(what.project, what.name));
-  return !status || status->read([](auto s) { return s.getState() == schema::InstanceStatus::State::STOPPED; });
+  return status ? status->read([](auto s) { return s.getState(); }) : instance_state::STOPPED;
+}
+
+/// Runs the operation to its end. Blocks.
+outcome<void> change_state(services& with, const outgoing& what, const char* action, bool force = false) {
+  auto request = change_to(what.project, action, -1, force);
+  return run_operation_and_wait(with, role::instances, letter_to_instance{{what.project, what.name}, request});
 }
 
 } // namespace
@@ -181,14 +188,19 @@ outcome<void> transfers::send_pinned(const std::string& operation, transfer_link
   auto tell_instance = [&](auto news) {
     post(with_.find(role::instances), letter_to_instance{{what.project, what.name}, std::move(news)});
   };
-  bool guarded = false;
-  auto moves = [&] {
+  bool guarded = false, paused = false;
+  auto moves = [&]() -> outcome<void> {
     guarded = !what.parts.empty(); // a snapshot has none
-    if (guarded) tell_instance(move_began{what.parts});
+    if (!guarded) return {};
+    tell_instance(move_began{what.parts});
+    if (!what.may_pause || state_of_source(with_.db.read(), what) != instance_state::RUNNING) return {};
+    // What the guest writes from now on would be deleted with the source.
+    return change_state(with_, what, "freeze").map([&] { paused = true; });
   };
   send_report report{report_to(operation), moves, [&] { pins->release(pin_kind::read); }, warn};
   auto sent = send_instance(to, what, rsync_, with_.io, report);
-  if (guarded) tell_instance(move_ended{sent.has_value()});
+  if (paused && !sent) paused = !change_state(with_, what, "unfreeze");
+  if (guarded) tell_instance(move_ended{sent.has_value(), paused});
   if (sent) post(with_.find(role::operations), keep_pins{pins, delete_time});
   return sent;
 }
@@ -217,16 +229,8 @@ outcome<void> transfers::send_now(const std::string& operation, transfer_link& t
 
 /// It runs elsewhere now; what is left of it here stands still. Who moves it may have ended it already.
 outcome<void> transfers::end_here(const outgoing& what) {
-  auto ask = [this](role whom, letter request) {
-    return read_answer<operation_record>(ask_and_wait(with_.system, with_.find(whom), std::move(request)));
-  };
-  auto stop = change_to(what.project, "stop", -1, true);
-  auto done = ask(role::instances, letter_to_instance{{what.project, what.name}, std::move(stop)})
-                  .and_then([&](const operation_record& begun) {
-                    return ask(role::operations, await_operation{id_of(begun)});
-                  });
-  if (done || is_stopped(with_.db.read(), what)) return {};
-  return tl::unexpected{done.error()};
+  auto done = change_state(with_, what, "stop", true);
+  return state_of_source(with_.db.read(), what) == instance_state::STOPPED ? outcome<void>{} : done;
 }
 
 void transfers::send(const std::string& operation, std::shared_ptr<transfer_link> to, send_order order) {

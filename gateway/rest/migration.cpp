@@ -38,7 +38,11 @@ bool asks_to_send(schema::RenameInstance::Reader post) {
 }
 
 void send_migration(const rest_request& from, schema::RenameInstance::Reader post) {
-  send(from, sending_of(*from.head, from.parameter(0), post));
+  auto what = sending_of(*from.head, from.parameter(0), post);
+  // A move is recognized by the UUID in the target's request. Only lxc and incus are known to omit it from copies.
+  auto client = from.http->header("User-Agent");
+  if (what) what->may_pause = client.starts_with("LXD ") || client.starts_with("Incus ");
+  send(from, what);
 }
 
 void send_migration(const rest_request& from, schema::SnapshotPost::Reader post) {

@@ -58,6 +58,24 @@ class Peers(Pair):
         if not lxd.is_ready():
             self.skipTest("LXD does not start on this host")
         self.exchange("lxd", lxd)
+        self.exchange_tpm_state(lxd)
+
+    def exchange_tpm_state(self, lxd):
+        name, back = self.name("tpm"), self.name("tpm-back")
+        self.near.lxc("init", "small", name, "--no-profiles", "--storage", "default")
+        tpm_of = lambda server, instance: server.dir / "storage-pools/default/containers" / instance / "tpm.t"
+        state = tpm_of(self.near, name) / "state/tpm2-00.permall"
+        state.parent.mkdir(parents=True)
+        state.write_text("keys")
+        os.utime(state, (1, 1))
+        self.lxc("copy", f"near:{name}", f"lxd:{name}")
+        there = tpm_of(lxd, name) / state.name
+        self.assertEqual(there.read_text(), "keys")
+        there.unlink()  # swtpm replaces the file
+        there.write_text("more keys")
+        self.lxc("copy", f"lxd:{name}", f"far:{back}")
+        self.lxc("copy", f"far:{back}", f"lxd:{back}")
+        self.assertEqual([(tpm_of(self.far, back) / "state" / state.name).read_text(), (tpm_of(lxd, back) / state.name).read_text()], ["more keys"] * 2)
 
     @unittest.skipUnless(OLDER, "TROUPE_OLDER is not set")
     def test_the_release_before(self):
