@@ -32,6 +32,12 @@ bool is_up(const instance_data& me) {
   return me.now == instance_state::RUNNING || me.now == instance_state::FROZEN || me.now == instance_state::STOPPING;
 }
 
+// For changes that no client waits for. `what`: the start of a sentence.
+void warn_not_applied(const instance_ptr& me, const std::string& what, const error& why) {
+  log().error("Instance {}: {}: {}", me->id(), what, why.message);
+  if (is_up(*me)) raise_warning(me->with, warnings::not_applied, me->project, me->url(), what + ": " + why.message);
+}
+
 void next_change(const instance_ptr& me) {
   me->adapting = false;
   if (me->adaptations.empty()) return;
@@ -116,7 +122,7 @@ void run_forwarder_again(const instance_ptr& me, uint64_t life, const std::strin
         return start_forwarder(with, who, device, config, [tell, device] { tell(device); });
       },
       [me, life, device, tell](outcome<forwarder_ptr> started) {
-        if (!started) log().error("Instance {}: {}", me->id(), started.error().message);
+        if (!started) warn_not_applied(me, "Cannot restart device " + device, started.error());
         if (started && life == me->life) me->forwarding[device] = std::move(*started);
         if (!started) tell(device);
       });
@@ -295,14 +301,18 @@ void follow(const instance_ptr& me, const spec_record& spec, const std::function
   auto records = me->with.db.read();
   auto to =
       with_running_keys(*me, live_part(spec.read([&](auto s) { return with_ports(records, expand(records, s)); })));
-  if (to.devices == without_nodes(me->live.devices) && to.config == me->live.config) return then();
+  auto applied = [me, then] {
+    resolve_warning(me->with, warnings::not_applied, me->project, me->url());
+    then();
+  };
+  if (to.devices == without_nodes(me->live.devices) && to.config == me->live.config) return applied();
   auto had = me->live;
-  adapt(me, to, false, {}, [me, to, had, then](outcome<void> done) {
+  adapt(me, to, false, {}, [me, to, had, applied, then](outcome<void> done) {
     if (done) {
       record_state(me, "");
-      return then();
+      return applied();
     }
-    log().error("Cannot apply the profiles of instance {}: {}", me->id(), done.error().message);
+    warn_not_applied(me, "Cannot apply its profiles", done.error());
     adapt(me, had, true, {to}, [then](const outcome<void>&) { then(); });
   });
 }
@@ -313,7 +323,7 @@ void follow_record(const instance_ptr& me, std::function<void()> then) {
   if (!me->spec()) return then();
   settle_record(me, [me, then](const outcome<spec_record>& settled) {
     if (settled) return is_up(*me) ? follow(me, *settled, then) : then();
-    log().error("Cannot apply the profiles of instance {}: {}", me->id(), settled.error().message);
+    warn_not_applied(me, "Cannot apply its profiles", settled.error());
     then();
   });
 }
@@ -366,7 +376,7 @@ void follow_devices(const instance_ptr& me) {
   bool any = std::any_of(devices.begin(), devices.end(), [](auto& entry) { return is_found(entry.second); });
   if (!any || !is_up(*me)) return;
   adapt(me, me->live, false, {}, [me, before = devices](outcome<void> done) {
-    if (!done) return log().error("Instance {}: {}", me->id(), done.error().message);
+    if (!done) return warn_not_applied(me, "Cannot hot-plug a host device", done.error());
     if (before == me->live.devices) return;
     record_state(me, "");
     tell_of_nodes(me, before);
@@ -376,7 +386,7 @@ void follow_devices(const instance_ptr& me) {
 void refresh_disks(const instance_ptr& me, std::function<void()> then) {
   if (me->adapting) return after_change(me, [me, then] { refresh_disks(me, then); });
   adapt(me, me->live, false, {}, [me, then](const outcome<void>& done) {
-    if (!done) log().error("Disks of instance {}: {}", me->id(), done.error().message);
+    if (!done) warn_not_applied(me, "Cannot update its disks", done.error());
     then();
   });
 }
@@ -395,10 +405,10 @@ void recover_life(const instance_ptr& me, bool rebooted) {
       me->self, me->with, me->key(),
       [&with = me->with, what = change_of(me, me->live)] { return complete_host(with, what); },
       [me, to](outcome<forwarders> done) {
-        if (!done) log().error("Instance {} after its reboot: {}", me->id(), done.error().message);
+        if (!done) warn_not_applied(me, "Cannot set it up after its reboot", done.error());
         if (done) me->forwarding = std::move(*done);
         adapt(me, to, false, {}, [me](const outcome<void>& changed) {
-          if (!changed) log().error("Instance {} after its reboot: {}", me->id(), changed.error().message);
+          if (!changed) warn_not_applied(me, "Cannot restore its devices after its reboot", changed.error());
           record_state(me, "");
         });
       });

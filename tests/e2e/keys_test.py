@@ -165,6 +165,20 @@ class KeysTest(DaemonTest):
         self.assertNotIn(" /scratch ", self.inside("cat", "/proc/mounts"))
         self.daemon.lxc("profile", "delete", profile)
 
+    def test_a_profile_that_cannot_be_applied_raises_a_warning(self):
+        profile = self.daemon.name("blocked")
+        self.daemon.lxc("profile", "create", profile)
+        self.daemon.lxc("profile", "add", self.c, profile)
+        warnings = lambda status: [each for each in self.daemon.get("/1.0/warnings?recursion=1")
+                                   if each["type"] == "Configuration is not applied to a running instance" and each["status"] == status]
+        self.daemon.lxc("profile", "device", "add", profile, "scratch", "disk", "source=tmpfs:", "path=/etc/passwd/scratch")
+        raised, = eventually(lambda: warnings("new"), "the warning")
+        self.assertEqual(raised["entity_url"], f"/1.0/instances/{self.c}")
+        self.assertIn("scratch", raised["last_message"])
+        self.daemon.lxc("profile", "remove", self.c, profile)
+        eventually(lambda: warnings("resolved"), "the end of the warning")
+        self.daemon.lxc("profile", "delete", profile)
+
     @proves(*(f"limits.kernel.{name}" for name in RLIMITS), "linux.sysctl.*", "environment.*", "linux.kernel_modules")
     def test_what_counts_at_the_next_start(self):
         module = next(name for name in sorted(os.listdir("/sys/module")) if re.fullmatch(r"[a-z0-9_]+", name))
