@@ -3,6 +3,7 @@
 #include "actors/archives/lost_things.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/networks/networks.hpp"
+#include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/names.hpp"
@@ -218,18 +219,6 @@ needs needs_of(const snapshot& records, const std::vector<lost_thing>& all) {
 
 // ---- making records
 
-outcome<void> do_and_wait(const services& with, role whom, letter request) {
-  auto begun = read_answer<operation_record>(ask_and_wait(with.system, with.find(whom), std::move(request)));
-  if (!begun) return tl::unexpected{begun.error()};
-  auto ended = read_answer<operation_record>(
-      ask_and_wait(with.system, with.find(role::operations), await_operation{id_of(*begun)}));
-  if (!ended) return tl::unexpected{ended.error()};
-  return ended->read([](schema::Operation::Reader op) -> outcome<void> {
-    if (op.getState() == schema::Operation::State::SUCCEEDED) return {};
-    return fail(static_cast<fault>(op.getError().getCode()), text(op.getErr()));
-  });
-}
-
 std::shared_ptr<const header> in_project_of(const std::shared_ptr<const header>& head, const std::string& project) {
   auto out = std::make_shared<header>(*head);
   out->project = project;
@@ -249,7 +238,7 @@ outcome<void> recover_resource(const services& with, const std::shared_ptr<const
                            exists ? change_verb::UPDATE : change_verb::CREATE,
                            {.names = names, .body = capnp::toDynamic(spec), .recovers = true}};
   });
-  return do_and_wait(with, role::resources, std::move(request));
+  return run_operation_and_wait(with, role::resources, std::move(request));
 }
 
 outcome<void> recover_thing(const services& with, const std::shared_ptr<const header>& head, const lost_thing& it) {
@@ -257,12 +246,12 @@ outcome<void> recover_thing(const services& with, const std::shared_ptr<const he
     import_volume_backup request{it.pool, it.name, in_project_of(head, it.project), nullptr, it.custom, {}};
     request.found.push_back(volume_words(it.volume));
     for (auto& each : it.snapshots) request.found.push_back(each.volume);
-    return do_and_wait(with, role::pools, std::move(request));
+    return run_operation_and_wait(with, role::pools, std::move(request));
   }
   import_backup request{in_project_of(head, it.project), nullptr, it.instance, it.name, it.pool, {}, nullptr};
   request.found = std::make_shared<const found_instance>(
       found_instance{it.snapshots, volume_words(it.volume), it.own, it.id, it.ids});
-  return do_and_wait(with, role::instances, std::move(request));
+  return run_operation_and_wait(with, role::instances, std::move(request));
 }
 
 bool has_record_of(const services& with, const pool_post& pool) {
@@ -378,7 +367,8 @@ outcome<void> recover_all(const services& with, const wanted_pools& pools, const
     if (!done) failed.push_back(title + ": " + done.error().message);
   };
   for (auto& pool : plan->pools)
-    note("Storage pool \"" + name_of(pool) + '"', do_and_wait(with, role::pools, recover_pool{{pool, head}}));
+    note("Storage pool \"" + name_of(pool) + '"',
+         run_operation_and_wait(with, role::pools, recover_pool{{pool, head}}));
   auto found = find_in_recorded(with, recorded_pools(with));
   auto all = needs_of(with.db.read(), found.lost);
   for (auto& [name, project] : all.projects)

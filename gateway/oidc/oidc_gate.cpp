@@ -1,5 +1,6 @@
 #include "gateway/oidc/oidc_gate.hpp"
 
+#include "actors/operations/helper_steps.hpp"
 #include "gateway/http/http_parser.hpp"
 #include "gateway/trust/door.hpp"
 #include "messages/time.hpp"
@@ -138,9 +139,7 @@ void oidc_gate::enter(const oidc_login& login, const std::string& address, std::
         if (!begun) return settle(tl::unexpected{begun.error()});
         ask_through<operation_record>(
             role::rest_door, with, role::operations,
-            [settle](const outcome<operation_record>& ended) {
-              settle(ended ? outcome<void>{} : tl::unexpected{ended.error()});
-            },
+            [settle](const outcome<operation_record>& ended) { settle(ended.and_then(outcome_of)); },
             await_operation{begun->read([](auto op) { return text(op.getId()); })});
       },
       request);
