@@ -168,8 +168,10 @@ constexpr std::pair<table, std::string_view> nouns[] = {
 
 /// At the beginning of a sentence.
 std::string words_for(table where, std::string_view key) {
-  if (auto* kind = kind_in(where))
-    return std::string{kind->title} + " \"" + resource_id::of_key(*kind, key).names.back() + '"';
+  if (auto* kind = kind_in(where)) {
+    auto names = resource_id::of_key(*kind, key).names;
+    return std::string{kind->title} + " \"" + (names.empty() ? std::string{key} : names.back()) + '"';
+  }
   auto noun = std::find_if(std::begin(nouns), std::end(nouns), [&](auto& row) { return row.first == where; })->second;
   auto thing = entity_at(where, key);
   return std::string{noun} + " \"" + (thing && !thing->name.empty() ? thing->name : std::string{key}) + '"';

@@ -36,19 +36,23 @@ void list_resources(const rest_request& from) {
   reply_from_blocking_thread(from, [from] { return list_as_json(from); });
 }
 
-// On a blocking thread, because the search for its users reads other tables.
+void reply_with_resource(const rest_request& from, const resource_id& id) {
+  auto records = from.with().db.read();
+  auto record = id.load(records);
+  if (!record) return reply_error(from, record.error());
+  if (!id.is_visible(from.head->who, from.project))
+    return reply_error(from, {fault::not_found, std::string{id.kind->title} + " not found"});
+  reply_sync(from, resource_printer{from.with(), records, from.head->who, *id.kind}.json(id, *record),
+             etag_of(*record));
+}
+
+// The search for a resource's users reads other tables, so it takes a blocking thread. The other kinds must not wait
+// for one: a client reads a group before it revokes a permission, which must work while storage hangs.
 void get_resource(const rest_request& from) {
-  bool taken = from.with().blocking.submit([from] {
-    auto id = requested_resource(from);
-    auto records = from.with().db.read();
-    auto record = id.load(records);
-    if (!record || !id.is_visible(from.head->who, from.project))
-      return reply_error(from,
-                         record ? error{fault::not_found, std::string{id.kind->title} + " not found"} : record.error());
-    reply_sync(from, resource_printer{from.with(), records, from.head->who, *id.kind}.json(id, *record),
-               etag_of(*record));
-  });
-  if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});
+  auto id = requested_resource(from);
+  if (!hooks_of(*id.kind).shows_used_by) return reply_with_resource(from, id);
+  if (!from.with().blocking.submit([from, id] { reply_with_resource(from, id); }))
+    reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 // A create that names a cluster member only records that member's own keys.
