@@ -52,7 +52,9 @@ outcome<resource> named(const invocation& call) {
 /// For kinds whose names may contain a colon, and so cannot start with a remote.
 template <const client_kind& Kind>
 outcome<resource> named_without_remote(const invocation& call) {
-  return make_resource(Kind, TRY(chosen_server(call)), call.text(Kind.argument));
+  auto on = TRY(chosen_server(call));
+  on.project = "default"; // these kinds belong to no project, so the chosen one need not exist
+  return make_resource(Kind, std::move(on), call.text(Kind.argument));
 }
 
 /// Lists a collection on the server that the argument REMOTE names; `query` is sent besides recursion=1.
