@@ -126,11 +126,14 @@ TEST_CASE("a killed container leaves no cgroup of its own", "[lxc]") {
   auto run = boot(world, world.plan());
   take_down(world, run);
   world.driver->sweep("c1"); // the monitor's own may have been busy when it ended
-  for (const auto& h :
-       fs::recursive_directory_iterator{"/sys/fs/cgroup", fs::directory_options::skip_permission_denied}) {
-    INFO(h.path().string());
-    CHECK_FALSE(
-        (h.is_directory() && h.path().parent_path().filename() == world.id && h.path().filename() != "lxc.pivot"));
+  // Only our parent group is listed: other tests remove their groups meanwhile.
+  for (const auto& top : fs::directory_iterator{"/sys/fs/cgroup"}) {
+    std::error_code absent;
+    auto parent = top.path().filename() == world.id ? top.path() : top.path() / world.id;
+    for (const auto& group : fs::directory_iterator{parent, absent}) {
+      INFO(group.path().string());
+      CHECK_FALSE((group.is_directory() && group.path().filename() != "lxc.pivot"));
+    }
   }
 }
 

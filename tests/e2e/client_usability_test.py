@@ -81,10 +81,11 @@ class ClientUsabilityTest(DaemonTest):
             self.assertEqual(done.stdout + done.stderr, "", command)
 
     def completed(self, line):
-        """What bash offers at the end of the line."""
+        """What bash offers at the end of the line. Completion gives up after two seconds, so an empty offer is asked for again."""
         script = 'compopt() { :; }; . <(troupe completion bash); COMP_LINE=$1 COMP_POINT=${#1}; _troupe; printf "%s\\n" "${COMPREPLY[@]}"'
-        return subprocess.run(["bash", "-c", script, "bash", "troupe " + line], env={**self.daemon.env, "PATH": f"{BIN}:{os.environ['PATH']}"},
-                              capture_output=True, text=True, check=True, timeout=COMMAND_SECONDS).stdout.splitlines()
+        offer = lambda: subprocess.run(["bash", "-c", script, "bash", "troupe " + line], env={**self.daemon.env, "PATH": f"{BIN}:{os.environ['PATH']}"},
+                                       capture_output=True, text=True, check=True, timeout=COMMAND_SECONDS).stdout.splitlines()
+        return eventually(lambda: list(filter(None, offer())), f"a completion of {line!r}")
 
     def test_keys_names_and_paths_are_completed(self):
         c1 = self.c1

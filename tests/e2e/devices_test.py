@@ -801,8 +801,9 @@ class DevicesTest(DaemonTest):
         self.addCleanup(self.daemon.delete, other, check=False)
         theirs = self.daemon.get(f"/1.0/instances/{other}")["config"]["volatile.eth0.host_name"]
         card = {"type": "nic", "network": self.daemon.bridge}
-        others = lambda route: " dev t" in route and self.daemon.bridge not in route  # tests beside this one
-        routes = lambda: [route for route in run("ip", "route").stdout.splitlines() if not others(route)]
+        # Tests beside this one change the other routes.
+        is_ours = lambda route: route.startswith(("default", self.daemon.subnet + ".")) or {self.daemon.bridge, theirs} & set(route.split())
+        routes = lambda: list(filter(is_ours, run("ip", "route").stdout.splitlines()))
         before = routes()
         for more in ({"host_name": self.daemon.bridge}, {"host_name": theirs}, {"ipv4.routes": "0.0.0.0/0"},
                      {"ipv4.routes": f"{self.daemon.subnet}.0/24"}, {"ipv4.routes": f"{self.daemon.subnet}.0/23"}):

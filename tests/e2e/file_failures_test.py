@@ -1,5 +1,6 @@
 """A push or pull of a file that fails never ends with status 0."""
 
+import contextlib
 import http.client
 import os
 import pathlib
@@ -49,18 +50,24 @@ class FileFailures(DaemonTest):
             self.daemon.lxc("file", "push", "-", f"{self.name}/root/file", stdin="second")
             return self.waiting_jobs()
 
+        def signal_all(number):
+            for job in jobs:
+                with contextlib.suppress(ProcessLookupError):  # an idle job ends by itself
+                    os.kill(job, number)
+
+        def waits_for_job():
+            with contextlib.suppress(OSError):  # and so does an idle thread
+                return any((task / "wchan").read_text().startswith("unix_stream") for task in pathlib.Path(f"/proc/{pid}/task").iterdir())
+
         jobs, pid = eventually(push_and_find, "a job that waits"), self.daemon.process.pid
         limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
-        for job in jobs:
-            os.kill(job, signal.SIGSTOP)
+        signal_all(signal.SIGSTOP)
         push = subprocess.Popen(["lxc", "file", "push", "/etc/passwd", f"{self.name}/root/file"], env=self.daemon.env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         try:
-            waits_for_job = lambda: any((task / "wchan").read_text().startswith("unix_stream") for task in pathlib.Path(f"/proc/{pid}/task").iterdir())
             eventually(waits_for_job, "the daemon's request to the job", 10)
             resource.prlimit(pid, resource.RLIMIT_NOFILE, (3, limits[1]))
         finally:
-            for job in jobs:
-                os.kill(job, signal.SIGCONT)
+            signal_all(signal.SIGCONT)
             said = push.communicate()[0]
             resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
         self.assertIn("Cannot receive a file descriptor", said)

@@ -17,6 +17,13 @@ class OptionalNodes(DaemonTest):
     def expect(self, path, wanted):
         eventually(lambda: self.node(path) == wanted, f"{path} as {wanted!r}")
 
+    def expect_events(self, plugged, unplugged):
+        """They are committed after the node has changed."""
+        def counts():
+            history = self.daemon.troupe("history", f"instance/default/{self.container}").stdout
+            return history.count("instance-device-plugged"), history.count("instance-device-unplugged")
+        eventually(lambda: counts() == (plugged, unplugged), f"{plugged} and {unplugged} events")
+
     def test_a_node_comes_and_goes_with_the_hosts(self):
         self.container, host = self.daemon.launch("optional"), self.daemon.home / "dev"
         link = host / "serial/by-id/adapter"  # as udev makes it: a link in directories that exist only while it does
@@ -37,6 +44,7 @@ class OptionalNodes(DaemonTest):
         self.daemon.turn("restart", self.container, force=True)
         plug(5)
         self.expect("/dev/ttyX", "character special file 1:5 666")
+        self.expect_events(2, 1)
         self.daemon.stop(9)
         shutil.rmtree(host)
         self.daemon.start()
@@ -46,8 +54,7 @@ class OptionalNodes(DaemonTest):
 
         self.daemon.lxc("config", "device", "remove", self.container, "serial")
         self.assertEqual(self.node("/dev/ttyX"), "")
-        history = self.daemon.troupe("history", f"instance/default/{self.container}").stdout
-        self.assertEqual((history.count("instance-device-plugged"), history.count("instance-device-unplugged")), (3, 2))
+        self.expect_events(3, 2)
 
 
 if __name__ == "__main__":

@@ -23,7 +23,7 @@ class TokenList(DaemonTest):
         for _ in range(100):
             token = self.issue("lost")
             self.assertEqual(self.daemon.request("DELETE", token)[0], 200)
-            self.assertIn(token, self.daemon.get("/1.0/operations").get("cancelled", []))
+            self.assertIn(token, self.daemon.get("/1.0/operations?all=true").get("cancelled", []))
 
     def test_a_listed_token_says_why_it_does_not_work(self):
         self.addCleanup(self.daemon.request, "DELETE", self.issue("laptop"))

@@ -16,12 +16,14 @@ import unittest
 
 from migration_cases import MODES
 from pair_e2e import Pair
+from troupe_e2e import eventually
 from volume_tree import add_small_image, differences, hash_of, root_of, tree_of
 
 ROUNDS, SEED, FIRST_ROUND, WORKERS = (int(os.environ.get(f"TROUPE_{name}", default))
                                       for name, default in (("ROUNDS", 40), ("SEED", 1), ("FIRST_ROUND", 0), ("WORKERS", 6)))
 KINDS = ("copy", "move", "refresh", "copy_of_snapshot", "remote_copy", "remote_move", "remote_refresh", "remote_copy_of_snapshot", "backup", "publish")
 SAME_TIME = (1_700_000_000, 1_700_000_000)
+SLOW_WRITE = "Writing a file"  # on `dir`, an answered push holds its pin until the kernel has flushed the file system
 Place = collections.namedtuple("Place", "remote daemon pool")
 
 
@@ -30,7 +32,7 @@ class Failed(Exception):
 
 
 def must(daemon, *request):
-    status, error = daemon.outcome(*request)
+    status, error = eventually(lambda: SLOW_WRITE not in (got := daemon.outcome(*request))[1] and got, "the end of a write")
     assert status in (200, 201), f"{request[:2]}: {error}"
 
 
@@ -231,7 +233,7 @@ class Round:
             assert self.kind == "remote_move" and {"push", "delete_file", "restore"} & set(self.disturbances), f"nothing was written: {failure}"
             assert "delete" in self.disturbances or tree_of(self.source.daemon, self.name) == self.states[-1], "the source has lost a write"
             return self.check_tree(self.states, "the instance")
-        assert set(self.disturbances) - {"push", "delete_file"}, f"it failed without a reason: {failure}"
+        assert set(self.disturbances) - {"push", "delete_file"} or SLOW_WRITE in failure, f"it failed without a reason: {failure}"
         if not self.test.is_there(self.copy, self.target.daemon):
             assert before is None, "the instance that was to be refreshed is gone"
         elif self.kind == "remote_move" and "delete" in self.disturbances:  # the client has copied it, and then found no source to delete

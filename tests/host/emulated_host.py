@@ -75,7 +75,7 @@ class EmulatedHost:
         self.run("systemctl is-system-running --wait || true; mount /dev/vdb /mnt")  # from fstab it would time out on a busy machine
 
     def reboot(self):
-        self.run("systemd-run --on-active=1 --timer-property=AccuracySec=1ms systemctl reboot")
+        self._ask("guest-exec", path="/bin/sh", arg=["-c", "sleep 1; /bin/systemctl reboot"])  # the agent may stop before it could report the end
         self.await_boot(after=self.boot_id)
 
     def run(self, script, check=True, seconds=COMMAND_SECONDS):
