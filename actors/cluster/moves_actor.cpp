@@ -163,9 +163,9 @@ answers<operation_record> begin_move(const moves_ptr& me, const move_to_member& 
       auto to = judge_move(records, request, is, post);
       if (!to) return to.error();
       auto rest = other_changes(is, post);
-      instance_data it{me->with, me->self, head->project, request.name};
-      it.type = is.getType();
-      if (auto good = rest.empty() ? outcome<void>{} : check_rename(it, request.request, to->id); !good)
+      auto it =
+          std::make_unique<instance_data>(instance_data{me->with, me->self, head->project, request.name, is.getType()});
+      if (auto good = rest.empty() ? outcome<void>{} : check_rename(*it, request.request, to->id); !good)
         return good.error();
       auto work = [name = request.name, to = to->id, live = post.getLive(), rest](const member_job& job) {
         auto moved = move_instance(job, name, to, live);

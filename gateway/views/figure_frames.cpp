@@ -77,11 +77,10 @@ std::string timed_frame(std::string_view type) {
 
 template <class Use>
 void each_seen_instance(const snapshot& records, const principal& who, const instance_names& instances, Use use) {
-  for (auto& [project, name] : instances)
-    if (auto spec = who.may("can_view", {"instance", project, name})
-                        ? load<schema::InstanceSpec>(records, table::instances, in_project(project, name))
-                        : std::nullopt)
-      spec->read(use);
+  for (auto& [project, name] : instances) {
+    if (!who.may("can_view", {"instance", project, name})) continue;
+    if (auto spec = load<schema::InstanceSpec>(records, table::instances, in_project(project, name))) spec->read(use);
+  }
 }
 
 /// The other members on which any of these runs.
