@@ -8,7 +8,7 @@
 namespace troupe {
 namespace {
 
-// A record of a thing in a project is filed under PROJECT/NAME.
+// The key of a resource in a project is PROJECT/NAME.
 struct row {
   std::string_view type;
   table where;

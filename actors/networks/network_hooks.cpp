@@ -15,7 +15,7 @@ namespace {
 
 using network_record = message<schema::NetworkSpec>;
 
-// Every change that another network may stand in the way of writes it: of two at once the second is judged anew.
+// Every change that can conflict with another network writes this key, so concurrent ones are validated in turn.
 constexpr char neighbours_mark[] = "networks";
 
 // In the arguments of "network.make", beside the config, whose keys have no '@'.
@@ -42,13 +42,13 @@ outcome<const network_driver*> driver_of(driver_lookup drivers, const std::strin
 
 managed_network network_in(capnp::DynamicStruct::Reader spec) { return to_network(spec.as<schema::NetworkSpec>()); }
 
-// By its mark, and by the folder that only networks of this daemon have.
+// Recognized by the interface's tag, and by the directory that only networks of this daemon have.
 bool is_left_over(const services& with, const link_facts& link) {
   std::error_code none;
   return link.alias == network_mark && std::filesystem::exists(with.dir.networks + '/' + link.name, none);
 }
 
-// Where a card names its parent, nobody could tell the two.
+// A NIC's `parent` would be ambiguous if a network and a host interface had the same name.
 outcome<void> check_no_link(const std::string& name, const services* recovers = nullptr) {
   if (auto link = get_link(name); link && !(recovers && is_left_over(*recovers, *link)))
     return fail(fault::already_exists, "Network interface \"" + name + "\" already exists on the host");
@@ -105,7 +105,7 @@ outcome<void> check_change(const snapshot& records, const network_keys& keys, co
   return {};
 }
 
-// Instances that run on it get what their cards have from it now.
+// The steps that apply the network's new NIC options to its running instances.
 std::vector<saga_step> steps_of_users(const snapshot& records, const std::string& network) {
   std::vector<saga_step> out;
   expander expand{records};

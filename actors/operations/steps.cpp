@@ -64,7 +64,7 @@ constexpr step_kind rows[] = {
     {"door.apply", role::doors},    // listen where the configuration says, and nowhere else (after the commit)
     {"oidc.discover", role::doors}, // the identity provider answers, and is who it should be; nothing to undo
     {"sink.apply", role::sinks, "", false,
-     capnp::typeId<mail::SinkStep>()}, // start, stop or start anew as the record says (after the commit)
+     capnp::typeId<mail::SinkStep>()}, // start, stop or restart as the record says (after the commit)
 };
 
 // The kinds of sagas besides those of the resource kinds.

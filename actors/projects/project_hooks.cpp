@@ -64,8 +64,8 @@ std::string something_in(const snapshot& records, std::string_view project) {
 
 bool is_empty(const snapshot& records, std::string_view project) { return something_in(records, project).empty(); }
 
-/// An older release could leave instances in a project that was gone. A project of that name has them, and nobody knows
-/// what they were to keep to: they can be looked at in one without rules, which judges them when it is given some.
+/// An older release could leave instances in a deleted project, and a new project of that name inherits them. It must
+/// start without restrictions or limits. The instances are validated when those are set.
 outcome<void> check_left(const snapshot& records, std::string_view project, const config_map& config) {
   bool has_rules = is_true(get(config, "restricted")) || is_limited(config);
   auto left = has_rules ? something_in(records, project) : std::string{};

@@ -158,7 +158,7 @@ bool has_pool(const pools_ptr& me, const std::string& name) {
 void change_pool(const pools_ptr& me, const std::string& operation, const saga_step& step, bool make,
                  const std::function<void(const outcome<void>&)>& then) {
   auto name = std::string{get(step.args, "@pool")};
-  if (!make && has_pool(me, name)) return then({}); // made anew since, by another operation
+  if (!make && has_pool(me, name)) return then({}); // another operation has created it again
   // The one that its actor has, if there is one: its calls wait for each other.
   auto driver = me->with.pools->find(name);
   if (!driver) driver = make_driver(me->with, name, std::string{get(step.args, "@driver")}, config_of(step));

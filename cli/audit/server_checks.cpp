@@ -9,7 +9,7 @@
 namespace troupe::audit {
 namespace {
 
-constexpr std::time_t soon = 30L * 86400; // seconds in which somebody should care
+constexpr std::time_t soon = 30L * 86400; // seconds; an earlier expiry is reported
 
 std::string date_in(std::time_t seconds) {
   auto then = std::time(nullptr) + seconds;

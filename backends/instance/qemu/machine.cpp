@@ -127,7 +127,7 @@ outcome<void> machine::add(const drive_plan& drive) {
   auto set = qmp->call("add-fd", json::object(), file.fd.get());
   if (!set) return tl::unexpected{named(drive.device, set.error())};
   auto number = number_of(*set, "fdset-id", -1);
-  // What was left by somebody who did not come to an end.
+  // An interrupted hot-plug may have left these.
   qmp->post("blockdev-del", {{"node-name", drive_node(drive.device)}});
   qmp->post("object-del", {{"id", limit_group(drive.file)}});
   auto path = "/dev/fdset/" + std::to_string(number);
@@ -217,7 +217,7 @@ outcome<void> machine::add(const nic_plan& nic) {
   auto port = free_port(port_use::nic);
   if (!port) return tl::unexpected{named(name, port.error())};
   auto vhost = TRY(open_vhost_net(nic, launched_accelerator(process.pid) == "kvm"));
-  qmp->post("netdev_del", {{"id", nic_backend(name)}}); // left by somebody who did not come to an end
+  qmp->post("netdev_del", {{"id", nic_backend(name)}}); // left by an interrupted hot-plug
   std::vector<std::string> taps, vhosts;
   auto pass = [&](std::vector<std::string>& names, const char* kind, const unique_fd& fd) {
     names.push_back(part_name(kind + std::to_string(names.size()) + "-", name));
@@ -279,7 +279,7 @@ outcome<void> machine::show(const share_host& host, const mount_plan& folder, co
   if (!there) return tl::unexpected{there.error()};
   if (!served) return tl::unexpected{served.error()};
   if (!*there || !*served) {
-    TRY(hide(folder)); // left by somebody who did not come to an end
+    TRY(hide(folder)); // left by an interrupted hot-plug
     auto share = TRY(start_share(host, folder, ids));
     if (!share) return {};
     TRY(add(std::move(*share), layout));

@@ -92,7 +92,7 @@ error become_program(const start_order& order, pid_t own_pid, const shared_folde
 [[noreturn]] void run_child(const start_order& order, const shared_folder& folder, const pipe_ends& number,
                             const pipe_ends& failure) {
   pid_t own_pid = 0;
-  if (::read(number.read.get(), &own_pid, sizeof own_pid) != sizeof own_pid) ::_exit(1); // whoever noted us is gone
+  if (::read(number.read.get(), &own_pid, sizeof own_pid) != sizeof own_pid) ::_exit(1); // the parent has exited
   auto why = become_program(order, own_pid, folder);
   auto text = std::to_string(static_cast<int>(why.code)) + " " + why.message.substr(0, sentence_max);
   if (::write(failure.write.get(), text.data(), text.size()) < 0) ::_exit(2);
