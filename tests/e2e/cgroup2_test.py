@@ -5,7 +5,7 @@ import glob
 import pathlib
 import unittest
 
-from troupe_e2e import UNIFIED, DaemonTest
+from troupe_e2e import UNIFIED, DaemonTest, run
 
 
 @unittest.skipUnless(UNIFIED, "this host has no pure cgroup v2")
@@ -81,7 +81,10 @@ class UnifiedTest(DaemonTest):
     def test_disks_change_live(self):
         refused = self.daemon.lxc("config", "set", self.c, "limits.disk.priority=2", check=False)
         self.assertIn("has no effect: no disk of this host", refused.stderr)
-        disk = pathlib.Path("/sys/block/vdc")
+        run("truncate", "--size=8M", self.daemon.home / "disk.img")
+        loop = run("losetup", "--find", "--show", self.daemon.home / "disk.img").stdout.strip()
+        self.addCleanup(run, "losetup", "--detach", loop)
+        disk = pathlib.Path("/sys/block") / pathlib.Path(loop).name
         cost = lambda state: pathlib.Path("/sys/fs/cgroup/io.cost.qos").write_text(f"{(disk / 'dev').read_text().strip()} enable={state}")
         cost(1)
         self.set("limits.disk.priority=2")

@@ -95,6 +95,6 @@ class RealHostTest(unittest.TestCase):
         """Runs a test program of ours in the host, with the installed programs. It must run at least one case."""
         printed = self.host.run(f"systemd-run -q --pipe -p Delegate=yes -p TasksMax=infinity -p LimitNOFILE=65536 -E HOME=/root -E LC_ALL=C.UTF-8 "
                                 f"-E TROUPE_BIN=/mnt/build/bin -E TROUPE_COMMAND_SECONDS=600 -E PYTHONPATH=/mnt/tests/e2e "
-                                f"python3 /mnt/tests/{file} {' '.join(cases)} </dev/null", seconds=seconds)
+                                f"python3 /mnt/tests/{file} -v {' '.join(cases)} </dev/null", seconds=seconds)
         sys.stderr.write(printed + "\n")
         self.assertRegex(printed, r"\.\.\. ok\n")
