@@ -107,7 +107,8 @@ kj::Own<kj::AsyncIoStream> kept_alive(kj::Own<kj::AsyncIoStream> stream) {
 
 kj::Own<kj::AsyncIoStream> nobody_there(const std::string& where, const kj::Exception& why) {
   std::string_view text{why.getDescription().begin(), why.getDescription().size()};
-  auto reason = text.rfind(": "); // connect(): Connection refused
+  text = text.substr(0, text.find("; address = ")); // added by Cap'n Proto 1.1
+  auto reason = text.rfind(": ");                   // connect(): Connection refused
   kj::throwFatalException(
       KJ_EXCEPTION(DISCONNECTED, "backend_failed: No daemon answers at " + where + ": " +
                                      std::string{text.substr(reason == text.npos ? 0 : reason + 2)}));
