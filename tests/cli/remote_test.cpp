@@ -73,7 +73,7 @@ TEST_CASE("the stock client's configuration is read", "[cli][remote]") {
   CHECK(office->on.url("/1.0/instances", "recursion=1") == "/1.0/instances?project=web&recursion=1");
   CHECK(find_remote(call, "local:web")->on.at.http().where().socket == "/run/troupe/unix.socket");
   CHECK(find_remote(call, "socket:web")->on.at.http().where().socket == "/run/other.socket");
-  auto& six = find_remote(call, "six:")->on.at.http().where();
+  auto six = find_remote(call, "six:")->on.at.http().where();
   CHECK(six.host == "fd00::1");
   CHECK(six.port == "8443");
   CHECK_FALSE(find_remote(call, "images:debian/12"));

@@ -110,7 +110,8 @@ json revoke(bus_client& client, const arguments& args) {
 
 uint32_t handles_of_sessions(bus_client& client) {
   uint32_t sum = 0;
-  for (auto each : client.bus().sessionsRequest().send().wait(client.scope()).getItems()) sum += each.getHandles();
+  auto sessions = client.bus().sessionsRequest().send().wait(client.scope());
+  for (auto each : sessions.getItems()) sum += each.getHandles();
   return sum;
 }
 
@@ -133,7 +134,8 @@ json leave_waiting(bus_client& client, const arguments& args) {
 
 json offers_of(bus_client& client, bus::Instance::Client instance) {
   json out = json::array();
-  for (auto name : instance.offersRequest().send().wait(client.scope()).getMethods()) out.push_back(name.cStr());
+  auto offers = instance.offersRequest().send().wait(client.scope());
+  for (auto name : offers.getMethods()) out.push_back(name.cStr());
   return out;
 }
 
@@ -222,7 +224,7 @@ json nouns(bus_client& client, const arguments&) {
   auto create = profiles.createRequest();
   create.setName("busp");
   auto profile = create.send().getProfile();
-  auto etag = profile.viewRequest().send().wait(scope).getEtag();
+  std::string etag = profile.viewRequest().send().wait(scope).getEtag().cStr();
   auto update = profile.updateRequest();
   update.initBody().setDescription("changed");
   update.initGuard().setEtag(etag);
