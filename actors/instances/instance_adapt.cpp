@@ -35,7 +35,8 @@ bool is_up(const instance_data& me) {
 // For changes that no client waits for. `what`: the start of a sentence.
 void warn_not_applied(const instance_ptr& me, const std::string& what, const error& why) {
   log().error("Instance {}: {}: {}", me->id(), what, why.message);
-  if (is_up(*me)) raise_warning(me->with, warnings::not_applied, me->project, me->url(), what + ": " + why.message);
+  if (!is_up(*me) || me->now == instance_state::STOPPING) return; // the stop may have caused the failure
+  raise_warning(me->with, warnings::not_applied, me->project, me->url(), what + ": " + why.message);
 }
 
 void next_change(const instance_ptr& me) {
