@@ -272,7 +272,9 @@ TEST_CASE("a full disk fails commits and changes nothing, and the store goes on 
     s.reset();
     s = open_store(folder.path);
     REQUIRE(require_in_step(*s) == static_cast<size_t>(made));
-    REQUIRE(!commit_one(*s, numbered_batch(made, 400'000)));
+    // Depending on when the last checkpoint ran, the preallocated log can still take a few commits.
+    while ((done = commit_one(*s, numbered_batch(made, 400'000)))) ++made;
+    REQUIRE(done.error().message.find("No space left") != std::string::npos);
   }
   SECTION("it goes on when the disk is larger") {
     REQUIRE(::mount("troupe-persist", folder.path.c_str(), "tmpfs", MS_REMOUNT, "size=12m,mode=0700") == 0);
