@@ -41,7 +41,9 @@ void send_migration(const rest_request& from, schema::RenameInstance::Reader pos
   auto what = sending_of(*from.head, from.parameter(0), post);
   // A move is recognized by the UUID in the target's request. Only lxc and incus are known to omit it from copies.
   auto client = from.http->header("User-Agent");
-  if (what) what->may_pause = client.starts_with("LXD ") || client.starts_with("Incus ");
+  bool is_stock_client = client.starts_with("LXD ") || client.starts_with("Incus ");
+  if (what && is_stock_client)
+    what->may_pause = from.head->who.may("can_update_state", {"instance", what->project, what->name});
   send(from, what);
 }
 
