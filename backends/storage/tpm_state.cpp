@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <fcntl.h>
 #include <filesystem>
+#include <optional>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -41,8 +42,7 @@ bool is_state_of_lxd_newer(const unique_fd& directory, const unique_fd& state) {
 }
 
 // LXD's swtpm reads through the link, and replaces it with its first write.
-outcome<void> link_state_for_lxd(const unique_fd& directory, const unique_fd& state) {
-  if (is_state_of_lxd_newer(directory, state)) return {};
+outcome<void> link_state_for_lxd(const unique_fd& directory) {
   auto target = std::string{"state/"} + tpm_state_file, kept = std::string{tpm_state_file} + ".old";
   if (time_of_tpm_state(directory) && renameat(directory.get(), tpm_state_file, directory.get(), kept.c_str()) != 0)
     return fail_errno(errno, "Cannot rename the TPM's older state");
@@ -62,7 +62,7 @@ outcome<std::string> prepare_tpm_directory(const std::string& volume, const std:
   if (is_state_of_lxd_newer(directory, state) &&
       renameat(directory.get(), tpm_state_file, state.get(), tpm_state_file) != 0)
     return fail_errno(errno, "Cannot move the TPM's state from LXD");
-  TRY(link_state_for_lxd(directory, state));
+  TRY(link_state_for_lxd(directory));
   return volume + '/' + name;
 }
 
