@@ -124,17 +124,21 @@ TEST_CASE("an init that does not listen yet has to be asked again", "[lxc]") {
 TEST_CASE("a killed container leaves no cgroup of its own", "[lxc]") {
   lxc_world world{"kill"};
   auto run = boot(world, world.plan());
+  // Only our parent group is listed: other tests remove their groups meanwhile.
+  auto groups = [&] {
+    std::vector<std::string> found;
+    for (const auto& top : fs::directory_iterator{"/sys/fs/cgroup"}) {
+      std::error_code absent;
+      auto parent = top.path().filename() == world.id ? top.path() : top.path() / world.id;
+      for (const auto& group : fs::directory_iterator{parent, absent})
+        if (group.is_directory() && group.path().filename() != "lxc.pivot") found.push_back(group.path());
+    }
+    return found;
+  };
+  REQUIRE_FALSE(groups().empty());
   take_down(world, run);
   world.driver->sweep("c1"); // the monitor's own may have been busy when it ended
-  // Only our parent group is listed: other tests remove their groups meanwhile.
-  for (const auto& top : fs::directory_iterator{"/sys/fs/cgroup"}) {
-    std::error_code absent;
-    auto parent = top.path().filename() == world.id ? top.path() : top.path() / world.id;
-    for (const auto& group : fs::directory_iterator{parent, absent}) {
-      INFO(group.path().string());
-      CHECK_FALSE((group.is_directory() && group.path().filename() != "lxc.pivot"));
-    }
-  }
+  for (auto& left : groups()) FAIL_CHECK("left: " << left);
 }
 
 TEST_CASE("a start has the processor time of a group of its own", "[lxc]") {
