@@ -94,3 +94,7 @@ file(GLOB transfer_helper CONFIGURE_DEPENDS transfer/helper/*.cpp)
 add_executable(troupe-rsync transfer/main_troupe_rsync.cpp helper/confinement.cpp ${CMAKE_SOURCE_DIR}/messages/error.cpp
   ${transfer_helper})
 target_link_libraries(troupe-rsync PRIVATE troupe_flags)
+
+# Makes the daemon's calls of libzfs_core, which it loads at run time.
+add_executable(troupe-zfs storage/zfs/main_troupe_zfs.cpp instance/frame.cpp)
+target_link_libraries(troupe-zfs PRIVATE troupe_messages ${CMAKE_DL_LIBS})

@@ -355,6 +355,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   root = nullptr;
   system.await_all_actors_done();
   auto ended = config.clear_host && !gave_up ? clear_host(with) : listening;
+  with.pools->finish();
   blocking.finish(); // its work uses the services, which end before it
   if (listening && gave_up) return fail(fault::internal, "The daemon's top-level actors fail too often");
   return ended;

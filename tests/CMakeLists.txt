@@ -22,7 +22,7 @@ set_source_files_properties(gateway/openapi_test.cpp gateway/option_pages_test.c
 target_link_libraries(test_messages PRIVATE CapnProto::capnp-rpc) # calls servers
 target_link_libraries(test_net PRIVATE PkgConfig::nftables) # asks the kernel what the product has told it
 # Archives are read and written by the programs, and the tests pack some.
-add_dependencies(test_backends troupe-unpack troupe-pack troupe-convert troupe-receive troupe-lxc troupe-qemu
+add_dependencies(test_backends troupe-zfs troupe-unpack troupe-pack troupe-convert troupe-receive troupe-lxc troupe-qemu
   troupe-sinks troupe-web troupe-agent)
 # Before all: the tests use more of it than the one format in troupe_backends, whose static library lacks the rest.
 target_link_options(test_backends PRIVATE -Wl,--no-as-needed ${archive_LINK_LIBRARIES} -Wl,--as-needed)
@@ -32,7 +32,7 @@ add_test(NAME lint_wording COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/
 add_test(NAME lint_tidy COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/tidy_test.py)
 
 # A storage driver for tests, whose volumes are mounted while somebody uses them, and a daemon that has it.
-add_library(loop_volumes OBJECT loops/loop_driver.cpp loops/storage_drivers.cpp)
+add_library(loop_volumes OBJECT loops/loop_store.cpp loops/storage_drivers.cpp)
 target_link_libraries(loop_volumes PUBLIC troupe_backends)
 target_link_libraries(test_backends PRIVATE loop_volumes)
 add_executable(trouped_with_loops ${CMAKE_SOURCE_DIR}/gateway/main_trouped.cpp)

@@ -70,7 +70,10 @@ struct writing_result {
 void write_label(const services& with, const record_key& of, const label& what, writing_result& result) {
   auto driver = with.pools->find(what.pool);
   if (!driver) return;
-  auto written = driver->labels().write(what.of, what.text);
+  // A write to a pool that hangs would hold up the labels of all others.
+  outcome<void> written = fail(fault::unavailable, "The storage pool " + what.pool + " is unavailable");
+  if (with.pools->is_available(what.pool)) written = driver->labels().write(what.of, what.text);
+  if (written && !what.snapshot.empty()) driver->title_snapshot(what.of, what.owner, what.snapshot);
   if (!written && result.failed.empty()) result.why = written.error().message;
   if (!written) result.failed.insert(of);
   // Its volume may have gone meanwhile, and the label of before with it.
@@ -97,7 +100,7 @@ void remove_stale(const services& with) {
   add_all(pools, with.db.read(), table::pools);
   for (auto& [where, name] : pools) {
     auto driver = with.pools->find(name);
-    if (!driver) continue;
+    if (!driver || !with.pools->is_available(name)) continue;
     for (auto& each : driver->labels().list())
       if (each != pool_itself && driver->maker_of(each).empty()) driver->labels().remove(each);
   }

@@ -18,6 +18,8 @@ struct label {
   std::string pool;
   volume_id of;
   std::string text;
+  volume_id owner = {};      // of a snapshot: the volume that it is of
+  std::string snapshot = {}; // and its name
 };
 /// What the record's volume is to be labelled with. nullopt: there is no such record, or it has no volume.
 std::optional<label> label_of(const snapshot& records, const record_key& which);

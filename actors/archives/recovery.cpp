@@ -1,5 +1,6 @@
 #include "actors/archives/recovery.hpp"
 
+#include "backends/storage/managed/managed_driver.hpp"
 #include "actors/archives/lost_things.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/networks/networks.hpp"
@@ -54,7 +55,11 @@ std::optional<pool_post> pool_in_state_folder(const services& with, const std::s
     return was->read([&](schema::PoolSpec::Reader p) {
       return post_of(name, text(p.getDriver()), {{"source", std::string{get(to_map(p.getConfig()), "source")}}});
     });
-  if (access((with.dir.disks + '/' + name + ".img").c_str(), F_OK) == 0) return post_of(name, "btrfs", {});
+  bool has_loop_file = access((with.dir.disks + '/' + name + ".img").c_str(), F_OK) == 0;
+  if (auto was = managed_pool_in(directory); was && !has_loop_file) return post_of(name, was->first, {{"source", was->second}});
+  for (auto* driver : {"btrfs", "zfs", "lvm", "dir"})
+    if (has_loop_file && make_driver(with, name, driver, {})->recognise({})) return post_of(name, driver, {});
+  if (has_loop_file) return post_of(name, "btrfs", {}); // whose error says that the file holds no pool
   if (!is_mount_point(directory) && pool_layout{name, directory}.require_made()) return post_of(name, "dir", {});
   return std::nullopt;
 }
@@ -88,7 +93,7 @@ pool_post as_it_was(const pool_post& wanted, const config_map& recognised, const
   if (!was) return post_of(name_of(wanted), driver_name(wanted), config);
   return was->read([&](schema::PoolSpec::Reader p) {
     for (auto& [key, value] : to_map(p.getConfig()))
-      if (key.starts_with("user.") || key == "btrfs.mount_options") config.emplace(key, value);
+      if (matches_key("user.* volume.* btrfs.mount_options zfs.clone_copy zfs.export", key)) config.emplace(key, value);
     return post_of(name_of(wanted), driver_name(wanted), config, text(p.getDescription()));
   });
 }
@@ -112,7 +117,7 @@ public:
   visited_pool(const visited_pool&) = delete;
   ~visited_pool() {
     if (with_.db.read().get(table::pools, site.name)) return; // in use by now
-    if (!was_mounted_ && is_mount_point(place_)) static_cast<void>(driver->close());
+    if (!was_mounted_ && (is_mount_point(place_) || driver->traits().mounts)) static_cast<void>(driver->close());
     if (!was_there_) rmdir(place_.c_str());
   }
 

@@ -1,3 +1,4 @@
+#include "messages/try.hpp"
 #include "actors/archives/archives.hpp"
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/backup_files.hpp"
@@ -15,17 +16,29 @@ volume_backup volume_backup_record(const saga_step& step, uint64_t size) {
     b.setCreatedAt(now_ns());
     b.setExpiresAt(std::strtoll(std::string{get(step.args, "expires_at")}.c_str(), nullptr, 10));
     b.setVolumeOnly(is_true(get(step.args, "volume_only")));
+    b.setOptimizedStorage(is_true(get(step.args, "optimized")));
     b.setFile(std::string{get(step.args, "file")});
     b.setSize(size);
   });
 }
 
-// The disk that came has the size that was judged.
-outcome<void> settle_disk(storage_driver& driver, const volume_id& disk, std::string_view size) {
-  auto done = driver.limit_volume(disk, parse_size(size).value_or(0));
-  if (!done && done.error().code == fault::invalid)
+// A disk that came has the size that was validated.
+outcome<void> limit_imported_volume(storage_driver& driver, const volume_id& volume, std::string_view size) {
+  if (size.empty()) return {};
+  auto bytes = TRY(parse_size(size));
+  auto used = volume.kind == "disks" ? outcome<uint64_t>{0} : driver.usage(volume);
+  if (used && *used > bytes) return fail(fault::too_large, "The backup does not fit into the volume's size");
+  auto done = driver.limit_volume(volume, bytes);
+  if (!done && done.error().code == fault::invalid && volume.kind == "disks")
     return fail(fault::invalid, "The disk in the backup is larger than the size in its index");
   return done;
+}
+
+template <class Spec>
+message<Spec> with_volume_idmap(const message<Spec>& record, const std::string& idmap) {
+  auto config = config_in(record);
+  if (idmap != "[]") config.insert_or_assign("volatile.idmap.last", idmap);
+  return with_config(record, config);
 }
 
 } // namespace
@@ -40,17 +53,20 @@ outcome<step_done> pack_volume(const services& with, const step_act& act, const 
   auto driver = driver_of_pool(with, of.pool);
   if (!driver) return tl::unexpected{driver.error()};
   auto snapshots = is_true(get(args, "volume_only")) ? std::vector<volume_snapshot>{} : snapshots_of(records, of);
-  std::vector<archive_part> parts;
-  auto index = record->read([&](auto volume) { return describe_volume(records, volume, snapshots); });
-  parts.push_back(text_part("backup/index.yaml", std::move(index))); // first: readers look no further
   auto kind = is_disk(content_of(*record)) ? backup_kind::disk : backup_kind::volume;
-  for (auto& taken : snapshots) {
-    auto name = taken.read([](auto s) { return text(s.getName()); });
-    if (auto added = add_volume(parts, **driver, kind, name, volume_of(taken)); !added)
-      return tl::unexpected{added.error()};
-  }
-  if (auto added = add_volume(parts, **driver, kind, "", get(args, "from")); !added)
-    return tl::unexpected{added.error()};
+  bool optimized = is_true(get(args, "optimized"));
+  std::vector<backup_volume> volumes;
+  volumes.reserve(snapshots.size() + 1);
+  for (auto& taken : snapshots)
+    volumes.push_back({taken.read([](auto s) { return text(s.getName()); }), volume_named(volume_of(taken))});
+  volumes.push_back({"", volume_named(get(args, "from"))});
+  if (optimized) TRY(read_idmaps(**driver, kind, volumes));
+  for (size_t i = 0; i < snapshots.size(); ++i) snapshots[i] = with_volume_idmap(snapshots[i], volumes[i].idmap);
+  auto index = with_volume_idmap(*record, volumes.back().idmap).read([&](auto volume) {
+    return describe_volume(records, volume, snapshots, optimized);
+  });
+  auto parts = TRY(optimized ? pack_streams(with, **driver, kind, volumes) : pack_trees(**driver, kind, volumes));
+  parts.insert(parts.begin(), text_part("backup/index.yaml", std::move(index))); // first: readers look no further
   auto size = write_backup(with, act.step(), std::move(parts), progress, stop);
   if (!size) return tl::unexpected{size.error()};
   step_result result;
@@ -65,20 +81,8 @@ outcome<step_done> unpack_volume(const services& with, const step_act& act, cons
   if (!from) return fail(fault::internal, "The uploaded file no longer exists");
   auto driver = driver_of_pool(with, act.arg("pool"));
   if (!driver) return tl::unexpected{driver.error()};
-  std::vector<root_mount> lent;
-  std::vector<backup_target> targets;
-  for (auto& [tree, volume] : from->targets) {
-    auto into = (*driver)->use(volume_named(volume));
-    if (!into) return tl::unexpected{into.error()};
-    targets.push_back({tree, into->path});
-    lent.push_back(std::move(*into));
-  }
-  auto unpacked = unpack_backup(from->kind, *from->file, targets, progress, &stop);
-  if (!unpacked) return tl::unexpected{unpacked.error()};
-  if (from->kind == backup_kind::disk) {
-    auto disk = volume_named(from->targets.front().second);
-    if (auto good = settle_disk(**driver, disk, act.arg("size")); !good) return tl::unexpected{good.error()};
-  }
+  TRY(unpack_volumes(with, **driver, act, {*from->file, from->kind, from->is_optimized, from->volumes}, progress, stop));
+  TRY(limit_imported_volume(**driver, from->volumes.back().id, act.arg("size")));
   return step_done{};
 }
 

@@ -86,6 +86,7 @@ struct host_power {
     auto ended = [host = *this, key, then, attempt](const outcome<void>& done) {
       auto last_boot = host.booted_at(key); // an attempt that was undone may have booted it
       if (done || runs_now(host.with.db.read(), key) || !host.is_still_due(key, last_boot)) return then();
+      if (!host.has_pool(key)) host.warn(key, done.error());
       if (done.error().code == fault::unavailable)
         host.start_when_able(key, last_boot);
       else if (attempt < autostart_attempts)
@@ -120,14 +121,19 @@ struct host_power {
                   why.message);
   }
 
-  // A start may need the cluster's majority, or this member's lease. Not if somebody has started it meanwhile, or
+  bool has_pool(const std::string& key) const {
+    auto spec = own_instance(with.db.read(), key);
+    return !spec || with.pools->is_available(spec->read([](auto s) { return text(s.getPool()); }));
+  }
+
+  // A start needs its pool, and may need the cluster's majority, or this member's lease. Not if somebody has started it meanwhile, or
   // another member has it by now.
   void start_when_able(const std::string& key, int64_t last_boot) const {
     send_later(self, cluster_pause, resume{[host = *this, key, last_boot] {
                  auto now = host.with.cluster->now();
                  if (host.booted_at(key) != last_boot || !own_instance(host.with.db.read(), key)) return;
                  bool is_able = now.self == 0 || (now.leader != 0 && !fence_of(host.with.dir).is_closed());
-                 is_able ? host.start(key, [] {}) : host.start_when_able(key, last_boot);
+                 is_able && host.has_pool(key) ? host.start(key, [] {}) : host.start_when_able(key, last_boot);
                }});
   }
 

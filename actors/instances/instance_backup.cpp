@@ -1,5 +1,6 @@
 #include "actors/instances/instance_backup.hpp"
 
+#include "actors/storage/backup_index.hpp"
 #include "actors/config/compression_choice.hpp"
 #include "actors/config/server_keys.hpp"
 #include "actors/instances/instance_saved_state.hpp"
@@ -46,14 +47,6 @@ std::string name_of(const instance_data& me, std::string_view given) {
   return std::string{given.starts_with(front) ? given.substr(front.size()) : given};
 }
 
-outcome<void> check_storage(const snapshot& records, schema::InstanceSpec::Reader is, bool optimized) {
-  auto pool = load<schema::PoolSpec>(records, table::pools, view(is.getPool()));
-  auto driver = pool ? pool->read([](auto p) { return text(p.getDriver()); }) : "";
-  if (!optimized || !traits_of(driver).streams.empty()) return {};
-  return fail(fault::unsupported,
-              "The storage driver \"" + driver + "\" does not support optimized backups; only btrfs does");
-}
-
 // Deleted, renamed or made anew while its backup was made: then there is nothing to keep.
 auto still_there(const instance_data& me, uint64_t id) {
   return [key = me.id(), id](const snapshot& now) -> outcome<batch> {
@@ -84,17 +77,23 @@ outcome<std::shared_ptr<saga>> plan_backup(const instance_data& me, const envelo
         chosen_compression(records, me.project, "backups.compression_algorithm", view(post.getCompressionAlgorithm()));
     if (!chosen) return tl::unexpected{chosen.error()};
     return spec->read([&](schema::InstanceSpec::Reader is) -> outcome<std::shared_ptr<saga>> {
-      TRY(check_storage(records, is, post.getOptimizedStorage()));
+      TRY(check_optimized_export(records, view(is.getPool()), post.getOptimizedStorage()));
       auto runs = find_copied(records, is);
       if (!runs) return tl::unexpected{runs.error()};
       auto pool = text(is.getPool()), copy = "snapshots/" + make_uuid_v4();
       auto plan = new_backup_saga(me, request.head, "backup.create", "Backing up instance", name);
       plan->may_cancel = true;
       copy_at_rest(*plan, *runs, {"volume.copy", {{"pool", pool}, {"from", me.volume()}, {"volume", copy}}});
+      auto described = post.getOptimizedStorage() ? copy + "-described" : ""; // the same with a backup.yaml
+      if (!described.empty()) {
+        plan->before.push_back({"volume.create", {{"pool", pool}, {"volume", described}, {"deferred", "true"}}});
+        plan->after.push_back({"volume.destroy", {{"pool", pool}, {"volume", described}}});
+      }
       bool alone = post.getInstanceOnly() || post.getContainerOnly();
       plan->before.push_back(step_of(me, "backup.pack",
                                      {{"pool", pool},
                                       {"from", copy},
+{"described", described},
                                       {"backup", name},
                                       {"file", make_uuid_v4()},
                                       {"compression", *chosen},

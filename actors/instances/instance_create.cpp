@@ -1,3 +1,5 @@
+#include "messages/try.hpp"
+#include "actors/storage/volume_options.hpp"
 #include "actors/config/id_exceptions.hpp"
 #include "actors/config/instance_nics.hpp"
 #include "actors/config/instance_types.hpp"
@@ -184,6 +186,7 @@ void copy_snapshots(saga& plan, const admitted_instance& it, const original& fro
     auto taken = overrides ? with_profiles(each, it.wanted().profiles) : each;
     auto copy = copy_snapshot(it.records, it.project, it.root("pool"), taken);
     auto key = snapshot_key(project, name, each.read([](auto s) { return text(s.getName()); }));
+    if (&each != &from.snapshots.back()) copy.step.args.emplace("followed", "true");
     plan.before.push_back(copy.step);
     plan.commit.writes.push_back(put(table::snapshots, key, copy.record));
   }
@@ -226,7 +229,8 @@ std::shared_ptr<saga> make_saga(const envelope<schema::CreateInstance>& request,
   if (from.image.fetch) plan->before.push_back(*from.image.fetch);
   if (from.comes) plan->after.push_back(settle_step(whom, pool, from.live));
   if (from.comes) plan->input = std::make_shared<const spec_record>(spec); // the sender adds its volume's notes
-  auto volume = volume_step(it, from, whom, overrides);
+  auto options = TRY(initial_options(it.records, *root_disk(it.effective.devices)));
+  auto volume = with_options(volume_step(it, from, whom, overrides), options);
   if (from.live)
     receive_running(*plan, whom, volume, spec);
   else

@@ -1,5 +1,6 @@
 #include "actors/instances/instance_import.hpp"
 
+#include "messages/try.hpp"
 #include "actors/instances/arrivals.hpp"
 #include "actors/instances/instance_copy.hpp"
 #include "actors/instances/instances.hpp"
@@ -127,22 +128,11 @@ outcome<void> add_snapshots(saga& plan, const snapshot& records, const project_f
       s.setScheduled(found && found->scheduled);
       s.setSize(-1);
     });
-    plan.before.push_back({found ? "volume.check" : "volume.create", {{"pool", pool}, {"volume", volume_of(kept)}}});
+    plan.before.push_back({found ? "volume.check" : "volume.create", {{"pool", pool}, {"volume", volume_of(kept)}, {"deferred", "true"}}});
     plan.commit.writes.push_back(put(table::snapshots, snapshot_key(in.name, instance, name), kept));
-    begun.targets.push_back({backup_tree(request.index->what.kind(), name), volume_of(kept)});
+    begun.volumes.push_back({name, volume_named(volume_of(kept)), std::string{get(request.index->idmaps, name, "[]")}});
   }
   return {};
-}
-
-// Streams of a pool are for pools of the same driver, and there is one whose streams we read.
-outcome<void> check_form(const snapshot& records, const backup_index& index, const std::string& pool) {
-  if (!index.optimized) return {};
-  auto into = load<schema::PoolSpec>(records, table::pools, pool);
-  auto driver = into ? into->read([](auto p) { return text(p.getDriver()); }) : "";
-  if (auto streams = traits_of(driver).streams; !streams.empty() && index.backend == streams) return {};
-  return fail(fault::unsupported, "An optimized backup of the storage driver \"" + index.backend.substr(0, 60) +
-                                      "\" cannot be imported into the pool \"" + pool + "\" of driver \"" + driver +
-                                      "\": only btrfs to btrfs is supported; export it without --optimized-storage");
 }
 
 // Whether it may have those of before: it is isolated, nobody has said which ids it gets, and they are free.
@@ -218,25 +208,24 @@ outcome<std::shared_ptr<saga>> plan_import(const services& with, const import_ba
   auto name = record.substr(record.find('/') + 1);
   auto made = work.before.front().args; // of the volume
   auto pool = std::string{get(made, "pool")};
-  if (auto good = check_form(records, *request.index, pool); !good) return tl::unexpected{good.error()};
+  if (request.index->optimized) TRY(check_optimized_import(records, request.head->who, pool, request.index->backend));
   work.kind = "instance.import";
   work.description = "Restoring backup";
   work.may_cancel = true;
-  started_import begun{request, {{backup_tree(request.index->what.kind()), std::string{get(made, "volume")}}}};
+  work.before.front().args.emplace("deferred", "true");
+  started_import begun{request, {}};
   if (auto done = add_snapshots(work, records, in, request, name, pool, begun); !done)
     return tl::unexpected{done.error()};
+  begun.volumes.push_back({"", volume_named(get(made, "volume")), std::string{get(request.index->idmaps, "", "[]")}});
   auto record_now = complete_record(work, with, records, request, taken);
   if (request.found) {
     if (auto done = take_found(work, request, record_now); !done) return tl::unexpected{done.error()};
     return plan;
   }
   work.input = std::make_shared<const started_import>(std::move(begun));
-  work.before.push_back({"backup.unpack",
-                         {{"pool", pool},
-                          {"project", request.head->project},
-                          {"name", name},
-                          {"size", std::string{get(made, "size")}},
-                          {"at_least", std::string{get(made, "at_least")}}}});
+  made.erase("volume");
+  made.insert({{"project", request.head->project}, {"name", name}});
+  work.before.push_back({"backup.unpack", std::move(made)});
   return plan;
 }
 

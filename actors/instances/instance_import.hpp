@@ -1,5 +1,6 @@
 #pragma once
 
+#include "actors/archives/backup_volumes.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/storage/backup_index.hpp"
 
@@ -29,14 +30,10 @@ struct import_backup {
   std::shared_ptr<const found_instance> found = nullptr; // instead of a file
 };
 
-/// A tree of the backup and the volume it goes to, as steps name volumes.
-struct import_target {
-  std::string tree, volume;
-};
 /// What the step "backup.unpack" has to do.
 struct started_import {
   import_backup what;
-  std::vector<import_target> targets;
+  std::vector<backup_volume> volumes;
 };
 
 /// Judged as the creation of that instance. The input of a found one is its record, for the step "instance.find".

@@ -172,7 +172,7 @@ std::string received_volume(const saga_step& step, size_t number) {
 }
 
 outcome<std::vector<snapshot_record>> judge_offer(const snapshot& records, const saga_step& step,
-                                                  const std::vector<offered_snapshot>& offers) {
+                                                  const std::vector<offered_snapshot>& offers, size_t kept_most) {
   if (is_true(get(step.args, "same"))) return same_snapshots(records, step, offers);
   std::vector<snapshot_record> taken;
   if (offers.empty()) return taken;
@@ -187,7 +187,8 @@ outcome<std::vector<snapshot_record>> judge_offer(const snapshot& records, const
   for (auto& offered : offers) {
     auto offer = offered;
     if (!profiles.empty()) offer.profiles = nlohmann::json::parse(profiles).get<std::vector<std::string>>();
-    if (std::any_of(there.begin(), there.end(), [&](auto& each) { return is_same(each, offer); })) continue;
+    bool may_keep = static_cast<size_t>(&offered - offers.data()) < kept_most;
+    if (may_keep && std::ranges::any_of(there, [&](auto& each) { return is_same(each, offer); })) continue;
     auto record = judge(records, in, std::string{get(step.args, "pool")}, type, offer);
     if (!record) return fail(record.error().code, "Snapshot \"" + offer.name + "\": " + record.error().message);
     taken.push_back(in_received_volume(*record, step, taken.size()));

@@ -43,9 +43,9 @@ std::string received_volume(const saga_step& step, size_t number);
 std::string received_prefix(const saga_step& step);
 
 /// The offer as records: each is judged as a creation with that config would be. Those that are there already (same
-/// name, same second) are left out.
+/// name, same second) are left out, but only among the first `kept_most`.
 outcome<std::vector<snapshot_record>> judge_offer(const snapshot& records, const saga_step& step,
-                                                  const std::vector<offered_snapshot>& offers);
+                                                  const std::vector<offered_snapshot>& offers, size_t kept_most = SIZE_MAX);
 /// What the step adds to the commit: these come, and (of a refreshed instance) those that the sender has no more go.
 batch received_snapshots(const snapshot& records, const header& head, const saga_step& step,
                          const std::vector<snapshot_record>& taken, const std::vector<offered_snapshot>& offers);

@@ -1,5 +1,7 @@
 #include "actors/instances/instance_saved_state.hpp"
 
+#include "backends/instance/qemu/machine_arguments.hpp"
+#include "messages/try.hpp"
 #include "actors/config/device_options.hpp"
 #include "actors/config/instance_kinds.hpp"
 #include "actors/config/project_keys.hpp"
@@ -135,9 +137,14 @@ void save_machine(const instance_ptr& me, step_promise promise) {
     return promise.deliver(error{fault::wrong_state, std::string{words_of(me->now).refusal}});
   with_volume(
       me,
-      [&driver = me->driver(), key = me->key()](const root_mount& root) -> outcome<void> {
+      [&driver = me->driver(), &with = me->with, key = me->key(), spec = me->spec(), volume = me->volume(),
+       config = me->live.config](const root_mount& root) -> outcome<void> {
         auto* states = machine_states::of(driver);
         if (!states) return fail(fault::unsupported, "The state of containers cannot be saved");
+        auto pool = TRY(driver_of_pool(with, spec->read([](auto s) { return text(s.getPool()); })));
+        machine_host host;
+        host.memory = static_cast<uint64_t>(sysconf(_SC_PHYS_PAGES)) * static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
+        TRY(pool->reserve_files(volume_named(volume), TRY(machine_memory(config, host))));
         return save_to(*states, key, root);
       },
       [me, promise](const outcome<void>& saved) {

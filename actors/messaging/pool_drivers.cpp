@@ -1,5 +1,7 @@
 #include "actors/messaging/pool_drivers.hpp"
 
+#include "runtime/blocking_pool.hpp"
+
 namespace troupe {
 
 std::shared_ptr<storage_driver> pool_drivers::find(std::string_view pool) const {
@@ -16,10 +18,39 @@ void pool_drivers::enter(const std::string& pool, std::shared_ptr<storage_driver
 void pool_drivers::forget(const std::string& pool) {
   std::shared_ptr<storage_driver> last; // it may have something to do at its end
   std::lock_guard held{mutex_};
+  unavailable_.erase(pool);
   if (auto at = all_.find(pool); at != all_.end()) {
     last = std::move(at->second);
     all_.erase(at);
   }
+}
+
+blocking_pool& pool_drivers::threads_of(const std::string& pool) {
+  constexpr size_t threads_max = 24;
+  std::lock_guard held{mutex_};
+  auto& threads = threads_[pool];
+  if (!threads) threads = std::make_shared<blocking_pool>(threads_max);
+  return *threads;
+}
+
+void pool_drivers::finish() {
+  std::unique_lock held{mutex_};
+  auto all = threads_;
+  held.unlock();
+  for (auto& [pool, threads] : all) threads->finish();
+}
+
+bool pool_drivers::is_available(std::string_view pool) const {
+  std::lock_guard held{mutex_};
+  return !unavailable_.contains(pool);
+}
+
+void pool_drivers::set_available(const std::string& pool, bool available) {
+  std::lock_guard held{mutex_};
+  if (available)
+    unavailable_.erase(pool);
+  else
+    unavailable_.insert(pool);
 }
 
 } // namespace troupe

@@ -3,11 +3,13 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <string>
 #include <string_view>
 
 namespace troupe {
 
+class blocking_pool;
 class storage_driver;
 
 /// The driver of each storage pool, for whoever reads from it on a blocking thread. The POOLS actor alone enters them.
@@ -19,9 +21,19 @@ public:
   void enter(const std::string& pool, std::shared_ptr<storage_driver> driver);
   void forget(const std::string& pool);
 
+  /// The threads for calls to that pool's driver. Each pool has its own, so that one that hangs holds up no other.
+  blocking_pool& threads_of(const std::string& pool);
+  /// Returns when the work of all these threads is done.
+  void finish();
+
+  bool is_available(std::string_view pool) const;
+  void set_available(const std::string& pool, bool available);
+
 private:
   mutable std::mutex mutex_;
   std::map<std::string, std::shared_ptr<storage_driver>, std::less<>> all_;
+  std::map<std::string, std::shared_ptr<blocking_pool>> threads_; // kept for good: idle threads end by themselves
+  std::set<std::string, std::less<>> unavailable_;
 };
 
 } // namespace troupe

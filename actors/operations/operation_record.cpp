@@ -44,7 +44,7 @@ void fill_step(schema::Step::Builder into, const saga_step& step, bool after) {
 }
 
 void fill_steps(schema::Operation::Builder op, const saga& what) {
-  op.setMayCancel(what.may_cancel);
+  op.setMayCancel(can_be_cancelled(what));
   auto steps = op.initSteps(static_cast<unsigned>(what.before.size() + what.after.size()));
   unsigned i = 0;
   for (auto& step : what.before) fill_step(steps[i++], step, false);

@@ -47,7 +47,7 @@ struct saga {
   std::vector<std::pair<std::string, std::vector<std::string>>> resources; // "instances" -> URLs
   std::string entity;                                                      // "instance/default/c1": key of the history
   std::string metadata;                                                    // a JSON object or empty
-  bool may_cancel = false;
+  bool may_cancel = false; // also if a step copies between pools: see can_be_cancelled
   std::vector<saga_step> before;
   batch commit;
   std::vector<saga_step> after;
@@ -61,6 +61,8 @@ struct saga {
   std::vector<std::string> at_restart; // config keys that take effect at the next start only; for plans
   std::any input; // what came with the request for its steps, like files: a std::shared_ptr<const T>. No journal has it
 };
+
+bool can_be_cancelled(const saga& plan);
 
 /// What a step adds to the saga's commit and to the operation's metadata. After the commit, `more` is committed by
 /// itself.

@@ -21,7 +21,7 @@ constexpr step_kind rows[] = {
     {"pool.vacate", role::pools},  // unpacked images go; nothing to undo
     {"pool.destroy", role::pools}, // (after the commit)
     {"volume.clone", role::pools, "destroy the volume", cuts},
-    {"volume.copy", role::pools, "destroy the volume"},
+    {"volume.copy", role::pools, "destroy the volume", cuts},
     {"volume.create", role::pools, "destroy the volume"},
     {"volume.download", role::images, "", cuts},          // an ISO image, into a file that goes with the operation
     {"volume.import", role::pools, "destroy the volume"}, // with what was uploaded or downloaded
@@ -157,6 +157,12 @@ std::span<const step_kind> step_kinds() { return rows; }
 const step_kind* find_step_kind(std::string_view kind) {
   auto at = std::find_if(std::begin(rows), std::end(rows), [&](const step_kind& row) { return row.kind == kind; });
   return at == std::end(rows) ? nullptr : at;
+}
+
+bool can_be_cancelled(const saga& plan) {
+  return plan.may_cancel || std::ranges::any_of(plan.before, [](auto& step) {
+           return step.kind == "volume.copy" && step.args.contains("from_pool");
+         });
 }
 
 } // namespace troupe

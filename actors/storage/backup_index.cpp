@@ -1,5 +1,7 @@
 #include "actors/storage/backup_index.hpp"
 
+#include "backends/storage/storage_driver.hpp"
+#include "actors/storage/volume_options.hpp"
 #include "actors/config/config_keys.hpp"
 #include "actors/config/volatile_keys.hpp"
 #include "actors/records/root_volumes.hpp"
@@ -94,12 +96,16 @@ std::vector<std::string> names_of(const std::vector<message<Spec>>& snapshots) {
   return out;
 }
 
-// A stream has the ids that its server's disk had: the guest's own, if nothing was shifted.
-outcome<void> check_ids(const json& config) {
-  auto shift = word(part(part(config, "container"), "config"), "volatile.last_state.idmap");
-  if (shift.empty() || shift == "[]") return {};
-  return fail(fault::unsupported, "The backup is optimized and of a container whose files have shifted ids: export it "
-                                  "without --optimized-storage");
+// A stream has the IDs that its server's disk had, and so has LXD's tarball of a custom volume.
+config_map idmaps_in(const json& own, const json& snapshots, const char* key) {
+  config_map out;
+  auto add = [&](const std::string& name, const json& of) {
+    if (auto idmap = word(part(of, "config"), key); !idmap.empty() && idmap != "[]") out.emplace(name, idmap);
+  };
+  add("", own);
+  if (snapshots.is_array())
+    for (auto& each : snapshots) add(last_part(word(each, "name")), each);
+  return out;
 }
 
 // Names beside the description: both must list the same snapshots. Whether there are any.
@@ -110,14 +116,6 @@ outcome<bool> check_names(const json& index, const std::vector<std::string>& des
   if (!named.empty() && named != described)
     return fail(fault::invalid, "The two snapshot lists in the backup's index differ");
   return !named.empty();
-}
-
-// A volume whose files have the ids of a container's range on the host that it comes from.
-outcome<void> check_volume_ids(const json& volume) {
-  auto shift = word(part(volume, "config"), "volatile.idmap.last");
-  if (shift.empty() || shift == "[]") return {};
-  return fail(fault::unsupported,
-              "The files of the volume have ids of another server's range: export it with security.shifted=true");
 }
 
 // Other drivers' settings, and what is always so here.
@@ -236,8 +234,9 @@ outcome<backup_index> parse_backup_index(std::string_view yaml) {
     return fail(fault::invalid, "The backup's index has two types for its instance");
   backup_index out{word(*all, "name"), word(*all, "pool"), word(*all, "backend"), flag(*all, "optimized"),
                    std::move(*what)};
+  auto config = part(*all, "config");
   if (out.optimized)
-    if (auto good = check_ids(part(*all, "config")); !good) return tl::unexpected{good.error()};
+    out.idmaps = idmaps_in(part(config, config.contains("container") ? "container" : "instance"), part(config, "snapshots"), "volatile.last_state.idmap");
   auto has_snapshots = check_names(*all, names_of(out.what.snapshots));
   if (!has_snapshots) return tl::unexpected{has_snapshots.error()};
   if (!*has_snapshots) out.what.snapshots.clear(); // an instance may still be described with them
@@ -302,7 +301,7 @@ backup_texts describe_backup(const snapshot& records, schema::InstanceSpec::Read
       config["snapshots"].push_back(std::move(one));
     });
   json index{{"name", name},           {"backend", pool.value("driver", "")}, {"pool", pool["name"]},
-             {"optimized", optimized}, {"optimized_header", optimized},       {"type", type},
+             {"optimized", optimized}, {"optimized_header", optimized && pool.value("driver", "") == "btrfs"},       {"type", type},
              {"config", config}};
   if (!names.empty()) index["snapshots"] = names;
   return {yaml_of_json(index), yaml_of_json(config)};
@@ -315,10 +314,10 @@ outcome<volume_index> volume_described(const json& config) {
   if (!volume.is_object()) return fail(fault::invalid, "The backup does not say which volume it holds");
   if (!snapshots.is_null() && !snapshots.is_array())
     return fail(fault::invalid, "The backup's snapshots are not a list");
-  if (auto good = check_volume_ids(volume); !good) return tl::unexpected{good.error()};
   auto spec = message_from<schema::VolumeSpec>(volume_fields(volume, word(volume, "name")));
   if (!spec) return tl::unexpected{spec.error()};
   volume_index out{std::move(*spec), {}};
+  out.idmaps = idmaps_in(volume, snapshots, "volatile.idmap.last");
   for (auto& each : snapshots) {
     auto taken = message_from<schema::VolumeSnapshotSpec>(volume_fields(each, last_part(word(each, "name"))));
     if (!taken) return tl::unexpected{taken.error()};
@@ -332,19 +331,37 @@ outcome<volume_index> parse_volume_index(std::string_view yaml) {
   if (!all) return tl::unexpected{all.error()};
   if (word(*all, "type") != "custom")
     return fail(fault::invalid, "The backup is not of a custom volume: import it as an instance");
-  if (flag(*all, "optimized"))
-    return fail(fault::unsupported, "The backup is optimized: export it without --optimized-storage");
   auto read = volume_described(part(*all, "config"));
   if (!read) return read;
   auto out = std::move(*read);
+  out.backend = word(*all, "backend");
+  out.optimized = flag(*all, "optimized");
   auto has_snapshots = check_names(*all, names_of(out.snapshots));
   if (!has_snapshots) return tl::unexpected{has_snapshots.error()};
   if (!*has_snapshots) out.snapshots.clear();
   return out;
 }
 
+outcome<void> check_optimized_export(const snapshot& records, std::string_view pool, bool optimized) {
+  auto driver = driver_name_of(records, pool);
+  if (!optimized || !traits_of(driver).streams.empty()) return {};
+  return fail(fault::unsupported, "The storage driver \"" + driver + "\" does not support optimized backups; only btrfs and zfs do");
+}
+
+outcome<void> check_optimized_import(const snapshot& records, const principal& who, const std::string& pool, const std::string& backend) {
+  auto driver = driver_name_of(records, pool);
+  auto traits = traits_of(driver);
+  if (traits.streams.empty() || backend != traits.streams)
+    return fail(fault::unsupported, "An optimized backup of the storage driver \"" + backend.substr(0, 60) +
+                                        "\" cannot be imported into the pool \"" + pool + "\" of driver \"" + driver +
+                                        "\": both must be btrfs, or both zfs; export it without --optimized-storage");
+  if (may_supply_streams(who, traits)) return {};
+  return fail(fault::forbidden, "Only an administrator may import an optimized backup of ZFS, because the kernel parses "
+                                "it; export it without --optimized-storage");
+}
+
 std::string describe_volume(const snapshot& records, schema::VolumeSpec::Reader volume,
-                            const std::vector<message<schema::VolumeSnapshotSpec>>& snapshots) {
+                            const std::vector<message<schema::VolumeSnapshotSpec>>& snapshots, bool optimized) {
   auto fields = [](auto spec) {
     std::string text = "{";
     write_json_fields(text, spec);
@@ -352,8 +369,8 @@ std::string describe_volume(const snapshot& records, schema::VolumeSpec::Reader 
   };
   auto pool = pool_json(records, view(volume.getPool()));
   json index{{"name", text(volume.getName())}, {"backend", pool.value("driver", "")},
-             {"pool", pool["name"]},           {"optimized", false},
-             {"optimized_header", false},      {"type", "custom"}};
+             {"pool", pool["name"]},           {"optimized", optimized},
+             {"optimized_header", optimized && pool.value("driver", "") == "btrfs"},      {"type", "custom"}};
   index["config"]["volume"] = fields(volume);
   for (auto& each : snapshots) index["config"]["volume_snapshots"].push_back(each.read(fields));
   if (!snapshots.empty()) index["snapshots"] = names_of(snapshots);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "messages/envelope.hpp"
 #include "actors/records/records.hpp"
 #include "backends/image/backup_layout.hpp"
 #include "messages/error.hpp"
@@ -26,6 +27,7 @@ struct backup_index {
   std::string name, pool, backend;
   bool optimized = false;
   backup_description what;
+  config_map idmaps = {}; // of shifted trees, by snapshot; "": the instance
 };
 
 /// fault::invalid with what is wrong; fault::unsupported for what is no instance's. What only shows the state of the
@@ -49,17 +51,25 @@ struct backup_texts {
 backup_texts describe_backup(const snapshot& records, schema::InstanceSpec::Reader instance,
                              const std::vector<message<schema::SnapshotSpec>>& snapshots, bool optimized);
 
+/// `unsupported` if the backup is optimized and the pool has no streams.
+outcome<void> check_optimized_export(const snapshot& records, std::string_view pool, bool optimized);
+/// Whether the client may import streams of that driver into the pool.
+outcome<void> check_optimized_import(const snapshot& records, const principal& who, const std::string& pool, const std::string& backend);
+
 // ---- custom volumes
 
 struct volume_index {
   message<schema::VolumeSpec> volume;
   std::vector<message<schema::VolumeSnapshotSpec>> snapshots; // oldest first
+  std::string backend = {};
+  bool optimized = false;
+  config_map idmaps = {}; // as in backup_index
 };
 /// As for instances; what only shows which driver the volume was on is left out as well.
 outcome<volume_index> parse_volume_index(std::string_view yaml);
 /// {"volume": …, "volume_snapshots": […]}
 outcome<volume_index> volume_described(const nlohmann::json& config);
 std::string describe_volume(const snapshot& records, schema::VolumeSpec::Reader volume,
-                            const std::vector<message<schema::VolumeSnapshotSpec>>& snapshots);
+                            const std::vector<message<schema::VolumeSnapshotSpec>>& snapshots, bool optimized);
 
 } // namespace troupe

@@ -26,11 +26,12 @@ bool is_overlay_good(const root_mount& root) {
 }
 
 bool is_good(const volume_id& volume, const root_mount& root) {
+  if (root.folder.empty()) return kind_of(root.disk) == S_IFBLK;
   if (kind_of(root.folder) != S_IFDIR) return false;
   if (volume.kind == "custom") return true;
   if (!root.disk.empty()) {
     auto variables = kind_of(root.path + "/nvram"); // of the firmware
-    return kind_of(root.disk) == S_IFREG && (variables == S_IFREG || variables == nothing);
+    return kind_of(root.disk) == (root.disk_part.empty() ? S_IFREG : S_IFBLK) && (variables == S_IFREG || variables == nothing);
   }
   return root.lower.empty() ? kind_of(root.path + "/rootfs") == S_IFDIR : is_overlay_good(root);
 }

@@ -1,5 +1,7 @@
 #include "actors/storage/pool_plans.hpp"
 
+#include "actors/storage/volume_options.hpp"
+#include "messages/try.hpp"
 #include "actors/records/names.hpp"
 #include "actors/storage/pool_site.hpp"
 
@@ -32,6 +34,7 @@ outcome<config_map> complete_pool(const services& with, const std::string& name,
                                   const config_map& given, bool found) {
   auto driver = make_driver(with, name, kind, given);
   if (!driver) return fail(fault::invalid, "Unknown storage driver: \"" + kind + "\"");
+  TRY(check_pool_defaults(kind, given));
   if (!found) return driver->complete(given);
   auto config = driver->recognise(given);
   if (auto own = config ? check_site(with, {name, *config}) : outcome<void>{}; !own) return tl::unexpected{own.error()};
@@ -99,6 +102,7 @@ outcome<config_map> adapt_pool_here(saga& plan, const services& with, const snap
   if (!driver) return fail(fault::internal, "No driver for pool " + name);
   auto judged = driver->judge_change(now, std::move(wanted));
   if (!judged) return judged;
+  TRY(check_pool_defaults(driver->traits().name, *judged));
   if (auto options = changed_options(now, *judged); !options.empty()) {
     options.emplace("pool", name);
     plan.before.push_back({"pool.adapt", std::move(options)});

@@ -1,3 +1,4 @@
+#include "actors/storage/pool_data.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volumes.hpp"
 #include "messages/try.hpp"
@@ -40,6 +41,7 @@ caf::actor add(const pools_ptr& me, const std::string& name, const driver_ptr& d
 void remove(const pools_ptr& me, const std::string& name) {
   me->all.stop(name);
   me->with.pools->forget(name);
+  resolve_pool_warnings(me->with, name);
 }
 
 void open_recorded(const pools_ptr& me) {
@@ -164,8 +166,8 @@ void change_pool(const pools_ptr& me, const std::string& operation, const saga_s
   if (!driver) driver = make_driver(me->with, name, std::string{get(step.args, "@driver")}, config_of(step));
   if (!driver) return then(fail(fault::internal, "No driver for pool " + name));
   if (!make) remove(me, name);
-  on_blocking_thread(
-      me->self, me->with,
+  on_thread_of(
+      me->with.pools->threads_of(name), me->self,
       [driver, make, had_volumes = step.kind == "pool.destroy", name, operation, &db = me->with.db]() -> outcome<void> {
         if (had_volumes && driver->open()) // else there is nothing left of it
           TRY(vacate_pool({db, name, *driver, operation}, true));
@@ -184,8 +186,8 @@ void take_pool(const pools_ptr& me, const saga_step& step, const step_promise& p
   auto name = std::string{get(step.args, "@pool")};
   auto driver = make_driver(me->with, name, std::string{get(step.args, "@driver")}, config_of(step));
   if (!driver) return promise.deliver(error{fault::internal, "No driver for pool " + name});
-  on_blocking_thread(
-      me->self, me->with, [driver] { return driver->open(); },
+  on_thread_of(
+      me->with.pools->threads_of(name), me->self, [driver] { return driver->open(); },
       [me, promise, name, driver](const outcome<void>& done) {
         if (!done) return promise.deliver(done.error());
         tell(me->self, add(me, name, driver), open_pool{});
@@ -197,8 +199,8 @@ void let_pool_go(const pools_ptr& me, const saga_step& step, const undo_promise&
   auto name = std::string{get(step.args, "@pool")};
   if (has_pool(me, name)) return promise.deliver();
   remove(me, name);
-  on_blocking_thread(
-      me->self, me->with,
+  on_thread_of(
+      me->with.pools->threads_of(name), me->self,
       [driver = make_driver(me->with, name, std::string{get(step.args, "@driver")}, config_of(step))] {
         return driver ? driver->close() : outcome<void>{};
       },
@@ -239,7 +241,7 @@ answers<step_done> do_in_pool(const pools_ptr& me, const step_act& act) {
   return to_pool(me, std::string{act.arg("pool")}, act);
 }
 
-answers<void> undo_in_pool(const pools_ptr& me, const step_undo& undo) {
+answers<void> undo_by_pool(const pools_ptr& me, const step_undo& undo) {
   if (went_with_pool(me, undo.step())) return {};
   return to_pool(me, std::string{undo.arg("pool")}, undo);
 }
@@ -249,8 +251,8 @@ answers<void> undo_in_pool(const pools_ptr& me, const step_undo& undo) {
 driver_ptr make_driver(const services& with, const std::string& pool, const std::string& driver,
                        const config_map& config) {
   pool_place place{pool, with.dir.storage_pools + "/" + pool, with.dir.disks};
-  place.aside = [&threads = with.blocking](const std::function<void()>& work) {
-    if (!threads.submit(work)) work();
+  place.aside = [all = with.pools.get(), pool](const std::function<void()>& work) {
+    if (!all->threads_of(pool).submit(work)) work();
   };
   return make_storage_driver(driver, std::move(place), config);
 }
@@ -314,7 +316,7 @@ caf::behavior pools(caf::event_based_actor* self, services& with) {
           return in_turn(me->self, me->with, undo,
                          [me, undo](const auto& promise) { let_pool_go(me, undo.step(), promise); });
         if (undo.kind() == "pool.create") return undo_pool_in_turn(me, undo);
-        return undo_in_pool(me, undo);
+        return undo_by_pool(me, undo);
       },
       [me](const step_interrupt& stop) {
         if (auto child = me->all.find(std::string{stop.arg("pool")})) send(me->self, child, stop);

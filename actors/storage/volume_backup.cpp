@@ -1,5 +1,6 @@
 #include "actors/storage/volume_backup.hpp"
 
+#include "actors/storage/backup_index.hpp"
 #include "actors/config/compression_choice.hpp"
 #include "actors/config/project_keys.hpp"
 #include "actors/config/volume_content.hpp"
@@ -92,8 +93,7 @@ outcome<plan_ptr> plan_of(const snapshot& records, const back_up_volume& request
   auto content = content_of(*record);
   if (auto good = check_of_one_moment(records, of, content, of.pool); !good) return tl::unexpected{good.error()};
   return request.request.body.read([&](schema::VolumeBackupsPost::Reader post) -> outcome<plan_ptr> {
-    if (post.getOptimizedStorage())
-      return fail(fault::unsupported, "Optimized backups of volumes are not supported yet: omit --optimized-storage");
+    if (auto good = check_optimized_export(records, of.pool, post.getOptimizedStorage()); !good) return tl::unexpected{good.error()};
     auto name = new_name(records, of, view(post.getName()));
     if (!name) return tl::unexpected{name.error()};
     auto chosen = chosen_compression(records, head->project, "backups.compression_algorithm",
@@ -112,6 +112,7 @@ outcome<plan_ptr> plan_of(const snapshot& records, const back_up_volume& request
                       {"file", make_uuid_v4()},
                       {"compression", *chosen},
                       {"expires_at", std::to_string(post.getExpiresAt())},
+                      {"optimized", post.getOptimizedStorage() ? "true" : "false"},
                       {"volume_only", post.getVolumeOnly() ? "true" : "false"}}}};
     plan->commit.conditions.push_back(absent(volume_backups_table, volume_backup_key(of, *name)));
     tell(*plan, of, *name, "storage-volume-backup-created");

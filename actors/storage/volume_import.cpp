@@ -1,5 +1,6 @@
 #include "actors/storage/volume_import.hpp"
 
+#include "messages/try.hpp"
 #include "actors/config/volume_content.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/records/names.hpp"
@@ -45,9 +46,9 @@ outcome<void> add_snapshots(saga& plan, const snapshot& records, const import_vo
     if (auto good = check_text("description", description); !good) return good;
     if (auto good = check_volume_config(records, of.pool, content, config); !good) return good;
     if (!names.insert(name).second) return fail(fault::invalid, "The backup has two snapshots \"" + name + "\"");
-    plan.before.push_back({found ? "volume.check" : "volume.create", {{"pool", of.pool}, {"volume", volume_of(kept)}}});
+    plan.before.push_back({found ? "volume.check" : "volume.create", {{"pool", of.pool}, {"volume", volume_of(kept)}, {"deferred", "true"}}});
     plan.commit.writes.push_back(put(volume_snapshots_table, volume_snapshot_key(of, name), kept));
-    begun.targets.emplace_back(backup_tree(begun.kind, name), volume_of(kept));
+    begun.volumes.push_back({name, volume_named(volume_of(kept)), std::string{get(request.index->idmaps, name, "[]")}});
   }
   return {};
 }
@@ -85,15 +86,19 @@ outcome<plan_ptr> plan_of(const snapshot& records, const import_volume_backup& r
   work.kind = "volume.import";
   work.description = "Restoring backup of storage volume";
   work.may_cancel = true;
-  started_volume_import begun{request.file, is_disk(*content) ? backup_kind::disk : backup_kind::volume, {}};
-  begun.targets.emplace_back(backup_tree(begun.kind), std::string{get(made, "volume")});
+  started_volume_import begun{request.file, is_disk(*content) ? backup_kind::disk : backup_kind::volume, request.index->optimized, {}};
+  if (begun.is_optimized) TRY(check_optimized_import(records, request.head->who, of.pool, request.index->backend));
+  work.before.front().args.emplace("deferred", "true");
   if (auto done = add_snapshots(work, records, request, of, *content, begun); !done)
     return tl::unexpected{done.error()};
   if (!request.found.empty()) {
     auto taken = take_found(work, request, of);
     return taken ? plan : tl::unexpected{taken.error()};
   }
-  work.before.push_back({"volume.unpack", {{"pool", of.pool}, {"size", std::string{get(made, "size")}}}});
+  begun.volumes.push_back({"", volume_named(get(made, "volume")), std::string{get(request.index->idmaps, "", "[]")}});
+  made.erase("volume");
+  if (*content == "iso") made.emplace("iso", "true");
+  work.before.push_back({"volume.unpack", std::move(made)});
   work.input = std::make_shared<const started_volume_import>(std::move(begun));
   return plan;
 }

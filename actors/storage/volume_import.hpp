@@ -1,5 +1,6 @@
 #pragma once
 
+#include "actors/archives/backup_volumes.hpp"
 #include "actors/storage/volume_backup.hpp"
 
 namespace troupe {
@@ -18,7 +19,8 @@ struct import_volume_backup {
 struct started_volume_import {
   std::shared_ptr<const unique_fd> file;
   backup_kind kind;
-  std::vector<std::pair<std::string, std::string>> targets; // of each tree its volume; snapshots last
+  bool is_optimized = false;
+  std::vector<backup_volume> volumes;
 };
 /// Judged as the creation of that volume.
 outcome<std::shared_ptr<saga>> plan_of(const snapshot& records, const import_volume_backup& request);

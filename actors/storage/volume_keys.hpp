@@ -9,7 +9,7 @@ inline constexpr std::string_view volumes_not_shifted =
 
 // clang-format off
 inline constexpr config_key volume_key_rows[] = {
-    {"block.*", forms::text, "", "", {.refused = "Troupe does not format block volumes"}},
+    {"block.*", forms::text, "", "", {.refused = "only lvm and zfs pools put file systems on block devices"}},
     {"security.shared", forms::boolean, "false", "Whether several running VMs may use the volume (block volumes only)"},
     {"security.shifted", forms::boolean, "", "", {.refused = volumes_not_shifted}},
     {"security.unmapped", forms::boolean, "", "", {.refused = volumes_not_shifted}},

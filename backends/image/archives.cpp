@@ -1,5 +1,6 @@
 #include "backends/image/archives.hpp"
 
+#include "backends/image/disk_records.hpp"
 #include "backends/image/disk_repack.hpp"
 #include "backends/image/helper_call.hpp"
 #include "backends/image/image_files.hpp"
@@ -12,9 +13,11 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstring>
 #include <fcntl.h>
 #include <filesystem>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 namespace troupe {
@@ -65,12 +68,47 @@ outcome<helper_call::order> unpacker(const char* mode, std::string_view what, co
   return out;
 }
 
-/// What a new volume begins with gives way to the disk that comes.
-outcome<void> make_room_for_disk(const unique_fd& volume) {
-  bool good = (unlinkat(volume.get(), root_disk_name, 0) == 0 || errno == ENOENT) &&
-              (unlinkat(volume.get(), "rootfs", AT_REMOVEDIR) == 0 || errno == ENOENT);
-  return good ? outcome<void>{} : fail_errno(errno, "Cannot remove the volume's old disk or rootfs");
-}
+/// Writes the disk records of the unpacker to the volumes' disks.
+class disk_receiver {
+public:
+  explicit disk_receiver(const std::vector<backup_target>& targets) : targets_{targets} {}
+
+  outcome<void> take(std::string_view bytes) {
+    while (!bytes.empty()) {
+      if (header_.size() < sizeof record_) {
+        auto more = bytes.substr(0, sizeof record_ - header_.size());
+        bytes.remove_prefix(more.size());
+        if ((header_ += more).size() == sizeof record_) TRY(begin_record());
+      } else {
+        auto data = bytes.substr(0, record_.length);
+        TRY(write_all(disk_.get(), data, "the disk", record_.offset));
+        bytes.remove_prefix(data.size());
+        record_.offset += data.size();
+        record_.length -= data.size();
+      }
+      if (header_.size() == sizeof record_ && record_.length == 0) header_.clear();
+    }
+    return {};
+  }
+
+private:
+  // The unpacker is as untrusted as its archive.
+  outcome<void> begin_record() {
+    auto before = record_;
+    std::memcpy(&record_, header_.data(), sizeof record_);
+    if (record_.tree >= targets_.size() || record_.size > machine_bytes_max || record_.offset > record_.size ||
+        record_.length > record_.size - record_.offset)
+      return fail(fault::invalid, "The backup has a disk that is too large, or longer than its declared size");
+    if (!disk_ || before.tree != record_.tree || before.size != record_.size)
+      disk_ = TRY(targets_[record_.tree].volume->create_disk(record_.size));
+    return {};
+  }
+
+  const std::vector<backup_target>& targets_;
+  std::string header_;
+  disk_record record_;
+  unique_fd disk_;
+};
 
 outcome<std::string> run(helper_call::order what, const progress_sink& progress, const cancel_token* stop) {
   auto call = TRY(helper_call::start(std::move(what)));
@@ -87,6 +125,7 @@ outcome<std::vector<archive_part>> backup_parts(backup_kind kind, const std::str
   std::vector<archive_part> out;
   for (auto& [from, to] : files) {
     if (!layout_of(kind).has_disk) break;
+    if (kind == backup_kind::disk && from != volume.disk) continue;
     archive_part part{to};
     part.file.reset(::open(from.c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC));
     if (part.file)
@@ -106,17 +145,21 @@ outcome<std::vector<archive_part>> backup_parts(backup_kind kind, const std::str
   return out;
 }
 
-outcome<unique_fd> pack_disk(const root_mount& volume, const progress_sink& progress, const cancel_token* stop) {
+outcome<unique_fd> pack_disk(const root_mount& volume, const std::string& spool, const progress_sink& progress, const cancel_token* stop) {
   auto size = TRY(root_disk_size(volume.disk));
   if (auto most = unpack_limits{}.disk_max; size > most)
     return fail(fault::too_large, "The disk has " + std::to_string(size) +
                                       " bytes, but an image's disk may have at most " + std::to_string(most));
-  unique_fd disk{::open(volume.disk.c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC)};
-  auto beside = volume.path + "/root.qcow2";
-  unique_fd packed{::open(beside.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600)};
-  if (!disk || !packed) return fail_errno(errno, "Cannot pack the disk " + volume.disk);
-  auto done = to_qcow2(disk, "raw", size, packed, progress, stop);
-  return done ? outcome<unique_fd>{std::move(packed)} : tl::unexpected{done.error()};
+  auto disk = TRY(open_disk_at_rest(volume.disk, false));
+  if (struct stat facts{}; fstat(disk.get(), &facts) == 0 && S_ISBLK(facts.st_mode)) { // the converter is given no device
+    auto copy = TRY(unnamed_file(spool));
+    if (ftruncate(copy.get(), static_cast<off_t>(size)) != 0) return fail_errno(errno, "Cannot copy the disk");
+    TRY(copy_disk(disk, copy, stop));
+    disk = std::move(copy);
+  }
+  auto packed = TRY(unnamed_file(spool));
+  TRY(to_qcow2(disk, "raw", size, packed, progress, stop));
+  return packed;
 }
 
 outcome<packed_archive> pack_archive(std::vector<archive_part> parts, const compression& how, const unique_fd& into,
@@ -157,11 +200,17 @@ outcome<std::string> unpack_backup(backup_kind kind, const unique_fd& archive,
   auto what = TRY(unpacker("unpack", layout.word, archive, layout.has_disk));
   int next = first_target;
   for (auto& each : targets) {
-    auto fd = TRY(open_path(each.directory, O_PATH | O_DIRECTORY | O_NOFOLLOW));
-    if (layout.has_disk) TRY(make_room_for_disk(fd));
     what.words.push_back(each.tree);
+    if (kind == backup_kind::disk) continue; // which has no files
+    auto fd = TRY(open_path(each.volume->directory(), O_PATH | O_DIRECTORY | O_NOFOLLOW));
     what.descriptors.push_back({std::move(fd), next++});
   }
+  disk_receiver disks{targets};
+  auto ends = TRY(make_pipe());
+  static_cast<void>(fcntl(ends.read.get(), F_SETPIPE_SZ, pipe_bytes)); // a smaller one does as well
+  what.output = std::move(ends.read);
+  what.descriptors.push_back({std::move(ends.write), disk_records_fd});
+  what.take = [&](std::string_view bytes) { return disks.take(bytes); };
   return run(std::move(what), progress, stop);
 }
 

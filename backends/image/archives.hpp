@@ -1,5 +1,6 @@
 #pragma once
 
+#include "backends/storage/storage_driver.hpp"
 #include "backends/image/backup_layout.hpp"
 #include "backends/image/image_store.hpp"
 #include "backends/instance/root_mount.hpp"
@@ -34,9 +35,9 @@ struct archive_part {
 /// NAME.img.
 outcome<std::vector<archive_part>> backup_parts(backup_kind kind, const std::string& name, root_mount volume);
 
-/// The disk of a virtual machine as images hold it: packed as qcow2, into a file of its volume, which must be writable
-/// and not needed afterwards. fault::too_large: no image may have such a disk.
-outcome<unique_fd> pack_disk(const root_mount& volume, const progress_sink& progress, const cancel_token* stop);
+/// The disk of a virtual machine as images hold it: packed as qcow2, into an unnamed file in `spool`.
+/// fault::too_large: no image may have such a disk.
+outcome<unique_fd> pack_disk(const root_mount& volume, const std::string& spool, const progress_sink& progress, const cancel_token* stop);
 
 struct packed_archive {
   uint64_t size = 0;
@@ -52,9 +53,10 @@ outcome<std::string> read_backup_index(const unique_fd& archive, const cancel_to
 
 /// Where a tree of a backup goes: into an empty volume.
 struct backup_target {
-  std::string tree, directory;
+  std::string tree;
+  new_volume* volume;
 };
-/// Unpacks all trees in one pass and puts them on disk; each must be there, and no other snapshot, which come last.
+/// Unpacks all trees in one pass, and creates the disks; each must be there, and no other snapshot, which come last.
 /// Returns the backup.yaml beside an instance; empty: there was none.
 outcome<std::string> unpack_backup(backup_kind kind, const unique_fd& archive,
                                    const std::vector<backup_target>& targets, const progress_sink& progress,

@@ -4,7 +4,7 @@
 //   troupe-unpack unpack KIND PARENT_PID BYTES_MAX TREE...    KIND: of a backup, see backup_layout.cpp
 //   troupe-unpack streams KIND PARENT_PID BYTES_MAX TREE...
 // Descriptors: 1 report, 2 errors of libraries, 3 the unified or metadata archive or the backup, 4 the root archive
-// (split), from 5 on the empty directories to fill: one, or one for each tree of the backup; with streams, a
+// (split) or the disks of a backup (disk_records.hpp), from 5 on the empty directories to fill: one, or one for each tree of the backup; with streams, a
 // file for each.
 #include "backends/image/helper/backup_judge.hpp"
 #include "backends/image/helper/confine.hpp"
@@ -36,7 +36,7 @@ struct order {
   uint64_t bytes_max = 0;
   std::vector<std::string> trees; // of a backup
   bool split() const { return form == archive_form::metadata; }
-  size_t targets() const { return !to_disk ? 0 : backup ? trees.size() : 1; }
+  size_t targets() const { return !to_disk || (backup && backup->kind == backup_kind::disk) ? 0 : backup ? trees.size() : 1; }
 };
 
 outcome<order> parse_order(int count, char** words) {
@@ -138,8 +138,12 @@ outcome<void> take_backup(const order& what, std::vector<unique_fd> roots) {
   limits.keeps_devices = true;
   std::deque<disk_sink> sinks;
   std::vector<tree_sink*> all;
-  all.reserve(roots.size());
-  for (auto& root : roots) all.push_back(&sinks.emplace_back(std::move(root), false));
+  roots.resize(what.trees.size()); // a volume that is a disk has none
+  for (auto& root : roots) {
+    auto& sink = sinks.emplace_back(std::move(root), false);
+    if (what.backup->has_disk) sink.pass_on_disk(all.size());
+    all.push_back(&sink);
+  }
   auto judge = what.backup ? backup_judge{*what.backup, what.trees, all, limits} : backup_judge{};
   TRY(walk_backup(judge, to, file));
   for (auto& sink : sinks) TRY(sink.finish());

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 
 namespace troupe {
@@ -18,6 +19,9 @@ struct root_mount {
   std::string disk = {};        // of a machine's volume, or one that is a disk: the file or block device
   /// The volume stays where it is until the last copy of this has gone. Empty: it always does.
   std::shared_ptr<const void> loan = {};
+  std::string files_part = {}, disk_part = {}; // of a managed pool: its handles for them (managed/part_store.hpp)
+  /// How IDs are stored in a snapshot that arrived unchangeable, so that it could not record that itself.
+  std::optional<std::string> idmap = {};
 
   /// What is written to the volume goes there.
   const std::string& written() const { return lower.empty() ? path : upper; }

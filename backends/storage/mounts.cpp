@@ -35,6 +35,7 @@ constexpr mount_flag mount_flags[] = {
     {"noexec", MS_NOEXEC},
     {"sync", MS_SYNCHRONOUS},
     {"dirsync", MS_DIRSYNC},
+    {"ro", MS_RDONLY},
     {"rw", 0},
     {"defaults", 0},
 };

@@ -30,17 +30,21 @@ constexpr config_key common_keys[] = {
     {"source", pool_source, "",
      "Location of the pool; cannot be changed. If unset, it is in the server's state directory", {.per_member = true}},
     {"user.*", forms::anything, "", "Free-form user data"},
+    {"volume.*", pool_text, "", "Default of that key for new volumes. volume.size also applies to root disks"},
     {"volatile.initial_source", pool_text, "", "The source that the pool was created with (set by the server)",
      {.per_member = true}},
 };
 // clang-format on
 
-bool is_fixed(std::string_view key) { return key == "source" || key.starts_with("volatile."); }
+bool is_fixed(std::string_view key) {
+  return matches_key("source volatile.* zfs.pool_name lvm.vg_name lvm.use_thinpool lvm.thinpool_*", key);
+}
 
 } // namespace
 
 std::vector<config_key> pool_keys(const storage_driver_row& driver) {
-  std::vector<config_key> out{std::begin(common_keys), std::end(common_keys)};
+  std::vector<config_key> out;
+  std::ranges::copy_if(common_keys, std::back_inserter(out), [&](auto& row) { return !find_key(driver.keys, row.key); });
   std::copy(driver.keys.begin(), driver.keys.end(), std::back_inserter(out));
   return out;
 }
@@ -52,7 +56,8 @@ outcome<void> check_pool_config(std::string_view driver, const config_map& confi
                        .keys = pool_keys(*known),
                        .key_form = &pool_key_name,
                        .empty_is_unset = false,
-                       .unsupported = "rsync.bwlimit rsync.compression volume.*"},
+                       .unsupported = "rsync.bwlimit rsync.compression",
+                       .off_values = "rsync.bwlimit=0 rsync.compression=false"},
                       config);
 }
 

@@ -6,7 +6,7 @@ namespace troupe {
 
 struct storage_driver_row;
 
-/// The keys that all pools have, followed by the driver's own.
+/// The keys that all pools have, followed by the driver's own, which replace those of the same name.
 std::vector<config_key> pool_keys(const storage_driver_row& driver);
 
 /// Checks keys and values of a storage pool's config against those that all pools have and the driver's own, without

@@ -193,7 +193,7 @@ outcome<void> pool_layout::require_made() const {
   return fail(fault::wrong_state, "The storage pool " + pool_ + " is unavailable: nothing is mounted on " + directory_);
 }
 
-outcome<void> pool_layout::check(const volume_id& id) const {
+outcome<void> check_volume_id(const volume_id& id) {
   if (!is_kind(id.kind))
     return fail(fault::invalid,
                 "A storage volume's kind must be containers, virtual-machines, snapshots, images, custom or disks");
@@ -244,7 +244,10 @@ outcome<bool> pool_layout::is_made(const volume_id& id) const {
   return is_taken(path(id));
 }
 
-std::string pool_layout::maker_of(const volume_id& id) const { return check(id) ? read_mark(path(id)) : std::string{}; }
+std::string pool_layout::maker_of(const volume_id& id) const {
+  auto maker = check(id) ? read_mark(path(id)) : std::string{};
+  return maker.empty() && !require_made() ? std::string{anybody} : maker;
+}
 
 outcome<void> pool_layout::mark(const std::string& volume, const std::string& maker) const {
   if (!can_mark()) return {};

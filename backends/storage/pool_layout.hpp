@@ -10,6 +10,9 @@
 
 namespace troupe {
 
+/// `invalid` unless kind and name are one safe path component each.
+outcome<void> check_volume_id(const volume_id& id);
+
 /// A place in .incomplete where a volume is made before it is published; nothing is there yet. Dropped unpublished, it
 /// goes to the trash; if we die, it is a leftover for the sweep. Movable; whoever holds it owns the place.
 struct staged_volume {
@@ -41,8 +44,7 @@ public:
   /// The same, and makes directories that an older version did not know.
   outcome<void> complete() const;
 
-  /// `invalid` unless kind and name are one safe path component each.
-  outcome<void> check(const volume_id& id) const;
+  outcome<void> check(const volume_id& id) const { return check_volume_id(id); }
   std::string path(const volume_id& id) const;
   /// Checks the name and that the pool is there: whether the volume exists.
   outcome<bool> exists(const volume_id& id) const;

@@ -1,5 +1,6 @@
 #include "backends/storage/pool_volumes.hpp"
 
+#include "messages/try.hpp"
 #include "backends/host/replace_file.hpp"
 #include "backends/storage/mounts.hpp"
 #include "backends/storage/root_disk.hpp"
@@ -8,9 +9,53 @@
 #include <algorithm>
 #include <cerrno>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 namespace troupe {
+
+namespace {
+
+class new_directory final : public new_volume {
+public:
+  new_directory(staged_volume staged, volume_id id, std::function<outcome<void>(staged_volume)> publish)
+      : staged_{std::move(staged)}, id_{std::move(id)}, publish_{std::move(publish)} {}
+
+  const std::string& directory() const override { return staged_.path; }
+
+  outcome<unique_fd> create_disk(uint64_t bytes) override {
+    auto volume = TRY(open_directory(staged_.path));
+    auto disk = TRY(make_root_disk(volume.get()));
+    if (ftruncate(disk.get(), static_cast<off_t>(bytes)) == 0) return disk;
+    return fail_errno(errno, "Cannot create a disk of " + std::to_string(bytes) + " bytes");
+  }
+
+  outcome<void> publish() override {
+    TRY(sync_volume(staged_.path, id_));
+    return publish_(std::move(staged_));
+  }
+
+private:
+  staged_volume staged_;
+  const volume_id id_;
+  const std::function<outcome<void>(staged_volume)> publish_;
+};
+
+} // namespace
+
+new_volume_ptr staged_directory(staged_volume staged, volume_id id,
+                                std::function<outcome<void>(staged_volume)> publish) {
+  return std::make_unique<new_directory>(std::move(staged), std::move(id), std::move(publish));
+}
+
+pool_health check_directory_pool(const pool_layout& layout) {
+  if (auto made = layout.require_made(); !made) return {{{pool_trouble::unavailable, made.error().message}}};
+  struct statvfs facts {};
+  if (statvfs(layout.directory().c_str(), &facts) != 0)
+    return {{{pool_trouble::unavailable, fail_errno(errno, "Cannot read " + layout.directory()).value().message}}};
+  if ((facts.f_flag & ST_RDONLY) == 0) return {};
+  return {{{pool_trouble::read_only, "The file system of " + layout.directory() + " is read-only"}}};
+}
 
 outcome<void> check_empty_source(const std::string& source, const pool_place& place) {
   auto names = read_names(source);
@@ -74,10 +119,9 @@ outcome<void> grow_disk(const volume_id& id, const std::string& directory, uint6
   return id.kind == "snapshots" ? outcome<void>{} : grow_root_disk(directory + '/' + root_disk_name, bytes);
 }
 
-outcome<void> check_clone(const volume_id& source, const std::string& directory, const volume_id& target) {
-  auto refuse = [&](const std::string& why) { return fail(fault::invalid, "The storage volume " + directory + why); };
+outcome<void> check_clone(const volume_id& source, bool machine, const volume_id& target) {
+  auto refuse = [&](const std::string& why) { return fail(fault::invalid, "The storage volume " + source.kind + '/' + source.name + why); };
   if ((source.kind == "disks") != (target.kind == "disks")) return refuse(" cannot become one of kind " + target.kind);
-  bool machine = has_root_disk(directory);
   if (target.kind == "virtual-machines" && !machine) return refuse(" is not of a virtual machine");
   if (target.kind == "containers" && machine) return refuse(" is of a virtual machine");
   return {};

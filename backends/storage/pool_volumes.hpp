@@ -8,6 +8,13 @@ namespace troupe {
 
 // What drivers do alike whose volumes are directories, or become some when they are mounted.
 
+/// The `new_volume` of a staged directory. `publish` gets the directory when it is complete and on the disk.
+new_volume_ptr staged_directory(staged_volume staged, volume_id id,
+                                std::function<outcome<void>(staged_volume)> publish);
+
+/// Whether the pool is mounted and writable.
+pool_health check_directory_pool(const pool_layout& layout);
+
 /// A given source must be an existing empty directory that is not the pool's own place.
 outcome<void> check_empty_source(const std::string& source, const pool_place& place);
 outcome<void> make_pool_directory(const std::string& directory);
@@ -29,7 +36,7 @@ outcome<root_mount> lend_directory(const pool_layout& layout, const volume_id& i
 /// Grows it. A snapshot stays as it is, whatever is wished.
 outcome<void> grow_disk(const volume_id& id, const std::string& directory, uint64_t bytes);
 /// Of a container no virtual machine can be made, nor of a file system a disk, nor the other way round.
-outcome<void> check_clone(const volume_id& source, const std::string& directory, const volume_id& target);
+outcome<void> check_clone(const volume_id& source, bool has_disk, const volume_id& target);
 /// Only the volume of an image or a snapshot that exists can be sealed.
 outcome<void> check_sealable(const pool_layout& layout, const volume_id& id);
 /// Everything of the volume is on the disk afterwards, and nobody but root enters it; a custom volume's own directory

@@ -1,8 +1,15 @@
 #include "backends/storage/root_disk.hpp"
 
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
+
+#include <algorithm>
 #include <cerrno>
+#include <cstring>
 #include <fcntl.h>
 #include <limits>
+#include <linux/fs.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -17,11 +24,18 @@ outcome<unique_fd> open_disk(const std::string& path, int flags) {
   return disk;
 }
 
-outcome<uint64_t> size_of(const unique_fd& disk, const std::string& path) {
-  struct stat facts;
-  if (fstat(disk.get(), &facts) != 0) return fail_errno(errno, "Cannot get the size of the disk " + path);
-  if (!S_ISREG(facts.st_mode)) return fail(fault::corrupt, "The disk " + path + " is not a regular file");
-  return static_cast<uint64_t>(facts.st_size);
+// Writes the runs of blocks that are not all zeros.
+outcome<void> write_sparse(const unique_fd& target, std::string_view data, uint64_t at) {
+  constexpr size_t block = 4096;
+  auto is_zero = [&](size_t from) {
+    auto piece = data.substr(from, block);
+    return piece[0] == 0 && std::memcmp(piece.data(), piece.data() + 1, piece.size() - 1) == 0;
+  };
+  for (size_t begin = 0, end = 0; begin < data.size(); begin = end + block) {
+    for (end = begin; end < data.size() && !is_zero(end);) end += block;
+    TRY(write_all(target.get(), data.substr(begin, end - begin), "the disk", at + begin));
+  }
+  return {};
 }
 
 } // namespace
@@ -38,9 +52,36 @@ bool has_root_disk(const std::string& volume) noexcept {
   return lstat((volume + '/' + root_disk_name).c_str(), &facts) == 0 && S_ISREG(facts.st_mode);
 }
 
+outcome<uint64_t> disk_size(const unique_fd& disk) {
+  struct stat facts;
+  uint64_t bytes = 0;
+  if (fstat(disk.get(), &facts) != 0 || (S_ISBLK(facts.st_mode) && ioctl(disk.get(), BLKGETSIZE64, &bytes) != 0))
+    return fail_errno(errno, "Cannot get the size of a disk");
+  if (S_ISBLK(facts.st_mode)) return bytes;
+  if (!S_ISREG(facts.st_mode)) return fail(fault::corrupt, "A disk is neither a regular file nor a block device");
+  return static_cast<uint64_t>(facts.st_size);
+}
+
+outcome<void> copy_disk(const unique_fd& source, const unique_fd& target, const cancel_token* stop) {
+  auto size = TRY(disk_size(source));
+  if (ioctl(target.get(), FICLONE, source.get()) == 0) return {};
+  std::string buffer(1 << 20, 0);
+  for (uint64_t at = 0; at < size;) {
+    if (stop && stop->cancelled()) return fail(fault::cancelled, "The copy was cancelled");
+    auto data = lseek(source.get(), static_cast<off_t>(at), SEEK_DATA); // block devices do not answer this
+    if (data < 0 && errno == ENXIO) break;
+    if (data > 0) at = static_cast<uint64_t>(data);
+    auto got = pread(source.get(), buffer.data(), std::min<uint64_t>(buffer.size(), size - at), static_cast<off_t>(at));
+    if (got <= 0) return fail_errno(got < 0 ? errno : EIO, "Cannot read the disk");
+    TRY(write_sparse(target, {buffer.data(), static_cast<size_t>(got)}, at));
+    at += static_cast<uint64_t>(got);
+  }
+  return {};
+}
+
 outcome<uint64_t> root_disk_size(const std::string& path) {
   auto disk = open_disk(path, O_RDONLY);
-  return disk ? size_of(*disk, path) : tl::unexpected{disk.error()};
+  return disk ? disk_size(*disk) : tl::unexpected{disk.error()};
 }
 
 outcome<unique_fd> open_disk_at_rest(const std::string& path, bool still) {
@@ -68,7 +109,7 @@ outcome<void> grow_root_disk(const std::string& path, uint64_t bytes) {
   bytes = (bytes + sector - 1) / sector * sector;
   auto disk = open_disk(path, O_RDWR);
   if (!disk) return tl::unexpected{disk.error()};
-  auto now = size_of(*disk, path);
+  auto now = disk_size(*disk);
   if (!now) return tl::unexpected{now.error()};
   if (*now == bytes) return {};
   if (*now > bytes)

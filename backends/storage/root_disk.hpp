@@ -1,5 +1,6 @@
 #pragma once
 
+#include "backends/cancel_token.hpp"
 #include "messages/error.hpp"
 #include "messages/file_cow.hpp"
 #include "messages/unique_fd.hpp"
@@ -9,14 +10,19 @@
 
 namespace troupe {
 
-// The disk of a virtual machine, or a custom volume that is a disk: `root.img` in its volume, raw and sparse. Only root
-// enters the volume, and guests reach what the disk holds, never its name.
+// The disk of a virtual machine, or a custom volume that is a disk. On dir and btrfs it is the raw, sparse file
+// `root.img` in its volume; on other drivers it is a block device. Guests reach what the disk holds, never its name.
 
 inline constexpr const char* root_disk_name = "root.img";
 
 /// An empty one, in the open directory of a volume that has none; open for writing.
 outcome<unique_fd> make_root_disk(int directory);
 bool has_root_disk(const std::string& volume) noexcept;
+
+/// Of an open file or block device, in bytes.
+outcome<uint64_t> disk_size(const unique_fd& disk);
+/// Copies into a disk that reads as zeros and is large enough. Zeros are not written.
+outcome<void> copy_disk(const unique_fd& source, const unique_fd& target, const cancel_token* stop = nullptr);
 
 // Of a disk by its own path, as the volume is lent (`root_mount::disk`):
 

@@ -1,5 +1,6 @@
 #include "backends/storage/storage_driver.hpp"
 
+#include "messages/try.hpp"
 #include "backends/storage/pool_config.hpp"
 #include "backends/storage/storage_drivers.hpp"
 #include "backends/storage/volume_labels.hpp"
@@ -19,6 +20,14 @@ outcome<config_map> storage_driver::judge_change(const config_map& now, config_m
 outcome<config_map> storage_driver::recognise(config_map) {
   return fail(fault::unsupported,
               "Storage pools of type " + std::string{traits().name} + " cannot be recovered without the database");
+}
+
+outcome<void> storage_driver::fill_volume(const volume_id& id, const volume_filler& fill,
+                                          const volume_request& request) {
+  auto volume = TRY(begin_volume(id, request));
+  if (!volume) return {};
+  TRY(fill(*volume));
+  return volume->publish();
 }
 
 volume_labels storage_driver::labels() const { return volume_labels{""}; }

@@ -3,9 +3,11 @@
 #include "backends/instance/root_mount.hpp"
 #include "messages/config_map.hpp"
 #include "messages/error.hpp"
+#include "messages/unique_fd.hpp"
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -24,6 +26,7 @@ struct storage_traits {
   bool snapshots = false;        // of one moment, at once, also while the volume is written
   bool mounts = false;           // volumes are brought up when they are used: `use` may take its time
   std::string_view streams = {}; // whose streams its pools send and receive, "btrfs"; empty: it has no `streams`
+  bool kernel_parses_streams = false; // a hostile stream could crash the host
 };
 
 /// `containers/c1`, `virtual-machines/v1`, `snapshots/UUID`, `images/FINGERPRINT`, `custom/default_v1`,
@@ -36,6 +39,13 @@ struct volume_id {
   bool operator==(const volume_id& other) const { return kind == other.kind && name == other.name; }
 };
 
+/// Whether the volume is a snapshot, or a private copy of one moment. Only the names of custom volumes have a "_".
+inline bool is_snapshot_volume(const volume_id& id) {
+  bool is_named_so = id.name.starts_with("snapshot-") || id.name.starts_with("backup-");
+  bool is_custom = id.kind == "custom" || id.kind == "disks";
+  return id.kind == "snapshots" || (is_custom && is_named_so && id.name.find('_') == std::string::npos);
+}
+
 /// The maker of a volume that bears no mark: one of a release before there were marks, or of an image. And that of any
 /// where the file system knows no marks.
 inline constexpr std::string_view nobody = "-", anybody = "*";
@@ -45,8 +55,40 @@ struct pool_space {
   uint64_t inodes_used = 0, inodes_total = 0; // 0 where the file system has no such count
 };
 
-/// Puts what a volume holds into its directory, which is there and empty.
-using volume_filler = std::function<outcome<void>(const std::string& directory)>;
+enum class pool_trouble : uint8_t { unavailable, read_only, degraded, data_low, metadata_low, full };
+
+struct pool_health {
+  std::map<pool_trouble, std::string> troubles; // with a sentence for the administrator
+  std::string grew = {};                        // what the check has enlarged, if anything
+  bool needs_tidying = false;                   // `empty_trash` has work to do
+};
+
+/// What a driver may need to know of a volume before it creates it.
+struct volume_request {
+  uint64_t size = 0;       // what `limit_volume` will be given; 0: the pool's default
+  uint64_t content = 0;    // bytes of files that will be copied in, if known; the default size grows to hold them
+  config_map options = {}; // the driver's volume keys, such as block.filesystem
+  bool is_vm = false;      // of an image or a snapshot; the kind of other volumes says it
+  bool is_iso = false;
+  bool replaces = false;              // it is a restore, and will take the place of its source's owner
+  bool is_followed = false;           // the next clone makes this one durable, or both are undone
+  std::string snapshot = {};          // the name that users know it by
+  std::optional<volume_id> base = {}; // `begin_volume`: it starts with the files of this volume
+};
+
+/// A volume that is being filled. It is invisible until it is published, and is deleted if this object ends first.
+class new_volume {
+public:
+  virtual ~new_volume() = default;
+  /// Where its files go. A custom volume that is a disk may have none.
+  virtual const std::string& directory() const = 0;
+  /// Creates its disk, which reads as zeros and may be rounded up. The descriptor is open for writing.
+  virtual outcome<unique_fd> create_disk(uint64_t bytes) = 0;
+  /// Writes everything to the disk and gives the volume its name. Close all descriptors into it first.
+  virtual outcome<void> publish() = 0;
+};
+using new_volume_ptr = std::unique_ptr<new_volume>;
+using volume_filler = std::function<outcome<void>(new_volume& into)>;
 
 /// One pool on one backend. Calls may block and come from several blocking threads. Every call may be repeated:
 /// creating what exists and destroying what is gone succeed. What a call has made, renamed or destroyed is so after a
@@ -68,13 +110,16 @@ public:
   virtual outcome<void> close() = 0;
   /// What is really there, to reconcile with.
   virtual outcome<std::vector<volume_id>> list() = 0;
-  /// Empty, with rootfs/ for kinds containers and images, with an empty root.img for virtual-machines and disks.
-  virtual outcome<void> create_volume(const volume_id& id) = 0;
-  /// What `fill` makes; visible when it is complete and on the disk. One that exists stays, and `fill` is not asked.
-  virtual outcome<void> fill_volume(const volume_id& id, const volume_filler& fill) = 0;
+  /// Empty, with rootfs/ for kinds containers and images, with a disk for virtual-machines and disks.
+  virtual outcome<void> create_volume(const volume_id& id, const volume_request& request = {}) = 0;
+  /// nullptr: the volume exists already.
+  virtual outcome<new_volume_ptr> begin_volume(const volume_id& id, const volume_request& request = {}) = 0;
+  /// Begins, fills and publishes. A volume that exists stays, and `fill` is not called.
+  outcome<void> fill_volume(const volume_id& id, const volume_filler& fill, const volume_request& request = {});
   /// A copy-on-write clone (or overlay, or copy) of `source`, writable unless it is a snapshot. The source may be in
   /// use.
-  virtual outcome<void> clone_volume(const volume_id& source, const volume_id& target) = 0;
+  virtual outcome<void> clone_volume(const volume_id& source, const volume_id& target,
+                                     const volume_request& request = {}) = 0;
   /// Makes an image volume read-only and safe to clone from. Only a sealed image volume is complete.
   virtual outcome<void> seal_volume(const volume_id& id) = 0;
   virtual bool is_sealed(const volume_id& id) = 0;
@@ -83,7 +128,7 @@ public:
   /// Fast: moves it to the pool's trash. `empty_trash` then does the slow part.
   virtual outcome<void> destroy_volume(const volume_id& id) = 0;
   virtual outcome<void> empty_trash() = 0;
-  /// Empty: the volume is not there.
+  /// Empty: the volume is not there. `anybody` while the pool is unavailable.
   virtual std::string maker_of(const volume_id& id) const = 0;
   /// Lends the volume: it is where the answer says until the last copy of that has gone, whatever the driver has to do
   /// for it. To as many as ask; the copies may go on any thread. Nobody else knows where volumes are.
@@ -93,12 +138,21 @@ public:
   /// What the volume may hold, in bytes; 0: no limit. fault::unsupported where the driver cannot. Of what is a
   /// disk: how large it is, which every driver can, and which only grows (fault::invalid); 0: it stays.
   virtual outcome<void> limit_volume(const volume_id& id, uint64_t bytes);
+  /// Replaces the driver's volume keys. fault::invalid for a key that is fixed when the volume is created.
+  virtual outcome<void> configure_volume(const volume_id&, const config_map&) { return {}; }
+  /// Makes sure that so many more bytes fit beside a VM's disk, where its files have a file system of their own.
+  virtual outcome<void> reserve_files(const volume_id&, uint64_t) { return {}; }
+  /// Says whose snapshot a volume is and what users call it. Drivers that use LXD's names on disk follow in
+  /// `empty_trash`.
+  virtual void title_snapshot(const volume_id&, const volume_id&, const std::string&) {}
   /// Whether it can limit what is no disk in a pool of this config. Asks the kernel, not the disk.
   virtual bool has_quotas() const { return false; }
   virtual outcome<uint64_t> usage(const volume_id& id) = 0; // bytes; may walk the tree
   /// The same where it takes no walk.
   virtual std::optional<uint64_t> quick_usage(const volume_id&) { return std::nullopt; }
   virtual outcome<pool_space> space() = 0;
+  /// Looks at the state of the pool without waiting for its disks, and enlarges a thin pool that is filling up.
+  virtual pool_health check() = 0;
   /// nullptr: volumes of this driver do not travel as streams.
   virtual volume_streams* streams() { return nullptr; }
   /// nullptr: no other server reaches this pool's volumes.

@@ -1,5 +1,7 @@
 #include "backends/storage/storage_drivers.hpp"
 
+#include "backends/storage/lvm/lvm_driver.hpp"
+#include "backends/storage/zfs/zfs_driver.hpp"
 #include "backends/storage/btrfs/btrfs_config.hpp"
 #include "backends/storage/btrfs/btrfs_driver.hpp"
 #include "backends/storage/btrfs/btrfs_format.hpp"
@@ -11,6 +13,8 @@ namespace {
 constexpr storage_driver_row rows[] = {
     {dir_traits, dir_keys, make_driver_of<dir_driver>, dir_version},
     {btrfs_traits, btrfs_keys, make_driver_of<btrfs_driver>, btrfs_version},
+    {lvm_traits, lvm_keys, make_lvm_driver, lvm_version, lvm_volume_keys},
+    {zfs_traits, zfs_keys, make_zfs_driver, zfs_version, zfs_volume_keys},
 };
 
 } // namespace

@@ -22,6 +22,7 @@ namespace troupe {
 namespace {
 
 tl::unexpected<error> stuck(const char* name, int number = errno) {
+  if (number == ECANCELED) return fail(fault::cancelled, "The copy was cancelled");
   return fail_errno(number, std::string{"Cannot copy "} + name);
 }
 
@@ -41,20 +42,25 @@ int copy_by_hand(int in, int out, off_t at, off_t end) {
   return 0;
 }
 
-int copy_range(int in, int out, off_t at, off_t end) {
+int copy_range(int in, int out, off_t at, off_t end, const cancel_token* stop) {
+  constexpr off_t step = 64 << 20; // between two looks at `stop`
   while (at < end) {
+    if (stop && stop->cancelled()) return ECANCELED;
     off_t from = at, to = at;
-    auto done = copy_file_range(in, &from, out, &to, static_cast<size_t>(end - at), 0);
+    auto size = std::min(end - at, step);
+    auto done = copy_file_range(in, &from, out, &to, static_cast<size_t>(size), 0);
     if (done == 0) return 0; // the file became shorter meanwhile
-    if (done < 0 && (errno == EXDEV || errno == EINVAL || errno == EOPNOTSUPP || errno == ENOSYS))
-      return copy_by_hand(in, out, at, end);
+    if (done < 0 && (errno == EXDEV || errno == EINVAL || errno == EOPNOTSUPP || errno == ENOSYS)) {
+      if (int error = copy_by_hand(in, out, at, at + size); error != 0) return error;
+      done = size;
+    }
     if (done < 0) return errno;
     at += done;
   }
   return 0;
 }
 
-int copy_data(int in, int out, off_t size) {
+int copy_data(int in, int out, off_t size, const cancel_token* stop) {
   if (ioctl(out, FICLONE, in) == 0) return 0;
   if (ftruncate(out, size) != 0) return errno;
   for (off_t at = 0; at < size;) {
@@ -63,7 +69,7 @@ int copy_data(int in, int out, off_t size) {
     if (data < 0) data = at; // holes cannot be asked for here
     off_t hole = lseek(in, data, SEEK_HOLE);
     if (hole <= data) hole = size;
-    if (int error = copy_range(in, out, data, hole); error != 0) return error;
+    if (int error = copy_range(in, out, data, hole, stop); error != 0) return error;
     at = hole;
   }
   return 0;
@@ -115,7 +121,8 @@ std::pair<std::string, std::string> split(const std::string& path) {
 // The source may be in use, as a custom volume can be: entries that vanish between listing and opening are skipped.
 class tree_copier {
 public:
-  tree_copier(unique_fd target, bool keep_subvolumes) : root_{std::move(target)}, keep_subvolumes_{keep_subvolumes} {}
+  tree_copier(unique_fd target, bool keep_subvolumes, const copy_limits& limits)
+      : root_{std::move(target)}, keep_subvolumes_{keep_subvolumes}, limits_{limits} {}
 
   outcome<void> run(unique_fd source) {
     target_.reset(open_below(root_.get(), ".", O_RDONLY));
@@ -133,6 +140,8 @@ private:
   };
 
   outcome<unique_fd> copy(const tree_entry& entry) {
+    if (limits_.stop && limits_.stop->cancelled()) return stuck(entry.name, ECANCELED);
+    if (here_ == 0 && limits_.left_out == entry.name) return unique_fd{};
     struct stat facts;
     if (fstatat(entry.parent, entry.name, &facts, AT_SYMLINK_NOFOLLOW) != 0)
       return errno == ENOENT ? outcome<unique_fd>{} : stuck(entry.name);
@@ -211,7 +220,7 @@ private:
     // Before the first byte. Extents are shared between files that are alike in this only.
     bool is_disk = here_ == 0 && std::string_view{name} == root_disk_name;
     if (is_disk || is_cow_off(from)) turn_off_cow(to.get());
-    return copy_data(from, to.get(), facts.st_size);
+    return copy_data(from, to.get(), facts.st_size, limits_.stop);
   }
 
   int symbolic_link(int from, const char* name) const {
@@ -228,6 +237,7 @@ private:
 
   unique_fd root_, target_; // the top of the copy, and the directory of it that is being filled
   bool keep_subvolumes_;
+  copy_limits limits_;
   std::vector<place> places_{{0, "."}}; // the ancestors of `target_`, and all directories up to `last_linked_`
   size_t here_ = 0, last_linked_ = 0;
   std::map<std::pair<dev_t, ino_t>, place> links_; // the first copy of each file that has several names
@@ -235,14 +245,8 @@ private:
 
 } // namespace
 
-outcome<void> copy_content(int source, int target) {
-  struct stat facts;
-  if (fstat(source, &facts) != 0) return stuck("a file");
-  int error = copy_data(source, target, facts.st_size);
-  return error == 0 ? outcome<void>{} : stuck("a file", error);
-}
-
-outcome<void> copy_tree(const std::string& source, const std::string& target, nested_subvolumes subvolumes) {
+outcome<void> copy_tree(const std::string& source, const std::string& target, nested_subvolumes subvolumes,
+ const copy_limits& limits) {
   auto [parent_path, name] = split(source);
   unique_fd parent{open(parent_path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
   unique_fd from{parent ? open_below(parent.get(), name.c_str(), O_RDONLY | O_NOATIME) : -1};
@@ -250,7 +254,7 @@ outcome<void> copy_tree(const std::string& source, const std::string& target, ne
   unique_fd to{open(target.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)}; // may be a mount point
   if (!to) return stuck(source.c_str());
   bool keep = subvolumes == nested_subvolumes::keep && is_on_btrfs(to.get());
-  return tree_copier{std::move(to), keep}.run(std::move(from));
+  return tree_copier{std::move(to), keep, limits}.run(std::move(from));
 }
 
 } // namespace troupe

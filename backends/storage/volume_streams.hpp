@@ -1,5 +1,6 @@
 #pragma once
 
+#include "backends/image/backup_layout.hpp"
 #include "backends/image/helper_call.hpp"
 #include "backends/instance/root_mount.hpp"
 #include "backends/storage/storage_driver.hpp"
@@ -20,30 +21,50 @@ struct stream_input {
   std::optional<helper_call::feed> feed = {}; // who fills it meanwhile
 };
 
-/// Streams that belong together, received one after the other: each says what its volume has besides the one before.
+/// A btrfs stream holds the whole volume, and counts as its files. ZFS has one stream for a VM's files and one for its
+/// disk.
+enum class stream_part : uint8_t { files, disk };
+
+/// Streams that belong together. They arrive part by part, and within a part oldest first: each holds what its volume
+/// has besides the one before.
 class stream_series {
 public:
   virtual ~stream_series() = default;
-  /// Fills a volume that is not there yet; it becomes visible when it is complete. What the stream is of is hostile.
-  /// Returns the backup.yaml that it held, if any: no volume of ours has one.
-  virtual outcome<std::optional<std::string>> receive(stream_input stream, const volume_id& into,
-                                                      const progress_sink& progress, const cancel_token* stop) = 0;
+  /// Fills a volume that is not there yet, which becomes visible with its last part. The content is hostile. `idmap`:
+  /// how the sender stores the IDs of its files. Returns the backup.yaml that it held, if any.
+  virtual outcome<std::optional<std::string>> receive(stream_input stream, stream_part part, const volume_id& into,
+                                                      const std::string& idmap, const progress_sink& progress,
+                                                      const cancel_token* stop) = 0;
+};
+
+struct stream_request {
+  const root_mount& volume;
+  const root_mount* base = nullptr; // the stream holds only what the volume has besides this one
+  stream_part part = stream_part::files;
+  std::string snapshot = {}; // its name; empty: the present state of an instance or volume
+  bool compressed = false;   // the receiver accepts blocks as they are stored
+};
+
+struct series_request {
+  backup_kind kind = backup_kind::container;
+  uint64_t bytes_max = 0;             // of one volume
+  config_map options = {};            // see volume_request
+  std::optional<volume_id> base = {}; // the snapshot that the first stream builds on
 };
 
 /// What drivers can do whose volumes travel in their backend's own form (`storage_traits::streams`). All calls block.
-/// Volumes are named as they are lent: only what does not change can be sent, a snapshot or a copy (`use_copy`).
+/// Only volumes that do not change can be sent: a snapshot or a copy (`use_copy`).
 class volume_streams {
 public:
   virtual ~volume_streams() = default;
-  /// `unsupported`: the volume has something that a stream cannot hold.
-  virtual outcome<void> check(const root_mount& volume) = 0;
+  /// In the order in which they are sent.
+  virtual std::vector<stream_part> parts_of(backup_kind kind) const = 0;
+  /// `unsupported`: the volume has something that a stream cannot hold, or does not descend from `base`.
+  virtual outcome<void> check(const root_mount& volume, const root_mount* base) = 0;
   /// How streams name the volume that they are of.
   virtual outcome<std::string> id_of(const root_mount& volume) = 0;
-  /// All of the volume, written to the descriptor; with a `base`, what it has besides that.
-  virtual outcome<std::unique_ptr<outgoing_stream>> send(const root_mount& volume, const root_mount* base,
-                                                         int into) = 0;
-  /// `bytes_max`: of the files of one volume. `machine`: they are of a virtual machine, its snapshots, too.
-  virtual std::unique_ptr<stream_series> receive(uint64_t bytes_max, bool machine) = 0;
+  virtual outcome<std::unique_ptr<outgoing_stream>> send(const stream_request& what, int into) = 0;
+  virtual std::unique_ptr<stream_series> receive(series_request what) = 0;
 };
 
 } // namespace troupe

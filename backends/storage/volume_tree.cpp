@@ -1,5 +1,7 @@
 #include "backends/storage/volume_tree.hpp"
 
+#include "backends/storage/root_disk.hpp"
+#include "messages/try.hpp"
 #include "backends/storage/pool_layout.hpp"
 #include "backends/storage/tree.hpp"
 
@@ -46,14 +48,29 @@ outcome<unique_fd> open_volume_mount(const root_mount& root) {
   return root.lower.empty() ? open_directory(root.path) : mount_overlay(root);
 }
 
-outcome<void> copy_between(storage_driver& from, const volume_id& source, storage_driver& to, const volume_id& target) {
-  auto root = from.use(source);
-  if (!root) return tl::unexpected{root.error()};
-  return to.fill_volume(target, [&](const std::string& directory) -> outcome<void> {
-    auto tree = open_volume_tree(*root);
-    if (!tree) return tl::unexpected{tree.error()};
-    return copy_tree(through(*tree) + "/.", directory, nested_subvolumes::keep);
-  });
+outcome<void> copy_files(const root_mount& from, const std::string& directory, nested_subvolumes subvolumes,
+                         const cancel_token* stop) {
+  auto tree = TRY(open_volume_tree(from));
+  return copy_tree(through(tree) + "/.", directory, subvolumes, {from.disk.empty() ? "" : root_disk_name, stop});
+}
+
+outcome<void> copy_contents(const root_mount& from, new_volume& into, const cancel_token* stop) {
+  if (!from.path.empty() && !into.directory().empty())
+    TRY(copy_files(from, into.directory(), nested_subvolumes::keep, stop));
+  //IDMAP
+  if (from.disk.empty()) return {};
+  auto source = TRY(open_disk_at_rest(from.disk, false));
+  auto target = TRY(into.create_disk(TRY(disk_size(source))));
+  return copy_disk(source, target, stop);
+}
+
+outcome<void> copy_between(storage_driver& from, const volume_id& source, storage_driver& to, const volume_id& target,
+                           volume_request request, const cancel_token* stop) {
+  auto root = TRY(from.use(source));
+  request.is_vm = !root.disk.empty();
+  if (request.size == 0 && !request.is_vm && to.traits().mounts) request.content = TRY(from.usage(source));
+  return to.fill_volume(
+      target, [&](new_volume& into) { return copy_contents(root, into, stop); }, request);
 }
 
 } // namespace troupe

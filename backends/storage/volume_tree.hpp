@@ -1,5 +1,6 @@
 #pragma once
 
+#include "backends/storage/tree.hpp"
 #include "backends/storage/storage_driver.hpp"
 #include "messages/unique_fd.hpp"
 
@@ -13,7 +14,14 @@ outcome<unique_fd> open_volume_tree(const root_mount& root);
 /// written.
 outcome<unique_fd> open_volume_mount(const root_mount& root);
 
+/// Copies the files of a volume into an empty directory, without its disk.
+outcome<void> copy_files(const root_mount& from, const std::string& directory, nested_subvolumes subvolumes,
+                         const cancel_token* stop = nullptr);
+/// Copies its files and its disk.
+outcome<void> copy_contents(const root_mount& from, new_volume& into, const cancel_token* stop = nullptr);
+
 /// Copies a volume from one pool to another. What exists in `to` already stays; a crash leaves nothing that is visible.
-outcome<void> copy_between(storage_driver& from, const volume_id& source, storage_driver& to, const volume_id& target);
+outcome<void> copy_between(storage_driver& from, const volume_id& source, storage_driver& to, const volume_id& target,
+                           volume_request request = {}, const cancel_token* stop = nullptr);
 
 } // namespace troupe

@@ -1,9 +1,9 @@
 #include "backends/transfer/received_volume.hpp"
 
+#include "messages/try.hpp"
 #include "backends/image/image_files.hpp"
 #include "backends/image/unpack_rules.hpp"
 #include "backends/storage/pool_layout.hpp"
-#include "backends/storage/root_disk.hpp"
 
 #include <cerrno>
 #include <fcntl.h>
@@ -20,7 +20,6 @@ bool is_file(const unique_fd& volume, const char* name) {
 
 // Files that QEMU is given: a device node of that name would be the host's.
 outcome<void> check_machine(const unique_fd& volume) {
-  if (!is_file(volume, root_disk_name)) return fail(fault::invalid, "The received volume has no disk");
   if (!is_file(volume, "nvram") && faccessat(volume.get(), "nvram", F_OK, AT_SYMLINK_NOFOLLOW) == 0)
     return fail(fault::invalid, "The firmware variables in the received volume are not a regular file");
   return {};
@@ -33,11 +32,19 @@ outcome<void> check_container(const unique_fd& volume) {
 
 } // namespace
 
-outcome<std::optional<std::string>> settle_received(const std::string& directory, bool machine) {
+outcome<void> check_received(const std::string& directory, backup_kind kind) {
+  if (!layout_of(kind).is_instance) return {};
+  auto volume = TRY(open_directory(directory));
+  return kind == backup_kind::machine ? check_machine(volume) : check_container(volume);
+}
+
+outcome<std::optional<std::string>> settle_received(const std::string& directory, backup_kind kind,
+                                                    const std::string& idmap) {
+  TRY(check_received(directory, kind));
+  (void)idmap; //IDMAP
+  if (!layout_of(kind).is_instance) return std::nullopt;
   auto volume = open_directory(directory);
   if (!volume) return tl::unexpected{volume.error()};
-  if (auto good = machine ? check_machine(*volume) : check_container(*volume); !good)
-    return tl::unexpected{good.error()};
   unique_fd file{openat(volume->get(), "backup.yaml", O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)};
   if (!file && errno == ENOENT) return std::nullopt;
   struct stat facts {};

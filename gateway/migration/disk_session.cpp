@@ -1,11 +1,11 @@
 #include "gateway/migration/disk_session.hpp"
 
+#include "backends/storage/root_disk.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
 #include <algorithm>
 #include <cerrno>
-#include <sys/stat.h>
 #include <unistd.h>
 
 namespace troupe {
@@ -32,16 +32,10 @@ uint64_t place_of(std::string_view text) {
   return out;
 }
 
-outcome<uint64_t> size_of(const unique_fd& disk) {
-  struct stat facts {};
-  if (::fstat(disk.get(), &facts) != 0) return fail_errno(errno, "Cannot get the size of the disk");
-  return static_cast<uint64_t>(facts.st_size);
-}
-
 } // namespace
 
 outcome<void> send_disk(message_channel& over, const unique_fd& disk, bool sparse, const disk_progress& moved) {
-  auto size = TRY(size_of(disk));
+  auto size = TRY(disk_size(disk));
   for (uint64_t at = 0; at < size;) {
     if (sparse) {
       auto data = ::lseek(disk.get(), static_cast<off_t>(at), SEEK_DATA);
@@ -64,7 +58,7 @@ outcome<void> send_disk(message_channel& over, const unique_fd& disk, bool spars
 }
 
 outcome<void> receive_disk(message_channel& over, const unique_fd& disk, bool sparse, const disk_progress& moved) {
-  auto size = TRY(size_of(disk));
+  auto size = TRY(disk_size(disk));
   for (uint64_t at = 0;;) {
     auto piece = TRY(over.receive(silence_max));
     if (piece.ends_part()) return {};

@@ -19,28 +19,47 @@ constexpr std::chrono::minutes verdict_time{30};               // the target may
 constexpr std::chrono::seconds start_time{120}, take_time{60}; // for QEMU; for the target's records
 constexpr size_t answer_bytes_max = 1 << 20;
 
-// There are things that a guest may have made in its volume and streams cannot hold.
-bool can_stream(const outgoing& what) {
+struct sent_volume {
+  std::string snapshot; // empty: the instance
+  root_mount volume;
+};
+
+// The snapshots, and then the instance as it is at this moment. Empty if streams cannot hold them: a guest may have
+// nested subvolumes, or the snapshots may not descend from each other.
+outcome<std::vector<sent_volume>> volumes_for_streams(const outgoing& what) {
   auto* streams = what.driver->streams();
-  if (!streams) return false;
-  auto whole = [&](const volume_id& volume) {
-    auto lent = what.driver->use(volume);
-    return lent && streams->check(*lent);
-  };
-  return whole(what.volume) &&
-         std::all_of(what.snapshots.begin(), what.snapshots.end(), [&](auto& each) { return whole(each.second); });
+  std::vector<sent_volume> out;
+  if (!streams || what.live()) return out;
+  bool are_fixed = layout_of(what.kind()).is_instance; // custom snapshots that an older release took are writable
+  for (auto& [offer, id] : what.snapshots)
+    out.push_back({offer.name, TRY(are_fixed ? what.driver->use(id) : what.driver->use_copy(id))});
+  out.push_back({"", TRY(what.driver->use_copy(what.volume))});
+  for (size_t i = 0; i < out.size(); ++i)
+    if (!streams->check(out[i].volume, i > 0 ? &out[i - 1].volume : nullptr)) return std::vector<sent_volume>{};
+  return out;
 }
 
-transfer_header offer_of(const outgoing& what) {
+outcome<std::string> idmap_of(const outgoing& what, const volume_id& id) {
+  if (layout_of(what.kind()).has_disk) return "[]";
+  auto root = TRY(what.driver->use(id));
+  return "[]"; //IDMAP
+}
+
+outcome<transfer_header> offer_of(const outgoing& what, bool has_streams) {
   transfer_header out;
-  if (!what.live() && can_stream(what)) out.streams = what.driver->traits().streams;
-  out.by_disk = what.is_machine();
+  if (has_streams) out.streams = what.driver->traits().streams;
+  out.compressed_streams = true;
+  out.by_disk = layout_of(what.kind()).has_disk;
   out.index_version = index_version_max;
   out.confirmed = true;
+  out.idmap = TRY(idmap_of(what, what.volume));
   for (auto& [offer, volume] : what.snapshots) {
     out.snapshot_names.push_back(offer.name);
-    out.snapshots.push_back(offer);
+    auto& config = out.snapshots.emplace_back(offer).config;
+    if (auto idmap = TRY(idmap_of(what, volume)); idmap != "[]" || out.idmap != "[]") config[idmap_key(what.kind())] = idmap;
   }
+  if (out.by_disk) out.disk_size = TRY(root_disk_size(TRY(what.driver->use(what.volume)).disk));
+  if (what.live()) out.machine = TRY(machine_states::of(*what.runner)->describe(instance_key(what.project, what.name)));
   return out;
 }
 
@@ -113,8 +132,9 @@ private:
 /// A running container is sent from a snapshot where its pool has them, unless that would lack nested subvolumes.
 outcome<void> send_container(const outgoing& what, tree_sender& trees, rsync_session session) {
   if (!what.runs) return trees.send(what.driver->use(what.volume), std::move(session), false);
-  if (what.driver->traits().snapshots && can_stream(what))
-    return trees.send(what.driver->use_copy(what.volume), std::move(session), false);
+  auto* streams = what.driver->streams();
+  bool is_whole = what.driver->traits().mounts || (streams && streams->check(TRY(what.driver->use(what.volume)), nullptr));
+  if (what.driver->traits().snapshots && is_whole) return trees.send(what.driver->use_copy(what.volume), std::move(session), false);
   session.on_vanished = [&what]() -> outcome<void> {
     if (what.allow_inconsistent) return {};
     return fail(fault::backend_failed, "Files of the running instance were deleted while it was copied; stop it, copy "
@@ -124,61 +144,58 @@ outcome<void> send_container(const outgoing& what, tree_sender& trees, rsync_ses
 }
 
 /// What is beside a machine's disk, and the disk unless it follows in another way.
-outcome<void> send_machine_volume(const outcome<root_mount>& volume, rsync_session session, bool sparse, bool with_disk,
+outcome<void> send_machine_volume(backup_kind kind, const outcome<root_mount>& volume, rsync_session session, bool sparse, bool with_disk,
                                   message_channel& data) {
   if (!volume) return tl::unexpected{volume.error()};
   auto disk = open_disk_at_rest(volume->disk, with_disk);
-  auto folder = open_directory(volume->path);
   if (!disk) return tl::unexpected{disk.error()};
+  if (kind == backup_kind::disk) return send_disk(data, *disk, sparse, session.moved);
+  auto folder = open_directory(volume->path);
   if (!folder) return tl::unexpected{folder.error()};
   session.options.push_back("--exclude=/" + std::string{root_disk_name});
   if (auto sent = session.run(rsync_session::way::send, std::move(*folder), data); !sent) return sent;
   return with_disk ? send_disk(data, *disk, sparse, session.moved) : outcome<void>{};
 }
 
-struct part {
-  std::string snapshot; // empty: the instance
-  root_mount volume;
-};
-
-// The instance as it is at this moment, and its snapshots before it.
-outcome<std::vector<part>> parts_of(const outgoing& what) {
-  std::vector<part> out;
-  auto copy = what.driver->use_copy(what.volume);
-  if (!copy) return tl::unexpected{copy.error()};
-  for (auto& [offer, volume] : what.snapshots) {
-    auto lent = what.driver->use(volume);
-    if (!lent) return tl::unexpected{lent.error()};
-    out.push_back({offer.name, std::move(*lent)});
-  }
-  out.push_back({"", std::move(*copy)});
-  return out;
-}
-
-outcome<void> send_list(message_channel& data, volume_streams& streams, const std::vector<part>& parts) {
+outcome<void> send_subvolume_list(message_channel& data, volume_streams& streams, const std::vector<sent_volume>& volumes) {
   auto list = nlohmann::json::array();
-  for (auto& each : parts) {
-    auto uuid = streams.id_of(each.volume);
-    if (!uuid) return tl::unexpected{uuid.error()};
-    list.push_back({{"path", "/"}, {"snapshot", each.snapshot}, {"readonly", !each.snapshot.empty()}, {"uuid", *uuid}});
+  for (auto& each : volumes) {
+    auto uuid = TRY(streams.id_of(each.volume));
+    list.push_back({{"path", "/"}, {"snapshot", each.snapshot}, {"readonly", !each.snapshot.empty()}, {"uuid", uuid}});
   }
   if (data.send(nlohmann::json{{"subvolumes", list}}.dump()) && data.end_part()) return {};
   return fail(fault::backend_failed, "The other server has closed the connection");
 }
 
+// Returns for each volume whether the target of a refresh has it already.
+outcome<std::vector<bool>> exchange_guids(message_channel& data, volume_streams& streams, const std::vector<sent_volume>& volumes, bool refresh) {
+  snapshot_guids ours;
+  for (auto& each : volumes)
+    if (!each.snapshot.empty()) ours.emplace_back(each.snapshot, TRY(streams.id_of(each.volume)));
+  TRY(send_guids(data, ours));
+  auto theirs = refresh ? TRY(receive_guids(data)) : snapshot_guids{};
+  std::vector<bool> out(volumes.size());
+  for (size_t i = 0; i < ours.size(); ++i) out[i] = std::ranges::count(theirs, ours[i].second, &snapshot_guids::value_type::second) > 0;
+  return out;
+}
+
 // Each as what it has besides the one before.
-outcome<void> send_streams(const outgoing& what, message_channel& data, const transfer_progress& progress) {
+outcome<void> send_streams(const outgoing& what, const transfer_header& answer, const std::vector<sent_volume>& volumes,
+                           message_channel& data, const transfer_progress& progress) {
   auto& streams = *what.driver->streams();
-  auto parts = parts_of(what);
-  if (!parts) return tl::unexpected{parts.error()};
-  if (auto sent = send_list(data, streams, *parts); !sent) return sent;
-  const root_mount* base = nullptr;
-  for (auto& each : *parts) {
-    auto name = each.snapshot.empty() ? what.name : what.name + "/" + each.snapshot;
-    auto sent = send_part(data, streams, each.volume, base, [&](uint64_t bytes) { progress(name, bytes); });
-    if (!sent) return sent;
-    base = &each.volume;
-  }
+  std::vector<bool> is_there(volumes.size());
+  if (answer.streams == "zfs")
+    is_there = TRY(exchange_guids(data, streams, volumes, answer.refresh));
+  else
+    TRY(send_subvolume_list(data, streams, volumes));
+  for (auto part : streams.parts_of(what.kind()))
+    for (size_t i = 0; i < volumes.size(); ++i) {
+      if (is_there[i]) continue;
+      auto& [snapshot, volume] = volumes[i];
+      auto name = snapshot.empty() ? what.name : what.name + "/" + snapshot;
+      stream_request stream{volume, i > 0 ? &volumes[i - 1].volume : nullptr, part, snapshot, answer.compressed_streams};
+      TRY(send_part(data, streams, stream, [&](uint64_t bytes) { progress(name, bytes); }));
+    }
   return {};
 }
 
@@ -192,20 +209,20 @@ outcome<void> send_by_rsync(const outgoing& what, const transfer_header& answer,
   auto features = common(answer);
   auto& progress = report.progress;
   rsync_session session{rsync, features.options(), {}};
+  bool has_disk = layout_of(what.kind()).has_disk;
   tree_sender trees{answer, data, report};
   for (auto& [offer, volume] : what.snapshots) {
     if (!is_wanted(answer, offer.name)) continue;
     session.moved = [&, name = what.name + "/" + offer.name](uint64_t bytes) { progress(name, bytes); };
-    auto sent = what.is_machine()
-                    ? send_machine_volume(what.driver->use(volume), session, features.sparse_disk, true, data)
+    auto sent = has_disk ? send_machine_volume(what.kind(), what.driver->use(volume), session, features.sparse_disk, true, data)
                     : trees.send(what.driver->use(volume), session, false);
     if (!sent) return sent;
   }
   session.moved = [&](uint64_t bytes) { progress(what.name, bytes); };
-  if (!what.is_machine()) return send_container(what, trees, session);
+  if (!has_disk) return send_container(what, trees, session);
   if (what.live()) session.on_vanished = [] { return outcome<void>{}; }; // its disk and memory follow in another way
   bool as_it_is = what.live() || !what.driver->traits().snapshots;       // else it may run
-  return send_machine_volume(as_it_is ? what.driver->use(what.volume) : what.driver->use_copy(what.volume), session,
+  return send_machine_volume(what.kind(), as_it_is ? what.driver->use(what.volume) : what.driver->use_copy(what.volume), session,
                              features.sparse_disk, !what.live(), data);
 }
 
@@ -238,31 +255,24 @@ outcome<void> await_verdict(transfer_link& to, const outgoing& what) {
 outcome<void> send_instance(transfer_link& to, const outgoing& what, const std::string& rsync, loop& on,
                             const send_report& report) {
   auto& control = to.control();
-  auto offer = offer_of(what);
-  if (what.is_machine()) {
-    auto size = what.driver->use(what.volume).and_then([](auto&& volume) { return root_disk_size(volume.disk); });
-    if (!size) return tl::unexpected{size.error()};
-    offer.disk_size = *size;
-  }
-  if (what.live()) {
-    auto machine = machine_states::of(*what.runner)->describe(instance_key(what.project, what.name));
-    if (!machine) return tl::unexpected{machine.error()};
-    offer.machine = std::move(*machine);
-  }
+  auto offer = TRY(offer_of(what, !TRY(volumes_for_streams(what)).empty()));
   if (!control.send(encode(offer))) return fail(fault::backend_failed, "The other server has closed the connection");
   auto reply = control.receive(header_time);
   if (!reply) return tl::unexpected{reply.error()};
   auto answer = decode_header(reply->data);
   if (!answer) return tl::unexpected{answer.error()};
-  bool by_streams = !offer.streams.empty() && answer->streams == offer.streams && !answer->refresh;
-  if (!by_streams && !(what.is_machine() ? answer->by_disk : answer->by_rsync))
+  bool by_streams = !offer.streams.empty() && answer->streams == offer.streams && (!answer->refresh || offer.streams == "zfs");
+  if (!by_streams && !(offer.by_disk ? answer->by_disk : answer->by_rsync))
     return fail(fault::unsupported, "The other server does not support rsync");
   if (answer->moves) TRY(report.moves());
-  if (bool may_be_lxd = !answer->confirmed; may_be_lxd && what.volume.kind != "snapshots")
+  if (bool may_be_lxd = !answer->confirmed; may_be_lxd && (what.volume.kind == "containers" || what.volume.kind == "virtual-machines"))
     TRY(what.driver->use(what.volume).and_then([](auto&& volume) { return link_tpm_states(volume.written()); }));
   if (answer->index_version > 0)
     if (auto sent = send_index(to.data(), what); !sent) return sent;
-  auto sent = by_streams ? send_streams(what, to.data(), report.progress)
+  // The copy is taken only now, after a move has paused the instance.
+  auto volumes = by_streams ? TRY(volumes_for_streams(what)) : std::vector<sent_volume>{};
+  if (by_streams && volumes.empty()) return fail(fault::busy, "The volume has changed so that streams cannot hold it; try again");
+  auto sent = by_streams ? send_streams(what, *answer, std::exchange(volumes, {}), to.data(), report.progress)
                          : send_by_rsync(what, *answer, rsync, to.data(), report);
   if (sent && answer->confirmed && !to.accept())
     return fail(fault::backend_failed, "The other server has closed the connection");

@@ -1,10 +1,12 @@
 #include "gateway/migration/stream_session.hpp"
 
+#include "messages/json_read.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
 #include <cerrno>
 #include <fcntl.h>
+#include <nlohmann/json.hpp>
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -31,10 +33,9 @@ outcome<void> pass_on(int from, message_channel& over, const moved_bytes& moved)
 
 } // namespace
 
-outcome<void> send_part(message_channel& over, volume_streams& streams, const root_mount& volume,
-                        const root_mount* base, const moved_bytes& moved) {
+outcome<void> send_part(message_channel& over, volume_streams& streams, const stream_request& what, const moved_bytes& moved) {
   auto [ours, theirs] = TRY(make_pipe());
-  auto sending = streams.send(volume, base, theirs.get());
+  auto sending = streams.send(what, theirs.get());
   theirs.reset(); // or its end would never come
   if (!sending) return tl::unexpected{sending.error()};
   TRY(pass_on(ours.get(), over, moved));
@@ -42,7 +43,7 @@ outcome<void> send_part(message_channel& over, volume_streams& streams, const ro
   return over.end_part() ? outcome<void>{} : gone();
 }
 
-outcome<void> receive_part_into(stream_series& series, const volume_id& into, message_channel& over,
+outcome<void> receive_part_into(stream_series& series, stream_part part, const volume_id& into, const std::string& idmap, message_channel& over,
                                 const moved_bytes& moved) {
   auto [ours, theirs] = TRY(make_socket_pair());
   bool ended = false;
@@ -61,9 +62,24 @@ outcome<void> receive_part_into(stream_series& series, const volume_id& into, me
       return std::move(next.data);
     }
   };
-  auto came = series.receive({std::move(theirs), std::move(feed)}, into, nullptr, nullptr);
+  auto came = series.receive({std::move(theirs), std::move(feed)}, part, into, idmap, nullptr, nullptr);
   if (!came) return tl::unexpected{came.error()};
   return ended ? outcome<void>{} : fail(fault::invalid, "The other server's stream has no end marker");
+}
+
+outcome<void> send_guids(message_channel& over, const snapshot_guids& snapshots) {
+  auto list = nlohmann::json::array();
+  for (auto& [name, guid] : snapshots) list.push_back({{"name", name}, {"guid", guid}});
+  return over.send(nlohmann::json{{"snapshot_datasets", list}}.dump()) && over.end_part() ? outcome<void>{} : gone();
+}
+
+outcome<snapshot_guids> receive_guids(message_channel& over) try {
+  auto json = TRY(parse_json_text(TRY(over.receive_part(silence_max, 16 << 20))));
+  snapshot_guids out;
+  for (auto& each : json.at("snapshot_datasets")) out.emplace_back(each.at("name"), each.at("guid"));
+  return out;
+} catch (const nlohmann::json::exception&) {
+  return fail(fault::invalid, "The other server's list of snapshots cannot be parsed");
 }
 
 } // namespace troupe

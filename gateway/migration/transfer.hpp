@@ -1,5 +1,6 @@
 #pragma once
 
+#include "backends/image/backup_layout.hpp"
 #include "actors/instances/move_guard.hpp"
 #include "actors/records/root_volumes.hpp"
 #include "actors/storage/pools.hpp"
@@ -22,6 +23,15 @@ struct transfer_notes {
   std::map<std::string, volume_notes> snapshots;
 };
 
+inline backup_kind kind_of_volume(const volume_id& id, bool is_vm) {
+  if (id.kind == "custom" || id.kind == "disks") return id.kind == "disks" ? backup_kind::disk : backup_kind::volume;
+  return is_vm || id.kind == "virtual-machines" ? backup_kind::machine : backup_kind::container;
+}
+/// In the config of an offered snapshot: how the IDs of its files are stored.
+inline std::string idmap_key(backup_kind kind) {
+  return layout_of(kind).is_instance ? "volatile.last_state.idmap" : "volatile.idmap.last";
+}
+
 /// What a source sends, all of it found before the first byte.
 struct outgoing {
   driver_ptr driver;
@@ -37,6 +47,7 @@ struct outgoing {
   bool may_pause = false;          // a running instance, if the target reports a move
   bool departs = false;            // to another member: the records say where it goes on
   bool is_machine() const { return type == schema::InstanceType::VIRTUAL_MACHINE; }
+  backup_kind kind() const { return kind_of_volume(volume, is_machine()); }
   bool live() const { return runner != nullptr; }
 };
 

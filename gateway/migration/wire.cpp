@@ -5,12 +5,13 @@
 #include "migration.pb.h"
 
 #include <algorithm>
+#include <nlohmann/json.hpp>
 
 namespace troupe {
 namespace {
 
 constexpr size_t peer_message_max = 500;
-constexpr std::string_view btrfs = "btrfs";        // the only streams that both sides know so far
+constexpr std::string_view btrfs = "btrfs", zfs = "zfs";
 constexpr int no_processes = 2, machine_state = 3; // what comes along of what runs
 
 int64_t ns_of(int64_t seconds) { return seconds <= 0 || seconds > last_second ? 0 : time_of_seconds(seconds); }
@@ -65,6 +66,26 @@ offered_snapshot read_offer(const wire::SnapshotOffer& from) {
   return out;
 }
 
+// The fields are signed, and IDs are not.
+void fill_idmap(wire::Header& into, const std::string& idmap) {
+  for (auto& range : nlohmann::json::parse(idmap)) {
+    auto* added = into.add_idmap();
+    added->set_isuid(range["Isuid"]);
+    added->set_isgid(range["Isgid"]);
+    added->set_hostid(static_cast<int32_t>(range["Hostid"].get<uint32_t>()));
+    added->set_nsid(static_cast<int32_t>(range["Nsid"].get<uint32_t>()));
+    added->set_maprange(static_cast<int32_t>(range["Maprange"].get<uint32_t>()));
+  }
+}
+
+std::string read_idmap(const wire::Header& from) {
+  auto out = nlohmann::json::array();
+  for (auto& range : from.idmap())
+    out.push_back({{"Isuid", range.isuid()}, {"Isgid", range.isgid()}, {"Hostid", static_cast<uint32_t>(range.hostid())},
+                   {"Nsid", static_cast<uint32_t>(range.nsid())}, {"Maprange", static_cast<uint32_t>(range.maprange())}});
+  return out.dump();
+}
+
 /// Their words go into our records and logs.
 std::string harmless(std::string_view text) {
   std::string out{text.substr(0, peer_message_max)};
@@ -86,7 +107,7 @@ std::vector<std::string> rsync_features::options() const {
 
 std::string encode(const transfer_header& header) {
   wire::Header out;
-  out.set_transport(header.streams == btrfs ? wire::BTRFS : header.by_disk ? wire::BLOCK_AND_RSYNC : wire::RSYNC);
+  out.set_transport(header.streams == btrfs ? wire::BTRFS : header.streams == zfs ? wire::ZFS : header.by_disk ? wire::BLOCK_AND_RSYNC : wire::RSYNC);
   if (header.disk_size > 0) out.set_disk_size(static_cast<int64_t>(header.disk_size));
   if (!header.machine.empty()) {
     out.set_processes(machine_state);
@@ -98,6 +119,11 @@ std::string encode(const transfer_header& header) {
     features->set_subvolumes(true);
     features->set_uuids(true);
   }
+  if (header.streams == zfs) {
+    out.mutable_zfs()->set_compress(header.compressed_streams);
+    out.mutable_zfs()->set_header(true);
+  }
+  fill_idmap(out, header.idmap);
   for (auto& name : header.snapshot_names) out.add_snapshot_names(name);
   for (auto& each : header.snapshots) fill_offer(*out.add_snapshots(), each);
   out.set_predump(false);
@@ -129,9 +155,12 @@ outcome<transfer_header> decode_header(std::string_view bytes) {
   else if (in.has_processes() && in.processes() != no_processes)
     return fail(fault::unsupported, "Live migration of containers is not supported; use --stateless");
   out.by_disk = in.transport() == wire::BLOCK_AND_RSYNC;
+  out.has_other_streams = in.transport() == wire::ZFS || in.transport() == wire::RBD || in.transport() == wire::RBD_AND_RSYNC;
   out.disk_size = in.disk_size() > 0 ? static_cast<uint64_t>(in.disk_size()) : 0;
   out.by_rsync = in.transport() == wire::RSYNC || in.has_rsync();
   if (in.transport() == wire::BTRFS && in.btrfs().header() && in.btrfs().subvolumes()) out.streams = btrfs;
+  if (in.transport() == wire::ZFS && in.zfs().header()) out.streams = zfs;
+  out.compressed_streams = in.zfs().compress();
   out.features_named = in.has_rsync() && in.rsync().bidirectional();
   out.features = {in.rsync().xattrs(), in.rsync().delete_(), in.rsync().compress(), in.rsync().links_and_acls(),
                   in.rsync().sparse_disk()};
@@ -140,7 +169,7 @@ outcome<transfer_header> decode_header(std::string_view bytes) {
   out.refresh = in.refresh();
   out.confirmed = in.confirmed();
   out.moves = in.moves();
-  out.shifted_ids = in.idmap_size() > 0;
+  out.idmap = read_idmap(in);
   out.index_version = in.index_version();
   return out;
 }

@@ -18,6 +18,7 @@ struct transfer_header {
   bool by_rsync = true;     // can be
   std::string streams = {}; // whose (storage_traits::streams): offered before rsync, or taken
   bool by_disk = false;     // of a virtual machine: rsync for what is beside its disk, then the disk
+  bool has_other_streams = false; // then the offer does not say whether a disk follows
   uint64_t disk_size = 0;
   std::string machine = {}; // one that runs on the way, as `machine_states` describes it
   rsync_features features;
@@ -27,7 +28,8 @@ struct transfer_header {
   bool refresh = false;
   bool confirmed = false;   // the sender confirms what it has sent: see migration.proto
   bool moves = false;       // in the answer: the client will delete the instance at the source
-  bool shifted_ids = false; // files have other ids than the container sees
+  std::string idmap = "[]"; // how the IDs of a container's files are stored, as in volatile.last_state.idmap
+  bool compressed_streams = false;
   unsigned index_version = 0;
 };
 

@@ -18,7 +18,7 @@ std::string pool_json(const rest_request& from, const snapshot& records, const p
   std::string out = "{";
   pool.read([&](schema::PoolSpec::Reader p) {
     write_json_fields(out, p);
-    write_presence(out, records, {table::pools, text(p.getName())});
+    write_presence(out, records, {table::pools, text(p.getName())}, from.with().pools->is_available(view(p.getName())));
     write_used_by(out, from.head->who, users_of_pool(records, view(p.getName())));
   });
   return out + "}";

@@ -5,7 +5,7 @@
 #include "actors/config/project_keys.hpp"
 #include "actors/config/server_keys.hpp"
 #include "actors/resources/hooks.hpp"
-#include "actors/storage/volume_keys.hpp"
+#include "actors/storage/volume_options.hpp"
 #include "backends/sink/sink_config.hpp"
 #include "backends/storage/storage_drivers.hpp"
 #include "messages/entitlements.hpp"
@@ -65,7 +65,7 @@ json all_configs() {
   for (auto& driver : storage_drivers()) {
     auto& sections = out["storage-" + std::string{driver.traits.name}];
     add_keys(sections["pool-conf"], pool_keys(driver));
-    add_keys(sections["volume-conf"], volume_keys.keys);
+    add_keys(sections["volume-conf"], volume_keys_of(driver.traits.name));
   }
   for (auto& kind : device_kinds())
     if (!kind.options.empty()) add_keys(out[entity_of(kind.kind)]["device-conf"], kind.options);

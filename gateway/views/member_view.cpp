@@ -126,7 +126,7 @@ std::string own_state_json(const services& with) {
   return out.dump();
 }
 
-void write_presence(std::string& out, const snapshot& records, const record_key& thing) {
+void write_presence(std::string& out, const snapshot& records, const record_key& thing, bool is_available) {
   bool is_made = records.get(thing.first, thing.second).has_value(), is_missed = false;
   std::vector<std::string> locations;
   if (!is_clustered(records)) locations.push_back(own_location(records));
@@ -138,7 +138,7 @@ void write_presence(std::string& out, const snapshot& records, const record_key&
     is_missed |= !has && one.online && one.state != member_state::JOINING;
   }
   write_json_name(out, "status");
-  write_json_string(out, !is_made ? "Pending" : is_missed ? "Errored" : "Created");
+  write_json_string(out, !is_made ? "Pending" : !is_available ? "Unavailable" : is_missed ? "Errored" : "Created");
   write_string_list(out, "locations", locations);
 }
 

@@ -12,7 +12,7 @@ std::vector<message<schema::ClusterMember>> show_members(const services& with, c
 std::string own_state_json(const services& with);
 
 /// Appends `status` and `locations` of a pool or a network.
-void write_presence(std::string& out, const snapshot& records, const record_key& thing);
+void write_presence(std::string& out, const snapshot& records, const record_key& thing, bool is_available = true);
 /// Pools or networks that members have been given their own keys for, and that are not made yet: key -> type.
 config_map pending_things(const snapshot& records, table where);
 

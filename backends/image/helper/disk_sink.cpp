@@ -1,5 +1,8 @@
 #include "backends/image/helper/disk_sink.hpp"
 
+#include "backends/image/disk_records.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 #include "backends/storage/overlay_marks.hpp"
 
 #include <algorithm>
@@ -162,14 +165,14 @@ outcome<void> disk_sink::node(const placement& at, const attributes& attrs) {
 }
 
 outcome<void> disk_sink::begin_file(const placement& at, uint64_t size) {
-  auto parent = make_way(at);
-  if (!parent) return tl::unexpected{parent.error()};
-  file_.reset(openat(*parent, name_of(at.path).data(), O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600));
-  if (!file_) return failed("create", at.path);
   file_path_ = at.path;
   file_size_ = size;
   file_end_ = 0;
-  sparse_ = at.path == root_disk_name;
+  sparse_ = at.path == root_disk_name && (is_image_ || tree_);
+  if (passes_on()) return write_at(0, "", 0);
+  auto parent = TRY(make_way(at));
+  file_.reset(openat(parent, name_of(at.path).data(), O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600));
+  if (!file_) return failed("create", at.path);
   if (sparse_) turn_off_cow(file_.get());
   return {};
 }
@@ -191,6 +194,11 @@ outcome<void> disk_sink::write(uint64_t offset, const char* data, size_t size) {
 }
 
 outcome<void> disk_sink::write_at(uint64_t offset, const char* data, size_t size) {
+  if (passes_on()) {
+    disk_record record{*tree_, file_size_, offset, size};
+    TRY(write_all(disk_records_fd, {reinterpret_cast<const char*>(&record), sizeof record}, "the disk"));
+    return write_all(disk_records_fd, {data, size}, "the disk");
+  }
   while (size > 0) {
     auto n = pwrite(file_.get(), data, size, static_cast<off_t>(offset));
     if (n < 0 && errno == EINTR) continue;
@@ -204,6 +212,7 @@ outcome<void> disk_sink::write_at(uint64_t offset, const char* data, size_t size
 }
 
 outcome<void> disk_sink::end_file(const attributes& attrs) {
+  if (passes_on()) return {};
   if (file_end_ < file_size_ && ftruncate(file_.get(), static_cast<off_t>(file_size_)) != 0)
     return failed("extend", file_path_);
   // The disk may start while we decompress; the final sync then finds little left to do.
@@ -222,7 +231,6 @@ outcome<void> disk_sink::finish() {
     if (!fd) return tl::unexpected{fd.error()};
     if (futimens(fd->get(), times) != 0) return failed("set the times of", path);
   }
-  if (syncfs(root_.get()) != 0) return failed("write to disk", "the image");
   return {};
 }
 

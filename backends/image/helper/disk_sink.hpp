@@ -13,6 +13,8 @@ class disk_sink final : public tree_sink {
 public:
   /// An image that has whiteouts or overlayfs's attributes gets the file `no_layer_name` (overlay_marks.hpp).
   disk_sink(unique_fd root, bool is_image) : root_{std::move(root)}, is_image_{is_image} {}
+  /// The disk is written as records of that tree (disk_records.hpp), and not as a file.
+  void pass_on_disk(uint64_t tree) { tree_ = tree; }
   bool wants_data(std::string_view) const noexcept override { return true; }
   outcome<void> directory(const placement& at, const attributes& attrs) override;
   outcome<void> symlink(const placement& at, const attributes& attrs) override;
@@ -27,6 +29,7 @@ private:
   outcome<unique_fd> open_beneath(const std::string& path);
   outcome<int> parent_of(const std::string& path);
   outcome<void> write_at(uint64_t offset, const char* data, size_t size);
+  bool passes_on() const { return sparse_ && tree_; }
   outcome<int> make_way(const placement& at); // the parent, with an earlier entry of that name removed
   outcome<void> mark_no_layer();
   using xattr_setter = std::function<int(const std::string& name, const std::string& value)>;
@@ -36,6 +39,7 @@ private:
 
   unique_fd root_;
   const bool is_image_;
+  std::optional<uint64_t> tree_;
   unique_fd parent_; // of the last entry: entries come in runs
   std::string parent_path_;
   std::vector<std::pair<std::string, timespec>> times_; // of directories: set at the end, filling them changes them

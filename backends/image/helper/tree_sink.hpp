@@ -37,7 +37,7 @@ public:
   virtual outcome<void> begin_file(const placement& at, uint64_t size) = 0;
   virtual outcome<void> write(uint64_t offset, const char* data, size_t size) = 0;
   virtual outcome<void> end_file(const attributes& attrs) = 0;
-  /// Everything came: settle times, put it on disk.
+  /// Everything came: settle times. The daemon syncs the volume.
   virtual outcome<void> finish() = 0;
 };
 

@@ -1,19 +1,18 @@
 #pragma once
 
-#include "backends/storage/pool_config.hpp"
+#include "backends/storage/pool_disks.hpp"
 
 namespace troupe {
 
-extern const value_form btrfs_size, btrfs_options, btrfs_uuid;
+extern const value_form btrfs_options;
 
 /// Of a btrfs pool's config, beside the keys that all pools have.
 // clang-format off
 inline constexpr config_key btrfs_keys[] = {
-    {"size", btrfs_size, "",
-     "Size of the loop file, which can only grow. If unset, a fifth of the free space, 5GiB to 30GiB",
-     {.per_member = true}},
+    loop_size_key,
+    source_wipe_key,
     {"btrfs.mount_options", btrfs_options, "user_subvol_rm_allowed", "Mount options"},
-    {"volatile.fs_uuid", btrfs_uuid, "", "UUID of the file system (set by the server)", {.per_member = true}},
+    pool_uuid_key,
 };
 // clang-format on
 

@@ -1,5 +1,8 @@
 #include "backends/storage/btrfs/btrfs_driver.hpp"
 
+#include "backends/storage/pool_disks.hpp"
+#include "backends/storage/volume_tree.hpp"
+#include "messages/try.hpp"
 #include "backends/host/replace_file.hpp"
 #include "backends/storage/btrfs/btrfs_format.hpp"
 #include "backends/storage/btrfs/btrfs_quota.hpp"
@@ -25,7 +28,7 @@ namespace troupe {
 btrfs_driver::btrfs_driver(pool_place place, config_map config)
     : place_{std::move(place)}, config_{std::move(config)}, layout_{place_.name, place_.directory} {}
 
-std::string btrfs_driver::loop_file() const { return place_.disks + '/' + place_.name + ".img"; }
+std::string btrfs_driver::loop_file() const { return loop_file_of(place_); }
 
 btrfs_driver::origin btrfs_driver::origin_of(std::string_view source) const {
   if (source.empty() || source == loop_file()) return origin::loop_file;
@@ -44,17 +47,8 @@ outcome<config_map> btrfs_driver::complete(config_map config) {
   return config_ = std::move(config);
 }
 
-// As LXD: 20 % of what is free, in whole GiB from 5 to 30.
 outcome<void> btrfs_driver::complete_loop(config_map& config) const {
-  if (get(config, "size").empty()) {
-    struct statfs facts;
-    if (statfs(place_.disks.c_str(), &facts) != 0)
-      return fail_errno(errno, "Cannot get the free space of " + place_.disks);
-    auto free_gib = (static_cast<uint64_t>(facts.f_bavail) * static_cast<uint64_t>(facts.f_bsize)) >> 30;
-    if (free_gib < 5)
-      return fail(fault::invalid, "There is less than 5GiB free for a storage pool: give the config key size");
-    config.insert_or_assign("size", std::to_string(std::clamp<uint64_t>(free_gib / 5, 5, 30)) + "GiB");
-  }
+  TRY(complete_loop_size(place_, config));
   config.insert_or_assign("source", loop_file());
   config.try_emplace("volatile.fs_uuid", make_uuid_v4());
   return {};
@@ -157,22 +151,11 @@ outcome<config_map> btrfs_driver::judge_change(const config_map& now, config_map
 
 constexpr uint64_t resized_min = 256 << 20; // the kernel gives no file system a smaller size than that
 
-// The file tells how large the pool is: the records may come from an older copy.
 outcome<void> btrfs_driver::judge_growth(uint64_t bytes) const {
   auto refuse = [&](fault code, const std::string& why) { return fail(code, "The storage pool " + place_.name + why); };
-  struct stat file;
-  struct statfs below, pool;
-  if (stat(loop_file().c_str(), &file) != 0) return fail_errno(errno, "Cannot get the free space of " + loop_file());
-  if (statfs(place_.disks.c_str(), &below) != 0)
-    return fail_errno(errno, "Cannot get the free space of " + place_.disks);
-  auto has = static_cast<uint64_t>(file.st_size);
-  auto free = static_cast<uint64_t>(below.f_bavail) * static_cast<uint64_t>(below.f_bsize);
-  if (bytes < has) return refuse(fault::invalid, " can only grow, and it has " + size_text(has) + " already");
-  if (bytes > has && bytes < resized_min)
+  if (TRY(check_loop_growth(place_, bytes)) && bytes < resized_min)
     return refuse(fault::invalid, " can only grow to " + size_text(resized_min) + " or more");
-  if (bytes - has > free)
-    return refuse(fault::too_large, " would grow by " + size_text(bytes - has) + ", and only " +
-                                        size_text(free >> 20 << 20) + " are free in " + place_.disks);
+  struct statfs pool;
   if (!is_mount_point(place_.directory) || statfs(place_.directory.c_str(), &pool) != 0)
     return refuse(fault::wrong_state, " is not mounted");
   if ((pool.f_flags & ST_RDONLY) != 0)
@@ -199,24 +182,12 @@ outcome<void> btrfs_driver::grow(const config_map& config) {
   return larger ? fill_device(place_.directory) : larger;
 }
 
-outcome<void> btrfs_driver::make_loop_file() const {
-  auto file = loop_file();
-  auto size = parse_size(get(config_, "size"));
-  if (!size) return tl::unexpected{size.error()};
-  unique_fd fd{::open(file.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600)};
-  if (!fd) return fail_errno(errno, "Cannot create the loop file " + file);
-  turn_off_cow(fd.get());
-  if (ftruncate(fd.get(), static_cast<off_t>(*size)) != 0)
-    return fail_errno(errno, "Cannot size the loop file " + file);
-  return sync_folder(place_.disks);
-}
-
 outcome<void> btrfs_driver::make_file_system() const {
   if (where() == origin::directory) return {};
   bool loop = where() == origin::loop_file;
   std::string uuid{get(config_, "volatile.fs_uuid")}, device{get(config_, "source")};
-  if (loop && btrfs_uuid_on(device).empty())
-    if (auto made = make_loop_file(); !made) return made;
+  if (loop && btrfs_uuid_on(device).empty()) TRY(create_loop_file(place_, config_));
+  if (!loop && is_true(get(config_, "source.wipe")) && btrfs_uuid_on(device) != uuid) TRY(wipe_disk(device));
   return make_btrfs(device, uuid, place_.name, loop);
 }
 
@@ -249,8 +220,7 @@ outcome<void> btrfs_driver::unmake_file_system() const {
   }
   auto found = btrfs_uuid_on(loop_file());
   if (where() == origin::directory || (!found.empty() && found != uuid)) return {};
-  if (unlink(loop_file().c_str()) == 0) return sync_folder(place_.disks);
-  return errno == ENOENT ? outcome<void>{} : fail_errno(errno, "Cannot remove " + loop_file());
+  return remove_loop_file(place_);
 }
 
 outcome<void> btrfs_driver::destroy() {
@@ -290,7 +260,7 @@ outcome<staged_volume> btrfs_driver::stage_subvolume() const {
   return staged;
 }
 
-outcome<void> btrfs_driver::create_volume(const volume_id& id) {
+outcome<void> btrfs_driver::create_volume(const volume_id& id, const volume_request&) {
   auto there = layout_.is_made(id);
   if (!there) return tl::unexpected{there.error()};
   if (*there) return {};
@@ -301,20 +271,25 @@ outcome<void> btrfs_driver::create_volume(const volume_id& id) {
   return id.kind == "images" ? outcome<void>{} : layout_.sync(id); // they are when they are sealed
 }
 
-outcome<void> btrfs_driver::fill_volume(const volume_id& id, const volume_filler& fill) {
-  auto there = layout_.is_made(id);
-  if (!there) return tl::unexpected{there.error()};
-  if (*there) return {};
-  auto staged = stage_subvolume();
-  if (!staged) return tl::unexpected{staged.error()};
-  if (auto filled = fill(staged->path); !filled) return filled;
-  if (auto synced = sync_volume(staged->path, id); !synced) return synced;
-  return publish(std::move(*staged), id);
+// A snapshot of the base shares its data at once, but would bring along subvolumes that a sender cannot change.
+outcome<staged_volume> btrfs_driver::stage_from(const volume_id& base) {
+  auto from = TRY(use(base));
+  auto volume = TRY(open_directory(from.path));
+  bool is_plain = !has_nested_subvolumes(volume.get());
+  auto staged = TRY(is_plain ? layout_.stage() : stage_subvolume());
+  TRY(is_plain ? make_snapshot(volume.get(), staged.path) : copy_files(from, staged.path, nested_subvolumes::flatten));
+  return staged;
+}
+
+outcome<new_volume_ptr> btrfs_driver::begin_volume(const volume_id& id, const volume_request& request) {
+  if (TRY(layout_.is_made(id))) return nullptr;
+  auto staged = TRY(request.base ? stage_from(*request.base) : stage_subvolume());
+  return staged_directory(std::move(staged), id, [this, id](auto made) { return publish(std::move(made), id); });
 }
 
 outcome<void> btrfs_driver::publish(staged_volume staged, const volume_id& id) const {
   if (auto published = layout_.publish(std::move(staged), id); !published) return published;
-  if (id.kind != "snapshots") return layout_.sync(id);
+  if (!is_snapshot_volume(id)) return layout_.sync(id);
   // After the publishing: a read-only subvolume cannot move. This brings all that was before it to the disk.
   auto made = open_directory(layout_.path(id));
   if (!made) return tl::unexpected{made.error()};
@@ -335,13 +310,13 @@ outcome<void> btrfs_driver::clone_image(int image, const volume_id& target) cons
   return marked;
 }
 
-outcome<void> btrfs_driver::clone_volume(const volume_id& source, const volume_id& target) {
+outcome<void> btrfs_driver::clone_volume(const volume_id& source, const volume_id& target, const volume_request&) {
   auto from = layout_.exists(source), to = layout_.is_made(target);
   if (!from) return tl::unexpected{from.error()};
   if (!to) return tl::unexpected{to.error()};
   if (*to) return {};
   if (!*from) return fail(fault::not_found, "The storage volume " + layout_.path(source) + " does not exist");
-  if (auto alike = check_clone(source, layout_.path(source), target); !alike) return alike;
+  if (auto alike = check_clone(source, has_root_disk(layout_.path(source)), target); !alike) return alike;
   if (source.kind == "images" && !is_sealed(source))
     return fail(fault::wrong_state, "The image volume " + layout_.path(source) + " is not complete");
   auto volume = open_directory(layout_.path(source));
@@ -379,7 +354,7 @@ outcome<void> btrfs_driver::destroy_volume(const volume_id& id) {
   if (!there) return tl::unexpected{there.error()};
   if (!*there) return {};
   // A read-only subvolume cannot move to another directory. Unsealed it is incomplete, should we die here.
-  bool sealed = id.kind == "images" || id.kind == "snapshots";
+  bool sealed = id.kind == "images" || is_snapshot_volume(id);
   auto volume = sealed ? open_directory(layout_.path(id)) : unique_fd{};
   if (sealed && volume && !set_read_only(volume->get(), false))
     return fail_errno(errno, "Cannot unseal the volume " + layout_.path(id));
@@ -455,6 +430,8 @@ outcome<uint64_t> btrfs_driver::usage(const volume_id& id) {
 }
 
 outcome<pool_space> btrfs_driver::space() { return layout_.space(); }
+
+pool_health btrfs_driver::check() { return check_directory_pool(layout_); }
 
 volume_labels btrfs_driver::labels() const { return volume_labels{layout_.labels()}; }
 

@@ -27,9 +27,9 @@ public:
   outcome<void> open() override;
   outcome<void> close() override;
   outcome<std::vector<volume_id>> list() override;
-  outcome<void> create_volume(const volume_id& id) override;
-  outcome<void> fill_volume(const volume_id& id, const volume_filler& fill) override;
-  outcome<void> clone_volume(const volume_id& source, const volume_id& target) override;
+  outcome<void> create_volume(const volume_id& id, const volume_request& request) override;
+  outcome<new_volume_ptr> begin_volume(const volume_id& id, const volume_request& request) override;
+  outcome<void> clone_volume(const volume_id& source, const volume_id& target, const volume_request& request) override;
   outcome<void> seal_volume(const volume_id& id) override;
   bool is_sealed(const volume_id& id) override;
   outcome<void> rename_volume(const volume_id& from, const volume_id& to) override;
@@ -43,6 +43,7 @@ public:
   bool has_quotas() const override { return true; }
   std::optional<uint64_t> quick_usage(const volume_id& id) override;
   outcome<pool_space> space() override;
+  pool_health check() override;
   volume_labels labels() const override;
   volume_streams* streams() override { return &streams_; }
 
@@ -60,10 +61,10 @@ private:
   outcome<void> bring_up() const;
   outcome<std::string> find_device() const;
   outcome<void> make_file_system() const;
-  outcome<void> make_loop_file() const;
   outcome<void> unmake_contents() const;
   outcome<void> unmake_file_system() const;
   outcome<staged_volume> stage_subvolume() const;
+  outcome<staged_volume> stage_from(const volume_id& base);
   outcome<void> publish(staged_volume staged, const volume_id& id) const;
   outcome<void> clone_image(int image, const volume_id& target) const;
 

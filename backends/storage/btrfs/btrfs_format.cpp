@@ -67,7 +67,7 @@ outcome<void> make_btrfs(const std::string& device, const std::string& uuid, con
   if (overwrite) arguments.emplace_back("-f");
   arguments.emplace_back("--");
   arguments.push_back(device);
-  auto ran = run_program(std::move(arguments), claim.get());
+  auto ran = run_program(std::move(arguments), {claim.get()});
   return ran ? outcome<void>{} : tl::unexpected{ran.error()};
 }
 

@@ -1,7 +1,7 @@
 #include "backends/storage/btrfs/btrfs_streams.hpp"
 
-#include "backends/storage/btrfs/btrfs_subvolumes.hpp"
 #include "backends/storage/pool_layout.hpp"
+#include "backends/storage/root_disk.hpp"
 #include "backends/transfer/received_volume.hpp"
 #include "messages/file_cow.hpp"
 #include "messages/try.hpp"
@@ -32,37 +32,26 @@ outcome<helper_call::order> order_of(stream_input stream, const std::string& dir
   return out;
 }
 
-// The new volume begins as a snapshot of its base.
-outcome<void> begin_as(const std::string& base, const std::string& directory) {
-  auto slash = directory.rfind('/');
-  auto above = open_directory(directory.substr(0, slash));
-  auto made = open_directory(directory), from = open_directory(base);
-  for (auto* each : {&above, &made, &from})
-    if (!*each) return tl::unexpected{each->error()};
-  if (!delete_subvolume(above->get(), directory.c_str() + slash + 1, made->get()))
-    return fail_errno(errno, "Cannot replace the subvolume at " + directory + " with a snapshot");
-  return make_snapshot(from->get(), directory);
-}
-
 class btrfs_series final : public stream_series {
 public:
-  btrfs_series(storage_driver& driver, uint64_t bytes_max, bool machine)
-      : driver_{driver}, bytes_max_{bytes_max}, machine_{machine} {}
+  btrfs_series(storage_driver& driver, series_request what) : driver_{driver}, what_{std::move(what)} {}
 
-  outcome<std::optional<std::string>> receive(stream_input stream, const volume_id& into, const progress_sink& progress,
+  outcome<std::optional<std::string>> receive(stream_input stream, stream_part, const volume_id& into,
+                                              const std::string& idmap, const progress_sink& progress,
                                               const cancel_token* stop) override {
     std::optional<std::string> id, description;
-    auto fill = [&](const std::string& directory) -> outcome<void> {
-      auto found = TRY(read_stream(std::move(stream), directory, progress, stop));
-      id = std::move(found);
-      auto settled = TRY(settle_received(directory, machine_));
-      description = std::move(settled);
+    auto fill = [&](new_volume& volume) -> outcome<void> {
+      id = TRY(read_stream(std::move(stream), volume.directory(), progress, stop));
+      if (layout_of(what_.kind).has_disk && !has_root_disk(volume.directory()))
+        return fail(fault::invalid, "The received volume has no disk");
+      description = TRY(settle_received(volume.directory(), what_.kind, idmap));
       return {};
     };
-    TRY(driver_.fill_volume(into, fill));
+    TRY(driver_.fill_volume(into, fill, {.base = what_.base}));
     if (!id) return fail(fault::already_exists, "The volume " + into.kind + '/' + into.name + " already exists");
     auto base = TRY(driver_.use(into));
     last_ = received{std::move(base), std::move(*id)};
+    what_.base = into;
     return description;
   }
 
@@ -75,10 +64,9 @@ private:
   // Returns the id of what has come.
   outcome<std::string> read_stream(stream_input stream, const std::string& directory, const progress_sink& progress,
                                    const cancel_token* stop) {
-    if (last_) TRY(begin_as(last_->volume.path, directory));
-    if (auto volume = open_directory(directory); volume && machine_ && !last_)
+    if (auto volume = open_directory(directory); volume && layout_of(what_.kind).has_disk && !last_)
       turn_off_cow(volume->get()); // for the disk that is made in it
-    auto what = TRY(order_of(std::move(stream), directory, bytes_max_));
+    auto what = TRY(order_of(std::move(stream), directory, what_.bytes_max));
     what.words.push_back(last_ ? last_->id : "-");
     if (last_) {
       auto base = TRY(open_path(last_->volume.path, O_PATH | O_DIRECTORY | O_NOFOLLOW));
@@ -90,15 +78,14 @@ private:
   }
 
   storage_driver& driver_;
-  const uint64_t bytes_max_;
-  const bool machine_;
+  series_request what_;
   std::optional<received> last_;
 };
 
 } // namespace
 
-std::unique_ptr<stream_series> btrfs_streams::receive(uint64_t bytes_max, bool machine) {
-  return std::make_unique<btrfs_series>(driver_, bytes_max, machine);
+std::unique_ptr<stream_series> btrfs_streams::receive(series_request what) {
+  return std::make_unique<btrfs_series>(driver_, std::move(what));
 }
 
 } // namespace troupe

@@ -45,19 +45,18 @@ private:
 
 } // namespace
 
-outcome<void> btrfs_streams::check(const root_mount& volume) {
+outcome<void> btrfs_streams::check(const root_mount& volume, const root_mount*) {
   auto opened = open_directory(volume.path);
   if (!opened) return tl::unexpected{opened.error()};
   if (is_subvolume(opened->get()) && !has_nested_subvolumes(opened->get())) return {};
-  return fail(fault::unsupported, "The instance contains nested subvolumes, which a btrfs stream cannot include");
+  return fail(fault::unsupported, "The volume contains nested subvolumes, which a btrfs stream cannot include");
 }
 
-outcome<std::unique_ptr<outgoing_stream>> btrfs_streams::send(const root_mount& volume, const root_mount* base,
-                                                              int into) {
-  if (auto whole = check(volume); !whole) return tl::unexpected{whole.error()};
+outcome<std::unique_ptr<outgoing_stream>> btrfs_streams::send(const stream_request& what, int into) {
+  if (auto whole = check(what.volume, what.base); !whole) return tl::unexpected{whole.error()};
   std::vector<std::string> words{"btrfs", "send", "-q"};
-  if (base) words.insert(words.end(), {"-p", base->path});
-  words.push_back(volume.path);
+  if (what.base) words.insert(words.end(), {"-p", what.base->path});
+  words.push_back(what.volume.path);
   unique_fd complaints{memfd_create("err", MFD_CLOEXEC)};
   if (!complaints) return fail_errno(errno, "Cannot start btrfs send");
   auto pid = start_program(std::move(words), into, complaints.get());

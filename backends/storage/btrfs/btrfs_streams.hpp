@@ -8,10 +8,11 @@ namespace troupe {
 class btrfs_streams final : public volume_streams {
 public:
   explicit btrfs_streams(storage_driver& driver) : driver_{driver} {}
-  outcome<void> check(const root_mount& volume) override;
+  std::vector<stream_part> parts_of(backup_kind) const override { return {stream_part::files}; }
+  outcome<void> check(const root_mount& volume, const root_mount* base) override;
   outcome<std::string> id_of(const root_mount& volume) override; // the UUID, as btrfs-progs write it
-  outcome<std::unique_ptr<outgoing_stream>> send(const root_mount& volume, const root_mount* base, int into) override;
-  std::unique_ptr<stream_series> receive(uint64_t bytes_max, bool machine) override;
+  outcome<std::unique_ptr<outgoing_stream>> send(const stream_request& what, int into) override;
+  std::unique_ptr<stream_series> receive(series_request what) override;
 
 private:
   storage_driver& driver_;

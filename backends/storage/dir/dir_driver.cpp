@@ -1,5 +1,6 @@
 #include "backends/storage/dir/dir_driver.hpp"
 
+#include "messages/try.hpp"
 #include "backends/host/replace_file.hpp"
 #include "backends/storage/dir/overlay_probe.hpp"
 #include "backends/storage/dir/project_quota.hpp"
@@ -155,7 +156,7 @@ outcome<void> dir_driver::make_directory(const std::string& staged, const volume
   return made ? make_project(made->get()) : tl::unexpected{made.error()};
 }
 
-outcome<void> dir_driver::create_volume(const volume_id& id) {
+outcome<void> dir_driver::create_volume(const volume_id& id, const volume_request&) {
   auto there = layout_.is_made(id);
   if (!there) return tl::unexpected{there.error()};
   if (*there) return {};
@@ -173,16 +174,13 @@ outcome<void> dir_driver::publish(staged_volume staged, const volume_id& id) con
   return published ? layout_.sync(id) : published;
 }
 
-outcome<void> dir_driver::fill_volume(const volume_id& id, const volume_filler& fill) {
-  auto there = layout_.is_made(id);
-  if (!there) return tl::unexpected{there.error()};
-  if (*there) return {};
-  auto staged = layout_.stage();
-  if (!staged) return tl::unexpected{staged.error()};
-  if (auto made = make_directory(staged->path, id); !made) return made;
-  if (auto filled = fill(staged->path); !filled) return filled;
-  if (auto synced = sync_volume(staged->path, id); !synced) return synced;
-  return publish(std::move(*staged), id);
+outcome<new_volume_ptr> dir_driver::begin_volume(const volume_id& id, const volume_request& request) {
+  if (TRY(layout_.is_made(id))) return nullptr;
+  if (id.kind == "images") TRY(layout_.unseal(id));
+  auto staged = TRY(layout_.stage());
+  TRY(make_directory(staged.path, id));
+  if (request.base) TRY(copy_files(TRY(use(*request.base)), staged.path, nested_subvolumes::flatten));
+  return staged_directory(std::move(staged), id, [this, id](auto made) { return publish(std::move(made), id); });
 }
 
 namespace {
@@ -231,14 +229,14 @@ outcome<void> dir_driver::copy_volume(const volume_id& source, const volume_id& 
   return publish(std::move(*staged), target);
 }
 
-outcome<void> dir_driver::clone_volume(const volume_id& source, const volume_id& target) {
+outcome<void> dir_driver::clone_volume(const volume_id& source, const volume_id& target, const volume_request&) {
   auto from = layout_.exists(source), to = layout_.is_made(target);
   if (!from) return tl::unexpected{from.error()};
   if (!to) return tl::unexpected{to.error()};
   if (*to) return {};
   bool image = source.kind == "images";
   if (!*from) return fail(fault::not_found, "The storage volume " + layout_.path(source) + " does not exist");
-  if (auto alike = check_clone(source, layout_.path(source), target); !alike) return alike;
+  if (auto alike = check_clone(source, has_root_disk(layout_.path(source)), target); !alike) return alike;
   auto claim = image ? layout_.lock_image(source, false) : unique_fd{};
   if (!claim) return tl::unexpected{claim.error()};
   if (image && !is_sealed(source))
@@ -406,6 +404,8 @@ outcome<uint64_t> dir_driver::usage(const volume_id& id) {
 }
 
 outcome<pool_space> dir_driver::space() { return layout_.space(); }
+
+pool_health dir_driver::check() { return check_directory_pool(layout_); }
 
 volume_labels dir_driver::labels() const { return volume_labels{layout_.labels()}; }
 

@@ -29,9 +29,9 @@ public:
   outcome<void> open() override;
   outcome<void> close() override;
   outcome<std::vector<volume_id>> list() override;
-  outcome<void> create_volume(const volume_id& id) override;
-  outcome<void> fill_volume(const volume_id& id, const volume_filler& fill) override;
-  outcome<void> clone_volume(const volume_id& source, const volume_id& target) override;
+  outcome<void> create_volume(const volume_id& id, const volume_request& request) override;
+  outcome<new_volume_ptr> begin_volume(const volume_id& id, const volume_request& request) override;
+  outcome<void> clone_volume(const volume_id& source, const volume_id& target, const volume_request& request) override;
   outcome<void> seal_volume(const volume_id& id) override;
   bool is_sealed(const volume_id& id) override;
   outcome<void> rename_volume(const volume_id& from, const volume_id& to) override;
@@ -44,6 +44,7 @@ public:
   outcome<void> limit_volume(const volume_id& id, uint64_t bytes) override;
   bool has_quotas() const override;
   outcome<pool_space> space() override;
+  pool_health check() override;
   const shared_volumes* shared() const override { return shared_ ? &*shared_ : nullptr; }
   volume_labels labels() const override;
   outcome<config_map> judge_change(const config_map& now, config_map wanted) const override;

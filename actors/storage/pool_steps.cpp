@@ -1,0 +1,125 @@
+#include "actors/records/member_parts.hpp"
+#include "actors/storage/found_volume.hpp"
+#include "actors/storage/pool_data.hpp"
+#include "actors/storage/volume_options.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/size.hpp"
+
+#include <algorithm>
+
+namespace troupe {
+namespace {
+
+volume_id volume_in(const saga_step& step, std::string_view key = "volume") {
+  return volume_named(get(step.args, key));
+}
+
+uint64_t bytes_in(const saga_step& step, std::string_view key) { return parse_size(get(step.args, key)).value_or(0); }
+
+config_map pool_config(const volume_work& at) {
+  auto record = load<schema::PoolSpec>(at.db.read(), table_here(at.db.read(), table::pools), at.pool);
+  return record ? record->read([](auto p) { return to_map(p.getConfig()); }) : config_map{};
+}
+
+// The step names what changes: keys with their new values, or without one.
+outcome<void> adapt_pool(const volume_work& at, const saga_step& step) {
+  auto config = pool_config(at);
+  for (auto& [key, value] : step.args)
+    if (key != "pool") config.insert_or_assign(key, value);
+  std::erase_if(config, [](auto& entry) { return entry.second.empty(); });
+  return at.driver.adapt(config);
+}
+
+// A root disk without a size gets the pool's volume.size. A driver that mounts volumes sizes copies itself.
+uint64_t default_size(const volume_work& at, const saga_step& step) {
+  auto kind = volume_in(step).kind;
+  bool is_new = step.kind != "volume.copy";
+  bool applies = kind == "containers" ? is_new || !at.driver.traits().mounts : kind == "virtual-machines" && is_new;
+  auto bytes = applies ? parse_size(get(pool_config(at), "volume.size")).value_or(0) : 0;
+  return bytes > 0 && (kind != "containers" || at.driver.has_quotas()) ? bytes : 0;
+}
+
+// A later step creates it, and this one is in the plan for its undo.
+outcome<void> create_volume_in(const volume_work& at, const saga_step& step) {
+  if (is_true(get(step.args, "deferred"))) return {};
+  return make_limited(at, step, [&](auto& volume, auto& request) { return at.driver.create_volume(volume, request); });
+}
+
+outcome<void> clone_volume_in(const volume_work& at, const saga_step& step) {
+  auto from = step.kind == "volume.clone" ? volume_id{"images", std::string{get(step.args, "image")}} : volume_in(step, "from");
+  return make_limited(at, step, [&](auto& volume, auto& request) { return at.driver.clone_volume(from, volume, request); });
+}
+
+// With the argument "options", the step's options replace the volume's; "was_option.KEY" are those of before.
+outcome<void> limit_volume_in(const volume_work& at, const saga_step& step) {
+  if (step.args.contains("options")) TRY(at.driver.configure_volume(volume_in(step), volume_request_of(step).options));
+  return at.driver.limit_volume(volume_in(step), bytes_in(step, "size"));
+}
+
+struct volume_act {
+  std::string_view kind;
+  outcome<void> (*act)(const volume_work& at, const saga_step& step);
+};
+constexpr volume_act volume_acts[] = {
+    {"pool.adapt", adapt_pool},
+    {"pool.grow", [](auto& at, auto&) { return at.driver.grow(pool_config(at)); }},
+    {"pool.vacate", [](auto& at, auto&) { return vacate_pool(at, false); }},
+    {"volume.check", [](auto& at, auto& step) { return check_found(at.driver, volume_in(step)); }},
+    {"volume.clone", clone_volume_in},
+    {"volume.copy", clone_volume_in},
+    {"volume.create", create_volume_in},
+    {"volume.destroy", [](auto& at, auto& step) { return destroy_forgotten(at, volume_in(step)); }},
+    {"volume.limit", limit_volume_in},
+    {"volume.rename",
+     [](auto& at, auto& step) {
+       auto rename = [&](auto& to) { return at.driver.rename_volume(volume_in(step, "from"), to); };
+       return take_name(at, volume_in(step, "to"), rename);
+     }},
+    {"volume.replace", [](auto& at, auto& step) { return replace_volume(at, volume_in(step), volume_in(step, "by")); }},
+};
+
+// A block device that has grown stays so. A volume that is gone has no limit.
+outcome<void> undo_limit(const volume_work& at, const saga_step& step) {
+  constexpr std::string_view was = "was_option.";
+  auto volume = volume_in(step);
+  config_map options;
+  for (auto& [key, value] : step.args)
+    if (key.starts_with(was)) options.emplace(key.substr(was.size()), value);
+  auto done = step.args.contains("options") ? at.driver.configure_volume(volume, options) : outcome<void>{};
+  if (done && step.args.contains("was") && volume.kind != "virtual-machines" && volume.kind != "disks")
+    done = at.driver.limit_volume(volume, bytes_in(step, "was"));
+  bool stays = !done && (done.error().code == fault::not_found || done.error().code == fault::in_use || done.error().code == fault::invalid);
+  return stays ? outcome<void>{} : done;
+}
+
+} // namespace
+
+outcome<void> make_limited(const volume_work& at, const saga_step& step,
+                           const std::function<outcome<void>(const volume_id&, const volume_request&)>& make) {
+  auto request = volume_request_of(step);
+  bool at_least = is_true(get(step.args, "at_least"));
+  if (request.size == 0 || at_least)
+    if (auto usual = default_size(at, step); usual > 0) request.size = usual;
+  TRY(take_name(at, volume_in(step), [&](const volume_id& volume) { return make(volume, request); }));
+  if (request.size == 0) return {};
+  auto limited = at.driver.limit_volume(volume_in(step), request.size);
+  return !limited && limited.error().code == fault::invalid && at_least ? outcome<void>{} : limited;
+}
+
+outcome<void> act_in_pool(const volume_work& at, const saga_step& step) {
+  auto row = std::ranges::find(volume_acts, step.kind, &volume_act::kind);
+  if (row == std::end(volume_acts)) return fail(fault::internal, "Unknown storage pool step: " + step.kind);
+  return row->act(at, step);
+}
+
+outcome<void> undo_in_pool(const volume_work& at, const saga_step& step) {
+  static constexpr std::string_view makers[] = {"volume.clone", "volume.copy", "volume.create", "volume.import"};
+  if (std::find(std::begin(makers), std::end(makers), step.kind) != std::end(makers))
+    return undo_making(at, volume_in(step));
+  if (step.kind == "pool.adapt") return at.driver.adapt(pool_config(at));
+  if (step.kind == "volume.limit") return undo_limit(at, step);
+  if (step.kind == "volume.rename") return undo_renaming(at, volume_in(step, "from"), volume_in(step, "to"));
+  return {};
+}
+
+} // namespace troupe

@@ -1,0 +1,129 @@
+#include "actors/messaging/commit.hpp"
+#include "actors/messaging/warnings.hpp"
+#include "actors/storage/pool_data.hpp"
+
+#include <algorithm>
+#include <caf/event_based_actor.hpp>
+
+namespace troupe {
+namespace {
+
+using pool_severity = schema::Warning::Severity;
+// The kernel reports neither the use of a thin pool nor the state of a zpool without being asked.
+constexpr std::chrono::seconds watch_interval{2}, first_pool_retry{1}, last_pool_retry{15};
+constexpr warning_kind stuck_trash{"Deleted storage volume is not freed", pool_severity::LOW};
+
+struct trouble_row {
+  pool_trouble trouble;
+  warning_kind warning;
+  std::string_view begins = {}, ends = {}; // lifecycle events
+};
+constexpr trouble_row trouble_rows[] = {
+    {pool_trouble::unavailable, {"Storage pool unavailable", pool_severity::HIGH}, "storage-pool-unavailable", "storage-pool-available"},
+    {pool_trouble::read_only, {"Storage pool is read-only", pool_severity::HIGH}, "storage-pool-read-only", "storage-pool-available"},
+    {pool_trouble::degraded, {"Storage pool is degraded", pool_severity::HIGH}},
+    {pool_trouble::data_low, {"Thin pool is running out of data space", pool_severity::MODERATE}},
+    {pool_trouble::metadata_low, {"Thin pool is running out of metadata space", pool_severity::HIGH}},
+    {pool_trouble::full, {"Thin pool is full", pool_severity::HIGH}, "storage-pool-full"},
+};
+
+std::string url_of_pool(const std::string& name) { return "/1.0/storage-pools/" + name; }
+
+void report_health(const pool_ptr& me, const pool_health& now) {
+  batch change;
+  auto emit = [&](std::string_view action, const config_map& context) {
+    if (!action.empty()) change.events.push_back(lifecycle_event(header{}, "storage-pool", me->name, action, url_of_pool(me->name), context));
+  };
+  for (auto& [trouble, warning, begins, ends] : trouble_rows) {
+    auto was = me->troubles.find(trouble);
+    auto is = now.troubles.find(trouble);
+    bool had = was != me->troubles.end(), has = is != now.troubles.end();
+    if (has && (!had || was->second != is->second)) raise_warning(me->with, warning, "", url_of_pool(me->name), is->second);
+    if (!has && (had || !me->was_checked)) resolve_warning(me->with, warning, "", url_of_pool(me->name));
+    if (has != had) emit(has ? begins : ends, has ? config_map{{"reason", is->second}} : config_map{});
+  }
+  if (!now.grew.empty()) emit("storage-pool-grown", {{"change", now.grew}});
+  if (!change.events.empty()) propose_quietly(me->self, me->with, change);
+  me->troubles = now.troubles;
+  me->with.pools->set_available(me->name, !now.troubles.contains(pool_trouble::unavailable));
+}
+
+bool needs_opening(const std::map<pool_trouble, std::string>& troubles) {
+  return troubles.contains(pool_trouble::unavailable) || troubles.contains(pool_trouble::read_only);
+}
+
+void check_later(const pool_ptr& me) {
+  bool is_down = needs_opening(me->troubles);
+  me->retry_after = is_down ? std::clamp(me->retry_after * 2, first_pool_retry, last_pool_retry) : std::chrono::seconds{0};
+  if (!is_down && !me->driver->traits().mounts) return; // a request that fails starts the next check
+  send_later(me->self, is_down ? me->retry_after : watch_interval, resume{[weak = std::weak_ptr{me}, number = me->checks] {
+               if (auto pool = weak.lock(); pool && pool->checks == number) check_pool(pool, needs_opening(pool->troubles));
+             }});
+}
+
+struct pool_check {
+  outcome<void> opened;
+  pool_health health;
+};
+
+} // namespace
+
+void empty_trash(const pool_ptr& me) {
+  if (std::exchange(me->emptying, true)) {
+    me->empty_again = true;
+    return;
+  }
+  on_pool_thread(
+      me, [driver = me->driver] { return driver->empty_trash(); },
+      [me](const outcome<void>& done) {
+        me->emptying = false;
+        bool is_stuck = !done && done.error().code != fault::wrong_state; // else the pool is unavailable
+        if (is_stuck && !me->has_stuck_trash) {
+          log().warn("Pool {}: its trash could not be emptied: {}", me->name, done.error().message);
+          raise_warning(me->with, stuck_trash, "", url_of_pool(me->name), done.error().message);
+        }
+        if (done && me->has_stuck_trash) resolve_warning(me->with, stuck_trash, "", url_of_pool(me->name));
+        me->has_stuck_trash = is_stuck || (!done && me->has_stuck_trash);
+        if (std::exchange(me->empty_again, false)) empty_trash(me);
+      });
+}
+
+// Images are swept only before the actor serves its first request: later, one may be in the middle of its unpacking.
+void check_pool(const pool_ptr& me, bool opens, const std::function<void(const outcome<void>&)>& then) {
+  if (std::exchange(me->is_checking, true)) return;
+  ++me->checks;
+  on_pool_thread(
+      me,
+      [driver = me->driver, &db = me->with.db, name = me->name, opens, sweeps = !me->was_checked]() -> outcome<pool_check> {
+        pool_check out{opens ? driver->open() : outcome<void>{}, {}};
+        if (auto swept = out.opened && sweeps ? sweep_images(db, name, *driver) : outcome<void>{}; !swept)
+          log().warn("Pool {}: left-over image volumes could not be found: {}", name, swept.error().message);
+        out.health = driver->check();
+        if (!out.opened && !out.health.troubles.contains(pool_trouble::read_only))
+          out.health.troubles[pool_trouble::unavailable] = out.opened.error().message;
+        return out;
+      },
+      [me, then](const outcome<pool_check>& checked) {
+        me->is_checking = false;
+        bool was_down = !me->was_checked || needs_opening(me->troubles);
+        if (!me->was_checked) resolve_warning(me->with, stuck_trash, "", url_of_pool(me->name));
+        if (checked) report_health(me, checked->health);
+        me->was_checked = true;
+        if (checked && !needs_opening(me->troubles) && (was_down || checked->health.needs_tidying)) empty_trash(me);
+        check_later(me);
+        if (then) then(checked.and_then([](const pool_check& result) { return result.opened; }));
+      });
+}
+
+std::optional<error> unavailability(const pool_data& me) {
+  auto at = me.troubles.find(pool_trouble::unavailable);
+  if (at == me.troubles.end()) return std::nullopt;
+  return error{fault::unavailable, "The storage pool " + me.name + " is unavailable: " + at->second};
+}
+
+void resolve_pool_warnings(const services& with, const std::string& pool) {
+  for (auto& row : trouble_rows) resolve_warning(with, row.warning, "", url_of_pool(pool));
+  resolve_warning(with, stuck_trash, "", url_of_pool(pool));
+}
+
+} // namespace troupe

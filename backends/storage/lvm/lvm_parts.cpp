@@ -1,0 +1,257 @@
+#include "backends/storage/lvm/lvm_driver.hpp"
+#include "backends/storage/lvm/lvm_store.hpp"
+#include "backends/storage/managed/host_scans.hpp"
+#include "backends/storage/root_disk.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
+#include "runtime/base/size.hpp"
+#include "runtime/base/text.hpp"
+
+#include <linux/fs.h>
+#include <sys/ioctl.h>
+
+namespace troupe {
+namespace {
+
+constexpr std::string_view part_tag = "troupe.part=";
+constexpr const char* snapshot_tag = "troupe.snapshot";
+
+std::string lvm_bytes(uint64_t bytes) { return std::to_string((bytes + 511) / 512 * 512) + 'b'; }
+
+std::string lvm_name_by_handle(std::string handle) {
+  std::erase(handle, '-');
+  return "troupe_" + handle;
+}
+
+} // namespace
+
+std::string lvm_name_of(std::string_view group, const part_name& name, bool is_disk) {
+  constexpr std::string_view reserved[] = {"_cdata", "_cmeta",   "_corig",  "_cpool", "_cvol",  "_imeta",  "_iorig",
+                                           "_mimage", "_mlog",   "_pmspare", "_rimage", "_rmeta", "_tdata", "_tmeta",
+                                           "_vdata",  "_vorigin", "_wcorig"};
+  constexpr size_t mapper_name_max = 120; // the device mapper's limit, less the suffixes of LVM's layers
+  // LXD doubles the dashes in both names and puts a single one between them, as the device mapper does.
+  auto own = name.snapshot.empty() ? mapper_name("", name.name).substr(1) : mapper_name(name.name, name.snapshot);
+  auto out = name.kind + '_' + own + (name.is_iso ? ".iso" : is_disk ? ".block" : "");
+  bool is_valid = !name.name.empty() && is_well_formed(lvm_name, out) &&
+                  mapper_name(group, out).size() <= mapper_name_max &&
+                  std::ranges::none_of(reserved, [&](auto word) { return out.find(word) != out.npos; });
+  return is_valid ? out : "";
+}
+
+std::vector<std::string> stripe_options(const config_map& config, const std::string& prefix) {
+  auto count = get(config, prefix + "lvm.stripes");
+  if (count.empty()) return {};
+  std::vector<std::string> out{"--stripes", std::string{count}};
+  if (auto size = parse_size(get(config, prefix + "lvm.stripes.size"))) out.insert(out.end(), {"--stripesize", lvm_bytes(*size)});
+  return out;
+}
+
+outcome<void> lvm_store::load_parts() {
+  std::unique_lock naming{naming_};
+  auto volumes = TRY(group_.volumes());
+  std::map<std::string, const logical_volume*> by_name;
+  for (auto& each : volumes) by_name[each.name] = &each;
+  std::set<std::string> outgrown; // a crash came between the growth of an origin and that of its snapshots
+  {
+    std::lock_guard lock{mutex_};
+    parts_.clear();
+    names_.clear();
+    for (auto& each : volumes) {
+      names_.insert(each.name);
+      auto* origin = by_name.contains(each.origin) ? by_name[each.origin] : nullptr;
+      if (auto handle = each.tag(part_tag); !handle.empty())
+        parts_[handle] = {each.name, origin ? origin->bytes : each.bytes, origin ? origin->tag(part_tag) : "",
+                          std::ranges::count(each.tags, snapshot_tag) > 0};
+      if (origin && each.bytes <= origin->bytes && !each.tag(part_tag).empty()) outgrown.insert(origin->tag(part_tag));
+    }
+  }
+  for (auto& handle : outgrown) static_cast<void>(enlarge_snapshots(handle)); // `attach` does not depend on it
+  return {};
+}
+
+outcome<lvm_store::lvm_part> lvm_store::find_part(const std::string& handle) const {
+  std::lock_guard lock{mutex_};
+  if (auto at = parts_.find(handle); at != parts_.end()) return at->second;
+  return fail(fault::backend_failed, "The logical volume with the tag " + std::string{part_tag} + handle + " is missing");
+}
+
+std::vector<lvm_store::lvm_part> lvm_store::snapshots_of(const std::string& handle) const {
+  std::lock_guard lock{mutex_};
+  std::vector<lvm_part> out;
+  if (!thin_pool_.empty()) return out;
+  for (auto& [its_handle, part] : parts_)
+    if (part.origin == handle) out.push_back(part);
+  return out;
+}
+
+std::string lvm_store::claim_name(const std::string& handle, const part_name& name) {
+  auto wanted = lvm_name_of(group_.name(), name, handle.ends_with(disk_suffix));
+  std::lock_guard lock{mutex_};
+  return !wanted.empty() && names_.insert(wanted).second ? wanted : lvm_name_by_handle(handle);
+}
+
+// Activation is skipped unless it is asked for, so that the host activates no guest's disk when it boots.
+outcome<void> lvm_store::add_part(const part_request& part, lvm_part made, std::vector<std::string> words) {
+  TRY(require_space());
+  made.name = claim_name(part.handle, part.name);
+  words.insert(words.begin(), {"lvcreate", "--name", made.name, "--yes", "--addtag", std::string{part_tag} + part.handle});
+  if (made.is_snapshot) words.insert(words.end(), {"--addtag", snapshot_tag});
+  if (made.origin.empty()) words.insert(words.end(), {"--setactivationskip", "y"});
+  if (!made.is_snapshot || !made.origin.empty()) words.emplace_back("--ignoreactivationskip");
+  auto created = group_.change(words);
+  if (!created && created.error().message.find("already exists") != std::string::npos) { // an administrator's volume
+    words[2] = made.name = lvm_name_by_handle(part.handle);
+    created = group_.change(words);
+  }
+  // A command that failed or timed out may have created the volume. `remove` finds out.
+  if (auto active = group_.mapped(made.name); created && active && made.bytes == 0)
+    made.bytes = TRY(open_path(active->node(), O_RDONLY).and_then(disk_size));
+  std::lock_guard lock{mutex_};
+  parts_[part.handle] = made;
+  return created;
+}
+
+outcome<void> lvm_store::zero_from(const std::string& volume, uint64_t offset) {
+  auto device = TRY(open_path(TRY(group_.activate(volume)).node(), O_RDWR));
+  uint64_t range[] = {offset, TRY(disk_size(device)) - offset};
+  if (range[1] == 0 || (ioctl(device.get(), BLKZEROOUT, range) == 0 && fsync(device.get()) == 0)) return {};
+  return fail_errno(errno, "Cannot clear the logical volume " + volume);
+}
+
+outcome<void> lvm_store::create_part(const part_request& part) {
+  std::shared_lock naming{naming_};
+  if (auto pool = thin_pool(); !pool.empty())
+    return add_part(part, {}, {"--thin", "--virtualsize", lvm_bytes(part.bytes), "--wipesignatures", "n", group_.path_of(pool)});
+  auto words = stripe_options(part.options, "");
+  words.insert(words.end(), {"--size", lvm_bytes(part.bytes), "--zero", "n", "--wipesignatures", "n", group_.name()});
+  TRY(add_part(part, {}, std::move(words)));
+  // Its extents hold the data of deleted volumes, which a guest must not see.
+  return part.handle.ends_with(disk_suffix) ? zero_from(TRY(find_part(part.handle)).name, 0) : outcome<void>{};
+}
+
+outcome<void> lvm_store::clone_part(const part_request& part) {
+  std::shared_lock naming{naming_};
+  auto source = TRY(find_part(part.source));
+  return add_part(part, {.bytes = source.bytes}, {"--snapshot", group_.path_of(source.name)});
+}
+
+// A thick snapshot has space for a change of every block of its origin, so that it can never overflow.
+outcome<void> lvm_store::snapshot_parts(std::span<const part_request> parts) {
+  std::shared_lock naming{naming_};
+  bool is_thick = thin_pool().empty();
+  for (auto& part : parts) {
+    auto source = TRY(find_part(part.source));
+    std::vector<std::string> words{"--snapshot", group_.path_of(source.name)};
+    if (is_thick) {
+      TRY(group_.activate(source.name));
+      words.insert(words.end(), {"--extents", "100%ORIGIN"});
+    }
+    TRY(add_part(part, {.bytes = source.bytes, .origin = is_thick ? part.source : "", .is_snapshot = true}, words));
+  }
+  return {};
+}
+
+outcome<attached_part> lvm_store::attach(const std::string& handle) {
+  std::shared_lock naming{naming_};
+  auto part = TRY(find_part(handle));
+  if (!part.origin.empty()) TRY(group_.activate(TRY(find_part(part.origin)).name));
+  auto node = TRY(group_.activate(part.name)).node();
+  auto device = TRY(open_path(node, O_RDONLY));
+  return attached_part{handle, node, std::move(device)};
+}
+
+// Volumes stay active, so that a start runs no program. Thin snapshots are too many for that.
+void lvm_store::detach(attached_part part) {
+  part.device.reset();
+  std::shared_lock naming{naming_};
+  if (auto found = find_part(part.handle); found && found->is_snapshot && found->origin.empty())
+    static_cast<void>(group_.change({"lvchange", "--activate", "n", group_.path_of(found->name)}));
+}
+
+outcome<uint64_t> lvm_store::size_of(const std::string& handle) { return TRY(find_part(handle)).bytes; }
+
+outcome<void> lvm_store::enlarge_snapshots(const std::string& handle) {
+  for (auto& snapshot : snapshots_of(handle))
+    TRY(group_.change({"lvextend", "--extents", "100%ORIGIN", group_.path_of(snapshot.name)}));
+  return {};
+}
+
+outcome<void> lvm_store::resize(const part_request& wanted) {
+  std::shared_lock naming{naming_};
+  auto part = TRY(find_part(wanted.handle));
+  if (wanted.bytes <= part.bytes) return {};
+  auto path = group_.path_of(part.name);
+  if (auto snapshots = snapshots_of(wanted.handle); !snapshots.empty()) {
+    auto growth = wanted.bytes - part.bytes + 2 * abilities().size_step;
+    if (auto needed = growth * (snapshots.size() + 1); needed > TRY(group_.facts()).free)
+      return fail(fault::too_large, "The volume and its snapshots need " + size_text(needed >> 20 << 20) +
+                                        " more, which the volume group " + group_.name() + " does not have");
+    if (!group_.change({"lvchange", "--yes", "--activate", "n", path}))
+      return fail(fault::wrong_state, "LVM cannot enlarge a thick volume with snapshots while it is in use; stop its "
+                                      "instances, or delete the snapshots");
+  }
+  TRY(group_.change({"lvextend", "--size", lvm_bytes(wanted.bytes), path}));
+  TRY(enlarge_snapshots(wanted.handle));
+  if (thin_pool().empty() && wanted.handle.ends_with(disk_suffix)) TRY(zero_from(part.name, part.bytes));
+  auto bytes = TRY(open_path(TRY(group_.activate(part.name)).node(), O_RDONLY).and_then(disk_size));
+  std::lock_guard lock{mutex_};
+  for (auto& [handle, each] : parts_)
+    if (handle == wanted.handle || each.origin == wanted.handle) each.bytes = bytes;
+  return {};
+}
+
+outcome<uint64_t> lvm_store::usage(const std::string& handle, usage_of what) {
+  auto part = TRY(find_part(handle));
+  if (thin_pool().empty() && part.origin.empty()) return part.bytes;
+  if (what == usage_of::contents && !part.origin.empty()) return part.bytes;
+  auto active = group_.mapped(part.name);
+  if (!active && what == usage_of::contents) {
+    std::shared_lock naming{naming_};
+    active = TRY(group_.activate(TRY(find_part(handle)).name));
+  }
+  // The status of both a thin volume and a thick snapshot starts with the sectors that it has.
+  auto sectors = active ? parse_number<uint64_t>(active->status.substr(0, active->status.find_first_of(" /"))) : std::nullopt;
+  if (!sectors) return fail(fault::unsupported, "The usage of the logical volume " + part.name + " is not known");
+  return *sectors * 512;
+}
+
+outcome<bool> lvm_store::set_name(const std::string& handle, const std::string& name) {
+  auto was = TRY(find_part(handle)).name;
+  if (was == name) return true;
+  if (std::lock_guard lock{mutex_}; !names_.insert(name).second) return false;
+  std::unique_lock naming{naming_};
+  auto renamed = group_.change({"lvrename", group_.name(), was, name});
+  bool is_foreign = !renamed && renamed.error().message.find("already exists") != std::string::npos;
+  std::lock_guard lock{mutex_};
+  if (is_foreign) return false;
+  names_.erase(renamed ? was : name);
+  if (renamed) parts_[handle].name = name;
+  return renamed.map([] { return true; });
+}
+
+outcome<bool> lvm_store::rename(const std::string& handle, const part_name& name) {
+  auto wanted = lvm_name_of(group_.name(), name, handle.ends_with(disk_suffix));
+  return set_name(handle, wanted.empty() ? lvm_name_by_handle(handle) : wanted);
+}
+
+// The tag selects it: after a failed creation, its name may be that of another's volume.
+outcome<bool> lvm_store::remove(const std::string& handle) {
+  auto part = find_part(handle);
+  if (!part) return true;
+  auto active = group_.mapped(part->name);
+  bool has_snapshots = !snapshots_of(handle).empty();
+  if (has_snapshots || (active && active->open_count > 0)) {
+    TRY(set_name(handle, lvm_name_by_handle(handle)));
+    if (has_snapshots) return false;
+    if (active = group_.mapped(lvm_name_by_handle(handle)); active && active->open_count > 0)
+      return fail(fault::in_use, "The deleted volume " + part->name + " is held by " + holder_of(active->number));
+  }
+  TRY(group_.change({"lvremove", "--select", "lv_tags={\"" + std::string{part_tag} + handle + "\"} && vg_name=\"" + group_.name() + '"', "--force", "--yes"}));
+  std::lock_guard lock{mutex_};
+  names_.erase(parts_[handle].name);
+  parts_.erase(handle);
+  return true;
+}
+
+} // namespace troupe

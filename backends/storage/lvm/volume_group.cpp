@@ -1,0 +1,174 @@
+#include "backends/storage/lvm/volume_group.hpp"
+
+#include "backends/storage/pool_disks.hpp"
+#include "backends/storage/root_disk.hpp"
+#include "backends/storage/run_program.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
+#include "runtime/base/text.hpp"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+
+namespace troupe {
+namespace {
+
+// Guests' disks are never scanned. The daemon enlarges thin pools itself, and an archive of each change would pile up.
+constexpr const char* lvm_settings = "devices{scan_lvs=0} backup{archive=0} "
+                                     "activation{monitoring=0 thin_pool_autoextend_threshold=100}";
+
+// Without `disks`, all disks of the host.
+outcome<std::string> run_lvm(std::vector<std::string> words, const std::vector<std::string>& disks, int lock = -1) {
+  words.insert(words.begin() + 1, {"--config", lvm_settings, disks.empty() ? "--devicesfile" : "--devices", joined(disks, ",")});
+  words.insert(words.begin(), "lvm");
+  return run_program(std::move(words), {lock});
+}
+
+std::vector<std::string> report(const char* command, const char* fields, const std::string& of) {
+  std::vector<std::string> words{command, "--reportformat", "json", "--units", "b", "--nosuffix", "-o", fields};
+  if (!of.empty()) words.push_back(of);
+  return words;
+}
+
+outcome<std::vector<config_map>> rows_of(const outcome<std::string>& printed, const char* kind) try {
+  if (!printed) return tl::unexpected{printed.error()};
+  return nlohmann::json::parse(*printed).at("report").at(0).at(kind).get<std::vector<config_map>>();
+} catch (const nlohmann::json::exception&) {
+  return fail(fault::backend_failed, "The report of LVM cannot be parsed");
+}
+
+uint64_t number_at(const config_map& row, std::string_view field) {
+  return parse_number<uint64_t>(get(row, field)).value_or(0);
+}
+
+} // namespace
+
+std::string logical_volume::tag(std::string_view prefix) const {
+  auto at = std::ranges::find_if(tags, [&](auto& each) { return each.starts_with(prefix); });
+  return at == tags.end() ? "" : at->substr(prefix.size());
+}
+
+outcome<std::string> volume_group::device_of(const std::string& source) {
+  if (source != loop_file_of(place_)) return source;
+  auto loop = TRY(attach_loop(source));
+  std::lock_guard lock{mutex_};
+  loop_ = std::move(loop);
+  return loop_.path;
+}
+
+// Two groups may have one name. `on` is a disk of the one that is meant, if that is known.
+outcome<bool> volume_group::find_disks(const std::string& group, const std::string& on) {
+  auto all = TRY(rows_of(run_lvm(report("pvs", "pv_name,vg_name,vg_uuid", ""), {}), "pv"));
+  std::map<std::string, std::vector<std::string>> groups;
+  for (auto& row : all)
+    if (get(row, "vg_name") == group) groups[row["vg_uuid"]].push_back(row["pv_name"]);
+  if (!on.empty()) std::erase_if(groups, [&](auto& each) { return std::ranges::count(each.second, on) == 0; });
+  if (groups.size() > 1) return fail(fault::wrong_state, "The host has several volume groups named " + group);
+  if (!groups.empty() && std::ranges::count(groups.begin()->second, "[unknown]") > 0)
+    return fail(fault::wrong_state, "A disk of the volume group " + group + " is missing");
+  std::lock_guard lock{mutex_};
+  name_ = group;
+  if (!groups.empty()) disks_ = groups.begin()->second;
+  return !groups.empty();
+}
+
+outcome<bool> volume_group::find(const config_map& config) {
+  std::string source{get(config, "source")};
+  bool is_loop = source == loop_file_of(place_);
+  if (is_loop && access(source.c_str(), F_OK) != 0) return false;
+  auto on = is_loop ? TRY(device_of(source)) : "";
+  return find_disks(std::string{get(config, "lvm.vg_name")}, on);
+}
+
+outcome<std::string> volume_group::name_on(const std::string& source) {
+  auto device = TRY(device_of(source));
+  auto rows = TRY(rows_of(run_lvm(report("pvs", "vg_name", ""), {device}), "pv"));
+  return rows.empty() ? "" : rows.front()["vg_name"];
+}
+
+// The group's own metadata area limits the number of volumes, and cannot grow later.
+outcome<void> volume_group::create(const config_map& config, const std::string& tag) {
+  bool is_loop = get(config, "source") == loop_file_of(place_);
+  if (is_loop) TRY(create_loop_file(place_, config));
+  auto device = TRY(device_of(std::string{get(config, is_loop ? "source" : "volatile.initial_source")}));
+  if (!is_loop && is_true(get(config, "source.wipe"))) TRY(wipe_disk(device));
+  auto bytes = TRY(open_path(device, O_RDONLY).and_then(disk_size));
+  auto metadata_mib = std::clamp<uint64_t>(bytes >> 27, 2, 128);
+  auto lock = TRY(lock_for_change(place_));
+  std::string group{get(config, "lvm.vg_name")};
+  TRY(run_lvm({"vgcreate", "--setautoactivation", "n", "--addtag", tag, "--metadatasize",
+               std::to_string(metadata_mib) + "m", group, device},
+              {device}, lock.get()));
+  std::lock_guard guard{mutex_};
+  name_ = group;
+  disks_ = {device};
+  return {};
+}
+
+void volume_group::release() {
+  std::lock_guard lock{mutex_};
+  loop_ = {};
+}
+
+std::string volume_group::name() const {
+  std::lock_guard lock{mutex_};
+  return name_;
+}
+
+std::vector<std::string> volume_group::disks() const {
+  std::lock_guard lock{mutex_};
+  return disks_;
+}
+
+std::optional<mapped_device> volume_group::mapped(const std::string& volume) const {
+  return find_mapped(mapper_name(name(), volume));
+}
+
+// An administrator may have added a disk to the group, which LVM then reports as missing.
+outcome<std::string> volume_group::run(std::vector<std::string> words) {
+  auto locked = lock_for_change(place_); // a pool that is only looked at has no directory
+  auto lock = locked ? std::move(*locked) : unique_fd{};
+  auto before = disks();
+  auto printed = run_lvm(words, before, lock.get());
+  if (printed || printed.error().code != fault::backend_failed || before.empty()) return printed;
+  if (!find_disks(name(), before.front()).value_or(false) || disks() == before) return printed;
+  return run_lvm(std::move(words), disks(), lock.get());
+}
+
+outcome<void> volume_group::change(std::vector<std::string> words) {
+  return run(std::move(words)).map([](auto&&) {});
+}
+
+outcome<std::vector<logical_volume>> volume_group::volumes() {
+  auto rows = TRY(rows_of(run(report("lvs", "lv_name,lv_size,lv_layout,origin,pool_lv,lv_tags,lv_attr", name())), "lv"));
+  std::vector<logical_volume> out;
+  out.reserve(rows.size());
+  for (auto& row : rows) {
+    auto& flags = row["lv_attr"];
+    bool is_thick_snapshot = flags.starts_with('s') || flags.starts_with('S');
+    out.push_back({row["lv_name"], number_at(row, "lv_size"), flags.starts_with('t') ? "thin-pool" : row["lv_layout"],
+                   is_thick_snapshot ? row["origin"] : "", row["pool_lv"], words_of(row["lv_tags"]),
+                   flags.size() > 7 && flags[7] == 'z'});
+  }
+  return out;
+}
+
+outcome<group_facts> volume_group::facts() {
+  auto read = [&] { return rows_of(run(report("vgs", "vg_size,vg_free,vg_tags,vg_missing_pv_count", name())), "vg"); };
+  auto rows = TRY(read());
+  if (!rows.empty() && number_at(rows.front(), "vg_missing_pv_count") > 0) {
+    TRY(find_disks(name(), disks().front()));
+    rows = TRY(read());
+  }
+  if (rows.empty()) return fail(fault::wrong_state, "The volume group " + name() + " is missing");
+  return group_facts{number_at(rows[0], "vg_size"), number_at(rows[0], "vg_free"), words_of(rows[0]["vg_tags"])};
+}
+
+outcome<mapped_device> volume_group::activate(const std::string& volume) {
+  if (auto active = mapped(volume)) return *active;
+  TRY(change({"lvchange", "--yes", "--activate", "y", "--ignoreactivationskip", path_of(volume)}));
+  if (auto active = mapped(volume)) return *active;
+  return fail(fault::backend_failed, "LVM did not activate " + path_of(volume) + "; see volume_list in lvm.conf");
+}
+
+} // namespace troupe

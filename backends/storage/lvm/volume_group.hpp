@@ -1,0 +1,66 @@
+#pragma once
+
+#include "backends/storage/lvm/device_mapper.hpp"
+#include "backends/storage/managed/part_store.hpp"
+#include "backends/storage/mounts.hpp"
+
+#include <mutex>
+
+namespace troupe {
+
+struct logical_volume {
+  std::string name;
+  uint64_t bytes = 0;
+  std::string type = {};   // linear, striped, thin, thin-pool
+  std::string origin = {}; // of a thick snapshot
+  std::string pool = {};   // of a thin volume
+  std::vector<std::string> tags = {};
+  bool zeroes = true; // a thin pool that clears the blocks that it hands out
+
+  /// The rest of the tag that starts so; empty without one.
+  std::string tag(std::string_view prefix) const;
+};
+
+struct group_facts {
+  uint64_t bytes = 0, free = 0;
+  std::vector<std::string> tags;
+};
+
+/// A volume group, through the `lvm` program. Commands read only the group's own disks. Thread-safe.
+class volume_group {
+public:
+  explicit volume_group(pool_place place) : place_{std::move(place)} {}
+
+  /// Finds the disks of the config's group, and attaches its loop file. False: there is no such group.
+  outcome<bool> find(const config_map& config);
+  /// The name of the group on a disk or in the loop file; empty if there is none.
+  outcome<std::string> name_on(const std::string& source);
+  outcome<void> create(const config_map& config, const std::string& tag);
+  /// Lets go of the loop device, which ends with the last active volume.
+  void release();
+
+  std::string name() const;
+  std::vector<std::string> disks() const;
+  std::string path_of(const std::string& volume) const { return name() + '/' + volume; }
+  std::optional<mapped_device> mapped(const std::string& volume) const;
+
+  /// `words`: an LVM command and its arguments.
+  outcome<std::string> run(std::vector<std::string> words);
+  outcome<void> change(std::vector<std::string> words);
+  outcome<std::vector<logical_volume>> volumes();
+  outcome<group_facts> facts();
+  /// Activates it unless it is active.
+  outcome<mapped_device> activate(const std::string& volume);
+
+private:
+  outcome<std::string> device_of(const std::string& source);
+  outcome<bool> find_disks(const std::string& group, const std::string& on);
+
+  const pool_place place_;
+  mutable std::mutex mutex_;
+  std::string name_;
+  std::vector<std::string> disks_;
+  loop_device loop_;
+};
+
+} // namespace troupe

@@ -1,0 +1,111 @@
+#pragma once
+
+#include "backends/storage/storage_driver.hpp"
+
+#include <span>
+
+namespace troupe {
+
+struct managed_pool;
+
+// A volume of a managed pool consists of up to two parts, its files and its disk. A part is a logical volume, a dataset
+// or a snapshot. It is known by a handle that never changes: a UUID, which for a disk is followed by `disk_suffix`.
+
+inline constexpr std::string_view disk_suffix = ".block";
+
+/// What a part is called on disk. Each store spells it as LXD does.
+struct part_name {
+  std::string kind;          // containers, virtual-machines, images or custom
+  std::string name = {};     // empty: the part is named by its handle
+  std::string snapshot = {}; // of that volume
+  bool is_iso = false;
+};
+
+struct part_request {
+  std::string handle;
+  part_name name;
+  std::string source = {}; // of a clone or a snapshot
+  bool is_block = false;   // a block device; else a file system of the store's own
+  uint64_t bytes = 0;      // the size of a new block device, or the limit of a file system
+  config_map options = {};
+};
+
+struct attached_part {
+  std::string handle;
+  std::string source; // what mount(2) takes: a device node, or a dataset
+  /// Of a block device. While it is open, the node cannot come to mean another part.
+  unique_fd device = {};
+  std::string view = {}; // a temporary object of the store that shows the part
+  std::shared_ptr<void> name_lock = {}; // keeps a dataset from being renamed until it is mounted
+};
+
+enum class usage_of : uint8_t {
+  contents, // all that the part holds, shared or not
+  quickly,  // what it takes in the pool; `unsupported` if the answer needs a program
+};
+
+struct store_abilities {
+  bool clones = true; // writable clones share data; else they are copies
+  /// Only snapshots can be cloned. They cannot be copied, so several volumes may refer to one.
+  bool shares_snapshots = false;
+  bool is_sparse = true;             // an unwritten block takes no space
+  uint64_t size_step = 4 << 20;      // sizes are rounded up to at most this
+  uint64_t vm_files_bytes = 1 << 30; // where the files beside a VM's disk need a block device
+};
+
+/// The backend of a managed pool: LVM or ZFS. It keeps no record of volumes. Calls block, and come from several threads.
+/// The calls that concern the pool are those of `storage_driver`; `catalog` is the directory on which the store mounts
+/// a small file system of the pool.
+class part_store {
+public:
+  virtual ~part_store() = default;
+  virtual store_abilities abilities() const = 0;
+
+  virtual outcome<config_map> complete(config_map config) = 0;
+  virtual outcome<config_map> recognise(config_map config) = 0;
+  virtual outcome<void> create(const config_map& config, const std::string& catalog) = 0;
+  /// Activates the pool, mounts the catalog, and finds the parts. May be called while the pool is in use.
+  virtual outcome<void> open(const config_map& config, const std::string& catalog) = 0;
+  /// The catalog is unmounted before these two.
+  virtual outcome<void> close(const config_map& config) = 0;
+  virtual outcome<void> destroy(const config_map& config) = 0;
+  /// Takes all of the loop file, which has grown.
+  virtual outcome<void> grow(const config_map& config) = 0;
+  virtual outcome<pool_space> space() = 0;
+  virtual pool_health check() = 0;
+  /// False if the last check found that calls would hang.
+  virtual bool is_responsive() const { return true; }
+
+  /// Whether files with these options need a block device with a file system on it.
+  virtual bool needs_block(const config_map& options) const = 0;
+  virtual bool has(const std::string& handle) const = 0;
+  /// These three are durable when they return. A disk reads as zeros.
+  virtual outcome<void> create_part(const part_request& part) = 0;
+  virtual outcome<void> clone_part(const part_request& part) = 0;
+  virtual outcome<void> snapshot_parts(std::span<const part_request> parts) = 0;
+  /// Finds it attached if an earlier daemon left it so.
+  virtual outcome<attached_part> attach(const std::string& handle) = 0;
+  /// A part that an instance still has open stays usable for it.
+  virtual void detach(attached_part part) = 0;
+  /// Of a block device.
+  virtual outcome<uint64_t> size_of(const std::string& handle) = 0;
+  /// Enlarges a block device, or sets the limit of a file system; applies the options.
+  virtual outcome<void> resize(const part_request& part) = 0;
+  virtual outcome<uint64_t> usage(const std::string& handle, usage_of what) = 0;
+  /// False: it cannot have that name now.
+  virtual outcome<bool> rename(const std::string& handle, const part_name& name) = 0;
+  /// False: other parts depend on it, and it is hidden until they are gone. `in_use`: something has it open.
+  virtual outcome<bool> remove(const std::string& handle) = 0;
+  /// Removes what `detach` could not.
+  virtual void tidy() {}
+  virtual std::unique_ptr<volume_streams> make_streams(const std::shared_ptr<managed_pool>& pool);
+};
+
+/// Mounts a pool's catalog, read-only if the pool allows no more. A read-only mount is renewed, in case that has ended.
+outcome<void> mount_catalog(const std::string& source, const std::string& type, const std::string& catalog);
+
+/// Takes a shared lock on the pool's directory. A program that changes the pool inherits it, so that a daemon which
+/// starts after a crash can wait for that program.
+outcome<unique_fd> lock_for_change(const pool_place& place);
+
+} // namespace troupe

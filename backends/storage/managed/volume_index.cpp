@@ -1,0 +1,276 @@
+#include "backends/storage/managed/volume_index.hpp"
+
+#include "backends/storage/pool_layout.hpp"
+#include "backends/storage/volume_labels.hpp"
+#include "messages/try.hpp"
+
+#include <algorithm>
+
+namespace troupe {
+namespace {
+
+std::string words_for(const volume_id& id) { return "The storage volume " + id.kind + '/' + id.name; }
+
+tl::unexpected<error> name_is_taken(const volume_id& id) {
+  return fail(fault::already_exists, words_for(id) + " already exists");
+}
+
+bool is_made_by(const catalog_entry& entry, const std::string& maker) {
+  return maker.empty() || maker == entry.maker || (maker == nobody && entry.maker.empty());
+}
+
+} // namespace
+
+held_volume volume_index::hold(const volume_ptr& volume) {
+  if (!volume) return nullptr;
+  ++volume->holders;
+  return {volume.get(), [volume](managed_volume*) { --volume->holders; }};
+}
+
+volume_index::volume_ptr volume_index::lookup(const volume_id& id) const {
+  auto at = volumes_.find(key_of(id));
+  return at == volumes_.end() ? nullptr : at->second;
+}
+
+void volume_index::count_parts(const catalog_entry& entry, int by) {
+  for (auto& handle : entry.parts())
+    if ((references_[handle] += by) == 0) references_.erase(handle);
+}
+
+volume_index::volume_ptr volume_index::insert(const volume_id& id, catalog_entry entry) {
+  auto volume = std::make_shared<managed_volume>();
+  count_parts(entry, 1);
+  volume->id = {id.kind, id.name};
+  volume->entry = std::move(entry);
+  if (id.kind != hidden_kind) misnamed_.insert(key_of(id));
+  has_work_ = true;
+  return volumes_[key_of(id)] = volume;
+}
+
+outcome<void> volume_index::move(const volume_ptr& volume, const volume_id& to) {
+  TRY(catalog_.move(volume->id, to));
+  volumes_.erase(key_of(volume->id));
+  volume->id = {to.kind, to.name};
+  volumes_[key_of(to)] = volume;
+  if (to.kind != hidden_kind) misnamed_.insert(key_of(to));
+  has_work_ = true;
+  return {};
+}
+
+outcome<void> volume_index::load(const std::function<bool(const std::string&)>& exist) {
+  std::lock_guard lock{mutex_};
+  if (is_loaded_) return {};
+  auto entries = TRY(catalog_.read());
+  volumes_.clear();
+  references_.clear();
+  for (auto& [id, entry] : entries) {
+    auto volume = insert(id, std::move(entry));
+    if (!std::exchange(volume->entry.is_pending, false) || id.kind == hidden_kind) continue;
+    // A pool that cannot be written loads all the same, and gets here again next time.
+    if (std::ranges::all_of(volume->entry.parts(), exist))
+      static_cast<void>(catalog_.write(id, volume->entry));
+    else if (!move(volume, {hidden_kind, volume->entry.key}))
+      volume->is_visible = false;
+  }
+  is_loaded_ = true;
+  return {};
+}
+
+void volume_index::unload() {
+  std::lock_guard lock{mutex_};
+  is_loaded_ = false;
+}
+
+outcome<void> volume_index::require_loaded() const {
+  std::unique_lock lock{mutex_};
+  bool is_loaded = is_loaded_;
+  lock.unlock();
+  if (is_loaded && !catalog_.pool_uuid().empty()) return {};
+  return fail(fault::wrong_state, "The storage pool " + pool_ + " is unavailable");
+}
+
+outcome<std::vector<volume_id>> volume_index::list() const {
+  TRY(require_loaded());
+  std::lock_guard lock{mutex_};
+  std::vector<volume_id> out;
+  for (auto& [name, volume] : volumes_)
+    if (volume->is_visible && volume->id.kind != hidden_kind) out.push_back(volume->id);
+  return out;
+}
+
+outcome<held_volume> volume_index::find(const volume_id& id) const {
+  TRY(check_volume_id(id));
+  TRY(require_loaded());
+  std::lock_guard lock{mutex_};
+  auto volume = lookup(id);
+  return volume && volume->is_visible ? hold(volume) : nullptr;
+}
+
+outcome<held_volume> volume_index::require(const volume_id& id) const {
+  auto volume = TRY(find(id));
+  if (!volume) return fail(fault::not_found, words_for(id) + " does not exist");
+  return volume;
+}
+
+outcome<bool> volume_index::is_made(const volume_id& id) const {
+  auto volume = TRY(find(id));
+  if (volume && !is_made_by(entry_of(volume), id.maker)) return name_is_taken(id);
+  return volume != nullptr;
+}
+
+catalog_entry volume_index::entry_of(const held_volume& volume) const {
+  std::lock_guard lock{mutex_};
+  return volume->entry;
+}
+
+volume_id volume_index::id_of(const held_volume& volume) const {
+  std::lock_guard lock{mutex_};
+  return volume->id;
+}
+
+outcome<held_volume> volume_index::add(const volume_id& id, catalog_entry entry, bool sync) {
+  TRY(require_loaded());
+  std::unique_lock lock{mutex_};
+  if (lookup(id)) return name_is_taken(id);
+  entry.maker = id.maker;
+  TRY(catalog_.write(id, entry));
+  auto volume = hold(insert(id, std::move(entry)));
+  volume->is_visible = !volume->entry.is_pending;
+  lock.unlock();
+  auto synced = sync ? catalog_.sync(id.kind) : outcome<void>{};
+  if (synced) return volume;
+  static_cast<void>(hide(volume));
+  return tl::unexpected{synced.error()};
+}
+
+outcome<held_volume> volume_index::add_hidden(catalog_entry entry) {
+  volume_id id{hidden_kind, entry.key};
+  return add(id, std::move(entry));
+}
+
+// Not synced: a pending entry whose parts exist is valid.
+outcome<void> volume_index::confirm(const held_volume& volume) {
+  std::lock_guard lock{mutex_};
+  volume->entry.is_pending = false;
+  volume->is_visible = true;
+  misnamed_.insert(key_of(volume->id));
+  has_work_ = true;
+  return catalog_.write(volume->id, volume->entry);
+}
+
+outcome<void> volume_index::update(const held_volume& volume, const std::function<void(catalog_entry&)>& change) {
+  std::unique_lock lock{mutex_};
+  auto entry = volume->entry;
+  change(entry);
+  TRY(catalog_.write(volume->id, entry));
+  count_parts(entry, 1);
+  count_parts(std::exchange(volume->entry, std::move(entry)), -1);
+  misnamed_.insert(key_of(volume->id));
+  has_work_ = true;
+  auto kind = volume->id.kind;
+  lock.unlock();
+  return catalog_.sync(kind);
+}
+
+outcome<void> volume_index::rename(const volume_id& from, const volume_id& to) {
+  TRY(check_volume_id(from));
+  TRY(check_volume_id(to));
+  TRY(require_loaded());
+  if (from.kind != to.kind) return fail(fault::invalid, "A storage volume cannot change its kind");
+  if (from.kind == "images") return fail(fault::unsupported, "An image volume cannot be renamed");
+  std::unique_lock lock{mutex_};
+  auto source = lookup(from), target = lookup(to);
+  if (source && source == target) return {};
+  // A maker that renames its volume back has nothing to do if that is gone, or another's.
+  if (!from.maker.empty() && (!source || !is_made_by(source->entry, from.maker))) return {};
+  if (!source && target && is_made_by(target->entry, to.maker)) return {};
+  if (!source || !source->is_visible) return fail(fault::not_found, words_for(from) + " does not exist");
+  if (target) return name_is_taken(to);
+  if (!to.maker.empty() && to.maker != source->entry.maker) {
+    auto entry = source->entry;
+    entry.maker = to.maker;
+    TRY(catalog_.write(from, entry));
+    source->entry = std::move(entry);
+  }
+  TRY(move(source, to));
+  lock.unlock();
+  volume_labels{catalog_.labels()}.rename(from, to);
+  return catalog_.sync(to.kind);
+}
+
+outcome<void> volume_index::hide(const held_volume& volume, const volume_id& as) {
+  std::unique_lock lock{mutex_};
+  if (volume->id.kind == hidden_kind) return {};
+  if (!as.name.empty() && (volume->id != as || !is_made_by(volume->entry, as.maker))) return {};
+  auto kind = volume->id.kind;
+  TRY(move(lookup(volume->id), {hidden_kind, volume->entry.key}));
+  lock.unlock();
+  return catalog_.sync(kind);
+}
+
+void volume_index::set_title(const held_volume& volume, part_name title) {
+  std::lock_guard lock{mutex_};
+  volume->title = std::move(title);
+  misnamed_.insert(key_of(volume->id));
+  has_work_ = true;
+}
+
+std::vector<std::pair<held_volume, part_name>> volume_index::take_misnamed() {
+  std::lock_guard lock{mutex_};
+  has_work_ = false;
+  std::vector<std::pair<held_volume, part_name>> out;
+  for (auto& [kind, name] : std::exchange(misnamed_, {})) {
+    auto volume = lookup({kind, name});
+    if (!volume || kind == hidden_kind || !volume->is_visible) continue;
+    auto wanted = is_snapshot_volume(volume->id) ? volume->title : part_name{kind == "disks" ? "custom" : kind, name};
+    wanted.is_iso = volume->entry.is_iso;
+    if (!wanted.name.empty()) out.emplace_back(hold(volume), std::move(wanted));
+  }
+  std::stable_partition(out.begin(), out.end(), [](auto& each) { return each.second.snapshot.empty(); });
+  return out;
+}
+
+void volume_index::postpone_name(const held_volume& volume) {
+  std::lock_guard lock{mutex_};
+  misnamed_.insert(key_of(volume->id));
+}
+
+std::vector<std::shared_ptr<managed_volume>> volume_index::trash() const {
+  std::lock_guard lock{mutex_};
+  std::vector<volume_ptr> out;
+  for (auto at = volumes_.lower_bound({hidden_kind, ""}); at != volumes_.end() && at->first.first == hidden_kind; ++at)
+    if (at->second->holders == 0)
+      out.push_back(at->second);
+    else
+      has_work_ = true;
+  return out;
+}
+
+bool volume_index::is_shared(const std::string& handle) const {
+  std::lock_guard lock{mutex_};
+  auto at = references_.find(handle);
+  return at != references_.end() && at->second > 1;
+}
+
+outcome<void> volume_index::forget(const std::shared_ptr<managed_volume>& volume) {
+  std::lock_guard lock{mutex_};
+  TRY(catalog_.remove(volume->id));
+  count_parts(volume->entry, -1);
+  volumes_.erase(key_of(volume->id));
+  return {};
+}
+
+bool volume_index::has_work() const {
+  std::lock_guard lock{mutex_};
+  return has_work_;
+}
+
+std::vector<held_volume> volume_index::all() const {
+  std::lock_guard lock{mutex_};
+  std::vector<held_volume> out;
+  out.reserve(volumes_.size());
+  for (auto& [name, volume] : volumes_) out.push_back(hold(volume));
+  return out;
+}
+
+} // namespace troupe

@@ -1,0 +1,105 @@
+#pragma once
+
+#include "backends/storage/managed/catalog.hpp"
+#include "backends/storage/managed/part_store.hpp"
+
+#include <atomic>
+#include <chrono>
+#include <mutex>
+#include <set>
+
+namespace troupe {
+
+/// A volume of a managed pool, in memory.
+struct managed_volume : std::enable_shared_from_this<managed_volume> {
+  // Guarded by the index.
+  volume_id id;
+  catalog_entry entry;
+  bool is_visible = true; // false while its parts are being cloned
+  part_name title = {};   // of a snapshot
+
+  std::atomic<size_t> holders = 0; // a hidden volume is not removed while it has any
+
+  // Guarded by `attaching`.
+  std::mutex attaching;
+  std::atomic<size_t> users = 0; // rises only under the lock
+  std::optional<root_mount> attached;
+  std::optional<attached_part> files, disk;
+  std::string link; // KIND/NAME in the pool's directory, which leads to its mount point
+
+  // Only the thread that empties the trash uses these.
+  std::optional<error> problem;
+  std::chrono::steady_clock::time_point retry_at = {};
+  std::chrono::seconds retry_after{0};
+};
+/// Counts as a holder until its last copy is destroyed.
+using held_volume = std::shared_ptr<managed_volume>;
+
+/// The catalog of a managed pool and its copy in memory. Changes are durable when they return, unless a comment says
+/// otherwise. Thread-safe.
+class volume_index {
+public:
+  volume_index(std::string pool, std::string directory) : pool_{std::move(pool)}, catalog_{std::move(directory)} {}
+
+  const catalog& stored() const { return catalog_; }
+  /// Reads the catalog, unless that was done. Pending entries whose parts `exist` not become hidden.
+  outcome<void> load(const std::function<bool(const std::string& handle)>& exist);
+  void unload();
+  /// `wrong_state` unless the catalog is loaded and mounted.
+  outcome<void> require_loaded() const;
+
+  outcome<std::vector<volume_id>> list() const;
+  /// Null: there is no such volume.
+  outcome<held_volume> find(const volume_id& id) const;
+  /// The same with `not_found`.
+  outcome<held_volume> require(const volume_id& id) const;
+  /// Whether it exists; `already_exists` if it is another maker's.
+  outcome<bool> is_made(const volume_id& id) const;
+  catalog_entry entry_of(const held_volume& volume) const;
+  volume_id id_of(const held_volume& volume) const;
+
+  /// Adds a volume; `already_exists` if the name is taken. A pending one stays invisible until `confirm`.
+  outcome<held_volume> add(const volume_id& id, catalog_entry entry, bool sync = true);
+  outcome<held_volume> add_hidden(catalog_entry entry);
+  outcome<void> confirm(const held_volume& volume);
+  outcome<void> update(const held_volume& volume, const std::function<void(catalog_entry&)>& change);
+  outcome<void> rename(const volume_id& from, const volume_id& to);
+  /// With a name in `as`: only if the volume still has that name and maker.
+  outcome<void> hide(const held_volume& volume, const volume_id& as = {});
+
+  void set_title(const held_volume& volume, part_name title);
+  /// Volumes whose parts may have other names than they should, snapshots last, with those names.
+  std::vector<std::pair<held_volume, part_name>> take_misnamed();
+  /// `take_misnamed` returns it again, but it does not count for `has_work`.
+  void postpone_name(const held_volume& volume);
+
+  /// Hidden volumes without holders. These pointers do not count as holders.
+  std::vector<std::shared_ptr<managed_volume>> trash() const;
+  bool is_shared(const std::string& handle) const;
+  /// Drops a hidden volume. Not durable: its parts are found missing again.
+  outcome<void> forget(const std::shared_ptr<managed_volume>& volume);
+  /// Whether volumes were hidden or renamed since the last `take_misnamed`, or a hidden one was held then.
+  bool has_work() const;
+  std::vector<held_volume> all() const;
+
+private:
+  using volume_ptr = std::shared_ptr<managed_volume>;
+  using key = std::pair<std::string, std::string>;
+  static key key_of(const volume_id& id) { return {id.kind, id.name}; }
+  static held_volume hold(const volume_ptr& volume);
+  volume_ptr lookup(const volume_id& id) const;
+  void count_parts(const catalog_entry& entry, int by);
+  volume_ptr insert(const volume_id& id, catalog_entry entry);
+  outcome<void> move(const volume_ptr& volume, const volume_id& to);
+
+  const std::string pool_;
+  const catalog catalog_;
+  mutable std::mutex mutex_;
+  bool is_loaded_ = false;
+  mutable bool has_work_ = false;
+  std::map<key, volume_ptr> volumes_;
+  std::map<std::string, int> references_; // by handle: how many entries name the part
+  std::set<key> misnamed_;
+};
+
+} // namespace troupe

@@ -1,0 +1,156 @@
+#include "backends/storage/zfs/zfs_calls.hpp"
+
+#include "backends/image/helper_call.hpp"
+#include "backends/instance/frame.hpp"
+#include "backends/program_start.hpp"
+#include "backends/storage/run_program.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
+#include "runtime/base/text.hpp"
+
+#include <poll.h>
+
+namespace troupe {
+namespace {
+
+constexpr std::chrono::seconds change_deadline{300}, question_deadline{30};
+constexpr size_t idle_workers_max = 4;
+
+constexpr const char* properties_program = R"(
+local arguments, out = ..., {}
+for name in string.gmatch(arguments.names, "[^ ]+") do
+  local value = zfs.get_prop(arguments.dataset, name)
+  if value ~= nil then out[name] = tostring(value) end
+end
+return out)";
+
+constexpr const char* snapshots_program = R"(
+local arguments, out = ..., {}
+local function add(snapshot)
+  local clones = {}
+  for clone in zfs.list.clones(snapshot) do clones[clone] = "" end
+  out[snapshot] = {txg = tostring((zfs.get_prop(snapshot, "createtxg"))), clones = clones}
+end
+if not zfs.exists(arguments.dataset) then return out end
+if string.find(arguments.dataset, "@", 1, true) then
+  add(arguments.dataset)
+else
+  for snapshot in zfs.list.snapshots(arguments.dataset) do add(snapshot) end
+end
+return out)";
+
+constexpr const char* exists_program = "return tostring(zfs.exists((...).dataset))";
+
+constexpr const char* set_program = R"(
+local arguments = ...
+assert(zfs.sync.set_prop(arguments.dataset, arguments.name, arguments.value) == 0, "the property was not set"))";
+
+nlohmann::json program_request(const char* call, const char* program, const std::string& dataset, config_map arguments) {
+  arguments.emplace("dataset", dataset);
+  return {{"call", call}, {"name", zpool_of(dataset)}, {"other", program}, {"properties", arguments}};
+}
+
+} // namespace
+
+outcome<std::unique_ptr<zfs_worker>> zfs_worker::start() {
+  auto program = TRY(helper_program("troupe-zfs"));
+  auto ends = TRY(make_socket_pair());
+  program_start child;
+  child.give(ends.theirs.get(), 3);
+  auto pid = TRY(child.start({program}));
+  return std::make_unique<zfs_worker>(pid, std::move(ends.ours));
+}
+
+zfs_worker::~zfs_worker() { abandon_program(pid_); }
+
+outcome<void> zfs_worker::send(const nlohmann::json& request, int lock, int stream) {
+  std::vector<int> descriptors{lock, stream};
+  std::erase(descriptors, -1);
+  return send_frame(socket_.get(), request.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace), descriptors);
+}
+
+outcome<nlohmann::json> zfs_worker::receive(std::chrono::milliseconds deadline) {
+  pollfd answer{socket_.get(), POLLIN, 0};
+  int ready = 0;
+  do ready = poll(&answer, 1, static_cast<int>(deadline.count()));
+  while (ready < 0 && errno == EINTR);
+  if (ready == 0) return fail(fault::timed_out, "ZFS does not answer; see zpool status");
+  auto frame = receive_frame(socket_.get());
+  if (!frame) return fail(fault::backend_failed, "The program troupe-zfs has ended");
+  return nlohmann::json::parse(frame->bytes, nullptr, false);
+}
+
+outcome<nlohmann::json> value_of_answer(const nlohmann::json& answer, const std::string& what) {
+  if (!answer.is_object()) return fail(fault::backend_failed, what + ": the answer cannot be parsed");
+  auto value = answer.value("value", nlohmann::json::object());
+  int number = answer.value("errno", EIO);
+  if (number == 0) return value.value("return", nlohmann::json::object());
+  if (auto said = value.value("error", ""); !said.empty())
+    return fail(fault::backend_failed, what + ": " + said.substr(0, said.find('\n')));
+  auto code = number == EBUSY ? fault::in_use : number == EEXIST ? fault::already_exists : fault::backend_failed;
+  return fail(code, fail_errno(number, what).value().message);
+}
+
+outcome<nlohmann::json> zfs_calls::call(const nlohmann::json& request, const std::string& what, int lock,
+                                        std::chrono::seconds deadline) {
+  std::unique_ptr<zfs_worker> worker;
+  if (std::lock_guard guard{mutex_}; !idle_.empty()) {
+    worker = std::move(idle_.back());
+    idle_.pop_back();
+  }
+  if (!worker || !worker->send(request, lock)) { // an idle one may have been killed
+    worker = TRY(zfs_worker::start());
+    TRY(worker->send(request, lock));
+  }
+  auto answer = TRY(worker->receive(deadline));
+  if (std::lock_guard guard{mutex_}; idle_.size() < idle_workers_max) idle_.push_back(std::move(worker));
+  return value_of_answer(answer, what);
+}
+
+outcome<void> zfs_calls::change(const nlohmann::json& request, const std::string& what) {
+  auto lock = TRY(lock_for_change(place_));
+  return call(request, what, lock.get(), change_deadline).map([](auto&&) {});
+}
+
+outcome<nlohmann::json> zfs_calls::ask(const nlohmann::json& request, const std::string& what) {
+  return call(request, what, -1, question_deadline);
+}
+
+outcome<config_map> zfs_calls::properties(const std::string& dataset, std::string_view names) {
+  auto request = program_request("read", properties_program, dataset, {{"names", std::string{names}}});
+  return TRY(ask(request, "Cannot read the properties of " + dataset)).get<config_map>();
+}
+
+outcome<bool> zfs_calls::exists(const std::string& dataset) {
+  return TRY(ask(program_request("read", exists_program, dataset, {}), "Cannot look for " + dataset)) == "true";
+}
+
+// Lua's numbers are signed.
+outcome<uint64_t> zfs_calls::number(const std::string& dataset, std::string_view property) {
+  auto value = parse_number<int64_t>(get(TRY(properties(dataset, property)), property));
+  if (!value) return fail(fault::backend_failed, dataset + " has no property " + std::string{property});
+  return static_cast<uint64_t>(*value);
+}
+
+outcome<void> zfs_calls::set_user_property(const std::string& dataset, const std::string& name, const std::string& value) {
+  return change(program_request("write", set_program, dataset, {{"name", name}, {"value", value}}),
+                "Cannot set a property of " + dataset);
+}
+
+outcome<std::vector<zfs_snapshot_facts>> zfs_calls::snapshots(const std::string& dataset) {
+  auto all = TRY(ask(program_request("read", snapshots_program, dataset, {}), "Cannot list the snapshots of " + dataset));
+  std::vector<zfs_snapshot_facts> out;
+  for (auto& [name, facts] : all.items()) {
+    auto& added = out.emplace_back(zfs_snapshot_facts{name, parse_number<uint64_t>(facts.value("txg", "")).value_or(0), {}});
+    for (auto& clone : facts["clones"].items()) added.clones.push_back(clone.key());
+  }
+  std::ranges::sort(out, {}, &zfs_snapshot_facts::txg);
+  return out;
+}
+
+outcome<std::string> zfs_calls::run(std::vector<std::string> words) {
+  auto lock = lock_for_change(place_); // a pool that is only looked at has no directory
+  return run_program(std::move(words), {lock ? lock->get() : -1});
+}
+
+} // namespace troupe

@@ -1,0 +1,70 @@
+#pragma once
+
+#include "backends/storage/managed/part_store.hpp"
+
+#include <chrono>
+#include <mutex>
+#include <nlohmann/json.hpp>
+#include <sys/types.h>
+
+namespace troupe {
+
+/// A process `troupe-zfs`. It is killed when this object ends.
+class zfs_worker {
+public:
+  static outcome<std::unique_ptr<zfs_worker>> start();
+  zfs_worker(pid_t pid, unique_fd socket) : pid_{pid}, socket_{std::move(socket)} {}
+  zfs_worker(const zfs_worker&) = delete;
+  ~zfs_worker();
+
+  outcome<void> send(const nlohmann::json& request, int lock, int stream = -1);
+  /// {"errno": N, "value": …}
+  outcome<nlohmann::json> receive(std::chrono::milliseconds deadline);
+  int socket() const { return socket_.get(); }
+
+private:
+  pid_t pid_;
+  unique_fd socket_;
+};
+
+/// The value of an answer, or its errno as an error that starts with `what`. EBUSY is `in_use`, and EEXIST
+/// `already_exists`.
+outcome<nlohmann::json> value_of_answer(const nlohmann::json& answer, const std::string& what);
+
+struct zfs_snapshot_facts {
+  std::string name;
+  uint64_t txg = 0;
+  std::vector<std::string> clones;
+};
+
+/// Calls of libzfs_core, each in an idle worker. A call that passes its deadline ends its worker. Thread-safe.
+class zfs_calls {
+public:
+  explicit zfs_calls(pool_place place) : place_{std::move(place)} {}
+
+  /// `request`: see main_troupe_zfs.cpp. The change is on the disk when this returns.
+  outcome<void> change(const nlohmann::json& request, const std::string& what);
+  outcome<nlohmann::json> ask(const nlohmann::json& request, const std::string& what);
+  /// `names`: separated by spaces. Those that the dataset lacks are left out.
+  outcome<config_map> properties(const std::string& dataset, std::string_view names);
+  outcome<bool> exists(const std::string& dataset);
+  outcome<uint64_t> number(const std::string& dataset, std::string_view property);
+  outcome<void> set_user_property(const std::string& dataset, const std::string& name, const std::string& value);
+  /// Oldest first. For a snapshot: only itself.
+  outcome<std::vector<zfs_snapshot_facts>> snapshots(const std::string& dataset);
+  /// Runs `zfs` or `zpool`, for what the library cannot do.
+  outcome<std::string> run(std::vector<std::string> words);
+
+private:
+  outcome<nlohmann::json> call(const nlohmann::json& request, const std::string& what, int lock,
+                               std::chrono::seconds deadline);
+
+  const pool_place place_;
+  std::mutex mutex_;
+  std::vector<std::unique_ptr<zfs_worker>> idle_;
+};
+
+/// "tank" of "tank/lxd/c1@one".
+inline std::string zpool_of(std::string_view name) { return std::string{name.substr(0, name.find_first_of("/@"))}; }
+
+} // namespace troupe

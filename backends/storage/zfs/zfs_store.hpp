@@ -1,0 +1,92 @@
+#pragma once
+
+#include "backends/storage/zfs/zfs_calls.hpp"
+
+#include <atomic>
+#include <set>
+#include <shared_mutex>
+
+namespace troupe {
+
+/// Parts are datasets, zvols and their snapshots. A part is found by a user property that holds its handle, or by a
+/// name that is its handle; a new dataset has such a name, so that creating it is one transaction.
+/// The pool's calls are in zfs_pool.cpp, those of parts in zfs_parts.cpp.
+class zfs_store final : public part_store {
+public:
+  explicit zfs_store(pool_place place) : place_{place}, calls_{std::move(place)} {}
+  store_abilities abilities() const override { return {.shares_snapshots = true, .size_step = 128 << 10}; }
+
+  outcome<config_map> complete(config_map config) override;
+  outcome<config_map> recognise(config_map config) override;
+  outcome<void> create(const config_map& config, const std::string& catalog) override;
+  outcome<void> open(const config_map& config, const std::string& catalog) override;
+  outcome<void> close(const config_map& config) override;
+  outcome<void> destroy(const config_map& config) override;
+  outcome<void> grow(const config_map& config) override;
+  outcome<pool_space> space() override;
+  pool_health check() override;
+  bool is_responsive() const override;
+
+  bool needs_block(const config_map& options) const override { return is_true(get(options, "zfs.block_mode")); }
+  bool has(const std::string& handle) const override { return find_part(handle).has_value(); }
+  outcome<void> create_part(const part_request& part) override;
+  outcome<void> clone_part(const part_request& part) override;
+  outcome<void> snapshot_parts(std::span<const part_request> parts) override;
+  outcome<attached_part> attach(const std::string& handle) override;
+  void detach(attached_part part) override;
+  outcome<uint64_t> size_of(const std::string& handle) override;
+  outcome<void> resize(const part_request& part) override;
+  outcome<uint64_t> usage(const std::string& handle, usage_of what) override;
+  outcome<bool> rename(const std::string& handle, const part_name& name) override;
+  outcome<bool> remove(const std::string& handle) override;
+  void tidy() override;
+  std::unique_ptr<volume_streams> make_streams(const std::shared_ptr<managed_pool>& pool) override;
+
+  // For streams.
+  struct zfs_part {
+    std::string name; // in full
+    bool is_zvol = false;
+    bool is_labelled = false;    // it has the user property
+    bool has_device = false;     // volmode=dev
+    bool is_rolled_back = false; // a hidden dataset that holds nothing but its snapshots
+    std::string was_named = {};  // before it was hidden
+  };
+  zfs_calls& calls() { return calls_; }
+  /// No name changes while this is held.
+  std::shared_lock<std::shared_mutex> lock_names() { return std::shared_lock{naming_}; }
+  outcome<zfs_part> find_part(const std::string& handle) const;
+  std::string name_by_handle(const std::string& kind, const std::string& handle) const;
+  void remember(const std::string& handle, zfs_part part);
+
+private:
+  outcome<void> complete_dataset(config_map& config);
+  outcome<bool> import(const config_map& config);
+  outcome<std::string> zpool_in(const std::string& device);
+  outcome<void> create_base(const config_map& config);
+  outcome<std::map<std::string, std::string>> owners_below(const std::string& dataset, int depth);
+  std::string base() const;
+
+  outcome<void> load_parts();
+  void change_part(const std::string& handle, const std::function<void(zfs_part&)>& change);
+  bool is_taken(const std::string& name) const;
+  std::string lxd_name(const part_name& name, bool is_disk) const;
+  outcome<bool> set_name(const std::string& handle, const std::string& name);
+  outcome<attached_part> attach_view(const std::string& snapshot);
+  outcome<bool> remove_snapshot(const std::string& handle, const zfs_part& part);
+  outcome<bool> keep_for_snapshots(const std::string& handle, const std::vector<zfs_snapshot_facts>& snapshots);
+  outcome<bool> promote(const std::string& clone, const std::string& origin);
+
+  const pool_place place_;
+  zfs_calls calls_;
+  std::shared_mutex naming_; // held shared while a name is in use, and exclusively while one changes
+  mutable std::mutex mutex_; // guards all below
+  std::string base_;         // zfs.pool_name
+  std::map<std::string, zfs_part> parts_;      // by handle
+  std::map<std::string, std::string> handles_; // by name
+  std::set<std::string> unused_views_;
+};
+
+/// Whether ZFS accepts it as one component of a name.
+bool is_zfs_component(std::string_view name);
+
+} // namespace troupe

@@ -1,0 +1,259 @@
+#include "backends/storage/pool_volumes.hpp"
+#include "backends/storage/managed/managed_pool.hpp"
+#include "backends/storage/volume_streams.hpp"
+#include "backends/storage/zfs/stream_relay.hpp"
+#include "backends/storage/zfs/zfs_store.hpp"
+#include "backends/transfer/received_volume.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
+#include "runtime/base/uuid.hpp"
+
+#include <future>
+#include <poll.h>
+#include <sys/socket.h>
+
+namespace troupe {
+namespace {
+
+constexpr std::chrono::minutes stream_end_time{30}; // from a stream's last byte to the kernel's answer
+
+const std::string& handle_in(const root_mount& volume, stream_part part) {
+  return part == stream_part::disk ? volume.disk_part : volume.files_part;
+}
+
+// Returns when `descriptor` is ready, or `timed_out`, or `cancelled`.
+outcome<void> await_ready(int descriptor, short event, const cancel_token* stop, std::chrono::milliseconds patience) {
+  pollfd all[] = {{descriptor, event, 0}, {stop ? stop->fd() : -1, POLLIN, 0}};
+  int ready = 0;
+  do ready = poll(all, 2, static_cast<int>(patience.count()));
+  while (ready < 0 && errno == EINTR);
+  if (all[1].revents != 0) return fail(fault::cancelled, "The transfer was cancelled");
+  return ready > 0 ? outcome<void>{} : fail(fault::timed_out, "The stream of the volume stands still");
+}
+
+class zfs_send final : public outgoing_stream {
+public:
+  zfs_send(std::unique_ptr<zfs_worker> worker, unique_fd from, unique_fd into, std::string name)
+      : worker_{std::move(worker)}, relayed_{std::async(std::launch::async, &zfs_send::relay, this, std::move(from),
+                                                        std::move(into), std::move(name))} {}
+  zfs_send(const zfs_send&) = delete;
+  ~zfs_send() override { stop_.cancel(); }
+
+  outcome<void> finish() override {
+    auto relayed = relayed_.get();
+    auto sent = worker_->receive(stream_end_time).and_then([](auto&& answer) { return value_of_answer(answer, "ZFS cannot send the volume"); });
+    // A relay that cannot write makes the sender fail, and a sender that fails makes the relay's input end.
+    return sent || (!relayed && relayed.error().code != fault::corrupt) ? relayed : tl::unexpected{sent.error()};
+  }
+
+private:
+  outcome<void> relay(unique_fd given_from, unique_fd given_into, const std::string& name) {
+    unique_fd from = std::move(given_from), into = std::move(given_into); // closed when this returns
+    auto read_exactly = [&](std::span<char> buffer) -> outcome<void> {
+      while (!buffer.empty()) {
+        auto got = read(from.get(), buffer.data(), buffer.size());
+        if (got == 0) return fail(fault::corrupt, "The stream of ZFS ends too early");
+        if (got < 0 && errno != EAGAIN && errno != EINTR) return fail_errno(errno, "Cannot read the stream of ZFS");
+        if (got < 0) TRY(await_ready(from.get(), POLLIN, &stop_, stream_end_time));
+        buffer = buffer.subspan(got < 0 ? 0 : static_cast<size_t>(got));
+      }
+      return {};
+    };
+    auto write_fully = [&](std::string_view bytes) -> outcome<void> {
+      while (!bytes.empty()) {
+        TRY(await_ready(into.get(), POLLOUT, &stop_, stream_end_time));
+        auto put = write(into.get(), bytes.data(), bytes.size());
+        if (put < 0 && errno != EAGAIN && errno != EINTR) return fail_errno(errno, "Cannot write the stream");
+        bytes.remove_prefix(put < 0 ? 0 : static_cast<size_t>(put));
+      }
+      return {};
+    };
+    return relay_zfs_stream(name, read_exactly, write_fully);
+  }
+
+  std::unique_ptr<zfs_worker> worker_;
+  cancel_token stop_;
+  std::future<outcome<void>> relayed_; // last: its end waits for the thread
+};
+
+// Writes the stream to the worker's socket. A worker that has stopped reading says why in its answer.
+outcome<void> feed_worker(helper_call::feed& feed, const cancel_token* stop) {
+  for (;;) {
+    auto next = TRY(feed.next());
+    if (!next) TRY(await_ready(feed.changed, POLLIN, stop, feed.patience));
+    if (next && next->empty()) return {};
+    for (std::string_view rest = next ? *next : std::string_view{}; !rest.empty();) {
+      TRY(await_ready(feed.into.get(), POLLOUT, stop, stream_end_time));
+      auto put = send(feed.into.get(), rest.data(), rest.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+      if (put < 0 && errno != EAGAIN && errno != EINTR) return {};
+      rest.remove_prefix(put < 0 ? 0 : static_cast<size_t>(put));
+    }
+  }
+}
+
+/// All streams go into one dataset for each part, as LXD has them. Until the last one, these belong to a hidden volume.
+class zfs_series final : public stream_series {
+public:
+  zfs_series(managed_pool_ptr pool, zfs_store& store, series_request what)
+      : pool_{std::move(pool)}, store_{store}, what_{std::move(what)} {}
+
+  outcome<std::optional<std::string>> receive(stream_input stream, stream_part part, const volume_id& into,
+                                              const std::string& idmap, const progress_sink&,
+                                              const cancel_token* stop) override {
+    if (TRY(pool_->index.is_made(into))) return fail(fault::already_exists, "The volume " + into.name + " already exists");
+    if (!head_) TRY(begin());
+    auto head = pool_->index.entry_of(head_);
+    auto& snapshot = snapshots_[into.name];
+    if (!snapshot) {
+      auto entry = entry_like(head);
+      entry.is_frozen = true;
+      snapshot = TRY(pool_->index.add_hidden(entry));
+    }
+    auto entry = pool_->index.entry_of(snapshot);
+    bool is_disk = part == stream_part::disk;
+    TRY(receive_snapshot(std::move(stream), is_disk ? head.disk : head.files, is_disk ? entry.disk : entry.files, stop));
+    if (!is_disk && !head.disk.empty()) return std::nullopt;
+    return is_snapshot_volume(into) ? publish_snapshot(snapshot, into, idmap) : publish_head(into, idmap);
+  }
+
+private:
+  outcome<void> begin() {
+    catalog_entry like{.options = options_with_defaults(*pool_, what_.options)};
+    like.options.erase("zfs.block_mode");
+    like.files = what_.kind == backup_kind::disk ? "" : "files";
+    like.disk = layout_of(what_.kind).has_disk ? "disk" : "";
+    if (what_.base) base_ = TRY(pool_->index.require(*what_.base));
+    head_ = TRY(pool_->index.add_hidden(entry_like(like)));
+    return {};
+  }
+
+  // Only the first stream of a part names an origin, whose name must not change meanwhile.
+  outcome<void> receive_snapshot(stream_input stream, const std::string& dataset, const std::string& snapshot, const cancel_token* stop) {
+    bool is_disk = dataset.ends_with(disk_suffix), is_first = !store_.has(dataset);
+    auto kind = what_.kind == backup_kind::container ? "containers" : what_.kind == backup_kind::machine ? "virtual-machines" : "custom";
+    auto name = store_.name_by_handle(kind, dataset);
+    auto naming = store_.lock_names();
+    std::string origin;
+    if (is_first && base_) {
+      auto base = pool_->index.entry_of(base_);
+      origin = TRY(store_.find_part(is_disk ? base.disk : base.files)).name;
+    }
+    if (origin.empty()) naming.unlock();
+    if (is_first) store_.remember(dataset, {name, is_disk});
+    store_.remember(snapshot, {name + '@' + snapshot, is_disk});
+    auto worker = TRY(zfs_worker::start());
+    auto lock = TRY(lock_for_change(pool_->place));
+    TRY(worker->send({{"call", "receive"}, {"name", name + '@' + snapshot}, {"other", origin}}, lock.get(), stream.file.get()));
+    stream.file.reset();
+    if (stream.feed) TRY(feed_worker(*stream.feed, stop));
+    stream.feed.reset();
+    TRY(await_ready(worker->socket(), POLLIN, stop, std::chrono::hours{24}));
+    TRY(value_of_answer(TRY(worker->receive({})), "ZFS cannot receive the stream"));
+    if (get(TRY(store_.calls().properties(name, "type")), "type") == (is_disk ? "volume" : "filesystem")) return {};
+    return fail(fault::invalid, is_disk ? "The stream of a disk is not of a zvol" : "The stream is of a zvol (zfs.block_mode), which cannot be received");
+  }
+
+  outcome<std::optional<std::string>> publish_snapshot(const held_volume& snapshot, const volume_id& into, const std::string& idmap) {
+    auto entry = pool_->index.entry_of(snapshot);
+    if (!entry.files.empty()) {
+      auto files = entry;
+      files.disk.clear();
+      files.key = make_uuid_v4();
+      auto view = TRY(pool_->index.add_hidden(files)); // without the disk, which would take a clone to attach
+      auto root = TRY(use_volume(pool_, view));
+      TRY(check_received(root.path, what_.kind));
+      entry.idmap = idmap;
+    }
+    entry.key = make_uuid_v4();
+    TRY(pool_->index.add(into, std::move(entry)));
+    return std::nullopt;
+  }
+
+  outcome<std::optional<std::string>> publish_head(const volume_id& into, const std::string& idmap) {
+    std::optional<std::string> description;
+    auto entry = pool_->index.entry_of(head_);
+    if (!entry.files.empty()) {
+      std::lock_guard lock{head_->attaching};
+      auto settled = attach_volume(*pool_, head_).and_then([&](const root_mount& root) -> outcome<void> {
+        description = TRY(settle_received(root.path, what_.kind, idmap));
+        return sync_volume(root.path, into);
+      });
+      detach_volume(*pool_, *head_);
+      TRY(settled);
+    }
+    entry.key = make_uuid_v4();
+    TRY(pool_->index.add(into, std::move(entry)));
+    return description;
+  }
+
+  const managed_pool_ptr pool_;
+  zfs_store& store_;
+  const series_request what_;
+  held_volume head_, base_;
+  std::map<std::string, held_volume> snapshots_; // hidden, by the name of their volume
+};
+
+class zfs_streams final : public volume_streams {
+public:
+  zfs_streams(managed_pool_ptr pool, zfs_store& store) : pool_{std::move(pool)}, store_{store} {}
+
+  std::vector<stream_part> parts_of(backup_kind kind) const override {
+    if (kind == backup_kind::machine) return {stream_part::files, stream_part::disk};
+    return {kind == backup_kind::disk ? stream_part::disk : stream_part::files};
+  }
+
+
+  outcome<void> check(const root_mount& volume, const root_mount* base) override {
+    auto naming = store_.lock_names();
+    if (!volume.files_part.empty() && TRY(store_.find_part(volume.files_part)).is_zvol)
+      return fail(fault::unsupported, "A volume with zfs.block_mode cannot be sent as a ZFS stream");
+    auto part = volume.disk_part.empty() ? stream_part::files : stream_part::disk;
+    if (!base) return {};
+    auto name = TRY(store_.find_part(handle_in(volume, part))).name;
+    auto before = TRY(store_.find_part(handle_in(*base, part))).name;
+    if (store_.calls().ask({{"call", "send_space"}, {"name", name}, {"other", before}}, "")) return {};
+    return fail(fault::unsupported, "The snapshots of the volume do not descend from each other, as after the restore of "
+                                    "an older one, so ZFS streams cannot hold them all");
+  }
+
+  outcome<std::string> id_of(const root_mount& volume) override {
+    auto naming = store_.lock_names();
+    auto name = TRY(store_.find_part(volume.disk_part.empty() ? volume.files_part : volume.disk_part)).name;
+    return std::to_string(TRY(store_.calls().number(name, "guid")));
+  }
+
+  outcome<std::unique_ptr<outgoing_stream>> send(const stream_request& what, int into) override {
+    constexpr int large_blocks = 2, compressed = 4;
+    auto naming = store_.lock_names();
+    auto name = TRY(store_.find_part(handle_in(what.volume, what.part))).name;
+    auto base = what.base ? TRY(store_.find_part(handle_in(*what.base, what.part))).name : "";
+    auto ends = TRY(make_pipe());
+    static_cast<void>(fcntl(ends.read.get(), F_SETPIPE_SZ, 1 << 20));
+    unique_fd target{fcntl(into, F_DUPFD_CLOEXEC, 0)};
+    if (!target || fcntl(target.get(), F_SETFL, O_NONBLOCK) != 0 || fcntl(ends.read.get(), F_SETFL, O_NONBLOCK) != 0)
+      return fail_errno(errno, "Cannot send the volume");
+    auto worker = TRY(zfs_worker::start());
+    TRY(worker->send({{"call", "send"}, {"name", name}, {"other", base}, {"flags", what.compressed ? large_blocks | compressed : 0}},
+                     ends.write.get(), ends.write.get()));
+    ends.write.reset();
+    TRY(await_ready(ends.read.get(), POLLIN, nullptr, stream_end_time)); // the kernel has looked the names up
+    auto title = what.snapshot.empty() ? "migration-" + make_uuid_v4() : "snapshot-" + what.snapshot;
+    return std::make_unique<zfs_send>(std::move(worker), std::move(ends.read), std::move(target), "troupe/volume@" + title);
+  }
+
+  std::unique_ptr<stream_series> receive(series_request what) override {
+    return std::make_unique<zfs_series>(pool_, store_, std::move(what));
+  }
+
+private:
+  const managed_pool_ptr pool_;
+  zfs_store& store_;
+};
+
+} // namespace
+
+std::unique_ptr<volume_streams> zfs_store::make_streams(const std::shared_ptr<managed_pool>& pool) {
+  return std::make_unique<zfs_streams>(pool, *this);
+}
+
+} // namespace troupe

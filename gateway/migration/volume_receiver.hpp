@@ -1,0 +1,54 @@
+#pragma once
+
+#include "actors/storage/volume_owner.hpp"
+#include "gateway/migration/transfer.hpp"
+
+namespace troupe {
+
+/// A volume that is about to arrive.
+struct incoming_volume {
+  std::string snapshot; // empty: the instance or the custom volume itself
+  volume_id id;
+  std::string idmap;
+};
+
+/// Receives the volumes of one transfer, whether they are of an instance or of a custom volume. The calls block, and
+/// come in the order in which they stand here.
+class volume_receiver {
+public:
+  /// `step` has the arguments volume and name, and may have size, base, snapshots, live, moves, same and options.
+  volume_receiver(transfer_link& from, const volume_work& at, saga_step step, std::string rsync, const principal& who);
+
+  /// Reads and validates the sender's offer. The keys that say how IDs are stored are taken out of its snapshots.
+  outcome<transfer_header> read_offer();
+  /// `wanted`: the snapshots that are not here yet. Returns the sender's index, or null if it has none.
+  outcome<nlohmann::json> answer(const std::vector<std::string>& wanted);
+  /// `kept`: the volumes of the offered snapshots that are here, by name. Returns how many of the first offered
+  /// snapshots will not be sent, if streams decide that; then all others are sent, wanted or not.
+  outcome<std::optional<size_t>> find_common(const std::map<std::string, volume_id>& kept);
+  /// The snapshots that are sent, oldest first, and then the volume itself.
+  outcome<void> receive(const std::vector<std::pair<std::string, volume_id>>& snapshots, const transfer_progress& progress);
+
+private:
+  outcome<void> check_offer() const;
+  outcome<void> receive_streams(const std::vector<incoming_volume>& volumes, const transfer_progress& progress);
+  outcome<void> receive_plain(const incoming_volume& volume, const volume_id& into, const transfer_progress& progress);
+  outcome<void> fill_tree(new_volume& into, rsync_session session) const;
+  outcome<void> fill_with_disk(new_volume& into, const rsync_session& session, bool runs) const;
+  outcome<void> apply_size() const;
+  std::string title_of(const incoming_volume& volume) const;
+
+  transfer_link& from_;
+  const volume_work& at_;
+  const saga_step step_;
+  const std::string rsync_;
+  const volume_id volume_;
+  const backup_kind kind_;
+  const bool may_stream_, is_refresh_, is_live_;
+  transfer_header offer_;
+  config_map idmaps_; // by snapshot
+  bool by_streams_ = false;
+  std::optional<volume_id> base_; // what the next volume is a later state of
+};
+
+} // namespace troupe
