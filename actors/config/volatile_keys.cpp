@@ -1,10 +1,9 @@
 #include "actors/config/volatile_keys.hpp"
 
 #include "actors/config/cloud_seed.hpp"
-#include "backends/instance/id_maps.hpp"
+#include "backends/storage/ids/disk_ids.hpp"
 
 #include <algorithm>
-#include <sstream>
 
 namespace troupe {
 namespace {
@@ -20,24 +19,8 @@ config_map seed_of(const config_map& config) {
   return out;
 }
 
-// As LXD writes an idmap: a list of ranges.
-void add_ranges(std::string& out, const std::string& map, bool users) {
-  std::istringstream lines{map};
-  for (uint64_t inside = 0, host = 0, count = 0; lines >> inside >> host >> count;) {
-    out += out.size() > 1 ? ",{" : "{";
-    out += users ? R"("Isuid":true,"Isgid":false)" : R"("Isuid":false,"Isgid":true)";
-    out += ",\"Hostid\":" + std::to_string(host) + ",\"Nsid\":" + std::to_string(inside) +
-           ",\"Maprange\":" + std::to_string(count) + '}';
-  }
-}
-
 std::string idmap_text(const id_range& ids, std::string_view exceptions) {
-  std::string out = "[";
-  if (auto maps = maps_of(ids, exceptions); maps && ids.size > 0) {
-    add_ranges(out, maps->uids, true);
-    add_ranges(out, maps->gids, false);
-  }
-  return out + ']';
+  return idmap_json(maps_of(ids, exceptions).value_or(id_maps{}));
 }
 
 } // namespace
@@ -59,7 +42,7 @@ config_map told_keys(schema::InstanceSpec::Reader spec, const config_map& effect
   std::string exceptions{own || !before.starts_with("rest ") ? "" : before.substr(0, before.find('\n') + 1)};
   exceptions += get(effective, "raw.idmap");
   out["volatile.idmap.next"] = idmap_text(next, exceptions);
-  out["volatile.last_state.idmap"] = "[]"; // on the disk ids are as the instance sees them
+  out["volatile.last_state.idmap"] = "[]"; // as in backups; only the volume knows whether it is shifted
   if (!up) return out;
   out["volatile.idmap.current"] = idmap_text({status.getIdmapBase(), status.getIdmapSize()}, get(booted, "raw.idmap"));
   return out;
