@@ -49,10 +49,10 @@ outcome<std::vector<std::string>> list_entries(int fd, const std::string& path) 
   return names;
 }
 
-void fill(schema::HelperAnswer::FileInfo::Builder info, char type, const struct stat& st, uint32_t base) {
+void fill(schema::HelperAnswer::FileInfo::Builder info, char type, const struct stat& st) {
   info.setType(static_cast<uint8_t>(type));
-  info.setUid(st.st_uid >= base ? st.st_uid - base : st.st_uid);
-  info.setGid(st.st_gid >= base ? st.st_gid - base : st.st_gid);
+  info.setUid(st.st_uid);
+  info.setGid(st.st_gid);
   info.setMode(st.st_mode & 07777);
   info.setSize(static_cast<uint64_t>(st.st_size));
   info.setModified(st.st_mtim.tv_sec);
@@ -140,7 +140,7 @@ outcome<void> read_path(int socket, const opened_root& root, const std::string& 
   auto told = answer::make([&](schema::HelperAnswer::Builder a) {
     auto info = a.initFile();
     info.setStreamed(streamed);
-    fill(info, type, st, root.base);
+    fill(info, type, st);
     info.setTarget(target);
     troupe::fill(info.initEntries(static_cast<unsigned>(names.size())), names);
   });
@@ -151,7 +151,7 @@ outcome<void> read_path(int socket, const opened_root& root, const std::string& 
 
 /// Owner and mode of something that was just made; without the caller's wish it is root's.
 outcome<void> dress(const opened_root& root, int fd, schema::FileJob::Write::Reader how, const std::string& path) {
-  auto id = [&](int64_t wanted) { return static_cast<uint32_t>(std::max<int64_t>(wanted, 0)) + root.base; };
+  auto id = [](int64_t wanted) { return static_cast<uint32_t>(std::max<int64_t>(wanted, 0)); };
   if (::fchownat(fd, "", id(how.getUid()), id(how.getGid()), AT_EMPTY_PATH | AT_SYMLINK_NOFOLLOW) < 0)
     return fail_errno(errno, "Cannot set the owner of " + path);
   // A change of owner clears the set-id bits, so the mode comes after it. There is no chmod of O_PATH descriptors.
@@ -251,7 +251,7 @@ outcome<void> serve_file(int socket, const opened_root& root, schema::FileJob::R
     case schema::FileJob::SFTP:
       ::alarm(0); // as long as somebody is at the other end
       TRY(send_message(socket, done_answer(), std::array{own_process().get()}));
-      return serve_sftp(socket, root.directory.get(), root.proc.get(), {root.base, root.ids});
+      return serve_sftp(socket, root.directory.get(), root.proc.get(), root.ids);
   }
   return fail(fault::unsupported, "The helper does not know this file job");
 }

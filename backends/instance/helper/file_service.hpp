@@ -6,12 +6,11 @@
 
 namespace troupe::files {
 
-/// An instance's tree, opened; ids that `stat` gives are `base` above the instance's own.
+/// An instance's tree, opened by a process that sees the instance's own IDs in it.
 struct opened_root {
   unique_fd directory, proc; // proc: see reopen
-  uint32_t base = 0;
-  uint32_t ids = 0;     // how many the instance has; 0: all
-  bool distant = false; // who is at the other end of the socket takes no descriptors, only bytes
+  uint32_t ids = 0;          // how many the instance has; 0: all
+  bool distant = false;      // who is at the other end of the socket takes no descriptors, only bytes
 };
 
 /// Does one job for who is at the other end of `socket`, and sends its answers; what is returned as an error was not

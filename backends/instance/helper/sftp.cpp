@@ -89,8 +89,7 @@ struct place {
 
 class server {
 public:
-  server(int socket, int root, int proc, sftp_ids ids)
-      : socket_{socket}, root_{root}, proc_{proc}, base_{ids.base}, ids_{ids.count} {}
+  server(int socket, int root, int proc, uint32_t ids) : socket_{socket}, root_{root}, proc_{proc}, ids_{ids} {}
 
   outcome<void> run() {
     for (std::string packet; receive(packet);) {
@@ -275,7 +274,7 @@ private:
       out.file = open_confined(root_, *path, static_cast<uint64_t>(flags) | O_NONBLOCK | O_EXCL,
                                how.flags & has_mode ? how.mode : 0644);
       how.flags &= ~static_cast<uint32_t>(has_size);
-      if (out.file && ::fchown(out.file.get(), base_, base_) == 0) apply(out.file.get(), how);
+      if (out.file && ::fchown(out.file.get(), 0, 0) == 0) apply(out.file.get(), how);
     } else {
       errno = ENOENT;
     }
@@ -320,9 +319,8 @@ private:
   // ---- attributes
 
   void add(writer& out, const struct stat& st) {
-    auto inside = [&](uint32_t it) { return it >= base_ ? it - base_ : it; };
     out.u32(has_size | has_owner | has_mode | has_times).u64(static_cast<uint64_t>(st.st_size));
-    out.u32(inside(st.st_uid)).u32(inside(st.st_gid)).u32(st.st_mode);
+    out.u32(st.st_uid).u32(st.st_gid).u32(st.st_mode);
     out.u32(static_cast<uint32_t>(st.st_atim.tv_sec)).u32(static_cast<uint32_t>(st.st_mtim.tv_sec));
   }
   writer told(uint32_t id, int fd) {
@@ -351,7 +349,7 @@ private:
       if (!file || ::ftruncate(file.get(), static_cast<off_t>(how.size)) < 0) return -1;
     }
     if (how.flags & has_owner && ids_ > 0 && std::max(how.uid, how.gid) >= ids_) return errno = EINVAL, -1;
-    if (how.flags & has_owner && ::fchownat(fd, "", how.uid + base_, how.gid + base_, AT_EMPTY_PATH) < 0) return -1;
+    if (how.flags & has_owner && ::fchownat(fd, "", how.uid, how.gid, AT_EMPTY_PATH) < 0) return -1;
     if (how.flags & has_mode && ::fchmodat(proc_, name.c_str(), how.mode, 0) < 0) return -1;
     timespec times[] = {{how.accessed, 0}, {how.modified, 0}};
     if (how.flags & has_times && ::utimensat(proc_, name.c_str(), times, 0) < 0) return -1;
@@ -395,8 +393,7 @@ private:
     char text[128];
     char type = S_ISDIR(st.st_mode) ? 'd' : S_ISLNK(st.st_mode) ? 'l' : '-';
     std::snprintf(text, sizeof text, "%c%04o %u %u %u %lld ", type, st.st_mode & 07777,
-                  static_cast<unsigned>(st.st_nlink), st.st_uid - std::min(st.st_uid, base_),
-                  st.st_gid - std::min(st.st_gid, base_), static_cast<long long>(st.st_size));
+                  static_cast<unsigned>(st.st_nlink), st.st_uid, st.st_gid, static_cast<long long>(st.st_size));
     return text + entry;
   }
 
@@ -408,7 +405,7 @@ private:
     if (::mkdirat(where.parent.get(), where.name.c_str(), how.flags & has_mode ? how.mode : 0755) < 0)
       return done(id, -1);
     unique_fd made{::openat(where.parent.get(), where.name.c_str(), O_PATH | O_NOFOLLOW | O_DIRECTORY | O_CLOEXEC)};
-    if (!made || ::fchownat(made.get(), "", base_, base_, AT_EMPTY_PATH) < 0) return done(id, -1);
+    if (!made || ::fchownat(made.get(), "", 0, 0, AT_EMPTY_PATH) < 0) return done(id, -1);
     return done(id, apply(made.get(), how));
   }
 
@@ -438,7 +435,7 @@ private:
     std::string target{in.text()};
     return at_place(id, in, [&](place& where) {
       if (::symlinkat(target.c_str(), where.parent.get(), where.name.c_str()) < 0) return -1;
-      return ::fchownat(where.parent.get(), where.name.c_str(), base_, base_, AT_SYMLINK_NOFOLLOW);
+      return ::fchownat(where.parent.get(), where.name.c_str(), 0, 0, AT_SYMLINK_NOFOLLOW);
     });
   }
 
@@ -471,7 +468,7 @@ private:
   }
 
   int socket_, root_, proc_;
-  uint32_t base_, ids_;
+  uint32_t ids_;
   std::map<std::string, open_handle> handles_;
   uint64_t last_handle_ = 0;
   std::string buffer_;
@@ -479,7 +476,7 @@ private:
 
 } // namespace
 
-outcome<void> serve_sftp(int socket, int root, int proc_self_fd, sftp_ids ids) {
+outcome<void> serve_sftp(int socket, int root, int proc_self_fd, uint32_t ids) {
   return server{socket, root, proc_self_fd, ids}.run();
 }
 

@@ -6,14 +6,9 @@
 
 namespace troupe::files {
 
-/// Ids on disk are `base` above those told, and the instance has `count` of them; 0: all.
-struct sftp_ids {
-  uint32_t base = 0, count = 0;
-};
-
 /// Serves SFTP version 3 on `socket` until the peer closes it, about the tree below the directory `root` and nothing
 /// else: paths resolve inside, only regular files and directories are opened.
-/// `proc_self_fd`: see reopen.
-outcome<void> serve_sftp(int socket, int root, int proc_self_fd, sftp_ids ids);
+/// `proc_self_fd`: see reopen. `ids`: how many IDs the instance has; 0: all.
+outcome<void> serve_sftp(int socket, int root, int proc_self_fd, uint32_t ids);
 
 } // namespace troupe::files

@@ -19,6 +19,7 @@
 #include "backends/instance/lxc/waiting_jobs.hpp"
 #include "backends/instance/lxc/zygote.hpp"
 #include "backends/instance/lxcfs_follower.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <array>
@@ -266,7 +267,8 @@ public:
   }
 
   outcome<unique_fd> serve_sftp(const file_root& root) override {
-    auto reply = zygote_.run(sftp_request(job("files", file_job), root));
+    auto request = TRY(sftp_request(job("files", file_job), root));
+    auto reply = zygote_.run(request);
     if (!reply) return tl::unexpected{reply.error()};
     bool mounts_layers = root.leader == 0 && !root.root.lower.empty();
     if (reply->fds.size() == 1) (mounts_layers ? sessions_ : other_sessions_).add(root.key, std::move(reply->fds[0]));
@@ -335,8 +337,9 @@ private:
     return reply ? std::move(*reply) : zygote_.run(request, fds);
   }
   static job_place inside(const file_root& root) { return {root.key, root.leader, job_place::trade::files, root.ids}; }
-  outcome<job_reply> ask_for_file(const file_root& root, const job_request& request) {
-    auto reply = root.leader > 0 ? ask_job(inside(root), request) : zygote_.run(request);
+  outcome<job_reply> ask_for_file(const file_root& root, const outcome<job_request>& request) {
+    if (!request) return tl::unexpected{request.error()};
+    auto reply = root.leader > 0 ? ask_job(inside(root), *request) : zygote_.run(*request);
     if (reply) limit_waiting(reply->socket.get(), file_job); // it may be what the content comes through
     return reply;
   }

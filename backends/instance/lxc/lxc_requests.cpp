@@ -1,6 +1,8 @@
 #include "backends/instance/lxc/lxc_requests.hpp"
 
 #include "backends/instance/file_job.hpp"
+#include "backends/storage/ids/disk_ids.hpp"
+#include "messages/try.hpp"
 
 namespace troupe::lxc {
 namespace {
@@ -16,7 +18,7 @@ job_request make(const job_address& job, Fill&& fill_body) {
   });
 }
 
-void fill_root(schema::RootView::Builder to, const root_mount& root, const id_range& ids) {
+void fill_root(schema::RootView::Builder to, const root_mount& root, const id_range& ids, const id_maps& maps) {
   to.setPath(root.path);
   to.setLower(root.lower);
   to.setUpper(root.upper);
@@ -24,14 +26,19 @@ void fill_root(schema::RootView::Builder to, const root_mount& root, const id_ra
   to.setShifted(root.shifted_on_disk);
   to.setHostId(ids.host);
   to.setIdCount(ids.size);
+  to.setUidMap(maps.uids);
+  to.setGidMap(maps.gids);
 }
 
 template <class Fill>
-job_request make_file(const job_address& job, const file_root& root, const std::string& path, Fill&& fill_body) {
+outcome<job_request> make_file(const job_address& job, const file_root& root, const std::string& path,
+                               Fill&& fill_body) {
+  auto stored = TRY(root.leader > 0 ? id_maps{} : disk_maps_of(root.root, false));
   return make(job, [&](auto request) {
     auto file = request.initFile();
     file.setLeader(root.leader);
-    fill_root(file.initRoot(), root.root, root.ids);
+    fill_root(file.initRoot(), root.root, root.ids, stored);
+    file.getRoot().setShifted(!stored.uids.empty());
     file.setPath(path);
     fill_body(file);
   });
@@ -95,10 +102,7 @@ job_request start_request(const job_address& job, const boot_plan& plan, const i
                           const std::string& cgroup_prefix, uint64_t lxcfs_tree) {
   return make(job, [&](auto request) {
     auto start = request.initStart();
-    auto root = start.initRoot();
-    fill_root(root, plan.root, plan.ids);
-    root.setUidMap(maps.uids);
-    root.setGidMap(maps.gids);
+    fill_root(start.initRoot(), plan.root, plan.ids, maps);
     auto items = start.initSettings(static_cast<unsigned>(config.size()));
     for (unsigned i = 0; i < config.size(); ++i) {
       items[i].setKey(config[i].first);
@@ -184,17 +188,17 @@ job_request exec_request(const job_address& job, pid_t leader, const exec_plan& 
   });
 }
 
-job_request read_request(const job_address& job, const file_root& root, const std::string& path) {
+outcome<job_request> read_request(const job_address& job, const file_root& root, const std::string& path) {
   return make_file(job, root, path, [](auto file) { file.setRead(); });
 }
-job_request remove_request(const job_address& job, const file_root& root, const std::string& path) {
+outcome<job_request> remove_request(const job_address& job, const file_root& root, const std::string& path) {
   return make_file(job, root, path, [](auto file) { file.setRemove(); });
 }
-job_request sftp_request(const job_address& job, const file_root& root) {
+outcome<job_request> sftp_request(const job_address& job, const file_root& root) {
   return make_file(job, root, "/", [](auto file) { file.setSftp(); });
 }
-job_request write_request(const job_address& job, const file_root& root, const std::string& path,
-                          const file_write& how) {
+outcome<job_request> write_request(const job_address& job, const file_root& root, const std::string& path,
+                                   const file_write& how) {
   return make_file(job, root, path, [&](auto file) { fill_write(file.initWrite(), how); });
 }
 

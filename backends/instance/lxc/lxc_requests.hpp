@@ -25,14 +25,15 @@ job_request freeze_request(const job_address& job, bool freeze);
 job_request console_request(const job_address& job, bool clear);
 job_request attach_request(const job_address& job, uint16_t width, uint16_t height);
 job_request exec_request(const job_address& job, pid_t leader, const exec_plan& plan);
-job_request read_request(const job_address& job, const file_root& root, const std::string& path);
-job_request write_request(const job_address& job, const file_root& root, const std::string& path,
-                          const file_write& how);
+/// For a stopped container these four read how its volume stores IDs, and block.
+outcome<job_request> read_request(const job_address& job, const file_root& root, const std::string& path);
+outcome<job_request> write_request(const job_address& job, const file_root& root, const std::string& path,
+                                   const file_write& how);
 job_request plug_request(const job_address& job, const live_instance& to, const mount_plan& mount, bool remove);
 job_request plug_request(const job_address& job, const live_instance& to, const node_plan& node, bool remove);
 job_request rule_request(const job_address& job, const std::string& rule, bool allow);
-job_request remove_request(const job_address& job, const file_root& root, const std::string& path);
-job_request sftp_request(const job_address& job, const file_root& root);
+outcome<job_request> remove_request(const job_address& job, const file_root& root, const std::string& path);
+outcome<job_request> sftp_request(const job_address& job, const file_root& root);
 
 // ... and its answers as the driver's values.
 outcome<std::optional<instance_found>> read_found(const job_reply& reply);

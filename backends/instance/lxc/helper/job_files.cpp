@@ -1,8 +1,10 @@
 #include "backends/instance/helper/file_service.hpp"
+#include "backends/instance/helper/user_namespace.hpp"
 #include "backends/instance/lxc/helper/isolation.hpp"
 #include "backends/instance/lxc/helper/jobs.hpp"
 #include "backends/instance/lxc/helper/leader.hpp"
 #include "backends/instance/lxc/helper/root_view.hpp"
+#include "messages/try.hpp"
 
 #include <cerrno>
 #include <fcntl.h>
@@ -31,6 +33,11 @@ outcome<void> look_around(visited& at, int more_spaces = 0) {
   return {};
 }
 
+outcome<void> become_guest_root() {
+  if (::setgroups(0, nullptr) == 0 && ::setresgid(0, 0, 0) == 0 && ::setresuid(0, 0, 0) == 0) return {};
+  return fail_errno(errno, "Cannot become the instance's root");
+}
+
 outcome<visited> enter_running(schema::FileJob::Reader request) {
   auto ids = request.getRoot().getIdCount();
   auto proc = own_descriptors();
@@ -42,8 +49,7 @@ outcome<visited> enter_running(schema::FileJob::Reader request) {
   if (!leader) return tl::unexpected{leader.error()};
   result.leader = std::move(*leader);
   if (auto entered = look_around(result, ids > 0 ? CLONE_NEWUSER : 0); !entered) return tl::unexpected{entered.error()};
-  if (ids > 0 && (::setgroups(0, nullptr) < 0 || ::setresgid(0, 0, 0) < 0 || ::setresuid(0, 0, 0) < 0))
-    return fail_errno(errno, "Cannot become the instance's root");
+  if (ids > 0) TRY(become_guest_root());
   return result;
 }
 
@@ -64,16 +70,20 @@ outcome<void> serve_running(const job_context& job, schema::FileJob::Reader requ
   return done;
 }
 
+/// A tree that is shifted on disk is served from a user namespace with the disk's map.
 outcome<opened_root> open_stopped(const job_context& job, schema::FileJob::Reader request) {
-  auto view = assemble_for_files(job.stage, request.getRoot(), !request.isRead());
-  if (!view) return tl::unexpected{view.error()};
+  auto stored = request.getRoot();
+  auto view = TRY(assemble_for_files(job.stage, stored, !request.isRead()));
   if (request.isWrite() || request.isRemove()) // who only reads, by SFTP, may do so on a full disk
-    if (auto good = check_writable(job.stage, request.getRoot(), *view); !good) return tl::unexpected{good.error()};
-  auto proc = own_descriptors();
-  if (!proc) return tl::unexpected{proc.error()};
-  auto root = change_root(view->path);
-  if (!root) return tl::unexpected{root.error()};
-  return opened_root{std::move(*root), std::move(*proc), view->owner, request.getRoot().getIdCount()};
+    TRY(check_writable(job.stage, stored, view));
+  auto users = TRY(stored.getShifted() ? open_user_namespace(maps_of(stored)) : unique_fd{});
+  auto proc = TRY(own_descriptors());
+  auto root = TRY(change_root(view.path));
+  if (users) {
+    if (::setns(users.get(), CLONE_NEWUSER) < 0) return fail_errno(errno, "Cannot enter the volume's user namespace");
+    TRY(become_guest_root());
+  }
+  return opened_root{std::move(root), std::move(proc), stored.getIdCount()};
 }
 
 } // namespace

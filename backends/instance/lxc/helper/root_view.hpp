@@ -37,7 +37,7 @@ outcome<root_view> assemble_for_boot(const std::string& stage, schema::RootView:
 /// same, read-only, and stays so when there is room again.
 outcome<void> check_writable(const std::string& stage, schema::RootView::Reader root, const root_view& view);
 
-/// For file access while the instance is down: ids are the guest's own. `writable` false leaves the layers untouched.
+/// For file access while the instance is down: IDs are as stored on disk. `writable` false leaves the layers untouched.
 outcome<root_view> assemble_for_files(const std::string& stage, schema::RootView::Reader root, bool writable);
 
 } // namespace troupe::lxc
