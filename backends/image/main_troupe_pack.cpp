@@ -2,7 +2,8 @@
 // the daemon only (archives.cpp):
 //   troupe-pack PARENT_PID BYTES_MAX COMPRESSION LEVEL PART...
 // A part is file=NAME (a file of the daemon's), tree=PREFIX (an instance's volume), overlay=PREFIX (one over its image)
-// or volume=PREFIX (a custom volume: all that it holds).
+// or volume=PREFIX (a custom volume: all that it holds). Before a volume that is shifted on disk, uids=MAP and gids=MAP
+// give its maps in the form of the kernel's uid_map.
 // Descriptors: 1 report, 2 errors of libraries, 3 the archive; from 4 on those of the parts, in order: the file, the
 // directory, or two directories, the upper one first.
 #include "backends/image/helper/confine.hpp"
@@ -14,6 +15,7 @@
 #include <clocale>
 #include <deque>
 #include <unistd.h>
+#include <utility>
 
 namespace troupe::unpack {
 namespace {
@@ -23,6 +25,7 @@ enum { archive_fd = 3, first_part = 4 };
 struct part {
   std::string kind, name;
   unique_fd fd; // of a file; a tree's root, once we are confined
+  std::string uids, gids;
 };
 
 struct order {
@@ -40,11 +43,17 @@ outcome<order> parse_order(int count, char** words) {
   out.compression = words[3];
   out.level = words[4];
   int next = first_part;
+  part each;
   for (int i = 5; i < count; ++i) {
     std::string_view word = words[i];
     auto equals = word.find('=');
     if (equals == word.npos) return refused();
-    part each{std::string{word.substr(0, equals)}, std::string{word.substr(equals + 1)}, {}};
+    each.kind = word.substr(0, equals);
+    each.name = word.substr(equals + 1);
+    if (each.kind == "uids" || each.kind == "gids") {
+      (each.kind == "uids" ? each.uids : each.gids) = each.name;
+      continue;
+    }
     if (each.kind == "file")
       each.fd.reset(next++);
     else if (each.kind == "tree" || each.kind == "volume")
@@ -53,7 +62,7 @@ outcome<order> parse_order(int count, char** words) {
       out.trees.push_back({unique_fd{next}, unique_fd{next + 1}}), next += 2;
     else
       return refused();
-    out.parts.push_back(std::move(each));
+    out.parts.push_back(std::exchange(each, {}));
   }
   return out;
 }
@@ -61,6 +70,8 @@ outcome<order> parse_order(int count, char** words) {
 outcome<void> pack_file(const part& from, tar_writer& to) {
   packed_entry entry{from.name};
   if (fstat(from.fd.get(), &entry.facts) != 0) return fail_errno(errno, "Cannot read " + from.name);
+  if (S_ISBLK(entry.facts.st_mode)) entry.facts.st_size = lseek(from.fd.get(), 0, SEEK_END);
+  if (entry.facts.st_size < 0) return fail_errno(errno, "Cannot read the size of " + from.name);
   entry.facts.st_mode = S_IFREG | 0644;
   entry.facts.st_uid = entry.facts.st_gid = 0;
   return to.add(entry, from.fd.get());
@@ -76,7 +87,8 @@ outcome<void> pack(order& what, report& told) {
       files.insert(each.name);
       TRY(pack_file(each, to));
     } else {
-      tree_reader reader{std::move(each.fd), each.name, limits, files, to, told};
+      id_translation to_guest{id_converter(each.uids, ""), id_converter(each.gids, "")};
+      tree_reader reader{std::move(each.fd), each.name, limits, files, std::move(to_guest), to, told};
       TRY(each.kind == "volume" ? reader.run_whole() : reader.run());
     }
   }

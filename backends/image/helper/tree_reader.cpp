@@ -77,10 +77,11 @@ outcome<void> tree_reader::run() {
   if (!prefix_.empty()) {
     packed_entry top{prefix_};
     if (fstat(root_.get(), &top.facts) != 0) return stuck(prefix_);
-    if (auto ok = to_.add(top, -1); !ok) return ok;
+    if (auto ok = add(std::move(top)); !ok) return ok;
   }
   for (auto name : parts) {
     if (struct stat facts; fstatat(root_.get(), name, &facts, AT_SYMLINK_NOFOLLOW) != 0 && errno == ENOENT) continue;
+    in_guest_tree_ = name == std::string_view{"rootfs"};
     auto below = take({root_.get(), name, name});
     if (!below) return tl::unexpected{below.error()};
     if (!*below) continue;
@@ -91,10 +92,11 @@ outcome<void> tree_reader::run() {
 
 outcome<void> tree_reader::run_whole() {
   form_ = archive_form::rootfs;
+  in_guest_tree_ = true;
   packed_entry top{prefix_};
   if (fstat(root_.get(), &top.facts) != 0) return stuck(prefix_);
   if (auto ok = read_xattrs(root_.get(), top); !ok) return ok;
-  if (auto ok = to_.add(top, -1); !ok) return ok;
+  if (auto ok = add(std::move(top)); !ok) return ok;
   auto listed = open_name(root_.get(), ".", O_DIRECTORY);
   return listed ? children(std::move(listed), "") : stuck(prefix_);
 }
@@ -114,14 +116,23 @@ outcome<void> tree_reader::leaf(const node& n, packed_entry entry) {
     auto [at, first] = linked_.try_emplace({facts.st_dev, facts.st_ino}, entry.path);
     if (!first) {
       entry.hardlink = at->second;
-      return to_.add(entry, -1);
+      return add(std::move(entry));
     }
   }
   if (S_ISREG(facts.st_mode)) return file(n, std::move(entry));
   if (auto read = read_xattrs(n.parent, entry, n.name); !read) return read;
   if (S_ISLNK(facts.st_mode)) return symlink(n, std::move(entry));
   auto good = admits(n, entry);
-  return good ? to_.add(entry, -1) : tl::unexpected{good.error()}; // fifos, and device nodes
+  return good ? add(std::move(entry)) : tl::unexpected{good.error()}; // fifos, and device nodes
+}
+
+outcome<void> tree_reader::add(packed_entry entry, int content) {
+  if (in_guest_tree_) {
+    entry.facts.st_uid = to_guest_.user(entry.facts.st_uid);
+    entry.facts.st_gid = to_guest_.group(entry.facts.st_gid);
+    for (auto& [name, value] : entry.xattrs) value = to_guest_.attribute(name, std::move(value));
+  }
+  return to_.add(entry, content);
 }
 
 outcome<bool> tree_reader::admits(const node& n, const packed_entry& entry) {
@@ -137,7 +148,7 @@ outcome<unique_fd> tree_reader::directory(const node& n, packed_entry entry) {
   if (!fd) return errno == EXDEV ? outcome<unique_fd>{} : stuck(n.path); // mounted on it: not of this volume
   auto good = admits(n, entry);
   if (!good) return tl::unexpected{good.error()};
-  auto added = read_xattrs(fd.get(), entry).and_then([&] { return to_.add(entry, -1); });
+  auto added = read_xattrs(fd.get(), entry).and_then([&] { return add(std::move(entry)); });
   if (!added) return tl::unexpected{added.error()};
   return fd;
 }
@@ -172,8 +183,9 @@ outcome<void> tree_reader::file(const node& n, packed_entry entry) {
   auto good = admits(n, entry);
   if (!good) return tl::unexpected{good.error()};
   if (auto ok = read_xattrs(fd.get(), entry); !ok) return ok;
-  if (auto ok = to_.add(entry, fd.get()); !ok) return ok;
-  told_.read_more(static_cast<uint64_t>(entry.facts.st_size));
+  auto size = static_cast<uint64_t>(entry.facts.st_size);
+  if (auto ok = add(std::move(entry), fd.get()); !ok) return ok;
+  told_.read_more(size);
   return {};
 }
 
@@ -183,7 +195,7 @@ outcome<void> tree_reader::symlink(const node& n, packed_entry entry) {
   if (size < 0) return stuck(n.path);
   entry.link.assign(target, static_cast<size_t>(size));
   auto good = admits(n, entry);
-  return good ? to_.add(entry, -1) : tl::unexpected{good.error()};
+  return good ? add(std::move(entry)) : tl::unexpected{good.error()};
 }
 
 } // namespace troupe::unpack

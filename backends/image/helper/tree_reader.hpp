@@ -3,6 +3,7 @@
 #include "backends/image/helper/report.hpp"
 #include "backends/image/helper/tar_writer.hpp"
 #include "backends/image/unpack_rules.hpp"
+#include "backends/storage/ids/id_translation.hpp"
 #include "messages/unique_fd.hpp"
 
 #include <map>
@@ -17,10 +18,11 @@ namespace troupe::unpack {
 class tree_reader {
 public:
   /// `prefix`: before each name, "" or "backup/container". `taken`: names that are in the archive already.
+  /// `to_guest`: turns the IDs on disk into the guest's own.
   tree_reader(unique_fd root, std::string prefix, unpack_limits limits, const std::set<std::string>& taken,
-              tar_writer& to, report& told)
-      : root_{std::move(root)}, prefix_{std::move(prefix)}, rules_{limits, "volume"}, taken_{taken}, to_{to},
-        told_{told} {}
+              id_translation to_guest, tar_writer& to, report& told)
+      : root_{std::move(root)}, prefix_{std::move(prefix)}, rules_{limits, "volume"}, taken_{taken},
+        to_guest_{std::move(to_guest)}, to_{to}, told_{told} {}
   outcome<void> run();
   /// All that the directory holds instead, and its own owner and mode: of a custom volume.
   outcome<void> run_whole();
@@ -38,6 +40,7 @@ private:
   outcome<void> leaf(const node& n, packed_entry entry);
   outcome<void> file(const node& n, packed_entry entry);
   outcome<void> symlink(const node& n, packed_entry entry);
+  outcome<void> add(packed_entry entry, int content = -1);
   outcome<bool> admits(const node& n, const packed_entry& entry);
   std::string in_archive(const std::string& path) const { return prefix_.empty() ? path : prefix_ + '/' + path; }
 
@@ -45,6 +48,8 @@ private:
   std::string prefix_;
   unpack_rules rules_;
   const std::set<std::string>& taken_;
+  id_translation to_guest_;
+  bool in_guest_tree_ = false;                // the files beside rootfs are never shifted
   archive_form form_ = archive_form::unified; // rootfs: paths are below the root
   tar_writer& to_;
   report& told_;
