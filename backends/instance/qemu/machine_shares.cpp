@@ -5,6 +5,10 @@
 #include "backends/instance/id_maps.hpp"
 #include "backends/instance/qemu/helper/start_order.hpp"
 #include "backends/instance/qemu/launch.hpp"
+#include "backends/storage/ids/disk_ids.hpp"
+#include "backends/storage/tree.hpp"
+#include "backends/storage/tree_walk.hpp"
+#include "messages/try.hpp"
 
 #include <cerrno>
 #include <fcntl.h>
@@ -77,6 +81,17 @@ outcome<unique_fd> start_server(const share_host& host, const std::vector<std::s
   auto done = call ? call->wait({}) : tl::unexpected{call.error()};
   if (!done) return tl::unexpected{done.error()};
   return std::move(*output);
+}
+
+outcome<std::string> hand_over_directory(const unique_fd& directory, const id_range& ids) {
+  bool can_map = TRY(supports_idmapped_mounts("/proc/self/fd/" + std::to_string(directory.get())));
+  auto give = [owner = can_map ? 0 : ids.host](const tree_entry& entry) -> outcome<unique_fd> {
+    if (::fchownat(entry.parent, entry.name, owner, owner, AT_SYMLINK_NOFOLLOW) == 0) return unique_fd{};
+    return fail_errno(errno, std::string{"Cannot change the owner of "} + entry.name);
+  };
+  TRY(give({directory.get(), ".", DT_DIR}));
+  TRY(walk_tree(unique_fd{open_below(directory.get(), ".", O_RDONLY)}, give));
+  return can_map ? std::string{is_shifted} : "-";
 }
 
 outcome<std::optional<machine_share>> start_share(const share_host& host, const mount_plan& plan, const id_range& ids) {

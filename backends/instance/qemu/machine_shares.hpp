@@ -32,6 +32,10 @@ struct machine_share {
 outcome<unique_fd> start_server(const share_host& host, const std::vector<std::string>& command,
                                 const std::string& flags, const id_range& ids, unique_fd folder, unique_fd socket);
 
+/// Makes a flat directory that only such a program uses belong to the program's root user: by an idmapped mount if the
+/// file system has them, else by its owners on disk. Returns the flags for `start_server`.
+outcome<std::string> hand_over_directory(const unique_fd& directory, const id_range& ids);
+
 /// `ids`: whose range the guest's ids are on the host. nullopt: there is no such folder, and there need not be.
 outcome<std::optional<machine_share>> start_share(const share_host& host, const mount_plan& plan, const id_range& ids);
 
