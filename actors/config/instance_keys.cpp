@@ -136,7 +136,7 @@ constexpr config_key instance_rows[] = {
     {"security.nesting", forms::boolean, "false", "Allow nested containers, such as Docker's", restricted(nesting)},
     {"security.privileged", forms::boolean, "false", "Run without a user namespace", {.when = applies::at_restart}},
     {"security.protection.delete", forms::boolean, "false", "Refuse to delete the instance", live},
-    {"security.protection.shift", forms::boolean, "false", "No effect: IDs on disk are never shifted", live},
+    {"security.protection.shift", forms::boolean, "false", "Refuse a start that would shift the IDs of the root file system on disk", live},
     {"security.protection.start", forms::boolean, "false", "Refuse to start the instance", live},
     {"security.secureboot", forms::boolean, "true", "Whether UEFI Secure Boot is enforced", next_start},
     {"security.selinux.*", forms::text, "", "SELinux labels", refused(of_incus)},

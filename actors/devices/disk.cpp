@@ -27,8 +27,8 @@ constexpr config_key disk_options[] = {
     {"boot.priority", forms::whole, "", "VMs: the disk with the highest priority boots first"},
     {"ceph.cluster_name", forms::text, "", "Ceph cluster", {.refused = "Ceph is not supported"}},
     {"ceph.user_name", forms::text, "", "Ceph user", {.refused = "Ceph is not supported"}},
-    {"initial.*", forms::text, "", "Settings of the root volume",
-     {.refused = "root volumes have no initial settings yet"}},
+    {"initial.*", forms::text, "", "Root disk only: settings of the root volume, applied when it is created",
+     {.when = applies::in_place}},
     {"io.bus", forms::text, "virtio-scsi", "VMs: the disk controller", {.choices = "virtio-scsi virtio-blk nvme"}},
     {"io.cache", forms::text, "none", "VMs: the host's cache mode", {.choices = "none writeback unsafe"}},
     {"io.threads", forms::whole, "0", "VMs: additional threads that serve a shared directory"},
@@ -110,7 +110,8 @@ mount_plan mount_of(const host_device& it) {
   plan.propagation = option_of(it.config, "propagation");
   plan.readonly = it.is("readonly");
   plan.recursive = it.is("recursive");
-  plan.shift = volume || it.is("shift");
+  auto* mounted = it.change.places.volumes.find(it.config);
+  plan.shift = mounted ? mounted->idmapped : volume || it.is("shift");
   plan.required = is_required(it.config);
   plan.threads = it.number("io.threads");
   return plan;
@@ -168,6 +169,8 @@ public:
   outcome<void> validate(const device_ref& it) const override {
     auto path = it.get("path"), source = it.get("source");
     if (path == "/") return check_root_disk(it);
+    for (auto& [option, value] : it.config)
+      if (option.starts_with("initial.")) TRY(it.forbid({option}, "is for the root disk only"));
     if (!path.empty() && path.find_first_not_of("/.") == path.npos)
       return it.bad("the path of a root disk must be \"/\"");
     if (!path.empty() && !is_well_formed(forms::path, path_inside(it.config)))

@@ -8,8 +8,10 @@ namespace troupe {
 /// A custom volume that an instance has as a disk.
 struct disk_volume {
   root_mount where;
-  std::string content; // see volume_content.hpp
-  bool shared = false; // other VMs may write it at the same time
+  std::string content;                    // see volume_content.hpp
+  bool shared = false;                    // other VMs may write it at the same time
+  bool idmapped = true;                   // false: it is mounted with the IDs that are on disk
+  std::shared_ptr<const void> claim = {}; // while it is kept, no other instance changes those IDs
 };
 
 /// The volumes of an instance. They stay mounted as long as this object is kept.

@@ -2,6 +2,7 @@
 #include "actors/devices/host_device.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/instances/nesting_root.hpp"
+#include "actors/instances/volume_ids.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/records/project_homes.hpp"
@@ -145,16 +146,18 @@ outcome<planned_boot> make_boot_plan(services& with, const spec_record& spec, ro
     boot_plan plan;
     for (auto& [name, device] : effective.devices)
       TRY(device_type_of(device).probe({with, boot, effective, name}, plan));
-    boot.places = disk_places_of(records, view(s.getProject()));
-    boot.places.volumes.root = root;
-    TRY(lend_disks(with, boot.places.home, effective.devices, boot.places.volumes));
     plan.key = instance_key(view(s.getProject()), view(s.getName()));
     plan.name = text(s.getName());
     plan.architecture = text(s.getArchitecture());
-    plan.root = std::move(root);
     if (!is_true(get(effective.config, "security.privileged"))) plan.ids = {s.getIdmapBase(), s.getIdmapSize()};
     plan.config = effective.config;
     if (auto own = id_exceptions(with.ids, plan.ids, plan.config); !vm && !own.empty()) plan.config["raw.idmap"] = own;
+    auto user = TRY(volume_user_of(with, plan.key, boot.type, plan.ids, plan.config));
+    if (!vm) TRY(prepare_root_ids(with, user, plan.config, root));
+    boot.places = disk_places_of(records, view(s.getProject()));
+    boot.places.volumes.root = root;
+    TRY(lend_disks(with, boot.places.home, effective.devices, boot.places.volumes, &user));
+    plan.root = std::move(root);
     if (!vm) plan.files.assign(files.begin(), files.end());
     plan.log_dir = with.dir.logs + "/" + plan.key;
     if (mkdir(plan.log_dir.c_str(), 0700) != 0 && errno != EEXIST)

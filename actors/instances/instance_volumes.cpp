@@ -7,6 +7,7 @@
 #include "actors/records/project_homes.hpp"
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/pools.hpp"
+#include "messages/try.hpp"
 
 namespace troupe {
 namespace {
@@ -19,31 +20,30 @@ bool is_volume(const config_map& device) {
   return get(device, "type") == "disk" && !is_root(device) && !get(device, "pool").empty();
 }
 
-outcome<disk_volume> lend(const services& with, const volume_place& place, const config_map& device) {
+outcome<disk_volume> lend(const services& with, const volume_place& place, const config_map& device,
+                          const volume_user* user) {
   auto record = find_volume(with.db.read(), place);
+  auto config = record ? record->read([](auto v) { return to_map(v.getConfig()); }) : config_map{};
   disk_volume out;
   out.content = record ? content_of(*record) : is_folder(device) ? "filesystem" : "block";
-  out.shared = record && record->read([](auto v) { return is_true(get(to_map(v.getConfig()), "security.shared")); });
-  auto driver = driver_of_pool(with, place.pool);
-  if (!driver) return tl::unexpected{driver.error()};
+  out.shared = is_true(get(config, "security.shared"));
+  auto driver = TRY(driver_of_pool(with, place.pool));
   // A volume that is being moved to another pool would lose what the instance writes.
   pin writes{volume_pin(place.pool, place.volume(out.content)), pin_kind::write};
-  if (auto free = take_pins_and_wait(with, {{writes}, "Attaching storage volume", {}}); !free)
-    return tl::unexpected{free.error()};
-  auto lent = (*driver)->use(volume_named(place.volume(out.content)));
-  if (!lent) return tl::unexpected{lent.error()};
-  out.where = std::move(*lent);
+  auto pinned = TRY(take_pins_and_wait(with, {{writes}, "Attaching storage volume", {}}));
+  out.where = TRY(driver->use(volume_named(place.volume(out.content))));
+  if (user && out.content == "filesystem") TRY(prepare_volume_ids(with, place, config, *user, out));
   return out;
 }
 
 } // namespace
 
 outcome<void> lend_disks(const services& with, const std::string& home, const device_map& devices,
-                         instance_volumes& into) {
+                         instance_volumes& into, const volume_user* user) {
   outcome<void> first;
   for (auto& [name, device] : devices) {
     if (!is_volume(device) || into.find(device)) continue;
-    auto lent = lend(with, {home, std::string{get(device, "pool")}, std::string{get(device, "source")}}, device);
+    auto lent = lend(with, {home, std::string{get(device, "pool")}, std::string{get(device, "source")}}, device, user);
     if (lent)
       into.disks.emplace(key_of(device), std::move(*lent));
     else if (first && is_required(device)) // what is not found is not what the request was about
