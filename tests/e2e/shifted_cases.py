@@ -76,6 +76,13 @@ class ShiftedPool:
         with open(self.proc(name) + "/mountinfo") as lines:
             return "idmapped" in [line.split() for line in lines if line.split()[4] == "/"][-1][5]
 
+    def create_volume(self, volume):
+        self.daemon.lxc("storage", "volume", "create", self.pool, volume)
+        self.addCleanup(self.daemon.lxc, "storage", "volume", "delete", self.pool, volume)
+
+    def attach(self, volume, name, check=True, pool=None):
+        return self.daemon.lxc("storage", "volume", "attach", pool or self.pool, volume, name, "/mnt", check=check)
+
     def exported(self, *command):
         """Runs a client command whose last argument is the file to write; its path and its members."""
         path = self.daemon.home / "exported.tar.gz"
@@ -192,6 +199,7 @@ class RootCases(ShiftedPool):
 
     def test_initial_options_are_for_the_root_disk(self):
         name = self.launch("initial")
+        self.daemon.lxc("config", "device", "set", name, "root", "initial.size=1GiB")  # while it runs
         self.assertIn("root disk only", self.daemon.lxc("config", "device", "add", name, "tmp", "disk", "source=tmpfs:", "path=/mnt",
                                                         "initial.size=1GiB", check=False).stderr)
 
@@ -217,13 +225,6 @@ class AttributeCases(ShiftedPool):
         wanted = self.attributes(0)
         self.assertEqual({(file, key): attributes_of(members[f"{directory}/{file}"]).get(key) for file, key in wanted}, wanted)
         self.assertEqual([key for member in members.values() for key in attributes_of(member) if "troupe" in key], [])
-
-    def create_volume(self, volume, *settings):
-        self.daemon.lxc("storage", "volume", "create", self.pool, volume, *settings)
-        self.addCleanup(self.daemon.lxc, "storage", "volume", "delete", self.pool, volume)
-
-    def attach(self, volume, name, check=True, pool=None):
-        return self.daemon.lxc("storage", "volume", "attach", pool or self.pool, volume, name, "/mnt", check=check)
 
     def test_acls_and_capabilities_follow_the_map(self):
         name = self.launch("attributes")
@@ -269,6 +270,24 @@ class AttributeCases(ShiftedPool):
         self.check_attributes(other, "/mnt")
         self.daemon.turn("start", name)
         self.check_attributes(name, "/mnt")
+
+
+class VmCases(ShiftedPool):
+    """Need QEMU, and trusted extended attributes. The guest does not boot."""
+
+    def test_a_vm_has_a_tpm_and_shares_a_volume_with_a_container(self):
+        self.create_volume("both")
+        container, isolated = self.launch("beside"), self.launch("apart", "-c", "security.idmap.isolated=true")
+        vm = self.daemon.name("vm")
+        self.daemon.lxc("init", "--empty", "--vm", vm, "-s", self.pool, "-c", "limits.memory=256MiB", "-c", "security.secureboot=false")
+        self.daemon.lxc("config", "device", "add", vm, "tpm", "tpm")
+        self.attach("both", vm)
+        self.start_new(vm)
+        self.assertIn("different ID map", self.attach("both", isolated, check=False).stderr)
+        self.attach("both", container)
+        self.assertEqual(self.owner(container, "/mnt"), "0:0 711")
+        self.stop(vm)
+        self.daemon.turn("start", vm)
 
 
 class VolumeKeyCases(ShiftedPool):

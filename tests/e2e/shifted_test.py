@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 import unittest
 
-from shifted_cases import AttributeCases, RootCases, VolumeKeyCases
+from shifted_cases import AttributeCases, RootCases, VmCases, VolumeKeyCases
 from troupe_e2e import DaemonTest, run
 
 OPEN_TREE, MOVE_MOUNT, MOUNT_SETATTR = 428, 429, 442
@@ -64,7 +64,7 @@ class OnOwnMount(DaemonTest):
         cls.daemon.lxc("storage", "create", cls.pool, "dir", f"source={cls.source}")
 
 
-class OnTmpfs(AttributeCases, OnOwnMount):
+class OnTmpfs(AttributeCases, VmCases, OnOwnMount):
     file_system = "tmpfs"
 
 

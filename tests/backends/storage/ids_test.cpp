@@ -1,3 +1,4 @@
+#include "backends/storage/btrfs/btrfs_subvolumes.hpp"
 #include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/ids/id_marker.hpp"
 #include "tests/backends/storage/pool_fixture.hpp"
@@ -284,6 +285,22 @@ TEST_CASE("a shifted tree on a file system with idmapped mounts stays shifted wh
   CHECK(owner_of(volume + "/outside") == 100007);
   CHECK(chown(file.c_str(), 1, 1) != 0);
   CHECK_FALSE(is_there(volume + "/idmap"));
+}
+
+TEST_CASE("a read-only subvolume inside a tree is shifted and stays read-only", "[ids]") {
+  scratch_folder scratch;
+  auto image = scratch.path() + "/image", volume = scratch.path() + "/volume", nested = volume + "/rootfs/nested";
+  auto command = "truncate -s 128M " + image + " && mkfs.btrfs -q " + image + " >/dev/null && mkdir " + volume +
+                 " && mount -o loop " + image + ' ' + volume + " && mkdir " + volume + "/rootfs";
+  REQUIRE(std::system(command.c_str()) == 0);
+  must(make_subvolume(nested));
+  add_file(nested + "/file", 100007);
+  unique_fd subvolume{open(nested.c_str(), O_RDONLY | O_CLOEXEC)};
+  REQUIRE(set_read_only(subvolume.get(), true));
+  must(write_disk_idmap(volume, false, idmap_json(maps_at(100000))));
+  CHECK_FALSE(must(prepare_disk_ids(volume, false, {})));
+  CHECK(owner_of(nested + "/file") == 7);
+  CHECK(is_read_only(subvolume.get()));
 }
 
 TEST_CASE("a marker that arrives with a tree is not trusted", "[ids]") {
