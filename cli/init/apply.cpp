@@ -4,6 +4,7 @@
 #include "cli/init/cluster_setup.hpp"
 #include "cli/init/lxd_dump.hpp"
 #include "cli/init/preseed.hpp"
+#include "cli/init/storage_drivers.hpp"
 #include "messages/try.hpp"
 
 #include <nlohmann/json.hpp>
@@ -34,6 +35,9 @@ constexpr kind kinds[] = {
 };
 
 constexpr const char* writable[] = {"description", "config", "devices"};
+
+/// Applies only to the creation of a pool. A dump omits it, so that it cannot wipe a disk of another host.
+constexpr const char* wipe_key = "source.wipe";
 
 json writable_part(const json& object) {
   json out = json::object();
@@ -129,6 +133,7 @@ public:
     if (!present) {
       auto made = daemon_.change("POST", collection + where, wanted);
       if (made) created_.push_back({title, path});
+      if (!made && wanted.contains("driver")) made.error().message += driver_hint(wanted.value("driver", ""));
       return tell(made, "Created " + title, "Cannot create " + title);
     }
     if (of.fixed && wanted.contains(of.fixed) && !is_blank(wanted[of.fixed]) &&
@@ -150,6 +155,13 @@ private:
   std::string this_member() const {
     auto name = member_name(daemon_).value_or("");
     return name.empty() ? name : "?target=" + percent_encoded(name);
+  }
+
+  /// The end of an error message: the packages to install, if the host lacks this storage driver.
+  std::string driver_hint(const std::string& driver) const {
+    auto info = daemon_.get("/1.0");
+    auto hint = info ? install_hint(supported_drivers(*info), driver) : "";
+    return hint.empty() ? hint : " (for " + driver + ", " + hint + ")";
   }
 
   /// The server's sentence may not say which of the many things it is about.
@@ -184,6 +196,7 @@ json merged_object(const json& present, const json& wanted) {
   if (auto config = over.find("config");
       config != over.end() && out.contains("config") && out["config"].contains("source"))
     if (config->value("source", "") == out["config"].value("volatile.initial_source", "")) config->erase("source");
+  if (over.contains("config")) over["config"].erase(wipe_key);
   for (auto& [key, value] : over.items()) {
     if (value.is_object())
       merge_map(out[key], value);
@@ -220,7 +233,7 @@ outcome<json> dump_setup(const server& daemon) {
       if (of.fixed) entry[of.fixed] = object.value(of.fixed, "");
       if (entry.contains("config"))
         for (auto at = entry["config"].begin(); at != entry["config"].end();)
-          at = at.key().starts_with("volatile.") ? entry["config"].erase(at) : std::next(at);
+          at = at.key().starts_with("volatile.") || at.key() == wipe_key ? entry["config"].erase(at) : std::next(at);
       list.push_back(std::move(entry));
     }
     out[of.section] = std::move(list);

@@ -2,6 +2,7 @@
 
 #include "cli/cluster/member_address.hpp"
 #include "cli/cluster/membership.hpp"
+#include "cli/init/storage_questions.hpp"
 
 namespace troupe {
 
@@ -36,6 +37,7 @@ outcome<json> ask_joining_member(questions& ask, const server& daemon) {
   if (!token) return tl::unexpected{token.error()};
   auto address = ask_member_address(ask, daemon, read_member_token(*token)->addresses);
   if (!address) return tl::unexpected{address.error()};
+  print_free_disks(daemon);
   auto keys = json::array();
   for (auto& owner : member_key_owners)
     if (auto done = ask_member_keys(ask, owner, keys); !done) return tl::unexpected{done.error()};

@@ -1,20 +1,16 @@
 #include "cli/init/questions.hpp"
 
+#include "cli/init/storage_questions.hpp"
 #include "messages/try.hpp"
-#include "runtime/base/text.hpp"
 
 #include <algorithm>
-#include <iostream>
 #include <nlohmann/json.hpp>
-#include <sys/statvfs.h>
 
 namespace troupe {
 
 using nlohmann::json;
 
 namespace {
-
-constexpr uint64_t gib = 1ull << 30;
 
 std::string check_bridge_name(const std::string& name) {
   if (name.size() < 2 || name.size() > 15) return "an interface name has 2 to 15 characters";
@@ -24,45 +20,6 @@ std::string check_bridge_name(const std::string& name) {
 std::string check_address(const std::string& text) {
   if (text == "auto" || text == "none") return "";
   return text.find('/') != std::string::npos ? "" : "an address needs its prefix length, as in 10.1.2.1/24";
-}
-
-std::string check_size(const std::string& text) {
-  bool digits = !text.empty() && text.size() < 7 &&
-                std::all_of(text.begin(), text.end(), [](unsigned char c) { return std::isdigit(c); });
-  return digits && text != "0" ? "" : "this is not a number of GiB";
-}
-
-/// A fifth of what is free, between 5 and 30 GiB.
-std::string usual_loop_size(const std::string& dir) {
-  struct statvfs facts {};
-  uint64_t free_gib = ::statvfs(dir.c_str(), &facts) == 0 ? facts.f_bavail * facts.f_frsize / gib : 0;
-  return std::to_string(std::clamp<uint64_t>(free_gib / 5, 5, 30));
-}
-
-outcome<pool_wish> ask_pool(questions& ask, const surroundings& found, const std::string& dir) {
-  pool_wish wish;
-  auto name = TRY(ask.text("Name of the new storage pool", "default", check_name));
-  wish.name = name;
-  auto known = joined(found.drivers, ", ");
-  auto driver = ask.text("Name of the storage backend to use (" + known + ")",
-                         found.drivers.contains("btrfs") ? "btrfs" : "dir", [&](const std::string& typed) {
-                           return found.drivers.contains(typed) ? std::string{} : "choose one of " + known;
-                         });
-  if (!driver) return tl::unexpected{driver.error()};
-  wish.driver = *driver;
-  if (wish.driver == "dir") return wish;
-  auto existing = TRY(ask.yes_no("Would you like to use an existing block device or btrfs path?", false));
-  auto answer = existing ? ask.text("Path to the existing block device or btrfs path", "",
-                                    [](const std::string& path) {
-                                      return path.starts_with('/') ? "" : "this must be an absolute path";
-                                    })
-                         : ask.text("Size in GiB of the new loop device", usual_loop_size(dir), check_size);
-  if (!answer) return tl::unexpected{answer.error()};
-  if (existing)
-    wish.source = *answer;
-  else
-    wish.size = *answer + "GiB";
-  return wish;
 }
 
 outcome<bridge_wish> ask_bridge(questions& ask, const surroundings& found) {
@@ -102,9 +59,7 @@ outcome<json> ask_network_access(questions& ask) {
   auto address = TRY(ask.text("Address to bind to (not including port)", "all", any));
   auto port = TRY(ask.text("Port to bind to", "8443", check_port));
   auto password = TRY(ask.text("Trust password for new clients (empty: none, they need tokens)", "", any));
-  bool v6 = address.find(':') != std::string::npos && !address.starts_with('[');
-  auto host = address == "all" ? std::string{} : v6 ? '[' + address + ']' : address;
-  config["core.https_address"] = host + ':' + port;
+  config["core.https_address"] = listen_address(address, port);
   if (!password.empty()) config["core.trust_password"] = password;
   return config;
 }
@@ -117,11 +72,18 @@ std::string check_name(const std::string& name) {
   return fine ? "" : "this is not a valid name";
 }
 
-outcome<json> ask_setup(questions& ask, const surroundings& found, const std::string& dir, json setup) {
+std::string listen_address(const std::string& address, const std::string& port) {
+  bool v6 = address.find(':') != std::string::npos && !address.starts_with('[');
+  auto host = address == "all" ? std::string{} : v6 ? '[' + address + ']' : address;
+  return host + ':' + port;
+}
+
+outcome<json> ask_setup(questions& ask, const server& daemon, const surroundings& found, const std::string& dir,
+                        json setup) {
   auto pool = found.pool, bridge = found.bridge;
   auto new_pool = TRY(ask.yes_no("Do you want to configure a new storage pool?", found.pool.empty()));
   if (new_pool) {
-    auto wish = TRY(ask_pool(ask, found, dir));
+    auto wish = TRY(ask_pool(ask, daemon, found, dir));
     pool = wish.name;
     setup["storage_pools"] = {pool_entry(wish)};
   }

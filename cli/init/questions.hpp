@@ -10,9 +10,12 @@ namespace troupe {
 /// What is wrong with a name; an empty text if nothing is.
 std::string check_name(const std::string& name);
 
+/// The value of `core.https_address`. `address` has no port; "all" stands for all addresses.
+std::string listen_address(const std::string& address, const std::string& port);
+
 /// Asks for the rest of `setup` in the order of `lxd init`; see preseed.hpp for its shape. `dir`: where a loop file
 /// would lie.
-outcome<nlohmann::json> ask_setup(questions& ask, const surroundings& found, const std::string& dir,
-                                  nlohmann::json setup);
+outcome<nlohmann::json> ask_setup(questions& ask, const server& daemon, const surroundings& found,
+                                  const std::string& dir, nlohmann::json setup);
 
 } // namespace troupe

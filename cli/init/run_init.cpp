@@ -5,7 +5,9 @@
 #include "cli/init/preseed.hpp"
 #include "cli/init/questions.hpp"
 #include "cli/init/runs.hpp"
+#include "cli/init/storage_drivers.hpp"
 #include "cli/list/output.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <iostream>
@@ -48,7 +50,7 @@ outcome<json> ask_all(questions& ask, const server& daemon, const surroundings& 
     setup["cluster"] = std::move(*cluster);
   }
   if (joins_cluster(setup)) return setup;
-  return ask_setup(ask, found, call.dir, std::move(setup));
+  return ask_setup(ask, daemon, found, call.dir, std::move(setup));
 }
 
 outcome<void> by_questions(const server& daemon, const invocation& call) {
@@ -64,10 +66,9 @@ outcome<void> by_questions(const server& daemon, const invocation& call) {
 }
 
 outcome<pool_wish> pool_of(const invocation& call) {
-  pool_wish wish{.name = call.text("--storage-pool"),
-                 .driver = call.text("--storage-backend"),
-                 .source = call.text("--storage-create-device"),
-                 .size = {}};
+  pool_wish wish;
+  wish.driver = call.text("--storage-backend");
+  wish.source = call.text("--storage-create-device");
   auto size_gib = call.number("--storage-create-loop", 0);
   if (!size_gib || *size_gib < 0) return fail(fault::invalid, "--storage-create-loop must be a number of GiB");
   if (*size_gib > 0) wish.size = std::to_string(*size_gib) + "GiB";
@@ -75,7 +76,24 @@ outcome<pool_wish> pool_of(const invocation& call) {
     return fail(fault::invalid, "Specify only one of --storage-create-loop and --storage-create-device");
   if (wish.driver == "dir" && !(wish.size + wish.source).empty())
     return fail(fault::invalid, "A dir pool takes no loop file or device");
+  // As in `lxd init`, --storage-pool names existing storage unless a loop file or a device is given.
+  auto pool = call.text("--storage-pool");
+  auto* driver = describe_driver(wish.driver);
+  bool is_source =
+      wish.size.empty() && wish.source.empty() && driver && (driver->source_is_name || pool.starts_with('/'));
+  if (!pool.empty()) (is_source ? wish.source : wish.name) = pool;
   return wish;
+}
+
+/// The server configuration that --network-address and --network-port ask for.
+outcome<json> config_of_flags(const invocation& call) {
+  auto address = call.text("--network-address");
+  if (address.empty() && !call.text("--network-port").empty())
+    return call.misuse("--network-port needs --network-address");
+  if (address.empty()) return json::object();
+  auto port = call.number("--network-port", 8443);
+  if (!port || *port < 1 || *port > 65535) return fail(fault::invalid, "--network-port must be between 1 and 65535");
+  return json{{"core.https_address", listen_address(address, std::to_string(*port))}};
 }
 
 /// A btrfs pool if the server and this host can make one; if nobody insisted on btrfs, else a dir pool.
@@ -90,11 +108,12 @@ outcome<void> make_pool(const server& daemon, const surroundings& found, pool_wi
   return apply_setup(daemon, {{"storage_pools", {pool_entry(wish)}}}, say);
 }
 
-outcome<void> without_questions(const server& daemon, const invocation& call) {
+outcome<void> without_questions(const server& daemon, const invocation& call, const json& config) {
   auto found = look_around(daemon);
   if (!found) return tl::unexpected{found.error()};
   auto wish = pool_of(call);
   if (!wish) return tl::unexpected{wish.error()};
+  if (!config.empty()) TRY(apply_setup(daemon, {{"config", config}}, say));
   if (!found->pool.empty() && !found->bridge.empty() && found->profile_has_root && found->profile_has_nic) {
     say("Already set up: storage pool " + found->pool + ", network " + found->bridge + " and the default profile");
     return {};
@@ -116,9 +135,12 @@ outcome<void> run_init(const invocation& call) {
   if (chosen > 1) return fail(fault::invalid, "Specify only one of --auto, --minimal, --preseed and --dump");
   if (chosen > 0 && call.flag("--cluster"))
     return call.misuse("--cluster is interactive; in scripts, use a preseed or `troupe cluster enable`");
+  bool automatic = call.flag("--auto") || call.flag("--minimal");
+  auto config = TRY(config_of_flags(call));
+  if (!automatic && !config.empty()) return call.misuse("--network-address needs --auto or --minimal");
   server daemon{call.dir};
   if (call.flag("--preseed")) return from_stdin(daemon);
-  if (call.flag("--auto") || call.flag("--minimal")) return without_questions(daemon, call);
+  if (automatic) return without_questions(daemon, call, config);
   if (!call.flag("--dump")) return by_questions(daemon, call);
   auto setup = dump_setup(daemon);
   if (!setup) return tl::unexpected{setup.error()};

@@ -1,6 +1,8 @@
 #include "cli/init/standard.hpp"
 
 #include "cli/http/server.hpp"
+#include "cli/init/storage_drivers.hpp"
+#include "messages/try.hpp"
 
 #include <nlohmann/json.hpp>
 #include <unistd.h>
@@ -33,10 +35,7 @@ std::string free_bridge_name() {
 
 outcome<surroundings> look_around(const server& daemon) {
   surroundings out;
-  auto facts = daemon.get("/1.0");
-  if (!facts) return tl::unexpected{facts.error()};
-  for (auto& driver : facts->value("environment", json::object()).value("storage_supported_drivers", json::array()))
-    out.drivers.insert(driver.value("Name", ""));
+  out.drivers = supported_drivers(TRY(daemon.get("/1.0")));
   auto pools = daemon.get("/1.0/storage-pools?recursion=1");
   if (!pools) return tl::unexpected{pools.error()};
   out.pool = pick(*pools, "default");
@@ -58,7 +57,7 @@ outcome<surroundings> look_around(const server& daemon) {
 }
 
 json pool_entry(const pool_wish& wish) {
-  json config = json::object();
+  json config = wish.options;
   if (!wish.source.empty()) config["source"] = wish.source;
   if (!wish.size.empty()) config["size"] = wish.size;
   return {{"name", wish.name}, {"driver", wish.driver}, {"description", ""}, {"config", config}};

@@ -2,6 +2,7 @@
 
 #include "messages/error.hpp"
 
+#include <map>
 #include <nlohmann/json_fwd.hpp>
 #include <set>
 #include <string>
@@ -24,8 +25,9 @@ outcome<surroundings> look_around(const server& daemon);
 struct pool_wish {
   std::string name = "default";
   std::string driver; // "btrfs"
-  std::string source; // a path or block device; empty: a loop file or folder of the server's own
+  std::string source; // a path, dataset or volume group; empty: the server creates a loop file or directory
   std::string size;   // of the loop file, e.g. "10GiB"; empty: the server's choice
+  std::map<std::string, std::string> options; // other keys
 };
 
 struct bridge_wish {

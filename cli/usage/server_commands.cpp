@@ -35,10 +35,13 @@ constexpr argument init_arguments[] = {
     {"--preseed", flag, "read the configuration as YAML from stdin"},
     {"--dump", flag, "print the current configuration as a preseed"},
     {"--cluster", flag, "start with the questions about clustering"},
-    {"--storage-backend", text, "with --auto: storage driver (btrfs or dir)"},
-    {"--storage-pool", text, "with --auto: name of the pool", "default"},
+    {"--storage-backend", text, "with --auto: storage driver (btrfs, dir, lvm or zfs)"},
+    {"--storage-pool", text,
+     "with --auto: existing ZFS pool or dataset, volume group or directory to use; otherwise the pool's name"},
     {"--storage-create-device", text, "with --auto: create the pool on this block device"},
     {"--storage-create-loop", number, "with --auto: size of the pool's loop file in GiB"},
+    {"--network-address", text, "with --auto: listen for HTTPS clients on this address"},
+    {"--network-port", number, "with --network-address: the port (default: 8443)"},
 };
 
 constexpr argument recover_arguments[] = {
