@@ -49,6 +49,9 @@ class FreshServer(DaemonTest):
     def prepare(cls):
         need_browser()
 
+    def test_forms_for_a_new_pool(self):
+        play("pools.mjs", self.daemon)
+
     def test_it_is_set_up_by_the_page(self):
         play("fresh.mjs", self.daemon, port=free_port())
 

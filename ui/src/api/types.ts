@@ -36,9 +36,20 @@ export interface Server extends Entitled {
   };
 }
 
+export interface Disk {
+  id: string;
+  model?: string;
+  type: string;
+  size: number;
+  read_only: boolean;
+  mounted: boolean;
+  partitions: unknown[] | null;
+}
+
 export interface Resources {
   cpu: { total: number; architecture: string };
   memory: { total: number; used: number };
+  storage?: { disks: Disk[] | null };
 }
 
 export type InstanceType = "container" | "virtual-machine";

@@ -60,7 +60,16 @@ export function resourceCreation(at: Located, body: Resource): Change {
 }
 
 // Keys that each member of a cluster has for itself.
-const memberKeys = ["source", "size", "parent", "bridge.external_interfaces"];
+const memberKeys = [
+  "source",
+  "source.wipe",
+  "size",
+  "zfs.pool_name",
+  "lvm.vg_name",
+  "lvm.thinpool_name",
+  "parent",
+  "bridge.external_interfaces",
+];
 
 /** In a cluster, a network or a pool takes each member's own keys first, and then the others. */
 export function creationJob(at: Located, body: Resource, members: string[]): Job {

@@ -19,7 +19,7 @@ const tones: Record<string, string[]> = {
     "moderate",
     "new",
   ],
-  bad: ["Error", "Errored", "Failure", "Offline", "Blocked", "failed", "left", "high", "failing"],
+  bad: ["Error", "Errored", "Failure", "Offline", "Unavailable", "Blocked", "failed", "left", "high", "failing"],
 };
 
 export function Badge({ text }: { text: string }) {

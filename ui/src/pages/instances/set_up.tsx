@@ -10,11 +10,11 @@ import { ReviewDialog } from "../../review/review";
 import { ActionButton } from "../../widgets/actions";
 import { Notice } from "../../widgets/basics";
 import { openDialog } from "../../widgets/dialog";
-import { firstUnlessChosen, SelectField, TextField } from "../../widgets/fields";
-import { storageDrivers } from "../resources/pools";
+import { TextField } from "../../widgets/fields";
+import { defaultPool, missingInput, PoolFields } from "../resources/pool_form";
 
 function SetUpForm() {
-  const driver = firstUnlessChosen(useSignal("btrfs"), storageDrivers());
+  const pool = useSignal(defaultPool());
   const bridge = useSignal("troupebr0");
   const networks = useNetworks("default").data;
   const profile = useLive<Profile>("/1.0/profiles/default", about("profile"));
@@ -35,7 +35,7 @@ function SetUpForm() {
     );
     return [
       [
-        resourceCreation(locate("storage_pool"), { name: "default", driver: driver.value }),
+        resourceCreation(locate("storage_pool"), { name: "default", ...pool.value }),
         ...(network && !isThere
           ? [resourceCreation(locate("network", "default"), { name: network, type: "bridge" })]
           : []),
@@ -44,13 +44,8 @@ function SetUpForm() {
     ];
   };
   return (
-    <ReviewDialog title="Set up this server" verb="Set up" jobs={jobs()}>
-      <SelectField
-        label="Storage"
-        of={driver}
-        options={storageDrivers()}
-        help="On btrfs, copies and snapshots are instant. A dir pool works everywhere."
-      />
+    <ReviewDialog title="Set up this server" verb="Set up" jobs={missingInput(pool.value) ?? jobs()}>
+      <PoolFields label="Storage" of={pool} />
       <TextField
         label="Bridge"
         of={bridge}

@@ -36,22 +36,23 @@ function Fields(props: { kind: ResourceKind; fields: KindField[]; of: Value<Reso
 
 export function CreateForm({ at }: { at: Located }) {
   const { kind } = at;
-  const { initial, createFields } = viewOf(kind);
+  const { initial, createFields, createInputs, incomplete } = viewOf(kind);
   const draft = useSignal<Resource>(initial?.() ?? {});
   const members = (useMembers().data ?? []).map(({ server_name }) => server_name);
   const name = String(draft.value[kind.name_field] ?? "").trim();
   const fields = kind.create_fields.filter(
     (each) => each.name === kind.name_field || (createFields?.includes(each.name) ?? true),
   );
-  const missing = `Enter the ${fieldLabel(kind.name_field).toLowerCase()}.`;
+  const missing = name ? incomplete?.(draft.value) : `Enter the ${fieldLabel(kind.name_field).toLowerCase()}.`;
   return (
     <ReviewDialog
       title={`Create ${nounOf(kind)}`}
       verb="Create"
-      jobs={name ? [creationJob(at, { ...draft.value, [kind.name_field]: name }, members)] : missing}
+      jobs={missing ?? [creationJob(at, { ...draft.value, [kind.name_field]: name }, members)]}
       onDone={(watched) => watched && go(href(addressOf({ kind, names: [...at.names, name] })))}
     >
       <Fields kind={kind} fields={fields} of={draft} />
+      {createInputs?.(draft)}
     </ReviewDialog>
   );
 }

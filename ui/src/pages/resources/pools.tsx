@@ -4,16 +4,12 @@ import { ConfigEditor } from "../../editors/config";
 import { keysOf } from "../../editors/keys";
 import { poolChanges, poolEvents } from "../../live/lists";
 import { useLive } from "../../live/query";
-import { session } from "../../live/session";
 import { size } from "../../text/units";
 import { Badge, Meter } from "../../widgets/basics";
-import { SelectField } from "../../widgets/fields";
 import { project } from "../../widgets/router";
 import { descriptionColumn, usedColumn } from "../columns";
+import { defaultPool, missingInput, PoolFields } from "./pool_form";
 import { defineView } from "./view";
-
-export const storageDrivers = () =>
-  session.value?.server.environment.storage_supported_drivers.map(({ Name }) => Name) ?? [];
 
 const usual = ["size", "source"];
 
@@ -24,20 +20,24 @@ function Space({ name }: { name: string }) {
   return <Meter label={`Space used in ${name}`} {...space} text={`${size(space.used)} of ${size(space.total)}`} />;
 }
 
-const driverOf = ({ driver, status }: Pool) => (status === "Created" ? driver : `${driver}, ${status.toLowerCase()}`);
+/** Only a pool with the status "Created" can report its space. */
+const spaceOrStatus = ({ name, status }: Pool) =>
+  status === "Created" ? <Space key="space" name={name} /> : <Badge key="status" text={status} />;
 
 export const poolView = defineView<Pool>({
   columns: [
-    { title: "Driver", value: driverOf, minor: true },
-    { title: "Space", cell: ({ name }) => <Space name={name} /> },
+    { title: "Driver", value: ({ driver }) => driver, minor: true },
+    { title: "Space", cell: spaceOrStatus },
     descriptionColumn,
     { ...usedColumn, minor: true },
   ],
   fields: {
-    driver: (of) => <SelectField label="Driver" of={of} options={storageDrivers()} />,
     config: (of, { driver }) => <ConfigEditor of={of} keys={keysOf(`storage-${driver}`, "pool-conf")} usual={usual} />,
   },
-  initial: () => ({ driver: storageDrivers().includes("btrfs") ? "btrfs" : storageDrivers()[0] }),
-  badge: ({ name, driver }) => [<Badge key="driver" text={driver} />, <Space key="space" name={name} />],
+  createFields: [],
+  createInputs: (draft) => <PoolFields label="Driver" of={draft} allKeys />,
+  incomplete: missingInput,
+  initial: defaultPool,
+  badge: (pool) => [<Badge key="driver" text={pool.driver} />, spaceOrStatus(pool)],
   changes: poolEvents,
 });

@@ -19,6 +19,10 @@ export interface View<T = Resource> {
   fields?: { [K in keyof T]?: (of: Value<T[K]>, whole: Partial<T>) => ComponentChildren };
   /** The fields that the create form has beside the name. The default is all of them. */
   createFields?: string[];
+  /** Further inputs of the create form, for fields that depend on each other. */
+  createInputs?: (draft: Value<Partial<T>>) => ComponentChildren;
+  /** What the user must still enter before the resource can be created. */
+  incomplete?: (draft: Partial<T>) => string | undefined;
   initial?: () => Partial<T>;
   /** Replaces the tab "Configuration". `editor` edits the named fields, or all of them. */
   tabs?: (one: T, editor: (...fields: string[]) => ComponentChildren) => Tab[];
