@@ -60,7 +60,7 @@ find_library(archive_static libarchive.a REQUIRED)
 find_library(squashfs_static libsquashfs.a REQUIRED)
 file(GLOB archive_helper CONFIGURE_DEPENDS image/helper/*.cpp)
 add_library(archive_helper STATIC ${archive_helper} image/backup_layout.cpp image/unpack_rules.cpp image/image_format.cpp image/qcow2_header.cpp
-  storage/root_disk.cpp helper/confinement.cpp
+  storage/root_disk.cpp storage/ids/id_translation.cpp helper/confinement.cpp
   ${CMAKE_SOURCE_DIR}/messages/error.cpp)
 target_link_libraries(archive_helper PUBLIC troupe_flags ${archive_static} ${squashfs_static} lzma zstd bz2 z lz4)
 foreach(helper unpack pack convert)

@@ -6,6 +6,7 @@
 #include "actors/storage/volume_owner.hpp"
 #include "backends/image/bounded_yaml.hpp"
 #include "backends/image/image_files.hpp"
+#include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/volume_streams.hpp"
 #include "messages/try.hpp"
 
@@ -28,7 +29,8 @@ outcome<volume_streams*> streams_of(storage_driver& driver) {
 }
 
 // Without "backup/" and ".bin". Where a VM has two streams, that of its files is "-config".
-std::string stream_name(const volume_streams& streams, backup_kind kind, stream_part part, const std::string& snapshot) {
+std::string stream_name(const volume_streams& streams, backup_kind kind, stream_part part,
+                        const std::string& snapshot) {
   bool is_config = part == stream_part::files && streams.parts_of(kind).size() > 1;
   return backup_tree(kind, snapshot) + (is_config ? "-config" : "");
 }
@@ -53,8 +55,8 @@ outcome<description_text> unpack_trees(const volume_work& at, const volume_reque
     }
     description = TRY(unpack_backup(order.kind, order.file, targets, progress, &stop));
     for (auto& each : order.volumes) {
-      //IDMAP
-      (void)each;
+      if (!layout_of(order.kind).has_disk)
+        TRY(write_disk_idmap(begun.back()->directory(), order.kind == backup_kind::volume, each.idmap));
       TRY(begun.back()->publish());
       begun.pop_back();
     }
@@ -76,7 +78,8 @@ outcome<description_text> unpack_streams_of(const services& with, const volume_w
       files.push_back(TRY(unnamed_file(with.dir.spool)));
     }
   TRY(check_streams(TRY(unpack_streams(order.kind, order.file, names, files, progress, &stop))));
-  auto series = streams.receive({order.kind, layout_of(order.kind).has_disk ? machine_bytes_max : stream_bytes_max, request.options});
+  auto series = streams.receive(
+      {order.kind, layout_of(order.kind).has_disk ? machine_bytes_max : stream_bytes_max, request.options});
   description_text description;
   auto file = files.begin();
   for (auto part : parts)
@@ -106,7 +109,7 @@ outcome<void> read_idmaps(storage_driver& driver, backup_kind kind, std::vector<
   if (layout_of(kind).has_disk) return {};
   for (auto& each : volumes) {
     auto root = TRY(driver.use(each.id));
-    each.idmap = "[]"; //IDMAP
+    each.idmap = TRY(disk_idmap_of(root, kind == backup_kind::volume));
   }
   return {};
 }
@@ -129,9 +132,11 @@ outcome<std::vector<archive_part>> pack_streams(const services& with, storage_dr
     out.push_back(text_part("backup/optimized_header.yaml", yaml_of_json({{"subvolumes", list}})));
   for (auto part : streams.parts_of(kind))
     for (size_t i = 0; i < roots.size(); ++i) {
-      auto& stream = out.emplace_back(archive_part{"backup/" + stream_name(streams, kind, part, volumes[i].snapshot) + ".bin"});
+      auto& stream =
+          out.emplace_back(archive_part{"backup/" + stream_name(streams, kind, part, volumes[i].snapshot) + ".bin"});
       stream.file = TRY(unnamed_file(with.dir.spool));
-      auto sending = TRY(streams.send({roots[i], i > 0 ? &roots[i - 1] : nullptr, part, volumes[i].snapshot}, stream.file.get()));
+      auto sending =
+          TRY(streams.send({roots[i], i > 0 ? &roots[i - 1] : nullptr, part, volumes[i].snapshot}, stream.file.get()));
       TRY(sending->finish());
       TRY(rewind_stream(stream.file));
     }

@@ -91,7 +91,8 @@ struct changer {
 
 outcome<host_now> change_host(services& with, host_change what) {
   auto& volumes = what.places.volumes;
-  if (auto lent = lend_disks(with, what.places.home, what.to.devices, volumes); !lent && !what.repair)
+  auto user = TRY(volume_user_of(with, what.who.key, what.type, what.who.ids, what.to.config));
+  if (auto lent = lend_disks(with, what.places.home, what.to.devices, volumes, &user); !lent && !what.repair)
     return tl::unexpected{lent.error()};
   auto kept = volumes;
   for (auto& from : what.from) // to tell what is there from what somebody has mounted inside

@@ -1,11 +1,11 @@
 #include "actors/storage/backup_index.hpp"
 
-#include "backends/storage/storage_driver.hpp"
-#include "actors/storage/volume_options.hpp"
 #include "actors/config/config_keys.hpp"
 #include "actors/config/volatile_keys.hpp"
 #include "actors/records/root_volumes.hpp"
+#include "actors/storage/volume_options.hpp"
 #include "backends/image/bounded_yaml.hpp"
+#include "backends/storage/storage_driver.hpp"
 #include "messages/architecture_table.hpp"
 #include "messages/json.hpp"
 #include "messages/json_read.hpp"
@@ -118,9 +118,9 @@ outcome<bool> check_names(const json& index, const std::vector<std::string>& des
   return !named.empty();
 }
 
-// Other drivers' settings, and what is always so here.
+// Other drivers' settings.
 bool is_of_driver(std::string_view key) {
-  constexpr std::string_view fronts[] = {"volatile.", "block.", "lvm.", "zfs.", "security.shifted"};
+  constexpr std::string_view fronts[] = {"volatile.", "block.", "lvm.", "zfs."};
   return std::any_of(std::begin(fronts), std::end(fronts), [&](auto front) { return key.starts_with(front); });
 }
 
@@ -236,7 +236,8 @@ outcome<backup_index> parse_backup_index(std::string_view yaml) {
                    std::move(*what)};
   auto config = part(*all, "config");
   if (out.optimized)
-    out.idmaps = idmaps_in(part(config, config.contains("container") ? "container" : "instance"), part(config, "snapshots"), "volatile.last_state.idmap");
+    out.idmaps = idmaps_in(part(config, config.contains("container") ? "container" : "instance"),
+                           part(config, "snapshots"), "volatile.last_state.idmap");
   auto has_snapshots = check_names(*all, names_of(out.what.snapshots));
   if (!has_snapshots) return tl::unexpected{has_snapshots.error()};
   if (!*has_snapshots) out.what.snapshots.clear(); // an instance may still be described with them
@@ -300,8 +301,12 @@ backup_texts describe_backup(const snapshot& records, schema::InstanceSpec::Read
       config["volume_snapshots"].push_back(volume);
       config["snapshots"].push_back(std::move(one));
     });
-  json index{{"name", name},           {"backend", pool.value("driver", "")}, {"pool", pool["name"]},
-             {"optimized", optimized}, {"optimized_header", optimized && pool.value("driver", "") == "btrfs"},       {"type", type},
+  json index{{"name", name},
+             {"backend", pool.value("driver", "")},
+             {"pool", pool["name"]},
+             {"optimized", optimized},
+             {"optimized_header", optimized && pool.value("driver", "") == "btrfs"},
+             {"type", type},
              {"config", config}};
   if (!names.empty()) index["snapshots"] = names;
   return {yaml_of_json(index), yaml_of_json(config)};
@@ -345,10 +350,12 @@ outcome<volume_index> parse_volume_index(std::string_view yaml) {
 outcome<void> check_optimized_export(const snapshot& records, std::string_view pool, bool optimized) {
   auto driver = driver_name_of(records, pool);
   if (!optimized || !traits_of(driver).streams.empty()) return {};
-  return fail(fault::unsupported, "The storage driver \"" + driver + "\" does not support optimized backups; only btrfs and zfs do");
+  return fail(fault::unsupported,
+              "The storage driver \"" + driver + "\" does not support optimized backups; only btrfs and zfs do");
 }
 
-outcome<void> check_optimized_import(const snapshot& records, const principal& who, const std::string& pool, const std::string& backend) {
+outcome<void> check_optimized_import(const snapshot& records, const principal& who, const std::string& pool,
+                                     const std::string& backend) {
   auto driver = driver_name_of(records, pool);
   auto traits = traits_of(driver);
   if (traits.streams.empty() || backend != traits.streams)
@@ -356,8 +363,9 @@ outcome<void> check_optimized_import(const snapshot& records, const principal& w
                                         "\" cannot be imported into the pool \"" + pool + "\" of driver \"" + driver +
                                         "\": both must be btrfs, or both zfs; export it without --optimized-storage");
   if (may_supply_streams(who, traits)) return {};
-  return fail(fault::forbidden, "Only an administrator may import an optimized backup of ZFS, because the kernel parses "
-                                "it; export it without --optimized-storage");
+  return fail(fault::forbidden,
+              "Only an administrator may import an optimized backup of ZFS, because the kernel parses "
+              "it; export it without --optimized-storage");
 }
 
 std::string describe_volume(const snapshot& records, schema::VolumeSpec::Reader volume,
@@ -368,9 +376,12 @@ std::string describe_volume(const snapshot& records, schema::VolumeSpec::Reader 
     return json::parse(text + "}");
   };
   auto pool = pool_json(records, view(volume.getPool()));
-  json index{{"name", text(volume.getName())}, {"backend", pool.value("driver", "")},
-             {"pool", pool["name"]},           {"optimized", optimized},
-             {"optimized_header", optimized && pool.value("driver", "") == "btrfs"},      {"type", "custom"}};
+  json index{{"name", text(volume.getName())},
+             {"backend", pool.value("driver", "")},
+             {"pool", pool["name"]},
+             {"optimized", optimized},
+             {"optimized_header", optimized && pool.value("driver", "") == "btrfs"},
+             {"type", "custom"}};
   index["config"]["volume"] = fields(volume);
   for (auto& each : snapshots) index["config"]["volume_snapshots"].push_back(each.read(fields));
   if (!snapshots.empty()) index["snapshots"] = names_of(snapshots);

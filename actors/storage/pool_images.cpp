@@ -3,6 +3,7 @@
 #include "actors/storage/image_replicas.hpp"
 #include "actors/storage/pool_data.hpp"
 #include "actors/storage/volumes.hpp"
+#include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/root_disk.hpp"
 #include "backends/storage/volume_tree.hpp"
 #include "messages/try.hpp"
@@ -96,8 +97,11 @@ outcome<void> unpack_image(services& with, storage_driver& driver, const stored_
   TRY(driver.destroy_volume(id)); // one that was not sealed
   auto fill = [&](new_volume& into) -> outcome<void> {
     TRY(unpack_into(with, image, image.is_vm && driver.traits().mounts, into, progress, stop));
-    //IDMAP
-    return {};
+    if (image.is_vm || TRY(supports_idmapped_mounts(into.directory()))) return {};
+    // Most containers share one map. With the image shifted to it once, their first start changes no file.
+    id_range shared{with.ids.host, std::min<uint32_t>(65536, with.ids.size)};
+    auto maps = TRY(maps_of(shared, id_exceptions(with.ids, shared, {})));
+    return prepare_disk_ids(into.directory(), false, maps).map([](bool) {});
   };
   TRY(driver.fill_volume(id, fill, {.is_vm = image.is_vm}));
   return driver.seal_volume(id);
@@ -110,12 +114,13 @@ void load_image(const pool_ptr& me, const std::string& fingerprint) {
                    ? std::nullopt
                    : load<schema::ImageSpec>(records, table::images, in_project(projects.front(), fingerprint));
   if (!image) return answer_waiters(me, fingerprint, fail(fault::not_found, "Image not found"));
-  auto stored = image->read([&](auto i) { return stored_image{fingerprint, i.getSplit(), i.getType() == schema::InstanceType::VIRTUAL_MACHINE}; });
+  auto stored = image->read([&](auto i) {
+    return stored_image{fingerprint, i.getSplit(), i.getType() == schema::InstanceType::VIRTUAL_MACHINE};
+  });
   on_pool_thread(
       me,
-      [driver = me->driver, &with = me->with, stored, stop = me->loading[fingerprint].stop, sink = report_to(me, fingerprint)] {
-        return unpack_image(with, *driver, stored, sink, stop.get());
-      },
+      [driver = me->driver, &with = me->with, stored, stop = me->loading[fingerprint].stop,
+       sink = report_to(me, fingerprint)] { return unpack_image(with, *driver, stored, sink, stop.get()); },
       [me, fingerprint](const outcome<void>& result) { loaded(me, fingerprint, result); });
 }
 

@@ -4,15 +4,13 @@
 
 namespace troupe {
 
-inline constexpr std::string_view volumes_not_shifted =
-    "IDs on disk are never shifted, so instances can always share a volume";
-
 // clang-format off
 inline constexpr config_key volume_key_rows[] = {
     {"block.*", forms::text, "", "", {.refused = "only lvm and zfs pools put file systems on block devices"}},
     {"security.shared", forms::boolean, "false", "Whether several running VMs may use the volume (block volumes only)"},
-    {"security.shifted", forms::boolean, "", "", {.refused = volumes_not_shifted}},
-    {"security.unmapped", forms::boolean, "", "", {.refused = volumes_not_shifted}},
+    {"security.shifted", forms::boolean, "false",
+     "Whether to require idmapped mounts, so that instances with different ID maps can always share the volume"},
+    {"security.unmapped", forms::boolean, "false", "Whether to mount the volume without mapping or shifting its IDs"},
     {"size", forms::size, "", "Size. If unset, a file system volume has no limit, and a block volume has 10GiB"},
     {"snapshots.expiry", forms::span, "", "How long after its creation a snapshot expires"},
     {"snapshots.pattern", forms::pattern, "snap%d", "Name of a snapshot that is created without one"},
@@ -22,10 +20,7 @@ inline constexpr config_key volume_key_rows[] = {
 // clang-format on
 
 /// The config keys of a custom volume.
-inline constexpr key_table volume_keys{.owner = "volume",
-                                       .keys = volume_key_rows,
-                                       .key_form = &forms::anything,
-                                       .empty_is_unset = false,
-                                       .off_values = "security.shifted=false security.unmapped=false"};
+inline constexpr key_table volume_keys{
+    .owner = "volume", .keys = volume_key_rows, .key_form = &forms::anything, .empty_is_unset = false};
 
 } // namespace troupe

@@ -168,6 +168,8 @@ outcome<void> check_unused(const snapshot& records, const volume_place& where) {
 outcome<void> check_volume_config(const snapshot& records, const std::string& pool, std::string_view content,
                                   const config_map& config) {
   TRY(check_config(volume_keys, config));
+  if (is_true(get(config, "security.shifted")) && is_true(get(config, "security.unmapped")))
+    return fail(fault::invalid, "security.unmapped and security.shifted are mutually exclusive");
   if (content != "block" && !get(config, "security.shared").empty())
     return fail(fault::invalid, "\"security.shared\" is for block volumes only; all others are shared anyway");
   auto on = load<schema::PoolSpec>(records, table::pools, pool);
@@ -241,6 +243,9 @@ outcome<plan_ptr> plan_of(const snapshot& records, const update_volume& request)
     if (auto good = check_volume_config(records, where.pool, content, config); !good)
       return tl::unexpected{good.error()};
     auto plan = new_saga(where, request.request.head, "volume.update", "Updating storage volume");
+    for (std::string key : {"security.shifted", "security.unmapped"})
+      if (is_true(get(before, key)) != is_true(get(config, key)) && !running_users(records, where).empty())
+        return fail(fault::in_use, "Cannot change " + key + " while running instances use the volume");
     auto had = get(before, "size"), size = get(config, "size");
     bool grows = size.empty() || parse_size(size).value_or(0) > parse_size(had).value_or(0);
     if (had != size) {

@@ -5,6 +5,7 @@
 #include "backends/image/helper_call.hpp"
 #include "backends/image/image_files.hpp"
 #include "backends/image/unpack_rules.hpp"
+#include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/root_disk.hpp"
 #include "backends/storage/tpm_state.hpp"
 #include "messages/try.hpp"
@@ -37,6 +38,8 @@ outcome<unique_fd> file_with(const std::string& name, const std::string& content
 outcome<void> add_tree(helper_call::order& what, const archive_part& part, int& next) {
   auto& volume = *part.volume;
   bool overlay = !volume.lower.empty();
+  auto stored = TRY(disk_maps_of(volume, part.whole));
+  if (!stored.uids.empty()) what.words.insert(what.words.end(), {"uids=" + stored.uids, "gids=" + stored.gids});
   what.words.push_back((overlay ? "overlay=" : part.whole ? "volume=" : "tree=") + part.name);
   for (auto& path : overlay ? std::vector{volume.upper, volume.lower} : std::vector{volume.path}) {
     auto fd = TRY(open_path(path, O_PATH | O_DIRECTORY | O_NOFOLLOW));
@@ -145,13 +148,15 @@ outcome<std::vector<archive_part>> backup_parts(backup_kind kind, const std::str
   return out;
 }
 
-outcome<unique_fd> pack_disk(const root_mount& volume, const std::string& spool, const progress_sink& progress, const cancel_token* stop) {
+outcome<unique_fd> pack_disk(const root_mount& volume, const std::string& spool, const progress_sink& progress,
+                             const cancel_token* stop) {
   auto size = TRY(root_disk_size(volume.disk));
   if (auto most = unpack_limits{}.disk_max; size > most)
     return fail(fault::too_large, "The disk has " + std::to_string(size) +
                                       " bytes, but an image's disk may have at most " + std::to_string(most));
   auto disk = TRY(open_disk_at_rest(volume.disk, false));
-  if (struct stat facts{}; fstat(disk.get(), &facts) == 0 && S_ISBLK(facts.st_mode)) { // the converter is given no device
+  if (struct stat facts{};
+      fstat(disk.get(), &facts) == 0 && S_ISBLK(facts.st_mode)) { // the converter is given no device
     auto copy = TRY(unnamed_file(spool));
     if (ftruncate(copy.get(), static_cast<off_t>(size)) != 0) return fail_errno(errno, "Cannot copy the disk");
     TRY(copy_disk(disk, copy, stop));

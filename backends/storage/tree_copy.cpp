@@ -91,7 +91,7 @@ outcome<void> copy_xattrs(int source, const std::string& to, const char* name) {
   length = listxattr(from.c_str(), names.data(), names.size());
   if (length < 0) return stuck(name);
   for (const char* at = names.data(); at < names.data() + length; at += std::strlen(at) + 1) {
-    if (std::string_view{at}.starts_with("trusted.troupe.")) continue; // the daemon's marks on the source volume
+    if (std::string_view{at} == "trusted.troupe.maker") continue; // describes only the source volume
     auto size = getxattr(from.c_str(), at, value.data(), value.size());
     if (size < 0 && errno == ENODATA) continue;
     if (size >= 0 && lsetxattr(to.c_str(), at, value.data(), static_cast<size_t>(size), 0) == 0) continue;
@@ -246,7 +246,7 @@ private:
 } // namespace
 
 outcome<void> copy_tree(const std::string& source, const std::string& target, nested_subvolumes subvolumes,
- const copy_limits& limits) {
+                        const copy_limits& limits) {
   auto [parent_path, name] = split(source);
   unique_fd parent{open(parent_path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
   unique_fd from{parent ? open_below(parent.get(), name.c_str(), O_RDONLY | O_NOATIME) : -1};

@@ -1,9 +1,10 @@
 #include "backends/storage/volume_tree.hpp"
 
-#include "backends/storage/root_disk.hpp"
-#include "messages/try.hpp"
+#include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/pool_layout.hpp"
+#include "backends/storage/root_disk.hpp"
 #include "backends/storage/tree.hpp"
+#include "messages/try.hpp"
 
 #include <cerrno>
 #include <fcntl.h>
@@ -57,11 +58,15 @@ outcome<void> copy_files(const root_mount& from, const std::string& directory, n
 outcome<void> copy_contents(const root_mount& from, new_volume& into, const cancel_token* stop) {
   if (!from.path.empty() && !into.directory().empty())
     TRY(copy_files(from, into.directory(), nested_subvolumes::keep, stop));
-  //IDMAP
   if (from.disk.empty()) return {};
   auto source = TRY(open_disk_at_rest(from.disk, false));
   auto target = TRY(into.create_disk(TRY(disk_size(source))));
   return copy_disk(source, target, stop);
+}
+
+outcome<void> pass_on_idmap(const root_mount& from, const new_volume& into, const volume_id& target) {
+  if (!from.idmap || !from.disk.empty()) return {};
+  return write_disk_idmap(into.directory(), target.kind == "custom", *from.idmap);
 }
 
 outcome<void> copy_between(storage_driver& from, const volume_id& source, storage_driver& to, const volume_id& target,
@@ -69,8 +74,10 @@ outcome<void> copy_between(storage_driver& from, const volume_id& source, storag
   auto root = TRY(from.use(source));
   request.is_vm = !root.disk.empty();
   if (request.size == 0 && !request.is_vm && to.traits().mounts) request.content = TRY(from.usage(source));
-  return to.fill_volume(
-      target, [&](new_volume& into) { return copy_contents(root, into, stop); }, request);
+  auto fill = [&](new_volume& into) {
+    return copy_contents(root, into, stop).and_then([&] { return pass_on_idmap(root, into, target); });
+  };
+  return to.fill_volume(target, fill, request);
 }
 
 } // namespace troupe

@@ -1,7 +1,7 @@
 #pragma once
 
-#include "backends/storage/tree.hpp"
 #include "backends/storage/storage_driver.hpp"
+#include "backends/storage/tree.hpp"
 #include "messages/unique_fd.hpp"
 
 namespace troupe {
@@ -19,6 +19,8 @@ outcome<void> copy_files(const root_mount& from, const std::string& directory, n
                          const cancel_token* stop = nullptr);
 /// Copies its files and its disk.
 outcome<void> copy_contents(const root_mount& from, new_volume& into, const cancel_token* stop = nullptr);
+/// Records `root_mount::idmap` in a copy. Other volumes have their marker among their files.
+outcome<void> pass_on_idmap(const root_mount& from, const new_volume& into, const volume_id& target);
 
 /// Copies a volume from one pool to another. What exists in `to` already stays; a crash leaves nothing that is visible.
 outcome<void> copy_between(storage_driver& from, const volume_id& source, storage_driver& to, const volume_id& target,

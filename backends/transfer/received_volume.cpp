@@ -1,9 +1,10 @@
 #include "backends/transfer/received_volume.hpp"
 
-#include "messages/try.hpp"
 #include "backends/image/image_files.hpp"
 #include "backends/image/unpack_rules.hpp"
+#include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/pool_layout.hpp"
+#include "messages/try.hpp"
 
 #include <cerrno>
 #include <fcntl.h>
@@ -41,7 +42,7 @@ outcome<void> check_received(const std::string& directory, backup_kind kind) {
 outcome<std::optional<std::string>> settle_received(const std::string& directory, backup_kind kind,
                                                     const std::string& idmap) {
   TRY(check_received(directory, kind));
-  (void)idmap; //IDMAP
+  if (!layout_of(kind).has_disk) TRY(write_disk_idmap(directory, kind == backup_kind::volume, idmap));
   if (!layout_of(kind).is_instance) return std::nullopt;
   auto volume = open_directory(directory);
   if (!volume) return tl::unexpected{volume.error()};

@@ -1,6 +1,7 @@
 #include "gateway/migration/transfer.hpp"
 
 #include "backends/instance/sockets.hpp"
+#include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/pool_layout.hpp"
 #include "backends/storage/root_disk.hpp"
 #include "backends/storage/tpm_state.hpp"
@@ -42,7 +43,7 @@ outcome<std::vector<sent_volume>> volumes_for_streams(const outgoing& what) {
 outcome<std::string> idmap_of(const outgoing& what, const volume_id& id) {
   if (layout_of(what.kind()).has_disk) return "[]";
   auto root = TRY(what.driver->use(id));
-  return "[]"; //IDMAP
+  return disk_idmap_of(root, what.kind() == backup_kind::volume);
 }
 
 outcome<transfer_header> offer_of(const outgoing& what, bool has_streams) {
@@ -56,7 +57,8 @@ outcome<transfer_header> offer_of(const outgoing& what, bool has_streams) {
   for (auto& [offer, volume] : what.snapshots) {
     out.snapshot_names.push_back(offer.name);
     auto& config = out.snapshots.emplace_back(offer).config;
-    if (auto idmap = TRY(idmap_of(what, volume)); idmap != "[]" || out.idmap != "[]") config[idmap_key(what.kind())] = idmap;
+    if (auto idmap = TRY(idmap_of(what, volume)); idmap != "[]" || out.idmap != "[]")
+      config[idmap_key(what.kind())] = idmap;
   }
   if (out.by_disk) out.disk_size = TRY(root_disk_size(TRY(what.driver->use(what.volume)).disk));
   if (what.live()) out.machine = TRY(machine_states::of(*what.runner)->describe(instance_key(what.project, what.name)));
@@ -133,8 +135,10 @@ private:
 outcome<void> send_container(const outgoing& what, tree_sender& trees, rsync_session session) {
   if (!what.runs) return trees.send(what.driver->use(what.volume), std::move(session), false);
   auto* streams = what.driver->streams();
-  bool is_whole = what.driver->traits().mounts || (streams && streams->check(TRY(what.driver->use(what.volume)), nullptr));
-  if (what.driver->traits().snapshots && is_whole) return trees.send(what.driver->use_copy(what.volume), std::move(session), false);
+  bool is_whole =
+      what.driver->traits().mounts || (streams && streams->check(TRY(what.driver->use(what.volume)), nullptr));
+  if (what.driver->traits().snapshots && is_whole)
+    return trees.send(what.driver->use_copy(what.volume), std::move(session), false);
   session.on_vanished = [&what]() -> outcome<void> {
     if (what.allow_inconsistent) return {};
     return fail(fault::backend_failed, "Files of the running instance were deleted while it was copied; stop it, copy "
@@ -144,8 +148,8 @@ outcome<void> send_container(const outgoing& what, tree_sender& trees, rsync_ses
 }
 
 /// What is beside a machine's disk, and the disk unless it follows in another way.
-outcome<void> send_machine_volume(backup_kind kind, const outcome<root_mount>& volume, rsync_session session, bool sparse, bool with_disk,
-                                  message_channel& data) {
+outcome<void> send_machine_volume(backup_kind kind, const outcome<root_mount>& volume, rsync_session session,
+                                  bool sparse, bool with_disk, message_channel& data) {
   if (!volume) return tl::unexpected{volume.error()};
   auto disk = open_disk_at_rest(volume->disk, with_disk);
   if (!disk) return tl::unexpected{disk.error()};
@@ -157,7 +161,8 @@ outcome<void> send_machine_volume(backup_kind kind, const outcome<root_mount>& v
   return with_disk ? send_disk(data, *disk, sparse, session.moved) : outcome<void>{};
 }
 
-outcome<void> send_subvolume_list(message_channel& data, volume_streams& streams, const std::vector<sent_volume>& volumes) {
+outcome<void> send_subvolume_list(message_channel& data, volume_streams& streams,
+                                  const std::vector<sent_volume>& volumes) {
   auto list = nlohmann::json::array();
   for (auto& each : volumes) {
     auto uuid = TRY(streams.id_of(each.volume));
@@ -168,14 +173,16 @@ outcome<void> send_subvolume_list(message_channel& data, volume_streams& streams
 }
 
 // Returns for each volume whether the target of a refresh has it already.
-outcome<std::vector<bool>> exchange_guids(message_channel& data, volume_streams& streams, const std::vector<sent_volume>& volumes, bool refresh) {
+outcome<std::vector<bool>> exchange_guids(message_channel& data, volume_streams& streams,
+                                          const std::vector<sent_volume>& volumes, bool refresh) {
   snapshot_guids ours;
   for (auto& each : volumes)
     if (!each.snapshot.empty()) ours.emplace_back(each.snapshot, TRY(streams.id_of(each.volume)));
   TRY(send_guids(data, ours));
   auto theirs = refresh ? TRY(receive_guids(data)) : snapshot_guids{};
   std::vector<bool> out(volumes.size());
-  for (size_t i = 0; i < ours.size(); ++i) out[i] = std::ranges::count(theirs, ours[i].second, &snapshot_guids::value_type::second) > 0;
+  for (size_t i = 0; i < ours.size(); ++i)
+    out[i] = std::ranges::count(theirs, ours[i].second, &snapshot_guids::value_type::second) > 0;
   return out;
 }
 
@@ -193,7 +200,8 @@ outcome<void> send_streams(const outgoing& what, const transfer_header& answer, 
       if (is_there[i]) continue;
       auto& [snapshot, volume] = volumes[i];
       auto name = snapshot.empty() ? what.name : what.name + "/" + snapshot;
-      stream_request stream{volume, i > 0 ? &volumes[i - 1].volume : nullptr, part, snapshot, answer.compressed_streams};
+      stream_request stream{volume, i > 0 ? &volumes[i - 1].volume : nullptr, part, snapshot,
+                            answer.compressed_streams};
       TRY(send_part(data, streams, stream, [&](uint64_t bytes) { progress(name, bytes); }));
     }
   return {};
@@ -214,16 +222,17 @@ outcome<void> send_by_rsync(const outgoing& what, const transfer_header& answer,
   for (auto& [offer, volume] : what.snapshots) {
     if (!is_wanted(answer, offer.name)) continue;
     session.moved = [&, name = what.name + "/" + offer.name](uint64_t bytes) { progress(name, bytes); };
-    auto sent = has_disk ? send_machine_volume(what.kind(), what.driver->use(volume), session, features.sparse_disk, true, data)
-                    : trees.send(what.driver->use(volume), session, false);
+    auto sent =
+        has_disk ? send_machine_volume(what.kind(), what.driver->use(volume), session, features.sparse_disk, true, data)
+                 : trees.send(what.driver->use(volume), session, false);
     if (!sent) return sent;
   }
   session.moved = [&](uint64_t bytes) { progress(what.name, bytes); };
   if (!has_disk) return send_container(what, trees, session);
   if (what.live()) session.on_vanished = [] { return outcome<void>{}; }; // its disk and memory follow in another way
   bool as_it_is = what.live() || !what.driver->traits().snapshots;       // else it may run
-  return send_machine_volume(what.kind(), as_it_is ? what.driver->use(what.volume) : what.driver->use_copy(what.volume), session,
-                             features.sparse_disk, !what.live(), data);
+  return send_machine_volume(what.kind(), as_it_is ? what.driver->use(what.volume) : what.driver->use_copy(what.volume),
+                             session, features.sparse_disk, !what.live(), data);
 }
 
 /// The other server has the machine's QEMU waiting; then it gets all that makes it this one.
@@ -261,17 +270,20 @@ outcome<void> send_instance(transfer_link& to, const outgoing& what, const std::
   if (!reply) return tl::unexpected{reply.error()};
   auto answer = decode_header(reply->data);
   if (!answer) return tl::unexpected{answer.error()};
-  bool by_streams = !offer.streams.empty() && answer->streams == offer.streams && (!answer->refresh || offer.streams == "zfs");
+  bool by_streams =
+      !offer.streams.empty() && answer->streams == offer.streams && (!answer->refresh || offer.streams == "zfs");
   if (!by_streams && !(offer.by_disk ? answer->by_disk : answer->by_rsync))
     return fail(fault::unsupported, "The other server does not support rsync");
   if (answer->moves) TRY(report.moves());
-  if (bool may_be_lxd = !answer->confirmed; may_be_lxd && (what.volume.kind == "containers" || what.volume.kind == "virtual-machines"))
+  if (bool may_be_lxd = !answer->confirmed;
+      may_be_lxd && (what.volume.kind == "containers" || what.volume.kind == "virtual-machines"))
     TRY(what.driver->use(what.volume).and_then([](auto&& volume) { return link_tpm_states(volume.written()); }));
   if (answer->index_version > 0)
     if (auto sent = send_index(to.data(), what); !sent) return sent;
   // The copy is taken only now, after a move has paused the instance.
   auto volumes = by_streams ? TRY(volumes_for_streams(what)) : std::vector<sent_volume>{};
-  if (by_streams && volumes.empty()) return fail(fault::busy, "The volume has changed so that streams cannot hold it; try again");
+  if (by_streams && volumes.empty())
+    return fail(fault::busy, "The volume has changed so that streams cannot hold it; try again");
   auto sent = by_streams ? send_streams(what, *answer, std::exchange(volumes, {}), to.data(), report.progress)
                          : send_by_rsync(what, *answer, rsync, to.data(), report);
   if (sent && answer->confirmed && !to.accept())

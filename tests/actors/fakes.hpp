@@ -1,6 +1,7 @@
 #pragma once
 
 #include "backends/instance/instance_driver.hpp"
+#include "backends/storage/pool_volumes.hpp"
 #include "backends/storage/storage_driver.hpp"
 #include "persist/store.hpp"
 #include "runtime/child.hpp"
@@ -205,18 +206,18 @@ struct fake_storage : storage_driver {
   outcome<void> open() override { return {}; }
   outcome<void> close() override { return {}; }
   outcome<std::vector<volume_id>> list() override { return std::vector<volume_id>{}; }
-  outcome<void> create_volume(const volume_id& id) override {
+  outcome<void> create_volume(const volume_id& id, const volume_request& = {}) override {
     std::filesystem::create_directories(path(id));
     std::lock_guard lock{mutex};
     volumes.insert(name_of(id));
     return {};
   }
-  outcome<void> fill_volume(const volume_id& id, const volume_filler& fill) override {
+  outcome<new_volume_ptr> begin_volume(const volume_id& id, const volume_request&) override {
     std::filesystem::create_directories(path(id));
-    if (auto filled = fill(path(id)); !filled) return filled;
-    return create_volume(id);
+    return staged_directory({path(id), path(id)}, id, [this, id](auto) { return create_volume(id); });
   }
-  outcome<void> clone_volume(const volume_id&, const volume_id& target) override {
+  pool_health check() override { return {}; }
+  outcome<void> clone_volume(const volume_id&, const volume_id& target, const volume_request&) override {
     cloning.pass();
     return create_volume(target);
   }

@@ -1,5 +1,6 @@
 #include "backends/image/archives.hpp"
 #include "backends/image/bounded_yaml.hpp"
+#include "backends/storage/pool_volumes.hpp"
 #include "tests/backends/image_archives.hpp"
 
 #include <nlohmann/json.hpp>
@@ -55,8 +56,15 @@ struct shelf {
     std::filesystem::create_directory(from);
     std::filesystem::create_directory(into);
   }
-  outcome<std::string> take(const unique_fd& archive, std::vector<backup_target> targets = {}) {
-    if (targets.empty()) targets = {{"container", into}};
+  /// `trees`: of each its directory.
+  outcome<std::string> take(const unique_fd& archive, std::vector<std::pair<std::string, std::string>> trees = {}) {
+    if (trees.empty()) trees = {{"container", into}};
+    std::vector<new_volume_ptr> volumes;
+    std::vector<backup_target> targets;
+    for (auto& [tree, directory] : trees) {
+      volumes.push_back(staged_directory({directory, directory}, {}, nullptr));
+      targets.push_back({tree, volumes.back().get()});
+    }
     auto machine = targets.front().tree == "virtual-machine";
     return unpack_backup(machine ? backup_kind::machine : backup_kind::container, archive, targets, nullptr, nullptr);
   }

@@ -148,7 +148,7 @@ class ClientBodiesTest(DaemonTest):
         self.assertEqual(set(keys["dir", "pool"]) & set(keys["btrfs", "pool"]), {"source", "user.*", "volatile.initial_source"})
         self.assertEqual(keys["dir", "pool"]["dir.shared"]["type"], "bool")
         self.assertEqual(keys["btrfs", "pool"]["btrfs.mount_options"]["defaultdesc"], "`user_subvol_rm_allowed`")
-        self.assertEqual(("size" in keys["dir", "volume"], "security.shifted" in keys["dir", "volume"]), (True, False))
+        self.assertEqual(("size" in keys["dir", "volume"], "security.shifted" in keys["dir", "volume"]), (True, True))
         self.assertEqual([name for some in keys.values() for name, about in some.items() if not about["shortdesc"]], [])
 
     def test_the_ui_is_served(self):

@@ -209,7 +209,7 @@ class Volumes:
         create = lambda **body: self.daemon.outcome("POST", "/1.0/storage-pools/default/volumes/custom", body)[0]
         for body in ({"name": ""}, {"name": "a/b"}, {"name": "../x"}, {"name": "x", "type": "container"},
                      {"name": "x", "content_type": "tape"}, {"name": "x", "config": {"size": "some"}},
-                     {"name": "x", "config": {"no.such": "key"}}, {"name": "x", "config": {"security.shifted": "true"}},
+                     {"name": "x", "config": {"no.such": "key"}}, {"name": "x", "config": {"security.shifted": "true", "security.unmapped": "true"}},
                      {"name": "x", "source": {"type": "migration", "name": "y"}}):
             self.assertEqual(create(**body), 400, body)
         self.assertEqual(create(name="x", source={"type": "copy", "name": "none", "pool": "default"}), 404)

@@ -24,7 +24,9 @@ outcome<unique_fd> start_tpm(const share_host& host, const tpm_plan& plan, const
                                    "--tpm2",         "--terminate",
                                    "--tpmstate",     "dir=/shared,mode=0600",
                                    "--ctrl",         "type=unixio,clientfd=" + std::to_string(first_descriptor)};
-  auto done = start_server(host, command, {is_shifted}, ids, std::move(folder), std::move(sockets->theirs));
+  auto flags = hand_over_directory(folder, ids);
+  if (!flags) return refused(flags.error());
+  auto done = start_server(host, command, *flags, ids, std::move(folder), std::move(sockets->theirs));
   if (!done) return refused(done.error());
   return std::move(sockets->ours);
 }

@@ -27,32 +27,6 @@ bool write_file(const std::string& path, std::string_view text) {
   return fd && write(fd.get(), text.data(), text.size()) == static_cast<ssize_t>(text.size());
 }
 
-// An idmapped mount wants a user namespace, and that wants a process for the moment in which its map is written. The
-// child makes system calls only, and is no SIGCHLD child, so that nobody else reaps it. It keeps nothing open but the
-// pipe it waits at: with the other end of another child's pipe both would wait for ever, the daemon's lock in their
-// hands.
-unique_fd make_user_namespace() {
-  std::array<int, 2> ends;
-  if (pipe2(ends.data(), O_CLOEXEC) != 0) return {};
-  unique_fd read_end{ends[0]}, write_end{ends[1]};
-  auto child = static_cast<pid_t>(syscall(SYS_clone, CLONE_NEWUSER, nullptr, nullptr, nullptr, nullptr));
-  if (child == 0) {
-    char byte;
-    if (ends[0] > 0) syscall(SYS_close_range, 0u, static_cast<unsigned>(ends[0] - 1), 0u);
-    syscall(SYS_close_range, static_cast<unsigned>(ends[0] + 1), ~0u, 0u);
-    syscall(SYS_read, ends[0], &byte, 1); // until the parent is done, or dead
-    for (;;) syscall(SYS_exit_group, 0);
-  }
-  if (child < 0) return {};
-  auto proc = "/proc/" + std::to_string(child);
-  auto map = "0 " + std::to_string(shift) + " 65536";
-  bool mapped = write_file(proc + "/uid_map", map) && write_file(proc + "/gid_map", map);
-  unique_fd space{mapped ? open((proc + "/ns/user").c_str(), O_RDONLY | O_CLOEXEC) : -1};
-  write_end.reset();
-  while (waitpid(child, nullptr, __WALL) < 0 && errno == EINTR) continue;
-  return space;
-}
-
 bool mount_shifted(const char* source, const char* target, int user_namespace) {
   unique_fd tree{open_tree(AT_FDCWD, source, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC)};
   mount_attr change{};
@@ -91,12 +65,38 @@ bool try_overlay(const std::string& scratch, int user_namespace) {
 
 } // namespace
 
+// An idmapped mount wants a user namespace, and that wants a process for the moment in which its map is written. The
+// child makes system calls only, and is no SIGCHLD child, so that nobody else reaps it. It keeps nothing open but the
+// pipe it waits at: with the other end of another child's pipe both would wait for ever, the daemon's lock in their
+// hands.
+unique_fd make_probe_namespace() {
+  std::array<int, 2> ends;
+  if (pipe2(ends.data(), O_CLOEXEC) != 0) return {};
+  unique_fd read_end{ends[0]}, write_end{ends[1]};
+  auto child = static_cast<pid_t>(syscall(SYS_clone, CLONE_NEWUSER, nullptr, nullptr, nullptr, nullptr));
+  if (child == 0) {
+    char byte;
+    if (ends[0] > 0) syscall(SYS_close_range, 0u, static_cast<unsigned>(ends[0] - 1), 0u);
+    syscall(SYS_close_range, static_cast<unsigned>(ends[0] + 1), ~0u, 0u);
+    syscall(SYS_read, ends[0], &byte, 1); // until the parent is done, or dead
+    for (;;) syscall(SYS_exit_group, 0);
+  }
+  if (child < 0) return {};
+  auto proc = "/proc/" + std::to_string(child);
+  auto map = "0 " + std::to_string(shift) + " 65536";
+  bool mapped = write_file(proc + "/uid_map", map) && write_file(proc + "/gid_map", map);
+  unique_fd space{mapped ? open((proc + "/ns/user").c_str(), O_RDONLY | O_CLOEXEC) : -1};
+  write_end.reset();
+  while (waitpid(child, nullptr, __WALL) < 0 && errno == EINTR) continue;
+  return space;
+}
+
 std::optional<bool> can_overlay_idmapped(const std::string& scratch) {
   auto failed = [] { return errno == ENOSPC || errno == EDQUOT ? std::nullopt : std::optional{false}; };
   for (const char* name : {"", "/lower", "/low", "/top", "/top/upper", "/top/work", "/up", "/merged"})
     if (mkdir((scratch + name).c_str(), 0700) != 0) return failed();
   if (!write_file(scratch + "/lower/file", "x")) return failed();
-  auto user_namespace = make_user_namespace();
+  auto user_namespace = make_probe_namespace();
   if (!user_namespace) return false;
   std::optional<bool> works;
   // A thread may have a mount namespace of its own; it ends with the thread.

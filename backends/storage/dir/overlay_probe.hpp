@@ -1,5 +1,7 @@
 #pragma once
 
+#include "messages/unique_fd.hpp"
+
 #include <optional>
 #include <string>
 
@@ -11,5 +13,8 @@ namespace troupe {
 /// the overlay mounted with the shifted root as file system user and group.
 /// Nothing: that cannot be told while the disk is full.
 std::optional<bool> can_overlay_idmapped(const std::string& scratch);
+
+/// A user namespace with an arbitrary map, to try idmapped mounts with. errno is set on failure.
+unique_fd make_probe_namespace();
 
 } // namespace troupe

@@ -86,6 +86,7 @@ outcome<void> write_disk_idmap(const std::string& directory, bool is_custom, std
 
 outcome<std::string> disk_idmap_of(const root_mount& volume, bool is_custom) {
   if (!volume.lower.empty()) return "[]";
+  if (volume.idmap) return parse_idmap_json(*volume.idmap).map(idmap_json);
   return read_disk_idmap(volume.path, is_custom);
 }
 

@@ -106,7 +106,8 @@ public:
     if (!entry.disk.empty()) return fail(fault::invalid, "The volume has a disk already");
     entry.disk = entry.key + std::string{disk_suffix};
     TRY(pool_->index.update(staged_, [&](auto& now) { now.disk = entry.disk; }));
-    TRY(pool_->store->create_part({entry.disk, first_name(id_, entry), "", true, std::max<uint64_t>(bytes, 1), entry.options}));
+    TRY(pool_->store->create_part(
+        {entry.disk, first_name(id_, entry), "", true, std::max<uint64_t>(bytes, 1), entry.options}));
     std::lock_guard lock{staged_->attaching};
     staged_->disk = TRY(pool_->store->attach(entry.disk));
     return open_path(staged_->disk->source, O_RDWR);
@@ -171,9 +172,11 @@ outcome<staged_ptr> begin_empty(const managed_pool_ptr& pool, const volume_id& i
     entry.file_system = is_vm ? "ext4" : get(entry.options, "block.filesystem", "ext4");
     auto usual = is_vm ? pool->store->abilities().vm_files_bytes
                        : parse_size(get(pool->config(), "volume.size")).value_or(default_block_bytes);
-    entry.size = request.size > 0 && !is_vm ? request.size : std::max(usual, request.content ? with_headroom(request.content) : 0);
+    entry.size = request.size > 0 && !is_vm ? request.size
+                                            : std::max(usual, request.content ? with_headroom(request.content) : 0);
     if (auto least = least_size_of(entry.file_system); entry.size < least)
-      return fail(fault::invalid, "A volume with " + entry.file_system + " needs a size of at least " + size_text(least));
+      return fail(fault::invalid,
+                  "A volume with " + entry.file_system + " needs a size of at least " + size_text(least));
   }
   auto volume = std::make_unique<new_managed_volume>(pool, id);
   TRY(volume->start_empty(std::move(entry), id.kind != "disks"));
@@ -192,7 +195,7 @@ bool can_clone(const managed_pool& pool, const catalog_entry& from, const volume
 
 // A copy keeps the size of its source. That of an image gets the default.
 outcome<staged_ptr> begin_copy(const managed_pool_ptr& pool, const held_volume& source, const volume_id& target,
-                               volume_request request, bool with_disk) {
+                               volume_request request) {
   auto from = pool->index.entry_of(source);
   bool is_image = pool->index.id_of(source).kind == "images";
   request.is_vm = !from.disk.empty();
@@ -203,7 +206,8 @@ outcome<staged_ptr> begin_copy(const managed_pool_ptr& pool, const held_volume& 
   if (struct statvfs facts{}; statvfs(root.path.c_str(), &facts) == 0)
     request.content = uint64_t{facts.f_blocks - facts.f_bfree} * facts.f_frsize;
   auto volume = TRY(begin_empty(pool, target, request));
-  TRY(with_disk ? copy_contents(root, *volume) : copy_files(root, volume->directory(), nested_subvolumes::flatten));
+  TRY(copy_contents(root, *volume));
+  TRY(pass_on_idmap(root, *volume, target));
   return volume;
 }
 
@@ -287,7 +291,7 @@ outcome<new_volume_ptr> begin_managed(const managed_pool_ptr& pool, const volume
   auto from = pool->index.entry_of(base);
   request.options = from.options;
   if (!can_clone(*pool, from, request) || (!from.file_system.empty() && request.size > from.size))
-    return TRY(begin_copy(pool, base, id, request, !from.disk.empty()));
+    return TRY(begin_copy(pool, base, id, request));
   auto entry = entry_like(from);
   if (entry.file_system.empty()) entry.size = 0; // limits are set after the data
   auto volume = std::make_unique<new_managed_volume>(pool, id);
@@ -308,11 +312,12 @@ outcome<void> clone_managed(const managed_pool_ptr& pool, const held_volume& sou
   bool must_copy = !is_image && !request.replaces && !is_true(clone_copy);
   if (is_snapshot_volume(target) && (!from.is_frozen || (pool->store->abilities().clones && !must_copy)))
     return take_snapshot(pool, source, target, request);
-  if (must_copy || !can_clone(*pool, from, request)) return TRY(begin_copy(pool, source, target, request, true))->publish();
+  if (must_copy || !can_clone(*pool, from, request)) return TRY(begin_copy(pool, source, target, request))->publish();
   auto entry = entry_like(from);
   entry.options = request.options;
   if (entry.file_system.empty()) entry.size = entry.disk.empty() ? request.size : 0;
-  if (entry.size == 0 && target.kind == "containers") entry.size = parse_size(get(pool->config(), "volume.size")).value_or(0);
+  if (entry.size == 0 && target.kind == "containers")
+    entry.size = parse_size(get(pool->config(), "volume.size")).value_or(0);
   if (from.idmap) { // the clone has to record that itself
     new_managed_volume volume{pool, target};
     TRY(volume.start_as_clone(source, std::move(entry)));

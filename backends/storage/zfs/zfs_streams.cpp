@@ -1,5 +1,6 @@
-#include "backends/storage/pool_volumes.hpp"
+#include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/managed/managed_pool.hpp"
+#include "backends/storage/pool_volumes.hpp"
 #include "backends/storage/volume_streams.hpp"
 #include "backends/storage/zfs/stream_relay.hpp"
 #include "backends/storage/zfs/zfs_store.hpp"
@@ -41,7 +42,9 @@ public:
 
   outcome<void> finish() override {
     auto relayed = relayed_.get();
-    auto sent = worker_->receive(stream_end_time).and_then([](auto&& answer) { return value_of_answer(answer, "ZFS cannot send the volume"); });
+    auto sent = worker_->receive(stream_end_time).and_then([](auto&& answer) {
+      return value_of_answer(answer, "ZFS cannot send the volume");
+    });
     // A relay that cannot write makes the sender fail, and a sender that fails makes the relay's input end.
     return sent || (!relayed && relayed.error().code != fault::corrupt) ? relayed : tl::unexpected{sent.error()};
   }
@@ -100,7 +103,8 @@ public:
   outcome<std::optional<std::string>> receive(stream_input stream, stream_part part, const volume_id& into,
                                               const std::string& idmap, const progress_sink&,
                                               const cancel_token* stop) override {
-    if (TRY(pool_->index.is_made(into))) return fail(fault::already_exists, "The volume " + into.name + " already exists");
+    if (TRY(pool_->index.is_made(into)))
+      return fail(fault::already_exists, "The volume " + into.name + " already exists");
     if (!head_) TRY(begin());
     auto head = pool_->index.entry_of(head_);
     auto& snapshot = snapshots_[into.name];
@@ -111,7 +115,8 @@ public:
     }
     auto entry = pool_->index.entry_of(snapshot);
     bool is_disk = part == stream_part::disk;
-    TRY(receive_snapshot(std::move(stream), is_disk ? head.disk : head.files, is_disk ? entry.disk : entry.files, stop));
+    TRY(receive_snapshot(std::move(stream), is_disk ? head.disk : head.files, is_disk ? entry.disk : entry.files,
+                         stop));
     if (!is_disk && !head.disk.empty()) return std::nullopt;
     return is_snapshot_volume(into) ? publish_snapshot(snapshot, into, idmap) : publish_head(into, idmap);
   }
@@ -128,9 +133,12 @@ private:
   }
 
   // Only the first stream of a part names an origin, whose name must not change meanwhile.
-  outcome<void> receive_snapshot(stream_input stream, const std::string& dataset, const std::string& snapshot, const cancel_token* stop) {
+  outcome<void> receive_snapshot(stream_input stream, const std::string& dataset, const std::string& snapshot,
+                                 const cancel_token* stop) {
     bool is_disk = dataset.ends_with(disk_suffix), is_first = !store_.has(dataset);
-    auto kind = what_.kind == backup_kind::container ? "containers" : what_.kind == backup_kind::machine ? "virtual-machines" : "custom";
+    auto kind = what_.kind == backup_kind::container ? "containers"
+                : what_.kind == backup_kind::machine ? "virtual-machines"
+                                                     : "custom";
     auto name = store_.name_by_handle(kind, dataset);
     auto naming = store_.lock_names();
     std::string origin;
@@ -143,17 +151,20 @@ private:
     store_.remember(snapshot, {name + '@' + snapshot, is_disk});
     auto worker = TRY(zfs_worker::start());
     auto lock = TRY(lock_for_change(pool_->place));
-    TRY(worker->send({{"call", "receive"}, {"name", name + '@' + snapshot}, {"other", origin}}, lock.get(), stream.file.get()));
+    TRY(worker->send({{"call", "receive"}, {"name", name + '@' + snapshot}, {"other", origin}}, lock.get(),
+                     stream.file.get()));
     stream.file.reset();
     if (stream.feed) TRY(feed_worker(*stream.feed, stop));
     stream.feed.reset();
     TRY(await_ready(worker->socket(), POLLIN, stop, std::chrono::hours{24}));
     TRY(value_of_answer(TRY(worker->receive({})), "ZFS cannot receive the stream"));
     if (get(TRY(store_.calls().properties(name, "type")), "type") == (is_disk ? "volume" : "filesystem")) return {};
-    return fail(fault::invalid, is_disk ? "The stream of a disk is not of a zvol" : "The stream is of a zvol (zfs.block_mode), which cannot be received");
+    return fail(fault::invalid, is_disk ? "The stream of a disk is not of a zvol"
+                                        : "The stream is of a zvol (zfs.block_mode), which cannot be received");
   }
 
-  outcome<std::optional<std::string>> publish_snapshot(const held_volume& snapshot, const volume_id& into, const std::string& idmap) {
+  outcome<std::optional<std::string>> publish_snapshot(const held_volume& snapshot, const volume_id& into,
+                                                       const std::string& idmap) {
     auto entry = pool_->index.entry_of(snapshot);
     if (!entry.files.empty()) {
       auto files = entry;
@@ -162,7 +173,7 @@ private:
       auto view = TRY(pool_->index.add_hidden(files)); // without the disk, which would take a clone to attach
       auto root = TRY(use_volume(pool_, view));
       TRY(check_received(root.path, what_.kind));
-      entry.idmap = idmap;
+      entry.idmap = idmap_json(TRY(parse_idmap_json(idmap)));
     }
     entry.key = make_uuid_v4();
     TRY(pool_->index.add(into, std::move(entry)));
@@ -202,7 +213,6 @@ public:
     return {kind == backup_kind::disk ? stream_part::disk : stream_part::files};
   }
 
-
   outcome<void> check(const root_mount& volume, const root_mount* base) override {
     auto naming = store_.lock_names();
     if (!volume.files_part.empty() && TRY(store_.find_part(volume.files_part)).is_zvol)
@@ -212,8 +222,9 @@ public:
     auto name = TRY(store_.find_part(handle_in(volume, part))).name;
     auto before = TRY(store_.find_part(handle_in(*base, part))).name;
     if (store_.calls().ask({{"call", "send_space"}, {"name", name}, {"other", before}}, "")) return {};
-    return fail(fault::unsupported, "The snapshots of the volume do not descend from each other, as after the restore of "
-                                    "an older one, so ZFS streams cannot hold them all");
+    return fail(fault::unsupported,
+                "The snapshots of the volume do not descend from each other, as after the restore of "
+                "an older one, so ZFS streams cannot hold them all");
   }
 
   outcome<std::string> id_of(const root_mount& volume) override {
@@ -233,12 +244,14 @@ public:
     if (!target || fcntl(target.get(), F_SETFL, O_NONBLOCK) != 0 || fcntl(ends.read.get(), F_SETFL, O_NONBLOCK) != 0)
       return fail_errno(errno, "Cannot send the volume");
     auto worker = TRY(zfs_worker::start());
-    TRY(worker->send({{"call", "send"}, {"name", name}, {"other", base}, {"flags", what.compressed ? large_blocks | compressed : 0}},
-                     ends.write.get(), ends.write.get()));
+    TRY(worker->send(
+        {{"call", "send"}, {"name", name}, {"other", base}, {"flags", what.compressed ? large_blocks | compressed : 0}},
+        ends.write.get(), ends.write.get()));
     ends.write.reset();
     TRY(await_ready(ends.read.get(), POLLIN, nullptr, stream_end_time)); // the kernel has looked the names up
     auto title = what.snapshot.empty() ? "migration-" + make_uuid_v4() : "snapshot-" + what.snapshot;
-    return std::make_unique<zfs_send>(std::move(worker), std::move(ends.read), std::move(target), "troupe/volume@" + title);
+    return std::make_unique<zfs_send>(std::move(worker), std::move(ends.read), std::move(target),
+                                      "troupe/volume@" + title);
   }
 
   std::unique_ptr<stream_series> receive(series_request what) override {

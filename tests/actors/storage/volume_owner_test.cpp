@@ -62,7 +62,8 @@ struct scene {
   }
   outcome<void> make(const std::string& operation, const volume_id& volume, const std::string& who = "new") {
     return take_name(by(operation), volume, [&](auto& id) {
-      return driver->fill_volume(id, [&](const std::string& directory) -> outcome<void> {
+      return driver->fill_volume(id, [&](new_volume& into) -> outcome<void> {
+        auto& directory = into.directory();
         std::ofstream{directory + "/who"} << who;
         return {};
       });
@@ -207,7 +208,8 @@ TEST_CASE("A volume takes the place of another once") {
 TEST_CASE("What a release without marks has begun is undone by what the records say") {
   scene s;
   auto unmarked = [&](const volume_id& volume) {
-    return s.driver->fill_volume(volume, [](const std::string& directory) -> outcome<void> {
+    return s.driver->fill_volume(volume, [](new_volume& into) -> outcome<void> {
+      auto& directory = into.directory();
       std::ofstream{directory + "/who"} << "unmarked";
       return {};
     });

@@ -109,7 +109,8 @@ TEST_CASE("who names a maker means that one's volume only", "[storage]") {
     must(driver.clone_volume({"containers", "c0"}, by(c1, "one")));
   }
   SECTION("filled") {
-    must(driver.fill_volume(by(c1, "one"), [](const std::string& directory) -> outcome<void> {
+    must(driver.fill_volume(by(c1, "one"), [](new_volume& into) -> outcome<void> {
+      auto& directory = into.directory();
       std::filesystem::create_directory(directory + "/rootfs");
       return {};
     }));
@@ -207,20 +208,20 @@ TEST_CASE("a filled volume is there when it is complete", "[storage]") {
   must(pool.driver->create());
   auto& driver = *pool.driver;
   volume_id kept{"snapshots", "5f0c"};
-  auto put = [](const std::string& directory) -> outcome<void> {
+  auto put = [](new_volume& into) -> outcome<void> {
+    auto& directory = into.directory();
     write_text(directory + "/file", "filled");
     return {};
   };
-  CHECK(fault_of(driver.fill_volume(c1, [&](const std::string& directory) -> outcome<void> {
-          must(put(directory));
+  CHECK(fault_of(driver.fill_volume(c1, [&](new_volume& into) -> outcome<void> {
+          must(put(into));
           return fail(fault::invalid, "half of it");
         })) == fault::invalid);
   CHECK_FALSE(is_there(pool.directory() + "/containers/c1"));
   for (auto& id : {c1, kept}) {
     must(driver.fill_volume(id, put));
     CHECK(read_text(in(driver, id) + "/file") == "filled");
-    must(driver.fill_volume(id,
-                            [](const std::string&) -> outcome<void> { return fail(fault::internal, "asked again"); }));
+    must(driver.fill_volume(id, [](new_volume&) -> outcome<void> { return fail(fault::internal, "asked again"); }));
   }
   must(driver.empty_trash());
   CHECK(count_in(pool.directory() + "/.incomplete") == 0);

@@ -44,7 +44,8 @@ bool is_in_place(const std::string& path) {
 
 /// 64 MiB, of which 2 MiB and a few bytes are there.
 void add_machine_image(pool_fixture& pool) {
-  must(pool.driver->fill_volume(image, [](const std::string& directory) -> outcome<void> {
+  must(pool.driver->fill_volume(image, [](new_volume& into) -> outcome<void> {
+    auto& directory = into.directory();
     write_text(directory + "/metadata.yaml", "architecture: x86_64\n");
     unique_fd folder{open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
     must(make_root_disk(folder.get()));
