@@ -389,10 +389,10 @@ interface Instance extends(Handle(Instance)) {
   files       @16 () -> (files :Files) $reads;
   snapshots      @17 () -> (items :List(SnapshotView)) $reads;   # oldest first
   snapshot       @18 Inst.SnapshotsPost -> InstanceChange;
-  restore        @19 (snapshot :Text) -> InstanceChange;
+  restore        @19 (snapshot :Text, diskVolumesMode :Text) -> InstanceChange;
   renameSnapshot @20 (snapshot :Text, name :Text) -> (operation :Operation);
   updateSnapshot @21 (snapshot :Text, expiresAt :Int64, etag :Text) -> (operation :Operation);   # 0: never
-  deleteSnapshot @22 (snapshot :Text) -> (operation :Operation);
+  deleteSnapshot @22 (snapshot :Text, diskVolumesMode :Text) -> (operation :Operation);
   rebuild        @23 Inst.RebuildInstance -> InstanceChange;
   retention      @24 Inst.RetentionTiers -> (snapshots :List(Inst.RetainedSnapshot)) $reads;   # scheduled ones, newest first
   prune          @25 () -> (operation :Operation);

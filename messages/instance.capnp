@@ -74,6 +74,7 @@ struct SnapshotSpec {
   volume      @13 :Text $Json.hidden;       # a name of its own, so that renaming moves nothing on the disk
   scheduled   @14 :Bool $Json.hidden;       # taken by snapshots.schedule: the tiers of snapshots.keep.* decide how long it stays
   volumeNotes @15 :VolumeNotes $Json.hidden;
+  attachedVolumes @16 :List(Text) $Json.hidden;  # the disks whose custom volumes have a snapshot with the same createdAt
 }
 
 # ---- requests as REST clients send them (InstancesPost, InstancePut, InstanceStatePut, ...)
@@ -129,6 +130,7 @@ struct UpdateInstance {
   description  @7 :Text;
   etag         @8 :Text $Json.hidden;    # If-Match, empty: unconditional
   given        @9 :List(Text) $Json.hidden;  # PATCH: the fields that were sent; null: a PUT, replace everything
+  restoreDiskVolumesMode @10 :Text $Json.omitEmpty;  # with `restore`: root (the default) or all-exclusive
 }
 
 struct SnapshotsPost {
@@ -136,6 +138,7 @@ struct SnapshotsPost {
   stateful  @1 :Bool;
   expiresAt @2 :Int64 = -1 $Json.time;      # 0: never; -1 (not given): by its snapshots.expiry
   scheduled @3 :Bool $Json.hidden;
+  diskVolumesMode @4 :Text $Json.omitEmpty; # root (the default) or all-exclusive
 }
 struct SnapshotPut { expiresAt @0 :Int64 $Json.time; }
 struct SnapshotPost {

@@ -63,6 +63,7 @@ struct OperationEnded { id @0 :Text; succeeded @1 :Bool; error @2 :Text; }
 # The arguments of steps. They are journaled under their JSON names, so these names never change.
 
 struct SinkStep { sink @0 :Text; }
+struct FilesStep { key @0 :Text; from @1 :Text; to @2 :Text; }   # a server key, with its old and its new value
 struct NetworkStep { network @0 :Text; type @1 :Text = "bridge"; }
 
 # ---- instances
@@ -71,7 +72,7 @@ struct DeleteInstance {}
 struct DepartInstance { to @0 :UInt32; }
 struct PruneSnapshots {}
 enum Edit { rename @0; remove @1; update @2; }
-struct ChangeSnapshot { verb @0 :Edit; name @1 :Text; newName @2 :Text; etag @3 :Text; expiresAt @4 :Int64; }
+struct ChangeSnapshot { verb @0 :Edit; name @1 :Text; newName @2 :Text; etag @3 :Text; expiresAt @4 :Int64; diskVolumesMode @5 :Text; }
 struct ChangeBackup { verb @0 :Edit; name @1 :Text; newName @2 :Text; }
 struct ChangeVolumeNotes { put @0 :VolumePut; pool @1 :Text; type @2 :Text; snapshot @3 :Text; etag @4 :Text; patch @5 :Bool; }
 struct RunCommand { console @0 :Bool; }

@@ -25,6 +25,7 @@ struct VolumeSpec {
   createdAt   @6 :Int64 $Json.time;
   config      @7 :List(Json.KeyValue) $Json.map;
   pool        @8 :Text;
+  serverKey   @9 :Text $Json.hidden;   # storage.images_volume or storage.backups_volume, if its server has set that key to it
 }
 
 struct VolumesPost {
