@@ -56,19 +56,15 @@ error no_such_volume(const std::string& device, std::string_view pool, std::stri
                               std::string{volume} + '"'};
 }
 
-bool is_volume(const config_map& device) {
-  return get(device, "type") == "disk" && get(device, "path") != "/" && !get(device, "pool").empty();
-}
-
 } // namespace
 
 outcome<void> check_seen_volumes(const principal& who, std::string_view project, const device_map& before,
                                  const device_map& after) {
   for (auto& [name, device] : after) {
-    if (!is_volume(device)) continue;
+    if (!is_custom_disk(device)) continue;
     auto pool = get(device, "pool"), source = get(device, "source");
     auto is_it = [&](auto& had) {
-      return is_volume(had.second) && get(had.second, "pool") == pool && get(had.second, "source") == source;
+      return is_custom_disk(had.second) && get(had.second, "pool") == pool && get(had.second, "source") == source;
     };
     if (std::any_of(before.begin(), before.end(), is_it)) continue;
     entity volume{"storage_volume", std::string{project}, std::string{pool} + "/custom/" + std::string{source}};
@@ -80,7 +76,7 @@ outcome<void> check_seen_volumes(const principal& who, std::string_view project,
 outcome<void> check_volume_of(const snapshot& from, const project_facts& in, schema::InstanceType type,
                               const std::string& name, const config_map& device) {
   auto pool = get(device, "pool"), source = get(device, "source");
-  if (!is_volume(device)) return {};
+  if (!is_custom_disk(device)) return {};
   auto whose = "Device \"" + name + "\": ";
   auto volume = find_volume(from, {in.home_of(feature::volumes), std::string{pool}, std::string{source}});
   if (!volume) return tl::unexpected{no_such_volume(name, pool, source)};

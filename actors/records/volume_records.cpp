@@ -32,10 +32,14 @@ outcome<volume_record> find_volume(const snapshot& records, const volume_place& 
   return record ? outcome<volume_record>{*record} : fail(fault::not_found, "Storage volume not found");
 }
 
+bool is_custom_disk(const config_map& device) {
+  return get(device, "type") == "disk" && get(device, "path") != "/" && !get(device, "pool").empty();
+}
+
 bool is_disk_of(const snapshot& records, std::string_view project, const config_map& device,
                 const volume_place& where) {
-  return get(device, "type") == "disk" && get(device, "path") != "/" && get(device, "pool") == where.pool &&
-         get(device, "source") == where.name && home_of(records, project, feature::volumes) == where.project;
+  return is_custom_disk(device) && get(device, "pool") == where.pool && get(device, "source") == where.name &&
+         home_of(records, project, feature::volumes) == where.project;
 }
 
 volume_place place_of(const volume_record& record) {

@@ -37,6 +37,8 @@ volume_place place_of(const snapshot& records, const header& head, const std::st
 
 outcome<volume_record> find_volume(const snapshot& records, const volume_place& where);
 
+/// Whether the device is a disk that names a custom volume.
+bool is_custom_disk(const config_map& device);
 /// Whether a device of an instance or a profile of that project is this volume.
 bool is_disk_of(const snapshot& records, std::string_view project, const config_map& device, const volume_place& where);
 

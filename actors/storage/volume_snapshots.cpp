@@ -9,8 +9,10 @@
 #include "actors/records/names.hpp"
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/pools.hpp"
+#include "actors/storage/volume_plans.hpp"
 #include "messages/far_time.hpp"
 #include "messages/time.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <algorithm>
@@ -54,7 +56,7 @@ outcome<std::string> new_name(const snapshot& records, const volume_place& of, s
   auto name = wanted.empty() ? next_snapshot_name(names, get(config, "snapshots.pattern"), now_seconds())
                              : outcome<std::string>{std::string{wanted}};
   if (!name) return name;
-  if (auto good = check_plain_name("Snapshot", *name); !good) return tl::unexpected{good.error()};
+  TRY(check_plain_name("Snapshot", *name));
   if (std::find(names.begin(), names.end(), *name) != names.end())
     return fail(fault::already_exists, "Snapshot \"" + *name + "\" already exists");
   return name;
@@ -68,16 +70,9 @@ outcome<int64_t> expiry_of(int64_t given, const config_map& config) {
   return when ? outcome<int64_t>{time_of_seconds(*when)} : tl::unexpected{when.error()};
 }
 
-// Its processes would keep what the volume was, and find its files gone.
-outcome<void> check_no_running_user(const snapshot& records, const volume_place& of) {
-  auto users = running_users(records, of);
-  if (users.empty()) return {};
-  return fail(fault::in_use, "The storage volume is in use by the running instance \"" + users.front().second + '"');
-}
-
 outcome<plan_ptr> plan_rename(const snapshot& records, const volume_place& of, const change_volume_snapshot& request,
                               const volume_snapshot& taken) {
-  if (auto good = check_plain_name("Snapshot", request.new_name); !good) return tl::unexpected{good.error()};
+  TRY(check_plain_name("Snapshot", request.new_name));
   auto to = volume_snapshot_key(of, request.new_name);
   if (records.get(volume_snapshots_table, to))
     return fail(fault::already_exists, "Snapshot \"" + request.new_name + "\" already exists");
@@ -96,8 +91,7 @@ outcome<plan_ptr> plan_edit(const volume_place& of, const change_volume_snapshot
                             const volume_snapshot& taken) {
   if (!request.etag.empty() && request.etag != etag_of(taken.bytes()))
     return fail(fault::precondition, "The snapshot was changed in the meantime (ETag does not match)");
-  if (auto good = check_text("description", request.description.value_or("")); !good)
-    return tl::unexpected{good.error()};
+  TRY(check_text("description", request.description.value_or("")));
   auto plan =
       snapshot_saga(of, request.head, "volume.snapshot.update", "Updating storage volume snapshot", request.snapshot);
   plan->commit.writes.push_back(put(volume_snapshots_table, volume_snapshot_key(of, request.snapshot),
@@ -149,13 +143,12 @@ outcome<plan_ptr> plan_of(const snapshot& records, const snapshot_volume& reques
   auto of = place_of(records, *head, request.pool, request.name);
   auto record = find_volume(records, of);
   if (!record) return tl::unexpected{record.error()};
-  if (auto good = check_snapshots_allowed(find_project(records, of.project)); !good)
-    return tl::unexpected{good.error()};
+  TRY(check_snapshots_allowed(find_project(records, of.project)));
   auto config = record->read([](auto v) { return to_map(v.getConfig()); });
   auto content = content_of(*record);
-  if (auto good = check_of_one_moment(records, of, content, of.pool); !good) return tl::unexpected{good.error()};
+  TRY(check_of_one_moment(records, of, content, of.pool));
   return request.request.body.read([&](schema::VolumeSnapshotsPost::Reader post) -> outcome<plan_ptr> {
-    if (auto good = check_text("description", view(post.getDescription())); !good) return tl::unexpected{good.error()};
+    TRY(check_text("description", view(post.getDescription())));
     auto name = new_name(records, of, view(post.getName()), config);
     if (!name) return tl::unexpected{name.error()};
     auto expires_at = expiry_of(post.getExpiresAt(), config);
@@ -203,10 +196,10 @@ outcome<plan_ptr> plan_volume_restore(const snapshot& records, const volume_plac
   if (!taken) return fail(fault::not_found, "Storage volume snapshot not found");
   auto plan = snapshot_saga(where, head, "volume.restore", "Restoring storage volume", name);
   plan->admit = [where](const snapshot& now) -> outcome<batch> {
-    if (auto good = check_no_running_user(now, where); !good) return tl::unexpected{good.error()};
+    TRY(check_no_running_user(now, where));
     return batch{};
   };
-  if (auto good = plan->admit(records); !good) return tl::unexpected{good.error()};
+  TRY(plan->admit(records));
   auto volume = where.volume(content_of(record));
   auto copy = volume + '.' + make_uuid_v4();
   auto size = record.read([](auto v) { return std::string{get(to_map(v.getConfig()), "size")}; });
@@ -224,7 +217,7 @@ outcome<plan_ptr> plan_volume_restore(const snapshot& records, const volume_plac
 outcome<void> copy_snapshots(saga& plan, const snapshot& records, const volume_place& from, const volume_place& to) {
   auto all = snapshots_of(records, from);
   if (all.empty()) return {};
-  if (auto good = check_snapshots_allowed(find_project(records, to.project)); !good) return good;
+  TRY(check_snapshots_allowed(find_project(records, to.project)));
   for (auto& each : all) {
     auto copy = changed(each, [](schema::VolumeSnapshotSpec::Builder s) { s.setVolume(make_uuid_v4()); });
     plan.before.push_back(copy_step(to.pool, volume_of(copy), from.pool, volume_of(each)));

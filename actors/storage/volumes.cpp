@@ -2,9 +2,6 @@
 
 #include "actors/config/config_keys.hpp"
 #include "actors/config/volume_content.hpp"
-#include "actors/projects/policy.hpp"
-#include "actors/projects/project_limits.hpp"
-#include "actors/records/expander.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
@@ -12,6 +9,7 @@
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_backup.hpp"
 #include "actors/storage/volume_keys.hpp"
+#include "actors/storage/volume_plans.hpp"
 #include "actors/storage/volume_snapshots.hpp"
 #include "backends/storage/pool_quotas.hpp"
 #include "messages/may_read.hpp"
@@ -24,60 +22,6 @@ namespace troupe {
 namespace {
 
 using plan_ptr = std::shared_ptr<saga>;
-
-plan_ptr new_saga(const volume_place& where, std::shared_ptr<const header> head, std::string kind,
-                  std::string description) {
-  auto plan = std::make_shared<saga>();
-  plan->kind = std::move(kind);
-  plan->description = std::move(description);
-  plan->head = std::move(head);
-  plan->entity = "storage-volume/" + where.key();
-  plan->resources = {{"storage_volumes", {where.url()}}};
-  return plan;
-}
-
-void tell(saga& plan, const volume_place& where, std::string_view action, config_map context = {}) {
-  context.emplace("type", "custom");
-  plan.commit.events.push_back(lifecycle_event(*plan.head, "storage-volume", where.pool + "/custom/" + where.name,
-                                               std::string{action}, where.url(), context));
-}
-
-// As limits know it.
-std::string counted_as(const volume_place& where) { return '@' + where.pool + '/' + where.name; }
-
-// What it takes of the limits of the project that it is in, granted before and judged again at the commit. `from`:
-// where it was, if it moves; within a project it counts once, on each pool as long as it may turn out to be there.
-outcome<void> claim(saga& plan, const snapshot& records, const volume_place& where, const config_map& config,
-                    const volume_place* from = nullptr) {
-  auto in = find_project(records, where.project);
-  auto use = use_of_volume(in, where.pool, config);
-  if (!use) return tl::unexpected{use.error()};
-  bool stays = from && from->project == where.project;
-  auto was = counted_as(stays ? *from : where);
-  if (is_limited(in.config)) {
-    plan.claim = *use;
-    plan.claimant = in_project(where.project, was);
-    if (stays) {
-      plan.claim->pools[from->pool] = use->disk;
-      plan.claimant += '\n' + counted_as(where);
-    }
-  }
-  plan.admit = [where, config, was, granted = plan.claim.value_or(project_use{})](const snapshot& now) {
-    auto in_now = find_project(now, where.project);
-    return use_of_volume(in_now, where.pool, config).and_then([&](const project_use& use_now) {
-      return admit_use(now, in_now, was, use_now, granted);
-    });
-  };
-  return {};
-}
-
-outcome<void> check_new(const snapshot& records, const volume_place& where) {
-  if (auto good = check_plain_name("Storage volume", where.name); !good) return good;
-  if (!records.get(table::pools, where.pool)) return fail(fault::not_found, "Storage pool not found");
-  if (records.get(table::custom_volumes, where.key()))
-    return fail(fault::already_exists, "A volume by that name already exists on the storage pool");
-  return {};
-}
 
 /// What a new volume begins as, and whose snapshots come along.
 struct beginning {
@@ -102,7 +46,7 @@ outcome<beginning> begin_volume(const snapshot& records, const create_volume& re
     if (!content) return tl::unexpected{content.error()};
     if (*content == "iso" && !request.restores)
       return fail(fault::invalid, "An ISO volume is created by an upload, or from a URL");
-    if (auto good = settle_size(*content, "", config); !good) return tl::unexpected{good.error()};
+    TRY(settle_size(*content, "", config));
     config_map args{
         {"pool", where.pool}, {"volume", where.volume(*content)}, {"size", std::string{get(config, "size")}}};
     return beginning{{"volume.create", std::move(args)}, *content};
@@ -122,10 +66,9 @@ outcome<beginning> begin_volume(const snapshot& records, const create_volume& re
   auto content = content_of(*original);
   if (auto wanted = view(post.getContentType()); !wanted.empty() && wanted != content)
     return fail(fault::invalid, "A copy must have the content type of its source, which is " + content);
-  if (auto good = settle_size(content, get(had, "size"), config); !good) return tl::unexpected{good.error()};
+  TRY(settle_size(content, get(had, "size"), config));
   auto volume = from.volume(content);
-  if (slash == named.size())
-    if (auto good = check_of_one_moment(records, from, content, where.pool); !good) return tl::unexpected{good.error()};
+  if (slash == named.size()) TRY(check_of_one_moment(records, from, content, where.pool));
   if (slash < named.size()) {
     auto taken = load<schema::VolumeSnapshotSpec>(records, volume_snapshots_table,
                                                   volume_snapshot_key(from, named.substr(slash + 1)));
@@ -136,31 +79,6 @@ outcome<beginning> begin_volume(const snapshot& records, const create_volume& re
   beginning out{copy_step(where.pool, where.volume(content), from.pool, volume, size), content};
   if (slash == named.size() && !source.getVolumeOnly()) out.with_snapshots_of = from;
   return out;
-}
-
-// It is gone here, and made and read there. What that project borrows lies in yet another one, which is asked as well.
-outcome<void> judge_leaving(const snapshot& records, const header& head, const volume_place& from,
-                            const std::string& project, const volume_place& to) {
-  constexpr std::string_view make = "can_create_storage_volumes";
-  if (!records.get(table::projects, project) || !head.who.may(make, the_project(project)))
-    return fail(fault::not_found, "Project not found");
-  if (!head.who.may(make, the_project(to.project)))
-    return fail(fault::forbidden,
-                "The project uses the custom volumes of project \"" + to.project + "\", where you may not create any");
-  if (from.project == to.project) return {};
-  entity volume{"storage_volume", head.project, from.pool + "/custom/" + from.name};
-  if (!head.who.may("can_delete", volume) || !may_read(head.who, volume))
-    return fail(fault::forbidden, "Moving a volume out of its project requires permission to delete it and to read it");
-  if (!snapshots_of(records, from).empty())
-    if (auto good = check_snapshots_allowed(find_project(records, to.project)); !good) return good;
-  return backups_of(records, from).empty() ? outcome<void>{} : check_backups_allowed(find_project(records, to.project));
-}
-
-outcome<void> check_unused(const snapshot& records, const volume_place& where) {
-  auto users = users_of_volumes(records, where.pool);
-  auto at = users.find(where.key());
-  if (at == users.end()) return {};
-  return fail(fault::in_use, "The storage volume is still in use by " + at->second.front());
 }
 
 } // namespace
@@ -184,24 +102,21 @@ outcome<plan_ptr> plan_of(const snapshot& records, const create_volume& request)
     auto where = place_of(records, head, request.pool, text(post.getName()));
     if (auto type = view(post.getType()); !type.empty() && type != "custom")
       return fail(fault::invalid, "Only volumes of type \"custom\" can be created");
-    if (auto good = check_new(records, where); !good) return tl::unexpected{good.error()};
-    if (auto good = check_text("description", view(post.getDescription())); !good) return tl::unexpected{good.error()};
+    TRY(check_new_volume(records, where));
+    TRY(check_text("description", view(post.getDescription())));
     auto config = to_map(post.getConfig());
     std::erase_if(config, [](auto& entry) { return entry.second.empty() || entry.first.starts_with("volatile."); });
     auto begun = request.upload ? begin_import(where, *request.upload, config)
                                 : begin_volume(records, request, where, post, config);
     if (!begun) return tl::unexpected{begun.error()};
-    if (auto good = check_volume_config(records, where.pool, begun->content, config); !good)
-      return tl::unexpected{good.error()};
+    TRY(check_volume_config(records, where.pool, begun->content, config));
     bool copies = begun->step.kind == "volume.copy";
-    auto plan = new_saga(where, request.request.head, "volume.create",
-                         copies ? "Copying storage volume" : "Creating storage volume");
-    if (auto good = claim(*plan, records, where, config); !good) return tl::unexpected{good.error()};
+    auto plan = volume_saga(where, request.request.head, "volume.create",
+                            copies ? "Copying storage volume" : "Creating storage volume");
+    TRY(claim_volume(*plan, records, where, config));
     if (request.upload) plan->input = request.upload;
     plan->before.push_back(std::move(begun->step));
-    if (begun->with_snapshots_of)
-      if (auto good = copy_snapshots(*plan, records, *begun->with_snapshots_of, where); !good)
-        return tl::unexpected{good.error()};
+    if (begun->with_snapshots_of) TRY(copy_snapshots(*plan, records, *begun->with_snapshots_of, where));
     for (auto& each : {absent(table::custom_volumes, where.key()), unchanged(records, table::pools, where.pool)})
       plan->commit.conditions.push_back(each);
     plan->commit.writes.push_back(
@@ -216,7 +131,7 @@ outcome<plan_ptr> plan_of(const snapshot& records, const create_volume& request)
               v.setCreatedAt(now_ns());
               fill(v.initConfig(static_cast<unsigned>(config.size())), config);
             })));
-    tell(*plan, where, "storage-volume-created");
+    add_volume_event(*plan, where, "storage-volume-created");
     return plan;
   });
 }
@@ -230,22 +145,20 @@ outcome<plan_ptr> plan_of(const snapshot& records, const update_volume& request)
   return request.request.body.read([&](schema::VolumePut::Reader wish) -> outcome<plan_ptr> {
     if (wish.getRestore().size())
       return plan_volume_restore(records, where, *record, view(wish.getRestore()), request.request.head);
-    if (auto good = check_text("description", view(wish.getDescription())); !good) return tl::unexpected{good.error()};
+    TRY(check_text("description", view(wish.getDescription())));
     auto before = record->read([](auto v) { return to_map(v.getConfig()); });
     auto config = to_map(wish.getConfig());
     auto content = content_of(*record);
     if (request.patch)
       for (auto& [key, value] : before) config.emplace(key, value);
     std::erase_if(config, [](auto& entry) { return entry.second.empty(); });
-    if (auto good = settle_size(content, get(before, "size"), config); !good) return tl::unexpected{good.error()};
-    if (auto good = check_volume_config(records, where.pool, content, config); !good)
-      return tl::unexpected{good.error()};
-    auto plan = new_saga(where, request.request.head, "volume.update", "Updating storage volume");
+    TRY(settle_size(content, get(before, "size"), config));
+    TRY(check_volume_config(records, where.pool, content, config));
+    auto plan = volume_saga(where, request.request.head, "volume.update", "Updating storage volume");
     auto had = get(before, "size"), size = get(config, "size");
     bool grows = size.empty() || parse_size(size).value_or(0) > parse_size(had).value_or(0);
     if (had != size) {
-      if (auto good = grows ? claim(*plan, records, where, config) : outcome<void>{}; !good)
-        return tl::unexpected{good.error()};
+      TRY(grows ? claim_volume(*plan, records, where, config) : outcome<void>{});
       plan->before.push_back({"volume.limit",
                               {{"pool", where.pool},
                                {"volume", where.volume(content)},
@@ -261,57 +174,7 @@ outcome<plan_ptr> plan_of(const snapshot& records, const update_volume& request)
               if (!request.patch || wish.hasDescription()) v.setDescription(wish.getDescription());
               fill(v.initConfig(static_cast<unsigned>(config.size())), config);
             })));
-    tell(*plan, where, "storage-volume-updated");
-    return plan;
-  });
-}
-
-outcome<plan_ptr> plan_of(const snapshot& records, const move_volume& request) {
-  auto from = place_of(records, *request.request.head, request.pool, request.name);
-  auto record = find_volume(records, from);
-  if (!record) return tl::unexpected{record.error()};
-  return request.request.body.read([&](schema::VolumePost::Reader post) -> outcome<plan_ptr> {
-    auto& head = *request.request.head;
-    if (post.hasTarget() || (post.getMigration() && post.getPool().size() == 0 && post.getProject().size() == 0))
-      return fail(fault::unsupported, "Volumes cannot be sent to other servers yet");
-    auto to = from;
-    if (post.getName().size()) to.name = text(post.getName());
-    if (post.getPool().size()) to.pool = text(post.getPool());
-    if (auto project = text(post.getProject()); !project.empty()) {
-      to.project = home_of(records, project, feature::volumes);
-      if (auto good = judge_leaving(records, head, from, project, to); !good) return tl::unexpected{good.error()};
-    }
-    if (auto good = check_new(records, to); !good) return tl::unexpected{good.error()};
-    if (auto good = check_unused(records, from); !good) return tl::unexpected{good.error()};
-    auto config = record->read([](auto v) { return to_map(v.getConfig()); });
-    auto content = content_of(*record);
-    if (auto good = check_volume_config(records, to.pool, content, config); !good) return tl::unexpected{good.error()};
-    bool renames = from.pool == to.pool;
-    auto plan = new_saga(from, request.request.head, "volume.move",
-                         renames ? "Renaming storage volume" : "Moving storage volume");
-    plan->resources = {{"storage_volumes", {to.url()}}};
-    if (from.project != to.project || from.pool != to.pool)
-      if (auto good = claim(*plan, records, to, config, &from); !good) return tl::unexpected{good.error()};
-    if (renames) {
-      plan->before.push_back(
-          {"volume.rename", {{"pool", to.pool}, {"from", from.volume(content)}, {"to", to.volume(content)}}});
-    } else {
-      plan->before.push_back(
-          copy_step(to.pool, to.volume(content), from.pool, from.volume(content), std::string{get(config, "size")}));
-      plan->after.push_back({"volume.destroy", {{"pool", from.pool}, {"volume", from.volume(content)}}});
-    }
-    plan->commit.conditions = {unchanged(records, table::custom_volumes, from.key()),
-                               absent(table::custom_volumes, to.key()), unchanged(records, table::pools, to.pool)};
-    plan->commit.writes = {erase(table::custom_volumes, from.key()),
-                           put(table::custom_volumes, to.key(), changed(*record, [&](schema::VolumeSpec::Builder v) {
-                                 v.setName(to.name);
-                                 v.setPool(to.pool);
-                                 v.setProject(to.project);
-                               }))};
-    plan->commit.renames.push_back({table::custom_volumes, from.key(), to.key()});
-    move_snapshots(*plan, records, from, to);
-    move_backups(*plan, records, from, to);
-    tell(*plan, to, "storage-volume-renamed", {{"old_name", from.name}});
+    add_volume_event(*plan, where, "storage-volume-updated");
     return plan;
   });
 }
@@ -320,11 +183,11 @@ outcome<plan_ptr> plan_of(const snapshot& records, const delete_volume& request)
   auto where = place_of(records, *request.head, request.pool, request.name);
   auto record = find_volume(records, where);
   if (!record) return tl::unexpected{record.error()};
-  if (auto good = check_unused(records, where); !good) return tl::unexpected{good.error()};
-  auto plan = new_saga(where, request.head, "volume.delete", "Deleting storage volume");
+  TRY(check_volume_unused(records, where));
+  auto plan = volume_saga(where, request.head, "volume.delete", "Deleting storage volume");
   plan->commit.conditions.push_back(unchanged(records, table::custom_volumes, where.key()));
   plan->commit.writes.push_back(erase(table::custom_volumes, where.key()));
-  tell(*plan, where, "storage-volume-deleted");
+  add_volume_event(*plan, where, "storage-volume-deleted");
   plan->after.push_back({"volume.destroy", {{"pool", where.pool}, {"volume", where.volume(content_of(*record))}}});
   remove_snapshots(*plan, records, where);
   forget_backups(*plan, records, where);

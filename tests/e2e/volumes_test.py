@@ -58,7 +58,6 @@ class Volumes:
         name = self.launch("writer")
         self.daemon.lxc("storage", "volume", "attach", "default", volume, name, "/data")
         self.daemon.exec(name, "sh", "-c", "echo text >/data/file; chmod 750 /data; chown 5:6 /data")
-        self.assertEqual(self.daemon.outcome("POST", self.path(volume), {"name": "other"})[0], 400, "it is in use")
         copy = self.daemon.name("copied")
         self.daemon.lxc("storage", "volume", "copy", f"default/{volume}", f"second/{copy}")
         self.addCleanup(self.daemon.lxc, "storage", "volume", "delete", "second", copy, check=False)

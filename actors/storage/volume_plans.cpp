@@ -1,0 +1,87 @@
+#include "actors/storage/volume_plans.hpp"
+
+#include "actors/config/volume_content.hpp"
+#include "actors/projects/project_limits.hpp"
+#include "actors/records/names.hpp"
+#include "messages/try.hpp"
+
+namespace troupe {
+namespace {
+
+// As limits know it.
+std::string counted_as(const volume_place& where) { return '@' + where.pool + '/' + where.name; }
+
+} // namespace
+
+void also_admit(saga& plan, std::function<outcome<batch>(const snapshot& now)> check) {
+  plan.admit = [first = std::move(plan.admit), second = std::move(check)](const snapshot& now) -> outcome<batch> {
+    auto all = TRY(first ? first(now) : batch{});
+    auto more = TRY(second(now));
+    all.conditions.insert(all.conditions.end(), more.conditions.begin(), more.conditions.end());
+    all.writes.insert(all.writes.end(), more.writes.begin(), more.writes.end());
+    return all;
+  };
+}
+
+std::shared_ptr<saga> volume_saga(const volume_place& where, std::shared_ptr<const header> head, std::string kind,
+                                  std::string description) {
+  auto plan = std::make_shared<saga>();
+  plan->kind = std::move(kind);
+  plan->description = std::move(description);
+  plan->head = std::move(head);
+  plan->entity = "storage-volume/" + where.key();
+  plan->resources = {{"storage_volumes", {where.url()}}};
+  return plan;
+}
+
+void add_volume_event(saga& plan, const volume_place& where, std::string_view action, config_map context) {
+  context.emplace("type", "custom");
+  plan.commit.events.push_back(lifecycle_event(*plan.head, "storage-volume", where.pool + "/custom/" + where.name,
+                                               std::string{action}, where.url(), context));
+}
+
+outcome<void> claim_volume(saga& plan, const snapshot& records, const volume_place& where, const config_map& config,
+                           const volume_place* from) {
+  auto in = find_project(records, where.project);
+  auto use = TRY(use_of_volume(in, where.pool, config));
+  bool stays = from && from->project == where.project;
+  auto was = counted_as(stays ? *from : where);
+  if (is_limited(in.config)) {
+    plan.claim = use;
+    plan.claimant = in_project(where.project, was);
+    if (stays) {
+      plan.claim->pools[from->pool] = use.disk;
+      plan.claimant += '\n' + counted_as(where);
+    }
+  }
+  also_admit(plan, [where, config, was, granted = plan.claim.value_or(project_use{})](const snapshot& now) {
+    auto in_now = find_project(now, where.project);
+    return use_of_volume(in_now, where.pool, config).and_then([&](const project_use& use_now) {
+      return admit_use(now, in_now, was, use_now, granted);
+    });
+  });
+  return {};
+}
+
+outcome<void> check_new_volume(const snapshot& records, const volume_place& where) {
+  TRY(check_plain_name("Storage volume", where.name));
+  if (!records.get(table::pools, where.pool)) return fail(fault::not_found, "Storage pool not found");
+  if (records.get(table::custom_volumes, where.key()))
+    return fail(fault::already_exists, "A volume by that name already exists on the storage pool");
+  return {};
+}
+
+outcome<void> check_volume_unused(const snapshot& records, const volume_place& where) {
+  auto users = users_of_volumes(records, where.pool);
+  auto at = users.find(where.key());
+  if (at == users.end()) return {};
+  return fail(fault::in_use, "The storage volume is still in use by " + at->second.front());
+}
+
+outcome<void> check_no_running_user(const snapshot& records, const volume_place& of) {
+  auto users = running_users(records, of);
+  if (users.empty()) return {};
+  return fail(fault::in_use, "The storage volume is in use by the running instance \"" + users.front().second + '"');
+}
+
+} // namespace troupe

@@ -1,0 +1,86 @@
+"""Custom volumes together with the instances that use them, and with the server."""
+
+import signal
+import unittest
+
+from troupe_e2e import DaemonTest
+
+
+class VolumeUsers(DaemonTest):
+    driver = "btrfs"
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.daemon.lxc("storage", "create", "second", "dir")
+
+    def storage(self, *words, **more):
+        return self.daemon.lxc("storage", "volume", *words, **more)
+
+    def path(self, name, pool="default"):
+        return f"/1.0/storage-pools/{pool}/volumes/custom/{name}"
+
+    def launch(self, word, *volumes):
+        """Each volume, POOL/NAME, is created and mounted at /NAME by a device of that name."""
+        name = self.daemon.launch(word)
+        self.addCleanup(self.daemon.delete, name, check=False)
+        for pool, volume in (each.split("/") for each in volumes):
+            self.storage("create", pool, volume)
+            self.storage("attach", pool, volume, name, volume, "/" + volume)
+        return name
+
+    def sh(self, name, script):
+        return self.daemon.exec(name, "sh", "-c", script).stdout.strip()
+
+    def snapshots(self, volume, pool="default"):
+        return [url.split("/")[-1] for url in self.daemon.get(self.path(volume, pool) + "/snapshots")]
+
+    def refused(self, words, *request):
+        status, problem = self.daemon.outcome(*request)
+        self.assertGreaterEqual(status, 400, request)
+        self.assertIn(words, problem)
+
+    def test_a_rename_does_not_disturb_running_instances(self):
+        one, two = self.launch("one", "default/old"), self.launch("two")
+        self.daemon.lxc("profile", "create", "data")
+        self.storage("attach-profile", "default", "old", "data", "old", "/old")
+        self.daemon.lxc("profile", "add", two, "data")
+        self.daemon.lxc("snapshot", one, "before")
+        for name in (one, two):  # a replug would lose this mount
+            self.sh(name, "mkdir -p /old/inner; mount -t tmpfs none /old/inner; echo kept >/old/inner/mark")
+        self.sh(one, "echo text >/old/file")
+        self.storage("rename", "default", "old", "new")
+        for url in (f"/1.0/instances/{one}", f"/1.0/instances/{one}/snapshots/before", "/1.0/profiles/data"):
+            self.assertEqual(self.daemon.get(url)["devices"]["old"]["source"], "new")
+        self.storage("create", "default", "old")
+        self.daemon.stop(signal.SIGKILL)
+        self.daemon.start()
+        for name in (one, two):
+            self.daemon.lxc("config", "set", name, "limits.processes=500")
+            self.assertEqual(self.sh(name, "cat /old/inner/mark /old/file"), "kept\ntext")
+
+        self.refused("running instance", "POST", self.path("new"), {"name": "new", "pool": "second"})
+        self.daemon.lxc("profile", "remove", two, "data")
+        self.assertEqual(self.sh(two, "grep -c ' /old' /proc/mounts || true"), "0")
+        self.daemon.turn("stop", one, force=True)
+        self.storage("move", "default/new", "second/moved")
+        self.assertEqual(self.daemon.get("/1.0/profiles/data")["devices"]["old"]["pool"], "second")
+        self.daemon.turn("start", one)
+        self.assertEqual(self.sh(one, "cat /old/file"), "text")
+
+    def test_a_rename_follows_the_projects_that_share_the_volume(self):
+        disk = {"type": "disk", "pool": "default", "source": "common", "path": "/common"}
+        self.storage("create", "default", "common")
+        for project, own in (("sharing", "false"), ("apart", "true")):
+            self.daemon.lxc("project", "create", project, "-c", f"features.storage.volumes={own}")
+            if own == "true":
+                self.storage("create", "default", "common", "--project", project)
+            self.assertEqual(self.daemon.outcome("PATCH", f"/1.0/profiles/default?project={project}", {"devices": {"d": disk}}), (200, ""))
+        self.refused("in use", "POST", self.path("common"), {"name": "other", "project": "apart"})
+        self.storage("rename", "default", "common", "renamed")
+        sources = [self.daemon.get(f"/1.0/profiles/default?project={each}")["devices"]["d"]["source"] for each in ("sharing", "apart")]
+        self.assertEqual(sources, ["renamed", "common"])
+
+
+if __name__ == "__main__":
+    unittest.main()
