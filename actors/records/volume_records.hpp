@@ -1,6 +1,7 @@
 #pragma once
 
 #include "actors/records/records.hpp"
+#include "messages/rights.hpp"
 
 #include <map>
 #include <string>
@@ -31,6 +32,10 @@ struct volume_place {
 };
 
 volume_place place_of(const volume_record& record);
+/// What permissions are checked on, for a caller in that project.
+inline entity volume_entity(const std::string& project, const volume_place& where) {
+  return {"storage_volume", project, where.pool + "/custom/" + where.name};
+}
 
 /// Where a request for that volume of its project is at home.
 volume_place place_of(const snapshot& records, const header& head, const std::string& pool, const std::string& name);

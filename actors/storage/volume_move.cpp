@@ -26,7 +26,7 @@ outcome<void> judge_leaving(const snapshot& records, const header& head, const v
     return fail(fault::forbidden,
                 "The project uses the custom volumes of project \"" + to.project + "\", where you may not create any");
   if (from.project == to.project) return {};
-  entity volume{"storage_volume", head.project, from.pool + "/custom/" + from.name};
+  auto volume = volume_entity(head.project, from);
   if (!head.who.may("can_delete", volume) || !may_read(head.who, volume))
     return fail(fault::forbidden, "Moving a volume out of its project requires permission to delete it and to read it");
   if (!snapshots_of(records, from).empty()) TRY(check_snapshots_allowed(find_project(records, to.project)));

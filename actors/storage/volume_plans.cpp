@@ -84,4 +84,9 @@ outcome<void> check_no_running_user(const snapshot& records, const volume_place&
   return fail(fault::in_use, "The storage volume is in use by the running instance \"" + users.front().second + '"');
 }
 
+outcome<void> require_no_running_user(saga& plan, const snapshot& records, const volume_place& of) {
+  also_admit(plan, [of](const snapshot& now) { return check_no_running_user(now, of).map([] { return batch{}; }); });
+  return check_no_running_user(records, of);
+}
+
 } // namespace troupe

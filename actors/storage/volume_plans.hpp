@@ -25,5 +25,7 @@ outcome<void> check_new_volume(const snapshot& records, const volume_place& wher
 outcome<void> check_volume_unused(const snapshot& records, const volume_place& where);
 /// fault::in_use: a running instance has the volume.
 outcome<void> check_no_running_user(const snapshot& records, const volume_place& of);
+/// The same, now and again at the commit of a plan that replaces the content: running processes would keep the old one.
+outcome<void> require_no_running_user(saga& plan, const snapshot& records, const volume_place& of);
 
 } // namespace troupe

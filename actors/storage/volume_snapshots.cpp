@@ -103,13 +103,11 @@ outcome<plan_ptr> plan_edit(const volume_place& of, const change_volume_snapshot
   return plan;
 }
 
-plan_ptr plan_removal(const volume_place& of, const change_volume_snapshot& request, const volume_snapshot& taken) {
-  auto plan =
-      snapshot_saga(of, request.head, "volume.snapshot.delete", "Deleting storage volume snapshot", request.snapshot);
-  plan->commit.writes.push_back(erase(volume_snapshots_table, volume_snapshot_key(of, request.snapshot)));
-  plan->after.push_back({"volume.destroy", {{"pool", of.pool}, {"volume", volume_of(taken)}}});
-  tell_of_snapshot(*plan, of, request.snapshot, "storage-volume-snapshot-deleted");
-  return plan;
+bool has_snapshot(const std::vector<volume_snapshot>& all, const volume_snapshot& one) {
+  auto marks = [](const volume_snapshot& each) {
+    return each.read([](auto s) { return std::pair{text(s.getName()), s.getCreatedAt()}; });
+  };
+  return std::ranges::find(all, marks(one), marks) != all.end();
 }
 
 } // namespace
@@ -120,6 +118,11 @@ std::string volume_snapshot_key(const volume_place& of, std::string_view name) {
 
 std::vector<volume_snapshot> snapshots_of(const snapshot& records, const volume_place& of) {
   return load_by_age<schema::VolumeSnapshotSpec>(records, volume_snapshots_table, volume_snapshot_key(of, ""));
+}
+
+outcome<volume_snapshot> find_volume_snapshot(const snapshot& records, const volume_place& of, std::string_view name) {
+  auto taken = load<schema::VolumeSnapshotSpec>(records, volume_snapshots_table, volume_snapshot_key(of, name));
+  return taken ? outcome<volume_snapshot>{*taken} : fail(fault::not_found, "Storage volume snapshot not found");
 }
 
 std::string volume_of(const volume_snapshot& taken) {
@@ -176,54 +179,69 @@ outcome<plan_ptr> plan_of(const snapshot& records, const snapshot_volume& reques
 
 outcome<plan_ptr> plan_of(const snapshot& records, const change_volume_snapshot& request) {
   auto of = place_of(records, *request.head, request.pool, request.name);
-  auto key = volume_snapshot_key(of, request.snapshot);
-  auto taken = load<schema::VolumeSnapshotSpec>(records, volume_snapshots_table, key);
-  if (!taken) return fail(fault::not_found, "Storage volume snapshot not found");
+  auto taken = TRY(find_volume_snapshot(records, of, request.snapshot));
   using verb = change_volume_snapshot::verb;
-  auto plan = request.what == verb::remove   ? outcome<plan_ptr>{plan_removal(of, request, *taken)}
-              : request.what == verb::rename ? plan_rename(records, of, request, *taken)
-                                             : plan_edit(of, request, *taken);
-  if (plan) (*plan)->commit.conditions.push_back(unchanged(records, volume_snapshots_table, key));
+  if (request.what == verb::remove) {
+    auto plan =
+        snapshot_saga(of, request.head, "volume.snapshot.delete", "Deleting storage volume snapshot", request.snapshot);
+    add_snapshot_removal(*plan, records, of, taken);
+    return plan;
+  }
+  auto plan =
+      TRY(request.what == verb::rename ? plan_rename(records, of, request, taken) : plan_edit(of, request, taken));
+  plan->commit.conditions.push_back(
+      unchanged(records, volume_snapshots_table, volume_snapshot_key(of, request.snapshot)));
   return plan;
+}
+
+void add_snapshot_removal(saga& plan, const snapshot& records, const volume_place& of, const volume_snapshot& taken) {
+  auto key = volume_snapshot_key(of, name_of(taken));
+  plan.commit.conditions.push_back(unchanged(records, volume_snapshots_table, key));
+  plan.commit.writes.push_back(erase(volume_snapshots_table, key));
+  plan.after.push_back({"volume.destroy", {{"pool", of.pool}, {"volume", volume_of(taken)}}});
+  tell_of_snapshot(plan, of, name_of(taken), "storage-volume-snapshot-deleted");
+}
+
+void add_volume_restore(saga& plan, const snapshot& records, const volume_record& record,
+                        const volume_snapshot& taken) {
+  auto where = place_of(record);
+  auto volume = where.volume(content_of(record));
+  auto copy = volume + '.' + make_uuid_v4();
+  auto size = record.read([](auto v) { return std::string{get(to_map(v.getConfig()), "size")}; });
+  plan.before.push_back(
+      {"volume.copy", {{"pool", where.pool}, {"from", volume_of(taken)}, {"volume", copy}, {"size", size}}});
+  plan.commit.conditions.push_back(unchanged(records, table::custom_volumes, where.key()));
+  plan.commit.conditions.push_back(
+      unchanged(records, volume_snapshots_table, volume_snapshot_key(where, name_of(taken))));
+  add_volume_event(plan, where, "storage-volume-restored", {{"snapshot", name_of(taken)}});
+  plan.after.push_back({"volume.replace", {{"pool", where.pool}, {"volume", volume}, {"by", copy}}});
 }
 
 outcome<plan_ptr> plan_volume_restore(const snapshot& records, const volume_place& where, const volume_record& record,
                                       std::string_view snapshot_name, const std::shared_ptr<const header>& head) {
   auto own = where.name + '/';
   std::string name{snapshot_name.starts_with(own) ? snapshot_name.substr(own.size()) : snapshot_name};
-  auto key = volume_snapshot_key(where, name);
-  auto taken = load<schema::VolumeSnapshotSpec>(records, volume_snapshots_table, key);
-  if (!taken) return fail(fault::not_found, "Storage volume snapshot not found");
+  auto taken = TRY(find_volume_snapshot(records, where, name));
   auto plan = snapshot_saga(where, head, "volume.restore", "Restoring storage volume", name);
-  plan->admit = [where](const snapshot& now) -> outcome<batch> {
-    TRY(check_no_running_user(now, where));
-    return batch{};
-  };
-  TRY(plan->admit(records));
-  auto volume = where.volume(content_of(record));
-  auto copy = volume + '.' + make_uuid_v4();
-  auto size = record.read([](auto v) { return std::string{get(to_map(v.getConfig()), "size")}; });
-  plan->before.push_back(
-      {"volume.copy", {{"pool", where.pool}, {"from", volume_of(*taken)}, {"volume", copy}, {"size", size}}});
-  plan->commit.conditions = {unchanged(records, table::custom_volumes, where.key()),
-                             unchanged(records, volume_snapshots_table, key)};
-  plan->commit.events.push_back(lifecycle_event(*head, "storage-volume", where.pool + "/custom/" + where.name,
-                                                "storage-volume-restored", where.url(),
-                                                {{"type", "custom"}, {"snapshot", name}}));
-  plan->after.push_back({"volume.replace", {{"pool", where.pool}, {"volume", volume}, {"by", copy}}});
+  TRY(require_no_running_user(*plan, records, where));
+  add_volume_restore(*plan, records, record, taken);
   return plan;
 }
 
 outcome<void> copy_snapshots(saga& plan, const snapshot& records, const volume_place& from, const volume_place& to) {
-  auto all = snapshots_of(records, from);
-  if (all.empty()) return {};
-  TRY(check_snapshots_allowed(find_project(records, to.project)));
-  for (auto& each : all) {
+  auto wanted = snapshots_of(records, from), there = snapshots_of(records, to);
+  if (!wanted.empty()) TRY(check_snapshots_allowed(find_project(records, to.project)));
+  for (auto& each : there)
+    if (!has_snapshot(wanted, each)) add_snapshot_removal(plan, records, to, each);
+  for (auto& each : wanted) {
+    if (has_snapshot(there, each)) continue;
     auto copy = changed(each, [](schema::VolumeSnapshotSpec::Builder s) { s.setVolume(make_uuid_v4()); });
+    auto key = volume_snapshot_key(to, name_of(each));
     plan.before.push_back(copy_step(to.pool, volume_of(copy), from.pool, volume_of(each)));
     plan.commit.conditions.push_back(
         unchanged(records, volume_snapshots_table, volume_snapshot_key(from, name_of(each))));
-    plan.commit.writes.push_back(put(volume_snapshots_table, volume_snapshot_key(to, name_of(each)), copy));
+    plan.commit.conditions.push_back(unchanged(records, volume_snapshots_table, key));
+    plan.commit.writes.push_back(put(volume_snapshots_table, key, copy));
   }
   return {};
 }

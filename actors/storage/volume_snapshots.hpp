@@ -14,6 +14,7 @@ inline constexpr table volume_snapshots_table = table::volume_snapshots;
 std::string volume_snapshot_key(const volume_place& of, std::string_view name);
 /// Oldest first.
 std::vector<volume_snapshot> snapshots_of(const snapshot& records, const volume_place& of);
+outcome<volume_snapshot> find_volume_snapshot(const snapshot& records, const volume_place& of, std::string_view name);
 /// Its volume, as steps name volumes.
 std::string volume_of(const volume_snapshot& taken);
 
@@ -44,8 +45,13 @@ outcome<std::shared_ptr<saga>> plan_volume_restore(const snapshot& records, cons
                                                    const volume_record& record, std::string_view snapshot_name,
                                                    const std::shared_ptr<const header>& head);
 
+/// The steps, writes and events of one snapshot's deletion or restore, for a plan that may do more.
+void add_snapshot_removal(saga& plan, const snapshot& records, const volume_place& of, const volume_snapshot& taken);
+void add_volume_restore(saga& plan, const snapshot& records, const volume_record& record, const volume_snapshot& taken);
+
 /// What becomes of a volume's snapshots when it is copied, when it gets another name, pool or project, and when it
-/// goes. forbidden: the project allows none.
+/// goes. A copy onto an existing volume keeps the snapshots that both have, and deletes its others. forbidden: the
+/// project allows none.
 outcome<void> copy_snapshots(saga& plan, const snapshot& records, const volume_place& from, const volume_place& to);
 void move_snapshots(saga& plan, const snapshot& records, const volume_place& from, const volume_place& to);
 void remove_snapshots(saga& plan, const snapshot& records, const volume_place& of);

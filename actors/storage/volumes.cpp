@@ -8,11 +8,11 @@
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_backup.hpp"
+#include "actors/storage/volume_copy.hpp"
 #include "actors/storage/volume_keys.hpp"
 #include "actors/storage/volume_plans.hpp"
 #include "actors/storage/volume_snapshots.hpp"
 #include "backends/storage/pool_quotas.hpp"
-#include "messages/may_read.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/size.hpp"
 
@@ -52,32 +52,11 @@ outcome<beginning> begin_volume(const snapshot& records, const create_volume& re
     return beginning{{"volume.create", std::move(args)}, *content};
   }
   if (type != "copy") return fail(fault::invalid, "Unknown source type: " + std::string{type});
-  if (source.getRefresh()) return fail(fault::unsupported, "Volumes cannot be refreshed yet");
-  auto project = source.getProject().size() ? text(source.getProject()) : head.project;
-  auto named = text(source.getName());
-  auto slash = std::min(named.find('/'), named.size());
-  volume_place from{home_of(records, project, feature::volumes), text(source.getPool()), named.substr(0, slash)};
-  auto original = find_volume(records, from);
-  entity thing{"storage_volume", project, from.pool + "/custom/" + from.name};
-  if (!original || !head.who.may("can_view", thing)) return fail(fault::not_found, "Storage volume not found");
-  if (!may_read(head.who, thing)) return fail(fault::forbidden, "not authorized");
-  auto had = original->read([](auto v) { return to_map(v.getConfig()); });
-  if (!post.hasConfig()) config = had;
-  auto content = content_of(*original);
-  if (auto wanted = view(post.getContentType()); !wanted.empty() && wanted != content)
-    return fail(fault::invalid, "A copy must have the content type of its source, which is " + content);
-  TRY(settle_size(content, get(had, "size"), config));
-  auto volume = from.volume(content);
-  if (slash == named.size()) TRY(check_of_one_moment(records, from, content, where.pool));
-  if (slash < named.size()) {
-    auto taken = load<schema::VolumeSnapshotSpec>(records, volume_snapshots_table,
-                                                  volume_snapshot_key(from, named.substr(slash + 1)));
-    if (!taken) return fail(fault::not_found, "Storage volume snapshot not found");
-    volume = volume_of(*taken);
-  }
-  auto size = content == "iso" ? std::string{} : std::string{get(config, "size")};
-  beginning out{copy_step(where.pool, where.volume(content), from.pool, volume, size), content};
-  if (slash == named.size() && !source.getVolumeOnly()) out.with_snapshots_of = from;
+  auto from = TRY(find_volume_source(records, head, post, where.pool));
+  if (!post.hasConfig()) config = from.config;
+  TRY(settle_size(from.content, get(from.config, "size"), config));
+  beginning out{from.copy_to(where.pool, where.volume(from.content), config), from.content};
+  if (from.with_snapshots) out.with_snapshots_of = from.place;
   return out;
 }
 
@@ -102,6 +81,8 @@ outcome<plan_ptr> plan_of(const snapshot& records, const create_volume& request)
     auto where = place_of(records, head, request.pool, text(post.getName()));
     if (auto type = view(post.getType()); !type.empty() && type != "custom")
       return fail(fault::invalid, "Only volumes of type \"custom\" can be created");
+    if (auto source = post.getSource(); source.getRefresh() && view(source.getType()) == "copy")
+      if (auto target = find_volume(records, where)) return plan_volume_refresh(records, request.request, *target);
     TRY(check_new_volume(records, where));
     TRY(check_text("description", view(post.getDescription())));
     auto config = to_map(post.getConfig());

@@ -110,9 +110,13 @@ constexpr argument volume_attach_profile_arguments[] = {arg::pool, arg::volume, 
                                                         arg::path};
 constexpr argument volume_detach_arguments[] = {arg::pool, arg::volume, arg::instance, arg::any_device};
 constexpr argument volume_detach_profile_arguments[] = {arg::pool, arg::volume, arg::profile, arg::any_device};
-constexpr argument volume_copy_arguments[] = {arg::from_volume,    arg::to_volume,
-                                              arg::settings,       {"--volume-only", kind::flag, "omit the snapshots"},
-                                              arg::target_project, arg::member};
+constexpr argument volume_copy_arguments[] = {arg::from_volume,
+                                              arg::to_volume,
+                                              arg::settings,
+                                              {"--volume-only", kind::flag, "omit the snapshots"},
+                                              {"--refresh", kind::flag, "update an existing copy"},
+                                              arg::target_project,
+                                              arg::member};
 constexpr argument volume_move_arguments[] = {arg::from_volume, arg::to_volume, arg::target_project, arg::member};
 constexpr argument volume_snapshot_arguments[] = {
     arg::pool,

@@ -189,6 +189,7 @@ outcome<void> run_volume_copy(const invocation& call) {
               {"name", both.from.name},
               {"project", to.project},
               {"volume_only", call.flag("--volume-only")}};
+  if (call.flag("--refresh")) source["refresh"] = true;
   if (auto& project = call.text("--target-project"); !project.empty()) to.project = project;
   json body{{"name", both.to.name}, {"source", source}};
   if (!config.empty()) body["config"] = config;

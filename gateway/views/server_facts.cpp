@@ -222,6 +222,7 @@ constexpr std::string_view extensions[] = {
     "metrics_memory_oom_total",
     "instance_project_move",
     "storage_volume_project_move",
+    "custom_volume_refresh",
     "cloud_init",
     "instance_allow_inconsistent_copy",
     "storage_volume_api_filtering",

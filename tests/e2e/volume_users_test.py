@@ -81,6 +81,41 @@ class VolumeUsers(DaemonTest):
         sources = [self.daemon.get(f"/1.0/profiles/default?project={each}")["devices"]["d"]["source"] for each in ("sharing", "apart")]
         self.assertEqual(sources, ["renamed", "common"])
 
+    def test_a_refresh_replaces_content_and_snapshots(self):
+        name = self.launch("refresher", "default/source")
+        self.sh(name, "echo one >/source/file; touch /source/gone")
+        for snapshot in ("kept", "deleted", "again"):
+            self.storage("snapshot", "default", "source", snapshot)
+        self.storage("copy", "default/source", "second/copy", "--refresh")
+        self.storage("set", "second", "copy", "user.own=1")
+        self.sh(name, "echo two >/source/file; rm /source/gone")
+        for snapshot in ("deleted", "again"):
+            self.storage("delete", "default", f"source/{snapshot}")
+        self.storage("snapshot", "default", "source", "again")
+        self.daemon.troupe("storage", "volume", "copy", "default/source", "second/copy", "--refresh", "--volume-only")
+        self.assertEqual(self.snapshots("copy", "second"), ["kept", "deleted", "again"])
+        self.storage("copy", "default/source", "second/copy", "--refresh")
+        self.assertEqual(self.snapshots("copy", "second"), ["kept", "again"])
+        self.assertEqual(self.daemon.get(self.path("copy", "second"))["config"], {"user.own": "1"})
+        self.storage("restore", "second", "copy", "again")
+        self.storage("attach", "second", "copy", name, "/copy")
+        self.assertEqual(self.sh(name, "ls /copy; cat /copy/file"), "file\ntwo")
+
+        def refresh(pool, target):
+            source = {"type": "copy", "pool": "default", "name": "source", "refresh": True}
+            return "POST", f"/1.0/storage-pools/{pool}/volumes/custom", {"name": target, "source": source}
+        self.storage("create", "second", "disk", "--type=block", "size=1MiB")
+        self.refused("running instance", *refresh("second", "copy"))
+        self.refused("from itself", *refresh("default", "source"))
+        self.refused("same content type", *refresh("second", "disk"))
+
+    def test_a_refresh_grows_a_disk_in_another_project(self):
+        self.daemon.lxc("project", "create", "standby")
+        self.storage("create", "default", "large", "--type=block", "size=2MiB")
+        self.storage("create", "default", "small", "--type=block", "size=1MiB", "--project", "standby")
+        self.storage("copy", "default/large", "default/small", "--refresh", "--target-project", "standby")
+        self.assertEqual(self.daemon.get(self.path("small") + "?project=standby")["config"]["size"], "2MiB")
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -1,0 +1,87 @@
+#include "actors/storage/volume_copy.hpp"
+
+#include "actors/records/location.hpp"
+#include "actors/records/project_homes.hpp"
+#include "actors/storage/pools.hpp"
+#include "actors/storage/volume_plans.hpp"
+#include "actors/storage/volume_snapshots.hpp"
+#include "messages/may_read.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/size.hpp"
+#include "runtime/base/uuid.hpp"
+
+namespace troupe {
+namespace {
+
+// A disk cannot shrink, and an ISO volume is as large as its image.
+outcome<void> fit_size(saga& plan, const snapshot& records, const volume_record& target, const volume_source& from,
+                       config_map& config) {
+  auto had = parse_size(get(config, "size")).value_or(0), needs = parse_size(get(from.config, "size")).value_or(0);
+  if (!is_disk(from.content) || needs == had || (needs < had && from.content == "block")) return {};
+  auto where = place_of(target);
+  config["size"] = get(from.config, "size");
+  plan.commit.writes.push_back(
+      put(table::custom_volumes, where.key(), changed(target, [&](schema::VolumeSpec::Builder v) {
+            fill(v.initConfig(static_cast<unsigned>(config.size())), config);
+          })));
+  return needs > had ? claim_volume(plan, records, where, config) : outcome<void>{};
+}
+
+} // namespace
+
+saga_step volume_source::copy_to(const std::string& pool, const std::string& target, const config_map& wanted) const {
+  return copy_step(pool, target, place.pool, volume, std::string{content == "iso" ? "" : get(wanted, "size")});
+}
+
+outcome<volume_source> find_volume_source(const snapshot& records, const header& head, schema::VolumesPost::Reader post,
+                                          const std::string& to_pool) {
+  auto source = post.getSource();
+  auto project = source.getProject().size() ? text(source.getProject()) : head.project;
+  auto named = text(source.getName());
+  auto slash = named.find('/');
+  volume_source out{{home_of(records, project, feature::volumes), text(source.getPool()), named.substr(0, slash)}};
+  auto record = find_volume(records, out.place);
+  auto volume = volume_entity(project, out.place);
+  if (!record || !head.who.may("can_view", volume)) return fail(fault::not_found, "Storage volume not found");
+  if (!may_read(head.who, volume)) return fail(fault::forbidden, "not authorized");
+  out.config = record->read([](auto v) { return to_map(v.getConfig()); });
+  out.content = content_of(*record);
+  if (auto wanted = view(post.getContentType()); !wanted.empty() && wanted != out.content)
+    return fail(fault::invalid, "A copy must have the content type of its source, which is " + out.content);
+  if (slash != named.npos) {
+    out.volume = volume_of(TRY(find_volume_snapshot(records, out.place, named.substr(slash + 1))));
+    return out;
+  }
+  TRY(check_of_one_moment(records, out.place, out.content, to_pool));
+  out.volume = out.place.volume(out.content);
+  out.with_snapshots = !source.getVolumeOnly();
+  return out;
+}
+
+outcome<std::shared_ptr<saga>> plan_volume_refresh(const snapshot& records,
+                                                   const envelope<schema::VolumesPost>& request,
+                                                   const volume_record& target) {
+  auto& head = *request.head;
+  auto where = place_of(target);
+  if (!head.who.may("can_edit", volume_entity(head.project, where)))
+    return fail(fault::forbidden, "Refreshing a storage volume requires permission to edit it");
+  auto from = TRY(request.body.read([&](auto post) { return find_volume_source(records, head, post, where.pool); }));
+  if (!own_volume(records, where.key()))
+    return fail(fault::unsupported, "The storage volume to refresh is on another cluster member than its source");
+  if (from.place.key() == where.key()) return fail(fault::invalid, "A storage volume cannot be refreshed from itself");
+  if (from.content != content_of(target))
+    return fail(fault::invalid, "A storage volume can be refreshed only from a volume of the same content type");
+  auto plan = volume_saga(where, request.head, "volume.refresh", "Refreshing storage volume");
+  auto config = target.read([](auto v) { return to_map(v.getConfig()); });
+  TRY(fit_size(*plan, records, target, from, config));
+  TRY(require_no_running_user(*plan, records, where));
+  auto volume = where.volume(from.content), copy = volume + '.' + make_uuid_v4();
+  plan->before.push_back(from.copy_to(where.pool, copy, config));
+  plan->after.push_back({"volume.replace", {{"pool", where.pool}, {"volume", volume}, {"by", copy}}});
+  plan->commit.conditions.push_back(unchanged(records, table::custom_volumes, where.key()));
+  add_volume_event(*plan, where, "storage-volume-updated", {{"refreshed_from", from.place.url()}});
+  if (from.with_snapshots) TRY(copy_snapshots(*plan, records, from.place, where));
+  return plan;
+}
+
+} // namespace troupe
