@@ -8,6 +8,8 @@
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
+#include "actors/storage/attached_snapshots.hpp"
+#include "actors/storage/pools.hpp"
 #include "messages/far_time.hpp"
 #include "messages/time.hpp"
 #include "messages/try.hpp"
@@ -75,6 +77,8 @@ outcome<std::shared_ptr<saga>> plan_removal(const instance_data& me, const snaps
                                             const change_snapshot& request, const snapshot_record& taken) {
   auto plan = new_saga(me, request.head, "snapshot.delete", "Deleting snapshot", text(request->getName()));
   remove_snapshot(*plan, records, me, *request.head, taken);
+  if (TRY(includes_volumes(view(request->getDiskVolumesMode()))))
+    TRY(remove_attached(*plan, records, {me.project, me.name, taken}));
   return plan;
 }
 
@@ -105,6 +109,22 @@ outcome<std::shared_ptr<saga>> plan_edit(const instance_data& me, const change_s
   plan->commit.events.push_back(lifecycle_event(*request.head, "instance", me.name, "instance-snapshot-updated",
                                                 url_of(me, text(request->getName()))));
   return plan;
+}
+
+// Several copies are of one moment only if the instance is paused from the first to the last.
+outcome<void> copy_with_volumes(saga& plan, const snapshot& records, const instance_data& me,
+                                std::optional<copied_machine> runs, saga_step root, snapshot_record& taken) {
+  auto earlier = std::exchange(plan.before, {});
+  auto devices = TRY(snapshot_attached(plan, records, {me.project, me.name, taken}));
+  auto copies = std::exchange(plan.before, std::move(earlier));
+  if (runs && !copies.empty()) runs->at_once = false;
+  copy_at_rest(plan, runs, std::move(root));
+  auto root_copy = std::ranges::find(plan.before, "volume.copy", &saga_step::kind);
+  plan.before.insert(root_copy + 1, copies.begin(), copies.end());
+  taken = changed(taken, [&](schema::SnapshotSpec::Builder s) {
+    fill(s.initAttachedVolumes(static_cast<unsigned>(devices.size())), devices);
+  });
+  return {};
 }
 
 } // namespace
@@ -155,9 +175,11 @@ outcome<std::shared_ptr<saga>> plan_snapshot(const instance_data& me, const enve
       });
       auto plan = new_saga(me, request.head, "snapshot.create", "Snapshotting instance", *name);
       if (stateful) plan->before.push_back(step_of(me, "instance.save"));
-      copy_at_rest(
-          *plan, *runs,
-          {"volume.copy", {{"pool", text(is.getPool())}, {"from", me.volume()}, {"volume", volume_of(taken)}}});
+      auto root = copy_step(text(is.getPool()), volume_of(taken), text(is.getPool()), me.volume());
+      if (TRY(includes_volumes(view(post.getDiskVolumesMode()))))
+        TRY(copy_with_volumes(*plan, records, me, *runs, std::move(root), taken));
+      else
+        copy_at_rest(*plan, *runs, std::move(root));
       if (stateful) plan->after.push_back(step_of(me, "instance.wake"));
       plan->commit.conditions.push_back(absent(table::snapshots, key));
       plan->commit.writes.push_back(put(table::snapshots, key, taken));
@@ -206,6 +228,8 @@ outcome<std::shared_ptr<saga>> plan_restore(const instance_data& me, const envel
     return std::string{get(*root_disk(effective.devices), "size")};
   });
   work.before = {{"volume.copy", {{"pool", pool}, {"from", volume_of(*taken)}, {"volume", copy}, {"size", size}}}};
+  if (TRY(request.body.read([](auto put) { return includes_volumes(view(put.getRestoreDiskVolumesMode())); })))
+    TRY(restore_attached(work, records, {me.project, me.name, *taken}));
   if (!is_down(me)) work.before.push_back(step_of(me, "instance.halt", {{"force", "true"}, {"action", "restore"}}));
   work.after.push_back({"volume.replace", {{"pool", pool}, {"volume", me.volume()}, {"by", copy}}});
   if (from_state || !is_down(me)) // the restore stands if the start fails, for example because its address is in use

@@ -12,13 +12,15 @@ snapshot_record make_snapshot(schema::InstanceSpec::Reader from, std::string_vie
 /// To the instance: rename, delete or edit one of its snapshots.
 struct change_snapshot : command<mail::ChangeSnapshot, operation_record> {
   change_snapshot(mail::Edit verb, std::shared_ptr<const header> by, const std::string& name,
-                  const std::string& new_name = {}, const std::string& etag = {}, int64_t expires_at = 0)
+                  const std::string& new_name = {}, const std::string& etag = {}, int64_t expires_at = 0,
+                  std::string_view disk_volumes_mode = {})
       : command{[&](auto m) {
                   m.setVerb(verb);
                   m.setName(name);
                   m.setNewName(new_name);
                   m.setEtag(etag);
                   m.setExpiresAt(expires_at);
+                  m.setDiskVolumesMode(std::string{disk_volumes_mode});
                 },
                 std::move(by)} {}
 };

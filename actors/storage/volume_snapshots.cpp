@@ -33,12 +33,8 @@ std::string url_of(const volume_place& of, const std::string& name) {
 
 plan_ptr snapshot_saga(const volume_place& of, const std::shared_ptr<const header>& head, std::string kind,
                        std::string description, const std::string& name) {
-  auto plan = std::make_shared<saga>();
-  plan->kind = std::move(kind);
-  plan->description = std::move(description);
-  plan->head = head;
-  plan->entity = "storage-volume/" + of.key();
-  plan->resources = {{"storage_volumes", {of.url()}}, {"storage_volume_snapshots", {url_of(of, name)}}};
+  auto plan = volume_saga(of, head, std::move(kind), std::move(description));
+  plan->resources.push_back({"storage_volume_snapshots", {url_of(of, name)}});
   return plan;
 }
 
@@ -141,40 +137,45 @@ outcome<void> check_of_one_moment(const snapshot& records, const volume_place& o
   return check_no_running_user(records, of);
 }
 
+outcome<std::string> add_volume_snapshot(saga& plan, const snapshot& records, const volume_record& record,
+                                         const new_volume_snapshot& wanted) {
+  auto of = place_of(record);
+  TRY(check_snapshots_allowed(find_project(records, of.project)));
+  auto config = record.read([](auto v) { return to_map(v.getConfig()); });
+  auto content = content_of(record);
+  auto name = TRY(new_name(records, of, wanted.name, config));
+  auto expires_at = TRY(expiry_of(wanted.expires_at, config));
+  auto taken = volume_snapshot::make([&](schema::VolumeSnapshotSpec::Builder s) {
+    s.setName(name);
+    s.setDescription(wanted.description);
+    s.setContentType(content);
+    s.setCreatedAt(wanted.created_at);
+    s.setExpiresAt(expires_at);
+    fill(s.initConfig(static_cast<unsigned>(config.size())), config);
+    s.setVolume(make_uuid_v4());
+  });
+  plan.before.push_back(copy_step(of.pool, volume_of(taken), of.pool, of.volume(content)));
+  auto key = volume_snapshot_key(of, name);
+  plan.commit.conditions.push_back(absent(volume_snapshots_table, key));
+  plan.commit.conditions.push_back(unchanged(records, table::custom_volumes, of.key()));
+  plan.commit.writes.push_back(put(volume_snapshots_table, key, taken));
+  tell_of_snapshot(plan, of, name, "storage-volume-snapshot-created");
+  return name;
+}
+
 outcome<plan_ptr> plan_of(const snapshot& records, const snapshot_volume& request) {
   auto& head = request.request.head;
   auto of = place_of(records, *head, request.pool, request.name);
-  auto record = find_volume(records, of);
-  if (!record) return tl::unexpected{record.error()};
-  TRY(check_snapshots_allowed(find_project(records, of.project)));
-  auto config = record->read([](auto v) { return to_map(v.getConfig()); });
-  auto content = content_of(*record);
-  TRY(check_of_one_moment(records, of, content, of.pool));
-  return request.request.body.read([&](schema::VolumeSnapshotsPost::Reader post) -> outcome<plan_ptr> {
-    TRY(check_text("description", view(post.getDescription())));
-    auto name = new_name(records, of, view(post.getName()), config);
-    if (!name) return tl::unexpected{name.error()};
-    auto expires_at = expiry_of(post.getExpiresAt(), config);
-    if (!expires_at) return tl::unexpected{expires_at.error()};
-    auto taken = volume_snapshot::make([&](schema::VolumeSnapshotSpec::Builder s) {
-      s.setName(*name);
-      s.setDescription(post.getDescription());
-      s.setContentType(content);
-      s.setCreatedAt(now_ns());
-      s.setExpiresAt(*expires_at);
-      fill(s.initConfig(static_cast<unsigned>(config.size())), config);
-      s.setVolume(make_uuid_v4());
-    });
-    auto plan = snapshot_saga(of, head, "volume.snapshot.create", "Creating storage volume snapshot", *name);
-    plan->before.push_back(
-        {"volume.copy", {{"pool", of.pool}, {"from", of.volume(content)}, {"volume", volume_of(taken)}}});
-    auto key = volume_snapshot_key(of, *name);
-    plan->commit.conditions = {absent(volume_snapshots_table, key),
-                               unchanged(records, table::custom_volumes, of.key())};
-    plan->commit.writes.push_back(put(volume_snapshots_table, key, taken));
-    tell_of_snapshot(*plan, of, *name, "storage-volume-snapshot-created");
-    return plan;
+  auto record = TRY(find_volume(records, of));
+  auto wanted = request.request.body.read([](schema::VolumeSnapshotsPost::Reader post) {
+    return new_volume_snapshot{text(post.getName()), text(post.getDescription()), now_ns(), post.getExpiresAt()};
   });
+  TRY(check_text("description", wanted.description));
+  auto plan = volume_saga(of, head, "volume.snapshot.create", "Creating storage volume snapshot");
+  auto name = TRY(add_volume_snapshot(*plan, records, record, wanted));
+  TRY(check_of_one_moment(records, of, content_of(record), of.pool));
+  plan->resources.push_back({"storage_volume_snapshots", {url_of(of, name)}});
+  return plan;
 }
 
 outcome<plan_ptr> plan_of(const snapshot& records, const change_volume_snapshot& request) {
@@ -247,6 +248,11 @@ outcome<void> copy_snapshots(saga& plan, const snapshot& records, const volume_p
 }
 
 void move_snapshots(saga& plan, const snapshot& records, const volume_place& from, const volume_place& to) {
+  // An instance that snapshots its volumes does not wait for its turn among their changes.
+  also_admit(plan, [from, planned = snapshots_of(records, from).size()](const snapshot& now) -> outcome<batch> {
+    if (snapshots_of(now, from).size() == planned) return batch{};
+    return fail(fault::busy, "The snapshots of the storage volume have changed meanwhile; try again");
+  });
   for (auto& each : snapshots_of(records, from)) {
     auto key = volume_snapshot_key(from, name_of(each));
     auto moved = each;

@@ -45,7 +45,15 @@ outcome<std::shared_ptr<saga>> plan_volume_restore(const snapshot& records, cons
                                                    const volume_record& record, std::string_view snapshot_name,
                                                    const std::shared_ptr<const header>& head);
 
-/// The steps, writes and events of one snapshot's deletion or restore, for a plan that may do more.
+struct new_volume_snapshot {
+  std::string name, description; // empty name: by the volume's snapshots.pattern
+  int64_t created_at = 0;
+  int64_t expires_at = -1; // -1: by its snapshots.expiry
+};
+/// The steps, writes and events of one snapshot's creation, deletion or restore, for a plan that may do more. The
+/// creation returns the snapshot's name.
+outcome<std::string> add_volume_snapshot(saga& plan, const snapshot& records, const volume_record& record,
+                                         const new_volume_snapshot& wanted);
 void add_snapshot_removal(saga& plan, const snapshot& records, const volume_place& of, const volume_snapshot& taken);
 void add_volume_restore(saga& plan, const snapshot& records, const volume_record& record, const volume_snapshot& taken);
 

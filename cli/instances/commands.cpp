@@ -115,20 +115,27 @@ constexpr argument edit_arguments[] = {{"INSTANCE/PATH", kind::required_position
 constexpr argument file_delete_arguments[] = {{"INSTANCE/PATH", kind::required_words, "files in instances"},
                                               recursive_arg};
 
+constexpr argument disk_volumes_arg{
+    "--disk-volumes", kind::text,
+    "all-exclusive includes the custom volumes that no other instance uses (default: root)", "MODE",
+    "root all-exclusive"};
 constexpr argument snapshot_create_arguments[] = {
     instance_arg,
     {"NAME", kind::positional, "name of the snapshot (default: the next numbered name)"},
     {"--stateful", kind::flag, "include the memory state"},
     {"--no-expiry", kind::flag, "never expire, regardless of snapshots.expiry"},
-    {"--reuse", kind::flag, "replace an existing snapshot of this name"}};
+    {"--reuse", kind::flag, "replace an existing snapshot of this name"},
+    disk_volumes_arg};
 constexpr argument snapshot_list_arguments[] = {instance_arg, list_format, list_columns};
-constexpr argument snapshot_delete_arguments[] = {instance_arg, {"SNAPSHOT", kind::words, "snapshot names"}};
+constexpr argument snapshot_delete_arguments[] = {
+    instance_arg, {"SNAPSHOT", kind::words, "snapshot names"}, disk_volumes_arg};
 constexpr argument snapshot_rename_arguments[] = {instance_arg,
                                                   {"SNAPSHOT", kind::required_positional, "name of the snapshot"},
                                                   {"NAME", kind::required_positional, "new name"}};
 constexpr argument restore_arguments[] = {instance_arg,
                                           {"SNAPSHOT", kind::positional, "name, or INSTANCE/SNAPSHOT"},
-                                          {"--stateful", kind::flag, "also restore the memory state"}};
+                                          {"--stateful", kind::flag, "also restore the memory state"},
+                                          disk_volumes_arg};
 
 constexpr argument source_arg{"SOURCE", kind::required_positional, "instance, or INSTANCE/SNAPSHOT"};
 constexpr argument target_arg{"TARGET", kind::positional, "new name; REMOTE: or REMOTE:NAME on another server"};

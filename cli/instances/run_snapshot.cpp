@@ -21,7 +21,9 @@ struct snapshot_place {
   std::string instance, snapshot;
 
   std::string path() const { return "/1.0/instances/" + percent_encoded(instance) + "/snapshots"; }
-  std::string url() const { return on.url(path() + "/" + percent_encoded(snapshot)); }
+  std::string url(const std::string& disk_volumes = {}) const {
+    return on.url(path() + "/" + percent_encoded(snapshot), disk_volumes.empty() ? "" : "disk-volumes=" + disk_volumes);
+  }
 };
 
 outcome<snapshot_place> find_snapshot(const invocation& call, const std::string& typed, const std::string& snapshot) {
@@ -39,6 +41,16 @@ outcome<void> want_name(const invocation& call, const snapshot_place& at) {
   return call.misuse("SNAPSHOT is missing: `troupe snapshot list " + at.instance + "` shows them");
 }
 
+// A server without the extension would ignore the mode, and leave the volumes out.
+outcome<std::string> disk_volumes_mode(const invocation& call, const remote& on) {
+  auto& mode = call.text("--disk-volumes");
+  if (mode != "all-exclusive") return std::string{};
+  auto extensions = TRY(on.at.get(on.url("/1.0"))).value("api_extensions", json::array());
+  if (std::find(extensions.begin(), extensions.end(), "instance_snapshots_multi_volume") != extensions.end())
+    return mode;
+  return fail(fault::unsupported, "The server does not support --disk-volumes=all-exclusive");
+}
+
 constexpr column snapshot_columns[] = {
     {'n', "NAME",
      [](const json& each) {
@@ -54,13 +66,15 @@ constexpr column snapshot_columns[] = {
 
 outcome<void> run_snapshot_create(const invocation& call) {
   auto at = TRY(find_snapshot(call, call.text("INSTANCE"), call.text("NAME")));
+  auto mode = TRY(disk_volumes_mode(call, at.on));
   interrupt stop;
   if (call.flag("--reuse") && !at.snapshot.empty()) {
-    auto gone = do_task(at.on, stop, "Deleting the old snapshot", "DELETE", at.url(), nullptr);
+    auto gone = do_task(at.on, stop, "Deleting the old snapshot", "DELETE", at.url(mode), nullptr);
     if (!gone && gone.error().code != fault::not_found) return tl::unexpected{gone.error()};
   }
   json body{{"name", at.snapshot}, {"stateful", call.flag("--stateful")}};
   if (call.flag("--no-expiry")) body["expires_at"] = never;
+  if (!mode.empty()) body["disk_volumes_mode"] = mode;
   return do_task(at.on, stop, "Creating a snapshot of " + at.instance, "POST", at.on.url(at.path()), body)
       .map([](auto&&) {});
 }
@@ -79,7 +93,8 @@ outcome<void> run_snapshot_delete(const invocation& call) {
   for (auto& name : names) {
     auto at = TRY(find_snapshot(call, call.text("INSTANCE"), name));
     TRY(want_name(call, at));
-    auto done = do_task(at.on, stop, "Deleting " + at.instance + "/" + at.snapshot, "DELETE", at.url(), nullptr);
+    auto mode = TRY(disk_volumes_mode(call, at.on));
+    auto done = do_task(at.on, stop, "Deleting " + at.instance + "/" + at.snapshot, "DELETE", at.url(mode), nullptr);
     if (!done)
       return tl::unexpected{error{done.error().code, at.instance + "/" + at.snapshot + ": " + done.error().message}};
   }
@@ -97,6 +112,7 @@ outcome<void> run_restore(const invocation& call) {
   TRY(want_name(call, at));
   interrupt stop;
   json body{{"restore", at.instance + "/" + at.snapshot}, {"stateful", call.flag("--stateful")}};
+  if (auto mode = TRY(disk_volumes_mode(call, at.on)); !mode.empty()) body["restore_disk_volumes_mode"] = mode;
   return do_task(at.on, stop, "Restoring " + at.instance, "PUT",
                  at.on.url("/1.0/instances/" + percent_encoded(at.instance)), body)
       .map([](auto&&) {});

@@ -32,9 +32,13 @@ kj::Promise<void> take_snapshot(const call_ptr& c) {
 }
 
 kj::Promise<void> restore_snapshot(const call_ptr& c) {
-  auto name = c->params<bus::Instance::RestoreParams>().getSnapshot();
+  auto params = c->params<bus::Instance::RestoreParams>();
+  auto name = params.getSnapshot();
   if (name.size() == 0) refuse(fault::invalid, "The snapshot name is missing");
-  auto put = message<schema::UpdateInstance>::make([&](auto update) { update.setRestore(name); });
+  auto put = message<schema::UpdateInstance>::make([&](auto update) {
+    update.setRestore(name);
+    update.setRestoreDiskVolumesMode(params.getDiskVolumesMode());
+  });
   return begin(c, c->at, role::instances,
                letter_to_instance{snapshot_owner(c), envelope<schema::UpdateInstance>{put, c->at.head}});
 }
@@ -53,10 +57,10 @@ kj::Promise<void> update_snapshot(const call_ptr& c) {
 }
 
 kj::Promise<void> delete_snapshot(const call_ptr& c) {
-  return begin(c, std::nullopt, role::instances,
-               letter_to_instance{snapshot_owner(c),
-                                  change_snapshot{mail::Edit::REMOVE, c->at.head,
-                                                  c->params<bus::Instance::DeleteSnapshotParams>().getSnapshot()}});
+  auto params = c->params<bus::Instance::DeleteSnapshotParams>();
+  change_snapshot request{
+      mail::Edit::REMOVE, c->at.head, params.getSnapshot(), "", "", 0, view(params.getDiskVolumesMode())};
+  return begin(c, std::nullopt, role::instances, letter_to_instance{snapshot_owner(c), std::move(request)});
 }
 
 kj::Promise<void> retention_of_snapshots(const call_ptr& c) {

@@ -32,7 +32,8 @@ outcome<std::string> list_snapshots(const rest_request& from) {
 }
 
 void change(const rest_request& from, mail::Edit verb, const std::string& new_name = {}, int64_t expires_at = 0) {
-  change_snapshot request{verb, from.head, from.parameter(1), new_name, from.etag(), expires_at};
+  change_snapshot request{
+      verb, from.head, from.parameter(1), new_name, from.etag(), expires_at, from.http->parameter("disk-volumes")};
   ask_async(from, role::instances, letter_to_instance{snapshot_owner(from), std::move(request)});
 }
 

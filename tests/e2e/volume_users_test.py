@@ -3,7 +3,7 @@
 import signal
 import unittest
 
-from troupe_e2e import DaemonTest
+from troupe_e2e import DaemonTest, eventually
 
 
 class VolumeUsers(DaemonTest):
@@ -115,6 +115,36 @@ class VolumeUsers(DaemonTest):
         self.storage("create", "default", "small", "--type=block", "size=1MiB", "--project", "standby")
         self.storage("copy", "default/large", "default/small", "--refresh", "--target-project", "standby")
         self.assertEqual(self.daemon.get(self.path("small") + "?project=standby")["config"]["size"], "2MiB")
+
+    def test_a_snapshot_includes_the_exclusive_volumes_at_one_moment(self):
+        name, other = self.launch("whole", "default/a", "second/b", "default/shared"), self.launch("other")
+        self.storage("attach", "default", "shared", other, "/shared")
+        url, everything = f"/1.0/instances/{name}", ("--disk-volumes", "all-exclusive")
+        self.sh(name, "(while [ ! -e /stop ]; do for f in /log /a/log /b/log; do echo >>$f; done; done) >/dev/null 2>&1 &")
+        eventually(lambda: self.sh(name, "ls /b") == "log", "the first round of the writer")
+        self.daemon.troupe("snapshot", name, "all", *everything)
+        self.sh(name, "touch /stop /a/later /b/later /shared/later")
+        self.daemon.lxc("snapshot", name, "root")
+        self.assertEqual([self.snapshots("a"), self.snapshots("b", "second"), self.snapshots("shared")], [["snap0"], ["snap0"], []])
+        self.storage("rename", "default", "a", "c")
+        self.storage("rename", "default", "c/snap0", "c/named")
+
+        def restore(snapshot, mode="all-exclusive"):
+            return "PUT", url, {"restore": snapshot, "restore_disk_volumes_mode": mode}
+        self.refused("only the root disk", *restore("root"))
+        self.refused("must be", *restore("all", "some"))
+        self.storage("attach", "second", "b", other, "/b")
+        self.refused("shared with another instance", *restore("all"))
+        self.storage("detach", "second", "b", other)
+        self.daemon.troupe("restore", name, "all", *everything)
+        self.assertEqual(self.sh(name, "ls /a/* /b/* /shared/*").split(), ["/a/log", "/b/log", "/shared/later"])
+        rounds = [int(each) for each in self.sh(name, "stat -c %s /log /a/log /b/log").split()]
+        self.assertLessEqual(max(rounds) - min(rounds), 1, rounds)
+
+        self.storage("delete", "second", "b/snap0")
+        self.refused("no longer exists", *restore("all"))
+        self.daemon.troupe("snapshot", "delete", name, "all", *everything)
+        self.assertEqual(self.snapshots("c"), [])
 
 
 if __name__ == "__main__":
