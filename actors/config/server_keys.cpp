@@ -45,6 +45,9 @@ constexpr value_form secret_text{"string", "at most 1024 bytes", [](std::string_
                                  true};
 constexpr value_form session_span{"string", "a duration of at least 1H, like 15d or 1H 30M",
                                   [](std::string_view v) { return later_by(0, v).value_or(0) >= 3600; }};
+constexpr value_form pool_and_volume{"string", "POOL/VOLUME", [](std::string_view v) {
+                                       return std::ranges::count(v, '/') == 1 && v.front() != '/' && v.back() != '/';
+                                     }};
 constexpr value_form voter_count{
     "integer", "an odd number", [](std::string_view v) { return v.back() % 2 == 1; }, false, 3, 15};
 
@@ -102,6 +105,10 @@ constexpr config_key server_rows[] = {
     {"oidc.scopes", scope_list, "openid email offline_access profile", "Scopes that clients request"},
     {"oidc.session.expiry", session_span, "1w", "Lifetime of a browser session"},
     {"operations.retention.days", forms::range<1, 3650>, "7", "Days for which a finished operation is kept"},
+    {"storage.backups_volume", pool_and_volume, "", "Custom volume for the backup files; empty: the state directory",
+     {.per_member = true}},
+    {"storage.images_volume", pool_and_volume, "", "Custom volume for the image files; empty: the state directory",
+     {.per_member = true}},
 };
 // clang-format on
 

@@ -80,6 +80,7 @@ outcome<void> check_volume_of(const snapshot& from, const project_facts& in, sch
   auto whose = "Device \"" + name + "\": ";
   auto volume = find_volume(from, {in.home_of(feature::volumes), std::string{pool}, std::string{source}});
   if (!volume) return tl::unexpected{no_such_volume(name, pool, source)};
+  if (auto free = check_not_server_volume(*volume); !free) return fail(fault::invalid, whose + free.error().message);
   auto content = content_of(*volume);
   bool has_path = !get(device, "path").empty();
   if (is_disk(content) && type == schema::InstanceType::CONTAINER)

@@ -7,6 +7,9 @@
 #include "actors/config/server_keys.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/records/members.hpp"
+#include "actors/storage/pools.hpp"
+#include "actors/storage/server_files.hpp"
+#include "messages/try.hpp"
 
 #include <caf/event_based_actor.hpp>
 
@@ -63,14 +66,15 @@ outcome<std::shared_ptr<saga>> plan_config(const snapshot& records, const change
       return fail(fault::wrong_state,
                   "The cluster.https_address of a member cannot be changed; remove the member, and join it again");
   }
-  if (auto good = check_server_config(after); !good) return tl::unexpected{good.error()};
-  if (auto good = check_oidc_config(after); !good) return tl::unexpected{good.error()};
+  TRY(check_server_config(after));
+  TRY(check_oidc_config(after));
   auto plan = std::make_shared<saga>();
   plan->kind = "server.update";
   plan->description = "Updating server configuration";
   plan->head = request.head;
   plan->entity = "server";
   add_door_steps(*plan, before, after);
+  TRY(plan_file_moves(*plan, records, before, after));
   config_map context;
   if (add_provider_step(*plan, before, after)) context.emplace(narrowed_mark, "true");
   if (is_true(get(before, authority_key)) && !is_true(get(after, authority_key)))
@@ -100,11 +104,35 @@ void begin(caf::event_based_actor* self, services& with, const change_server_con
   ask_for(promise, self, with.find(role::operations), begin_saga{*plan});
 }
 
+// Runs the work of a files step when its two pools are up: after a restart they may still be opening. A pool that
+// cannot be opened fails the work itself.
+void with_pools(caf::event_based_actor* self, services& with, const saga_step& step,
+                std::function<outcome<void>()> work, std::function<void(const outcome<void>&)> then) {
+  auto after_pool = [self, &with, step](std::string_view argument, std::function<void()> next) {
+    ask<driver_reply>(self, with.find(role::pools), borrow_driver{server_volume(get(step.args, argument)).pool},
+                      [next](const outcome<driver_ptr>&) { next(); });
+  };
+  auto run = [self, &with, work, then] { on_blocking_thread(self, with, work, then); };
+  after_pool("from", [after_pool, run] { after_pool("to", run); });
+}
+
 } // namespace
 
 caf::behavior server(caf::event_based_actor* self, services& with) {
   return handlers{
       [](const resume& work) { work.run(); },
+      [self, &with](const step_act& act) {
+        return in_turn(self, with, act, [self, &with, act](const step_promise& promise) {
+          auto work = [&with, act] { return do_files_step(with, act.operation(), act.step()); };
+          with_pools(self, with, act.step(), work, [promise](auto& done) { answer_step(promise, done); });
+        });
+      },
+      [self, &with](const step_undo& undo) {
+        return in_turn(self, with, undo, [self, &with, undo](const undo_promise& promise) {
+          auto work = [&with, undo] { return undo_files_step(with, undo.operation(), undo.step()); };
+          with_pools(self, with, undo.step(), work, [promise](auto& done) { answer(promise, done); });
+        });
+      },
       [self, &with](const change_server_config& request) -> answers<operation_record> {
         auto password = new_password(request);
         if (auto good = check_value(*find_server_key(password_key), password_key, password); !good) return good.error();

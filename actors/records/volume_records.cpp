@@ -32,6 +32,17 @@ outcome<volume_record> find_volume(const snapshot& records, const volume_place& 
   return record ? outcome<volume_record>{*record} : fail(fault::not_found, "Storage volume not found");
 }
 
+volume_place server_volume(std::string_view value) {
+  auto slash = value.find('/');
+  return {"default", std::string{value.substr(0, slash)}, std::string{value.substr(slash + 1)}};
+}
+
+outcome<void> check_not_server_volume(const volume_record& record) {
+  auto key = record.read([](auto v) { return text(v.getServerKey()); });
+  return key.empty() ? outcome<void>{}
+                     : fail(fault::in_use, "The storage volume is in use by the server, as its " + key);
+}
+
 bool is_custom_disk(const config_map& device) {
   return get(device, "type") == "disk" && get(device, "path") != "/" && !get(device, "pool").empty();
 }
@@ -48,6 +59,12 @@ volume_place place_of(const volume_record& record) {
 
 volume_users users_of_volumes(const snapshot& from, std::string_view pool) {
   volume_users out;
+  from.scan(table::custom_volumes, "default/" + std::string{pool} + '/',
+            [&](std::string_view key, std::string_view bytes) {
+              if (!check_not_server_volume(volume_record::from_bytes(bytes)))
+                out[std::string{key}].emplace_back("/1.0");
+              return true;
+            });
   expander expand{from};
   from.scan(table::instances, "", [&](std::string_view, std::string_view bytes) {
     message<schema::InstanceSpec>::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {

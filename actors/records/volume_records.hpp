@@ -42,13 +42,18 @@ volume_place place_of(const snapshot& records, const header& head, const std::st
 
 outcome<volume_record> find_volume(const snapshot& records, const volume_place& where);
 
+/// The volume that a value of storage.images_volume or storage.backups_volume names: POOL/NAME in project default.
+volume_place server_volume(std::string_view value);
+/// fault::in_use: one of those keys names the volume. It holds files of all projects, so nobody may read or change it.
+outcome<void> check_not_server_volume(const volume_record& record);
+
 /// Whether the device is a disk that names a custom volume.
 bool is_custom_disk(const config_map& device);
 /// Whether a device of an instance or a profile of that project is this volume.
 bool is_disk_of(const snapshot& records, std::string_view project, const config_map& device, const volume_place& where);
 
 /// Instances and profiles that have volumes of the pool as disks, as `used_by` shows them, by the volume's key. Looks
-/// at all of them.
+/// at all of them. The server, as a user, is "/1.0".
 std::map<std::string, std::vector<std::string>> users_of_volumes(const snapshot& from, std::string_view pool);
 
 } // namespace troupe

@@ -1,6 +1,8 @@
 #include "actors/storage/backup_files.hpp"
 
+#include "actors/storage/server_files.hpp"
 #include "backends/host/replace_file.hpp"
+#include "messages/try.hpp"
 
 #include <cerrno>
 #include <fcntl.h>
@@ -8,13 +10,6 @@
 #include <unistd.h>
 
 namespace troupe {
-namespace {
-
-std::string folder_of(const services& with) { return with.dir.path + "/backups"; }
-
-std::string path_of(const services& with, std::string_view file) { return folder_of(with) + '/' + std::string{file}; }
-
-} // namespace
 
 archive_part text_part(std::string name, std::string content) {
   archive_part out{std::move(name)};
@@ -34,27 +29,27 @@ outcome<void> add_volume(std::vector<archive_part>& to, storage_driver& driver, 
 
 outcome<uint64_t> write_backup(const services& with, const saga_step& step, std::vector<archive_part> parts,
                                const progress_sink& progress, const cancel_token& stop) {
-  auto how = parse_compression(get(step.args, "compression"));
-  auto folder = open_own_folder(folder_of(with));
-  if (!how) return tl::unexpected{how.error()};
-  if (!folder) return tl::unexpected{folder.error()};
+  auto how = TRY(parse_compression(get(step.args, "compression")));
+  auto place = TRY(locate_files(with, backups_volume_key));
+  auto directory = TRY(open_own_folder(place.path));
   std::string file{get(step.args, "file")};
-  unique_fd into{openat(folder->get(), file.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600)};
+  unique_fd into{openat(directory.get(), file.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600)};
   if (!into) return fail_errno(errno, "Cannot create the backup file");
-  auto packed = pack_archive(std::move(parts), *how, into, progress, &stop);
-  if (!packed) return tl::unexpected{packed.error()};
-  if (auto synced = sync_folder(folder->get(), folder_of(with)); !synced) return tl::unexpected{synced.error()};
-  return packed->size;
+  auto packed = TRY(pack_archive(std::move(parts), how, into, progress, &stop));
+  TRY(sync_folder(directory.get(), place.path));
+  return packed.size;
 }
 
 outcome<unique_fd> open_backup(const services& with, std::string_view file) {
-  unique_fd opened{open(path_of(with, file).c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC)};
+  auto place = TRY(locate_files(with, backups_volume_key));
+  unique_fd opened{open((place.path + '/').append(file).c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC)};
   if (!opened) return fail_errno(errno, "Cannot open the backup file");
   return opened;
 }
 
 outcome<void> forget_backup(const services& with, const saga_step& step) {
-  if (unlink(path_of(with, get(step.args, "file")).c_str()) != 0 && errno != ENOENT)
+  auto place = TRY(locate_files(with, backups_volume_key));
+  if (unlink((place.path + '/').append(get(step.args, "file")).c_str()) != 0 && errno != ENOENT)
     return fail_errno(errno, "Cannot remove the backup file");
   return {};
 }

@@ -6,7 +6,8 @@
 
 namespace troupe {
 
-// The files of backups, in DIR/backups, as steps ("file", "compression") and records name them. All calls block.
+// The files of backups, as steps ("file", "compression") and records name them. server_files.hpp says where they are
+// stored. All calls block.
 
 /// Packs the parts into the file and puts it on disk. Returns its size in bytes.
 outcome<uint64_t> write_backup(const services& with, const saga_step& step, std::vector<archive_part> parts,

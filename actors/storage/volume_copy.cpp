@@ -44,6 +44,7 @@ outcome<volume_source> find_volume_source(const snapshot& records, const header&
   auto volume = volume_entity(project, out.place);
   if (!record || !head.who.may("can_view", volume)) return fail(fault::not_found, "Storage volume not found");
   if (!may_read(head.who, volume)) return fail(fault::forbidden, "not authorized");
+  TRY(check_not_server_volume(*record));
   out.config = record->read([](auto v) { return to_map(v.getConfig()); });
   out.content = content_of(*record);
   if (auto wanted = view(post.getContentType()); !wanted.empty() && wanted != out.content)
@@ -65,6 +66,7 @@ outcome<std::shared_ptr<saga>> plan_volume_refresh(const snapshot& records,
   auto where = place_of(target);
   if (!head.who.may("can_edit", volume_entity(head.project, where)))
     return fail(fault::forbidden, "Refreshing a storage volume requires permission to edit it");
+  TRY(check_not_server_volume(target));
   auto from = TRY(request.body.read([&](auto post) { return find_volume_source(records, head, post, where.pool); }));
   if (!own_volume(records, where.key()))
     return fail(fault::unsupported, "The storage volume to refresh is on another cluster member than its source");

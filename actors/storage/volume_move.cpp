@@ -151,6 +151,7 @@ outcome<std::shared_ptr<saga>> plan_of(const snapshot& records, const move_volum
   auto& head = request.request.head;
   auto from = place_of(records, *head, request.pool, request.name);
   auto record = TRY(find_volume(records, from));
+  TRY(check_not_server_volume(record));
   auto to = TRY(request.request.body.read([&](auto post) { return destination_of(records, *head, from, post); }));
   auto config = record.read([](auto v) { return to_map(v.getConfig()); });
   auto content = content_of(record);

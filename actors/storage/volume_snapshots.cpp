@@ -140,6 +140,7 @@ outcome<void> check_of_one_moment(const snapshot& records, const volume_place& o
 outcome<std::string> add_volume_snapshot(saga& plan, const snapshot& records, const volume_record& record,
                                          const new_volume_snapshot& wanted) {
   auto of = place_of(record);
+  TRY(check_not_server_volume(record));
   TRY(check_snapshots_allowed(find_project(records, of.project)));
   auto config = record.read([](auto v) { return to_map(v.getConfig()); });
   auto content = content_of(record);

@@ -164,6 +164,7 @@ outcome<plan_ptr> plan_of(const snapshot& records, const delete_volume& request)
   auto where = place_of(records, *request.head, request.pool, request.name);
   auto record = find_volume(records, where);
   if (!record) return tl::unexpected{record.error()};
+  TRY(check_not_server_volume(*record));
   TRY(check_volume_unused(records, where));
   auto plan = volume_saga(where, request.head, "volume.delete", "Deleting storage volume");
   plan->commit.conditions.push_back(unchanged(records, table::custom_volumes, where.key()));

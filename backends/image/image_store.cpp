@@ -125,7 +125,8 @@ tl::unexpected<error> bad_fingerprint() {
 } // namespace
 
 image_store::image_store(std::string directory, std::string unpack_program, uint64_t disk_max)
-    : directory_{std::move(directory)}, unpack_program_{std::move(unpack_program)},
+    : locate_{[fixed = files_directory{std::move(directory)}] { return fixed; }}, unpack_program_{std::move(
+                                                                                      unpack_program)},
       convert_program_{std::filesystem::path{unpack_program_}.replace_filename("troupe-convert")}, disk_max_{disk_max} {
 }
 
@@ -168,32 +169,35 @@ outcome<image_facts> image_store::inspect(const image_upload& upload, const prog
 outcome<void> image_store::keep(const image_upload& upload, const image_facts& facts) {
   if (!is_fingerprint(facts.fingerprint)) return bad_fingerprint();
   std::lock_guard lock{files_};
-  auto directory = TRY(open_own_folder(directory_));
+  auto place = TRY(locate_());
+  auto directory = TRY(open_own_folder(place.path));
   // The metadata file comes last: its presence means that the image is whole.
   if (facts.split) {
-    TRY(link_file(directory, directory_, upload.rootfs, facts.fingerprint + std::string{root_suffix}));
-    TRY(sync_folder(directory.get(), directory_));
+    TRY(link_file(directory, place.path, upload.rootfs, facts.fingerprint + std::string{root_suffix}));
+    TRY(sync_folder(directory.get(), place.path));
   }
-  TRY(link_file(directory, directory_, upload.metadata, facts.fingerprint));
-  return sync_folder(directory.get(), directory_);
+  TRY(link_file(directory, place.path, upload.metadata, facts.fingerprint));
+  return sync_folder(directory.get(), place.path);
 }
 
 outcome<void> image_store::forget(const std::string& fingerprint) {
   if (!is_fingerprint(fingerprint)) return bad_fingerprint();
   std::lock_guard lock{files_};
-  auto directory = open_path(directory_, O_RDONLY | O_DIRECTORY);
+  auto place = TRY(locate_());
+  auto directory = open_path(place.path, O_RDONLY | O_DIRECTORY);
   if (!directory)
     return directory.error().code == fault::not_found ? outcome<void>{} : tl::unexpected{directory.error()};
   for (const auto& name : {fingerprint, fingerprint + std::string{root_suffix}}) {
     TRY(remove_file(*directory, name));
-    TRY(sync_folder(directory->get(), directory_));
+    TRY(sync_folder(directory->get(), place.path));
   }
   return {};
 }
 
 outcome<std::vector<unique_fd>> image_store::open(const std::string& fingerprint, bool split) {
   if (!is_fingerprint(fingerprint)) return bad_fingerprint();
-  auto directory = TRY(open_path(directory_, O_RDONLY | O_DIRECTORY));
+  auto place = TRY(locate_());
+  auto directory = TRY(open_path(place.path, O_RDONLY | O_DIRECTORY));
   std::vector<unique_fd> out;
   for (const auto& name : {fingerprint, fingerprint + std::string{root_suffix}}) {
     if (!out.empty() && !split) break;
@@ -248,11 +252,12 @@ outcome<void> image_store::convert(const unique_fd& disk, uint64_t size, const u
 
 outcome<std::vector<std::string>> image_store::list() {
   std::lock_guard lock{files_};
-  auto directory = open_path(directory_, O_RDONLY | O_DIRECTORY);
+  auto place = TRY(locate_());
+  auto directory = open_path(place.path, O_RDONLY | O_DIRECTORY);
   if (!directory && directory.error().code == fault::not_found) return std::vector<std::string>{};
   if (!directory) return tl::unexpected{directory.error()};
   std::unique_ptr<DIR, close_listing> entries{fdopendir(fcntl(directory->get(), F_DUPFD_CLOEXEC, 3))};
-  if (!entries) return fail_errno(errno, "Cannot list " + directory_);
+  if (!entries) return fail_errno(errno, "Cannot list " + place.path);
   std::vector<std::string> whole, halves;
   while (const auto* entry = readdir(entries.get())) {
     std::string_view name{entry->d_name};

@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -38,12 +39,21 @@ struct image_facts {
 outcome<image_upload> split_multipart(const unique_fd& body, std::string_view content_type,
                                       const std::string& spool_dir);
 
+/// A directory for the server's files. It stays accessible for as long as `mount` exists.
+struct files_directory {
+  std::string path;
+  std::shared_ptr<const void> mount = nullptr; // null in the state directory
+};
+
 /// The files of DIR/images: `FINGERPRINT` and, for split images, `FINGERPRINT.rootfs`.
 /// Archives are read only by the confined helper `troupe-unpack`, disks by `troupe-convert`. Calls block; thread-safe.
 class image_store {
 public:
   /// `troupe-convert` lies beside `unpack_program`. `disk_max`: bytes that a virtual machine of an image may see.
   image_store(std::string directory, std::string unpack_program, uint64_t disk_max = uint64_t{128} << 30);
+  /// From now on each call asks `locate` for the directory, and fails if that fails. Call it before any other thread
+  /// uses the store.
+  void locate_with(std::function<outcome<files_directory>()> locate) { locate_ = std::move(locate); }
   /// Hashes, reads metadata.yaml (confined), refuses what is no image. Stores nothing.
   outcome<image_facts> inspect(const image_upload& upload, const progress_sink& progress,
                                const cancel_token* stop = nullptr);
@@ -65,7 +75,7 @@ private:
   outcome<void> convert(const unique_fd& disk, uint64_t size, const unique_fd& volume, const progress_sink& progress,
                         const cancel_token* stop);
 
-  std::string directory_;
+  std::function<outcome<files_directory>()> locate_;
   std::string unpack_program_, convert_program_;
   uint64_t disk_max_;
   std::mutex files_; // keep, forget and list see each other's files whole

@@ -223,6 +223,7 @@ constexpr std::string_view extensions[] = {
     "instance_project_move",
     "storage_volume_project_move",
     "custom_volume_refresh",
+    "daemon_storage",
     "instance_snapshots_multi_volume",
     "cloud_init",
     "instance_allow_inconsistent_copy",

@@ -25,7 +25,7 @@ class OffValuesTest(DaemonTest):
         self.assertEqual(self.daemon.outcome("POST", pool + "/volumes/custom", {"name": "v", "config": {"security.shifted": "false"}}), (200, ""))
         for url, key, value in ((network, "bridge.driver", "openvswitch"), (network, "raw.dnsmasq", "log-queries"),
                                 (pool + "/volumes/custom/v", "security.shifted", "true"), (pool, "volume.size", "5GiB"),
-                                ("/1.0", "storage.backups_volume", "default/v")):
+                                ("/1.0", "storage.linstor.ca_cert", "text")):
             self.assertRegex(self.patch(url, {key: value})[1], f'{key}"? is not supported')
 
 

@@ -146,6 +146,66 @@ class VolumeUsers(DaemonTest):
         self.daemon.troupe("snapshot", "delete", name, "all", *everything)
         self.assertEqual(self.snapshots("c"), [])
 
+    def files(self, *path):
+        return sorted(each.name for each in self.daemon.dir.joinpath(*path).glob("*"))
+
+    def test_images_and_backups_move_into_volumes_and_back(self):
+        name = self.launch("saved", "second/used")
+        self.sh(name, "mkdir /used/images; touch /used/images/own")
+        backup, inside = f"/1.0/instances/{name}/backups", ("storage-pools", "second", "custom")
+        self.assertEqual(self.daemon.outcome("POST", backup, {"name": "b", "compression_algorithm": "none"}), (200, ""))
+        images, backups = self.files("images"), self.files("backups")
+        self.assertTrue(images and backups)
+        for pool, volume in (("second", "images"), ("second", "backups"), ("default", "images")):
+            self.storage("create", pool, volume)
+
+        def use(images, backups=""):
+            return "PATCH", "/1.0", {"config": {"storage.images_volume": images, "storage.backups_volume": backups}}
+        self.addCleanup(self.daemon.outcome, *use(""))
+        self.refused("POOL/VOLUME", *use("images"))
+        self.refused("no storage volume", *use("second/missing"))
+        self.refused("different volumes", *use("second/images", "second/images"))
+        self.refused("in use", *use("second/used"))
+        self.storage("detach", "second", "used", name)
+        self.refused("not empty", *use("second/images", "second/used"))
+        self.assertEqual(self.files(*inside, "default_used", "images"), ["own"])
+        self.assertEqual(self.files(*inside, "default_images"), [])
+
+        self.assertEqual(self.daemon.outcome(*use("second/images", "second/backups")), (200, ""))
+        self.assertEqual(self.files("images") + self.files("backups"), [])
+        self.assertEqual(self.files(*inside, "default_images", "images"), images)
+        self.assertEqual(self.daemon.request("GET", backup + "/b/export")[0], 200)
+        volume = self.path("images", "second")
+        self.assertEqual(self.daemon.get(volume)["used_by"], ["/1.0"])
+        disk = {"type": "disk", "pool": "second", "source": "images", "path": "/images"}
+        copy = {"name": "stolen", "source": {"type": "copy", "pool": "second", "name": "images"}}
+        for request in (("DELETE", volume), ("POST", volume, {"name": "other"}), ("POST", volume + "/snapshots", {}),
+                        ("POST", volume + "/backups", {}), ("POST", "/1.0/storage-pools/second/volumes/custom", copy),
+                        ("PATCH", f"/1.0/instances/{name}", {"devices": {"images": disk}})):
+            self.refused("in use by the server", *request)
+
+        # The volumes are missing when the daemon starts, and come back later.
+        custom, away = self.daemon.dir.joinpath(*inside), self.daemon.dir / "away"
+        self.daemon.stop()
+        away.mkdir()
+        for each in ("default_images", "default_backups"):
+            (custom / each).rename(away / each)
+        self.daemon.start()
+        export = f"/1.0/images/{images[0]}/export"
+        self.refused("is unavailable", "GET", export)
+        self.refused("is unavailable", "POST", backup, {"name": "lost"})
+        self.refused("is unavailable", *use(""))
+        self.assertEqual(self.files("images") + self.files("backups"), [])
+        for each in ("default_images", "default_backups"):
+            (away / each).rename(custom / each)
+        self.assertEqual([self.daemon.request("GET", url)[0] for url in (export, backup + "/b/export")], [200, 200])
+
+        self.assertEqual(self.daemon.outcome(*use("default/images")), (200, ""))
+        self.assertEqual(self.files(*inside, "default_images") + self.files(*inside, "default_backups"), [])
+        self.assertEqual(self.daemon.outcome(*use("")), (200, ""))
+        self.assertEqual((self.files("images"), self.files("backups")), (images, backups))
+        self.storage("delete", "default", "images")
+
 
 if __name__ == "__main__":
     unittest.main()
