@@ -2,9 +2,11 @@
 #include "actors/instances/retention.hpp"
 #include "actors/records/instance_records.hpp"
 
+#include "gateway/bus/ask.hpp"
 #include "gateway/bus/check.hpp"
 #include "gateway/bus/methods.hpp"
 #include "gateway/bus/page.hpp"
+#include "gateway/views/instance_view.hpp"
 
 namespace troupe::on_bus {
 namespace {
@@ -16,13 +18,20 @@ to_instance snapshot_owner(const call_ptr& c) { return {c->at.head->project, c->
 kj::Promise<void> list_snapshots(const call_ptr& c) {
   auto records = c->with().db.read();
   if (!records.get(table::instances, c->at.key())) refuse(fault::not_found, "Instance not found");
-  auto found = snapshots_of(records, c->at.head->project, c->at.name());
-  auto items = c->results<bus::Instance::SnapshotsResults>().initItems(static_cast<unsigned>(found.size()));
-  for (unsigned i = 0; i < found.size(); ++i) {
-    found[i].read([&](auto spec) { copy_shown(spec, items[i].initSpec()); });
-    items[i].setEtag(etag_of(found[i].bytes()));
-  }
-  return kj::READY_NOW;
+  using sized = std::vector<std::pair<snapshot_record, std::string>>; // with the ETag of the record
+  auto measure = [&with = c->with(),
+                  all = snapshots_of(records, c->at.head->project, c->at.name())]() -> outcome<sized> {
+    sized out;
+    for (auto& taken : all) out.emplace_back(with_size(with, taken), etag_of(taken.bytes()));
+    return out;
+  };
+  return on_blocking_thread(c->at, measure).then([c](sized&& found) {
+    auto items = c->results<bus::Instance::SnapshotsResults>().initItems(static_cast<unsigned>(found.size()));
+    for (unsigned i = 0; i < found.size(); ++i) {
+      found[i].first.read([&](auto spec) { copy_shown(spec, items[i].initSpec()); });
+      items[i].setEtag(found[i].second);
+    }
+  });
 }
 
 kj::Promise<void> take_snapshot(const call_ptr& c) {

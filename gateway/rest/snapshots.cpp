@@ -27,7 +27,7 @@ outcome<std::string> list_snapshots(const rest_request& from) {
       list.url("/1.0/instances/" + from.parameter(0) + "/snapshots/",
                taken.read([](auto s) { return text(s.getName()); }));
     else
-      write_snapshot(list.next(), records, from.head->project, taken);
+      write_snapshot(list.next(), from.with(), records, from.head->project, taken);
   return std::move(list).take();
 }
 
@@ -35,6 +35,16 @@ void change(const rest_request& from, mail::Edit verb, const std::string& new_na
   change_snapshot request{
       verb, from.head, from.parameter(1), new_name, from.etag(), expires_at, from.http->parameter("disk-volumes")};
   ask_async(from, role::instances, letter_to_instance{snapshot_owner(from), std::move(request)});
+}
+
+void show_snapshot(const rest_request& from) {
+  auto records = from.with().db.read();
+  auto taken = load<schema::SnapshotSpec>(records, table::snapshots,
+                                          snapshot_key(from.head->project, from.parameter(0), from.parameter(1)));
+  if (!taken) return reply_error(from, {fault::not_found, "Snapshot not found"});
+  std::string out;
+  write_snapshot(out, from.with(), records, from.head->project, *taken);
+  reply_sync(from, out, etag_of(taken->bytes()));
 }
 
 } // namespace
@@ -51,13 +61,8 @@ void post_snapshots(const rest_request& from) {
 }
 
 void get_snapshot(const rest_request& from) {
-  auto records = from.with().db.read();
-  auto taken = load<schema::SnapshotSpec>(records, table::snapshots,
-                                          snapshot_key(from.head->project, from.parameter(0), from.parameter(1)));
-  if (!taken) return reply_error(from, {fault::not_found, "Snapshot not found"});
-  std::string out;
-  write_snapshot(out, records, from.head->project, *taken);
-  reply_sync(from, out, etag_of(taken->bytes()));
+  if (!from.with().blocking.submit([from] { show_snapshot(from); }))
+    reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 // PUT and PATCH: there is one field.

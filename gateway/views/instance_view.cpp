@@ -78,13 +78,14 @@ void write_fields(std::string& out, expander& expand, schema::InstanceSpec::Read
   write_devices(out, effective.devices);
 }
 
-void write_snapshots(std::string& out, const snapshot& records, schema::InstanceSpec::Reader spec) {
+void write_snapshots(std::string& out, const services& with, const snapshot& records,
+                     schema::InstanceSpec::Reader spec) {
   auto project = text(spec.getProject());
   write_json_name(out, "snapshots");
   out += '[';
   for (auto& taken : snapshots_of(records, project, view(spec.getName()))) {
     if (out.back() == '}') out += ',';
-    write_snapshot(out, records, project, taken);
+    write_snapshot(out, with, records, project, taken);
   }
   out += ']';
 }
@@ -138,10 +139,16 @@ void write_instance(std::string& out, expander& expand, schema::InstanceSpec::Re
   out += '}';
 }
 
-void write_snapshot(std::string& out, const snapshot& records, const std::string& project,
+snapshot_record with_size(const services& with, const snapshot_record& taken) {
+  auto driver = driver_of_pool(with, taken.read([](auto s) { return text(s.getPool()); }));
+  auto used = driver ? (*driver)->quick_usage(volume_named(volume_of(taken))) : std::nullopt;
+  return used ? changed(taken, [&](auto s) { s.setSize(static_cast<int64_t>(*used)); }) : taken;
+}
+
+void write_snapshot(std::string& out, const services& with, const snapshot& records, const std::string& project,
                     const message<schema::SnapshotSpec>& taken) {
   out += '{';
-  taken.read([&](schema::SnapshotSpec::Reader s) {
+  with_size(with, taken).read([&](schema::SnapshotSpec::Reader s) {
     write_json_fields(out, s);
     auto effective =
         expand(records, project, to_vector(s.getProfiles()), to_map(s.getConfig()), to_map(s.getDevices()));
@@ -249,7 +256,7 @@ void write_instance_full(std::string& out, services& with, expander& expand, sch
   out += '{';
   write_fields(out, expand, spec, status);
   write_backups(out, expand.records(), spec);
-  write_snapshots(out, expand.records(), spec);
+  write_snapshots(out, with, expand.records(), spec);
   write_state(out, with, expand, spec, status, others);
   out += '}';
 }

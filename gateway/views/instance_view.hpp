@@ -13,8 +13,10 @@ namespace troupe {
 /// Everything of an instance that REST shows, from the records: appends the Instance object (recursion 1).
 void write_instance(std::string& out, expander& expand, schema::InstanceSpec::Reader spec, const status_record& status);
 
-/// Appends the InstanceSnapshot object.
-void write_snapshot(std::string& out, const snapshot& records, const std::string& project,
+/// The snapshot with its `size`, if its pool knows that without walking its files. Blocks.
+message<schema::SnapshotSpec> with_size(const services& with, const message<schema::SnapshotSpec>& taken);
+/// Appends the InstanceSnapshot object. Blocks.
+void write_snapshot(std::string& out, const services& with, const snapshot& records, const std::string& project,
                     const message<schema::SnapshotSpec>& taken);
 
 /// InstanceState of one instance; for a running one it measures the host (cgroups, links), so it blocks.

@@ -224,6 +224,7 @@ constexpr std::string_view extensions[] = {
     "storage_volume_project_move",
     "custom_volume_refresh",
     "daemon_storage",
+    "snapshot_disk_usage",
     "instance_snapshots_multi_volume",
     "cloud_init",
     "instance_allow_inconsistent_copy",

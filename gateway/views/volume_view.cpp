@@ -113,13 +113,19 @@ outcome<std::vector<volume_snapshot>> shown_snapshots(const snapshot& records, c
 
 volume_id volume_of(const snapshot& records, const std::string& project, const std::string& pool,
                     const std::string& type, const std::string& name) {
+  auto slash = name.find('/'); // of a snapshot
   if (type == "custom") {
-    volume_place where{home_of(records, project, feature::volumes), pool, name};
+    volume_place where{home_of(records, project, feature::volumes), pool, name.substr(0, slash)};
+    if (slash != name.npos)
+      if (auto taken = find_volume_snapshot(records, where, name.substr(slash + 1)))
+        return volume_named(volume_of(*taken));
     auto volume = find_volume(records, where);
     return volume_named(where.volume(volume ? content_of(*volume) : std::string{}));
   }
   bool image = type == "image";
   if (image) return {"images", name};
+  if (auto taken = load<schema::SnapshotSpec>(records, table::snapshots, in_project(project, name)))
+    return volume_named(volume_of(*taken));
   bool machine = type == word_of(schema::InstanceType::VIRTUAL_MACHINE);
   return {machine ? "virtual-machines" : "containers", instance_key(project, name)};
 }

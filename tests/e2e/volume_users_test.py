@@ -206,6 +206,18 @@ class VolumeUsers(DaemonTest):
         self.assertEqual((self.files("images"), self.files("backups")), (images, backups))
         self.storage("delete", "default", "images")
 
+    def test_snapshots_have_a_size(self):
+        name = self.launch("sized", "second/walked")
+        self.daemon.lxc("config", "device", "override", name, "root", "size=200MiB")
+        self.sh(name, "for f in /file /walked/file; do dd if=/dev/urandom of=$f bs=1M count=3; done; sync")
+        self.daemon.troupe("snapshot", name, "s", "--disk-volumes", "all-exclusive")
+        self.sh(name, "rm /file /walked/file; sync")
+        url = f"/1.0/instances/{name}/snapshots"
+        eventually(lambda: self.daemon.get(url + "/s")["size"] >= 3 << 20, "the size of the snapshot")
+        self.assertGreaterEqual(self.daemon.get(url + "?recursion=1")[0]["size"], 3 << 20)
+        for volume in (self.path("walked%2Fsnap0", "second"), f"/1.0/storage-pools/default/volumes/container/{name}%2Fs"):
+            self.assertGreaterEqual(self.daemon.get(volume + "/state")["usage"]["used"], 3 << 20)
+
 
 if __name__ == "__main__":
     unittest.main()
