@@ -86,12 +86,18 @@ outcome<void> copy_stored_file(const fs::path& from, const fs::path& to) {
   return {};
 }
 
+// Works through a descriptor, because a guest that has attached the volume could replace the directory by a link.
 outcome<void> empty_place(const files_place& place) {
-  auto files = TRY(entries_of(place.directory));
+  unique_fd directory{
+      open(place.directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC | (place.volume ? O_NOFOLLOW : 0))};
+  if (!directory)
+    return errno == ENOENT ? outcome<void>{} : fail_errno(errno, "Cannot open " + place.directory.string());
+  auto files = TRY(entries_of("/proc/self/fd/" + std::to_string(directory.get())));
   for (auto& file : files) TRY(remove_entry(file));
-  if (!files.empty()) TRY(sync_folder(place.directory));
-  return place.volume ? remove_entry(place.directory).and_then([&] { return sync_folder(place.volume->path); })
-                      : outcome<void>{};
+  TRY(sync_folder(directory.get(), place.directory));
+  if (!place.volume) return {};
+  TRY(remove_entry(place.directory));
+  return sync_folder(place.volume->path);
 }
 
 outcome<void> remove_marker(const files_place& place, const std::string& operation) {
@@ -131,13 +137,14 @@ outcome<void> check_free_for_server(const snapshot& records, std::string_view va
   return check_volume_unused(records, where);
 }
 
-// If this step is completed long after its commit, the old volume may have been deleted or attached, and is left alone.
+// If this step is completed long after its commit, the old volume may be deleted, or be the server's again.
 outcome<void> drop_old_files(const services& with, const std::string& operation, mail::FilesStep::Reader step) {
   auto key = view(step.getKey());
   if (!is_current(with, step, step.getTo())) return {};
   auto filled = TRY(open_filled_place(with, key, view(step.getTo())));
   TRY(remove_marker(filled, operation));
-  if (step.getFrom().size() > 0 && !check_free_for_server(with.db.read(), view(step.getFrom()))) return {};
+  auto old = own_volume(with.db.read(), server_volume(view(step.getFrom())).key());
+  if (step.getFrom().size() > 0 && !(old && check_not_server_volume(*old))) return {};
   return empty_place(TRY(open_place(with, key, view(step.getFrom()))));
 }
 

@@ -33,6 +33,14 @@ saga_step volume_source::copy_to(const std::string& pool, const std::string& tar
   return copy_step(pool, target, place.pool, volume, std::string{content == "iso" ? "" : get(wanted, "size")});
 }
 
+outcome<void> volume_source::complete(saga& plan, const snapshot& records, const volume_place& target) const {
+  also_admit(plan, [source = place](const snapshot& now) -> outcome<batch> {
+    if (auto record = find_volume(now, source)) TRY(check_not_server_volume(*record));
+    return batch{};
+  });
+  return with_snapshots ? copy_snapshots(plan, records, place, target) : outcome<void>{};
+}
+
 outcome<volume_source> find_volume_source(const snapshot& records, const header& head, schema::VolumesPost::Reader post,
                                           const std::string& to_pool) {
   auto source = post.getSource();
@@ -82,7 +90,7 @@ outcome<std::shared_ptr<saga>> plan_volume_refresh(const snapshot& records,
   plan->after.push_back({"volume.replace", {{"pool", where.pool}, {"volume", volume}, {"by", copy}}});
   plan->commit.conditions.push_back(unchanged(records, table::custom_volumes, where.key()));
   add_volume_event(*plan, where, "storage-volume-updated", {{"refreshed_from", from.place.url()}});
-  if (from.with_snapshots) TRY(copy_snapshots(*plan, records, from.place, where));
+  TRY(from.complete(*plan, records, where));
   return plan;
 }
 

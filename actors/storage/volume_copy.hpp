@@ -15,6 +15,8 @@ struct volume_source {
 
   /// The step that copies it to a volume with that config.
   saga_step copy_to(const std::string& pool, const std::string& target, const config_map& wanted) const;
+  /// Adds the copies of its snapshots, and fails the commit if the server has taken the source for its files meanwhile.
+  outcome<void> complete(saga& plan, const snapshot& records, const volume_place& target) const;
 };
 
 /// The source that `post` names, if the caller may read it and it can be copied to `to_pool` now.

@@ -23,11 +23,11 @@ namespace {
 
 using plan_ptr = std::shared_ptr<saga>;
 
-/// What a new volume begins as, and whose snapshots come along.
+/// What a new volume begins as, and what it is a copy of.
 struct beginning {
   saga_step step;
   std::string content;
-  std::optional<volume_place> with_snapshots_of = {};
+  std::optional<volume_source> source = {};
 };
 
 beginning begin_import(const volume_place& where, const volume_upload& upload, config_map& config) {
@@ -55,9 +55,7 @@ outcome<beginning> begin_volume(const snapshot& records, const create_volume& re
   auto from = TRY(find_volume_source(records, head, post, where.pool));
   if (!post.hasConfig()) config = from.config;
   TRY(settle_size(from.content, get(from.config, "size"), config));
-  beginning out{from.copy_to(where.pool, where.volume(from.content), config), from.content};
-  if (from.with_snapshots) out.with_snapshots_of = from.place;
-  return out;
+  return beginning{from.copy_to(where.pool, where.volume(from.content), config), from.content, from};
 }
 
 } // namespace
@@ -97,7 +95,7 @@ outcome<plan_ptr> plan_of(const snapshot& records, const create_volume& request)
     TRY(claim_volume(*plan, records, where, config));
     if (request.upload) plan->input = request.upload;
     plan->before.push_back(std::move(begun->step));
-    if (begun->with_snapshots_of) TRY(copy_snapshots(*plan, records, *begun->with_snapshots_of, where));
+    if (begun->source) TRY(begun->source->complete(*plan, records, where));
     for (auto& each : {absent(table::custom_volumes, where.key()), unchanged(records, table::pools, where.pool)})
       plan->commit.conditions.push_back(each);
     plan->commit.writes.push_back(
