@@ -280,6 +280,29 @@ class AuthTest(RolesTest):
         self.give("ops", ("project", "/1.0/projects/tg", "operator"), ("storage_volume", one + "?project=default", "can_edit"))
         self.assertEqual(self.status("PATCH", one + "?project=tg", operator, {"description": "x"}), 200)
 
+    def test_a_volume_and_its_instance_are_changed_together_only_with_permission_for_both(self):
+        self.project("th")
+        self.instance("user", "th")
+        volumes, instance = "/1.0/storage-pools/default/volumes/custom", "/1.0/instances/user?project=th"
+        for name in ("data", "spare"):
+            self.must("POST", volumes + "?project=th", {"name": name})
+        self.must("PATCH", instance, {"devices": {"data": {"type": "disk", "pool": "default", "source": "data", "path": "/data"}}})
+        project, data = "/1.0/projects/th", volumes + "/data?project=th"
+        self.group("keepers", ("project", project, "can_view"), ("project", project, "can_create_storage_volumes"),
+                   ("storage_volume", data, "can_edit"), ("storage_volume", data, "can_manage_backups"))
+        self.group("runners", ("project", project, "can_view"), ("instance", instance, "can_manage_snapshots"))
+        keeper, runner = self.identity("keeper", "keepers"), self.identity("runner", "runners")
+        refresh = {"name": "spare", "source": {"type": "copy", "pool": "default", "name": "data", "refresh": True}}
+        for who, path, body, words in (
+                (keeper, data, {"name": "other"}, "edit the instances"), (keeper, volumes + "?project=th", refresh, "permission to edit it"),
+                (runner, "/1.0/instances/user/snapshots?project=th", {"disk_volumes_mode": "all-exclusive"}, 'Device "data"')):
+            status, answer = self.call("POST", path, body, identity=who)
+            self.assertEqual(status, 403, answer)
+            self.assertIn(words, answer["error"])
+        self.must("DELETE", instance)
+        for name in ("data", "spare"):
+            self.must("DELETE", f"{volumes}/{name}?project=th")
+
     def test_who_only_sees_a_thing_does_not_get_what_is_in_it(self):
         self.project("vault", **{"features.profiles": "true"})
         self.project("own")

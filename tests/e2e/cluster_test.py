@@ -36,6 +36,26 @@ class OneSystem(ClusterTest):
         for name in self.m1.locations().keys() - self.names.values():
             self.m1.delete(name)
 
+    def test_volumes_follow_their_users_and_hold_images_on_their_own_member(self):
+        volumes = "/1.0/storage-pools/default/volumes/custom"
+        for name in ("data", "images"):
+            self.m1.must("POST", volumes + "?target=m3", {"name": name})
+        self.m1.lxc("storage", "volume", "attach", "default", "data", self.far, "data", "/data")
+        self.m1.must("POST", volumes + "/data", {"name": "renamed"})
+        self.assertEqual(self.m1.get(f"/1.0/instances/{self.far}")["devices"]["data"]["source"], "renamed")
+        self.m1.exec(self.far, "touch", "/data/file")
+        self.m1.lxc("config", "device", "remove", self.far, "data")
+
+        config = {"config": {"storage.images_volume": "default/images"}}
+        self.assertIn("on this server", self.m1.outcome("PATCH", "/1.0", config)[1])
+        self.m1.must("PATCH", "/1.0?target=m3", config)
+        self.assertEqual([one.get("/1.0")["config"].get("storage.images_volume") for one in self.cluster], [None, None, "default/images"])
+        self.assertEqual(self.m1.get(volumes + "/images")["used_by"], ["/1.0"])
+        self.assertTrue(self.m3.volumes("custom/default_images/images"))
+        self.m1.must("PATCH", "/1.0?target=m3", {"config": {"storage.images_volume": ""}})
+        for name in ("renamed", "images"):
+            self.m1.must("DELETE", f"{volumes}/{name}")
+
     def test_every_member_shows_the_same(self):
         for name in self.names.values():
             self.m2.address(name)

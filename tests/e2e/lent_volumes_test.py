@@ -45,6 +45,26 @@ class LentVolumesTest(DaemonTest):
     def leader(self, name):
         return self.daemon.get(f"/1.0/instances/{name}/state")["pid"]
 
+    def test_a_mounted_volume_is_renamed_and_then_holds_the_images(self):
+        name = self.daemon.launch("renamer")
+        self.addCleanup(self.daemon.delete, name, check=False)
+        self.daemon.lxc("storage", "volume", "create", "default", "before")
+        self.daemon.lxc("storage", "volume", "attach", "default", "before", name, "data", "/data")
+        self.daemon.lxc("storage", "volume", "rename", "default", "before", "after")
+        self.write(name, "one", "/data/file")
+        self.assertEqual(self.mounted(), [f"containers/{name}", "custom/default_after"])
+        self.daemon.turn("restart", name, force=True)
+        self.assertEqual(self.daemon.exec(name, "sh", "-c", "cat /data/file; rm /data/file").stdout, "one\n")
+        self.daemon.delete(name)
+
+        self.daemon.lxc("config", "set", "storage.images_volume", "default/after")
+        self.check_idle()
+        self.new_daemon()
+        self.assertEqual(self.daemon.request("GET", self.daemon.get("/1.0/images")[0] + "/export")[0], 200)
+        self.daemon.lxc("config", "unset", "storage.images_volume")
+        self.daemon.lxc("storage", "volume", "delete", "default", "after")
+        self.check_idle()
+
     def test_a_container_has_its_volume_while_it_runs(self):
         name = self.daemon.launch("c1")
         self.addCleanup(self.daemon.delete, name, check=False)

@@ -64,6 +64,9 @@ done""").splitlines())
         read = lambda: self.inside("head", "-n", "1", cold).strip()
         write("first")
         self.daemon.lxc("storage", "volume", "snapshot", "default", "cold", "one")
+        for names in (("cold", "renamed"), ("renamed", "cold")):
+            self.daemon.lxc("storage", "volume", "rename", "default", *names)
+        self.assertEqual(("/dev/" + self.disk("cold"), read()), (cold, "first"))
         write("second")
         self.daemon.lxc("storage", "volume", "set", "default", "cold", "size", "96MiB")  # live
         eventually(lambda: self.sizes()["lxd_cold"].startswith(str(96 * MIB)), "its growth inside")

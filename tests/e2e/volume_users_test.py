@@ -43,6 +43,7 @@ class VolumeUsers(DaemonTest):
     def test_a_rename_does_not_disturb_running_instances(self):
         one, two = self.launch("one", "default/old"), self.launch("two")
         self.daemon.lxc("profile", "create", "data")
+        self.addCleanup(self.daemon.outcome, "PUT", "/1.0/profiles/data", {"devices": {}})
         self.storage("attach-profile", "default", "old", "data", "old", "/old")
         self.daemon.lxc("profile", "add", two, "data")
         self.daemon.lxc("snapshot", one, "before")
@@ -63,7 +64,7 @@ class VolumeUsers(DaemonTest):
         self.daemon.lxc("profile", "remove", two, "data")
         self.assertEqual(self.sh(two, "grep -c ' /old' /proc/mounts || true"), "0")
         self.daemon.turn("stop", one, force=True)
-        self.storage("move", "default/new", "second/moved")
+        self.daemon.troupe("storage", "volume", "move", "default/new", "second/moved")
         self.assertEqual(self.daemon.get("/1.0/profiles/data")["devices"]["old"]["pool"], "second")
         self.daemon.turn("start", one)
         self.assertEqual(self.sh(one, "cat /old/file"), "text")
@@ -75,11 +76,28 @@ class VolumeUsers(DaemonTest):
             self.daemon.lxc("project", "create", project, "-c", f"features.storage.volumes={own}")
             if own == "true":
                 self.storage("create", "default", "common", "--project", project)
-            self.assertEqual(self.daemon.outcome("PATCH", f"/1.0/profiles/default?project={project}", {"devices": {"d": disk}}), (200, ""))
+                self.addCleanup(self.storage, "delete", "default", "common", "--project", project)
+            profile = f"/1.0/profiles/default?project={project}"
+            self.assertEqual(self.daemon.outcome("PATCH", profile, {"devices": {"d": disk}}), (200, ""))
+            self.addCleanup(self.daemon.outcome, "PUT", profile, {"devices": {}})
         self.refused("in use", "POST", self.path("common"), {"name": "other", "project": "apart"})
         self.storage("rename", "default", "common", "renamed")
         sources = [self.daemon.get(f"/1.0/profiles/default?project={each}")["devices"]["d"]["source"] for each in ("sharing", "apart")]
         self.assertEqual(sources, ["renamed", "common"])
+
+    def test_a_rename_is_refused_where_a_profile_names_several_volumes(self):
+        self.daemon.lxc("project", "create", "mixed", "-c", "features.profiles=false", "-c", "features.images=false")
+        self.daemon.lxc("profile", "create", "twins")
+        self.addCleanup(self.daemon.lxc, "profile", "delete", "twins")
+        for project, volume in (("default", "twin"), ("mixed", "twin"), ("mixed", "stranger")):
+            self.storage("create", "default", volume, "--project", project)
+        self.addCleanup(self.storage, "delete", "default", "twin", "--project", "mixed")
+        self.addCleanup(self.storage, "delete", "default", "stranger", "--project", "mixed")
+        self.storage("attach-profile", "default", "twin", "twins", "/twin")
+        self.daemon.lxc("init", "--empty", "user", "-p", "default", "-p", "twins", "--project", "mixed")
+        self.addCleanup(self.daemon.lxc, "delete", "user", "--project", "mixed")
+        self.refused("different volumes", "POST", self.path("twin"), {"name": "stranger"})
+        self.refused("different volumes", "POST", self.path("twin") + "?project=mixed", {"name": "free"})
 
     def test_a_refresh_replaces_content_and_snapshots(self):
         name = self.launch("refresher", "default/source")
@@ -113,6 +131,7 @@ class VolumeUsers(DaemonTest):
         self.daemon.lxc("project", "create", "standby")
         self.storage("create", "default", "large", "--type=block", "size=2MiB")
         self.storage("create", "default", "small", "--type=block", "size=1MiB", "--project", "standby")
+        self.addCleanup(self.storage, "delete", "default", "small", "--project", "standby")
         self.storage("copy", "default/large", "default/small", "--refresh", "--target-project", "standby")
         self.assertEqual(self.daemon.get(self.path("small") + "?project=standby")["config"]["size"], "2MiB")
 

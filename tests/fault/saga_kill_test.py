@@ -108,7 +108,7 @@ class SagaKillTest(DaemonTest):
         "instance.restore": ["restore_stopped", "restore_running"],
         "instance.import": ["import_instance", "import_streams"], "image.publish": ["publish_instance", "publish_snapshot"],
         "backup.create": ["create_backup"], "backup.rename": ["rename_backup"], "backup.delete": ["delete_backup"],
-        "snapshot.create": ["create_snapshot"], "snapshot.update": ["update_snapshot"], "snapshot.rename": ["rename_snapshot"],
+        "snapshot.create": ["create_snapshot", "snapshot_with_volume"], "snapshot.update": ["update_snapshot"], "snapshot.rename": ["rename_snapshot"],
         "snapshot.delete": ["delete_snapshot"], "snapshot.prune": ["prune_snapshots"],
         "instance.update": ["update_instance", "update_running"], "instance.delete": ["delete_instance"],
         "image.import": ["import_unified", "import_split"], "image.delete": ["delete_image", "delete_unpacked_image"],
@@ -119,7 +119,8 @@ class SagaKillTest(DaemonTest):
         "pool.create": ["create_pool"], "pool.update": ["update_pool", "grow_pool"], "pool.delete": ["delete_pool"],
         "pool.recover": ["recover_pool"], "instance.recover": ["recover_instance"], "volume.recover": ["recover_volume"],
         "volume.create": ["create_volume", "copy_volume", "copy_volume_with_snapshots", "download_iso"], "volume.update": ["update_volume"],
-        "volume.move": ["rename_volume", "move_volume"], "volume.delete": ["delete_volume"], "volume.restore": ["restore_volume"],
+        "volume.move": ["rename_volume", "move_volume", "rename_volume_in_use"], "volume.refresh": ["refresh_volume"],
+        "volume.delete": ["delete_volume"], "volume.restore": ["restore_volume"],
         "volume.backup.create": ["back_up_volume"], "volume.backup.rename": ["rename_volume_backup"], "volume.backup.delete": ["delete_volume_backup"],
         "volume.import": ["import_volume"],
         "volume.snapshot.create": ["snapshot_volume"], "volume.snapshot.rename": ["rename_volume_snapshot"],
@@ -131,7 +132,7 @@ class SagaKillTest(DaemonTest):
         "auth.group": ["update_group", "rename_group"], "auth.identity": ["create_identity"], "auth.mapping": ["create_mapping"],
         "project.create": ["create_project"], "project.update": ["update_project"], "project.rename": ["rename_project"],
         "project.delete": ["delete_project"],
-        "server.update": ["update_server"],
+        "server.update": ["update_server", "move_images"],
         "sink.create": ["create_sink"], "sink.update": ["update_sink"], "sink.delete": ["delete_sink"],
     }
 
@@ -419,6 +420,51 @@ class SagaKillTest(DaemonTest):
 
     def move_volume(self):
         return self.moved_volume({"name": self.name(), "pool": self.other_pool()})
+
+    def with_volume(self):
+        """A running instance, and the volume that it has at /data."""
+        name, volume = self.instance("Running"), self.volume()
+        self.must("PATCH", f"/1.0/instances/{name}", {"devices": {"data": {"type": "disk", "pool": "default", "source": volume, "path": "/data"}}})
+        return name, volume
+
+    def rename_volume_in_use(self):
+        (name, old), new = self.with_volume(), self.name()
+        self.daemon.exec(name, "sh", "-c", "mkdir /data/inner; mount -t tmpfs none /data/inner; touch /data/inner/mark")
+
+        def there():
+            self.must("PATCH", f"/1.0/instances/{name}", {"config": {"limits.processes": "500"}})
+            self.daemon.exec(name, "ls", "/data/inner/mark")  # lost if the device was replugged
+            return self.found(f"/1.0/instances/{name}")["devices"]["data"]["source"] == new
+        return Case("POST", f"{self.volumes('default')}/{old}", {"name": new}, there)
+
+    def refresh_volume(self):
+        source, name = self.volume_with_snapshot(), self.volume_with_snapshot()
+        stale = self.daemon.dir / f"storage-pools/default/custom/default_{name}/stale"
+        stale.touch()
+        body = {"name": name, "source": {"type": "copy", "name": source, "pool": "default", "refresh": True}}
+        return Case("POST", self.volumes("default"), body, lambda: not stale.exists())
+
+    def snapshot_with_volume(self):
+        name, volume = self.with_volume()
+
+        def there():
+            self.daemon.exec(name, "true")  # it is not left paused
+            return self.found(f"{self.volumes('default')}/{volume}/snapshots/snap0") is not None
+        return Case("POST", f"/1.0/instances/{name}/snapshots", {"name": "one", "disk_volumes_mode": "all-exclusive"}, there)
+
+    def move_images(self):
+        name, key = self.volume(), "storage.images_volume"
+        places = [self.daemon.dir / "images", self.daemon.dir / f"storage-pools/default/custom/default_{name}"]
+        self.must("PATCH", "/1.0", {"config": {key: ""}})
+        files = sorted(each.name for each in places[0].iterdir())
+
+        def there():
+            moved = bool(self.daemon.get("/1.0")["config"].get(key))
+            found = [sorted(each.name for each in place.rglob("*") if each.is_file()) for place in places]
+            self.assertEqual(found, [[], files] if moved else [files, []])
+            self.must("PATCH", "/1.0", {"config": {key: ""}})
+            return moved
+        return Case("PATCH", "/1.0", {"config": {key: f"default/{name}"}}, there)
 
     def delete_volume(self):
         path = f"{self.volumes('default')}/{self.volume()}"

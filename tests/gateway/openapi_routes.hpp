@@ -31,6 +31,7 @@ struct parameter {
 // clang-format off
 /// A name that starts with a capital letter is a header.
 constexpr parameter parameters[] = {
+    {"disk-volumes", "string", "all-exclusive also deletes the volume snapshots that were taken with it"},
     {"project", "string", "The project. The default is \"default\""},
     {"all-projects", "bool", "Include all projects that the client may view"},
     {"recursion", "integer", "1 returns objects instead of URLs; 2 adds details where there are any"},
@@ -181,7 +182,7 @@ inline const std::vector<group> groups = {
         {"PUT /snapshots/{snapshot}", "Update a snapshot's expiry", "SnapshotPut", "async", "If-Match"},
         {"PATCH /snapshots/{snapshot}", "Update a snapshot's expiry", "SnapshotPut", "async", "If-Match"},
         {"POST /snapshots/{snapshot}", "Rename or migrate a snapshot", "SnapshotPost", "async"},
-        {"DELETE /snapshots/{snapshot}", "Delete a snapshot", "", "async"},
+        {"DELETE /snapshots/{snapshot}", "Delete a snapshot", "", "async", "disk-volumes"},
         {"GET /retention", "Show which snapshots the retention policy keeps", "", "[RetainedSnapshot]",
          "keep-hourly keep-daily keep-weekly keep-monthly"},
         {"POST /retention", "Delete the snapshots that the retention policy does not keep", "", "async"},
