@@ -23,6 +23,7 @@
 #include "actors/operations/operations.hpp"
 #include "actors/resources/resources.hpp"
 #include "actors/storage/pools.hpp"
+#include "actors/storage/server_files.hpp"
 #include "actors/store/store.hpp"
 #include "backends/host/subordinate_ids.hpp"
 #include "backends/instance/lxc/lxc_driver.hpp"
@@ -289,6 +290,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
                 *machines, image_files, std::move(*dir), host_name(), subordinate_ids(read_id_facts())};
   with.network_drivers = find_network_driver;
   with.faults = faults->get();
+  image_files.locate_with([&with] { return locate_files(with, images_volume_key); });
   machines->listen([&with](const machine_news& told) { post(with.find(role::instances), vm_event{told}); });
 
   auto found = adopt_running_instances(with);

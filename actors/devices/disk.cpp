@@ -41,8 +41,7 @@ constexpr config_key disk_options[] = {
     {"pool", forms::text, "", "Pool of the root disk, or of the custom volume"},
     {"propagation", forms::text, "private", "Mount propagation",
      {.choices = "private shared slave unbindable rprivate rshared rslave runbindable"}},
-    {"raw.mount.options", forms::text, "", "Options of the file system",
-     {.refused = "the source is mounted with its existing options, or with its file system's defaults"}},
+    {"raw.mount.options", forms::line, "", "Containers: mount options for a block device, separated by commas"},
     {"readonly", forms::boolean, "false", "Whether the disk is read-only"},
     {"recursive", forms::boolean, "false", "Whether mounts below the source are included"},
     {"required", forms::boolean, "true", "Whether a missing source prevents the start"},
@@ -107,6 +106,8 @@ mount_plan mount_of(const host_device& it) {
   if (auto size = parse_size(it.get("size")); tmpfs && size) plan.options = std::to_string(*size);
   // The host's kernel parses a file system that it mounts, so restricted projects get none.
   if (!tmpfs && !volume && !is_true(project_value_of(rules, "restricted"))) plan.options = mounts_file_systems;
+  if (it.has("raw.mount.options") && plan.options == mounts_file_systems)
+    plan.options += ',' + std::string{it.get("raw.mount.options")};
   plan.propagation = option_of(it.config, "propagation");
   plan.readonly = it.is("readonly");
   plan.recursive = it.is("recursive");
@@ -168,6 +169,8 @@ public:
 
   outcome<void> validate(const device_ref& it) const override {
     auto path = it.get("path"), source = it.get("source");
+    if (it.has("pool") || !source.starts_with('/'))
+      TRY(it.forbid({"raw.mount.options"}, "is for a source that is a block device"));
     if (path == "/") return check_root_disk(it);
     for (auto& [option, value] : it.config)
       if (option.starts_with("initial.")) TRY(it.forbid({option}, "is for the root disk only"));
@@ -196,6 +199,7 @@ public:
     if (is_built_in_drive(it.config))
       return it.bad("source " + std::string{it.get("source")} + " is for virtual machines only");
     if (!vm) return it.has("path") ? outcome<void>{} : it.bad("\"path\" is required");
+    TRY(it.forbid({"raw.mount.options"}, "is for containers only"));
     if (!it.has("pool") && !it.get("source").starts_with('/'))
       return it.unsupported(
           "the source of a VM's disk must be a custom volume, or a directory, file or block device of the host");

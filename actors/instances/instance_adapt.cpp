@@ -14,6 +14,7 @@
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/storage/pools.hpp"
+#include "actors/storage/volume_move.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
@@ -245,6 +246,8 @@ void adapt(const instance_ptr& me, expansion to, bool repair, std::vector<expans
     then({});
     return next_change(me);
   }
+  for (auto* devices : {&me->live.devices, &me->booted, &to.devices})
+    apply_volume_renames(me->with.db.read(), me->project, *devices);
   auto what = change_of(me, with_running_keys(*me, live_part(to)));
   what.repair = repair;
   what.from = std::move(also_from);

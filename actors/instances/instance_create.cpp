@@ -1,5 +1,3 @@
-#include "messages/try.hpp"
-#include "actors/storage/volume_options.hpp"
 #include "actors/config/id_exceptions.hpp"
 #include "actors/config/instance_nics.hpp"
 #include "actors/config/instance_types.hpp"
@@ -15,7 +13,9 @@
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/storage/pools.hpp"
+#include "actors/storage/volume_options.hpp"
 #include "messages/rights.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <nlohmann/json.hpp>
@@ -211,8 +211,8 @@ outcome<void> judge_start(const header& head, const admitted_instance& it) {
   return {};
 }
 
-std::shared_ptr<saga> make_saga(const envelope<schema::CreateInstance>& request, const admitted_instance& it,
-                                const beginning& from, const spec_record& spec) {
+outcome<std::shared_ptr<saga>> make_saga(const envelope<schema::CreateInstance>& request, const admitted_instance& it,
+                                         const beginning& from, const spec_record& spec) {
   auto& head = *request.head;
   auto [starts, overrides] = request.body.read([](schema::CreateInstance::Reader post) {
     return std::pair{post.getStart(), post.getSource().getOverrideSnapshotProfiles()};

@@ -1,7 +1,5 @@
 #include "actors/instances/instance_saved_state.hpp"
 
-#include "backends/instance/qemu/machine_arguments.hpp"
-#include "messages/try.hpp"
 #include "actors/config/device_options.hpp"
 #include "actors/config/instance_kinds.hpp"
 #include "actors/config/project_keys.hpp"
@@ -11,7 +9,9 @@
 #include "actors/records/location.hpp"
 #include "actors/storage/pools.hpp"
 #include "backends/host/replace_file.hpp"
+#include "backends/instance/qemu/machine_arguments.hpp"
 #include "backends/storage/storage_driver.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/base/uuid.hpp"
 
@@ -142,9 +142,9 @@ void save_machine(const instance_ptr& me, step_promise promise) {
         auto* states = machine_states::of(driver);
         if (!states) return fail(fault::unsupported, "The state of containers cannot be saved");
         auto pool = TRY(driver_of_pool(with, spec->read([](auto s) { return text(s.getPool()); })));
-        machine_host host;
+        qemu::machine_host host;
         host.memory = static_cast<uint64_t>(sysconf(_SC_PHYS_PAGES)) * static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
-        TRY(pool->reserve_files(volume_named(volume), TRY(machine_memory(config, host))));
+        TRY(pool->reserve_files(volume_named(volume), TRY(qemu::machine_memory(config, host))));
         return save_to(*states, key, root);
       },
       [me, promise](const outcome<void>& saved) {

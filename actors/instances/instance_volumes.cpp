@@ -24,6 +24,7 @@ outcome<disk_volume> lend(const services& with, const volume_place& place, const
                           const volume_user* user) {
   auto record = find_volume(with.db.read(), place);
   auto config = record ? record->read([](auto v) { return to_map(v.getConfig()); }) : config_map{};
+  if (record) TRY(check_not_server_volume(*record));
   disk_volume out;
   out.content = record ? content_of(*record) : is_folder(device) ? "filesystem" : "block";
   out.shared = is_true(get(config, "security.shared"));

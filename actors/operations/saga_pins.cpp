@@ -3,6 +3,7 @@
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/names.hpp"
+#include "actors/records/volume_records.hpp"
 #include "backends/storage/storage_driver.hpp"
 #include "runtime/base/text.hpp"
 
@@ -24,6 +25,13 @@ constexpr std::pair<std::string_view, std::string_view> removing_steps[] = {
 };
 constexpr std::string_view creating_steps[] = {"volume.clone", "volume.copy", "volume.create", "volume.import"};
 
+/// Steps that add or remove files of images or backups. Their pin is the server key that says where those are stored.
+constexpr std::pair<std::string_view, const char*> file_steps[] = {
+    {"image.store", "storage.images_volume"},  {"image.forget", "storage.images_volume"},
+    {"backup.pack", "storage.backups_volume"}, {"backup.forget", "storage.backups_volume"},
+    {"volume.pack", "storage.backups_volume"},
+};
+
 /// The key of the instance that this pin stands for; empty for other pins.
 std::string pinned_instance(const std::string& pin) {
   auto prefix = instance_pin("");
@@ -41,6 +49,13 @@ public:
     if (step.kind == "instance.boot") add(instance_of(step), pin_kind::write, saga_end);
     if (step.kind == "volume.replace") add_change(step, "volume", pin_kind::write);
     if (step.kind == "volume.rename") add_change(step, "from", pin_kind::freeze); // writers are known by the old name
+    if (step.kind.starts_with("files.")) add_file_move(step);
+    for (auto [kind, key] : file_steps)
+      if (step.kind == kind) add(key, pin_kind::write, saga_end);
+    // The record of a custom volume's snapshot must be committed before the volume can be renamed.
+    if (step.kind == "volume.copy" && entity_.starts_with("instance/") &&
+        get(step.args, "volume").find("/snapshot-") != std::string_view::npos)
+      add_source(step, commit);
     for (auto [kind, argument] : removing_steps)
       if (step.kind == kind)
         for (auto& volume : words_of(get(step.args, argument))) add_removal(volume_pin(get(step.args, "pool"), volume));
@@ -88,6 +103,18 @@ private:
     auto volume = volume_pin(get(step.args, "pool"), get(step.args, argument));
     if (auto instance = pinned_instance(volume); !instance.empty()) without_sessions_.push_back(std::move(instance));
     add(volume, kind, saga_end);
+  }
+
+  // It excludes the writers of the files and other moves, and nobody can attach, read or remove the two volumes.
+  void add_file_move(const saga_step& step) {
+    for (auto kind : {pin_kind::freeze, pin_kind::write}) add(std::string{get(step.args, "key")}, kind, saga_end);
+    for (auto value : {get(step.args, "from"), get(step.args, "to")}) {
+      if (value.empty()) continue;
+      auto where = server_volume(value);
+      for (auto kind : {pin_kind::freeze, pin_kind::read, pin_kind::remove})
+        add(volume_pin(where.pool, where.volume("filesystem")), kind, saga_end);
+      add("storage-volume/" + where.key(), pin_kind::remove, saga_end); // an export pins the entity
+    }
   }
 
   void add_removal(const std::string& volume) {

@@ -60,6 +60,8 @@ constexpr step_kind rows[] = {
     {"network.apply", role::networks, "", false,
      capnp::typeId<mail::NetworkStep>()}, // bridge, firewall, dnsmasq (after the commit)
     {"network.remove", role::networks, "", false, capnp::typeId<mail::NetworkStep>()}, // (after the commit)
+    {"files.copy", role::server, "remove the copied files", false, capnp::typeId<mail::FilesStep>()},
+    {"files.drop", role::server, "", false, capnp::typeId<mail::FilesStep>()}, // the originals (after the commit)
     {"door.listen", role::doors, "stop listening on the address"},
     {"door.apply", role::doors},    // listen where the configuration says, and nowhere else (after the commit)
     {"oidc.discover", role::doors}, // the identity provider answers, and is who it should be; nothing to undo
@@ -119,6 +121,7 @@ constexpr std::string_view sagas[] = {
     "volume.import",
     "volume.move",
     "volume.recover",
+    "volume.refresh",
     "volume.restore",
     "volume.snapshot.create",
     "volume.snapshot.delete",

@@ -1,13 +1,14 @@
 #include "actors/storage/volume_backup.hpp"
 
-#include "actors/storage/backup_index.hpp"
 #include "actors/config/compression_choice.hpp"
 #include "actors/config/project_keys.hpp"
 #include "actors/config/volume_content.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/volume_records.hpp"
+#include "actors/storage/backup_index.hpp"
 #include "actors/storage/volume_snapshots.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <set>
@@ -89,11 +90,13 @@ outcome<plan_ptr> plan_of(const snapshot& records, const back_up_volume& request
   auto of = place_of(records, *head, request.pool, request.name);
   auto record = find_volume(records, of);
   if (!record) return tl::unexpected{record.error()};
+  TRY(check_not_server_volume(*record));
   if (auto good = check_backups_allowed(find_project(records, of.project)); !good) return tl::unexpected{good.error()};
   auto content = content_of(*record);
   if (auto good = check_of_one_moment(records, of, content, of.pool); !good) return tl::unexpected{good.error()};
   return request.request.body.read([&](schema::VolumeBackupsPost::Reader post) -> outcome<plan_ptr> {
-    if (auto good = check_optimized_export(records, of.pool, post.getOptimizedStorage()); !good) return tl::unexpected{good.error()};
+    if (auto good = check_optimized_export(records, of.pool, post.getOptimizedStorage()); !good)
+      return tl::unexpected{good.error()};
     auto name = new_name(records, of, view(post.getName()));
     if (!name) return tl::unexpected{name.error()};
     auto chosen = chosen_compression(records, head->project, "backups.compression_algorithm",

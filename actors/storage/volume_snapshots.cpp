@@ -9,8 +9,10 @@
 #include "actors/records/names.hpp"
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/pools.hpp"
+#include "actors/storage/volume_plans.hpp"
 #include "messages/far_time.hpp"
 #include "messages/time.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <algorithm>
@@ -31,12 +33,8 @@ std::string url_of(const volume_place& of, const std::string& name) {
 
 plan_ptr snapshot_saga(const volume_place& of, const std::shared_ptr<const header>& head, std::string kind,
                        std::string description, const std::string& name) {
-  auto plan = std::make_shared<saga>();
-  plan->kind = std::move(kind);
-  plan->description = std::move(description);
-  plan->head = head;
-  plan->entity = "storage-volume/" + of.key();
-  plan->resources = {{"storage_volumes", {of.url()}}, {"storage_volume_snapshots", {url_of(of, name)}}};
+  auto plan = volume_saga(of, head, std::move(kind), std::move(description));
+  plan->resources.push_back({"storage_volume_snapshots", {url_of(of, name)}});
   return plan;
 }
 
@@ -54,7 +52,7 @@ outcome<std::string> new_name(const snapshot& records, const volume_place& of, s
   auto name = wanted.empty() ? next_snapshot_name(names, get(config, "snapshots.pattern"), now_seconds())
                              : outcome<std::string>{std::string{wanted}};
   if (!name) return name;
-  if (auto good = check_plain_name("Snapshot", *name); !good) return tl::unexpected{good.error()};
+  TRY(check_plain_name("Snapshot", *name));
   if (std::find(names.begin(), names.end(), *name) != names.end())
     return fail(fault::already_exists, "Snapshot \"" + *name + "\" already exists");
   return name;
@@ -68,16 +66,9 @@ outcome<int64_t> expiry_of(int64_t given, const config_map& config) {
   return when ? outcome<int64_t>{time_of_seconds(*when)} : tl::unexpected{when.error()};
 }
 
-// Its processes would keep what the volume was, and find its files gone.
-outcome<void> check_no_running_user(const snapshot& records, const volume_place& of) {
-  auto users = running_users(records, of);
-  if (users.empty()) return {};
-  return fail(fault::in_use, "The storage volume is in use by the running instance \"" + users.front().second + '"');
-}
-
 outcome<plan_ptr> plan_rename(const snapshot& records, const volume_place& of, const change_volume_snapshot& request,
                               const volume_snapshot& taken) {
-  if (auto good = check_plain_name("Snapshot", request.new_name); !good) return tl::unexpected{good.error()};
+  TRY(check_plain_name("Snapshot", request.new_name));
   auto to = volume_snapshot_key(of, request.new_name);
   if (records.get(volume_snapshots_table, to))
     return fail(fault::already_exists, "Snapshot \"" + request.new_name + "\" already exists");
@@ -96,8 +87,7 @@ outcome<plan_ptr> plan_edit(const volume_place& of, const change_volume_snapshot
                             const volume_snapshot& taken) {
   if (!request.etag.empty() && request.etag != etag_of(taken.bytes()))
     return fail(fault::precondition, "The snapshot was changed in the meantime (ETag does not match)");
-  if (auto good = check_text("description", request.description.value_or("")); !good)
-    return tl::unexpected{good.error()};
+  TRY(check_text("description", request.description.value_or("")));
   auto plan =
       snapshot_saga(of, request.head, "volume.snapshot.update", "Updating storage volume snapshot", request.snapshot);
   plan->commit.writes.push_back(put(volume_snapshots_table, volume_snapshot_key(of, request.snapshot),
@@ -109,13 +99,11 @@ outcome<plan_ptr> plan_edit(const volume_place& of, const change_volume_snapshot
   return plan;
 }
 
-plan_ptr plan_removal(const volume_place& of, const change_volume_snapshot& request, const volume_snapshot& taken) {
-  auto plan =
-      snapshot_saga(of, request.head, "volume.snapshot.delete", "Deleting storage volume snapshot", request.snapshot);
-  plan->commit.writes.push_back(erase(volume_snapshots_table, volume_snapshot_key(of, request.snapshot)));
-  plan->after.push_back({"volume.destroy", {{"pool", of.pool}, {"volume", volume_of(taken)}}});
-  tell_of_snapshot(*plan, of, request.snapshot, "storage-volume-snapshot-deleted");
-  return plan;
+bool has_snapshot(const std::vector<volume_snapshot>& all, const volume_snapshot& one) {
+  auto marks = [](const volume_snapshot& each) {
+    return each.read([](auto s) { return std::pair{text(s.getName()), s.getCreatedAt()}; });
+  };
+  return std::ranges::find(all, marks(one), marks) != all.end();
 }
 
 } // namespace
@@ -126,6 +114,11 @@ std::string volume_snapshot_key(const volume_place& of, std::string_view name) {
 
 std::vector<volume_snapshot> snapshots_of(const snapshot& records, const volume_place& of) {
   return load_by_age<schema::VolumeSnapshotSpec>(records, volume_snapshots_table, volume_snapshot_key(of, ""));
+}
+
+outcome<volume_snapshot> find_volume_snapshot(const snapshot& records, const volume_place& of, std::string_view name) {
+  auto taken = load<schema::VolumeSnapshotSpec>(records, volume_snapshots_table, volume_snapshot_key(of, name));
+  return taken ? outcome<volume_snapshot>{*taken} : fail(fault::not_found, "Storage volume snapshot not found");
 }
 
 std::string volume_of(const volume_snapshot& taken) {
@@ -144,98 +137,125 @@ outcome<void> check_of_one_moment(const snapshot& records, const volume_place& o
   return check_no_running_user(records, of);
 }
 
+outcome<std::string> add_volume_snapshot(saga& plan, const snapshot& records, const volume_record& record,
+                                         const new_volume_snapshot& wanted) {
+  auto of = place_of(record);
+  TRY(check_not_server_volume(record));
+  TRY(check_snapshots_allowed(find_project(records, of.project)));
+  auto config = record.read([](auto v) { return to_map(v.getConfig()); });
+  auto content = content_of(record);
+  auto name = TRY(new_name(records, of, wanted.name, config));
+  auto expires_at = TRY(expiry_of(wanted.expires_at, config));
+  auto taken = volume_snapshot::make([&](schema::VolumeSnapshotSpec::Builder s) {
+    s.setName(name);
+    s.setDescription(wanted.description);
+    s.setContentType(content);
+    s.setCreatedAt(wanted.created_at);
+    s.setExpiresAt(expires_at);
+    fill(s.initConfig(static_cast<unsigned>(config.size())), config);
+    s.setVolume(make_uuid_v4());
+  });
+  plan.before.push_back(copy_step(of.pool, volume_of(taken), of.pool, of.volume(content)));
+  plan.before.back().args.emplace("snapshot", name);
+  auto key = volume_snapshot_key(of, name);
+  plan.commit.conditions.push_back(absent(volume_snapshots_table, key));
+  plan.commit.conditions.push_back(unchanged(records, table::custom_volumes, of.key()));
+  plan.commit.writes.push_back(put(volume_snapshots_table, key, taken));
+  tell_of_snapshot(plan, of, name, "storage-volume-snapshot-created");
+  return name;
+}
+
 outcome<plan_ptr> plan_of(const snapshot& records, const snapshot_volume& request) {
   auto& head = request.request.head;
   auto of = place_of(records, *head, request.pool, request.name);
-  auto record = find_volume(records, of);
-  if (!record) return tl::unexpected{record.error()};
-  if (auto good = check_snapshots_allowed(find_project(records, of.project)); !good)
-    return tl::unexpected{good.error()};
-  auto config = record->read([](auto v) { return to_map(v.getConfig()); });
-  auto content = content_of(*record);
-  if (auto good = check_of_one_moment(records, of, content, of.pool); !good) return tl::unexpected{good.error()};
-  return request.request.body.read([&](schema::VolumeSnapshotsPost::Reader post) -> outcome<plan_ptr> {
-    if (auto good = check_text("description", view(post.getDescription())); !good) return tl::unexpected{good.error()};
-    auto name = new_name(records, of, view(post.getName()), config);
-    if (!name) return tl::unexpected{name.error()};
-    auto expires_at = expiry_of(post.getExpiresAt(), config);
-    if (!expires_at) return tl::unexpected{expires_at.error()};
-    auto taken = volume_snapshot::make([&](schema::VolumeSnapshotSpec::Builder s) {
-      s.setName(*name);
-      s.setDescription(post.getDescription());
-      s.setContentType(content);
-      s.setCreatedAt(now_ns());
-      s.setExpiresAt(*expires_at);
-      fill(s.initConfig(static_cast<unsigned>(config.size())), config);
-      s.setVolume(make_uuid_v4());
-    });
-    auto plan = snapshot_saga(of, head, "volume.snapshot.create", "Creating storage volume snapshot", *name);
-    plan->before.push_back(
-        {"volume.copy", {{"pool", of.pool}, {"from", of.volume(content)}, {"volume", volume_of(taken)}}});
-    auto key = volume_snapshot_key(of, *name);
-    plan->commit.conditions = {absent(volume_snapshots_table, key),
-                               unchanged(records, table::custom_volumes, of.key())};
-    plan->commit.writes.push_back(put(volume_snapshots_table, key, taken));
-    tell_of_snapshot(*plan, of, *name, "storage-volume-snapshot-created");
-    return plan;
+  auto record = TRY(find_volume(records, of));
+  auto wanted = request.request.body.read([](schema::VolumeSnapshotsPost::Reader post) {
+    return new_volume_snapshot{text(post.getName()), text(post.getDescription()), now_ns(), post.getExpiresAt()};
   });
+  TRY(check_text("description", wanted.description));
+  auto plan = volume_saga(of, head, "volume.snapshot.create", "Creating storage volume snapshot");
+  auto name = TRY(add_volume_snapshot(*plan, records, record, wanted));
+  TRY(check_of_one_moment(records, of, content_of(record), of.pool));
+  plan->resources.push_back({"storage_volume_snapshots", {url_of(of, name)}});
+  return plan;
 }
 
 outcome<plan_ptr> plan_of(const snapshot& records, const change_volume_snapshot& request) {
   auto of = place_of(records, *request.head, request.pool, request.name);
-  auto key = volume_snapshot_key(of, request.snapshot);
-  auto taken = load<schema::VolumeSnapshotSpec>(records, volume_snapshots_table, key);
-  if (!taken) return fail(fault::not_found, "Storage volume snapshot not found");
+  auto taken = TRY(find_volume_snapshot(records, of, request.snapshot));
   using verb = change_volume_snapshot::verb;
-  auto plan = request.what == verb::remove   ? outcome<plan_ptr>{plan_removal(of, request, *taken)}
-              : request.what == verb::rename ? plan_rename(records, of, request, *taken)
-                                             : plan_edit(of, request, *taken);
-  if (plan) (*plan)->commit.conditions.push_back(unchanged(records, volume_snapshots_table, key));
+  if (request.what == verb::remove) {
+    auto plan =
+        snapshot_saga(of, request.head, "volume.snapshot.delete", "Deleting storage volume snapshot", request.snapshot);
+    add_snapshot_removal(*plan, records, of, taken);
+    return plan;
+  }
+  auto plan =
+      TRY(request.what == verb::rename ? plan_rename(records, of, request, taken) : plan_edit(of, request, taken));
+  plan->commit.conditions.push_back(
+      unchanged(records, volume_snapshots_table, volume_snapshot_key(of, request.snapshot)));
   return plan;
+}
+
+void add_snapshot_removal(saga& plan, const snapshot& records, const volume_place& of, const volume_snapshot& taken) {
+  auto key = volume_snapshot_key(of, name_of(taken));
+  plan.commit.conditions.push_back(unchanged(records, volume_snapshots_table, key));
+  plan.commit.writes.push_back(erase(volume_snapshots_table, key));
+  plan.after.push_back({"volume.destroy", {{"pool", of.pool}, {"volume", volume_of(taken)}}});
+  tell_of_snapshot(plan, of, name_of(taken), "storage-volume-snapshot-deleted");
+}
+
+void add_volume_restore(saga& plan, const snapshot& records, const volume_record& record,
+                        const volume_snapshot& taken) {
+  auto where = place_of(record);
+  auto volume = where.volume(content_of(record));
+  auto copy = volume + '.' + make_uuid_v4();
+  auto size = record.read([](auto v) { return std::string{get(to_map(v.getConfig()), "size")}; });
+  plan.before.push_back(
+      {"volume.copy",
+       {{"pool", where.pool}, {"from", volume_of(taken)}, {"volume", copy}, {"size", size}, {"replaces", "true"}}});
+  plan.commit.conditions.push_back(unchanged(records, table::custom_volumes, where.key()));
+  plan.commit.conditions.push_back(
+      unchanged(records, volume_snapshots_table, volume_snapshot_key(where, name_of(taken))));
+  add_volume_event(plan, where, "storage-volume-restored", {{"snapshot", name_of(taken)}});
+  plan.after.push_back({"volume.replace", {{"pool", where.pool}, {"volume", volume}, {"by", copy}}});
 }
 
 outcome<plan_ptr> plan_volume_restore(const snapshot& records, const volume_place& where, const volume_record& record,
                                       std::string_view snapshot_name, const std::shared_ptr<const header>& head) {
   auto own = where.name + '/';
   std::string name{snapshot_name.starts_with(own) ? snapshot_name.substr(own.size()) : snapshot_name};
-  auto key = volume_snapshot_key(where, name);
-  auto taken = load<schema::VolumeSnapshotSpec>(records, volume_snapshots_table, key);
-  if (!taken) return fail(fault::not_found, "Storage volume snapshot not found");
+  auto taken = TRY(find_volume_snapshot(records, where, name));
   auto plan = snapshot_saga(where, head, "volume.restore", "Restoring storage volume", name);
-  plan->admit = [where](const snapshot& now) -> outcome<batch> {
-    if (auto good = check_no_running_user(now, where); !good) return tl::unexpected{good.error()};
-    return batch{};
-  };
-  if (auto good = plan->admit(records); !good) return tl::unexpected{good.error()};
-  auto volume = where.volume(content_of(record));
-  auto copy = volume + '.' + make_uuid_v4();
-  auto size = record.read([](auto v) { return std::string{get(to_map(v.getConfig()), "size")}; });
-  plan->before.push_back(
-      {"volume.copy", {{"pool", where.pool}, {"from", volume_of(*taken)}, {"volume", copy}, {"size", size}}});
-  plan->commit.conditions = {unchanged(records, table::custom_volumes, where.key()),
-                             unchanged(records, volume_snapshots_table, key)};
-  plan->commit.events.push_back(lifecycle_event(*head, "storage-volume", where.pool + "/custom/" + where.name,
-                                                "storage-volume-restored", where.url(),
-                                                {{"type", "custom"}, {"snapshot", name}}));
-  plan->after.push_back({"volume.replace", {{"pool", where.pool}, {"volume", volume}, {"by", copy}}});
+  TRY(require_no_running_user(*plan, records, where));
+  add_volume_restore(*plan, records, record, taken);
   return plan;
 }
 
 outcome<void> copy_snapshots(saga& plan, const snapshot& records, const volume_place& from, const volume_place& to) {
-  auto all = snapshots_of(records, from);
-  if (all.empty()) return {};
-  if (auto good = check_snapshots_allowed(find_project(records, to.project)); !good) return good;
-  for (auto& each : all) {
+  auto wanted = snapshots_of(records, from), there = snapshots_of(records, to);
+  if (!wanted.empty()) TRY(check_snapshots_allowed(find_project(records, to.project)));
+  for (auto& each : there)
+    if (!has_snapshot(wanted, each)) add_snapshot_removal(plan, records, to, each);
+  for (auto& each : wanted) {
+    if (has_snapshot(there, each)) continue;
     auto copy = changed(each, [](schema::VolumeSnapshotSpec::Builder s) { s.setVolume(make_uuid_v4()); });
+    auto key = volume_snapshot_key(to, name_of(each));
     plan.before.push_back(copy_step(to.pool, volume_of(copy), from.pool, volume_of(each)));
     plan.commit.conditions.push_back(
         unchanged(records, volume_snapshots_table, volume_snapshot_key(from, name_of(each))));
-    plan.commit.writes.push_back(put(volume_snapshots_table, volume_snapshot_key(to, name_of(each)), copy));
+    plan.commit.conditions.push_back(unchanged(records, volume_snapshots_table, key));
+    plan.commit.writes.push_back(put(volume_snapshots_table, key, copy));
   }
   return {};
 }
 
 void move_snapshots(saga& plan, const snapshot& records, const volume_place& from, const volume_place& to) {
+  // An instance that snapshots its volumes does not wait for its turn among their changes.
+  also_admit(plan, [from, planned = snapshots_of(records, from).size()](const snapshot& now) -> outcome<batch> {
+    if (snapshots_of(now, from).size() == planned) return batch{};
+    return fail(fault::busy, "The snapshots of the storage volume have changed meanwhile; try again");
+  });
   for (auto& each : snapshots_of(records, from)) {
     auto key = volume_snapshot_key(from, name_of(each));
     auto moved = each;

@@ -14,6 +14,7 @@ inline constexpr table volume_snapshots_table = table::volume_snapshots;
 std::string volume_snapshot_key(const volume_place& of, std::string_view name);
 /// Oldest first.
 std::vector<volume_snapshot> snapshots_of(const snapshot& records, const volume_place& of);
+outcome<volume_snapshot> find_volume_snapshot(const snapshot& records, const volume_place& of, std::string_view name);
 /// Its volume, as steps name volumes.
 std::string volume_of(const volume_snapshot& taken);
 
@@ -44,8 +45,21 @@ outcome<std::shared_ptr<saga>> plan_volume_restore(const snapshot& records, cons
                                                    const volume_record& record, std::string_view snapshot_name,
                                                    const std::shared_ptr<const header>& head);
 
+struct new_volume_snapshot {
+  std::string name, description; // empty name: by the volume's snapshots.pattern
+  int64_t created_at = 0;
+  int64_t expires_at = -1; // -1: by its snapshots.expiry
+};
+/// The steps, writes and events of one snapshot's creation, deletion or restore, for a plan that may do more. The
+/// creation returns the snapshot's name.
+outcome<std::string> add_volume_snapshot(saga& plan, const snapshot& records, const volume_record& record,
+                                         const new_volume_snapshot& wanted);
+void add_snapshot_removal(saga& plan, const snapshot& records, const volume_place& of, const volume_snapshot& taken);
+void add_volume_restore(saga& plan, const snapshot& records, const volume_record& record, const volume_snapshot& taken);
+
 /// What becomes of a volume's snapshots when it is copied, when it gets another name, pool or project, and when it
-/// goes. forbidden: the project allows none.
+/// goes. A copy onto an existing volume keeps the snapshots that both have, and deletes its others. forbidden: the
+/// project allows none.
 outcome<void> copy_snapshots(saga& plan, const snapshot& records, const volume_place& from, const volume_place& to);
 void move_snapshots(saga& plan, const snapshot& records, const volume_place& from, const volume_place& to);
 void remove_snapshots(saga& plan, const snapshot& records, const volume_place& of);

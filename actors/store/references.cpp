@@ -281,7 +281,7 @@ private:
     for (auto& each : gone) tables |= set_of({each.first});
     for (auto& row : names()) {
       auto named = [&](std::string_view key, std::string_view bytes) -> const place* {
-        auto held = row.names(before_, key, bytes).holds;
+        auto held = row.names(after_, key, bytes).holds; // the batch may change an instance's profile
         auto at = std::find_if(gone.begin(), gone.end(), [&](auto& each) { return held.contains(each); });
         return at == gone.end() ? nullptr : &*at;
       };

@@ -2,9 +2,11 @@
 #include "actors/instances/retention.hpp"
 #include "actors/records/instance_records.hpp"
 
+#include "gateway/bus/ask.hpp"
 #include "gateway/bus/check.hpp"
 #include "gateway/bus/methods.hpp"
 #include "gateway/bus/page.hpp"
+#include "gateway/views/instance_view.hpp"
 
 namespace troupe::on_bus {
 namespace {
@@ -16,13 +18,20 @@ to_instance snapshot_owner(const call_ptr& c) { return {c->at.head->project, c->
 kj::Promise<void> list_snapshots(const call_ptr& c) {
   auto records = c->with().db.read();
   if (!records.get(table::instances, c->at.key())) refuse(fault::not_found, "Instance not found");
-  auto found = snapshots_of(records, c->at.head->project, c->at.name());
-  auto items = c->results<bus::Instance::SnapshotsResults>().initItems(static_cast<unsigned>(found.size()));
-  for (unsigned i = 0; i < found.size(); ++i) {
-    found[i].read([&](auto spec) { copy_shown(spec, items[i].initSpec()); });
-    items[i].setEtag(etag_of(found[i].bytes()));
-  }
-  return kj::READY_NOW;
+  using sized = std::vector<std::pair<snapshot_record, std::string>>; // with the ETag of the record
+  auto measure = [&with = c->with(),
+                  all = snapshots_of(records, c->at.head->project, c->at.name())]() -> outcome<sized> {
+    sized out;
+    for (auto& taken : all) out.emplace_back(with_size(with, taken), etag_of(taken.bytes()));
+    return out;
+  };
+  return on_blocking_thread(c->at, measure).then([c](sized&& found) {
+    auto items = c->results<bus::Instance::SnapshotsResults>().initItems(static_cast<unsigned>(found.size()));
+    for (unsigned i = 0; i < found.size(); ++i) {
+      found[i].first.read([&](auto spec) { copy_shown(spec, items[i].initSpec()); });
+      items[i].setEtag(found[i].second);
+    }
+  });
 }
 
 kj::Promise<void> take_snapshot(const call_ptr& c) {
@@ -32,9 +41,13 @@ kj::Promise<void> take_snapshot(const call_ptr& c) {
 }
 
 kj::Promise<void> restore_snapshot(const call_ptr& c) {
-  auto name = c->params<bus::Instance::RestoreParams>().getSnapshot();
+  auto params = c->params<bus::Instance::RestoreParams>();
+  auto name = params.getSnapshot();
   if (name.size() == 0) refuse(fault::invalid, "The snapshot name is missing");
-  auto put = message<schema::UpdateInstance>::make([&](auto update) { update.setRestore(name); });
+  auto put = message<schema::UpdateInstance>::make([&](auto update) {
+    update.setRestore(name);
+    update.setRestoreDiskVolumesMode(params.getDiskVolumesMode());
+  });
   return begin(c, c->at, role::instances,
                letter_to_instance{snapshot_owner(c), envelope<schema::UpdateInstance>{put, c->at.head}});
 }
@@ -53,10 +66,10 @@ kj::Promise<void> update_snapshot(const call_ptr& c) {
 }
 
 kj::Promise<void> delete_snapshot(const call_ptr& c) {
-  return begin(c, std::nullopt, role::instances,
-               letter_to_instance{snapshot_owner(c),
-                                  change_snapshot{mail::Edit::REMOVE, c->at.head,
-                                                  c->params<bus::Instance::DeleteSnapshotParams>().getSnapshot()}});
+  auto params = c->params<bus::Instance::DeleteSnapshotParams>();
+  change_snapshot request{
+      mail::Edit::REMOVE, c->at.head, params.getSnapshot(), "", "", 0, view(params.getDiskVolumesMode())};
+  return begin(c, std::nullopt, role::instances, letter_to_instance{snapshot_owner(c), std::move(request)});
 }
 
 kj::Promise<void> retention_of_snapshots(const call_ptr& c) {

@@ -160,6 +160,7 @@ class DevicesTest(DaemonTest):
         self.assertNotRegex(self.inside("cat", "/proc/mounts"), "/mnt/a|/shifted|/scratch|/etc/one-file")
         self.assertTrue((folder / "file").exists())
 
+    @proves("disk", "raw.mount.options")
     def test_a_block_device_is_mounted(self):
         image = self.daemon.home / "disk.img"
         with open(image, "wb") as file:
@@ -168,12 +169,14 @@ class DevicesTest(DaemonTest):
         try:
             self.assertIn("no file system", self.refused("d1", "disk", f"source={loop}", "path=/whole"))
             run("mkfs.ext4", "-q", "-F", loop)
-            self.add("d1", "disk", f"source={loop}", "path=/whole", "readonly=True")
+            self.assertIn("Cannot mount", self.refused("d1", "disk", f"source={loop}", "path=/whole", "raw.mount.options=unknown"))
+            self.assertIn("block device", self.refused("d1", "disk", f"source={image}", "path=/whole", "raw.mount.options=noexec"))
+            self.add("d1", "disk", f"source={loop}", "path=/whole", "readonly=True", "raw.mount.options=noexec,commit=77")
             for again in (False, True):
                 if again:
                     self.restart()
                 self.assertIn("lost+found", self.inside("ls", "/whole"))
-                self.assertRegex(self.inside("grep", " /whole ", "/proc/mounts"), r" ext4 ro,nodev")
+                self.assertRegex(self.inside("grep", " /whole ", "/proc/mounts"), r" ext4 ro,nodev,noexec,.*commit=77")
             self.remove("d1")
             self.assertEqual(self.inside("ls", "/whole"), "")
         finally:

@@ -90,10 +90,13 @@ outcome<device_tree> clone_mount(int source, bool recursive) {
 outcome<device_tree> open_source(int opened, const std::string& source, schema::MountView::Reader from) {
   struct stat st {};
   if (::fstat(opened, &st) < 0) return fail_errno(errno, "Cannot open the disk's source " + source);
+  auto options = view(from.getOptions());
+  if (!S_ISBLK(st.st_mode) && options.size() > mounts_file_systems.size())
+    return fail(fault::invalid, "raw.mount.options needs a block device, which " + source + " is not");
   if (!S_ISBLK(st.st_mode)) return clone_mount(opened, from.getRecursive());
-  if (view(from.getOptions()) != mounts_file_systems)
+  if (!options.starts_with(mounts_file_systems))
     return fail(fault::forbidden, source + " is a block device, whose file system a restricted project cannot mount");
-  auto mount = mount_disk(source, from.getReadonly());
+  auto mount = mount_disk(source, from.getReadonly(), options.substr(mounts_file_systems.size()));
   if (!mount) return tl::unexpected{mount.error()};
   return device_tree{std::move(*mount), true};
 }

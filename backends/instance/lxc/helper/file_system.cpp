@@ -6,9 +6,11 @@
 #include <cstring>
 #include <fcntl.h>
 #include <linux/mount.h>
+#include <sstream>
 #include <sys/mount.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+#include <vector>
 
 namespace troupe::lxc {
 namespace {
@@ -43,30 +45,70 @@ const signature* find_signature(int disk) {
   return nullptr;
 }
 
+/// Options that belong to the mount. The file system gets all others.
+constexpr std::pair<std::string_view, unsigned> mount_attributes[] = {
+    {"defaults", 0},
+    {"ro", MOUNT_ATTR_RDONLY},
+    {"nodev", MOUNT_ATTR_NODEV},
+    {"nosuid", MOUNT_ATTR_NOSUID},
+    {"noexec", MOUNT_ATTR_NOEXEC},
+    {"noatime", MOUNT_ATTR_NOATIME},
+    {"nodiratime", MOUNT_ATTR_NODIRATIME},
+    {"relatime", MOUNT_ATTR_RELATIME},
+    {"strictatime", MOUNT_ATTR_STRICTATIME},
+};
+
+struct disk_options {
+  unsigned attributes = MOUNT_ATTR_NODEV;
+  std::vector<std::string> of_file_system; // NAME or NAME=VALUE
+};
+
+disk_options parse_disk_options(std::string_view list) {
+  disk_options out;
+  std::istringstream words{std::string{list}};
+  for (std::string word; std::getline(words, word, ',');) {
+    auto row = std::ranges::find(mount_attributes, word, [](auto& each) { return each.first; });
+    if (row != std::end(mount_attributes))
+      out.attributes |= row->second;
+    else if (!word.empty())
+      out.of_file_system.push_back(word);
+  }
+  return out;
+}
+
 /// errno is set on failure.
-unique_fd try_mount(const signature& what, const std::string& device, bool readonly) {
+unique_fd try_mount(const signature& what, const std::string& device, bool readonly, const disk_options& options) {
   unique_fd context{static_cast<int>(::syscall(SYS_fsopen, std::string{what.type}.c_str(), FSOPEN_CLOEXEC))};
   if (!context) return {};
   auto set = [&](unsigned command, const char* key, const char* value) {
     return ::syscall(SYS_fsconfig, context.get(), command, key, value, 0) == 0;
   };
+  auto set_option = [&](const std::string& option) {
+    auto equals = option.find('=');
+    if (equals == option.npos) return set(FSCONFIG_SET_FLAG, option.c_str(), nullptr);
+    return set(FSCONFIG_SET_STRING, option.substr(0, equals).c_str(), option.c_str() + equals + 1);
+  };
   bool good = set(FSCONFIG_SET_STRING, "source", device.c_str()) &&
+              std::ranges::all_of(options.of_file_system, set_option) &&
               (what.on_error.empty() || set(FSCONFIG_SET_STRING, "errors", std::string{what.on_error}.c_str())) &&
               (!readonly || set(FSCONFIG_SET_FLAG, "ro", nullptr)) && set(FSCONFIG_CMD_CREATE, nullptr, nullptr);
   if (!good) return {};
-  return unique_fd{static_cast<int>(::syscall(SYS_fsmount, context.get(), FSMOUNT_CLOEXEC, MOUNT_ATTR_NODEV))};
+  return unique_fd{static_cast<int>(::syscall(SYS_fsmount, context.get(), FSMOUNT_CLOEXEC, options.attributes))};
 }
 
 } // namespace
 
-outcome<unique_fd> mount_disk(const std::string& device, bool readonly) {
+outcome<unique_fd> mount_disk(const std::string& device, bool readonly, std::string_view options) {
   unique_fd disk{::open(device.c_str(), O_RDONLY | O_CLOEXEC)};
   if (!disk) return fail_errno(errno, "Cannot read the disk " + device);
   auto what = find_signature(disk.get());
   if (!what) return fail(fault::invalid, "The disk " + device + " has no file system that can be mounted");
-  auto mount = try_mount(*what, device, readonly);
+  auto parsed = parse_disk_options(options);
+  readonly |= (parsed.attributes & MOUNT_ATTR_RDONLY) != 0;
+  auto mount = try_mount(*what, device, readonly, parsed);
   // One that the host has mounted already is mounted in the same way; one that is protected can only be read.
-  if (!mount && (errno == EBUSY || errno == EACCES || errno == EROFS)) mount = try_mount(*what, device, !readonly);
+  if (!mount && (errno == EBUSY || errno == EACCES || errno == EROFS))
+    mount = try_mount(*what, device, !readonly, parsed);
   if (!mount) return fail_errno(errno, "Cannot mount the " + std::string{what->type} + " file system of " + device);
   return mount;
 }
