@@ -12,6 +12,7 @@
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
 #include <filesystem>
+#include <sys/stat.h>
 
 namespace troupe {
 namespace {

@@ -1,10 +1,11 @@
 #include "actors/storage/volume_options.hpp"
 
-#include "messages/rights.hpp"
+#include "actors/records/member_parts.hpp"
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/volume_keys.hpp"
 #include "backends/storage/pool_quotas.hpp"
 #include "backends/storage/storage_drivers.hpp"
+#include "messages/rights.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/size.hpp"
 
@@ -65,7 +66,9 @@ void add_pool_defaults(const snapshot& records, const std::string& pool, std::st
   if (content != "block") defaults.erase("security.shared");
   if (content == "iso" || (!is_disk(content) && !record->read(check_quotas))) defaults.erase("size");
   if (is_disk(content))
-    std::erase_if(defaults, [](auto& each) { return matches_key("block.* zfs.block_mode security.shifted security.unmapped", each.first); });
+    std::erase_if(defaults, [](auto& each) {
+      return matches_key("block.* zfs.block_mode security.shifted security.unmapped", each.first);
+    });
   config.merge(defaults);
 }
 

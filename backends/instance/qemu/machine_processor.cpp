@@ -71,8 +71,8 @@ abilities probe_abilities(const architecture& arch, bool kvm) {
   if (send_with(sockets->ours.get(), words, -1) != static_cast<ssize_t>(words.size())) return {};
   auto done = run_program({program.substr(program.rfind('/') + 1), "-nodefaults", "-no-user-config", "-S", "-display",
                            "none", "-machine", arch.machine, "-m", "16", "-accel", kvm ? "kvm" : "tcg", "-cpu", model,
-                           "-chardev", "socket,id=qmp,fd=3", "-mon", "chardev=qmp,mode=control"},
-                          sockets->theirs.get());
+                           "-chardev", "socket,id=qmp,fd=0", "-mon", "chardev=qmp,mode=control"},
+                          {sockets->theirs.get()});
   if (!done) return {};
   auto text = receive_waiting(sockets->ours.get());
   for (size_t at = 0, end = 0; at < text.size(); at = end + 1) {

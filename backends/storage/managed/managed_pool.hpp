@@ -1,6 +1,6 @@
 #pragma once
 
-#include "backends/storage/managed/volume_index.hpp"
+#include "backends/storage/managed/catalog_index.hpp"
 
 namespace troupe {
 
@@ -21,7 +21,7 @@ struct managed_pool {
 
   const pool_place place;
   const std::unique_ptr<part_store> store;
-  volume_index index;
+  catalog_index index;
   std::mutex tidying; // one thread at a time empties the trash
 
 private:

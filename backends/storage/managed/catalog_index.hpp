@@ -37,9 +37,9 @@ using held_volume = std::shared_ptr<managed_volume>;
 
 /// The catalog of a managed pool and its copy in memory. Changes are durable when they return, unless a comment says
 /// otherwise. Thread-safe.
-class volume_index {
+class catalog_index {
 public:
-  volume_index(std::string pool, std::string directory) : pool_{std::move(pool)}, catalog_{std::move(directory)} {}
+  catalog_index(std::string pool, std::string directory) : pool_{std::move(pool)}, catalog_{std::move(directory)} {}
 
   const catalog& stored() const { return catalog_; }
   /// Reads the catalog, unless that was done. Pending entries whose parts `exist` not become hidden.

@@ -1,4 +1,4 @@
-#include "backends/storage/managed/volume_index.hpp"
+#include "backends/storage/managed/catalog_index.hpp"
 
 #include "backends/storage/pool_layout.hpp"
 #include "backends/storage/volume_labels.hpp"
@@ -21,23 +21,23 @@ bool is_made_by(const catalog_entry& entry, const std::string& maker) {
 
 } // namespace
 
-held_volume volume_index::hold(const volume_ptr& volume) {
+held_volume catalog_index::hold(const volume_ptr& volume) {
   if (!volume) return nullptr;
   ++volume->holders;
   return {volume.get(), [volume](managed_volume*) { --volume->holders; }};
 }
 
-volume_index::volume_ptr volume_index::lookup(const volume_id& id) const {
+catalog_index::volume_ptr catalog_index::lookup(const volume_id& id) const {
   auto at = volumes_.find(key_of(id));
   return at == volumes_.end() ? nullptr : at->second;
 }
 
-void volume_index::count_parts(const catalog_entry& entry, int by) {
+void catalog_index::count_parts(const catalog_entry& entry, int by) {
   for (auto& handle : entry.parts())
     if ((references_[handle] += by) == 0) references_.erase(handle);
 }
 
-volume_index::volume_ptr volume_index::insert(const volume_id& id, catalog_entry entry) {
+catalog_index::volume_ptr catalog_index::insert(const volume_id& id, catalog_entry entry) {
   auto volume = std::make_shared<managed_volume>();
   count_parts(entry, 1);
   volume->id = {id.kind, id.name};
@@ -47,7 +47,7 @@ volume_index::volume_ptr volume_index::insert(const volume_id& id, catalog_entry
   return volumes_[key_of(id)] = volume;
 }
 
-outcome<void> volume_index::move(const volume_ptr& volume, const volume_id& to) {
+outcome<void> catalog_index::move(const volume_ptr& volume, const volume_id& to) {
   TRY(catalog_.move(volume->id, to));
   volumes_.erase(key_of(volume->id));
   volume->id = {to.kind, to.name};
@@ -57,7 +57,7 @@ outcome<void> volume_index::move(const volume_ptr& volume, const volume_id& to) 
   return {};
 }
 
-outcome<void> volume_index::load(const std::function<bool(const std::string&)>& exist) {
+outcome<void> catalog_index::load(const std::function<bool(const std::string&)>& exist) {
   std::lock_guard lock{mutex_};
   if (is_loaded_) return {};
   auto entries = TRY(catalog_.read());
@@ -76,12 +76,12 @@ outcome<void> volume_index::load(const std::function<bool(const std::string&)>& 
   return {};
 }
 
-void volume_index::unload() {
+void catalog_index::unload() {
   std::lock_guard lock{mutex_};
   is_loaded_ = false;
 }
 
-outcome<void> volume_index::require_loaded() const {
+outcome<void> catalog_index::require_loaded() const {
   std::unique_lock lock{mutex_};
   bool is_loaded = is_loaded_;
   lock.unlock();
@@ -89,7 +89,7 @@ outcome<void> volume_index::require_loaded() const {
   return fail(fault::wrong_state, "The storage pool " + pool_ + " is unavailable");
 }
 
-outcome<std::vector<volume_id>> volume_index::list() const {
+outcome<std::vector<volume_id>> catalog_index::list() const {
   TRY(require_loaded());
   std::lock_guard lock{mutex_};
   std::vector<volume_id> out;
@@ -98,7 +98,7 @@ outcome<std::vector<volume_id>> volume_index::list() const {
   return out;
 }
 
-outcome<held_volume> volume_index::find(const volume_id& id) const {
+outcome<held_volume> catalog_index::find(const volume_id& id) const {
   TRY(check_volume_id(id));
   TRY(require_loaded());
   std::lock_guard lock{mutex_};
@@ -106,29 +106,29 @@ outcome<held_volume> volume_index::find(const volume_id& id) const {
   return volume && volume->is_visible ? hold(volume) : nullptr;
 }
 
-outcome<held_volume> volume_index::require(const volume_id& id) const {
+outcome<held_volume> catalog_index::require(const volume_id& id) const {
   auto volume = TRY(find(id));
   if (!volume) return fail(fault::not_found, words_for(id) + " does not exist");
   return volume;
 }
 
-outcome<bool> volume_index::is_made(const volume_id& id) const {
+outcome<bool> catalog_index::is_made(const volume_id& id) const {
   auto volume = TRY(find(id));
   if (volume && !is_made_by(entry_of(volume), id.maker)) return name_is_taken(id);
   return volume != nullptr;
 }
 
-catalog_entry volume_index::entry_of(const held_volume& volume) const {
+catalog_entry catalog_index::entry_of(const held_volume& volume) const {
   std::lock_guard lock{mutex_};
   return volume->entry;
 }
 
-volume_id volume_index::id_of(const held_volume& volume) const {
+volume_id catalog_index::id_of(const held_volume& volume) const {
   std::lock_guard lock{mutex_};
   return volume->id;
 }
 
-outcome<held_volume> volume_index::add(const volume_id& id, catalog_entry entry, bool sync) {
+outcome<held_volume> catalog_index::add(const volume_id& id, catalog_entry entry, bool sync) {
   TRY(require_loaded());
   std::unique_lock lock{mutex_};
   if (lookup(id)) return name_is_taken(id);
@@ -143,13 +143,13 @@ outcome<held_volume> volume_index::add(const volume_id& id, catalog_entry entry,
   return tl::unexpected{synced.error()};
 }
 
-outcome<held_volume> volume_index::add_hidden(catalog_entry entry) {
+outcome<held_volume> catalog_index::add_hidden(catalog_entry entry) {
   volume_id id{hidden_kind, entry.key};
   return add(id, std::move(entry));
 }
 
 // Not synced: a pending entry whose parts exist is valid.
-outcome<void> volume_index::confirm(const held_volume& volume) {
+outcome<void> catalog_index::confirm(const held_volume& volume) {
   std::lock_guard lock{mutex_};
   volume->entry.is_pending = false;
   volume->is_visible = true;
@@ -158,7 +158,7 @@ outcome<void> volume_index::confirm(const held_volume& volume) {
   return catalog_.write(volume->id, volume->entry);
 }
 
-outcome<void> volume_index::update(const held_volume& volume, const std::function<void(catalog_entry&)>& change) {
+outcome<void> catalog_index::update(const held_volume& volume, const std::function<void(catalog_entry&)>& change) {
   std::unique_lock lock{mutex_};
   auto entry = volume->entry;
   change(entry);
@@ -172,7 +172,7 @@ outcome<void> volume_index::update(const held_volume& volume, const std::functio
   return catalog_.sync(kind);
 }
 
-outcome<void> volume_index::rename(const volume_id& from, const volume_id& to) {
+outcome<void> catalog_index::rename(const volume_id& from, const volume_id& to) {
   TRY(check_volume_id(from));
   TRY(check_volume_id(to));
   TRY(require_loaded());
@@ -198,7 +198,7 @@ outcome<void> volume_index::rename(const volume_id& from, const volume_id& to) {
   return catalog_.sync(to.kind);
 }
 
-outcome<void> volume_index::hide(const held_volume& volume, const volume_id& as) {
+outcome<void> catalog_index::hide(const held_volume& volume, const volume_id& as) {
   std::unique_lock lock{mutex_};
   if (volume->id.kind == hidden_kind) return {};
   if (!as.name.empty() && (volume->id != as || !is_made_by(volume->entry, as.maker))) return {};
@@ -208,14 +208,14 @@ outcome<void> volume_index::hide(const held_volume& volume, const volume_id& as)
   return catalog_.sync(kind);
 }
 
-void volume_index::set_title(const held_volume& volume, part_name title) {
+void catalog_index::set_title(const held_volume& volume, part_name title) {
   std::lock_guard lock{mutex_};
   volume->title = std::move(title);
   misnamed_.insert(key_of(volume->id));
   has_work_ = true;
 }
 
-std::vector<std::pair<held_volume, part_name>> volume_index::take_misnamed() {
+std::vector<std::pair<held_volume, part_name>> catalog_index::take_misnamed() {
   std::lock_guard lock{mutex_};
   has_work_ = false;
   std::vector<std::pair<held_volume, part_name>> out;
@@ -230,12 +230,12 @@ std::vector<std::pair<held_volume, part_name>> volume_index::take_misnamed() {
   return out;
 }
 
-void volume_index::postpone_name(const held_volume& volume) {
+void catalog_index::postpone_name(const held_volume& volume) {
   std::lock_guard lock{mutex_};
   misnamed_.insert(key_of(volume->id));
 }
 
-std::vector<std::shared_ptr<managed_volume>> volume_index::trash() const {
+std::vector<std::shared_ptr<managed_volume>> catalog_index::trash() const {
   std::lock_guard lock{mutex_};
   std::vector<volume_ptr> out;
   for (auto at = volumes_.lower_bound({hidden_kind, ""}); at != volumes_.end() && at->first.first == hidden_kind; ++at)
@@ -246,13 +246,13 @@ std::vector<std::shared_ptr<managed_volume>> volume_index::trash() const {
   return out;
 }
 
-bool volume_index::is_shared(const std::string& handle) const {
+bool catalog_index::is_shared(const std::string& handle) const {
   std::lock_guard lock{mutex_};
   auto at = references_.find(handle);
   return at != references_.end() && at->second > 1;
 }
 
-outcome<void> volume_index::forget(const std::shared_ptr<managed_volume>& volume) {
+outcome<void> catalog_index::forget(const std::shared_ptr<managed_volume>& volume) {
   std::lock_guard lock{mutex_};
   TRY(catalog_.remove(volume->id));
   count_parts(volume->entry, -1);
@@ -260,12 +260,12 @@ outcome<void> volume_index::forget(const std::shared_ptr<managed_volume>& volume
   return {};
 }
 
-bool volume_index::has_work() const {
+bool catalog_index::has_work() const {
   std::lock_guard lock{mutex_};
   return has_work_;
 }
 
-std::vector<held_volume> volume_index::all() const {
+std::vector<held_volume> catalog_index::all() const {
   std::lock_guard lock{mutex_};
   std::vector<held_volume> out;
   out.reserve(volumes_.size());
