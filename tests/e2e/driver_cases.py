@@ -241,7 +241,7 @@ class DriverCases(Api):
         self.assert_disks(f"{VOLUMES}/{self.volume('block', size='16MiB')}", bytes(16 * MIB))
 
     def test_a_custom_volume_is_shared_restored_copied_and_exported(self):
-        volume = self.volume(size="64MiB")
+        volume = self.volume()
         first, second = self.create(start=True), self.create()
         for name in (first, second):
             self.attach(name, volume)

@@ -19,7 +19,8 @@ constexpr const char* lvm_settings = "devices{scan_lvs=0} backup{archive=0} "
 
 // Without `disks`, all disks of the host.
 outcome<std::string> run_lvm(std::vector<std::string> words, const std::vector<std::string>& disks, int lock = -1) {
-  words.insert(words.begin() + 1, {"--config", lvm_settings, disks.empty() ? "--devicesfile" : "--devices", joined(disks, ",")});
+  words.insert(words.begin() + 1,
+               {"--config", lvm_settings, disks.empty() ? "--devicesfile" : "--devices", joined(disks, ",")});
   words.insert(words.begin(), "lvm");
   return run_program(std::move(words), {lock});
 }
@@ -140,7 +141,8 @@ outcome<void> volume_group::change(std::vector<std::string> words) {
 }
 
 outcome<std::vector<logical_volume>> volume_group::volumes() {
-  auto rows = TRY(rows_of(run(report("lvs", "lv_name,lv_size,lv_layout,origin,pool_lv,lv_tags,lv_attr", name())), "lv"));
+  auto rows =
+      TRY(rows_of(run(report("lvs", "lv_name,lv_size,lv_layout,origin,pool_lv,lv_tags,lv_attr", name())), "lv"));
   std::vector<logical_volume> out;
   out.reserve(rows.size());
   for (auto& row : rows) {
@@ -153,7 +155,7 @@ outcome<std::vector<logical_volume>> volume_group::volumes() {
   return out;
 }
 
-outcome<group_facts> volume_group::facts() {
+outcome<volume_group_facts> volume_group::facts() {
   auto read = [&] { return rows_of(run(report("vgs", "vg_size,vg_free,vg_tags,vg_missing_pv_count", name())), "vg"); };
   auto rows = TRY(read());
   if (!rows.empty() && number_at(rows.front(), "vg_missing_pv_count") > 0) {
@@ -161,7 +163,7 @@ outcome<group_facts> volume_group::facts() {
     rows = TRY(read());
   }
   if (rows.empty()) return fail(fault::wrong_state, "The volume group " + name() + " is missing");
-  return group_facts{number_at(rows[0], "vg_size"), number_at(rows[0], "vg_free"), words_of(rows[0]["vg_tags"])};
+  return volume_group_facts{number_at(rows[0], "vg_size"), number_at(rows[0], "vg_free"), words_of(rows[0]["vg_tags"])};
 }
 
 outcome<mapped_device> volume_group::activate(const std::string& volume) {

@@ -21,7 +21,7 @@ struct logical_volume {
   std::string tag(std::string_view prefix) const;
 };
 
-struct group_facts {
+struct volume_group_facts {
   uint64_t bytes = 0, free = 0;
   std::vector<std::string> tags;
 };
@@ -48,7 +48,7 @@ public:
   outcome<std::string> run(std::vector<std::string> words);
   outcome<void> change(std::vector<std::string> words);
   outcome<std::vector<logical_volume>> volumes();
-  outcome<group_facts> facts();
+  outcome<volume_group_facts> facts();
   /// Activates it unless it is active.
   outcome<mapped_device> activate(const std::string& volume);
 

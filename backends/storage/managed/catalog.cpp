@@ -13,21 +13,24 @@
 namespace troupe {
 namespace {
 
-constexpr const char* catalog_kinds[] = {"containers", "virtual-machines", "snapshots", "images",
-                                         "custom",     "disks",            hidden_kind};
+constexpr const char* catalog_kinds[] = {"containers", "virtual-machines", "snapshots", "images", "custom",
+                                         "disks",      hidden_kind};
 
-constexpr std::pair<const char*, std::string catalog_entry::*> entry_texts[] = {
-    {"key", &catalog_entry::key},   {"maker", &catalog_entry::maker},             {"files", &catalog_entry::files},
-    {"disk", &catalog_entry::disk}, {"file_system", &catalog_entry::file_system},
+constexpr std::pair<const char*, std::string volume_entry::*> entry_texts[] = {
+    {"key", &volume_entry::key},
+    {"maker", &volume_entry::maker},
+    {"files", &volume_entry::files},
+    {"disk", &volume_entry::disk},
+    {"file_system", &volume_entry::file_system},
 };
-constexpr std::pair<const char*, bool catalog_entry::*> entry_flags[] = {
-    {"iso", &catalog_entry::is_iso},
-    {"frozen", &catalog_entry::is_frozen},
-    {"pending", &catalog_entry::is_pending},
-    {"needs_uuid", &catalog_entry::needs_uuid},
+constexpr std::pair<const char*, bool volume_entry::*> entry_flags[] = {
+    {"iso", &volume_entry::is_iso},
+    {"frozen", &volume_entry::is_frozen},
+    {"pending", &volume_entry::is_pending},
+    {"needs_uuid", &volume_entry::needs_uuid},
 };
 
-std::string entry_text(const catalog_entry& entry) {
+std::string entry_text(const volume_entry& entry) {
   nlohmann::json out{{"size", entry.size}};
   for (auto& [name, field] : entry_texts)
     if (!(entry.*field).empty()) out[name] = entry.*field;
@@ -39,9 +42,9 @@ std::string entry_text(const catalog_entry& entry) {
   return out.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
-std::optional<catalog_entry> parse_entry(const std::string& text) try {
+std::optional<volume_entry> parse_entry(const std::string& text) try {
   auto in = nlohmann::json::parse(text);
-  catalog_entry out;
+  volume_entry out;
   for (auto& [name, field] : entry_texts) out.*field = in.value(name, "");
   for (auto& [name, field] : entry_flags) out.*field = in.value(name, false);
   out.size = in.value("size", uint64_t{0});
@@ -61,7 +64,7 @@ std::string link_text(const std::string& path) {
 
 } // namespace
 
-std::vector<std::string> catalog_entry::parts() const {
+std::vector<std::string> volume_entry::parts() const {
   std::vector<std::string> out{files, disk};
   out.insert(out.end(), others.begin(), others.end());
   std::erase(out, std::string{});
@@ -79,8 +82,8 @@ outcome<void> catalog::create(std::string_view pool_uuid) const {
 
 std::string catalog::pool_uuid() const { return link_text(directory_ + "/uuid"); }
 
-outcome<std::vector<std::pair<volume_id, catalog_entry>>> catalog::read() const {
-  std::vector<std::pair<volume_id, catalog_entry>> out;
+outcome<std::vector<std::pair<volume_id, volume_entry>>> catalog::read() const {
+  std::vector<std::pair<volume_id, volume_entry>> out;
   for (auto* kind : catalog_kinds) {
     auto names = TRY(read_names(directory_ + '/' + kind));
     for (auto& name : names) {
@@ -94,7 +97,7 @@ outcome<std::vector<std::pair<volume_id, catalog_entry>>> catalog::read() const 
   return out;
 }
 
-outcome<void> catalog::write(const volume_id& id, const catalog_entry& entry) const {
+outcome<void> catalog::write(const volume_id& id, const volume_entry& entry) const {
   auto fresh = path_of({id.kind, ".new"});
   auto text = entry_text(entry);
   int made = symlink(text.c_str(), fresh.c_str());

@@ -8,14 +8,14 @@ namespace troupe {
 inline constexpr const char* hidden_kind = "trash";
 
 /// What a managed pool records of a volume.
-struct catalog_entry {
+struct volume_entry {
   std::string key; // a UUID that stays when the volume is renamed
   std::string maker = {};
-  std::string files = {}, disk = {}; // handles of its parts
+  std::string files = {}, disk = {};    // handles of its parts
   std::vector<std::string> others = {}; // more parts that are deleted with it
   std::string file_system = {};         // on `files`; empty: that part is a file system itself
   config_map options = {};
-  uint64_t size = 0; // the limit or size that `files` was last given
+  uint64_t size = 0;                     // the limit or size that `files` was last given
   std::optional<std::string> idmap = {}; // see root_mount
   bool is_iso = false;
   bool is_frozen = false;  // a snapshot, or a sealed image
@@ -39,8 +39,8 @@ public:
   /// Empty: no catalog is there.
   std::string pool_uuid() const;
 
-  outcome<std::vector<std::pair<volume_id, catalog_entry>>> read() const;
-  outcome<void> write(const volume_id& id, const catalog_entry& entry) const;
+  outcome<std::vector<std::pair<volume_id, volume_entry>>> read() const;
+  outcome<void> write(const volume_id& id, const volume_entry& entry) const;
   outcome<void> move(const volume_id& from, const volume_id& to) const;
   outcome<void> remove(const volume_id& id) const;
   /// Makes the changes of that kind's entries durable.

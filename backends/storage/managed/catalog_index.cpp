@@ -15,7 +15,7 @@ tl::unexpected<error> name_is_taken(const volume_id& id) {
   return fail(fault::already_exists, words_for(id) + " already exists");
 }
 
-bool is_made_by(const catalog_entry& entry, const std::string& maker) {
+bool is_made_by(const volume_entry& entry, const std::string& maker) {
   return maker.empty() || maker == entry.maker || (maker == nobody && entry.maker.empty());
 }
 
@@ -32,12 +32,12 @@ catalog_index::volume_ptr catalog_index::lookup(const volume_id& id) const {
   return at == volumes_.end() ? nullptr : at->second;
 }
 
-void catalog_index::count_parts(const catalog_entry& entry, int by) {
+void catalog_index::count_parts(const volume_entry& entry, int by) {
   for (auto& handle : entry.parts())
     if ((references_[handle] += by) == 0) references_.erase(handle);
 }
 
-catalog_index::volume_ptr catalog_index::insert(const volume_id& id, catalog_entry entry) {
+catalog_index::volume_ptr catalog_index::insert(const volume_id& id, volume_entry entry) {
   auto volume = std::make_shared<managed_volume>();
   count_parts(entry, 1);
   volume->id = {id.kind, id.name};
@@ -118,7 +118,7 @@ outcome<bool> catalog_index::is_made(const volume_id& id) const {
   return volume != nullptr;
 }
 
-catalog_entry catalog_index::entry_of(const held_volume& volume) const {
+volume_entry catalog_index::entry_of(const held_volume& volume) const {
   std::lock_guard lock{mutex_};
   return volume->entry;
 }
@@ -128,7 +128,7 @@ volume_id catalog_index::id_of(const held_volume& volume) const {
   return volume->id;
 }
 
-outcome<held_volume> catalog_index::add(const volume_id& id, catalog_entry entry, bool sync) {
+outcome<held_volume> catalog_index::add(const volume_id& id, volume_entry entry, bool sync) {
   TRY(require_loaded());
   std::unique_lock lock{mutex_};
   if (lookup(id)) return name_is_taken(id);
@@ -143,7 +143,7 @@ outcome<held_volume> catalog_index::add(const volume_id& id, catalog_entry entry
   return tl::unexpected{synced.error()};
 }
 
-outcome<held_volume> catalog_index::add_hidden(catalog_entry entry) {
+outcome<held_volume> catalog_index::add_hidden(volume_entry entry) {
   volume_id id{hidden_kind, entry.key};
   return add(id, std::move(entry));
 }
@@ -158,7 +158,7 @@ outcome<void> catalog_index::confirm(const held_volume& volume) {
   return catalog_.write(volume->id, volume->entry);
 }
 
-outcome<void> catalog_index::update(const held_volume& volume, const std::function<void(catalog_entry&)>& change) {
+outcome<void> catalog_index::update(const held_volume& volume, const std::function<void(volume_entry&)>& change) {
   std::unique_lock lock{mutex_};
   auto entry = volume->entry;
   change(entry);

@@ -14,7 +14,7 @@ namespace troupe {
 struct managed_volume : std::enable_shared_from_this<managed_volume> {
   // Guarded by the index.
   volume_id id;
-  catalog_entry entry;
+  volume_entry entry;
   bool is_visible = true; // false while its parts are being cloned
   part_name title = {};   // of a snapshot
 
@@ -55,14 +55,14 @@ public:
   outcome<held_volume> require(const volume_id& id) const;
   /// Whether it exists; `already_exists` if it is another maker's.
   outcome<bool> is_made(const volume_id& id) const;
-  catalog_entry entry_of(const held_volume& volume) const;
+  volume_entry entry_of(const held_volume& volume) const;
   volume_id id_of(const held_volume& volume) const;
 
   /// Adds a volume; `already_exists` if the name is taken. A pending one stays invisible until `confirm`.
-  outcome<held_volume> add(const volume_id& id, catalog_entry entry, bool sync = true);
-  outcome<held_volume> add_hidden(catalog_entry entry);
+  outcome<held_volume> add(const volume_id& id, volume_entry entry, bool sync = true);
+  outcome<held_volume> add_hidden(volume_entry entry);
   outcome<void> confirm(const held_volume& volume);
-  outcome<void> update(const held_volume& volume, const std::function<void(catalog_entry&)>& change);
+  outcome<void> update(const held_volume& volume, const std::function<void(volume_entry&)>& change);
   outcome<void> rename(const volume_id& from, const volume_id& to);
   /// With a name in `as`: only if the volume still has that name and maker.
   outcome<void> hide(const held_volume& volume, const volume_id& as = {});
@@ -88,8 +88,8 @@ private:
   static key key_of(const volume_id& id) { return {id.kind, id.name}; }
   static held_volume hold(const volume_ptr& volume);
   volume_ptr lookup(const volume_id& id) const;
-  void count_parts(const catalog_entry& entry, int by);
-  volume_ptr insert(const volume_id& id, catalog_entry entry);
+  void count_parts(const volume_entry& entry, int by);
+  volume_ptr insert(const volume_id& id, volume_entry entry);
   outcome<void> move(const volume_ptr& volume, const volume_id& to);
 
   const std::string pool_;

@@ -48,7 +48,7 @@ void remove_stale_mounts(managed_pool& pool);
 // ---- volume_creation.cpp
 
 /// A key and the handles for a volume with the same parts as `like`.
-catalog_entry entry_like(const catalog_entry& like);
+volume_entry entry_like(const volume_entry& like);
 /// The pool's defaults of the driver's keys, overlaid by `own`.
 config_map options_with_defaults(const managed_pool& pool, const config_map& own);
 outcome<new_volume_ptr> begin_managed(const managed_pool_ptr& pool, const volume_id& id, const volume_request& request);

@@ -20,9 +20,10 @@ outcome<uint64_t> bytes_used_at(const std::string& path) {
   return space_at(path).map([](auto facts) { return uint64_t{facts.f_blocks - facts.f_bfree} * facts.f_frsize; });
 }
 
-outcome<void> resize_disk(managed_pool& pool, const catalog_entry& entry, uint64_t bytes) {
+outcome<void> resize_disk(managed_pool& pool, const volume_entry& entry, uint64_t bytes) {
   auto now = TRY(pool.store->size_of(entry.disk));
-  if (bytes > now) return pool.store->resize({.handle = entry.disk, .is_block = true, .bytes = bytes, .options = entry.options});
+  if (bytes > now)
+    return pool.store->resize({.handle = entry.disk, .is_block = true, .bytes = bytes, .options = entry.options});
   if (bytes + pool.store->abilities().size_step > now) return {};
   return fail(fault::invalid, "A disk cannot shrink: it has " + std::to_string(now) + " bytes, and " +
                                   std::to_string(bytes) + " were requested");
@@ -34,7 +35,7 @@ outcome<void> grow_files(const managed_pool_ptr& pool, const held_volume& volume
     TRY(pool->store->resize({.handle = entry.files, .is_block = true, .bytes = bytes, .options = entry.options}));
   auto root = TRY(use_volume(pool, volume));
   TRY(grow_file_system(entry.file_system, root.path, TRY(pool->store->size_of(entry.files))));
-  return pool->index.update(volume, [&](catalog_entry& now) { now.size = bytes; });
+  return pool->index.update(volume, [&](volume_entry& now) { now.size = bytes; });
 }
 
 outcome<void> resize_files(const managed_pool_ptr& pool, const held_volume& volume, uint64_t bytes) {
@@ -118,7 +119,9 @@ std::string managed_driver::maker_of(const volume_id& id) const {
   return maker.empty() ? std::string{nobody} : maker;
 }
 
-outcome<root_mount> managed_driver::use(const volume_id& id) { return use_volume(pool_, TRY(pool_->index.require(id))); }
+outcome<root_mount> managed_driver::use(const volume_id& id) {
+  return use_volume(pool_, TRY(pool_->index.require(id)));
+}
 
 outcome<root_mount> managed_driver::use_copy(const volume_id& id) {
   auto volume = TRY(pool_->index.require(id));
@@ -134,7 +137,7 @@ outcome<void> managed_driver::limit_volume(const volume_id& id, uint64_t bytes) 
   if (is_block) return resize_files(pool_, volume, bytes);
   if (bytes == entry.size) return {};
   TRY(pool_->store->resize({.handle = entry.files, .bytes = bytes, .options = entry.options}));
-  return pool_->index.update(volume, [&](catalog_entry& now) { now.size = bytes; });
+  return pool_->index.update(volume, [&](volume_entry& now) { now.size = bytes; });
 }
 
 outcome<void> managed_driver::configure_volume(const volume_id& id, const config_map& options) {
@@ -152,7 +155,7 @@ outcome<void> managed_driver::configure_volume(const volume_id& id, const config
   auto& handle = entry.disk.empty() ? entry.files : entry.disk;
   auto bytes = is_block ? TRY(pool_->store->size_of(handle)) : entry.size;
   TRY(pool_->store->resize({.handle = handle, .is_block = is_block, .bytes = bytes, .options = wanted}));
-  return pool_->index.update(volume, [&](catalog_entry& now) { now.options = wanted; });
+  return pool_->index.update(volume, [&](volume_entry& now) { now.options = wanted; });
 }
 
 outcome<void> managed_driver::reserve_files(const volume_id& id, uint64_t bytes) {

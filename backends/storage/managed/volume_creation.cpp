@@ -30,13 +30,13 @@ std::string lxd_kind_of(const volume_id& id, bool is_vm) {
   return id.kind == "disks" ? "custom" : id.kind;
 }
 
-part_name first_name(const volume_id& id, const catalog_entry& entry) {
+part_name first_name(const volume_id& id, const volume_entry& entry) {
   bool is_unnamed = is_snapshot_volume(id) || id.kind == hidden_kind;
   return {lxd_kind_of(id, !entry.disk.empty()), is_unnamed ? "" : id.name, "", entry.is_iso};
 }
 
 // The parts of `to`, each derived from the same part of `from`.
-std::vector<part_request> derived_parts(const catalog_entry& from, const catalog_entry& to, const part_name& name) {
+std::vector<part_request> derived_parts(const volume_entry& from, const volume_entry& to, const part_name& name) {
   std::vector<part_request> out;
   bool is_block = !to.file_system.empty();
   if (!to.files.empty()) out.push_back({to.files, name, from.files, is_block, is_block ? 0 : to.size, to.options});
@@ -44,7 +44,7 @@ std::vector<part_request> derived_parts(const catalog_entry& from, const catalog
   return out;
 }
 
-outcome<void> snapshot_into(managed_pool& pool, const held_volume& source, const catalog_entry& to,
+outcome<void> snapshot_into(managed_pool& pool, const held_volume& source, const volume_entry& to,
                             const part_name& name) {
   std::lock_guard lock{source->attaching};
   auto from = pool.index.entry_of(source);
@@ -53,7 +53,7 @@ outcome<void> snapshot_into(managed_pool& pool, const held_volume& source, const
   return pool.store->snapshot_parts(derived_parts(from, to, name));
 }
 
-outcome<void> clone_into(const managed_pool_ptr& pool, const held_volume& source, const catalog_entry& to,
+outcome<void> clone_into(const managed_pool_ptr& pool, const held_volume& source, const volume_entry& to,
                          const part_name& name) {
   bool needs_snapshot = pool->store->abilities().shares_snapshots && !pool->index.entry_of(source).is_frozen;
   auto origin = needs_snapshot ? TRY(temporary_snapshot(pool, source)) : source;
@@ -73,7 +73,7 @@ public:
   new_managed_volume(const new_managed_volume&) = delete;
   ~new_managed_volume() override { detach(); }
 
-  outcome<void> start_empty(catalog_entry entry, bool has_files) {
+  outcome<void> start_empty(volume_entry entry, bool has_files) {
     if (has_files) entry.files = entry.key;
     staged_ = TRY(pool_->index.add_hidden(entry));
     if (!has_files) return {};
@@ -86,7 +86,7 @@ public:
     return fail_errno(errno, "Cannot set the mode of " + directory_);
   }
 
-  outcome<void> start_as_clone(const held_volume& source, catalog_entry entry) {
+  outcome<void> start_as_clone(const held_volume& source, volume_entry entry) {
     auto idmap = std::exchange(entry.idmap, std::nullopt);
     staged_ = TRY(pool_->index.add_hidden(entry));
     TRY(clone_into(pool_, source, entry, first_name(id_, entry)));
@@ -134,7 +134,7 @@ public:
   }
 
 private:
-  outcome<void> format(const catalog_entry& entry) {
+  outcome<void> format(const volume_entry& entry) {
     auto part = TRY(pool_->store->attach(entry.files));
     auto formatted = lock_for_change(pool_->place).and_then([&](const unique_fd& lock) {
       return create_file_system(entry.file_system, part.source, pool_->store->abilities().is_sparse, lock.get());
@@ -164,7 +164,7 @@ using staged_ptr = std::unique_ptr<new_managed_volume>;
 
 // `options` are complete.
 outcome<staged_ptr> begin_empty(const managed_pool_ptr& pool, const volume_id& id, const volume_request& request) {
-  catalog_entry entry{.key = make_uuid_v4(), .options = request.options, .is_iso = request.is_iso};
+  volume_entry entry{.key = make_uuid_v4(), .options = request.options, .is_iso = request.is_iso};
   bool is_vm = request.is_vm || id.kind == "virtual-machines";
   auto layout = entry.options;
   if (is_vm) layout.erase("zfs.block_mode");
@@ -184,7 +184,7 @@ outcome<staged_ptr> begin_empty(const managed_pool_ptr& pool, const volume_id& i
 }
 
 // Whether a writable clone of `from` can have these options and that size.
-bool can_clone(const managed_pool& pool, const catalog_entry& from, const volume_request& request) {
+bool can_clone(const managed_pool& pool, const volume_entry& from, const volume_request& request) {
   auto abilities = pool.store->abilities();
   bool is_smaller = !from.file_system.empty() && from.disk.empty() && request.size > 0 &&
                     request.size + abilities.size_step <= from.size;
@@ -212,8 +212,8 @@ outcome<staged_ptr> begin_copy(const managed_pool_ptr& pool, const held_volume& 
 }
 
 // The entry comes first, so that one sync and one call of the store are all it takes.
-outcome<void> add_derived(const managed_pool_ptr& pool, const volume_id& target, catalog_entry entry,
-                          const part_name& title, const std::function<outcome<void>(const catalog_entry&)>& derive) {
+outcome<void> add_derived(const managed_pool_ptr& pool, const volume_id& target, volume_entry entry,
+                          const part_name& title, const std::function<outcome<void>(const volume_entry&)>& derive) {
   entry.is_pending = true;
   auto volume = TRY(pool->index.add(target, entry));
   if (!title.snapshot.empty()) pool->index.set_title(volume, title);
@@ -240,7 +240,7 @@ outcome<void> take_snapshot(const managed_pool_ptr& pool, const held_volume& sou
 
 } // namespace
 
-catalog_entry entry_like(const catalog_entry& like) {
+volume_entry entry_like(const volume_entry& like) {
   auto out = like;
   out.key = make_uuid_v4();
   if (!out.files.empty()) out.files = out.key;
@@ -274,13 +274,13 @@ outcome<void> freeze_volume(const managed_pool_ptr& pool, const held_volume& vol
     auto snapshot = TRY(temporary_snapshot(pool, volume));
     frozen = pool->index.entry_of(snapshot);
     frozen.others = from.parts();
-    return pool->index.update(volume, [&](catalog_entry& now) {
+    return pool->index.update(volume, [&](volume_entry& now) {
       frozen.key = now.key;
       frozen.maker = now.maker;
       now = frozen;
     });
   }
-  return pool->index.update(volume, [](catalog_entry& now) { now.is_frozen = true; });
+  return pool->index.update(volume, [](volume_entry& now) { now.is_frozen = true; });
 }
 
 outcome<new_volume_ptr> begin_managed(const managed_pool_ptr& pool, const volume_id& id, const volume_request& wanted) {
@@ -345,9 +345,9 @@ outcome<void> shrink_files(const managed_pool_ptr& pool, const held_volume& volu
   detach_volume(*pool, *volume);
   auto staged = TRY(std::move(copy));
   // The hidden entry lists both parts, and so deletes the one that the volume does not end up with.
-  TRY(pool->index.update(staged->staged(), [&](catalog_entry& now) { now.others = {from.files}; }));
+  TRY(pool->index.update(staged->staged(), [&](volume_entry& now) { now.others = {from.files}; }));
   auto smaller = pool->index.entry_of(staged->staged());
-  return pool->index.update(volume, [&](catalog_entry& now) {
+  return pool->index.update(volume, [&](volume_entry& now) {
     now.files = smaller.files;
     now.size = smaller.size;
     now.needs_uuid = false;

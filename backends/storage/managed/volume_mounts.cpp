@@ -20,7 +20,7 @@ void free_mount_point(const std::string& path) {
   rmdir(path.c_str());
 }
 
-outcome<std::string> mount_files(managed_pool& pool, const held_volume& volume, const catalog_entry& entry) {
+outcome<std::string> mount_files(managed_pool& pool, const held_volume& volume, const volume_entry& entry) {
   auto& source = volume->files->source;
   if (entry.needs_uuid) {
     TRY(renew_btrfs_uuid(source));

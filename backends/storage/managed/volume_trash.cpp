@@ -43,7 +43,7 @@ outcome<void> remove_hidden(managed_pool& pool, bool patient) {
 }
 
 // A sealed image on ZFS is the snapshot @readonly of the datasets that it was unpacked into.
-outcome<bool> rename_parts(managed_pool& pool, const catalog_entry& entry, part_name name) {
+outcome<bool> rename_parts(managed_pool& pool, const volume_entry& entry, part_name name) {
   bool is_named = true;
   for (auto& handle : entry.others) is_named &= TRY(pool.store->rename(handle, name));
   for (auto& handle : {entry.files, entry.disk})

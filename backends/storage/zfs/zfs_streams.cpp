@@ -123,7 +123,7 @@ public:
 
 private:
   outcome<void> begin() {
-    catalog_entry like{.options = options_with_defaults(*pool_, what_.options)};
+    volume_entry like{.options = options_with_defaults(*pool_, what_.options)};
     like.options.erase("zfs.block_mode");
     like.files = what_.kind == backup_kind::disk ? "" : "files";
     like.disk = layout_of(what_.kind).has_disk ? "disk" : "";

@@ -1,0 +1,31 @@
+"""The drivers zfs and lvm on a kernel that has them. storage_test.py runs this inside the emulated host."""
+
+import unittest
+
+from driver_cases import DriverCases, QuotaCases, StreamCases
+from troupe_e2e import DaemonTest
+
+
+class OnZfs(DriverCases, QuotaCases, StreamCases, DaemonTest):
+    driver = "zfs"
+
+
+class OnThinLvm(DriverCases, QuotaCases, DaemonTest):
+    driver = "lvm"
+    volume_size = "256MiB"
+    pool_config = f"{{size: 2GiB, volume.size: {volume_size}}}"
+
+
+class OnThickLvm(OnThinLvm):
+    volume_size = "64MiB"
+    pool_config = f"{{size: 4GiB, lvm.use_thinpool: 'false', volume.size: {volume_size}}}"
+
+
+class OnZvols(DriverCases, QuotaCases, DaemonTest):
+    driver = "zfs"
+    volume_size = "256MiB"
+    pool_config = f"{{size: 2GiB, volume.zfs.block_mode: 'true', volume.size: {volume_size}}}"
+
+
+if __name__ == "__main__":
+    unittest.main()
