@@ -52,11 +52,12 @@ foreach(script ${scripts})
   troupe_script(${name} ${script})
 endforeach()
 # In an emulated Debian host. All but the smoke test are left to ./dev test --all.
-foreach(name smoke kvm kernel_features)
+foreach(name smoke kvm kernel_features storage)
   troupe_script(host_${name}_test ${CMAKE_CURRENT_SOURCE_DIR}/host/${name}_test.py)
 endforeach()
 set_tests_properties(e2e_host_smoke_test PROPERTIES TIMEOUT 2400 RUN_SERIAL TRUE)
 set_tests_properties(e2e_host_kvm_test e2e_host_kernel_features_test PROPERTIES TIMEOUT 5400 RUN_SERIAL TRUE LABELS long)
+set_tests_properties(e2e_host_storage_test PROPERTIES TIMEOUT 21600 RUN_SERIAL TRUE LABELS long)
 # Hundreds of kills, in parts.
 foreach(part RANGE 1 4)
   troupe_script(saga_kill_test_${part} ${CMAKE_CURRENT_SOURCE_DIR}/fault/saga_kill_test.py TROUPE_PART=${part}/4)

@@ -283,7 +283,7 @@ class DriverCases(Api):
         database = self.daemon.dir / "database"
         database.rename(database.with_name("kept"))
         try:
-            self.daemon.start().troupe("recover", "--yes")
+            self.daemon.start().troupe("recover", "--auto")
             self.assertEqual(self.daemon.get(f"{VOLUMES}/{volume}")["content_type"], "block")
             self.assertEqual(self.read(name), "now")
             self.assertEqual(self.daemon.get(f"{INSTANCES}/{name}/snapshots"), [f"{INSTANCES}/{name}/snapshots/one"])

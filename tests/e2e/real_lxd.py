@@ -8,6 +8,9 @@ import subprocess
 from troupe_e2e import run
 
 READY_SECONDS = 90
+# The names of a zpool and a volume group are global, and Troupe's pool "default" has that name.
+POOL_CONFIGS = {"dir": "{}", "btrfs": "{size: 2GiB}", "zfs": "{size: 2GiB, zfs.pool_name: lxd}",
+                "lvm": "{size: 2GiB, lvm.vg_name: lxd, volume.size: 256MiB}"}
 
 
 class Lxd:
@@ -42,8 +45,7 @@ class Lxd:
         return True
 
     def preseed(self):
-        size = "" if self.driver == "dir" else ", config: {size: 2GiB}"
-        text = f"storage_pools:\n- {{name: default, driver: {self.driver}{size}}}\n"
+        text = f"storage_pools:\n- {{name: default, driver: {self.driver}, config: {POOL_CONFIGS[self.driver]}}}\n"
         card = ""
         if self.bridge:
             text += (f"networks:\n- name: {self.bridge}\n  type: bridge\n"
@@ -54,12 +56,21 @@ class Lxd:
     def lxc(self, *args, **more):
         return run("lxc", *args, env=self.env, **more)
 
+    def delete_pool(self):
+        for row in self.lxc("storage", "volume", "list", "default", "-c", "tn", "-f", "csv", check=False).stdout.splitlines():
+            if row.startswith("custom,"):
+                self.lxc("storage", "volume", "delete", "default", row.split(",")[1], check=False)
+        self.lxc("profile", "device", "remove", "default", "root", check=False)
+        self.lxc("storage", "delete", "default", check=False)
+
     def close(self):
         for name in self.lxc("list", "-c", "n", "-f", "csv", check=False).stdout.split():
             self.lxc("delete", "-f", name, check=False)
         if self.bridge:
             self.lxc("profile", "device", "remove", "default", "eth0", check=False)
             self.lxc("network", "delete", self.bridge, check=False)
+        if self.driver in ("zfs", "lvm"):
+            self.delete_pool()
         self.process.terminate()
         try:
             self.process.wait(60)

@@ -42,6 +42,7 @@ class RealHostTest(unittest.TestCase):
     """The cases of a class share `host`."""
 
     cpus = 2
+    variant = "plain"  # see host_image
 
     @classmethod
     def prepare(cls, daemon, work, payload):
@@ -59,7 +60,7 @@ class RealHostTest(unittest.TestCase):
             packages = [next((payload / "packages").glob(f"{name}_*.deb")) for name in PACKAGES]
             cls._fill(work, payload)
         with timed("the host's disk"):
-            image = host_image(set().union(*map(dependencies, packages)))
+            image = host_image(set().union(*map(dependencies, packages)), cls.variant)
         with timed("boot"):
             cls.host = EmulatedHost(image, payload, work, cls.cpus)
             cls.addClassCleanup(cls.host.close)
@@ -74,7 +75,7 @@ class RealHostTest(unittest.TestCase):
             cls.prepare(daemon.start(), work, payload)
         finally:
             daemon.close()
-        for directory in ("tests/e2e", "tests/host", "docs"):
+        for directory in ("tests/e2e", "tests/fault", "tests/bench", "tests/host", "docs"):
             shutil.copytree(ROOT / directory, payload / directory, ignore=shutil.ignore_patterns("node_modules", "__pycache__", "pictures"))
         for directory in ("bin", "test-images"):
             (payload / "build" / directory).mkdir(parents=True, exist_ok=True)

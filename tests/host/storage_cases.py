@@ -3,6 +3,7 @@
 import unittest
 
 from driver_cases import DriverCases, QuotaCases, StreamCases
+from shifted_cases import AttributeCases, RootCases, VolumeKeyCases
 from troupe_e2e import DaemonTest
 
 
@@ -25,6 +26,17 @@ class OnZvols(DriverCases, QuotaCases, DaemonTest):
     driver = "zfs"
     volume_size = "256MiB"
     pool_config = f"{{size: 2GiB, volume.zfs.block_mode: 'true', volume.size: {volume_size}}}"
+
+
+class ShiftedOnZfs(RootCases, AttributeCases, VolumeKeyCases, DaemonTest):
+    """For ZFS before 2.2."""
+
+    driver = "dir"
+    pool = "shifted"
+
+    @classmethod
+    def furnish(cls):
+        cls.daemon.lxc("storage", "create", cls.pool, "zfs", "size=2GiB")
 
 
 if __name__ == "__main__":

@@ -171,9 +171,10 @@ void lvm_store::detach(attached_part part) {
 
 outcome<uint64_t> lvm_store::size_of(const std::string& handle) { return TRY(find_part(handle)).bytes; }
 
+// Unlike lvcreate, lvextend does not add the space of the snapshot's index to 100 %. It stops at what can be used.
 outcome<void> lvm_store::enlarge_snapshots(const std::string& handle) {
   for (auto& snapshot : snapshots_of(handle))
-    TRY(group_.change({"lvextend", "--extents", "100%ORIGIN", group_.path_of(snapshot.name)}));
+    TRY(group_.change({"lvextend", "--extents", "200%ORIGIN", group_.path_of(snapshot.name)}));
   return {};
 }
 

@@ -140,7 +140,7 @@ outcome<config_map> lvm_store::recognise(config_map config) {
 // A tenth of the group stays free, so that the metadata can grow.
 outcome<void> lvm_store::create_thin_pool(const config_map& config) {
   auto words = stripe_options(config, "volume.");
-  words.insert(words.begin(), {"lvcreate", "--yes", "--type", "thin-pool", "--zero", "y", "--errorwhenfull", "n", "--extents",
+  words.insert(words.begin(), {"lvcreate", "--yes", "--type", "thin-pool", "--zero", "y", "--extents",
                                "90%FREE", "--addtag", tag_of_pool(config), "--name", thin_pool_of(config), group_.name()});
   if (auto bytes = parse_size(get(config, "lvm.thinpool_metadata_size")).value_or(0); bytes > 0)
     words.insert(words.end(), {"--poolmetadatasize", std::to_string((bytes + 511) / 512) + 's'});

@@ -15,7 +15,7 @@ namespace {
 
 // Guests' disks are never scanned. The daemon enlarges thin pools itself, and an archive of each change would pile up.
 constexpr const char* lvm_settings = "devices{scan_lvs=0} backup{archive=0} "
-                                     "activation{monitoring=0 thin_pool_autoextend_threshold=100}";
+                                     "activation{monitoring=0 thin_pool_autoextend_threshold=100 error_when_full=0}";
 
 // Without `disks`, all disks of the host.
 outcome<std::string> run_lvm(std::vector<std::string> words, const std::vector<std::string>& disks, int lock = -1) {

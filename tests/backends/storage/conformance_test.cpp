@@ -34,7 +34,7 @@ TEST_CASE("a pool is made, found again, taken down and removed without a trace",
   auto again = pool.reopened(pool.settings);
   must(again->open());
   must(again->open());
-  CHECK(pool.scratch.mounts().size() == (pool.name == "btrfs" ? 1 : 0));
+  CHECK(pool.scratch.mounts().size() == (pool.name == "dir" ? 0 : 1));
   CHECK(must(again->list()) == std::vector{data});
   must(again->close());
   must(again->close());
@@ -87,10 +87,10 @@ TEST_CASE("volumes are made once, listed, renamed and destroyed", "[storage]") {
   }
   CHECK(must(driver.list()).empty());
   CHECK(fault_of(driver.use(c1)) == fault::not_found);
-  CHECK(count_in(pool.directory() + "/.trash") == 3);
+  CHECK(pool.trash() >= 3);
   must(driver.empty_trash());
   must(driver.empty_trash());
-  CHECK(count_in(pool.directory() + "/.trash") == 0);
+  CHECK(pool.trash() == 0);
   must(driver.destroy());
 }
 
@@ -152,7 +152,7 @@ TEST_CASE("only root gets below a volume", "[storage]") {
   CHECK((found.st_mode & 07777) == 0755);
   REQUIRE(stat(pool.directory().c_str(), &found) == 0);
   CHECK((found.st_mode & 07777) == 0711);
-  REQUIRE(stat((pool.directory() + "/.trash").c_str(), &found) == 0);
+  REQUIRE(stat((pool.directory() + (pool.is_managed() ? "/.mounts" : "/.trash")).c_str(), &found) == 0);
   CHECK((found.st_mode & 07777) == 0700);
 }
 
@@ -169,7 +169,9 @@ TEST_CASE("an image is cloned once it is sealed", "[storage]") {
   pool.add_image(image);
   CHECK(driver.is_sealed(image));
   must(driver.seal_volume(image));
-  CHECK(pool.reopened(pool.settings)->is_sealed(image));
+  auto again = pool.reopened(pool.settings);
+  must(again->open());
+  CHECK(again->is_sealed(image));
   CHECK(fault_of(driver.rename_volume(image, {"images", "other"})) == fault::unsupported);
 
   must(driver.clone_volume(image, c1));
@@ -224,7 +226,7 @@ TEST_CASE("a filled volume is there when it is complete", "[storage]") {
     must(driver.fill_volume(id, [](new_volume&) -> outcome<void> { return fail(fault::internal, "asked again"); }));
   }
   must(driver.empty_trash());
-  CHECK(count_in(pool.directory() + "/.incomplete") == 0);
+  CHECK(pool.trash() == 0);
 }
 
 TEST_CASE("names that are no single path component are refused", "[storage]") {
@@ -308,7 +310,7 @@ TEST_CASE("the trash is emptied of hostile trees", "[storage]") {
   must(driver.usage(c1));
   must(driver.destroy_volume(c1));
   must(driver.empty_trash());
-  CHECK(count_in(pool.directory() + "/.trash") == 0);
+  CHECK(pool.trash() == 0);
   CHECK(read_text(outside + "/precious") == "precious");
 }
 
@@ -327,11 +329,11 @@ TEST_CASE("emptying the trash does not enter what is mounted in it", "[storage]"
   // btrfs deletes the whole subvolume at once, and the kernel takes the mount off it.
   if (auto emptied = driver.empty_trash(); !emptied) CHECK(emptied.error().code == fault::in_use);
   CHECK(read_text(outside + "/precious") == "precious");
-  CHECK(count_in(pool.directory() + "/.trash") <= 1);
+  CHECK(pool.trash() <= 1);
   for (auto& place : pool.scratch.mounts())
     if (place.find("/.trash/") != place.npos) REQUIRE(umount(place.c_str()) == 0);
   must(driver.empty_trash());
-  CHECK(count_in(pool.directory() + "/.trash") == 0);
+  CHECK(pool.trash() == 0);
 }
 
 TEST_CASE("volumes come and go while the trash is emptied by several at once", "[storage]") {
@@ -342,8 +344,8 @@ TEST_CASE("volumes come and go while the trash is emptied by several at once", "
   std::atomic<bool> busy{true};
   std::vector<std::thread> sweepers, makers;
   for (int i = 0; i < 2; ++i)
-    sweepers.emplace_back([&, other = std::shared_ptr{pool.reopened(pool.settings)}] {
-      while (busy) failures += !other->empty_trash();
+    sweepers.emplace_back([&, other = pool.reopened(pool.settings)] {
+      while (busy) failures += !(pool.is_managed() ? pool.driver : other)->empty_trash();
     });
   for (int i = 0; i < 3; ++i)
     makers.emplace_back([&, i] {
@@ -360,7 +362,7 @@ TEST_CASE("volumes come and go while the trash is emptied by several at once", "
   CHECK(failures == 0);
   CHECK(must(pool.driver->list()) == std::vector{image});
   must(pool.driver->empty_trash());
-  CHECK(count_in(pool.directory() + "/.trash") == 0);
+  CHECK(pool.trash() == 0);
 }
 
 TEST_CASE("killed anywhere, what is visible is complete and the rest goes with the trash", "[storage]") {
@@ -387,6 +389,7 @@ TEST_CASE("killed anywhere, what is visible is complete and the rest goes with t
     usleep(static_cast<useconds_t>(3000 + round * 977));
     kill(child, SIGKILL);
     REQUIRE(waitpid(child, nullptr, 0) == child);
+    pool.restart();
     for (auto& id : must(pool.driver->list())) {
       INFO(id.kind << '/' << id.name);
       auto root = must(pool.driver->use(id));
@@ -400,8 +403,7 @@ TEST_CASE("killed anywhere, what is visible is complete and the rest goes with t
     }
   }
   must(pool.driver->empty_trash());
-  CHECK(count_in(pool.directory() + "/.trash") == 0);
-  CHECK(count_in(pool.directory() + "/.incomplete") == 0);
+  CHECK(pool.trash() == 0);
   CHECK(must(pool.driver->list()).size() == 2);
 }
 

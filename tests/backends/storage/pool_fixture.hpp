@@ -106,10 +106,12 @@ inline lent_place in(storage_driver& driver, const volume_id& id, std::string_vi
   return {lent, lent.written() + std::string{below}};
 }
 
-/// All that this host can use, and with them "loops" (tests/loops).
+/// Those that this host can use, and "loops" (tests/loops). Volume groups and zpools have host-wide names, so those
+/// drivers are tested in tests/host.
 inline std::vector<std::string> driver_names() {
   std::vector<std::string> names;
-  for (auto& [name, version] : supported_storage_drivers()) names.push_back(name);
+  for (auto& [name, version] : supported_storage_drivers())
+    if (name != "lvm" && name != "zfs") names.push_back(name);
   return names;
 }
 /// For what every driver must pass.
@@ -130,6 +132,19 @@ struct pool_fixture {
     return make_storage_driver(name, place(), config);
   }
   std::string directory() const { return place().directory; }
+
+  /// Whether it has a catalog, of which only one driver object may be in use at a time.
+  bool is_managed() const { return name == "loops"; }
+  /// Replaces the driver object, as a restart of the daemon does.
+  void restart() {
+    driver = reopened(settings);
+    must(driver->open());
+  }
+  /// Deleted and unfinished volumes.
+  size_t trash() const {
+    if (is_managed()) return count_in(directory() + "/.catalog/trash");
+    return count_in(directory() + "/.trash") + count_in(directory() + "/.incomplete");
+  }
 
   void add_image(const volume_id& id) {
     must(driver->create_volume(id));

@@ -1,0 +1,46 @@
+"""Runs the cases of the drivers zfs and lvm in emulated hosts that have them."""
+
+import unittest
+
+from real_host import RealHostTest
+
+HOUR = 3600
+
+
+class WithZfs(RealHostTest):
+    cpus = 1
+
+    @classmethod
+    def prepare(cls, daemon, work, payload):
+        daemon.add_busybox()
+
+    def run_cases(self, **classes_of_file):
+        for file, classes in classes_of_file.items():
+            with self.subTest(file):
+                self.run_inside(f"host/{file}.py", *classes.split(), seconds=HOUR)
+
+
+class ZfsCases:
+    def test_zfs(self):
+        self.run_cases(storage_cases="OnZfs OnZvols", pool_cases="ZfsPools", lxd_storage_cases="OnZfs", storage_fault_cases="OnZfs")
+
+
+class StableHost(ZfsCases, WithZfs):
+    """Debian 12's own ZFS is 2.1, which has no idmapped mounts."""
+
+    variant = "zfs"
+
+    def test_shifted_ids(self):
+        self.run_cases(storage_cases="ShiftedOnZfs")
+
+    def test_lvm(self):
+        both = "OnThinLvm OnThickLvm"
+        self.run_cases(storage_cases=both, pool_cases="LvmPools", lxd_storage_cases="OnLvm", storage_fault_cases=both)
+
+
+class BackportsHost(ZfsCases, WithZfs):
+    variant = "zfs-backports"
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
