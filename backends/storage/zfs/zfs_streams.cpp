@@ -29,7 +29,7 @@ outcome<void> await_ready(int descriptor, short event, const cancel_token* stop,
   do ready = poll(all, 2, static_cast<int>(patience.count()));
   while (ready < 0 && errno == EINTR);
   if (all[1].revents != 0) return fail(fault::cancelled, "The transfer was cancelled");
-  return ready > 0 ? outcome<void>{} : fail(fault::timed_out, "The stream of the volume stands still");
+  return ready > 0 ? outcome<void>{} : fail(fault::timed_out, "The stream of the volume hangs");
 }
 
 class zfs_send final : public outgoing_stream {
