@@ -1,0 +1,32 @@
+"""Kills and power cuts on the code that lvm and zfs share, with the driver of tests/loops. tests/host runs the same cases on ZFS and LVM."""
+
+import pathlib
+import sys
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
+
+from driver_kill_cases import DriverKillCases  # noqa: E402
+from driver_power_cases import DriverPowerCases  # noqa: E402
+
+
+class OnBlockDevices(DriverKillCases, DriverPowerCases, unittest.TestCase):
+    driver = "loops"
+    program = "trouped_with_loops"
+    new_sizes = ("8MiB",)  # growing a mounted ext4 needs CAP_SYS_RESOURCE, which build machines may lack
+
+    def parts(self):
+        return [each.name for each in (self.daemon.dir / "disks" / self.pool).iterdir() if each.name != "catalog"]
+
+    def has_store(self):
+        return (self.daemon.dir / "disks" / self.pool).exists()
+
+    def test_kills_in_operations_on_volumes(self):
+        # Undoing a shrink grows the file system, which btrfs can do without that capability.
+        self.pool_config = {"volume.size": "288MiB", "volume.block.filesystem": "btrfs"}
+        self.new_sizes = ("320MiB", "256MiB")
+        super().test_kills_in_operations_on_volumes()
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,60 @@
+"""Kills and power cuts on the drivers zfs and lvm. Runs inside the emulated host, like storage_cases.py.
+
+That host is slow, so each operation is killed at two points only. With TROUPE_EXHAUSTIVE=1 it is killed at all."""
+
+import os
+import pathlib
+import sys
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "fault"))
+
+from driver_kill_cases import DriverKillCases  # noqa: E402
+from driver_power_cases import DriverPowerCases  # noqa: E402
+from troupe_e2e import run  # noqa: E402
+
+
+class SlowHost(DriverKillCases, DriverPowerCases):
+    """The zpool or volume group has the name of the pool, which is unique to the test."""
+
+    exhaustive = bool(os.environ.get("TROUPE_EXHAUSTIVE"))
+    pool_config = {"size": "1GiB", "volume.size": "16MiB"}
+
+
+class OnZfs(SlowHost, unittest.TestCase):
+    driver = "zfs"
+    OWN = {"", "troupe", "deleted", "deleted/views",
+           *(prefix + kind for prefix in ("", "deleted/") for kind in ("containers", "virtual-machines", "images", "custom"))}
+
+    def parts(self):
+        names = run("zfs", "list", "-H", "-r", "-t", "all", "-o", "name", self.pool).stdout.split()
+        return [name for name in names if name.removeprefix(self.pool).removeprefix("/") not in self.OWN]
+
+    def has_store(self):
+        return self.pool in run("zpool", "list", "-H", "-o", "name").stdout.split()
+
+    def release_pools(self):
+        run("zpool", "export", "-f", self.pool, check=False)
+
+
+class OnThinLvm(SlowHost, unittest.TestCase):
+    driver = "lvm"
+
+    def parts(self):
+        rows = run("lvs", "--devicesfile", "", "--noheadings", "-o", "lv_name,lv_tags", self.pool).stdout.splitlines()
+        return [row.strip() for row in rows if "troupe.pool=" not in row]
+
+    def has_store(self):
+        is_mapped = f"{self.pool}-" in run("dmsetup", "ls").stdout
+        return is_mapped or self.pool in run("vgs", "--devicesfile", "", "--noheadings", "-o", "vg_name").stdout.split()
+
+    def release_pools(self):
+        run("vgchange", "--devicesfile", "", "--yes", "--activate", "n", self.pool, check=False)
+
+
+class OnThickLvm(OnThinLvm):
+    pool_config = {**SlowHost.pool_config, "lvm.use_thinpool": "false"}
+
+
+if __name__ == "__main__":
+    unittest.main()
