@@ -44,6 +44,8 @@ class Kind:
 
 
 def digest(content):
+    """Without the zeros at the end: a disk whose growth is undone stays larger, and thick snapshots grow with their origin."""
+    content = content.rstrip(b"\0")
     return content if len(content) < 32 else f"{len(content)} bytes, {hashlib.sha256(content).hexdigest()[:12]}"
 
 
@@ -116,8 +118,7 @@ class DriverSteps(Api):
         yield Step("rename", "POST", copy, {"name": names[3]}, {copy: None, renamed: self.state[copy]})
         for size in (f"{2 * DISK_MIB}MiB",) if kind is self.disks else self.new_sizes:
             body = {"devices": {"root": {**self.root, "size": size}}} if kind is self.instances else {"config": {"size": size}}
-            content = kind.then + (kind.blank if kind is self.disks else b"")
-            yield Step(f"resize to {size}", "PATCH", first, body, changed(first, **{HEAD: digest(content), SIZE: size}))
+            yield Step(f"resize to {size}", "PATCH", first, body, changed(first, **{SIZE: size}))
         rest = {key: value for key, value in self.state[first].items() if key != "two"}
         yield Step("delete snapshot", "DELETE", f"{first}/snapshots/two", None, {first: rest})
         yield Step("delete", "DELETE", first, None, {first: None}, keeps=(renamed,))
@@ -155,6 +156,8 @@ class DriverSteps(Api):
         snapshots = [each.split("?")[0].rsplit("/", 1)[1] for each in self.daemon.get(f"{url}/snapshots")]
         paths = {HEAD: kind.head_file} | {name: kind.snapshot_file.format(name) for name in snapshots}
         size = (record["devices"]["root"] if kind is self.instances else record["config"]).get("size", "")
+        if kind is self.disks:
+            self.assertGreaterEqual(len(files[kind.head_file]), int(size.removesuffix("MiB")) * MIB, url)
         is_default = size == self.pool_config["volume.size"]
         return {key: digest(files.get(path, b"")) for key, path in paths.items()} | {SIZE: "" if is_default else size}
 

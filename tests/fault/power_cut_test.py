@@ -4,13 +4,13 @@ pool in a loop file.
 """
 
 import pathlib
-import signal
 import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 
-from troupe_e2e import Daemon, eventually, require_root, run  # noqa: E402
+from power_supply import PowerSupply  # noqa: E402
+from troupe_e2e import Daemon, eventually, require_root  # noqa: E402
 
 INSTANCES = "/1.0/instances"
 
@@ -23,34 +23,16 @@ def root(pool):
     return {"root": {"type": "disk", "path": "/", "pool": pool}}
 
 
-class PowerCutTest(unittest.TestCase):
+class PowerCutTest(PowerSupply, unittest.TestCase):
     def setUp(self):
         require_root()
         self.daemon = Daemon("dir")
         self.addCleanup(self.daemon.close)  # tells nothing here: whoever makes a mount namespace meanwhile keeps the disk for a while
-        copies = self.daemon.home / "copies"
-        copies.mkdir()
-        run("truncate", "-s", "16G", f"{copies}.img")
-        run("mkfs.btrfs", "-q", f"{copies}.img")
-        run("mount", "-o", "loop", f"{copies}.img", copies)
-        self.addCleanup(run, "umount", "-l", copies)  # a container of another test may hold the loop device of the disk in it
-        self.disk = copies / "disk"
-        run("truncate", "-s", "4G", self.disk)
-        run("mkfs.ext4", "-q", "-F", self.disk)
-        self.plug(self.disk)
-        self.addCleanup(self.unplug)
+        self.install_disk()
         self.daemon.start()
         for pool, config in (("btrfs", {"size": "1GiB"}), ("dir", {})):
             self.must("POST", "/1.0/storage-pools", {"name": pool, "driver": pool, "config": config})
         self.daemon.add_busybox()
-
-    def plug(self, disk):
-        run("mount", "-o", "loop", disk, self.daemon.dir)
-
-    def unplug(self):
-        self.daemon.stop(signal.SIGKILL)
-        gone = lambda: not self.daemon.dir.is_mount() or run("umount", "-R", self.daemon.dir, check=False).returncode == 0
-        eventually(gone, "the end of all that the daemon had open")
 
     def must(self, method, path, body=None, headers=None):
         status, error = self.daemon.outcome(method, path, body, headers)
@@ -159,14 +141,10 @@ class PowerCutTest(unittest.TestCase):
                           self.move_volume, self.import_iso, self.delete):
             # The dir pool comes last: a sync for the other's loop file would bring its names to the disk.
             looks = [operation(pool) for pool in ("btrfs", "dir")]
-            cut = self.disk.with_name(f"after-{operation.__name__}")
-            run("cp", "--reflink=always", self.disk, cut)
-            cuts.append((cut, looks))
+            cuts.append((self.cut_power(f"after-{operation.__name__}"), looks))
         for cut, looks in cuts:
             with self.subTest(cut.name):
-                self.unplug()
-                self.plug(cut)
-                self.daemon.start()
+                self.boot_from(cut)
                 eventually((self.daemon.dir / "storage-pools/btrfs").is_mount, "the pool in the loop file")
                 for look in looks:
                     look()

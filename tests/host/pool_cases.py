@@ -66,7 +66,7 @@ class PoolCases(Api):
     def test_a_busy_volume_is_deleted_at_once_and_freed_later(self):
         before = self.settled()
         name = self.create(start=True)
-        holder = os.open(f"/proc/{self.daemon.get(f'{INSTANCES}/{name}/state')['pid']}/root/bin/sh", os.O_RDONLY)
+        holder = os.open(f"/proc/{self.daemon.get(f'{INSTANCES}/{name}/state')['pid']}/root/etc", os.O_RDONLY)
         try:
             self.daemon.delete(name)
             said = eventually(lambda: self.warnings().get("Deleted storage volume is not freed"), "the warning")
@@ -111,7 +111,7 @@ class PoolCases(Api):
         eventually(lambda: total() > 700 * MIB, "the new space")
 
     def test_other_file_systems_are_cloned_and_grow(self):
-        for file_system, mib in (("xfs", 320), ("btrfs", 128)):
+        for file_system, magic, mib in (("xfs", "58465342", 320), ("btrfs", "9123683e", 128)):
             with self.subTest(file_system):
                 options = {f"initial.{key}": value for key, value in {**self.block_mode, "block.filesystem": file_system}.items()}
                 name = self.create(root={"size": f"{mib}MiB", **options}, start=True)
@@ -120,8 +120,8 @@ class PoolCases(Api):
                 copy = self.copy(f"{name}/one")
                 self.daemon.turn("start", copy)
                 self.assertEqual(self.set_root(copy, size="512MiB"), (200, ""))
-                kind, blocks, block = self.daemon.exec(copy, "stat", "-f", "-c", "%T %b %S", "/").stdout.split()
-                self.assertEqual((kind, self.read(copy)), (file_system, "then"))
+                kind, blocks, block = self.daemon.exec(copy, "stat", "-f", "-c", "%t %b %S", "/").stdout.split()
+                self.assertEqual((kind, self.read(copy)), (magic, "then"))
                 self.assertGreater(int(blocks) * int(block), 400 * MIB)
 
     def test_the_host_does_not_scan_a_guests_disk(self):
@@ -134,7 +134,8 @@ class PoolCases(Api):
         disk = self.import_volume(with_members(self.export(f"{VOLUMES}/{empty}"), {"backup/volume.img": content}))
         self.assert_disks(f"{VOLUMES}/{disk}", content)
         run("udevadm", "trigger", "--settle", "--subsystem-match=block")
-        self.assertNotIn("inner", run("dmsetup", "ls").stdout + run("vgs").stdout)
+        self.assertNotIn("inner", run("dmsetup", "ls").stdout)
+        eventually(lambda: "inner" not in run("vgs").stdout, "a disk that LVM does not see")
 
 
 class ZfsPools(PoolCases, DaemonTest):
@@ -181,6 +182,18 @@ class ZfsPools(PoolCases, DaemonTest):
             eventually(lambda: list(self.warnings("frozen")) == ["Storage pool is read-only"] * bool(options), "the state of the pool")
             self.assertEqual(self.daemon.outcome("POST", f"{pool}/volumes/custom/data/snapshots", {"name": "one"})[0] == 200, not options)
 
+    def test_a_zpool_is_found_among_others_of_its_name(self):
+        other = self.disk()
+        run("zpool", "create", "-m", "none", "twin", other)
+        run("zpool", "export", "twin")
+        pool = self.new_pool("twin", source=self.disk())
+        volume = self.new_volume(pool, "data")
+        self.daemon.stop()
+        run("umount", self.daemon.dir / "storage-pools/twin/.catalog")
+        self.take_down("twin")
+        self.daemon.start()
+        self.assertIn("backup/index.yaml", members_of(self.export(volume)))
+
     def test_the_keys_of_a_volume_are_its_properties(self):
         volume = self.volume(**{"size": "32MiB", "zfs.blocksize": "16KiB", "zfs.use_refquota": "true", "zfs.reserve_space": "true"})
         dataset = f"custom/default_{volume}"
@@ -213,6 +226,25 @@ class LvmPools(PoolCases, DaemonTest):
 
     def take_down(self, group):
         run("vgchange", "-an", group)
+
+    def test_a_thick_disk_grows_onto_cleared_extents(self):
+        pool = self.new_pool("thick", **{"size": "256MiB", "lvm.use_thinpool": "false"})
+        self.must("POST", f"{pool}/volumes/custom", {"name": "disk", "content_type": "block", "config": {"size": "4MiB"}})
+        disk = f"{pool}/volumes/custom/disk"
+        self.addCleanup(self.daemon.outcome, "DELETE", disk)
+        self.must("POST", f"{disk}/snapshots", {"name": "one"})
+        run("lvcreate", "-L64m", "-n", "secret", "thick")
+        pathlib.Path("/dev/thick/secret").write_bytes(b"x" * 64 * MIB)
+        run("lvremove", "-y", "thick/secret")
+        self.must("PATCH", disk, {"config": {"size": "12MiB"}})
+        self.assert_disks(disk, bytes(12 * MIB), one=bytes(12 * MIB))
+
+        run("lvcreate", "-s", "-L4m", "-n", "theirs", "thick/custom_default_disk.block")
+        self.must("DELETE", disk)
+        eventually(lambda: not any(name.startswith("custom_") for name in self.stored("thick")), "a hidden origin")
+        self.assertIn("foreign snapshots", self.refusal("DELETE", pool))
+        run("lvremove", "-y", "thick/theirs")
+        self.must("DELETE", pool)
 
     def test_a_thin_pool_fills_up_and_grows(self):
         pool = self.new_pool("thin", **{"size": "256MiB", "volume.size": "128MiB"})

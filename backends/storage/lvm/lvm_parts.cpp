@@ -6,6 +6,7 @@
 #include "runtime/base/io.hpp"
 #include "runtime/base/size.hpp"
 #include "runtime/base/text.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <linux/fs.h>
 #include <sys/ioctl.h>
@@ -14,7 +15,7 @@ namespace troupe {
 namespace {
 
 constexpr std::string_view part_tag = "troupe.part=";
-constexpr const char* snapshot_tag = "troupe.snapshot";
+constexpr const char *snapshot_tag = "troupe.snapshot", *clearing_tag = "troupe.clearing";
 
 std::string lvm_bytes(uint64_t bytes) { return std::to_string((bytes + 511) / 512 * 512) + 'b'; }
 
@@ -52,6 +53,9 @@ outcome<void> lvm_store::load_parts() {
   auto volumes = TRY(group_.volumes());
   std::map<std::string, const logical_volume*> by_name;
   for (auto& each : volumes) by_name[each.name] = &each;
+  for (auto& each : volumes)
+    if (std::ranges::count(each.tags, clearing_tag) > 0)
+      static_cast<void>(group_.change({"lvremove", "--force", "--yes", group_.path_of(each.name)}));
   std::set<std::string> outgrown; // a crash came between the growth of an origin and that of its snapshots
   {
     std::lock_guard lock{mutex_};
@@ -112,10 +116,10 @@ outcome<void> lvm_store::add_part(const part_request& part, lvm_part made, std::
   return created;
 }
 
-outcome<void> lvm_store::zero_from(const std::string& volume, uint64_t offset) {
+outcome<void> lvm_store::clear(const std::string& volume) {
   auto device = TRY(open_path(TRY(group_.activate(volume)).node(), O_RDWR));
-  uint64_t range[] = {offset, TRY(disk_size(device)) - offset};
-  if (range[1] == 0 || (ioctl(device.get(), BLKZEROOUT, range) == 0 && fsync(device.get()) == 0)) return {};
+  uint64_t range[] = {0, TRY(disk_size(device))};
+  if (ioctl(device.get(), BLKZEROOUT, range) == 0 && fsync(device.get()) == 0) return {};
   return fail_errno(errno, "Cannot clear the logical volume " + volume);
 }
 
@@ -127,7 +131,7 @@ outcome<void> lvm_store::create_part(const part_request& part) {
   words.insert(words.end(), {"--size", lvm_bytes(part.bytes), "--zero", "n", "--wipesignatures", "n", group_.name()});
   TRY(add_part(part, {}, std::move(words)));
   // Its extents hold the data of deleted volumes, which a guest must not see.
-  return part.handle.ends_with(disk_suffix) ? zero_from(TRY(find_part(part.handle)).name, 0) : outcome<void>{};
+  return part.handle.ends_with(disk_suffix) ? clear(TRY(find_part(part.handle)).name) : outcome<void>{};
 }
 
 outcome<void> lvm_store::clone_part(const part_request& part) {
@@ -178,6 +182,30 @@ outcome<void> lvm_store::enlarge_snapshots(const std::string& handle) {
   return {};
 }
 
+// The new extents are cleared before the disk has them, so that neither a crash nor a snapshot keeps their old data.
+// The exclusive lock keeps other volumes from taking them in between.
+outcome<void> lvm_store::extend_thick_disk(const part_request& wanted) {
+  auto name = lvm_name_by_handle(make_uuid_v4());
+  auto stripes = stripe_options(wanted.options, "");
+  std::shared_lock shared{naming_};
+  std::vector<std::string> words{"lvcreate", "--name", name, "--yes", "--addtag", clearing_tag, "--zero", "n", "--wipesignatures", "n",
+                                 "--size", lvm_bytes(wanted.bytes - TRY(find_part(wanted.handle)).bytes), group_.name()};
+  words.insert(words.end(), stripes.begin(), stripes.end());
+  TRY(group_.change(std::move(words)));
+  auto extents = clear(name).and_then([&] {
+    return group_.run({"lvs", "--noheadings", "--segments", "-o", "seg_pe_ranges", group_.path_of(name)});
+  });
+  shared.unlock();
+  std::unique_lock naming{naming_};
+  TRY(group_.change({"lvremove", "--force", "--yes", group_.path_of(name)}));
+  auto ranges = TRY(std::move(extents));
+  std::ranges::replace(ranges, '\n', ' ');
+  words = {"lvextend", "--size", lvm_bytes(wanted.bytes), group_.path_of(TRY(find_part(wanted.handle)).name)};
+  for (auto range : split_nonempty(ranges, ' ')) words.emplace_back(range);
+  if (words.size() == 4) return fail(fault::backend_failed, "LVM did not list the extents of " + name);
+  return group_.change(std::move(words));
+}
+
 outcome<void> lvm_store::resize(const part_request& wanted) {
   std::shared_lock naming{naming_};
   auto part = TRY(find_part(wanted.handle));
@@ -192,10 +220,16 @@ outcome<void> lvm_store::resize(const part_request& wanted) {
       return fail(fault::wrong_state, "LVM cannot enlarge a thick volume with snapshots while it is in use; stop its "
                                       "instances, or delete the snapshots");
   }
-  TRY(group_.change({"lvextend", "--size", lvm_bytes(wanted.bytes), path}));
+  if (thin_pool().empty() && wanted.handle.ends_with(disk_suffix)) {
+    naming.unlock();
+    TRY(extend_thick_disk(wanted));
+    naming.lock();
+  } else {
+    TRY(group_.change({"lvextend", "--size", lvm_bytes(wanted.bytes), path}));
+  }
   TRY(enlarge_snapshots(wanted.handle));
-  if (thin_pool().empty() && wanted.handle.ends_with(disk_suffix)) TRY(zero_from(part.name, part.bytes));
-  auto bytes = TRY(open_path(TRY(group_.activate(part.name)).node(), O_RDONLY).and_then(disk_size));
+  auto active = TRY(group_.activate(TRY(find_part(wanted.handle)).name));
+  auto bytes = TRY(open_path(active.node(), O_RDONLY).and_then(disk_size));
   std::lock_guard lock{mutex_};
   for (auto& [handle, each] : parts_)
     if (handle == wanted.handle || each.origin == wanted.handle) each.bytes = bytes;
@@ -242,6 +276,8 @@ outcome<bool> lvm_store::remove(const std::string& handle) {
   if (!part) return true;
   auto active = group_.mapped(part->name);
   bool has_snapshots = !snapshots_of(handle).empty();
+  if (!has_snapshots && thin_pool().empty() && part->origin.empty()) // lvremove would take an administrator's along
+    has_snapshots = std::ranges::count(TRY(group_.volumes()), part->name, &logical_volume::origin) > 0;
   if (has_snapshots || (active && active->open_count > 0)) {
     TRY(set_name(handle, lvm_name_by_handle(handle)));
     if (has_snapshots) return false;

@@ -181,7 +181,7 @@ outcome<void> lvm_store::create(const config_map& config, const std::string& cat
   if (!found || !mount_catalog(node, "ext4", catalog)) {
     if (std::ranges::any_of(volumes, [](auto& each) { return !each.tag("troupe.part=").empty(); }) && found)
       return fail(fault::corrupt, "The catalog in " + group_.path_of(catalog_volume) + " cannot be mounted");
-    TRY(zero_from(catalog_volume, 0));
+    TRY(clear(catalog_volume));
     auto lock = TRY(lock_for_change(place_));
     TRY(run_program({"mkfs.ext4", "-q", "-F", "-m", "0", "-b", "4096", "-i", "4096", "-E",
                      "nodiscard,assume_storage_prezeroed=1", node},
@@ -196,6 +196,9 @@ outcome<void> lvm_store::open(const config_map& config, const std::string& catal
   auto before = group_.disks();
   if (!TRY(group_.find(config)))
     return fail(fault::wrong_state, "The volume group " + std::string{get(config, "lvm.vg_name")} + " is missing");
+  auto volumes = TRY(group_.volumes());
+  if (auto* ours = named(volumes, catalog_volume); !ours || !is_tagged(ours->tags, config))
+    return fail(fault::wrong_state, "The volume group " + group_.name() + " does not hold this storage pool");
   // A disk that has come back may have another number than the active volumes know.
   if (!before.empty() && before != group_.disks()) TRY(group_.change({"vgchange", "--refresh", group_.name()}));
   auto thin = thin_pool_of(config);
@@ -231,6 +234,10 @@ outcome<void> lvm_store::destroy(const config_map& config) {
   bool is_gone = !TRY(group_.find(config));
   if (!is_gone) {
     auto volumes = TRY(group_.volumes());
+    auto* catalog = named(volumes, catalog_volume);
+    auto part = std::ranges::find_if(volumes, [](auto& each) { return !each.tag("troupe.part=").empty(); });
+    if (catalog && is_tagged(catalog->tags, config) && part != volumes.end())
+      return fail(fault::in_use, "The storage pool " + place_.name + " still holds " + group_.path_of(part->name));
     for (auto& name : {std::string{catalog_volume}, thin_pool_of(config)}) {
       auto* ours = named(volumes, name);
       if (!ours || !is_tagged(ours->tags, config) || std::ranges::count(volumes, name, &logical_volume::pool) > 0) continue;

@@ -60,7 +60,8 @@ private:
   std::vector<lvm_part> snapshots_of(const std::string& handle) const;
   std::string claim_name(const std::string& handle, const part_name& name);
   outcome<void> add_part(const part_request& part, lvm_part made, std::vector<std::string> words);
-  outcome<void> zero_from(const std::string& volume, uint64_t offset);
+  outcome<void> clear(const std::string& volume);
+  outcome<void> extend_thick_disk(const part_request& wanted);
   outcome<void> enlarge_snapshots(const std::string& handle);
   outcome<bool> set_name(const std::string& handle, const std::string& name);
 

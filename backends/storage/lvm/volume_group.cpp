@@ -14,7 +14,8 @@ namespace troupe {
 namespace {
 
 // Guests' disks are never scanned. The daemon enlarges thin pools itself, and an archive of each change would pile up.
-constexpr const char* lvm_settings = "devices{scan_lvs=0} backup{archive=0} "
+// A discard could undo the clearing of extents.
+constexpr const char* lvm_settings = "devices{scan_lvs=0 issue_discards=0} backup{archive=0} "
                                      "activation{monitoring=0 thin_pool_autoextend_threshold=100 error_when_full=0}";
 
 // Without `disks`, all disks of the host.
@@ -64,6 +65,8 @@ outcome<bool> volume_group::find_disks(const std::string& group, const std::stri
   for (auto& row : all)
     if (get(row, "vg_name") == group) groups[row["vg_uuid"]].push_back(row["pv_name"]);
   if (!on.empty()) std::erase_if(groups, [&](auto& each) { return std::ranges::count(each.second, on) == 0; });
+  if (groups.size() > 1) // a guest may have given its own group that name
+    std::erase_if(groups, [](auto& each) { return each.second.front().starts_with("/dev/zd"); });
   if (groups.size() > 1) return fail(fault::wrong_state, "The host has several volume groups named " + group);
   if (!groups.empty() && std::ranges::count(groups.begin()->second, "[unknown]") > 0)
     return fail(fault::wrong_state, "A disk of the volume group " + group + " is missing");

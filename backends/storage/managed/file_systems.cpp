@@ -48,9 +48,9 @@ std::string mount_options_for(const std::string& type, const config_map& options
   return read_only ? out + ",ro" : out;
 }
 
-outcome<void> grow_file_system(const std::string& type, const std::string& mount_point, uint64_t bytes) {
+outcome<void> grow_file_system(const std::string& type, const std::string& mount_point, uint64_t bytes, int lock) {
   if (type == "btrfs") return fill_device(mount_point);
-  if (type == "xfs") return run_program({"xfs_growfs", "-d", mount_point}).map([](auto&&) {});
+  if (type == "xfs") return run_program({"xfs_growfs", "-d", mount_point}, {lock}).map([](auto&&) {});
   auto root = TRY(open_directory(mount_point));
   struct statfs facts {};
   uint64_t blocks = fstatfs(root.get(), &facts) == 0 ? bytes / static_cast<uint64_t>(facts.f_bsize) : 0;
@@ -59,10 +59,10 @@ outcome<void> grow_file_system(const std::string& type, const std::string& mount
 }
 
 // A snapshot that was taken during an fsync has a log, which btrfstune refuses. The snapshot was synced before it.
-outcome<void> renew_btrfs_uuid(const std::string& device) {
-  if (run_program({"btrfstune", "-f", "-m", device})) return {};
-  TRY(run_program({"btrfs", "rescue", "zero-log", device}));
-  return run_program({"btrfstune", "-f", "-m", device}).map([](auto&&) {});
+outcome<void> renew_btrfs_uuid(const std::string& device, int lock) {
+  if (run_program({"btrfstune", "-f", "-m", device}, {lock})) return {};
+  TRY(run_program({"btrfs", "rescue", "zero-log", device}, {lock}));
+  return run_program({"btrfstune", "-f", "-m", device}, {lock}).map([](auto&&) {});
 }
 
 uint64_t least_size_of(const std::string& type) { return (type == "xfs" ? 300u : type == "btrfs" ? 128u : 8u) << 20; }

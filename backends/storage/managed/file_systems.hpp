@@ -23,9 +23,9 @@ outcome<void> create_file_system(const std::string& type, const std::string& dev
 /// The options that a volume is mounted with.
 std::string mount_options_for(const std::string& type, const config_map& options, bool read_only);
 /// The mounted file system takes all of its device, which has that size.
-outcome<void> grow_file_system(const std::string& type, const std::string& mount_point, uint64_t bytes);
+outcome<void> grow_file_system(const std::string& type, const std::string& mount_point, uint64_t bytes, int lock);
 /// Gives a clone of a btrfs its own UUID, without which the kernel takes it for its origin.
-outcome<void> renew_btrfs_uuid(const std::string& device);
+outcome<void> renew_btrfs_uuid(const std::string& device, int lock);
 /// The smallest size that each of them can be created with.
 uint64_t least_size_of(const std::string& type);
 

@@ -49,6 +49,8 @@ void remove_stale_mounts(managed_pool& pool);
 
 /// A key and the handles for a volume with the same parts as `like`.
 volume_entry entry_like(const volume_entry& like);
+/// Of a file system on a block device that has no `size`.
+uint64_t default_block_size(const managed_pool& pool);
 /// The pool's defaults of the driver's keys, overlaid by `own`.
 config_map options_with_defaults(const managed_pool& pool, const config_map& own);
 outcome<new_volume_ptr> begin_managed(const managed_pool_ptr& pool, const volume_id& id, const volume_request& request);

@@ -2,10 +2,12 @@
 #include "backends/storage/managed/managed_driver.hpp"
 #include "backends/storage/pool_volumes.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 #include "runtime/base/size.hpp"
 
 #include <cerrno>
 #include <sys/statvfs.h>
+#include <thread>
 
 namespace troupe {
 namespace {
@@ -20,10 +22,16 @@ outcome<uint64_t> bytes_used_at(const std::string& path) {
   return space_at(path).map([](auto facts) { return uint64_t{facts.f_blocks - facts.f_bfree} * facts.f_frsize; });
 }
 
-outcome<void> resize_disk(managed_pool& pool, const volume_entry& entry, uint64_t bytes) {
-  auto now = TRY(pool.store->size_of(entry.disk));
-  if (bytes > now)
-    return pool.store->resize({.handle = entry.disk, .is_block = true, .bytes = bytes, .options = entry.options});
+// A store may have to deactivate the part, so this does not wait for a detach in the background.
+outcome<void> grow_part(managed_pool& pool, const held_volume& volume, const std::string& handle, uint64_t bytes) {
+  if (std::lock_guard lock{volume->attaching}; volume->users == 0) detach_volume(pool, *volume);
+  return pool.store->resize({.handle = handle, .is_block = true, .bytes = bytes, .options = pool.index.entry_of(volume).options});
+}
+
+outcome<void> resize_disk(managed_pool& pool, const held_volume& volume, uint64_t bytes) {
+  auto disk = pool.index.entry_of(volume).disk;
+  auto now = TRY(pool.store->size_of(disk));
+  if (bytes > now) return grow_part(pool, volume, disk, bytes);
   if (bytes + pool.store->abilities().size_step > now) return {};
   return fail(fault::invalid, "A disk cannot shrink: it has " + std::to_string(now) + " bytes, and " +
                                   std::to_string(bytes) + " were requested");
@@ -31,11 +39,27 @@ outcome<void> resize_disk(managed_pool& pool, const volume_entry& entry, uint64_
 
 outcome<void> grow_files(const managed_pool_ptr& pool, const held_volume& volume, uint64_t bytes) {
   auto entry = pool->index.entry_of(volume);
-  if (bytes > TRY(pool->store->size_of(entry.files)))
-    TRY(pool->store->resize({.handle = entry.files, .is_block = true, .bytes = bytes, .options = entry.options}));
+  if (entry.file_system == "btrfs" && bytes < 256 << 20)
+    return fail(fault::invalid, "A volume with btrfs can only grow to 256MiB or more");
+  if (bytes > TRY(pool->store->size_of(entry.files))) TRY(grow_part(*pool, volume, entry.files, bytes));
   auto root = TRY(use_volume(pool, volume));
-  TRY(grow_file_system(entry.file_system, root.path, TRY(pool->store->size_of(entry.files))));
+  auto lock = TRY(lock_for_change(pool->place));
+  TRY(grow_file_system(entry.file_system, root.path, TRY(pool->store->size_of(entry.files)), lock.get()));
   return pool->index.update(volume, [&](volume_entry& now) { now.size = bytes; });
+}
+
+// A container that an earlier daemon started has a mount that `users` may not count. Needs the lock `attaching`.
+// The mounts of a container that has just stopped end a moment later, and the kernel has no event for that.
+outcome<bool> is_mounted_elsewhere(managed_pool& pool, const held_volume& volume) {
+  constexpr int attempts = 100;
+  detach_volume(pool, *volume);
+  volume->files = TRY(pool.store->attach(pool.index.entry_of(volume).files));
+  for (int attempt = 0; attempt < attempts; ++attempt) {
+    if (open_path(volume->files->source, O_RDONLY | O_EXCL)) return false;
+    std::this_thread::sleep_for(std::chrono::milliseconds{20});
+  }
+  detach_volume(pool, *volume);
+  return true;
 }
 
 outcome<void> resize_files(const managed_pool_ptr& pool, const held_volume& volume, uint64_t bytes) {
@@ -43,7 +67,7 @@ outcome<void> resize_files(const managed_pool_ptr& pool, const held_volume& volu
   if (bytes > size) return grow_files(pool, volume, bytes);
   if (bytes + pool->store->abilities().size_step > size) return {};
   std::lock_guard lock{volume->attaching};
-  if (volume->users == 0) return shrink_files(pool, volume, bytes);
+  if (volume->users == 0 && !TRY(is_mounted_elsewhere(*pool, volume))) return shrink_files(pool, volume, bytes);
   return fail(fault::in_use, "A volume on a block device cannot shrink while it is in use; stop its instances");
 }
 
@@ -131,10 +155,10 @@ outcome<root_mount> managed_driver::use_copy(const volume_id& id) {
 outcome<void> managed_driver::limit_volume(const volume_id& id, uint64_t bytes) {
   auto volume = TRY(pool_->index.require(id));
   auto entry = pool_->index.entry_of(volume);
-  bool is_block = !entry.disk.empty() || !entry.file_system.empty();
-  if (entry.is_frozen || (is_block && bytes == 0)) return {};
-  if (!entry.disk.empty()) return resize_disk(*pool_, entry, bytes);
-  if (is_block) return resize_files(pool_, volume, bytes);
+  if (entry.is_frozen) return {};
+  if (!entry.disk.empty()) return bytes == 0 ? outcome<void>{} : resize_disk(*pool_, volume, bytes);
+  if (!entry.file_system.empty())
+    return resize_files(pool_, volume, bytes > 0 ? bytes : std::max(entry.size, default_block_size(*pool_)));
   if (bytes == entry.size) return {};
   TRY(pool_->store->resize({.handle = entry.files, .bytes = bytes, .options = entry.options}));
   return pool_->index.update(volume, [&](volume_entry& now) { now.size = bytes; });

@@ -18,7 +18,6 @@
 namespace troupe {
 namespace {
 
-constexpr uint64_t default_block_bytes = uint64_t{10} << 30; // as LXD's
 // A clone cannot differ from its source in these.
 constexpr std::string_view layout_keys[] = {"block.filesystem", "zfs.block_mode", "zfs.blocksize", "lvm.stripes",
                                             "lvm.stripes.size"};
@@ -170,8 +169,7 @@ outcome<staged_ptr> begin_empty(const managed_pool_ptr& pool, const volume_id& i
   if (is_vm) layout.erase("zfs.block_mode");
   if (id.kind != "disks" && pool->store->needs_block(layout)) {
     entry.file_system = is_vm ? "ext4" : get(entry.options, "block.filesystem", "ext4");
-    auto usual = is_vm ? pool->store->abilities().vm_files_bytes
-                       : parse_size(get(pool->config(), "volume.size")).value_or(default_block_bytes);
+    auto usual = is_vm ? pool->store->abilities().vm_files_bytes : default_block_size(*pool);
     entry.size = request.size > 0 && !is_vm ? request.size
                                             : std::max(usual, request.content ? with_headroom(request.content) : 0);
     if (auto least = least_size_of(entry.file_system); entry.size < least)
@@ -249,6 +247,10 @@ volume_entry entry_like(const volume_entry& like) {
   out.is_frozen = out.is_pending = false;
   out.needs_uuid = out.file_system == "btrfs";
   return out;
+}
+
+uint64_t default_block_size(const managed_pool& pool) {
+  return parse_size(get(pool.config(), "volume.size")).value_or(uint64_t{10} << 30); // as in LXD
 }
 
 config_map options_with_defaults(const managed_pool& pool, const config_map& own) {

@@ -23,7 +23,8 @@ void free_mount_point(const std::string& path) {
 outcome<std::string> mount_files(managed_pool& pool, const held_volume& volume, const volume_entry& entry) {
   auto& source = volume->files->source;
   if (entry.needs_uuid) {
-    TRY(renew_btrfs_uuid(source));
+    auto lock = TRY(lock_for_change(pool.place));
+    TRY(renew_btrfs_uuid(source, lock.get()));
     if (volume->files->view.empty()) TRY(pool.index.update(volume, [](auto& now) { now.needs_uuid = false; }));
   }
   auto path = mounts_of(pool) + '/' + entry.key;

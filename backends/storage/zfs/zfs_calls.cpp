@@ -109,7 +109,9 @@ outcome<nlohmann::json> zfs_calls::call(const nlohmann::json& request, const std
 
 outcome<void> zfs_calls::change(const nlohmann::json& request, const std::string& what) {
   auto lock = TRY(lock_for_change(place_));
-  return call(request, what, lock.get(), change_deadline).map([](auto&&) {});
+  auto changed = call(request, what, lock.get(), change_deadline);
+  if (!changed && changed.error().code == fault::timed_out) has_timed_out_ = true;
+  return changed.map([](auto&&) {});
 }
 
 outcome<nlohmann::json> zfs_calls::ask(const nlohmann::json& request, const std::string& what) {

@@ -2,6 +2,7 @@
 
 #include "backends/storage/managed/part_store.hpp"
 
+#include <atomic>
 #include <chrono>
 #include <mutex>
 #include <nlohmann/json.hpp>
@@ -52,6 +53,8 @@ public:
   outcome<void> set_user_property(const std::string& dataset, const std::string& name, const std::string& value);
   /// Oldest first. For a snapshot: only itself.
   outcome<std::vector<zfs_snapshot_facts>> snapshots(const std::string& dataset);
+  /// Whether a change has timed out since the last call. It may have been made all the same.
+  bool take_timeout() { return has_timed_out_.exchange(false); }
   /// Runs `zfs` or `zpool`, for what the library cannot do.
   outcome<std::string> run(std::vector<std::string> words);
 
@@ -60,6 +63,7 @@ private:
                                std::chrono::seconds deadline);
 
   const pool_place place_;
+  std::atomic<bool> has_timed_out_ = false;
   std::mutex mutex_;
   std::vector<std::unique_ptr<zfs_worker>> idle_;
 };

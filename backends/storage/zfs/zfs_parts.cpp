@@ -70,7 +70,7 @@ outcome<void> zfs_store::load_parts() {
     if (auto row = split(line, '\t'); row.size() == 6 && row[0].starts_with(root + '/')) rows.push_back(std::move(row));
   std::ranges::stable_partition(rows, [](auto& row) { return !is_snapshot_name(row[0]); });
   std::lock_guard lock{mutex_};
-  parts_.clear();
+  auto before = std::exchange(parts_, {});
   handles_.clear();
   for (auto& row : rows) {
     std::string name{row[0]};
@@ -90,6 +90,8 @@ outcome<void> zfs_store::load_parts() {
     // A later one with the same handle is an administrator's copy.
     if (is_handle(handle) && parts_.emplace(handle, std::move(part)).second) handles_[name] = handle;
   }
+  for (auto& [handle, part] : before) // these may be in the middle of their creation
+    if (!parts_.contains(handle) && handles_.emplace(part.name, handle).second) parts_[handle] = part;
   return {};
 }
 
@@ -287,6 +289,7 @@ outcome<bool> zfs_store::set_name(const std::string& handle, const std::string& 
 
 // A snapshot is named only in the dataset of the volume that it is of: a copy shares it under whatever name it has.
 outcome<bool> zfs_store::rename(const std::string& handle, const part_name& name) {
+  if (calls_.take_timeout()) TRY(load_parts());
   auto now = TRY(find_part(handle)).name;
   auto dataset = lxd_name(name, handle.ends_with(disk_suffix));
   if (!is_snapshot_name(now)) return set_name(handle, dataset.empty() ? name_by_handle(name.kind, handle) : dataset);
@@ -336,6 +339,7 @@ outcome<bool> zfs_store::keep_for_snapshots(const std::string& handle, const std
 
 // Only the thread that empties the trash changes names, so this needs no lock for them.
 outcome<bool> zfs_store::remove(const std::string& handle) {
+  if (calls_.take_timeout()) TRY(load_parts());
   auto found = find_part(handle);
   if (!found) return true;
   auto hide = [&]() -> outcome<std::string> {

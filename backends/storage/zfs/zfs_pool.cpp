@@ -1,3 +1,4 @@
+#include "backends/host/replace_file.hpp"
 #include "backends/storage/managed/host_scans.hpp"
 #include "backends/storage/managed/managed_driver.hpp"
 #include "backends/storage/run_program.hpp"
@@ -36,13 +37,17 @@ std::string state_of_zpool(const std::string& dataset) {
 
 // Indexed properties by their numbers, which are part of the disk format.
 nlohmann::json properties_of_own(const config_map& config, std::string_view dataset) {
-  constexpr int on = 1, posix_acls = 2, xattrs_in_inode = 2, no_device = 3;
+  constexpr int on = 1, posix_acls = 2, xattrs_in_inode = 2, no_device = 3, standard = 0;
   if (dataset.starts_with("/deleted/")) return nlohmann::json::object();
   nlohmann::json out{{pool_property, uuid_of(config)}, {"mountpoint", "legacy"}, {"xattr", xattrs_in_inode}};
-  if (dataset == catalog_dataset) out["reservation"] = catalog_reservation;
+  if (dataset == catalog_dataset) out.update({{"reservation", catalog_reservation}, {"sync", standard}});
   else out.update({{"acltype", posix_acls}, {"setuid", on}, {"exec", on}, {"devices", on}, {"volmode", no_device}});
   return out;
 }
+
+// Other zpools, also those on guests' disks, may have the same name. So ours is imported by its GUID.
+std::string guid_file_of(const pool_place& place) { return place.directory + "/.zpool-guid"; }
+std::string stored_guid(const pool_place& place) { return std::string{trimmed(read_whole_file(guid_file_of(place)).value_or(""))}; }
 
 outcome<void> hide_zvols(const config_map& config) {
   return hide_from_udev(uuid_of(config), "KERNEL==\"zd*\", PROGRAM==\"/lib/udev/zvol_id $devnode\", RESULT==\"" + base_of(config) + "/*\"");
@@ -138,10 +143,11 @@ outcome<bool> zfs_store::import(const config_map& config) {
   }
   std::vector<std::string> words{"zpool", "import", "-N"};
   if (get(config, "source") == loop_file_of(place_)) {
-    if (TRY(zpool_in(loop_file_of(place_))).empty()) return false;
+    if (access(loop_file_of(place_).c_str(), F_OK) != 0) return false;
     words.insert(words.end(), {"-o", "cachefile=none", "-d", loop_file_of(place_)});
   }
-  words.push_back(zpool);
+  auto guid = stored_guid(place_);
+  words.push_back(guid.empty() || get(config, "source") == loop_file_of(place_) ? zpool : guid);
   auto imported = calls_.run(std::move(words));
   if (!imported && imported.error().message.find("no such pool available") != std::string::npos) return false;
   return imported.map([](auto&&) { return true; });
@@ -167,7 +173,7 @@ outcome<void> zfs_store::create_base(const config_map& config) {
   auto name = base_of(config);
   bool is_loop = get(config, "source") == loop_file_of(place_);
   std::string device{get(config, is_loop ? "source" : "volatile.initial_source")};
-  bool is_imported = TRY(import(config));
+  bool is_imported = is_loop || !device.starts_with('/') ? TRY(import(config)) : !state_of_zpool(name).empty();
   if (!device.starts_with('/')) {
     if (!is_imported) return fail(fault::invalid, "The zpool of " + name + " is missing");
     if (TRY(calls_.exists(name))) return {};
@@ -204,6 +210,10 @@ outcome<void> zfs_store::open(const config_map& config, const std::string& catal
   TRY(hide_zvols(config));
   if (!TRY(import(config))) return fail(fault::wrong_state, "The zpool " + zpool_of(base()) + " is missing");
   if (!is_responsive()) return fail(fault::wrong_state, "The zpool " + zpool_of(base()) + " is " + state_of_zpool(base()));
+  if (TRY(owners_below(base() + catalog_dataset, 0))[base() + catalog_dataset] != uuid_of(config))
+    return fail(fault::wrong_state, "The dataset " + base() + " does not hold this storage pool");
+  auto guid = TRY(calls_.run({"zpool", "list", "-H", "-o", "guid", zpool_of(base())}));
+  if (trimmed(guid) != stored_guid(place_)) TRY(replace_file(guid_file_of(place_), guid));
   TRY(load_parts());
   auto mounted = mount_catalog(base() + catalog_dataset, "zfs", catalog);
   if (mounted || get(TRY(calls_.properties(base(), "keystatus")), "keystatus") != "unavailable") return mounted;
@@ -219,13 +229,29 @@ outcome<void> zfs_store::close(const config_map& config) {
   return {};
 }
 
+// The catalog cannot tell this if it failed to mount.
+outcome<void> zfs_store::require_no_parts(const std::string& root) {
+  std::unique_lock lock{mutex_};
+  base_ = root;
+  parts_.clear();
+  handles_.clear();
+  lock.unlock();
+  TRY(load_parts());
+  lock.lock();
+  if (handles_.empty()) return {};
+  return fail(fault::in_use, "The storage pool " + place_.name + " still holds " + handles_.begin()->first);
+}
+
 // Datasets of others stay, and with them the datasets, the zpool and the loop file that they are in.
 outcome<void> zfs_store::destroy(const config_map& config) {
   auto root = base_of(config);
   bool is_loop = get(config, "source") == loop_file_of(place_);
   remove_udev_rule(uuid_of(config));
-  if (!TRY(import(config))) return is_loop ? remove_loop_file(place_) : outcome<void>{};
-  auto there = TRY(owners_below(root, 3));
+  bool is_imported = TRY(import(config));
+  auto there = is_imported ? TRY(owners_below(root, 3)) : std::map<std::string, std::string>{};
+  if (auto at = there.find(root + catalog_dataset); at != there.end() && at->second == uuid_of(config)) TRY(require_no_parts(root));
+  unlink(guid_file_of(place_).c_str());
+  if (!is_imported) return is_loop ? remove_loop_file(place_) : outcome<void>{};
   bool has_deleted = there.contains(root + "/deleted") && there[root + "/deleted"] == uuid_of(config);
   auto destroy_if_ours = [&](const std::string& name) -> outcome<void> {
     auto at = there.find(name);

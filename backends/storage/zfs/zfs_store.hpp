@@ -62,6 +62,7 @@ private:
   outcome<void> complete_dataset(config_map& config);
   outcome<bool> import(const config_map& config);
   outcome<std::string> zpool_in(const std::string& device);
+  outcome<void> require_no_parts(const std::string& root);
   outcome<void> create_base(const config_map& config);
   outcome<std::map<std::string, std::string>> owners_below(const std::string& dataset, int depth);
   std::string base() const;
