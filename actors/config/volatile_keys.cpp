@@ -42,7 +42,7 @@ config_map told_keys(schema::InstanceSpec::Reader spec, const config_map& effect
   std::string exceptions{own || !before.starts_with("rest ") ? "" : before.substr(0, before.find('\n') + 1)};
   exceptions += get(effective, "raw.idmap");
   out["volatile.idmap.next"] = idmap_text(next, exceptions);
-  out["volatile.last_state.idmap"] = "[]"; // as in backups; only the volume knows whether it is shifted
+  if (!effective.contains("volatile.last_state.idmap")) out["volatile.last_state.idmap"] = "[]"; // stored if shifted
   if (!up) return out;
   out["volatile.idmap.current"] = idmap_text({status.getIdmapBase(), status.getIdmapSize()}, get(booted, "raw.idmap"));
   return out;

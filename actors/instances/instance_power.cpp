@@ -1,3 +1,4 @@
+#include "backends/storage/ids/disk_ids.hpp"
 #include "actors/instances/host_change.hpp"
 #include "actors/instances/instance_adapt.hpp"
 #include "actors/instances/instance_fence.hpp"
@@ -66,13 +67,18 @@ void boot_failed(const instance_ptr& me, const boot_request& request, error why)
   close_guest_door(me, [promise = request.promise, why] { promise.deliver(why); });
 }
 
-// It runs: a template is applied, and what was saved is of the past.
-void add_record_after_boot(const instance_ptr& me, batch& to) {
+// It runs: a template is applied, and what was saved is of the past. `lxc copy --refresh` gives LXD the recorded ID map.
+void add_record_after_boot(const instance_ptr& me, const id_range& ids, batch& to) {
   auto records = me->with.db.read();
   auto spec = own_instance(records, me->id());
   if (!spec) return;
   auto config = spec->read([](auto s) { return to_map(s.getConfig()); });
-  if (!config.erase("volatile.apply_template") && !spec->read([](auto s) { return s.getStateful(); })) return;
+  auto before = config;
+  config.erase("volatile.apply_template");
+  config.erase("volatile.last_state.idmap");
+  if (auto maps = maps_of(ids, get(me->live.config, "raw.idmap")); maps && me->volumes.root.shifted_on_disk)
+    config.emplace("volatile.last_state.idmap", idmap_json(*maps));
+  if (config == before && !spec->read([](auto s) { return s.getStateful(); })) return;
   if (is_clustered(records)) // another member may take it over meanwhile
     to.conditions.push_back(unchanged(records, table::instances, me->id()));
   to.writes.push_back(put_record(*me, changed(*spec, [&](schema::InstanceSpec::Builder s) {
@@ -97,7 +103,7 @@ void boot_done(const instance_ptr& me, const boot_request& request, boot_outcome
     s.setIdmapSize(r.size);
   }));
   auto result = result_with(me, *request.head, request.action == "restart" ? "instance-restarted" : "instance-started");
-  if (!request.arriving) add_record_after_boot(me, result.more);
+  if (!request.arriving) add_record_after_boot(me, ids, result.more);
   if (me->boot_abandoned) {
     me->boot_abandoned = false;
     send_later(me->self, std::chrono::seconds{force_patience}, halt_timeout{me->life, true});

@@ -13,6 +13,7 @@ namespace {
 config_map config_without_image(config_map config) {
   std::erase_if(config, [](auto& entry) { return entry.first.starts_with("image."); });
   config.erase("volatile.base_image");
+  config.erase("volatile.last_state.idmap");
   config.erase("volatile.apply_template");
   return config;
 }

@@ -175,6 +175,9 @@ outcome<transfer_header> decode_header(std::string_view bytes) {
 }
 
 rsync_features common(const transfer_header& theirs) {
+  // With a disk, LXD 5.0 runs rsync without any feature, whatever it offers. Others follow the answer.
+  bool has_disk = theirs.by_disk || theirs.disk_size > 0, is_troupe = theirs.confirmed || theirs.features.sparse_disk;
+  if (has_disk && !is_troupe) return {false, false, false, false, false};
   if (!theirs.features_named) return {true, true, true, false, false};
   rsync_features ours;
   return {ours.xattrs && theirs.features.xattrs, ours.remove && theirs.features.remove,

@@ -141,6 +141,10 @@ class RootCases(ShiftedPool):
         self.assertEqual([self.owner(name, f"/root/{file}") for file in ("posted", "pushed", "made")], ["1000:9 640", "1000:5 600", "1000:0 750"])
         self.check_files(name)
 
+    def test_the_config_has_the_map_of_the_last_start(self):
+        config = self.daemon.get(f"/1.0/instances/{self.launch('recorded')}")["config"]
+        self.assertEqual(config["volatile.last_state.idmap"], config["volatile.idmap.current"])
+
     def test_protection_refuses_a_shift(self):
         name = self.launch_with_files("protected")
         self.restart_with(name, "security.protection.shift=true")

@@ -44,7 +44,7 @@ class Kind:
 
 
 def digest(content):
-    """Without the zeros at the end: a disk whose growth is undone stays larger, and thick snapshots grow with their origin."""
+    """Without the zeros at the end: a disk whose growth is undone stays larger."""
     content = content.rstrip(b"\0")
     return content if len(content) < 32 else f"{len(content)} bytes, {hashlib.sha256(content).hexdigest()[:12]}"
 

@@ -237,14 +237,14 @@ class LvmPools(PoolCases, DaemonTest):
         pathlib.Path("/dev/thick/secret").write_bytes(b"x" * 64 * MIB)
         run("lvremove", "-y", "thick/secret")
         self.must("PATCH", disk, {"config": {"size": "12MiB"}})
-        self.assert_disks(disk, bytes(12 * MIB), one=bytes(12 * MIB))
+        self.assert_disks(disk, bytes(12 * MIB), one=bytes(4 * MIB))
 
         run("lvcreate", "-s", "-L4m", "-n", "theirs", "thick/custom_default_disk.block")
         self.must("DELETE", disk)
         eventually(lambda: not any(name.startswith("custom_") for name in self.stored("thick")), "a hidden origin")
         self.assertIn("foreign snapshots", self.refusal("DELETE", pool))
         run("lvremove", "-y", "thick/theirs")
-        self.must("DELETE", pool)
+        eventually(lambda: self.daemon.outcome("DELETE", pool)[0] == 404 and self.stored("thick") is None, "the end of the pool")
 
     def test_a_thin_pool_fills_up_and_grows(self):
         pool = self.new_pool("thin", **{"size": "256MiB", "volume.size": "128MiB"})

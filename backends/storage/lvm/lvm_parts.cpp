@@ -56,21 +56,15 @@ outcome<void> lvm_store::load_parts() {
   for (auto& each : volumes)
     if (std::ranges::count(each.tags, clearing_tag) > 0)
       static_cast<void>(group_.change({"lvremove", "--force", "--yes", group_.path_of(each.name)}));
-  std::set<std::string> outgrown; // a crash came between the growth of an origin and that of its snapshots
-  {
-    std::lock_guard lock{mutex_};
-    parts_.clear();
-    names_.clear();
-    for (auto& each : volumes) {
-      names_.insert(each.name);
-      auto* origin = by_name.contains(each.origin) ? by_name[each.origin] : nullptr;
-      if (auto handle = each.tag(part_tag); !handle.empty())
-        parts_[handle] = {each.name, origin ? origin->bytes : each.bytes, origin ? origin->tag(part_tag) : "",
-                          std::ranges::count(each.tags, snapshot_tag) > 0};
-      if (origin && each.bytes <= origin->bytes && !each.tag(part_tag).empty()) outgrown.insert(origin->tag(part_tag));
-    }
+  std::lock_guard lock{mutex_};
+  parts_.clear();
+  names_.clear();
+  for (auto& each : volumes) {
+    names_.insert(each.name);
+    auto origin = by_name.contains(each.origin) ? by_name[each.origin]->tag(part_tag) : "";
+    if (auto handle = each.tag(part_tag); !handle.empty())
+      parts_[handle] = {each.name, each.bytes, origin, std::ranges::count(each.tags, snapshot_tag) > 0};
   }
-  for (auto& handle : outgrown) static_cast<void>(enlarge_snapshots(handle)); // `attach` does not depend on it
   return {};
 }
 
@@ -175,14 +169,7 @@ void lvm_store::detach(attached_part part) {
 
 outcome<uint64_t> lvm_store::size_of(const std::string& handle) { return TRY(find_part(handle)).bytes; }
 
-// Unlike lvcreate, lvextend does not add the space of the snapshot's index to 100 %. It stops at what can be used.
-outcome<void> lvm_store::enlarge_snapshots(const std::string& handle) {
-  for (auto& snapshot : snapshots_of(handle))
-    TRY(group_.change({"lvextend", "--extents", "200%ORIGIN", group_.path_of(snapshot.name)}));
-  return {};
-}
-
-// The new extents are cleared before the disk has them, so that neither a crash nor a snapshot keeps their old data.
+// The new extents are cleared before the disk has them, so that a crash cannot leave their old data in it.
 // The exclusive lock keeps other volumes from taking them in between.
 outcome<void> lvm_store::extend_thick_disk(const part_request& wanted) {
   auto name = lvm_name_by_handle(make_uuid_v4());
@@ -211,15 +198,9 @@ outcome<void> lvm_store::resize(const part_request& wanted) {
   auto part = TRY(find_part(wanted.handle));
   if (wanted.bytes <= part.bytes) return {};
   auto path = group_.path_of(part.name);
-  if (auto snapshots = snapshots_of(wanted.handle); !snapshots.empty()) {
-    auto growth = wanted.bytes - part.bytes + 2 * abilities().size_step;
-    if (auto needed = growth * (snapshots.size() + 1); needed > TRY(group_.facts()).free)
-      return fail(fault::too_large, "The volume and its snapshots need " + size_text(needed >> 20 << 20) +
-                                        " more, which the volume group " + group_.name() + " does not have");
-    if (!group_.change({"lvchange", "--yes", "--activate", "n", path}))
-      return fail(fault::wrong_state, "LVM cannot enlarge a thick volume with snapshots while it is in use; stop its "
-                                      "instances, or delete the snapshots");
-  }
+  if (!snapshots_of(wanted.handle).empty() && !group_.change({"lvchange", "--yes", "--activate", "n", path}))
+    return fail(fault::wrong_state, "LVM cannot enlarge a thick volume with snapshots while it is in use; stop its "
+                                    "instances, or delete the snapshots");
   if (thin_pool().empty() && wanted.handle.ends_with(disk_suffix)) {
     naming.unlock();
     TRY(extend_thick_disk(wanted));
@@ -227,12 +208,10 @@ outcome<void> lvm_store::resize(const part_request& wanted) {
   } else {
     TRY(group_.change({"lvextend", "--size", lvm_bytes(wanted.bytes), path}));
   }
-  TRY(enlarge_snapshots(wanted.handle));
   auto active = TRY(group_.activate(TRY(find_part(wanted.handle)).name));
   auto bytes = TRY(open_path(active.node(), O_RDONLY).and_then(disk_size));
   std::lock_guard lock{mutex_};
-  for (auto& [handle, each] : parts_)
-    if (handle == wanted.handle || each.origin == wanted.handle) each.bytes = bytes;
+  parts_[wanted.handle].bytes = bytes;
   return {};
 }
 

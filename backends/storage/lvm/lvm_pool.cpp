@@ -314,6 +314,9 @@ pool_health lvm_store::check() {
   if (thin_pool().empty()) return {};
   auto name = "The thin pool " + group_.path_of(thin_pool());
   auto status = thin_status();
+  // LVM deactivates a thin pool for a moment when it gets its first volume. This command waits for that one.
+  for (int attempt = 0; attempt < 3 && !status; ++attempt)
+    if (group_.change({"lvchange", "--yes", "--activate", "y", group_.path_of(thin_pool())})) status = thin_status();
   if (!status || status->has_failed) return unavailable(name + (status ? " has failed" : " is not active"));
   auto data = [&] { return percent_of(status->data_used, status->data_total); };
   auto metadata = [&] { return percent_of(status->metadata_used, status->metadata_total); };

@@ -42,7 +42,7 @@ public:
 private:
   struct lvm_part {
     std::string name;
-    uint64_t bytes = 0;      // of its device
+    uint64_t bytes = 0;      // of its device; of a thick snapshot, about that
     std::string origin = {}; // the handle of a thick snapshot's origin
     bool is_snapshot = false;
   };
@@ -62,7 +62,6 @@ private:
   outcome<void> add_part(const part_request& part, lvm_part made, std::vector<std::string> words);
   outcome<void> clear(const std::string& volume);
   outcome<void> extend_thick_disk(const part_request& wanted);
-  outcome<void> enlarge_snapshots(const std::string& handle);
   outcome<bool> set_name(const std::string& handle, const std::string& name);
 
   const pool_place place_;
