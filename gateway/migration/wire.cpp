@@ -117,7 +117,6 @@ std::string encode(const transfer_header& header) {
     auto* features = out.mutable_btrfs();
     features->set_header(true);
     features->set_subvolumes(true);
-    features->set_uuids(true);
   }
   if (header.streams == zfs) {
     out.mutable_zfs()->set_compress(header.compressed_streams);
