@@ -1,11 +1,13 @@
 #include "actors/storage/volume_copy.hpp"
 
+#include "actors/config/volume_content.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/project_homes.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "actors/storage/volume_plans.hpp"
 #include "actors/storage/volume_snapshots.hpp"
+#include "actors/storage/volume_transfer.hpp"
 #include "messages/may_read.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/size.hpp"
@@ -26,6 +28,14 @@ outcome<void> fit_size(saga& plan, const snapshot& records, const volume_record&
             fill(v.initConfig(static_cast<unsigned>(config.size())), config);
           })));
   return needs > had ? claim_volume(plan, records, where, config) : outcome<void>{};
+}
+
+// What the client says of a volume on another server.
+outcome<volume_source> announced_source(schema::VolumesPost::Reader post) {
+  auto content = TRY(content_named(view(post.getContentType())));
+  auto config = to_map(post.getConfig());
+  TRY(settle_size(content, "", config));
+  return volume_source{.content = content, .config = config};
 }
 
 } // namespace
@@ -78,9 +88,11 @@ outcome<std::shared_ptr<saga>> plan_volume_refresh(const snapshot& records,
   if (!head.who.may("can_edit", volume_entity(head.project, where)))
     return fail(fault::forbidden, "Refreshing a storage volume requires permission to edit it");
   TRY(check_not_server_volume(target));
-  auto from = TRY(request.body.read([&](auto post) { return find_volume_source(records, head, post, where.pool); }));
-  if (!own_volume(records, where.key()))
-    return fail(fault::unsupported, "The storage volume to refresh is on another cluster member than its source");
+  TRY(check_not_on_other_member(records, where));
+  bool migrates = request.body.read([](auto post) { return view(post.getSource().getType()) == "migration"; });
+  auto from = TRY(request.body.read([&](auto post) {
+    return migrates ? announced_source(post) : find_volume_source(records, head, post, where.pool);
+  }));
   if (from.place.key() == where.key()) return fail(fault::invalid, "A storage volume cannot be refreshed from itself");
   if (from.content != content_of(target))
     return fail(fault::invalid, "A storage volume can be refreshed only from a volume of the same content type");
@@ -89,9 +101,18 @@ outcome<std::shared_ptr<saga>> plan_volume_refresh(const snapshot& records,
   TRY(fit_size(*plan, records, target, from, config));
   TRY(require_no_running_user(*plan, records, where));
   auto volume = where.volume(from.content), copy = volume + '.' + make_uuid_v4();
-  plan->before.push_back(from.copy_to(where.pool, copy, config));
   plan->after.push_back({"volume.replace", {{"pool", where.pool}, {"volume", volume}, {"by", copy}}});
   plan->commit.conditions.push_back(unchanged(records, table::custom_volumes, where.key()));
+  if (migrates) {
+    auto step = request.body.read([&](auto post) { return receive_volume_step(where, from.content, config, post); });
+    step.args["volume"] = copy;
+    step.args["base"] = volume;
+    plan->before.push_back(std::move(step));
+    settle_received_volume(*plan, records, where);
+    add_volume_event(*plan, where, "storage-volume-updated");
+    return plan;
+  }
+  plan->before.push_back(from.copy_to(where.pool, copy, config));
   add_volume_event(*plan, where, "storage-volume-updated", {{"refreshed_from", from.place.url()}});
   TRY(from.complete(*plan, records, where));
   return plan;

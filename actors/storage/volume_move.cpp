@@ -8,6 +8,7 @@
 #include "actors/storage/volume_options.hpp"
 #include "actors/storage/volume_plans.hpp"
 #include "actors/storage/volume_snapshots.hpp"
+#include "actors/storage/volume_transfer.hpp"
 #include "actors/storage/volumes.hpp"
 #include "messages/may_read.hpp"
 #include "messages/try.hpp"
@@ -126,8 +127,7 @@ outcome<void> take_users_along(saga& plan, const snapshot& records, const volume
 
 outcome<volume_place> destination_of(const snapshot& records, const header& head, const volume_place& from,
                                      schema::VolumePost::Reader post) {
-  if (post.hasTarget() || (post.getMigration() && post.getPool().size() == 0 && post.getProject().size() == 0))
-    return fail(fault::unsupported, "Volumes cannot be sent to other servers yet");
+  if (post.hasTarget()) return fail(fault::invalid, "A move within a server has no target");
   auto to = from;
   if (post.getName().size()) to.name = text(post.getName());
   if (post.getPool().size()) to.pool = text(post.getPool());
@@ -148,7 +148,16 @@ volume_place place_in_step(const saga_step& step, std::string_view argument) {
 
 } // namespace
 
+bool names_same_volume(schema::VolumePost::Reader post, const header& head, std::string_view pool,
+                       std::string_view name) {
+  auto stays = [](capnp::Text::Reader wanted, std::string_view now) {
+    return wanted.size() == 0 || view(wanted) == now;
+  };
+  return stays(post.getName(), name) && stays(post.getPool(), pool) && stays(post.getProject(), head.project);
+}
+
 outcome<std::shared_ptr<saga>> plan_of(const snapshot& records, const move_volume& request) {
+  if (!request.member.empty()) return plan_volume_departure(records, request);
   auto& head = request.request.head;
   auto from = place_of(records, *head, request.pool, request.name);
   auto record = TRY(find_volume(records, from));

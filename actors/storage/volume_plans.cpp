@@ -2,6 +2,7 @@
 
 #include "actors/config/volume_content.hpp"
 #include "actors/projects/project_limits.hpp"
+#include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "messages/try.hpp"
 
@@ -69,6 +70,13 @@ outcome<void> check_new_volume(const snapshot& records, const volume_place& wher
   if (records.get(table::custom_volumes, where.key()))
     return fail(fault::already_exists, "A volume by that name already exists on the storage pool");
   return {};
+}
+
+outcome<void> check_not_on_other_member(const snapshot& records, const volume_place& where) {
+  auto record = records.get(table::custom_volumes, where.key());
+  if (!record || own_volume(records, where.key())) return {};
+  return fail(fault::wrong_state, "The storage volume is on cluster member \"" +
+                                      shown_location(records, location_in(table::custom_volumes, *record)) + '"');
 }
 
 outcome<void> check_volume_unused(const snapshot& records, const volume_place& where) {

@@ -21,6 +21,8 @@ outcome<void> claim_volume(saga& plan, const snapshot& records, const volume_pla
 
 /// Whether the name is valid and free, and the pool exists.
 outcome<void> check_new_volume(const snapshot& records, const volume_place& where);
+/// fault::wrong_state: another cluster member has the volume.
+outcome<void> check_not_on_other_member(const snapshot& records, const volume_place& where);
 /// fault::in_use: its `used_by` is not empty.
 outcome<void> check_volume_unused(const snapshot& records, const volume_place& where);
 /// fault::in_use: a running instance has the volume.

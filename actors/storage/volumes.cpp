@@ -12,6 +12,7 @@
 #include "actors/storage/volume_options.hpp"
 #include "actors/storage/volume_plans.hpp"
 #include "actors/storage/volume_snapshots.hpp"
+#include "actors/storage/volume_transfer.hpp"
 #include "backends/storage/pool_quotas.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/size.hpp"
@@ -40,7 +41,12 @@ outcome<beginning> begin_volume(const snapshot& records, const create_volume& re
   auto& head = *request.request.head;
   auto source = post.getSource();
   auto type = view(source.getType());
-  if (type == "migration") return fail(fault::unsupported, "Volumes of other servers cannot be copied yet");
+  if (type == "migration") {
+    auto content = TRY(content_named(view(post.getContentType())));
+    drop_foreign_options(records, where.pool, config);
+    TRY(settle_size(content, "", config));
+    return beginning{receive_volume_step(where, content, config, post), content};
+  }
   if (type.empty() && source.getName().size() == 0) {
     auto content = content_named(view(post.getContentType()));
     if (!content) return tl::unexpected{content.error()};
@@ -91,12 +97,15 @@ bool is_download(const create_volume& request) {
 }
 
 outcome<plan_ptr> plan_of(const snapshot& records, const create_volume& request) {
+  if (!request.departure.empty()) return plan_volume_arrival(records, request);
   return request.request.body.read([&](schema::VolumesPost::Reader post) -> outcome<plan_ptr> {
     auto& head = *request.request.head;
     auto where = place_of(records, head, request.pool, text(post.getName()));
     if (auto type = view(post.getType()); !type.empty() && type != "custom")
       return fail(fault::invalid, "Only volumes of type \"custom\" can be created");
-    if (auto source = post.getSource(); source.getRefresh() && view(source.getType()) == "copy")
+    auto source_type = view(post.getSource().getType());
+    bool copies = source_type == "copy" || source_type == "migration";
+    if (copies && post.getSource().getRefresh())
       if (auto target = find_volume(records, where)) return plan_volume_refresh(records, request.request, *target);
     TRY(check_new_volume(records, where));
     TRY(check_text("description", view(post.getDescription())));
@@ -106,12 +115,12 @@ outcome<plan_ptr> plan_of(const snapshot& records, const create_volume& request)
                                 : begin_volume(records, request, where, post, config);
     if (!begun) return tl::unexpected{begun.error()};
     TRY(check_volume_config(records, where.pool, begun->content, config));
-    bool copies = begun->step.kind == "volume.copy";
     auto plan = volume_saga(where, request.request.head, "volume.create",
                             copies ? "Copying storage volume" : "Creating storage volume");
     TRY(claim_volume(*plan, records, where, config));
     if (request.upload) plan->input = request.upload;
     plan->before.push_back(with_options(std::move(begun->step), driver_options(config)));
+    if (is_custom_transfer(plan->before.back())) settle_received_volume(*plan, records, where);
     if (begun->source) TRY(begun->source->complete(*plan, records, where));
     for (auto& each : {absent(table::custom_volumes, where.key()), unchanged(records, table::pools, where.pool)})
       plan->commit.conditions.push_back(each);

@@ -28,7 +28,8 @@ struct create_volume {
   std::string pool;
   envelope<schema::VolumesPost> request;
   std::shared_ptr<const volume_upload> upload = nullptr;
-  bool restores = false; // a backup brings what it holds, an ISO image perhaps
+  bool restores = false;      // a backup brings what it holds, an ISO image perhaps
+  std::string departure = {}; // the volume moves here from another member: the id of that member's operation
 };
 /// Whether its source is a URL: see volume_download.hpp.
 bool is_download(const create_volume& request);
@@ -41,7 +42,11 @@ struct update_volume {
 struct move_volume { // another name, pool or project
   std::string pool, name;
   envelope<schema::VolumePost> request;
+  std::string member = {}; // instead: the cluster member that it moves to
 };
+/// Whether the request leaves the volume's name, pool and project as they are.
+bool names_same_volume(schema::VolumePost::Reader post, const header& head, std::string_view pool,
+                       std::string_view name);
 struct delete_volume {
   std::string pool, name;
   std::shared_ptr<const header> head;

@@ -1,3 +1,4 @@
+#include "cli/base/interrupt.hpp"
 #include "cli/base/progress.hpp"
 #include "cli/list/location.hpp"
 #include "cli/list/terminal.hpp"
@@ -6,6 +7,7 @@
 #include "cli/resources/runs.hpp"
 #include "cli/resources/verbs.hpp"
 #include "cli/resources/volume.hpp"
+#include "cli/tasks/migration.hpp"
 #include "messages/try.hpp"
 
 #include <algorithm>
@@ -89,19 +91,55 @@ struct route {
   resource from;
   resource to; // a volume that may not be there yet
   std::string from_pool, to_pool;
+
+  bool is_one_server() const { return from.on.at.http().where().text() == to.on.at.http().where().text(); }
+  std::string collection() const { return to.path.substr(0, to.path.rfind('/')); }
 };
 
 outcome<route> find_route(const invocation& call) {
   auto from = TRY(split_place(call.text("POOL/VOLUME")));
   auto to = TRY(split_place(call.text("TARGET")));
-  auto server_of = [](const std::string& pool) { return pool.substr(0, pool.rfind(':') + 1); };
-  if (server_of(from.pool) != server_of(to.pool))
-    return fail(fault::unsupported,
-                "Copying a volume to another server is not supported: use lxc, or `lxc storage volume export`");
   auto source = TRY(find_volume(call, from.pool, from.volume));
   auto target = TRY(find_volume(call, to.pool, to.volume));
+  if (auto& project = call.text("--target-project"); !project.empty()) target.on.project = project;
   auto bare = [](const std::string& pool) { return pool.substr(pool.rfind(':') + 1); };
-  return route{std::move(source), std::move(target), bare(from.pool), bare(to.pool)};
+  route out{std::move(source), std::move(target), bare(from.pool), bare(to.pool)};
+  if (auto& member = call.text("--destination-target"); !member.empty() || !out.is_one_server())
+    out.to.on.member = member;
+  return out;
+}
+
+/// `changes` apply to the source's config.
+outcome<void> copy_to_server(const invocation& call, const route& both, const json& changes, json options) {
+  auto source = TRY(read_resource(both.from));
+  auto config = source.value("config", json::object());
+  if (!changes.empty()) config.update(changes);
+  json wanted{{"name", both.to.name},
+              {"type", "custom"},
+              {"description", source.value("description", "")},
+              {"content_type", source.value("content_type", "")},
+              {"config", config}};
+  interrupt stop;
+  server_copy what{both.from.name, both.from.path, both.collection(), std::move(wanted), std::move(options)};
+  return copy_between(both.from.on, both.to.on, stop, std::move(what), call.text("--mode"));
+}
+
+/// A copy, after which the source is deleted. What would be refused or lost then is found out first.
+outcome<void> move_to_server(const invocation& call, const route& both) {
+  auto source = TRY(read_resource(both.from));
+  if (auto users = source.value("used_by", json::array()); !users.empty())
+    return fail(fault::in_use, "The storage volume is still in use by " + users[0].get<std::string>());
+  TRY(copy_to_server(call, both, {}, json::object()));
+  return request_change(both.from, "DELETE", nullptr);
+}
+
+outcome<void> move_to_member(const route& both) {
+  auto location = text_of(TRY(read_resource(both.from)), "location");
+  if (location == both.to.on.member) return {};
+  if (location == "none") return fail(fault::invalid, "--destination-target needs a server that is in a cluster");
+  auto volume = both.from;
+  volume.on.member = both.to.on.member;
+  return request_change(volume, "POST", {{"migration", true}, {"source", {{"location", location}}}});
 }
 
 /// The volume, and the instance or profile on its server that it is for.
@@ -183,21 +221,27 @@ outcome<void> run_volume_rename(const invocation& call) {
 outcome<void> run_volume_copy(const invocation& call) {
   auto both = TRY(find_route(call));
   auto config = TRY(read_pairs(call.words));
-  auto to = both.to.on;
+  if (!both.is_one_server())
+    return copy_to_server(call, both, config,
+                          {{"volume_only", call.flag("--volume-only")}, {"refresh", call.flag("--refresh")}});
   json source{{"type", "copy"},
               {"pool", both.from_pool},
               {"name", both.from.name},
-              {"project", to.project},
+              {"project", both.from.on.project},
               {"volume_only", call.flag("--volume-only")}};
   if (call.flag("--refresh")) source["refresh"] = true;
-  if (auto& project = call.text("--target-project"); !project.empty()) to.project = project;
   json body{{"name", both.to.name}, {"source", source}};
   if (!config.empty()) body["config"] = config;
-  return create_resource(to, both.to.path.substr(0, both.to.path.rfind('/')), body);
+  return create_resource(both.to.on, both.collection(), body);
 }
 
 outcome<void> run_volume_move(const invocation& call) {
   auto both = TRY(find_route(call));
+  if (!both.is_one_server()) return move_to_server(call, both);
+  if (call.flag("--destination-target")) {
+    TRY(move_to_member(both));
+    if (both.from.path == both.to.path && both.from.on.project == both.to.on.project) return {};
+  }
   json body{{"name", both.to.name}};
   if (both.from_pool != both.to_pool) body["pool"] = both.to_pool;
   if (auto& project = call.text("--target-project"); !project.empty()) body["project"] = project;

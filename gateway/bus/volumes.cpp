@@ -34,8 +34,9 @@ kj::Promise<void> update_notes(const call_ptr& c, const message<schema::VolumePu
 
 kj::Promise<void> create_volume_(const call_ptr& c) {
   auto params = c->params<schema::VolumesPost>();
-  return begin(c, volume_in(c, c->at.name(), text(params.getName())), role::pools,
-               create_volume{c->at.name(), {copy_of<schema::VolumesPost>(params), c->at.head}});
+  auto made = volume_in(c, c->at.name(), text(params.getName()));
+  if (view(params.getSource().getType()) == "migration") return receive_volume(c, made);
+  return begin(c, made, role::pools, create_volume{c->at.name(), {copy_of<schema::VolumesPost>(params), c->at.head}});
 }
 
 kj::Promise<void> update_volume_(const call_ptr& c) {
@@ -61,6 +62,14 @@ kj::Promise<void> move_volume_(const call_ptr& c) {
   auto name = params.getName().size() ? text(params.getName()) : c->at.name(2);
   return begin(c, volume_in(c, pool, name), role::pools,
                move_volume{c->at.name(0), c->at.name(2), {copy_of<schema::VolumePost>(params), c->at.head}});
+}
+
+kj::Promise<void> relocate_volume(const call_ptr& c) {
+  require_custom(c);
+  auto member = text(c->params<bus::Volume::RelocateParams>().getTarget());
+  if (member.empty()) refuse(fault::invalid, "The target member is missing");
+  return begin(c, std::nullopt, role::pools,
+               move_volume{c->at.name(0), c->at.name(2), {message<schema::VolumePost>{}, c->at.head}, member});
 }
 
 kj::Promise<void> delete_volume_(const call_ptr& c) {

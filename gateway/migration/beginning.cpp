@@ -1,13 +1,18 @@
 #include "gateway/migration/beginning.hpp"
 
 #include "actors/config/instance_kinds.hpp"
+#include "actors/config/volume_content.hpp"
 #include "actors/instances/instance_receive.hpp"
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/instance_records.hpp"
+#include "actors/records/location.hpp"
+#include "actors/storage/volume_plans.hpp"
+#include "actors/storage/volume_transfer.hpp"
 #include "gateway/streams/live_streams.hpp"
 #include "messages/architecture_table.hpp"
 #include "messages/may_read.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"
 
 namespace troupe {
@@ -38,6 +43,40 @@ offered_snapshot offer_of(schema::SnapshotSpec::Reader is) {
   return {text(is.getName()), to_map(is.getConfig()), to_map(is.getDevices()), to_vector(is.getProfiles()),
           is.getEphemeral(),  is.getStateful(),       architecture_number(is), is.getCreatedAt(),
           is.getLastUsedAt(), is.getExpiresAt()};
+}
+
+offered_snapshot offer_of_custom(schema::VolumeSnapshotSpec::Reader is) {
+  return {.name = text(is.getName()),
+          .config = to_map(is.getConfig()),
+          .created_at = is.getCreatedAt(),
+          .expires_at = is.getExpiresAt()};
+}
+
+outcome<outgoing> gather_custom(const services& with, const sending& what) {
+  auto records = with.db.read();
+  volume_place where{what.project, what.pool, what.name};
+  auto record = TRY(find_volume(records, where));
+  TRY(check_not_on_other_member(records, where));
+  TRY(check_not_server_volume(record));
+  outgoing out;
+  out.driver = TRY(driver_of_pool(with, what.pool));
+  out.project = what.project;
+  out.name = what.name;
+  out.custom = record;
+  if (!what.snapshot.empty()) {
+    out.volume = volume_named(volume_of(TRY(find_volume_snapshot(records, where, what.snapshot))));
+    return out;
+  }
+  auto content = content_of(record);
+  TRY(check_of_one_moment(records, where, content, where.pool));
+  out.volume = volume_named(where.volume(content));
+  out.runs = !running_users(records, where).empty();
+  out.departs = records.get(table::counters, departure_mark(where.key())).has_value();
+  if (out.departs) TRY(check_volume_may_depart(records, record));
+  if (what.with_snapshots) out.custom_snapshots = snapshots_of(records, where);
+  for (auto& each : out.custom_snapshots)
+    out.snapshots.emplace_back(each.read(offer_of_custom), volume_named(volume_of(each)));
+  return out;
 }
 
 template <class Post>
@@ -84,7 +123,21 @@ outcome<sending> sending_of(const header& head, const std::string& name, const s
   return sending{head.project, name, snapshot, false, false, false, std::move(*to)};
 }
 
+outcome<sending> sending_of(const services& with, const header& head, const std::string& pool, const std::string& name,
+                            const std::string& snapshot, schema::VolumePost::Reader post) {
+  auto where = place_of(with.db.read(), head, pool, name);
+  if (!may_read(head.who, volume_entity(head.project, where))) return fail(fault::forbidden, "not authorized");
+  auto to = TRY(target_of(post, false));
+  return sending{.project = where.project,
+                 .name = name,
+                 .snapshot = snapshot,
+                 .with_snapshots = !post.getVolumeOnly(),
+                 .to = std::move(to),
+                 .pool = pool};
+}
+
 outcome<outgoing> gather(const services& with, const sending& what) {
+  if (!what.pool.empty()) return gather_custom(with, what);
   auto records = with.db.read();
   auto key = in_project(what.project, what.name);
   auto spec = load<schema::InstanceSpec>(records, table::instances, key);
@@ -135,11 +188,19 @@ begin_live operation_of(const services& with, std::shared_ptr<const header> head
   begin_live live;
   live.type = what.to ? schema::Operation::Class::TASK : schema::Operation::Class::WEBSOCKET;
   live.owner = with.find(role::doors); // which ends it when it is cancelled
+  live.head = std::move(head);
+  if (!what.pool.empty()) {
+    volume_place where{what.project, what.pool, what.name};
+    live.kind = "volume.migrate";
+    live.description = "Migrating storage volume";
+    live.entity = "storage-volume/" + where.key();
+    live.resources = {{"storage_volumes", {where.url()}}};
+    return live;
+  }
   live.kind = what.snapshot.empty() ? "instance.migrate" : "snapshot.transfer";
   live.description = what.snapshot.empty() ? "Migrating instance" : "Transferring snapshot";
   live.entity = "instance/" + in_project(what.project, what.name);
   live.resources = resources_of(type_of(with.db.read(), what.project, what.name), what.project, what.name);
-  live.head = std::move(head);
   return live;
 }
 
@@ -153,6 +214,15 @@ outcome<coming> sender_of(schema::CreateInstance::Reader post) {
   return coming{live, std::move(*found)};
 }
 
+outcome<coming> sender_of(schema::VolumesPost::Reader post) {
+  auto source = post.getSource();
+  if (view(source.getMode()) == "push") return coming{};
+  if (view(source.getMode()) != "pull") return fail(fault::invalid, "The migration mode must be pull or push");
+  auto from =
+      TRY(remote_of(view(source.getOperation()), view(source.getCertificate()), to_map(source.getSecrets()), false));
+  return coming{false, std::move(from)};
+}
+
 migration_secrets send(door_context& context, const principal& who, const operation_record& operation,
                        const sending& what, const outgoing& out) {
   auto id = id_of(operation);
@@ -161,6 +231,7 @@ migration_secrets send(door_context& context, const principal& who, const operat
   auto secrets = open_streams(context, who, id, link, live, what.to.has_value());
   // A departure to another member holds the pins itself.
   send_order order{what.project, what.name, what.snapshot.empty(), out.departs && what.to.has_value()};
+  order.custom = out.custom;
   order.gather = [what, live, parts = out.parts](const services& with) {
     return gather(with, what).and_then([&](outgoing&& now) -> outcome<outgoing> {
       now.parts = parts; // the target has the settings that the client read before

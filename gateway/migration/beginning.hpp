@@ -9,28 +9,33 @@ namespace troupe {
 
 // How migrations begin, whichever door they are asked for at. Their streams are websockets between the two servers.
 
-/// An instance that is wanted by another server.
+/// An instance or a custom volume that is wanted by another server.
 struct sending {
   std::string project, name;
   std::string snapshot = {}; // empty: the instance itself
   bool live = false, with_snapshots = false, may_change = false;
   std::optional<transfer_link::remote> to = {}; // none: the other server connects to us
   bool may_pause = false;                       // a running instance, if the target reports a move
+  std::string pool = {};                        // of a custom volume; `project` is then the one that it lies in
 };
 outcome<sending> sending_of(const header& head, const std::string& name, schema::RenameInstance::Reader post);
 outcome<sending> sending_of(const header& head, const std::string& name, const std::string& snapshot,
                             schema::SnapshotPost::Reader post);
+outcome<sending> sending_of(const services& with, const header& head, const std::string& pool, const std::string& name,
+                            const std::string& snapshot, schema::VolumePost::Reader post);
 
 /// What is sent, and the operation that stands for it; not_found, unsupported.
 outcome<outgoing> gather(const services& with, const sending& what);
 begin_live operation_of(const services& with, std::shared_ptr<const header> head, const sending& what);
 
-/// An instance that comes here, and whom to connect to for it; none: the other server connects to us.
+/// An instance or a custom volume that comes here, and whom to connect to for it; none: the other server connects to
+/// us.
 struct coming {
   bool live = false; // it runs on the way
   std::optional<transfer_link::remote> from = {};
 };
 outcome<coming> sender_of(schema::CreateInstance::Reader post);
+outcome<coming> sender_of(schema::VolumesPost::Reader post);
 
 /// The streams' secrets for who connects to us; none if we connect. Only who asked may have them.
 using migration_secrets = std::map<std::string, std::string>;

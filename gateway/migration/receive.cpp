@@ -1,4 +1,5 @@
 #include "actors/records/instance_records.hpp"
+#include "actors/storage/volume_transfer.hpp"
 #include "gateway/migration/volume_receiver.hpp"
 #include "messages/try.hpp"
 
@@ -35,8 +36,10 @@ outcome<received> receive_instance(transfer_link& from, store& db, storage_drive
   auto notes = notes_in_index(TRY(receiver.answer(wanted)));
   std::map<std::string, volume_id> kept;
   for (auto& each : snapshots_of(db.read(), act.arg("project"), act.arg("name")))
-    if (std::ranges::count(wanted, name_of_taken(each)) == 0) kept.emplace(name_of_taken(each), volume_named(volume_of(each)));
-  if (auto common = TRY(receiver.find_common(kept))) taken = TRY(judge_offer(db.read(), step, offer.snapshots, *common));
+    if (std::ranges::count(wanted, name_of_taken(each)) == 0)
+      kept.emplace(name_of_taken(each), volume_named(volume_of(each)));
+  if (auto common = TRY(receiver.find_common(kept)))
+    taken = TRY(judge_offer(db.read(), step, offer.snapshots, *common));
   std::vector<std::pair<std::string, volume_id>> snapshots;
   for (auto& each : taken) {
     snapshots.emplace_back(name_of_taken(each), volume_named(received_volume(step, snapshots.size())));
@@ -46,16 +49,36 @@ outcome<received> receive_instance(transfer_link& from, store& db, storage_drive
   return received{std::move(taken), std::move(offer.snapshots), std::move(notes.own), std::move(offer.machine)};
 }
 
+outcome<batch> receive_custom_volume(transfer_link& from, store& db, storage_driver& driver, const step_act& act,
+                                     const std::string& rsync, const transfer_progress& progress) {
+  volume_work at{db, std::string{act.arg("pool")}, driver, act.operation()};
+  volume_receiver receiver{from, at, act.step(), rsync, act.head->who};
+  auto offers = TRY(receiver.read_offer()).snapshots;
+  auto kept = TRY(validate_volume_offer(db.read(), act.step(), offers));
+  std::vector<std::string> wanted;
+  for (auto& offer : offers)
+    if (!kept.contains(offer.name)) wanted.push_back(offer.name);
+  auto index = TRY(receiver.answer(wanted));
+  if (auto common = TRY(receiver.find_common(kept)))
+    for (size_t i = *common; i < offers.size(); ++i) kept.erase(offers[i].name);
+  static const nlohmann::json none;
+  auto list = "/config/VolumeSnapshots"_json_pointer;
+  auto& described = index.contains(list) ? index[list] : none;
+  auto snapshots = TRY(plan_received_snapshots(db.read(), act, offers, kept, described));
+  TRY(receiver.receive(snapshots.volumes, progress));
+  return std::move(snapshots.commit);
+}
+
 outcome<void> undo_receiving(const store& db, storage_driver& driver, const step_undo& undo) {
   auto step = undo.step();
   auto there = driver.list();
   if (!there) return tl::unexpected{there.error()};
-  auto prefix = received_prefix(step);
-  if (prefix.size() != 24) return fail(fault::internal, "The receive step has no valid volume prefix");
+  auto prefix = received_snapshot_prefix(step);
+  if (received_prefix(step).size() != 24) return fail(fault::internal, "The receive step has no valid volume prefix");
   volume_work at{db, std::string{get(step.args, "pool")}, driver, undo.operation(), undo->getRecovered()};
   auto first = undo_making(at, volume_named(get(step.args, "volume")));
   for (auto& volume : *there)
-    if (volume.kind == "snapshots" && volume.name.starts_with(prefix))
+    if (volume.kind == prefix.kind && volume.name.starts_with(prefix.name))
       if (auto gone = driver.destroy_volume(volume); !gone && first) first = gone;
   return first;
 }

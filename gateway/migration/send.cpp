@@ -8,6 +8,7 @@
 #include "backends/storage/volume_tree.hpp"
 #include "gateway/migration/disk_session.hpp"
 #include "gateway/migration/stream_session.hpp"
+#include "messages/json.hpp"
 #include "messages/try.hpp"
 
 #include <algorithm>
@@ -65,8 +66,8 @@ outcome<transfer_header> offer_of(const outgoing& what, bool has_streams) {
   return out;
 }
 
-/// LXD's description of the volumes. A Troupe reads only their notes in it.
-std::string index_of(const outgoing& what) {
+/// A Troupe reads only the notes in it.
+std::pair<nlohmann::json, nlohmann::json> describe_root_volumes(const outgoing& what) {
   auto entry = [](const std::string& name, const volume_notes& notes) {
     return nlohmann::json{
         {"config", notes.config}, {"description", notes.description}, {"name", name}, {"content_type", "filesystem"}};
@@ -76,6 +77,25 @@ std::string index_of(const outgoing& what) {
   auto snapshots = nlohmann::json::array();
   for (auto& [offer, where] : what.snapshots)
     snapshots.push_back(entry(offer.name, what.notes.snapshots.at(offer.name)));
+  return {volume, snapshots};
+}
+
+std::pair<nlohmann::json, nlohmann::json> describe_custom_volumes(const outgoing& what, const transfer_header& offer) {
+  auto volume = nlohmann::json::parse(to_json(*what.custom));
+  volume["location"] = "";
+  if (what.kind() == backup_kind::volume) volume["config"][idmap_key(what.kind())] = offer.idmap;
+  auto snapshots = nlohmann::json::array();
+  for (auto& each : what.custom_snapshots) {
+    auto entry = nlohmann::json::parse(to_json(each));
+    entry["config"] = offer.snapshots.at(snapshots.size()).config;
+    snapshots.push_back(std::move(entry));
+  }
+  return {volume, snapshots};
+}
+
+/// LXD's description of the volume and of its snapshots.
+std::string index_of(const outgoing& what, const transfer_header& offer) {
+  auto [volume, snapshots] = what.custom ? describe_custom_volumes(what, offer) : describe_root_volumes(what);
   return nlohmann::json{{"config",
                          {{"Container", nullptr},
                           {"Snapshots", nullptr},
@@ -86,8 +106,8 @@ std::string index_of(const outgoing& what) {
       .dump();
 }
 
-outcome<void> send_index(message_channel& data, const outgoing& what) {
-  if (!data.send(index_of(what)) || !data.end_part())
+outcome<void> send_index(message_channel& data, std::string index) {
+  if (!data.send(std::move(index)) || !data.end_part())
     return fail(fault::backend_failed, "The other server has closed the connection");
   auto answer = data.receive_part(header_time, answer_bytes_max);
   if (!answer) return tl::unexpected{answer.error()};
@@ -141,6 +161,9 @@ outcome<void> send_container(const outgoing& what, tree_sender& trees, rsync_ses
     return trees.send(what.driver->use_copy(what.volume), std::move(session), false);
   session.on_vanished = [&what]() -> outcome<void> {
     if (what.allow_inconsistent) return {};
+    if (what.custom)
+      return fail(fault::backend_failed, "Files of the storage volume were deleted while it was copied; stop the "
+                                         "instances that use it, or copy a snapshot");
     return fail(fault::backend_failed, "Files of the running instance were deleted while it was copied; stop it, copy "
                                        "a snapshot, or use --allow-inconsistent");
   };
@@ -272,14 +295,15 @@ outcome<void> send_instance(transfer_link& to, const outgoing& what, const std::
   if (!answer) return tl::unexpected{answer.error()};
   bool by_streams =
       !offer.streams.empty() && answer->streams == offer.streams && (!answer->refresh || offer.streams == "zfs");
-  if (!by_streams && !(offer.by_disk ? answer->by_disk : answer->by_rsync))
+  if (!by_streams && (!answer->streams.empty() || !(offer.by_disk ? answer->by_disk : answer->by_rsync)))
     return fail(fault::unsupported, "The other server does not support rsync");
   if (answer->moves) TRY(report.moves());
   if (bool may_be_lxd = !answer->confirmed;
       may_be_lxd && (what.volume.kind == "containers" || what.volume.kind == "virtual-machines"))
     TRY(what.driver->use(what.volume).and_then([](auto&& volume) { return link_tpm_states(volume.written()); }));
+  if (what.custom && !answer->confirmed && offer.idmap != "[]") report.idmap_lost(offer.idmap);
   if (answer->index_version > 0)
-    if (auto sent = send_index(to.data(), what); !sent) return sent;
+    if (auto sent = send_index(to.data(), index_of(what, offer)); !sent) return sent;
   // The copy is taken only now, after a move has paused the instance.
   auto volumes = by_streams ? TRY(volumes_for_streams(what)) : std::vector<sent_volume>{};
   if (by_streams && volumes.empty())

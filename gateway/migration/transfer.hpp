@@ -1,9 +1,10 @@
 #pragma once
 
-#include "backends/image/backup_layout.hpp"
 #include "actors/instances/move_guard.hpp"
 #include "actors/records/root_volumes.hpp"
 #include "actors/storage/pools.hpp"
+#include "actors/storage/volume_snapshots.hpp"
+#include "backends/image/backup_layout.hpp"
 #include "backends/instance/machine_states.hpp"
 #include "gateway/migration/rsync_session.hpp"
 #include "gateway/migration/transfer_link.hpp"
@@ -35,12 +36,14 @@ inline std::string idmap_key(backup_kind kind) {
 /// What a source sends, all of it found before the first byte.
 struct outgoing {
   driver_ptr driver;
-  std::string project, name; // of the instance
+  std::string project, name; // of the instance or custom volume
   schema::InstanceType type = schema::InstanceType::CONTAINER;
   instance_driver* runner = nullptr; // of a virtual machine that runs on the way; null: it does not
   volume_id volume;
   std::vector<std::pair<offered_snapshot, volume_id>> snapshots; // oldest first
   transfer_notes notes;
+  std::optional<volume_record> custom; // instead of an instance, with the records of `snapshots`
+  std::vector<volume_snapshot> custom_snapshots;
   instance_parts parts;            // what the instance had when the client asked for the transfer
   bool runs = false;               // the guest may write to `volume` meanwhile
   bool allow_inconsistent = false; // then files may vanish while they are read
@@ -57,6 +60,7 @@ struct send_report {
   std::function<outcome<void>()> moves;  // the client will delete the instance afterwards
   std::function<void()> all_read;        // the volumes are not read any more
   std::function<void()> attributes_lost; // the other server cannot receive the trusted.* attributes that the files have
+  std::function<void(const std::string& idmap)> idmap_lost; // nor the ID map of a shifted custom volume
 };
 
 /// Both block until the transfer is over, as far as the data goes. `rsync`: the helper's path. `on`: what a running
@@ -75,6 +79,9 @@ struct received {
 /// yet.
 outcome<received> receive_instance(transfer_link& from, store& db, storage_driver& driver, const step_act& act,
                                    const std::string& rsync, const transfer_progress& progress);
+/// The same for a custom volume. Returns what its snapshots add to the commit.
+outcome<batch> receive_custom_volume(transfer_link& from, store& db, storage_driver& driver, const step_act& act,
+                                     const std::string& rsync, const transfer_progress& progress);
 /// Destroys what that step has received.
 outcome<void> undo_receiving(const store& db, storage_driver& driver, const step_undo& undo);
 

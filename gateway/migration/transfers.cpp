@@ -1,5 +1,6 @@
 #include "gateway/migration/transfers.hpp"
 
+#include "actors/config/volume_content.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/helper_steps.hpp"
@@ -7,6 +8,7 @@
 #include "actors/operations/saga_pins.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/names.hpp"
+#include "actors/storage/volume_transfer.hpp"
 #include "runtime/base/text.hpp"
 
 #include <caf/scoped_actor.hpp>
@@ -24,6 +26,7 @@ constexpr std::chrono::milliseconds tell_every{500};
 // A write that comes earlier makes the deletion fail (move_guard.hpp), if the target has said that this is a move.
 constexpr std::chrono::seconds delete_time{2};
 constexpr warning_kind attributes_lost{"Extended attributes were not migrated", schema::Warning::Severity::MODERATE};
+constexpr warning_kind idmap_lost{"The ID map of a volume was not migrated", schema::Warning::Severity::MODERATE};
 
 std::string amount(double bytes) {
   static constexpr const char* units[] = {"B", "kB", "MB", "GB", "TB"};
@@ -51,6 +54,27 @@ instance_state state_of_source(const snapshot& records, const outgoing& what) {
 outcome<void> change_state(services& with, const outgoing& what, const char* action, bool force = false) {
   auto request = change_to(what.project, action, -1, force);
   return run_operation_and_wait(with, role::instances, letter_to_instance{{what.project, what.name}, request});
+}
+
+// No instance starts with a volume that was at rest.
+pin_request pins_of_volume(const snapshot& records, const send_order& order) {
+  auto where = place_of(*order.custom);
+  pin_request request{{}, "Migrating storage volume"};
+  if (!order.is_pinned) request.pins.push_back({"storage-volume/" + where.key(), pin_kind::read});
+  if (order.reads_root && running_users(records, where).empty())
+    request.pins.push_back({volume_pin(where.pool, where.volume(content_of(*order.custom))), pin_kind::freeze});
+  return request;
+}
+
+// The volumes of the snapshots that the step's instance or custom volume has now.
+std::vector<std::string> snapshot_volumes_of(const snapshot& records, const saga_step& step) {
+  std::vector<std::string> out;
+  if (is_custom_transfer(step))
+    for (auto& each : snapshots_of(records, transferred_volume(step))) out.push_back(volume_of(each));
+  else
+    for (auto& each : snapshots_of(records, get(step.args, "project"), get(step.args, "name")))
+      out.push_back(volume_of(each));
+  return out;
 }
 
 } // namespace
@@ -167,6 +191,7 @@ transfer_progress transfers::report_to(const std::string& operation) const {
 }
 
 outcome<pins_ptr> transfers::pin_source(const send_order& order) const {
+  if (order.custom) return take_pins_and_wait(with_, pins_of_volume(with_.db.read(), order));
   pin_request request{{}, "Migrating instance"};
   auto key = instance_key(order.project, order.name);
   bool freezes = !order.is_pinned && order.reads_root && is_at_rest(with_.db.read(), key);
@@ -181,8 +206,14 @@ outcome<pins_ptr> transfers::pin_source(const send_order& order) const {
 
 outcome<void> transfers::send_pinned(const std::string& operation, transfer_link& to, const outgoing& what,
                                      const pins_ptr& pins) {
+  auto url = what.custom ? place_of(*what.custom).url() : "/1.0/instances/" + what.name;
+  auto warn_of_idmap = [&](const std::string& idmap) {
+    raise_warning(with_, idmap_lost, what.project, url,
+                  "The files are stored with shifted IDs. Before the copy is used, set its volatile.idmap.last to " +
+                      idmap);
+  };
   auto warn = [&] {
-    raise_warning(with_, attributes_lost, what.project, "/1.0/instances/" + what.name,
+    raise_warning(with_, attributes_lost, what.project, url,
                   "The target server cannot receive trusted.* attributes, which Docker's overlay storage needs");
   };
   auto tell_instance = [&](auto news) {
@@ -197,7 +228,7 @@ outcome<void> transfers::send_pinned(const std::string& operation, transfer_link
     // What the guest writes from now on would be deleted with the source.
     return change_state(with_, what, "freeze").map([&] { paused = true; });
   };
-  send_report report{report_to(operation), moves, [&] { pins->release(pin_kind::read); }, warn};
+  send_report report{report_to(operation), moves, [&] { pins->release(pin_kind::read); }, warn, warn_of_idmap};
   auto sent = send_instance(to, what, rsync_, with_.io, report);
   if (paused && !sent) paused = !change_state(with_, what, "unfreeze");
   if (guarded) tell_instance(move_ended{sent.has_value(), paused});
@@ -251,12 +282,18 @@ outcome<step_result> transfers::receive(const step_act& act, storage_driver& dri
   if (!link) return fail(fault::timed_out, "No server connected to the streams of the migration");
   if (!mine) return fail(fault::busy, "Too many migrations are running; try again later");
   if (auto there = link->connect(dialer_); !there) return tl::unexpected{there.error()};
-  auto came = receive_instance(*link, with_.db, driver, act, rsync_, report_to(act.operation()));
-  if (!came) {
-    auto why = link->explain(came.error());
+  auto refuse = [&](const error& failure) {
+    auto why = link->explain(failure);
     link->refuse(why);
     return tl::unexpected{why};
+  };
+  if (is_custom_transfer(act.step())) {
+    auto snapshots = receive_custom_volume(*link, with_.db, driver, act, rsync_, report_to(act.operation()));
+    if (!snapshots) return refuse(snapshots.error());
+    return step_result{std::move(*snapshots)};
   }
+  auto came = receive_instance(*link, with_.db, driver, act, rsync_, report_to(act.operation()));
+  if (!came) return refuse(came.error());
   if (!came->machine.empty()) expect(act, link, std::move(came->machine));
   step_result out;
   out.more = received_snapshots(with_.db.read(), *act.head, act.step(), came->snapshots, came->offers);
@@ -282,7 +319,8 @@ void transfers::expect(const step_act& act, const std::shared_ptr<transfer_link>
 outcome<void> transfers::undo(const step_undo& undo, storage_driver& driver) {
   auto inside = enter();
   if (auto link = find(undo.operation())) {
-    link->refuse({fault::backend_failed, "The target did not accept the instance"});
+    std::string what = is_custom_transfer(undo.step()) ? "storage volume" : "instance";
+    link->refuse({fault::backend_failed, "The target did not accept the " + what});
     forget(undo.operation());
   }
   if (undo.arg("live") == "true")
@@ -294,10 +332,9 @@ outcome<void> transfers::undo(const step_undo& undo, storage_driver& driver) {
 
 outcome<void> transfers::settle(const step_act& act, storage_driver& driver) {
   auto inside = enter();
-  auto project = std::string{act.arg("project")}, name = std::string{act.arg("name")};
-  auto kept = snapshots_of(with_.db.read(), project, name);
+  auto kept = snapshot_volumes_of(with_.db.read(), act.step());
   for (auto& volume : words_of(act.arg("volumes"))) {
-    bool named = std::any_of(kept.begin(), kept.end(), [&](auto& each) { return volume_of(each) == volume; });
+    bool named = std::ranges::count(kept, volume) > 0;
     auto slash = volume.find('/');
     if (named || slash == volume.npos) continue;
     auto gone = driver.destroy_volume({volume.substr(0, slash), volume.substr(slash + 1)});

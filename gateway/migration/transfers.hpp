@@ -15,6 +15,7 @@ struct send_order {
   bool reads_root = true;                                        // else one snapshot
   bool is_pinned = false;                                        // by the operation that asks for this one
   std::function<outcome<outgoing>(const services&)> gather = {}; // called while the pins are held
+  std::optional<volume_record> custom = {};                      // instead of an instance
 };
 
 /// The migrations under way in this daemon, by operation. Thread-safe.

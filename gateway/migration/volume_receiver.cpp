@@ -2,6 +2,7 @@
 
 #include "actors/storage/volume_options.hpp"
 #include "backends/storage/pool_layout.hpp"
+#include "backends/storage/root_disk.hpp"
 #include "backends/transfer/received_volume.hpp"
 #include "gateway/migration/disk_session.hpp"
 #include "gateway/migration/stream_session.hpp"
@@ -16,6 +17,8 @@ namespace {
 
 constexpr size_t index_bytes_max = 16 << 20;
 constexpr uint64_t stream_bytes_max = uint64_t{1} << 44; // the disk is the limit, as with rsync
+constexpr uint64_t lxd_disk_unit = 8192;                 // LXD rounds the size of a disk up to this
+constexpr uint64_t disk_rounding_max = 4 << 20;          // and LVM to an extent
 // A sender that does not confirm still reports its failure. Older releases of Troupe wait two seconds before they do.
 constexpr std::chrono::seconds objection_time{5};
 
@@ -47,13 +50,21 @@ outcome<void> await_confirmation(message_channel& control, bool confirmed) {
   return control.receive(silence_max).and_then([](auto&& said) { return decode_verdict(said.data); });
 }
 
-tl::unexpected<error> sender_has_left() { return fail(fault::backend_failed, "The other server has closed the connection"); }
+outcome<void> check_disk_fits(uint64_t disk, uint64_t size) {
+  if (disk <= size || disk - size < disk_rounding_max) return {};
+  return fail(fault::too_large, "The disk has " + size_text(disk) + ", which is more than the volume's size");
+}
+
+tl::unexpected<error> sender_has_left() {
+  return fail(fault::backend_failed, "The other server has closed the connection");
+}
 
 } // namespace
 
-volume_receiver::volume_receiver(transfer_link& from, const volume_work& at, saga_step step, std::string rsync, const principal& who)
-    : from_{from}, at_{at}, step_{std::move(step)}, rsync_{std::move(rsync)}, volume_{volume_named(get(step_.args, "volume"))},
-      kind_{kind_of_volume(volume_, false)},
+volume_receiver::volume_receiver(transfer_link& from, const volume_work& at, saga_step step, std::string rsync,
+                                 const principal& who)
+    : from_{from}, at_{at}, step_{std::move(step)}, rsync_{std::move(rsync)},
+      volume_{volume_named(get(step_.args, "volume"))}, kind_{kind_of_volume(volume_, false)},
       may_stream_{is_true(get(step_.args, "same")) || may_supply_streams(who, at.driver.traits())},
       is_refresh_{step_.args.contains("base")}, is_live_{is_true(get(step_.args, "live"))} {}
 
@@ -61,10 +72,12 @@ outcome<void> volume_receiver::check_offer() const {
   bool has_disk = offer_.disk_size > 0 || offer_.by_disk;
   if (layout_of(kind_).has_disk != has_disk && offer_.streams.empty() && !offer_.has_other_streams)
     return fail(fault::invalid, "The other server sends a different type of instance or volume than was requested");
+  if (kind_ == backup_kind::disk) TRY(check_disk_fits(offer_.disk_size, volume_request_of(step_).size));
   if (is_live_ == offer_.machine.empty())
     return fail(fault::invalid, "The other server's virtual machine has stopped or started in the meantime");
   if (offer_.snapshot_names.size() != offer_.snapshots.size())
-    return fail(fault::unsupported, "The other server sends only the names of its snapshots, without their configuration");
+    return fail(fault::unsupported,
+                "The other server sends only the names of its snapshots, without their configuration");
   if (!offer_.snapshots.empty() && get(step_.args, "snapshots").empty())
     return fail(fault::invalid, "The other server sends snapshots that were not requested");
   for (size_t i = 0; i < offer_.snapshots.size(); ++i)
@@ -85,7 +98,8 @@ outcome<transfer_header> volume_receiver::read_offer() {
   auto streams = at_.driver.traits().streams;
   bool can_refresh = streams == "zfs" && step_.args.contains("snapshots") && !is_true(get(step_.args, "same"));
   by_streams_ = !offer_.streams.empty() && streams == offer_.streams && may_stream_ && (!is_refresh_ || can_refresh);
-  if (!by_streams_ && !offer_.by_rsync && !offer_.by_disk) return fail(fault::unsupported, "The other server does not support rsync");
+  if (!by_streams_ && !offer_.by_rsync && !offer_.by_disk)
+    return fail(fault::unsupported, "The other server does not support rsync");
   if (is_refresh_ && !by_streams_ && !layout_of(kind_).has_disk) base_ = volume_named(get(step_.args, "base"));
   return offer_;
 }
@@ -102,11 +116,16 @@ outcome<nlohmann::json> volume_receiver::answer(const std::vector<std::string>& 
   out.index_version = std::min(offer_.index_version, index_version_max);
   out.snapshot_names = wanted;
   for (auto& name : wanted)
-    std::ranges::copy_if(offer_.snapshots, std::back_inserter(out.snapshots), [&](auto& one) { return one.name == name; });
+    std::ranges::copy_if(offer_.snapshots, std::back_inserter(out.snapshots),
+                         [&](auto& one) { return one.name == name; });
   if (!from_.control().send(encode(out))) return sender_has_left();
   if (offer_.index_version == 0) return nlohmann::json{};
   auto index = parse_json_text(TRY(from_.data().receive_part(header_time, index_bytes_max)));
   if (!index) return fail(fault::invalid, "The other server's index cannot be parsed");
+  // LXD keeps the ID map of a custom volume in its config, which is more recent here than in the client's request.
+  auto idmap = nlohmann::json::json_pointer{"/config/Volume/config"} / idmap_key(kind_);
+  if (kind_ == backup_kind::volume && index->contains(idmap) && index->at(idmap).is_string())
+    idmaps_[""] = index->at(idmap).get<std::string>();
   auto reply = nlohmann::json{{"StatusCode", 200}, {"Error", ""}, {"Refresh", is_refresh_}}.dump();
   if (!from_.data().send(std::move(reply)) || !from_.data().end_part()) return sender_has_left();
   return std::move(*index);
@@ -135,7 +154,8 @@ std::string volume_receiver::title_of(const incoming_volume& volume) const {
   return std::string{get(step_.args, "name")} + (volume.snapshot.empty() ? "" : '/' + volume.snapshot);
 }
 
-outcome<void> volume_receiver::receive_streams(const std::vector<incoming_volume>& volumes, const transfer_progress& progress) {
+outcome<void> volume_receiver::receive_streams(const std::vector<incoming_volume>& volumes,
+                                               const transfer_progress& progress) {
   if (offer_.streams == "btrfs") TRY(receive_list(from_.data(), volumes.size()));
   auto& streams = *at_.driver.streams();
   auto series = streams.receive({kind_, stream_bytes_max, volume_request_of(step_).options, base_});
@@ -143,34 +163,43 @@ outcome<void> volume_receiver::receive_streams(const std::vector<incoming_volume
   for (auto part : parts)
     for (auto& each : volumes) {
       auto receive = [&](const volume_id& into) {
-        return receive_part_into(*series, part, into, each.idmap, from_.data(), [&](uint64_t bytes) { progress(title_of(each), bytes); });
+        return receive_part_into(*series, part, into, each.idmap, from_.data(),
+                                 [&](uint64_t bytes) { progress(title_of(each), bytes); });
       };
       TRY(part == parts.back() && each.snapshot.empty() ? take_name(at_, each.id, receive) : receive(each.id));
     }
   return {};
 }
 
-// Equal size and time do not prove equal content. --checksum needs the sender's cooperation; --ignore-times does not, but
-// writes every file again. With either, only the blocks that differ are sent.
+// Equal size and time do not prove equal content. --checksum needs the sender's cooperation; --ignore-times does not,
+// but writes every file again. With either, only the blocks that differ are sent.
 outcome<void> volume_receiver::fill_tree(new_volume& into, rsync_session session) const {
   if (base_) session.options.emplace_back(offer_.confirmed ? "--checksum" : "--ignore-times");
   TRY(session.run(rsync_session::way::receive, TRY(open_directory(into.directory())), from_.data()));
-  return offer_.confirmed ? session.apply_manifest(TRY(open_directory(into.directory())), from_.data()) : outcome<void>{};
+  return offer_.confirmed ? session.apply_manifest(TRY(open_directory(into.directory())), from_.data())
+                          : outcome<void>{};
 }
 
 // What is beside a VM's disk by rsync, and then the disk, unless that arrives while the VM runs.
 outcome<void> volume_receiver::fill_with_disk(new_volume& into, const rsync_session& session, bool runs) const {
-  if (kind_ == backup_kind::machine) TRY(session.run(rsync_session::way::receive, TRY(open_directory(into.directory())), from_.data()));
+  if (kind_ == backup_kind::machine)
+    TRY(session.run(rsync_session::way::receive, TRY(open_directory(into.directory())), from_.data()));
   // LXD does not say how large a custom volume is. Its config does.
-  auto size = offer_.disk_size > 0 ? offer_.disk_size : volume_request_of(step_).size;
+  auto size = offer_.disk_size > 0
+                  ? offer_.disk_size
+                  : (volume_request_of(step_).size + lxd_disk_unit - 1) / lxd_disk_unit * lxd_disk_unit;
   auto disk = TRY(into.create_disk(size));
   return runs ? outcome<void>{} : receive_disk(from_.data(), disk, common(offer_).sparse_disk, session.moved);
 }
 
-outcome<void> volume_receiver::receive_plain(const incoming_volume& volume, const volume_id& into, const transfer_progress& progress) {
+outcome<void> volume_receiver::receive_plain(const incoming_volume& volume, const volume_id& into,
+                                             const transfer_progress& progress) {
   // Only the sender knows whether files may vanish.
-  auto on_vanished = [this] { return offer_.confirmed ? outcome<void>{} : await_objection(from_.control(), objection_time); };
-  rsync_session session{rsync_, common(offer_).options(), [&](uint64_t bytes) { progress(title_of(volume), bytes); }, on_vanished};
+  auto on_vanished = [this] {
+    return offer_.confirmed ? outcome<void>{} : await_objection(from_.control(), objection_time);
+  };
+  rsync_session session{rsync_, common(offer_).options(), [&](uint64_t bytes) { progress(title_of(volume), bytes); },
+                        on_vanished};
   auto request = volume_request_of(step_);
   request.is_vm = kind_ == backup_kind::machine;
   request.base = base_;
@@ -187,13 +216,18 @@ outcome<void> volume_receiver::receive_plain(const incoming_volume& volume, cons
 outcome<void> volume_receiver::apply_size() const {
   auto bytes = volume_request_of(step_).size;
   if (bytes == 0 || is_live_) return {}; // the disk of a running VM grows at its next start
+  if (kind_ == backup_kind::disk)
+    if (auto has = TRY(root_disk_size(TRY(at_.driver.use(volume_)).disk)); has >= bytes)
+      return check_disk_fits(has, bytes);
   auto used = layout_of(kind_).has_disk ? outcome<uint64_t>{0} : at_.driver.usage(volume_);
   if (used && *used > bytes)
-    return fail(fault::too_large, std::string{"The received data does not fit into the "} + (layout_of(kind_).is_instance ? "root disk's" : "volume's") + " size");
+    return fail(fault::too_large, std::string{"The received data does not fit into the "} +
+                                      (layout_of(kind_).is_instance ? "root disk's" : "volume's") + " size");
   return at_.driver.limit_volume(volume_, bytes);
 }
 
-outcome<void> volume_receiver::receive(const std::vector<std::pair<std::string, volume_id>>& snapshots, const transfer_progress& progress) {
+outcome<void> volume_receiver::receive(const std::vector<std::pair<std::string, volume_id>>& snapshots,
+                                       const transfer_progress& progress) {
   std::vector<incoming_volume> volumes;
   volumes.reserve(snapshots.size() + 1);
   for (auto& [name, id] : snapshots) volumes.push_back({name, id, idmaps_[name]});

@@ -2,6 +2,7 @@
 
 #include "actors/records/root_volumes.hpp"
 #include "actors/storage/volume_snapshots.hpp"
+#include "gateway/rest/migration.hpp"
 #include "gateway/rest/request.hpp"
 #include "gateway/rest/routes.hpp"
 #include "gateway/views/json_lists.hpp"
@@ -91,8 +92,10 @@ void patch_volume_snapshot(const rest_request& from) { edit(from, true); }
 
 void post_volume_snapshot(const rest_request& from) {
   if (!is_custom_volume(from)) return;
-  auto body = body_of<schema::VolumeSnapshotPost>(from);
+  auto body = body_of<schema::VolumePost>(from);
   if (!body) return reply_error(from, body.error());
+  if (body->read([](auto post) { return post.getMigration(); }))
+    return body->read([&](auto post) { send_migration(from, from.parameter(3), post); });
   change_volume_snapshot what{volume_snapshot_verb::rename};
   what.new_name = body->read([](auto post) { return text(post.getName()); });
   change(from, std::move(what));

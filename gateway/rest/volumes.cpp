@@ -1,11 +1,15 @@
 #include "actors/storage/volumes.hpp"
 #include "actors/instances/instance_volume_notes.hpp"
+#include "gateway/rest/cluster/routes.hpp"
+#include "gateway/rest/migration.hpp"
 #include "gateway/rest/routes.hpp"
 #include "gateway/rest/volume_lists.hpp"
 #include "gateway/rest/volume_snapshots.hpp"
 #include "gateway/rest/with_driver.hpp"
 #include "gateway/views/backup_file.hpp"
 #include "gateway/views/volume_view.hpp"
+
+#include <nlohmann/json.hpp>
 
 namespace troupe {
 namespace {
@@ -56,10 +60,19 @@ void post(const rest_request& from) {
   if (from.http->header("Content-Type") == "application/octet-stream") return import_volume_file(from);
   auto body = body_of<schema::VolumesPost>(from);
   if (!body) return reply_error(from, body.error());
+  if (body->read([](auto p) { return view(p.getSource().getType()) == "migration"; }))
+    return receive_migration(from, *body);
   create_volume request{from.parameter(0), {*body, from.head}};
   bool copies = body->read([](auto p) { return p.getSource().getName().size() > 0; });
   if (copies || is_download(request)) return ask_async(from, role::pools, std::move(request));
   ask_sync(from, role::pools, "", std::move(request));
+}
+
+// Without `source.location`, the parameter `target` only says which member has the volume.
+std::string destination_member(const rest_request& from) {
+  auto location = "/source/location"_json_pointer;
+  auto body = json_body(from);
+  return body && body->contains(location) && body->at(location) != "" ? named_target(from) : "";
 }
 
 void apply_volume_update(const rest_request& from, bool patch) {
@@ -102,6 +115,11 @@ void post_volume(const rest_request& from) {
   auto body = body_of<schema::VolumePost>(from);
   if (!body) return reply_error(from, body.error());
   move_volume request{from.parameter(0), from.parameter(2), {*body, from.head}};
+  auto [migrates, pushes] = body->read([](auto p) { return std::pair{p.getMigration(), p.hasTarget()}; });
+  if (migrates && !pushes) request.member = destination_member(from);
+  if (!request.member.empty()) return ask_async(from, role::pools, std::move(request));
+  bool stays = body->read([&](auto p) { return names_same_volume(p, *from.head, request.pool, request.name); });
+  if (pushes || (migrates && stays)) return body->read([&](auto p) { send_migration(from, "", p); });
   auto [pool, project, name] = body->read([](auto p) {
     return std::tuple{text(p.getPool()), text(p.getProject()), text(p.getName())};
   });

@@ -1,0 +1,20 @@
+#pragma once
+
+#include "actors/cluster/member_jobs.hpp"
+#include "actors/storage/volumes.hpp"
+
+namespace troupe {
+
+// Custom volumes between the members of a cluster.
+
+/// The first half of the step "instance.depart" for a custom volume. Blocks.
+outcome<void> send_volume_to_member(const services& with, const step_act& departure);
+
+struct copy_from_member {
+  begin_live operation;
+  std::function<outcome<void>(const member_job&)> work; // blocks
+};
+/// A copy or refresh on this member whose source is on another one. It is a migration between the two.
+outcome<copy_from_member> plan_copy_from_member(const snapshot& records, const create_volume& request);
+
+} // namespace troupe

@@ -1,0 +1,33 @@
+#include "actors/storage/transfer_steps.hpp"
+
+#include "actors/records/names.hpp"
+#include "messages/try.hpp"
+
+#include <set>
+
+namespace troupe {
+
+outcome<void> check_offered_names(const std::vector<offered_snapshot>& offers) {
+  constexpr size_t snapshots_max = 4096;
+  if (offers.size() > snapshots_max)
+    return fail(fault::too_large, "More than " + std::to_string(snapshots_max) + " snapshots are offered");
+  std::set<std::string> names;
+  for (auto& offer : offers) {
+    TRY(check_plain_name("Snapshot", offer.name));
+    if (!names.insert(offer.name).second)
+      return fail(fault::invalid, "Snapshot \"" + offer.name + "\" is offered twice");
+  }
+  return {};
+}
+
+// A UUID's last twelve digits count.
+std::string received_prefix(const saga_step& step) { return std::string{get(step.args, "series").substr(0, 24)}; }
+
+std::string received_volume(const saga_step& step, size_t number) {
+  auto digits = std::to_string(number);
+  return "snapshots/" + received_prefix(step) + std::string(12 - digits.size(), '0') + digits;
+}
+
+std::string departure_mark(std::string_view key) { return "departure/" + std::string{key}; }
+
+} // namespace troupe
