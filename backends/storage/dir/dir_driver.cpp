@@ -1,6 +1,5 @@
 #include "backends/storage/dir/dir_driver.hpp"
 
-#include "messages/try.hpp"
 #include "backends/host/replace_file.hpp"
 #include "backends/storage/dir/overlay_probe.hpp"
 #include "backends/storage/dir/project_quota.hpp"
@@ -13,6 +12,8 @@
 #include "backends/storage/tree.hpp"
 #include "backends/storage/volume_labels.hpp"
 #include "backends/storage/volume_tree.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/size.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <cerrno>
@@ -30,6 +31,8 @@ dir_driver::dir_driver(pool_place place, config_map config)
 config_map dir_driver::take_config(config_map config) {
   std::lock_guard lock{pool_};
   shared_.reset();
+  loop_.reset();
+  if (auto uuid = get(config, pool_uuid_key.key); !uuid.empty()) loop_.emplace(place_, std::string{uuid});
   if (is_true(get(config, shared_key)))
     shared_.emplace(place_.name, config);
   else
@@ -40,11 +43,18 @@ config_map dir_driver::take_config(config_map config) {
 outcome<config_map> dir_driver::complete(config_map config) {
   if (auto checked = check_pool_config("dir", config); !checked) return tl::unexpected{checked.error()};
   std::string source{get(config, "source")};
+  bool is_loop = source == loop_file_of(place_) || (source.empty() && config.contains("size"));
+  if (!is_loop && config.contains("size"))
+    return fail(fault::invalid, "The config key size is only for a storage pool in a loop file");
+  if (!is_loop) config.erase(std::string{pool_uuid_key.key});
   if (is_true(get(config, shared_key))) {
     if (source == place_.directory || !read_names(source))
       return fail(fault::invalid,
                   "A storage pool with dir.shared needs a source: a directory that all members have mounted");
     config.insert_or_assign(std::string{holder_key}, make_uuid_v4());
+  } else if (is_loop) {
+    TRY(complete_new_loop(place_, config));
+    config.try_emplace(std::string{pool_uuid_key.key}, make_uuid_v4());
   } else if (source.empty()) {
     config.insert_or_assign("source", place_.directory);
   } else if (source != place_.directory) {
@@ -59,6 +69,13 @@ outcome<config_map> dir_driver::recognise(config_map config) {
   if (is_true(get(config, shared_key)))
     return fail(fault::unsupported, "A member's directory in a shared pool is recovered as a separate pool: omit "
                                     "dir.shared, and use that member's directory as the source");
+  auto file = loop_file_of(place_);
+  if (auto uuid = ext4_in(file).uuid; !uuid.empty() && get(config, "source", file) == file) {
+    TRY(recognise_loop(place_, config));
+    config.insert_or_assign(std::string{pool_uuid_key.key}, uuid);
+    return take_config(std::move(config));
+  }
+  config.erase(std::string{pool_uuid_key.key});
   auto source = config.try_emplace("source", place_.directory).first->second;
   if (!holds_pool(source)) return fail(fault::not_found, "There is no storage pool in " + source);
   if (source != place_.directory) config.try_emplace("volatile.initial_source", source);
@@ -68,16 +85,25 @@ outcome<config_map> dir_driver::recognise(config_map config) {
 outcome<config_map> dir_driver::judge_change(const config_map& now, config_map wanted) const {
   if (is_true(get(now, shared_key)) != is_true(get(wanted, shared_key)))
     return fail(fault::invalid, "The config key dir.shared of a storage pool cannot be changed");
-  return storage_driver::judge_change(now, std::move(wanted));
+  if (!loop_) return storage_driver::judge_change(now, std::move(wanted));
+  wanted = TRY(check_pool_change("dir", now, std::move(wanted)));
+  TRY(check_size_change(place_, now, wanted));
+  return wanted;
+}
+
+outcome<void> dir_driver::grow(const config_map& config) {
+  std::lock_guard lock{pool_};
+  return loop_ ? loop_->grow(TRY(parse_size(get(config, "size")))) : outcome<void>{};
 }
 
 std::string dir_driver::bound_source() const {
   if (shared_) return shared_->own_directory();
   auto source = get(config_, "source");
-  return source == place_.directory ? "" : std::string{source};
+  return loop_ || source == place_.directory ? "" : std::string{source};
 }
 
 outcome<void> dir_driver::bring_up() {
+  if (loop_) return loop_->mount();
   auto source = bound_source();
   if (source.empty()) return {};
   if (!is_mount_point(place_.directory)) return bind_mount(source, place_.directory);
@@ -110,14 +136,26 @@ outcome<void> dir_driver::create() {
   std::lock_guard lock{pool_};
   if (auto made = make_pool_directory(place_.directory); !made) return made;
   if (auto made = shared_ ? make_pool_directory(shared_->own_directory()) : outcome<void>{}; !made) return made;
-  if (auto up = bring_up(); !up) return up;
+  TRY(loop_ ? loop_->create(config_) : bring_up());
   if (auto made = layout_.make(); !made) return made;
   probe();
   return {};
 }
 
+// A creation may have been interrupted before it found that the kernel cannot mount a file system with quotas.
+outcome<void> dir_driver::destroy_loop() {
+  if (access(place_.directory.c_str(), F_OK) == 0 && loop_->check_file())
+    if (auto up = loop_->mount(); !up && up.error().code != fault::unsupported) return up;
+  if (auto volumes = layout_.list(); loop_->is_mounted() && volumes && !volumes->empty())
+    return fail(fault::in_use, "The storage pool " + place_.name + " still holds " + volumes->front().kind + '/' +
+                                   volumes->front().name);
+  TRY(loop_->destroy());
+  return remove_pool_directory(place_.directory);
+}
+
 outcome<void> dir_driver::destroy() {
   std::lock_guard lock{pool_};
+  if (loop_) return destroy_loop();
   if (access(place_.directory.c_str(), F_OK) != 0) return {};
   // Where the source is gone (or never was) nothing of ours can be on it.
   if (auto up = bring_up(); !up && up.error().code != fault::not_found) return up;
@@ -130,7 +168,7 @@ outcome<void> dir_driver::destroy() {
 
 outcome<void> dir_driver::open() {
   std::lock_guard lock{pool_};
-  if (!bound_source().empty())
+  if (loop_ || !bound_source().empty())
     if (auto made = make_pool_directory(place_.directory); !made) return made;
   if (auto up = bring_up(); !up) return up;
   if (auto made = layout_.complete(); !made) return made;
@@ -140,6 +178,7 @@ outcome<void> dir_driver::open() {
 
 outcome<void> dir_driver::close() {
   std::lock_guard lock{pool_};
+  if (loop_) return loop_->is_mounted() ? unmount(place_.directory) : outcome<void>{};
   auto source = bound_source();
   if (source.empty() || !is_mount_point(place_.directory) || !is_same_file(source, place_.directory)) return {};
   return unmount(place_.directory);
@@ -388,6 +427,7 @@ outcome<void> dir_driver::limit_volume(const volume_id& id, uint64_t bytes) {
 }
 
 bool dir_driver::has_quotas() const {
+  if (loop_) return ext4_in(std::string{get(config_, "source")}).has_quotas;
   unique_fd source{::open(std::string{get(config_, "source")}.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC)};
   return source && has_project_quotas(source.get());
 }
@@ -405,7 +445,11 @@ outcome<uint64_t> dir_driver::usage(const volume_id& id) {
 
 outcome<pool_space> dir_driver::space() { return layout_.space(); }
 
-pool_health dir_driver::check() { return check_directory_pool(layout_); }
+pool_health dir_driver::check() {
+  if (auto there = loop_ ? loop_->check_file() : outcome<void>{}; !there)
+    return {{{pool_trouble::unavailable, there.error().message}}};
+  return check_directory_pool(layout_);
+}
 
 volume_labels dir_driver::labels() const { return volume_labels{layout_.labels()}; }
 

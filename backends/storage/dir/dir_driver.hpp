@@ -1,5 +1,6 @@
 #pragma once
 
+#include "backends/storage/dir/loop_file_system.hpp"
 #include "backends/storage/dir/overlay_users.hpp"
 #include "backends/storage/dir/shared_folder.hpp"
 #include "backends/storage/overlay_volumes.hpp"
@@ -17,7 +18,8 @@ inline std::string dir_version() { return "1"; }
 /// Plain directories on any file system. A container made from an image is an overlay on the image volume:
 /// containers/NAME/{upper,work,merged} and `lower`, a link whose text names the image. Where overlays of idmapped
 /// layers do not work it is a copy. Where the file system has project quotas every volume is a project, and can have a
-/// limit. A pool in a shared folder has copies only, so that each volume is whole by itself.
+/// limit. A pool in a shared folder has copies only, so that each volume is whole by itself. A pool with a `size`
+/// has an ext4 of its own in a loop file.
 class dir_driver final : public storage_driver, public overlay_volumes {
 public:
   dir_driver(pool_place place, config_map config);
@@ -48,6 +50,7 @@ public:
   const shared_volumes* shared() const override { return shared_ ? &*shared_ : nullptr; }
   volume_labels labels() const override;
   outcome<config_map> judge_change(const config_map& now, config_map wanted) const override;
+  outcome<void> grow(const config_map& config) override;
   outcome<root_mount> flatten(const volume_id& id) override;
   bool supports_nested_overlays() override;
 
@@ -55,6 +58,7 @@ private:
   config_map take_config(config_map config);
   std::string bound_source() const; // empty: the pool's own directory
   outcome<void> bring_up();
+  outcome<void> destroy_loop();
   void probe();
   bool has_overlays();
   std::string lower_of(const volume_id& id) const; // name of the image; empty: not an overlay
@@ -68,6 +72,7 @@ private:
   const pool_place place_;
   config_map config_;
   std::optional<shared_folder> shared_;
+  std::optional<loop_file_system> loop_;
   const pool_layout layout_;
   const std::shared_ptr<overlay_users> users_ = std::make_shared<overlay_users>();
   std::atomic<bool> overlays_{false}, quotas_{false};

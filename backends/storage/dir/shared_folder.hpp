@@ -1,6 +1,7 @@
 #pragma once
 
 #include "backends/storage/pool_config.hpp"
+#include "backends/storage/pool_disks.hpp"
 #include "backends/storage/pool_layout.hpp"
 #include "backends/storage/shared_volumes.hpp"
 
@@ -16,6 +17,9 @@ inline constexpr config_key dir_keys[] = {
      "Whether the source is a directory that all cluster members have mounted; cannot be changed"},
     {holder_key, holder_form, "", "This member's directory in a shared source (set by the server)",
      {.per_member = true}},
+    {"size", loop_size, "", "Size of a loop file to create the pool in, which can only grow. If unset, it is a directory",
+     {.per_member = true}},
+    pool_uuid_key,
 };
 // clang-format on
 
