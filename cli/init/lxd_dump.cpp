@@ -58,8 +58,6 @@ constexpr const char* lxd_server_keys[] = {
     "rbac.api.key",
     "rbac.api.url",
     "rbac.expiry",
-    "storage.backups_volume",
-    "storage.images_volume",
     "volatile.uuid",
 };
 
