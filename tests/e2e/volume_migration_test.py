@@ -104,6 +104,15 @@ class DirToBtrfs(BetweenDaemons, Pair):
         self.assert_history_arrived("far", moved)
         self.assertEqual(self.near.request("GET", f"{VOLUMES}/{name}")[0], 404)
 
+    def test_our_client_copies_an_instance_in_the_same_way(self):
+        name = self.name("ours")
+        self.near.lxc("init", "busybox", name)
+        self.near.lxc("file", "push", "-", f"{name}/root/file", stdin="first")
+        for mode in ("pull", "push"):
+            run(BIN / "troupe", "copy", f"near:{name}", f"far:{name}", "--mode", mode, env=self.client.env)
+            self.assertEqual(self.far.lxc_out("file", "pull", f"{name}/root/file", "-"), "first")
+            self.far.lxc("delete", name)
+
     def test_the_bus_begins_them(self):
         def call(daemon, path, *options, **params):
             return json.loads(daemon.troupe("bus", "call", path, json.dumps(params), *options).stdout)
@@ -210,13 +219,13 @@ class BetweenMembers(Volumes, ClusterTest):
         self.assert_contents("local", old, {"": b"old"})
         self.assertEqual([self.location(each) for each in (name, copy, old)], ["m1", "m2", "m3"])
 
-    def test_the_stock_client_copies_and_moves(self):
-        name, copy, moved = self.with_history(), self.volume_name(), self.volume_name()
+    def test_the_stock_client_copies(self):
+        name, copy, second = self.with_history(), self.volume_name(), self.volume_name()
         self.m1.there("lxc", "storage", "volume", "copy", f"default/{name}", f"default/{copy}", "--target=m1", "--destination-target=m2")
         self.assert_history_arrived("local", copy)
-        self.m1.there("lxc", "storage", "volume", "copy", f"default/{copy}", f"default/{moved}", "--target=m2", "--destination-target=m3", "--mode=push")
-        self.assert_history_arrived("local", moved)
-        self.assertEqual([self.location(each) for each in (copy, moved)], ["m2", "m3"])
+        self.m1.there("lxc", "storage", "volume", "copy", f"default/{copy}", f"default/{second}", "--target=m2", "--destination-target=m3", "--mode=push")
+        self.assert_history_arrived("local", second)
+        self.assertEqual([self.location(each) for each in (copy, second)], ["m2", "m3"])
 
     def test_a_volume_moves_and_stays_the_same(self):
         name = self.with_history()
