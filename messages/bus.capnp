@@ -559,9 +559,14 @@ interface Pool extends(Handle(Pool)) {
   resources @3 () -> Stor.PoolResources $reads;
   volumes   @4 (type :Text) -> (items :List(VolumeView)) $reads;   # empty: of all types
   volume    @5 (type :Text, name :Text) -> (volume :Volume) $reads;
-  createVolume @6 Stor.VolumesPost -> (volume :Volume, operation :Operation);   # a custom one
+  createVolume @6 Stor.VolumesPost -> VolumeChange;   # a custom one
   importVolume @7 (name :Text) -> (backup :ByteStream, upload :VolumeUpload);   # `name` empty: as the backup says
   abandon   @8 () -> ();   # one that was only prepared
+}
+struct VolumeChange {
+  volume    @0 :Volume;
+  operation @1 :Operation;
+  secrets   @2 :List(Json.KeyValue) $Json.map;   # of a migration that waits for the other server to connect
 }
 interface VolumeUpload {
   finish @0 () -> (volume :Volume, operation :Operation) $implied;   # once what was sent has been ended
@@ -584,6 +589,8 @@ interface Volume extends(Handle(Volume)) {
   renameBackup   @13 (backup :Text, name :Text) -> (operation :Operation);
   deleteBackup   @14 (backup :Text) -> (operation :Operation);
   exportBackup   @15 (backup :Text, to :ByteStream) -> (size :UInt64) $reads;   # answered when all is sent
+  send           @16 (to :Stor.VolumePost, snapshot :Text) -> Sending;   # to another server, as Instance.send
+  relocate       @17 (target :Text) -> (operation :Operation);           # to another member of the cluster
 }
 struct VolumeBackupView { spec @0 :Bak.VolumeBackupSpec; size @1 :UInt64; etag @2 :Text; }   # size: bytes
 struct VolumeSnapshotView { spec @0 :VolSnap.VolumeSnapshotSpec; etag @1 :Text; }

@@ -9,18 +9,6 @@ namespace {
 
 std::string state_path(const std::string& name) { return "/1.0/instances/" + name + "/state"; }
 
-nlohmann::json push_request(const snapshot& records, const member_facts& to, const nlohmann::json& arrival, bool live) {
-  auto secrets = nlohmann::json::object();
-  for (auto stream : {"control", "fs", "disk", "memory"})
-    if (arrival["metadata"].contains(stream)) secrets[stream] = arrival["metadata"][stream];
-  return {{"migration", true},
-          {"live", live},
-          {"target",
-           {{"operation", "https://" + to.address + "/1.0/operations/" + arrival.value("id", "")},
-            {"certificate", cluster_certificate(records)},
-            {"secrets", secrets}}}};
-}
-
 } // namespace
 
 bool is_running_here(const snapshot& records, const std::string& key) {
@@ -69,14 +57,7 @@ outcome<void> send_to_member(const services& with, const step_act& departure) {
       job.ask(to->id, "POST", "/internal/cluster/arrivals",
               {{"name", name}, {"mark", departure.operation()}, {"live", live}, {"last_used_at", last_used}});
   if (!arrival) return tl::unexpected{arrival.error()};
-  auto request = push_request(with.db.read(), *to, *arrival, live);
-  auto sending = job.ask(job.self(), "POST", "/1.0/instances/" + name, request);
-  if (!sending) static_cast<void>(job.ask(to->id, "DELETE", "/1.0/operations/" + arrival->value("id", "")));
-  auto arrived = job.await(to->id, *arrival);
-  if (!sending) return tl::unexpected{sending.error()};
-  if (!arrived) static_cast<void>(job.ask(job.self(), "DELETE", "/1.0/operations/" + sending->value("id", "")));
-  static_cast<void>(job.await(job.self(), *sending)); // it reads the volumes until it ends
-  return arrived;
+  return push_to_member(job, job.self(), "/1.0/instances/" + name, {{"live", live}}, to->id, *arrival);
 }
 
 } // namespace troupe

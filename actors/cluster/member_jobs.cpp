@@ -49,6 +49,27 @@ void member_job::tell(const std::string& key, const std::string& text) const {
   post(with.find(role::operations), operation_progress{head->parent, key, text});
 }
 
+outcome<void> push_to_member(const member_job& job, member_id from, const std::string& path, nlohmann::json request,
+                             member_id to, const nlohmann::json& arrival) {
+  auto target = find_member(job.with.db.read(), to);
+  if (!target) return fail(fault::not_found, "The other member has left the cluster");
+  auto secrets = nlohmann::json::object();
+  for (auto stream : {"control", "fs", "disk", "memory"})
+    if (arrival["metadata"].contains(stream)) secrets[stream] = arrival["metadata"][stream];
+  auto operation = "/1.0/operations/" + arrival.value("id", "");
+  request["migration"] = true;
+  request["target"] = {{"operation", "https://" + target->address + operation},
+                       {"certificate", cluster_certificate(job.with.db.read())},
+                       {"secrets", secrets}};
+  auto sending = job.ask(from, "POST", path, request);
+  if (!sending) static_cast<void>(job.ask(to, "DELETE", operation));
+  auto arrived = job.await(to, arrival);
+  if (!sending) return tl::unexpected{sending.error()};
+  if (!arrived) static_cast<void>(job.ask(from, "DELETE", "/1.0/operations/" + sending->value("id", "")));
+  static_cast<void>(job.await(from, *sending)); // it reads the volumes until it ends
+  return arrived;
+}
+
 void change_state_at(const services& with, member_id owner, const std::string& name,
                      const envelope<schema::ChangeInstanceState>& change,
                      std::function<void(outcome<std::string>)> then) {

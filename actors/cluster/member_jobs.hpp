@@ -30,6 +30,11 @@ struct member_job {
   void tell(const std::string& key, const std::string& text) const;
 };
 
+/// Has the member `from` send what is at `path` into `arrival`, an operation of the member `to` that waits for a push
+/// migration, and waits for both. `request`: further fields for the sender.
+outcome<void> push_to_member(const member_job& job, member_id from, const std::string& path, nlohmann::json request,
+                             member_id to, const nlohmann::json& arrival);
+
 /// For a change of all instances, which the caller may ask for: that of one on another member. Does not block; `then`
 /// gets the operation's id, on the loop's thread.
 void change_state_at(const services& with, member_id owner, const std::string& name,

@@ -25,8 +25,8 @@ struct heal_member {
   member_id lost = 0;
 };
 
-/// The MOVES actor. (envelope<ClusterMemberStatePost>): evacuates this member, or restores it. It performs the step
-/// "instance.depart".
+/// The MOVES actor. (envelope<ClusterMemberStatePost>): evacuates this member, or restores it. (create_volume):
+/// copies a custom volume from another member. It performs the step "instance.depart".
 caf::behavior moves(caf::event_based_actor* self, services& with, blocking_pool& threads);
 
 /// More moves wait for their turn.

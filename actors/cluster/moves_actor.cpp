@@ -5,6 +5,7 @@
 #include "actors/cluster/instance_journey.hpp"
 #include "actors/cluster/member_change.hpp"
 #include "actors/cluster/placement.hpp"
+#include "actors/cluster/volume_journey.hpp"
 #include "actors/config/instance_kinds.hpp"
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/messaging/commit.hpp"
@@ -13,6 +14,7 @@
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
+#include "actors/storage/volume_transfer.hpp"
 #include "runtime/base/text.hpp"
 
 #include <caf/event_based_actor.hpp>
@@ -35,6 +37,8 @@ using move_work = std::function<outcome<void>(const member_job&)>;
 void clear_after_departure(const moves_ptr& me, const saga_step& step, const std::string& key,
                            const std::function<void(outcome<void>)>& then) {
   auto records = me->with.db.read();
+  if (is_custom_transfer(step))
+    return perform_steps(me->self, me->with, steps_after_volume_departure(records, step), then);
   auto steps = steps_after_departure(step);
   // The other member was removed by force, and the record with it: this may be the last copy.
   bool may_be_last = !records.get(table::instances, key) && !find_member(records, member_at(get(step.args, "to")));
@@ -54,12 +58,15 @@ void go_on_here(const moves_ptr& me, const saga_step& step, const std::function<
 /// `then` hears whether the instance has gone. Until a majority can say that, nobody may use it here.
 void settle_departure(const moves_ptr& me, const std::string& operation, const saga_step& step,
                       const std::function<void(outcome<bool>)>& then) {
-  auto key = in_project(get(step.args, "project"), get(step.args, "name"));
+  bool is_custom = is_custom_transfer(step);
+  auto key = is_custom ? transferred_volume(step).key() : in_project(get(step.args, "project"), get(step.args, "name"));
   batch unmark{{{table::counters, departure_mark(key), operation}}, {erase(table::counters, departure_mark(key))}};
   commit(me->self, me->with, unmark, [=](const outcome<void>& done) {
     if (!done && done.error().code == fault::unavailable) return settle_departure(me, operation, step, then);
     if (!done && done.error().code != fault::precondition) return then(tl::unexpected{done.error()});
-    if (own_instance(me->with.db.read(), key)) return go_on_here(me, step, [then] { then(false); });
+    bool is_here =
+        is_custom ? own_volume(me->with.db.read(), key).has_value() : own_instance(me->with.db.read(), key).has_value();
+    if (is_here) return go_on_here(me, step, [then] { then(false); });
     clear_after_departure(me, step, key,
                           [then](const outcome<void>& cleared) { then(cleared.map([] { return true; })); });
   });
@@ -70,13 +77,14 @@ void depart(const moves_ptr& me, const step_act& act, const step_promise& promis
     settle_departure(me, act.operation(), act.step(), [promise, arrived](const outcome<bool>& has_gone) {
       if (!has_gone) return promise.deliver(has_gone.error());
       if (!*has_gone)
-        return promise.deliver(arrived ? error{fault::internal, "The instance is still on this member"}
+        return promise.deliver(arrived ? error{fault::internal, "The instance or volume is still on this member"}
                                        : arrived.error());
       promise.deliver(step_done{});
     });
   };
+  auto send = is_custom_transfer(act.step()) ? send_volume_to_member : send_to_member;
   on_blocking_thread(
-      me->self, me->with, [&with = me->with, act] { return send_to_member(with, act); }, sent);
+      me->self, me->with, [&with = me->with, act, send] { return send(with, act); }, sent);
 }
 
 // ---- requests
@@ -197,6 +205,11 @@ answers<operation_record> begin_copy(const moves_ptr& me, const copy_to_member& 
   return begin_job(me, instance_job(request.request.head, name, type, "instance.copy", "Creating instance"), work);
 }
 
+answers<operation_record> begin_volume_copy(const moves_ptr& me, const create_volume& request) {
+  auto copy = plan_copy_from_member(me->with.db.read(), request);
+  return copy ? begin_job(me, copy->operation, copy->work) : copy.error();
+}
+
 answers<operation_record> begin_evacuation(const moves_ptr& me,
                                            const envelope<schema::ClusterMemberStatePost>& request) {
   auto [action, mode] = request.body.read([](auto post) {
@@ -243,6 +256,7 @@ caf::behavior moves(caf::event_based_actor* self, services& with, blocking_pool&
   return handlers{
       [me](const move_to_member& request) { return begin_move(me, request); },
       [me](const copy_to_member& request) { return begin_copy(me, request); },
+      [me](const create_volume& request) { return begin_volume_copy(me, request); },
       [me](const envelope<schema::ClusterMemberStatePost>& request) { return begin_evacuation(me, request); },
       [me](const heal_member& request) { return begin_healing(me, request.lost); },
       [me](const step_act& act) {

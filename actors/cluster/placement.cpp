@@ -142,12 +142,4 @@ outcome<placement_result> place_instance(const snapshot& records, const principa
   return out;
 }
 
-outcome<void> check_may_target(const snapshot& records, const principal& who, const std::string& project) {
-  auto config = project_config(records, project);
-  if (!is_true(get(config, "restricted")) || project_value_of(config, "restricted.cluster.target") == "allow" ||
-      who.may("can_edit", the_server()))
-    return {};
-  return fail(fault::forbidden, "The project does not allow choosing a cluster member (restricted.cluster.target)");
-}
-
 } // namespace troupe

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "actors/projects/allowed_members.hpp"
 #include "actors/records/members.hpp"
 
 namespace troupe {
@@ -32,8 +33,5 @@ struct placement_result {
 /// the caller may not name it.
 outcome<placement_result> place_instance(const snapshot& records, const principal& who, const placement_wish& wish,
                                          const std::map<member_id, size_t>& coming = {});
-
-/// Whether the project lets that caller put something on a member of his choice.
-outcome<void> check_may_target(const snapshot& records, const principal& who, const std::string& project);
 
 } // namespace troupe

@@ -17,12 +17,9 @@
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
-#include <set>
 
 namespace troupe {
 namespace {
-
-constexpr size_t snapshots_max = 4096;
 
 std::string name_of(const snapshot_record& each) {
   return each.read([](auto s) { return text(s.getName()); });
@@ -71,18 +68,6 @@ outcome<snapshot_record> judge(const snapshot& records, const project_facts& in,
     fill(s.initConfig(static_cast<unsigned>(config.size())), config);
     fill(s.initDevices(static_cast<unsigned>(devices.size())), devices);
   });
-}
-
-outcome<void> check_names(const std::vector<offered_snapshot>& offers) {
-  if (offers.size() > snapshots_max)
-    return fail(fault::too_large, "More than " + std::to_string(snapshots_max) + " snapshots are offered");
-  std::set<std::string> names;
-  for (auto& offer : offers) {
-    if (auto good = check_plain_name("Snapshot", offer.name); !good) return good;
-    if (!names.insert(offer.name).second)
-      return fail(fault::invalid, "Snapshot \"" + offer.name + "\" is offered twice");
-  }
-  return {};
 }
 
 snapshot_record in_received_volume(const snapshot_record& record, const saga_step& step, size_t number) {
@@ -163,14 +148,6 @@ saga_step settle_step(const to_instance& whom, const std::string& pool, bool liv
   return step;
 }
 
-// A UUID's last twelve digits count.
-std::string received_prefix(const saga_step& step) { return std::string{get(step.args, "series").substr(0, 24)}; }
-
-std::string received_volume(const saga_step& step, size_t number) {
-  auto digits = std::to_string(number);
-  return "snapshots/" + received_prefix(step) + std::string(12 - digits.size(), '0') + digits;
-}
-
 outcome<std::vector<snapshot_record>> judge_offer(const snapshot& records, const saga_step& step,
                                                   const std::vector<offered_snapshot>& offers, size_t kept_most) {
   if (is_true(get(step.args, "same"))) return same_snapshots(records, step, offers);
@@ -179,7 +156,7 @@ outcome<std::vector<snapshot_record>> judge_offer(const snapshot& records, const
   auto whom = whom_of(step);
   auto in = find_project(records, whom.project);
   if (auto good = check_snapshots_allowed(in); !good) return tl::unexpected{good.error()};
-  if (auto good = check_names(offers); !good) return tl::unexpected{good.error()};
+  if (auto good = check_offered_names(offers); !good) return tl::unexpected{good.error()};
   auto there = snapshots_of(records, whom.project, whom.name);
   auto type = get(step.args, "volume").starts_with("virtual-machines/") ? schema::InstanceType::VIRTUAL_MACHINE
                                                                         : schema::InstanceType::CONTAINER;

@@ -62,8 +62,6 @@ bool was_running(const snapshot& records, member_id on, const std::string& key, 
 
 } // namespace
 
-std::string departure_mark(std::string_view instance) { return "departure/" + std::string{instance}; }
-
 outcome<void> check_may_depart(const snapshot& records, schema::InstanceSpec::Reader instance) {
   if (backups_of(records, view(instance.getProject()), view(instance.getName())).empty()) return {};
   return fail(fault::in_use, "The instance has backups, which cannot move to another member; delete them first");

@@ -2,6 +2,7 @@
 
 #include "actors/instances/instance.hpp"
 #include "actors/records/members.hpp"
+#include "actors/storage/transfer_steps.hpp"
 
 namespace troupe {
 
@@ -21,9 +22,6 @@ outcome<std::shared_ptr<saga>> plan_departure(const instance_data& me, const dep
 outcome<void> check_may_depart(const snapshot& records, schema::InstanceSpec::Reader instance);
 /// What is left to do on the old member when the instance has gone. `departure`: its step "instance.depart".
 std::vector<saga_step> steps_after_departure(const saga_step& departure);
-
-/// Where table::counters has the id of the departure's operation.
-std::string departure_mark(std::string_view instance);
 
 /// For the INSTANCES actor of the new member.
 outcome<std::shared_ptr<saga>> plan_arrival(const services& with, const envelope<schema::InstanceArrival>& request);

@@ -42,7 +42,7 @@ constexpr step_kind rows[] = {
     {"instance.hold", role::instances, "let the instance write to its disks"},
     {"instance.release", role::instances}, // it may write to its disks again; nothing to undo
     {"instance.adapt", role::instances, "restore the instance's previous configuration"},
-    {"instance.receive", role::doors, "destroy the volumes", cuts},
+    {"instance.receive", role::doors, "destroy the volumes", cuts}, // with depart and settle: also of custom volumes
     {"instance.depart", role::moves,
      "keep the instance on this member, unless the target has received it"},           // to another member
     {"instance.close", role::instances, "allow access to the instance's files again"}, // before it departs

@@ -1,8 +1,10 @@
 #pragma once
 
+#include "actors/config/project_keys.hpp"
 #include "actors/records/members.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
+#include "messages/rights.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -22,6 +24,15 @@ inline std::string refusal_by_groups(const member_facts& member, const std::vect
       std::find_first_of(groups.begin(), groups.end(), allowed.begin(), allowed.end()) != groups.end())
     return {};
   return "is in none of the project's groups (restricted.cluster.groups)";
+}
+
+/// Whether the project lets that caller put something on a member of his choice.
+inline outcome<void> check_may_target(const snapshot& records, const principal& who, const std::string& project) {
+  auto config = project_config(records, project);
+  if (!is_true(get(config, "restricted")) || project_value_of(config, "restricted.cluster.target") == "allow" ||
+      who.may("can_edit", the_server()))
+    return {};
+  return fail(fault::forbidden, "The project does not allow choosing a cluster member (restricted.cluster.target)");
 }
 
 } // namespace troupe

@@ -12,7 +12,9 @@
 #include "actors/storage/volume_backup.hpp"
 #include "actors/storage/volume_import.hpp"
 #include "actors/storage/volume_owner.hpp"
+#include "actors/storage/volume_plans.hpp"
 #include "actors/storage/volume_snapshots.hpp"
+#include "actors/storage/volume_transfer.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <deque>
@@ -24,7 +26,7 @@ struct pools_data {
   services& with;
   caf::event_based_actor* self;
   child_set all;
-  // POOL/VOLUME, or POOL/ for the pool itself -> what waits for the end of its change.
+  // PROJECT/POOL/VOLUME, or POOL/ for the pool itself -> what waits for the end of its change.
   std::map<std::string, std::deque<std::function<void()>>> changing;
   std::map<std::string, std::pair<std::string, std::string>> ends; // operation -> what it changes, and what it claimed
 };
@@ -129,10 +131,21 @@ answers<operation_record> change(const pools_ptr& me, const std::string& what, c
   return promise;
 }
 
-// Of whatever project: they hardly ever meet.
+// The volume may move to another member while the request waits for its turn.
 template <class Request>
 answers<operation_record> change_volume(const pools_ptr& me, const std::string& name, const Request& request) {
-  return change(me, request.pool + '/' + name, [me, request] { return plan_of(me->with.db.read(), request); });
+  constexpr bool creates = std::is_same_v<Request, create_volume> || std::is_same_v<Request, import_volume_backup>;
+  std::shared_ptr<const header> head;
+  if constexpr (requires { request.head; })
+    head = request.head;
+  else
+    head = request.request.head;
+  auto where = place_of(me->with.db.read(), *head, request.pool, name);
+  return change(me, where.key(), [me, request, where]() -> outcome<std::shared_ptr<saga>> {
+    auto records = me->with.db.read();
+    if (!creates) TRY(check_not_on_other_member(records, where));
+    return plan_of(records, request);
+  });
 }
 
 void on_end(const pools_ptr& me, const operation_ended& over) {
@@ -287,8 +300,10 @@ caf::behavior pools(caf::event_based_actor* self, services& with) {
         return change(me, request.key + '/', [me, request] { return plan_pool(me->with, request); });
       },
       [me](const create_volume& request) -> answers<operation_record> {
-        // It takes no turn here: its server would decide how long the changes of that name wait, in all projects.
+        // It takes no turn here: its server would decide how long the changes of that name wait.
         if (is_download(request)) return hand_over(me->self, me->with.find(role::images), request);
+        if (member_of_source(me->with.db.read(), request) != 0)
+          return hand_over(me->self, me->with.find(role::moves), request);
         auto name = request.request.body.read([](auto post) { return text(post.getName()); });
         return change_volume(me, name, request);
       },

@@ -176,6 +176,32 @@ private:
   std::vector<creation> created_;
 };
 
+/// Removes the server keys that name a volume from the setup, and returns them.
+json take_volume_keys(json& setup) {
+  auto out = json::object();
+  for (const char* key : {"storage.backups_volume", "storage.images_volume"})
+    if (setup.contains("config") && setup["config"].contains(key)) {
+      out[key] = setup["config"][key];
+      setup["config"].erase(key);
+    }
+  return out;
+}
+
+/// A dump has these keys, but no volumes. Those that are missing are created.
+outcome<void> apply_volume_keys(const server& daemon, const json& keys,
+                                const std::function<void(const std::string&)>& say) {
+  auto& volumes = *std::ranges::find(kinds, std::string_view{"storage_volumes"}, &kind::section);
+  applier work{daemon, say};
+  for (auto& value : keys) {
+    auto named = value.is_string() ? value.get<std::string>() : "";
+    if (auto slash = named.find('/'); slash != named.npos)
+      TRY(work.object(volumes, {{"pool", named.substr(0, slash)}, {"name", named.substr(slash + 1)}}));
+  }
+  TRY(work.config(keys));
+  work.keep();
+  return {};
+}
+
 /// What this server's configuration can have, as it says itself; empty if it does not.
 std::set<std::string> known_server_keys(const server& daemon) {
   std::set<std::string> out;
@@ -209,12 +235,14 @@ json merged_object(const json& present, const json& wanted) {
 outcome<void> apply_setup(const server& daemon, json setup, const std::function<void(const std::string&)>& say) {
   if (auto known = known_server_keys(daemon); !known.empty()) adapt_lxd_dump(setup, known, say);
   if (joins_cluster(setup)) keep_what_joiners_own(setup, say);
+  auto volume_keys = take_volume_keys(setup);
   applier work{daemon, say};
   TRY(work.config(setup.value("config", json::object())));
   for (auto& of : kinds)
     for (auto& wanted : setup.value(of.section, json::array())) TRY(work.object(of, wanted));
   if (setup.contains("cluster")) TRY(apply_cluster(daemon, setup["cluster"], say));
   work.keep();
+  TRY(apply_volume_keys(daemon, volume_keys, say));
   return setup.contains("cluster_groups") ? apply_cluster_groups(daemon, setup["cluster_groups"], say)
                                           : outcome<void>{};
 }

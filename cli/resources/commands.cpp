@@ -113,14 +113,20 @@ constexpr argument volume_attach_profile_arguments[] = {arg::pool, arg::volume, 
                                                         arg::path};
 constexpr argument volume_detach_arguments[] = {arg::pool, arg::volume, arg::instance, arg::any_device};
 constexpr argument volume_detach_profile_arguments[] = {arg::pool, arg::volume, arg::profile, arg::any_device};
+constexpr argument volume_mode{"--mode", kind::text, "transfer mode, pull or push (default: whichever can connect)", "",
+                               "pull push"};
+constexpr argument volume_destination{"--destination-target", kind::text, "cluster member that receives the volume"};
 constexpr argument volume_copy_arguments[] = {arg::from_volume,
                                               arg::to_volume,
                                               arg::settings,
                                               {"--volume-only", kind::flag, "omit the snapshots"},
                                               {"--refresh", kind::flag, "update an existing copy"},
                                               arg::target_project,
-                                              arg::member};
-constexpr argument volume_move_arguments[] = {arg::from_volume, arg::to_volume, arg::target_project, arg::member};
+                                              arg::member,
+                                              volume_destination,
+                                              volume_mode};
+constexpr argument volume_move_arguments[] = {arg::from_volume, arg::to_volume,     arg::target_project,
+                                              arg::member,      volume_destination, volume_mode};
 constexpr argument volume_snapshot_arguments[] = {
     arg::pool,
     arg::volume,
@@ -265,12 +271,13 @@ constexpr command table[] = {
     {"storage volume unset", "Unset a configuration key of a storage volume", volume_get_arguments,
      of_volume<unset_key>},
     {"storage volume rename", "Rename a storage volume or snapshot", volume_rename_arguments, run_volume_rename},
-    {"storage volume copy", "Copy a storage volume, within a pool or to another", volume_copy_arguments,
+    {"storage volume copy", "Copy a storage volume, also to another pool or server", volume_copy_arguments,
      run_volume_copy,
      "    troupe storage volume copy default/data fast/data\n"
+     "    troupe storage volume copy default/data office:default/data\n"
      "    troupe storage volume copy default/data/snap0 default/old\n"
      "    troupe storage volume copy default/data plain/data size=     to a pool without quotas\n"},
-    {"storage volume move", "Move a storage volume to another pool or name", volume_move_arguments, run_volume_move},
+    {"storage volume move", "Move a storage volume to another pool or server", volume_move_arguments, run_volume_move},
     {"storage volume delete", "Delete storage volumes or their snapshots", volume_many_arguments,
      with_each<find_named_volume, delete_resource>},
     {"storage volume attach", "Attach a storage volume to an instance", volume_attach_arguments, run_volume_attach,

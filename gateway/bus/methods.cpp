@@ -227,6 +227,8 @@ constexpr row rows[] = {
      export_volume_backup_},
     {"Volume.update", "PUT /1.0/storage-pools/{name}/volumes/{type}/{volume}", update_volume_},
     {"Volume.move", "POST /1.0/storage-pools/{name}/volumes/{type}/{volume}", move_volume_},
+    {"Volume.relocate", "POST /1.0/storage-pools/{name}/volumes/{type}/{volume}", relocate_volume},
+    {"Volume.send", "POST /1.0/storage-pools/{name}/volumes/{type}/{volume}", send_volume},
     {"Volume.delete", "DELETE /1.0/storage-pools/{name}/volumes/{type}/{volume}", delete_volume_},
     {"Volume.snapshots", "GET /1.0/storage-pools/{name}/volumes/{type}/{volume}/snapshots", list_volume_snapshots},
     {"Volume.snapshot", "POST /1.0/storage-pools/{name}/volumes/{type}/{volume}/snapshots", take_volume_snapshot},

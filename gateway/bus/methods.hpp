@@ -132,6 +132,8 @@ kj::Promise<void> power_instance(const call_ptr& c);
 // migrations.cpp
 kj::Promise<void> receive_instance(const call_ptr& c); // a creation whose source is another server
 kj::Promise<void> send_instance(const call_ptr& c);
+kj::Promise<void> receive_volume(const call_ptr& c, const place& made);
+kj::Promise<void> send_volume(const call_ptr& c);
 // snapshots.cpp
 kj::Promise<void> list_snapshots(const call_ptr& c);
 kj::Promise<void> take_snapshot(const call_ptr& c);
@@ -226,6 +228,7 @@ kj::Promise<void> volume_state(const call_ptr& c);
 kj::Promise<void> create_volume_(const call_ptr& c);
 kj::Promise<void> update_volume_(const call_ptr& c);
 kj::Promise<void> move_volume_(const call_ptr& c);
+kj::Promise<void> relocate_volume(const call_ptr& c);
 kj::Promise<void> delete_volume_(const call_ptr& c);
 kj::Promise<void> list_volume_snapshots(const call_ptr& c);
 kj::Promise<void> take_volume_snapshot(const call_ptr& c);

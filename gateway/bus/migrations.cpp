@@ -1,3 +1,4 @@
+#include "actors/storage/volumes.hpp"
 #include "gateway/bus/check.hpp"
 #include "gateway/bus/methods.hpp"
 #include "gateway/bus/page.hpp"
@@ -20,6 +21,15 @@ sending sending_in(const call_ptr& c, bus::Instance::SendParams::Reader params) 
   return out;
 }
 
+kj::Promise<void> begin_sending(const call_ptr& c, const sending& what) {
+  auto out = std::make_shared<outgoing>(value_of(gather(c->with(), what)));
+  return ask<operation_record>(c->at, role::operations, operation_of(c->with(), c->at.head, what))
+      .then([c, what, out](operation_record&& record) {
+        tell_secrets<bus::Sending>(c, send(c->at.of->context, c->at.head->who, record, what, *out));
+        reply_operation(c, record, std::nullopt);
+      });
+}
+
 } // namespace
 
 kj::Promise<void> receive_instance(const call_ptr& c) {
@@ -33,13 +43,24 @@ kj::Promise<void> receive_instance(const call_ptr& c) {
 }
 
 kj::Promise<void> send_instance(const call_ptr& c) {
-  auto what = sending_in(c, c->params<bus::Instance::SendParams>());
-  auto out = std::make_shared<outgoing>(value_of(gather(c->with(), what)));
-  return ask<operation_record>(c->at, role::operations, operation_of(c->with(), c->at.head, what))
-      .then([c, what, out](operation_record&& record) {
-        tell_secrets<bus::Sending>(c, send(c->at.of->context, c->at.head->who, record, what, *out));
-        reply_operation(c, record, std::nullopt);
+  return begin_sending(c, sending_in(c, c->params<bus::Instance::SendParams>()));
+}
+
+kj::Promise<void> receive_volume(const call_ptr& c, const place& made) {
+  auto post = copy_of<schema::VolumesPost>(c->params<schema::VolumesPost>());
+  auto sender = value_of(post.read([](auto p) { return sender_of(p); }));
+  return ask<operation_record>(c->at, role::pools, create_volume{c->at.name(), {post, c->at.head}})
+      .then([c, sender, made](operation_record&& record) {
+        tell_secrets<bus::VolumeChange>(c, receive(c->at.of->context, c->at.head->who, record, sender));
+        reply_operation(c, record, made);
       });
+}
+
+kj::Promise<void> send_volume(const call_ptr& c) {
+  if (c->at.name(1) != "custom") refuse(fault::invalid, "Only custom volumes can be sent");
+  auto params = c->params<bus::Volume::SendParams>();
+  return begin_sending(c, value_of(sending_of(c->with(), *c->at.head, c->at.name(0), c->at.name(2),
+                                              text(params.getSnapshot()), params.getTo())));
 }
 
 } // namespace troupe::on_bus

@@ -90,17 +90,17 @@ outcome<member_id> to_new_volume(const routing& it) {
                     ? outcome<void>{}
                     : check_may_target(it.records, it.request.head.who, it.request.project);
   auto target = chosen.and_then([&] { return to_target(it); });
-  if (it.reads() || !target) return target;
+  if (it.reads() || !target || *target != this_member) return target;
+  // A refresh is done where its target is, and a new copy is created beside its source.
   return it.body<schema::VolumesPost>().read([&](schema::VolumesPost::Reader post) -> outcome<member_id> {
     auto source = post.getSource();
+    if (source.getRefresh())
+      if (auto record = custom_volume(it.records, it.request.project, it.request.names[0], text(post.getName())))
+        return member_at(location_in(table::custom_volumes, *record));
     auto project = source.getProject().size() > 0 ? text(source.getProject()) : it.request.project;
     auto pool = source.getPool().size() > 0 ? text(source.getPool()) : it.request.names[0];
-    auto owner = it.request.head.who.knows(project) ? owner_of_volume(it.records, project, pool, text(source.getName()))
-                                                    : this_member;
-    if (owner == this_member || *target == this_member || *target == owner)
-      return owner == this_member ? *target : owner;
-    return fail(fault::unsupported,
-                "A custom volume cannot be copied to another cluster member; export it, and import it there");
+    if (view(source.getType()) != "copy" || !it.request.head.who.knows(project)) return this_member;
+    return owner_of_volume(it.records, project, pool, text(source.getName()));
   });
 }
 

@@ -58,6 +58,7 @@ outcome<transfer_header> offer_of(const outgoing& what, bool has_streams) {
   for (auto& [offer, volume] : what.snapshots) {
     out.snapshot_names.push_back(offer.name);
     auto& config = out.snapshots.emplace_back(offer).config;
+    config.erase(idmap_key(what.kind())); // the volume knows better
     if (auto idmap = TRY(idmap_of(what, volume)); idmap != "[]" || out.idmap != "[]")
       config[idmap_key(what.kind())] = idmap;
   }

@@ -1,6 +1,7 @@
 #include "gateway/rest/migration.hpp"
 
 #include "actors/records/members.hpp"
+#include "actors/storage/volumes.hpp"
 #include "gateway/migration/beginning.hpp"
 #include "gateway/rest/cluster/routes.hpp"
 
@@ -23,8 +24,8 @@ void send(const rest_request& from, const outcome<sending>& what) {
   ask<operation_record>(from, role::operations, begun, operation_of(from.with(), from.head, *what));
 }
 
-void begin_receiving(const rest_request& from, const coming& sender, letter request) {
-  ask_operation(from, role::instances, std::move(request), [from, sender](const outcome<operation_record>& record) {
+void begin_receiving(const rest_request& from, const coming& sender, role whom, letter request) {
+  ask_operation(from, whom, std::move(request), [from, sender](const outcome<operation_record>& record) {
     if (!record) return reply_error(from, record.error());
     reply_operation(from, *record, shown(receive(from.context, from.head->who, *record, sender)));
   });
@@ -55,13 +56,30 @@ void receive_migration(const rest_request& from, const message<schema::CreateIns
   auto sender = body.read([](schema::CreateInstance::Reader post) { return sender_of(post); });
   if (!sender) return reply_error(from, sender.error());
   // What is in it for us only stays with us: records, plans and history show no secrets.
-  begin_receiving(from, *sender, envelope<schema::CreateInstance>{body, from.head});
+  begin_receiving(from, *sender, role::instances, envelope<schema::CreateInstance>{body, from.head});
 }
 
+void send_migration(const rest_request& from, const std::string& snapshot, schema::VolumePost::Reader post) {
+  send(from, sending_of(from.with(), *from.head, from.parameter(0), from.parameter(2), snapshot, post));
+}
+
+void receive_migration(const rest_request& from, const message<schema::VolumesPost>& body) {
+  auto sender = body.read([](schema::VolumesPost::Reader post) { return sender_of(post); });
+  if (!sender) return reply_error(from, sender.error());
+  begin_receiving(from, *sender, role::pools, create_volume{from.parameter(0), {body, from.head}});
+}
+
+// With a pool in the query, it is of a custom volume.
 void post_arrival(const rest_request& from) {
   auto body = body_of<schema::InstanceArrival>(from);
   if (!body) return reply_error(from, body.error());
-  begin_receiving(from, {body->read([](auto arrival) { return arrival.getLive(); })}, envelope{*body, from.head});
+  body->read([&](schema::InstanceArrival::Reader arrival) {
+    std::string pool{from.http->parameter("pool")};
+    if (pool.empty()) return begin_receiving(from, {arrival.getLive()}, role::instances, envelope{*body, from.head});
+    auto post = message<schema::VolumesPost>::make([&](auto volume) { volume.setName(arrival.getName()); });
+    create_volume request{.pool = pool, .request = {post, from.head}, .departure = text(arrival.getMark())};
+    begin_receiving(from, {}, role::pools, std::move(request));
+  });
 }
 
 } // namespace troupe

@@ -67,6 +67,7 @@ LEFT_OUT = {
     r"image (refresh|serve)": "remote_images, image_tree",
     r"launch cloud ": "cloud_init",
     r"core\.metrics_address": "metrics: it sets the key with a free port",
+    r"--destination-target": "volume_migration: needs a cluster",
     r"operation attach": "exec_restart",
     r"^troupe ui\b": "ui_relay, browser_login: it serves until it is ended, or needs a listener",
     r"parent=": "networks: needs a card of the host",

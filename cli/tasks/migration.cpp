@@ -1,4 +1,4 @@
-#include "cli/instances/migration.hpp"
+#include "cli/tasks/migration.hpp"
 
 #include "cli/base/interrupt.hpp"
 #include "cli/tasks/task.hpp"
@@ -45,29 +45,26 @@ outcome<json> offer(const remote& at, const interrupt& stop, const std::string& 
               {"secrets", begun.value("/metadata/metadata"_json_pointer, json::object())}};
 }
 
-outcome<void> pull(const remote& from, const std::string& name, const remote& to, const interrupt& stop, json wanted,
-                   const address& source, bool instance_only) {
-  auto offered = TRY(offer(from, stop, path_of(name), {{"migration", true}, {"instance_only", instance_only}}));
-  wanted["source"] = {{"type", "migration"},
-                      {"mode", "pull"},
-                      {"operation", source.url + offered["operation"].get<std::string>()},
-                      {"secrets", offered["secrets"]},
-                      {"certificate", source.certificate},
-                      {"instance_only", instance_only}};
-  return do_task(to, stop, "Copying " + name, "POST", to.url("/1.0/instances"), wanted).map([](auto&&) {});
+outcome<void> pull(const remote& from, const remote& to, const interrupt& stop, server_copy& what,
+                   const address& source) {
+  what.options["migration"] = true;
+  auto offered = TRY(offer(from, stop, what.path, what.options));
+  what.wanted["source"].update({{"mode", "pull"},
+                                {"operation", source.url + offered["operation"].get<std::string>()},
+                                {"secrets", offered["secrets"]},
+                                {"certificate", source.certificate}});
+  return do_task(to, stop, "Copying " + what.name, "POST", to.url(what.collection), what.wanted).map([](auto&&) {});
 }
 
-outcome<void> push(const remote& from, const std::string& name, const remote& to, const interrupt& stop, json wanted,
-                   const address& target, bool instance_only) {
-  wanted["source"] = {{"type", "migration"}, {"mode", "push"}, {"instance_only", instance_only}};
-  auto offered = TRY(offer(to, stop, "/1.0/instances", wanted));
+outcome<void> push(const remote& from, const remote& to, const interrupt& stop, server_copy& what,
+                   const address& target) {
+  what.wanted["source"]["mode"] = "push";
+  auto offered = TRY(offer(to, stop, what.collection, what.wanted));
   auto operation = offered["operation"].get<std::string>();
-  json body{
-      {"migration", true},
-      {"instance_only", instance_only},
-      {"target",
-       {{"operation", target.url + operation}, {"secrets", offered["secrets"]}, {"certificate", target.certificate}}}};
-  TRY(do_task(from, stop, "Copying " + name, "POST", from.url(path_of(name)), body));
+  what.options["migration"] = true;
+  what.options["target"] = {
+      {"operation", target.url + operation}, {"secrets", offered["secrets"]}, {"certificate", target.certificate}};
+  TRY(do_task(from, stop, "Copying " + what.name, "POST", from.url(what.path), what.options));
   auto ended = TRY(to.at.until(stop).get(operation + "/wait"));
   auto why = ended.value("err", "");
   return why.empty() ? outcome<void>{} : fail(fault::backend_failed, why);
@@ -75,15 +72,23 @@ outcome<void> push(const remote& from, const std::string& name, const remote& to
 
 } // namespace
 
-outcome<void> copy_between(const remote& from, const std::string& name, const remote& to, const interrupt& stop,
-                           const json& wanted, const std::string& mode, bool instance_only) {
+outcome<void> copy_between(const remote& from, const remote& to, const interrupt& stop, server_copy what,
+                           const std::string& mode) {
   auto source = TRY(address_of(from, stop));
   auto target = TRY(address_of(to, stop));
   bool pulls = mode == "pull" || (mode.empty() && !source.url.empty());
   auto& reached = pulls ? source : target;
   if (reached.url.empty())
     return fail(fault::wrong_state, "Neither server can reach the other: set core.https_address on one of them");
-  return (pulls ? pull : push)(from, name, to, stop, wanted, reached, instance_only);
+  what.wanted["source"] = what.options;
+  what.wanted["source"]["type"] = "migration";
+  return (pulls ? pull : push)(from, to, stop, what, reached);
+}
+
+outcome<void> copy_between(const remote& from, const std::string& name, const remote& to, const interrupt& stop,
+                           const json& wanted, const std::string& mode, bool instance_only) {
+  json options{{"instance_only", instance_only}};
+  return copy_between(from, to, stop, {name, path_of(name), "/1.0/instances", wanted, options}, mode);
 }
 
 } // namespace troupe
