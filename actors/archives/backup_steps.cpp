@@ -1,8 +1,8 @@
 #include "actors/archives/archives.hpp"
-#include "actors/archives/backup_volumes.hpp"
 #include "actors/instances/instance_import.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/storage/backup_files.hpp"
+#include "actors/storage/backup_volumes.hpp"
 #include "actors/storage/found_volume.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
@@ -21,7 +21,8 @@ message<Spec> with_disk_idmap(const message<Spec>& record, const std::string& id
 }
 
 // LXD reads backup.yaml from the volume that it has received.
-outcome<void> copy_with_description(storage_driver& driver, const volume_id& from, const volume_id& to, const std::string& description) {
+outcome<void> copy_with_description(storage_driver& driver, const volume_id& from, const volume_id& to,
+                                    const std::string& description) {
   auto fill = [&](new_volume& into) -> outcome<void> {
     auto path = into.directory() + "/backup.yaml";
     unlink(path.c_str());
@@ -85,7 +86,8 @@ outcome<void> limit_imported(storage_driver& driver, const step_act& act, const 
   auto used = volume.kind == "virtual-machines" ? outcome<uint64_t>{0} : driver.usage(volume);
   if (used && *used > bytes) return fail(fault::too_large, "The backup does not fit into the root disk's size");
   auto limited = driver.limit_volume(volume, bytes);
-  return !limited && limited.error().code == fault::invalid && act.arg("at_least") == "true" ? outcome<void>{} : limited;
+  return !limited && limited.error().code == fault::invalid && act.arg("at_least") == "true" ? outcome<void>{}
+                                                                                             : limited;
 }
 
 } // namespace

@@ -1,8 +1,8 @@
 #pragma once
 
-#include "actors/archives/backup_volumes.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/storage/backup_index.hpp"
+#include "actors/storage/backup_volumes.hpp"
 
 namespace troupe {
 

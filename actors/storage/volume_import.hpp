@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/archives/backup_volumes.hpp"
+#include "actors/storage/backup_volumes.hpp"
 #include "actors/storage/volume_backup.hpp"
 
 namespace troupe {

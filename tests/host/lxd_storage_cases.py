@@ -6,6 +6,7 @@ from driver_cases import INSTANCES, Api, disk_content, members_of
 from identities import free_port
 from real_lxd import Lxd
 from troupe_e2e import DaemonTest, run
+from volume_migration_cases import LxdVolumeExchange
 
 
 class ExchangeCases(Api):
@@ -79,6 +80,15 @@ class OnZfs(ExchangeCases, DaemonTest):
 class OnLvm(ExchangeCases, DaemonTest):
     driver = "lvm"
     pool_config = "{size: 2GiB, volume.size: 256MiB}"
+
+
+class VolumesOnZfs(LxdVolumeExchange, DaemonTest):
+    driver = "zfs"
+
+
+class VolumesOnLvm(LxdVolumeExchange, DaemonTest):
+    driver = "lvm"
+    pool_config = OnLvm.pool_config
 
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 
 import unittest
 
+from dir_loop_test import DirLoopKernelCases
 from driver_cases import DriverCases, QuotaCases, StreamCases
 from shifted_cases import AttributeCases, RootCases, VolumeKeyCases
 from troupe_e2e import DaemonTest
@@ -26,6 +27,11 @@ class OnZvols(DriverCases, QuotaCases, DaemonTest):
     driver = "zfs"
     volume_size = "256MiB"
     pool_config = f"{{size: 2GiB, volume.zfs.block_mode: 'true', volume.size: {volume_size}}}"
+
+
+class OnDirInLoopFile(DirLoopKernelCases, DaemonTest):
+    driver = "dir"
+    pool_config = "{size: 2GiB}"
 
 
 class ShiftedOnZfs(RootCases, AttributeCases, VolumeKeyCases, DaemonTest):

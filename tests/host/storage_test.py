@@ -22,7 +22,7 @@ class WithZfs(RealHostTest):
 
 class ZfsCases:
     def test_zfs(self):
-        self.run_cases(storage_cases="OnZfs OnZvols", pool_cases="ZfsPools", lxd_storage_cases="OnZfs", storage_fault_cases="OnZfs")
+        self.run_cases(storage_cases="OnZfs OnZvols", pool_cases="ZfsPools", lxd_storage_cases="OnZfs VolumesOnZfs", storage_fault_cases="OnZfs")
 
 
 class StableHost(ZfsCases, WithZfs):
@@ -33,9 +33,12 @@ class StableHost(ZfsCases, WithZfs):
     def test_shifted_ids(self):
         self.run_cases(storage_cases="ShiftedOnZfs")
 
+    def test_dir_in_a_loop_file(self):
+        self.run_cases(storage_cases="OnDirInLoopFile")
+
     def test_lvm(self):
         both = "OnThinLvm OnThickLvm"
-        self.run_cases(storage_cases=both, pool_cases="LvmPools", lxd_storage_cases="OnLvm", storage_fault_cases=both)
+        self.run_cases(storage_cases=both, pool_cases="LvmPools", lxd_storage_cases="OnLvm VolumesOnLvm", storage_fault_cases=both)
 
 
 class BackportsHost(ZfsCases, WithZfs):

@@ -7,7 +7,6 @@
 
 #include <cerrno>
 #include <sys/statvfs.h>
-#include <thread>
 
 namespace troupe {
 namespace {
@@ -25,7 +24,8 @@ outcome<uint64_t> bytes_used_at(const std::string& path) {
 // A store may have to deactivate the part, so this does not wait for a detach in the background.
 outcome<void> grow_part(managed_pool& pool, const held_volume& volume, const std::string& handle, uint64_t bytes) {
   if (std::lock_guard lock{volume->attaching}; volume->users == 0) detach_volume(pool, *volume);
-  return pool.store->resize({.handle = handle, .is_block = true, .bytes = bytes, .options = pool.index.entry_of(volume).options});
+  return pool.store->resize(
+      {.handle = handle, .is_block = true, .bytes = bytes, .options = pool.index.entry_of(volume).options});
 }
 
 outcome<void> resize_disk(managed_pool& pool, const held_volume& volume, uint64_t bytes) {
@@ -49,15 +49,10 @@ outcome<void> grow_files(const managed_pool_ptr& pool, const held_volume& volume
 }
 
 // A container that an earlier daemon started has a mount that `users` may not count. Needs the lock `attaching`.
-// The mounts of a container that has just stopped end a moment later, and the kernel has no event for that.
 outcome<bool> is_mounted_elsewhere(managed_pool& pool, const held_volume& volume) {
-  constexpr int attempts = 100;
   detach_volume(pool, *volume);
   volume->files = TRY(pool.store->attach(pool.index.entry_of(volume).files));
-  for (int attempt = 0; attempt < attempts; ++attempt) {
-    if (open_path(volume->files->source, O_RDONLY | O_EXCL)) return false;
-    std::this_thread::sleep_for(std::chrono::milliseconds{20});
-  }
+  if (open_path(volume->files->source, O_RDONLY | O_EXCL)) return false;
   detach_volume(pool, *volume);
   return true;
 }

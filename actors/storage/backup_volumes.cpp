@@ -1,4 +1,4 @@
-#include "actors/archives/backup_volumes.hpp"
+#include "actors/storage/backup_volumes.hpp"
 
 #include "actors/storage/backup_files.hpp"
 #include "actors/storage/backup_index.hpp"
