@@ -1,10 +1,12 @@
-#include "messages/try.hpp"
 #include "actors/archives/archives.hpp"
+#include "actors/records/member_parts.hpp"
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/backup_files.hpp"
+#include "actors/storage/backup_volumes.hpp"
 #include "actors/storage/volume_backup.hpp"
 #include "actors/storage/volume_import.hpp"
 #include "actors/storage/volume_snapshots.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/size.hpp"
 
 namespace troupe {
@@ -81,7 +83,8 @@ outcome<step_done> unpack_volume(const services& with, const step_act& act, cons
   if (!from) return fail(fault::internal, "The uploaded file no longer exists");
   auto driver = driver_of_pool(with, act.arg("pool"));
   if (!driver) return tl::unexpected{driver.error()};
-  TRY(unpack_volumes(with, **driver, act, {*from->file, from->kind, from->is_optimized, from->volumes}, progress, stop));
+  TRY(unpack_volumes(with, **driver, act, {*from->file, from->kind, from->is_optimized, from->volumes}, progress,
+                     stop));
   TRY(limit_imported_volume(**driver, from->volumes.back().id, act.arg("size")));
   return step_done{};
 }

@@ -67,7 +67,7 @@ bool sftp_session(std::string_view input) {
   unique_fd client{ends[0]}, server{ends[1]}, root = empty_root(), proc = files::open_proc_self_fd();
   require(write(client.get(), input.data(), input.size()) >= 0, "the input is sent");
   shutdown(client.get(), SHUT_WR);
-  static_cast<void>(files::serve_sftp(server.get(), root.get(), proc.get(), {1'000'000, 65'536}));
+  static_cast<void>(files::serve_sftp(server.get(), root.get(), proc.get(), 65'536));
   return faccessat(root.get(), "f", F_OK, AT_SYMLINK_NOFOLLOW) == 0;
 }
 

@@ -111,7 +111,7 @@ outcome<void> loop_file_system::mount() const {
 outcome<void> loop_file_system::grow(uint64_t bytes) const {
   TRY(mount());
   TRY(grow_loop(loop_file_of(place_), bytes));
-  return grow_file_system("ext4", place_.directory, bytes);
+  return grow_file_system("ext4", place_.directory, bytes, -1);
 }
 
 outcome<void> loop_file_system::destroy() const {

@@ -18,8 +18,9 @@ constexpr const char* pool_property = "troupe:pool"; // on what was created for 
 constexpr const char* catalog_dataset = "/troupe";
 // Parents first. The catalog is last, and so says that all are there.
 constexpr const char* own_datasets[] = {
-    "/containers",     "/virtual-machines", "/images",        "/custom",       "/deleted", "/deleted/containers",
-    "/deleted/virtual-machines", "/deleted/images", "/deleted/custom", "/deleted/views", catalog_dataset};
+    "/containers",         "/virtual-machines",         "/images",         "/custom",         "/deleted",
+    "/deleted/containers", "/deleted/virtual-machines", "/deleted/images", "/deleted/custom", "/deleted/views",
+    catalog_dataset};
 constexpr uint64_t catalog_reservation = 16 << 20; // so that volumes can be deleted from a full pool
 
 bool is_dataset_name(std::string_view name) {
@@ -37,28 +38,34 @@ std::string state_of_zpool(const std::string& dataset) {
 
 // Indexed properties by their numbers, which are part of the disk format.
 nlohmann::json properties_of_own(const config_map& config, std::string_view dataset) {
-  constexpr int on = 1, posix_acls = 2, xattrs_in_inode = 2, no_device = 3, standard = 0;
+  constexpr int on = 1, posix_acls = 1, xattrs_in_inode = 2, no_device = 3, standard = 0;
   if (dataset.starts_with("/deleted/")) return nlohmann::json::object();
   nlohmann::json out{{pool_property, uuid_of(config)}, {"mountpoint", "legacy"}, {"xattr", xattrs_in_inode}};
-  if (dataset == catalog_dataset) out.update({{"reservation", catalog_reservation}, {"sync", standard}});
-  else out.update({{"acltype", posix_acls}, {"setuid", on}, {"exec", on}, {"devices", on}, {"volmode", no_device}});
+  if (dataset == catalog_dataset)
+    out.update({{"reservation", catalog_reservation}, {"sync", standard}});
+  else
+    out.update({{"acltype", posix_acls}, {"setuid", on}, {"exec", on}, {"devices", on}, {"volmode", no_device}});
   return out;
 }
 
 // Other zpools, also those on guests' disks, may have the same name. So ours is imported by its GUID.
 std::string guid_file_of(const pool_place& place) { return place.directory + "/.zpool-guid"; }
-std::string stored_guid(const pool_place& place) { return std::string{trimmed(read_whole_file(guid_file_of(place)).value_or(""))}; }
+std::string stored_guid(const pool_place& place) {
+  return std::string{trimmed(read_whole_file(guid_file_of(place)).value_or(""))};
+}
 
 outcome<void> hide_zvols(const config_map& config) {
-  return hide_from_udev(uuid_of(config), "KERNEL==\"zd*\", PROGRAM==\"/lib/udev/zvol_id $devnode\", RESULT==\"" + base_of(config) + "/*\"");
+  return hide_from_udev(uuid_of(config), "KERNEL==\"zd*\", PROGRAM==\"/lib/udev/zvol_id $devnode\", RESULT==\"" +
+                                             base_of(config) + "/*\"");
 }
 
 } // namespace
 
-constexpr value_form zfs_dataset_name{"string", "the name of a zpool or dataset, of at most 100 characters", is_dataset_name};
-constexpr value_form zfs_source{"string", "an absolute path, or the name of a zpool or dataset", [](std::string_view v) {
-                                  return v.starts_with('/') ? !has_control_characters(v) : is_dataset_name(v);
-                                }};
+constexpr value_form zfs_dataset_name{"string", "the name of a zpool or dataset, of at most 100 characters",
+                                      is_dataset_name};
+constexpr value_form zfs_source{
+    "string", "an absolute path, or the name of a zpool or dataset",
+    [](std::string_view v) { return v.starts_with('/') ? !has_control_characters(v) : is_dataset_name(v); }};
 constexpr value_form zfs_block_size{"string", "a power of two from 512B to 16MiB", [](std::string_view v) {
                                       auto bytes = parse_size(v).value_or(0);
                                       return std::has_single_bit(bytes) && bytes >= 512 && bytes <= 16 << 20;
@@ -88,7 +95,8 @@ outcome<std::map<std::string, std::string>> zfs_store::owners_below(const std::s
   auto listed = TRY(calls_.run({"zfs", "get", "-H", "-t", "filesystem,volume", "-d", std::to_string(depth), "-o",
                                 "name,value,source", pool_property, dataset}));
   for (auto line : split_nonempty(listed, '\n'))
-    if (auto row = split(line, '\t'); row.size() == 3) out.emplace(row[0], row[2] == "local" || row[2] == "received" ? row[1] : "-");
+    if (auto row = split(line, '\t'); row.size() == 3)
+      out.emplace(row[0], row[2] == "local" || row[2] == "received" ? row[1] : "-");
   return out;
 }
 
@@ -101,9 +109,9 @@ outcome<void> zfs_store::complete_dataset(config_map& config) {
   auto there = TRY(owners_below(source, 1));
   if (there.contains(source + catalog_dataset) && there[source + catalog_dataset] != "-")
     return refuse(" holds a storage pool already; troupe recover brings it back");
-  if (there.size() > 1)
-    return refuse(" is not empty; name a new dataset in it, such as " + source + '/' + place_.name);
-  if (there.empty() && !TRY(calls_.exists(source.substr(0, source.rfind('/'))))) return refuse(" has no parent dataset");
+  if (there.size() > 1) return refuse(" is not empty; name a new dataset in it, such as " + source + '/' + place_.name);
+  if (there.empty() && !TRY(calls_.exists(source.substr(0, source.rfind('/')))))
+    return refuse(" has no parent dataset");
   return {};
 }
 
@@ -184,8 +192,9 @@ outcome<void> zfs_store::create_base(const config_map& config) {
   if (is_imported) return fail(fault::already_exists, "The zpool " + name + " exists already");
   TRY(is_loop ? create_loop_file(place_, config) : check_new_disk(device, config));
   if (!is_loop && is_true(get(config, "source.wipe"))) TRY(wipe_disk(device));
-  return calls_.run({"zpool", "create", "-f", "-m", "legacy", "-o", "cachefile=none", "-o", "autotrim=on", "-O", "compression=on",
-                     "-O", std::string{pool_property} + '=' + uuid_of(config), name, device})
+  return calls_
+      .run({"zpool", "create", "-f", "-m", "legacy", "-o", "cachefile=none", "-o", "autotrim=on", "-O",
+            "compression=on", "-O", std::string{pool_property} + '=' + uuid_of(config), name, device})
       .map([](auto&&) {});
 }
 
@@ -196,7 +205,8 @@ outcome<void> zfs_store::create(const config_map& config, const std::string& cat
   for (std::string_view own : own_datasets) {
     auto name = root + std::string{own};
     if (!there.contains(name))
-      TRY(calls_.change({{"call", "create"}, {"name", name}, {"properties", properties_of_own(config, own)}}, "Cannot create " + name));
+      TRY(calls_.change({{"call", "create"}, {"name", name}, {"properties", properties_of_own(config, own)}},
+                        "Cannot create " + name));
     else if (there[name] != uuid_of(config) && !own.starts_with("/deleted/"))
       return fail(fault::already_exists, "The dataset " + name + " exists already");
   }
@@ -209,7 +219,8 @@ outcome<void> zfs_store::open(const config_map& config, const std::string& catal
   lock.unlock();
   TRY(hide_zvols(config));
   if (!TRY(import(config))) return fail(fault::wrong_state, "The zpool " + zpool_of(base()) + " is missing");
-  if (!is_responsive()) return fail(fault::wrong_state, "The zpool " + zpool_of(base()) + " is " + state_of_zpool(base()));
+  if (!is_responsive())
+    return fail(fault::wrong_state, "The zpool " + zpool_of(base()) + " is " + state_of_zpool(base()));
   if (TRY(owners_below(base() + catalog_dataset, 0))[base() + catalog_dataset] != uuid_of(config))
     return fail(fault::wrong_state, "The dataset " + base() + " does not hold this storage pool");
   auto guid = TRY(calls_.run({"zpool", "list", "-H", "-o", "guid", zpool_of(base())}));
@@ -224,7 +235,8 @@ outcome<void> zfs_store::close(const config_map& config) {
   auto name = base_of(config);
   bool exports = is_true(value_or_default(zfs_keys, config, "zfs.export")) && name == zpool_of(name);
   if (!exports || state_of_zpool(name).empty() || TRY(owners_below(name, 0))[name] != uuid_of(config)) return {};
-  if (auto exported = calls_.run({"zpool", "export", name}); !exported) return fail(fault::in_use, exported.error().message);
+  if (auto exported = calls_.run({"zpool", "export", name}); !exported)
+    return fail(fault::in_use, exported.error().message);
   remove_udev_rule(uuid_of(config));
   return {};
 }
@@ -249,13 +261,15 @@ outcome<void> zfs_store::destroy(const config_map& config) {
   remove_udev_rule(uuid_of(config));
   bool is_imported = TRY(import(config));
   auto there = is_imported ? TRY(owners_below(root, 3)) : std::map<std::string, std::string>{};
-  if (auto at = there.find(root + catalog_dataset); at != there.end() && at->second == uuid_of(config)) TRY(require_no_parts(root));
+  if (auto at = there.find(root + catalog_dataset); at != there.end() && at->second == uuid_of(config))
+    TRY(require_no_parts(root));
   unlink(guid_file_of(place_).c_str());
   if (!is_imported) return is_loop ? remove_loop_file(place_) : outcome<void>{};
   bool has_deleted = there.contains(root + "/deleted") && there[root + "/deleted"] == uuid_of(config);
   auto destroy_if_ours = [&](const std::string& name) -> outcome<void> {
     auto at = there.find(name);
-    if (at == there.end() || (at->second != uuid_of(config) && !(has_deleted && name.starts_with(root + "/deleted/")))) return {};
+    if (at == there.end() || (at->second != uuid_of(config) && !(has_deleted && name.starts_with(root + "/deleted/"))))
+      return {};
     bool has_children = std::ranges::any_of(there, [&](auto& each) { return each.first.starts_with(name + '/'); });
     if (has_children || !TRY(calls_.snapshots(name)).empty()) return {};
     if (name != zpool_of(name)) TRY(calls_.change({{"call", "destroy"}, {"name", name}}, "Cannot destroy " + name));
@@ -270,7 +284,8 @@ outcome<void> zfs_store::destroy(const config_map& config) {
   TRY(calls_.run({"zpool", "destroy", root}));
   if (is_loop) return remove_loop_file(place_);
   for (auto line : split_nonempty(layout, '\n'))
-    if (auto disk = split_nonempty(line, '\t')[0]; disk.starts_with("/dev/")) TRY(calls_.run({"zpool", "labelclear", std::string{disk}}));
+    if (auto disk = split_nonempty(line, '\t')[0]; disk.starts_with("/dev/"))
+      TRY(calls_.run({"zpool", "labelclear", std::string{disk}}));
   return {};
 }
 
@@ -296,7 +311,8 @@ bool zfs_store::is_responsive() const {
 
 pool_health zfs_store::check() {
   auto state = state_of_zpool(base());
-  auto says = "The zpool " + zpool_of(base()) + " is " + (state.empty() ? "not imported" : state + "; see zpool status");
+  auto says =
+      "The zpool " + zpool_of(base()) + " is " + (state.empty() ? "not imported" : state + "; see zpool status");
   if (state != "ONLINE" && state != "DEGRADED") return {{{pool_trouble::unavailable, says}}};
   pool_health out;
   if (state == "DEGRADED") out.troubles.emplace(pool_trouble::degraded, says);
