@@ -193,6 +193,7 @@ struct fake_storage : storage_driver {
   std::mutex mutex;
   std::set<std::string> volumes, sealed; // "kind/name"
   barrier cloning;
+  std::atomic<int> begun = 0, ended = 0; // new volumes; one ends when it is published or abandoned
 
   static std::string name_of(const volume_id& id) { return id.kind + "/" + id.name; }
   bool has(const std::string& name) {
@@ -214,7 +215,9 @@ struct fake_storage : storage_driver {
   }
   outcome<new_volume_ptr> begin_volume(const volume_id& id, const volume_request&) override {
     std::filesystem::create_directories(path(id));
-    return staged_directory({path(id), path(id)}, id, [this, id](auto) { return create_volume(id); });
+    ++begun;
+    std::shared_ptr<void> alive{this, [this](void*) { ++ended; }};
+    return staged_directory({path(id), path(id)}, id, [this, id, alive](auto) { return create_volume(id); });
   }
   pool_health check() override { return {}; }
   outcome<void> clone_volume(const volume_id&, const volume_id& target, const volume_request&) override {

@@ -282,7 +282,6 @@ TEST_CASE("a virtual machine is packed with its disk, whose holes nobody reads")
   CHECK(packed->size < 2 << 20);
   auto second = s.dir / "second"; // what a new volume begins with gives way
   std::filesystem::create_directories(second + "/rootfs");
-  spill(s.into + "/root.img", "empty");
   auto text = s.take(file, {{"virtual-machine", s.into}, {"virtual-machine-snapshots/one.img", second}});
   INFO((text ? "" : text.error().message));
   REQUIRE(text.has_value());

@@ -5,6 +5,7 @@
 They use only the API, so they run on any driver.
 """
 
+import ctypes
 import io
 import os
 import pathlib
@@ -29,6 +30,14 @@ def acl(user, group):
 def capability(root):
     """CAP_NET_RAW for the user namespace whose root has this ID."""
     return struct.pack("<5I", 0x02000001, 1 << 13, 0, 0, 0) if root == 0 else struct.pack("<6I", 0x03000001, 1 << 13, 0, 0, 0, root)
+
+
+def attribute(path, key):
+    """Linux 6.1 maps the IDs of an ACL only if the buffer's size is that of an ACL, and that of os.getxattr is not."""
+    value = ctypes.create_string_buffer(4 + 8 * 32)
+    size = ctypes.CDLL(None).getxattr(path.encode(), key.encode(), value, ctypes.c_size_t(len(value)))
+    assert size >= 0, f"{path} has no {key}"
+    return value.raw[:size]
 
 
 def members_of(archive):
@@ -222,7 +231,7 @@ class AttributeCases(ShiftedPool):
 
     def check_attributes(self, name, directory):
         wanted = self.attributes(self.host_root(name))
-        self.assertEqual({(file, key): os.getxattr(f"{self.proc(name)}/root{directory}/{file}", key) for file, key in wanted}, wanted)
+        self.assertEqual({(file, key): attribute(f"{self.proc(name)}/root{directory}/{file}", key) for file, key in wanted}, wanted)
         self.assertEqual(self.owner(name, directory + "/f"), "5:6 755")
 
     def check_packed_attributes(self, members, directory):

@@ -195,8 +195,8 @@ TEST_CASE("An image's volume is given back when its unpacking has failed") {
   std::ofstream{s.disk.path + "/unpack"} << "#!/bin/sh\nexit 1\n";
   std::filesystem::permissions(s.disk.path + "/unpack", std::filesystem::perms::owner_all);
   CHECK_FALSE(s.act("volume.clone", {{"pool", "p"}, {"image", fingerprint}, {"volume", "c2"}}));
-  CHECK(s.p->was_lent(image));
-  CHECK(s.p->loans(image) == 0);
+  CHECK(s.p->begun == 1);
+  CHECK(s.p->ended == 1);
   CHECK_FALSE(s.p->has(image));
 }
 

@@ -99,13 +99,14 @@ TEST_CASE("Who waits for an image is let go at once, and with the last of them i
   scene s;
   s.act("one", "c1");
   s.act("two", "c2");
-  s.until([&] { return s.driver->has("images/" + fingerprint); });
+  s.until([&] { return s.driver->begun == 1; });
   s.interrupt("one");
   CHECK(s.history == std::vector<std::string>{"one cancelled"});
-  CHECK(s.driver->has("images/" + fingerprint)); // the other one still wants it
+  CHECK(s.driver->ended == 0); // the other one still wants it
   s.interrupt("two");
   CHECK(s.history == std::vector<std::string>{"one cancelled", "two cancelled"});
-  s.until([&] { return !s.driver->has("images/" + fingerprint); });
+  s.until([&] { return s.driver->ended == 1; });
+  CHECK_FALSE(s.driver->has("images/" + fingerprint));
   CHECK_FALSE(s.driver->has("containers/c1"));
 }
 

@@ -38,7 +38,7 @@ TEST_CASE("a storage pool's config is checked key by key", "[storage]") {
       {"btrfs", "size", "10GiB", 0},
       {"btrfs", "btrfs.mount_options", "noatime,compress=zstd:3", 0},
       {"btrfs", "volatile.fs_uuid", "01234567-89ab-cdef-0123-456789abcdef", 0},
-      {"dir", "size", "10GiB", static_cast<int>(fault::invalid)},
+      {"dir", "size", "10GiB", 0},
       {"dir", "source", "relative/path", static_cast<int>(fault::invalid)},
       {"dir", "source", "/srv/../etc", static_cast<int>(fault::invalid)},
       {"dir", "source", "/srv/..", static_cast<int>(fault::invalid)},
@@ -48,7 +48,9 @@ TEST_CASE("a storage pool's config is checked key by key", "[storage]") {
       {"dir", "", "", static_cast<int>(fault::invalid)},
       {"dir", "rsync.bwlimit", "1", static_cast<int>(fault::unsupported)},
       {"btrfs", "rsync.compression", "true", static_cast<int>(fault::unsupported)},
-      {"btrfs", "volume.size", "1GiB", static_cast<int>(fault::unsupported)},
+      {"btrfs", "volume.size", "1GiB", 0},
+      {"lvm", "lvm.vg_name", "two words", static_cast<int>(fault::invalid)},
+      {"zfs", "zfs.pool_name", "tank/a@b", static_cast<int>(fault::invalid)},
       {"btrfs", "size", "lots", static_cast<int>(fault::invalid)},
       {"btrfs", "size", "1MiB", static_cast<int>(fault::invalid)},
       {"btrfs", "btrfs.mount_options", "noatime,subvol=x", static_cast<int>(fault::invalid)},
@@ -69,8 +71,7 @@ TEST_CASE("where a pool lies stays as it is, said or not", "[storage]") {
   auto changed = check_pool_change("dir", now, {{"user.other", "y"}});
   REQUIRE(changed);
   CHECK(*changed == config_map{{"source", "/srv/pool"}, {"user.other", "y"}, {"volatile.initial_source", "/srv/pool"}});
-  for (auto& wrong :
-       {config_map{{"source", "/srv/other"}}, config_map{{"volatile.fs_uuid", "x"}}, config_map{{"size", "1GiB"}}})
+  for (auto& wrong : {config_map{{"source", "/srv/other"}}, config_map{{"volatile.fs_uuid", "x"}}})
     CHECK_FALSE(check_pool_change("dir", now, wrong));
 }
 
@@ -82,9 +83,9 @@ TEST_CASE("sizes are written with the largest unit that leaves a whole number", 
 }
 
 TEST_CASE("an unknown storage driver is none", "[storage]") {
-  CHECK(make_storage_driver("zfs", {"p", "/nowhere/p", "/nowhere"}, {}) == nullptr);
+  CHECK(make_storage_driver("ceph", {"p", "/nowhere/p", "/nowhere"}, {}) == nullptr);
   auto supported = supported_storage_drivers();
-  REQUIRE(supported.size() == 3); // and "loops", of the tests
+  REQUIRE(supported.size() >= 3); // "loops" of the tests, and lvm and zfs if the host has them
   CHECK(supported[0].first == "dir");
   CHECK(supported[1].first == "btrfs");
   CHECK(supported[1].second.find('.') != std::string::npos);

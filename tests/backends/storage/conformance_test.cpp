@@ -178,6 +178,7 @@ TEST_CASE("an image is cloned once it is sealed", "[storage]") {
   must(driver.clone_volume(image, c1));
   auto root = must(driver.use(c1));
   CHECK(read_text((root.lower.empty() ? root.path : root.lower) + "/rootfs/hello") == "from the image");
+  root = {};
 
   must(driver.create_volume(c2));
   CHECK(fault_of(driver.seal_volume(c2)) == fault::invalid);
@@ -261,7 +262,7 @@ TEST_CASE("nothing is listed or made in a pool that is not up", "[storage]") {
   CHECK(fault_of(driver.empty_trash()) == fault::wrong_state);
   CHECK(fault_of(driver.space()) == fault::wrong_state);
   CHECK_FALSE(driver.open());
-  CHECK(count_in(pool.directory()) == 0);
+  CHECK(count_in(pool.directory()) == (pool.is_managed() ? 2 : 0)); // its empty mount points
 }
 
 TEST_CASE("usage counts what a volume holds, and space what the pool has", "[storage]") {
@@ -307,6 +308,7 @@ TEST_CASE("the trash is emptied of hostile trees", "[storage]") {
     REQUIRE(here);
   }
   here.reset();
+  rootfs = {};
   must(driver.usage(c1));
   must(driver.destroy_volume(c1));
   must(driver.empty_trash());

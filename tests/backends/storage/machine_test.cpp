@@ -6,6 +6,9 @@
 
 using namespace troupe;
 
+// These drivers keep a disk as a file. tests/e2e/driver_cases.py covers the disks of all drivers.
+#define FOR_EACH_FILE_DRIVER() GENERATE(as<std::string>{}, "dir", "btrfs")
+
 namespace {
 
 constexpr uint64_t mib = 1 << 20;
@@ -47,11 +50,10 @@ void add_machine_image(pool_fixture& pool) {
   must(pool.driver->fill_volume(image, [](new_volume& into) -> outcome<void> {
     auto& directory = into.directory();
     write_text(directory + "/metadata.yaml", "architecture: x86_64\n");
-    unique_fd folder{open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
-    must(make_root_disk(folder.get()));
-    must(grow_root_disk(directory + "/root.img", 64 * mib));
-    write_at(directory + "/root.img", 0, "boot");
-    write_at(directory + "/root.img", 32 * mib, std::string(2 * mib, 'x'));
+    auto disk = must(into.create_disk(64 * mib));
+    auto path = "/proc/self/fd/" + std::to_string(disk.get());
+    write_at(path, 0, "boot");
+    write_at(path, 32 * mib, std::string(2 * mib, 'x'));
     return {};
   }));
   must(pool.driver->seal_volume(image));
@@ -60,7 +62,7 @@ void add_machine_image(pool_fixture& pool) {
 } // namespace
 
 TEST_CASE("the volume of a new virtual machine has an empty disk that only grows", "[storage]") {
-  pool_fixture pool{FOR_EACH_DRIVER()};
+  pool_fixture pool{FOR_EACH_FILE_DRIVER()};
   must(pool.driver->create());
   auto& driver = *pool.driver;
   must(driver.create_volume(v1));
@@ -100,7 +102,7 @@ TEST_CASE("the volume of a new virtual machine has an empty disk that only grows
 }
 
 TEST_CASE("a virtual machine is cloned whole, sparse and apart, whatever it is cloned from", "[storage]") {
-  pool_fixture pool{FOR_EACH_DRIVER()};
+  pool_fixture pool{FOR_EACH_FILE_DRIVER()};
   must(pool.driver->create());
   auto& driver = *pool.driver;
   add_machine_image(pool);
@@ -190,7 +192,7 @@ TEST_CASE("a virtual machine is not sent as its files", "[storage]") {
 }
 
 TEST_CASE("what a raw disk begins with is never looked at", "[storage]") {
-  pool_fixture pool{FOR_EACH_DRIVER()};
+  pool_fixture pool{FOR_EACH_FILE_DRIVER()};
   must(pool.driver->create());
   auto& driver = *pool.driver;
   must(driver.create_volume(v1));
@@ -204,7 +206,7 @@ TEST_CASE("what a raw disk begins with is never looked at", "[storage]") {
 }
 
 TEST_CASE("a pool of an older version gets the place of virtual machines when it is opened", "[storage]") {
-  pool_fixture pool{FOR_EACH_DRIVER()};
+  pool_fixture pool{FOR_EACH_FILE_DRIVER()};
   must(pool.driver->create());
   REQUIRE(rmdir((pool.directory() + "/virtual-machines").c_str()) == 0);
   must(pool.driver->close());
