@@ -177,7 +177,7 @@ outcome<std::shared_ptr<saga>> plan_publish(services& with, const publish_image&
   auto chosen = chosen_compression(records, request.project, "images.compression_algorithm", request.compression);
   if (!chosen) return tl::unexpected{chosen.error()};
   // A disk is read by a user who must be let in first: no snapshot, which is read-only. No instance has a dot.
-  auto copy = "snapshots/" + make_uuid_v4();
+  auto copy = (from->machine ? "virtual-machines/published." : "snapshots/") + make_uuid_v4();
   auto plan = std::make_shared<saga>();
   plan->kind = "image.publish";
   plan->description = "Publishing instance";

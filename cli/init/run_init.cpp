@@ -77,7 +77,7 @@ outcome<pool_wish> pool_of(const invocation& call) {
   if (wish.driver == "dir" && !(wish.size + wish.source).empty())
     return fail(fault::invalid, "A dir pool takes no loop file or device");
   // As in `lxd init`, --storage-pool names existing storage unless a loop file or a device is given.
-  auto pool = call.text("--storage-pool");
+  const auto& pool = call.text("--storage-pool");
   auto* driver = describe_driver(wish.driver);
   bool is_source =
       wish.size.empty() && wish.source.empty() && driver && (driver->source_is_name || pool.starts_with('/'));
@@ -87,7 +87,7 @@ outcome<pool_wish> pool_of(const invocation& call) {
 
 /// The server configuration that --network-address and --network-port ask for.
 outcome<json> config_of_flags(const invocation& call) {
-  auto address = call.text("--network-address");
+  const auto& address = call.text("--network-address");
   if (address.empty() && !call.text("--network-port").empty())
     return call.misuse("--network-port needs --network-address");
   if (address.empty()) return json::object();

@@ -1,6 +1,7 @@
 #include "gateway/migration/volume_receiver.hpp"
 
 #include "actors/storage/volume_options.hpp"
+#include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/pool_layout.hpp"
 #include "backends/storage/root_disk.hpp"
 #include "backends/transfer/received_volume.hpp"
@@ -94,6 +95,7 @@ outcome<transfer_header> volume_receiver::read_offer() {
     idmaps_[each.name] = get(each.config, idmap_key(kind_), layout_of(kind_).is_instance ? offer_.idmap : "[]");
     each.config.erase(idmap_key(kind_));
   }
+  for (auto& entry : idmaps_) TRY(parse_idmap_json(entry.second));
   // A refreshed volume is a later state of what is here. Only the GUIDs of ZFS say whether a stream builds on that.
   auto streams = at_.driver.traits().streams;
   bool can_refresh = streams == "zfs" && step_.args.contains("snapshots") && !is_true(get(step_.args, "same"));

@@ -72,7 +72,8 @@ void post(const rest_request& from) {
 std::string destination_member(const rest_request& from) {
   auto location = "/source/location"_json_pointer;
   auto body = json_body(from);
-  return body && body->contains(location) && body->at(location) != "" ? named_target(from) : "";
+  bool is_named = body && body->contains(location) && body->at(location) != nlohmann::json("");
+  return is_named ? named_target(from) : "";
 }
 
 void apply_volume_update(const rest_request& from, bool patch) {

@@ -280,8 +280,8 @@ TEST_CASE("a virtual machine is packed with its disk, whose holes nobody reads")
   INFO((packed ? "" : packed.error().message));
   REQUIRE(packed.has_value());
   CHECK(packed->size < 2 << 20);
-  auto second = s.dir / "second"; // what a new volume begins with gives way
-  std::filesystem::create_directories(second + "/rootfs");
+  auto second = s.dir / "second";
+  std::filesystem::create_directories(second);
   auto text = s.take(file, {{"virtual-machine", s.into}, {"virtual-machine-snapshots/one.img", second}});
   INFO((text ? "" : text.error().message));
   REQUIRE(text.has_value());

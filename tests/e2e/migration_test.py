@@ -168,7 +168,7 @@ class BtrfsToDir(Copies, Kills, Pulls, Pair):
             Header.make(snapshots=[Header.snapshot("a", devices={"x": {"type": "nonsense"}})]): "nonsense",
             Header.make(snapshots=[snapshot("a")], names=["b"]): "differ",
             Header.make(live=True): "Live migration",
-            Header.make(shifted=True): "shifted",
+            Header.make(shifted=True): "ID map",
             Header.make(transport=2, rsync=False): "rsync",
         }
         for offer, words in offers.items():

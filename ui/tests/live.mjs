@@ -203,6 +203,7 @@ scene("the timeline goes back to any moment, and forward from there", async () =
     .fill(new Date(Date.parse(created.timestamp) - 2000).toISOString().slice(0, 19).replace(/:00$/, ""));
   await shows(page, "No events");
   await eventually(async () => {
+    if (await page.locator("table").isVisible()) return; // a click that timed out may have taken effect
     await button(page, "Show newer").click({ timeout: 500 });
     assert.ok(await page.locator("table").isVisible());
   });

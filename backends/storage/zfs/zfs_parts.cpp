@@ -56,7 +56,9 @@ nlohmann::json first_properties(const part_request& part) {
 } // namespace
 
 bool is_zfs_component(std::string_view name) {
-  auto is_allowed = [](unsigned char c) { return std::isalnum(c) != 0 || c == '_' || c == '-' || c == '.' || c == ':'; };
+  auto is_allowed = [](unsigned char c) {
+    return std::isalnum(c) != 0 || c == '_' || c == '-' || c == '.' || c == ':';
+  };
   return !name.empty() && name != "." && name != ".." && std::ranges::all_of(name, is_allowed);
 }
 
@@ -64,11 +66,12 @@ outcome<void> zfs_store::load_parts() {
   std::unique_lock naming{naming_};
   auto root = base();
   auto fields = std::string{"name,type,volmode,origin,"} + dataset_property + ',' + snapshot_property;
-  auto listed = TRY(calls_.run({"zfs", "list", "-H", "-p", "-d", "4", "-t", "all", "-s", "createtxg", "-o", fields, root}));
+  auto listed =
+      TRY(calls_.run({"zfs", "list", "-H", "-p", "-d", "4", "-t", "all", "-s", "createtxg", "-o", fields, root}));
   std::vector<std::vector<std::string_view>> rows;
   for (auto line : split_nonempty(listed, '\n'))
     if (auto row = split(line, '\t'); row.size() == 6 && row[0].starts_with(root + '/')) rows.push_back(std::move(row));
-  std::ranges::stable_partition(rows, [](auto& row) { return !is_snapshot_name(row[0]); });
+  std::stable_partition(rows.begin(), rows.end(), [](auto& row) { return !is_snapshot_name(row[0]); });
   std::lock_guard lock{mutex_};
   auto before = std::exchange(parts_, {});
   handles_.clear();
@@ -85,7 +88,8 @@ outcome<void> zfs_store::load_parts() {
     zfs_part part{name, row[1] == "volume", is_handle(label), row[2] == "dev"};
     if (auto dataset = handles_.find(dataset_of(name)); dataset != handles_.end()) {
       part.is_zvol = parts_[dataset->second].is_zvol;
-      if (part.is_labelled && dataset->second.ends_with(disk_suffix)) handle = key_of_handle(handle) + std::string{disk_suffix};
+      if (part.is_labelled && dataset->second.ends_with(disk_suffix))
+        handle = key_of_handle(handle) + std::string{disk_suffix};
     }
     // A later one with the same handle is an administrator's copy.
     if (is_handle(handle) && parts_.emplace(handle, std::move(part)).second) handles_[name] = handle;
@@ -134,7 +138,8 @@ outcome<void> zfs_store::create_part(const part_request& wanted) {
   auto block_size = volume_block_size(part.options);
   if (part.is_block) part.bytes = rounded_up(part.bytes, block_size);
   auto properties = first_properties(part);
-  if (part.is_block) properties.update({{"volsize", part.bytes}, {"volblocksize", block_size}, {"volmode", volmode_dev}});
+  if (part.is_block)
+    properties.update({{"volsize", part.bytes}, {"volblocksize", block_size}, {"volmode", volmode_dev}});
   if (!part.is_block) properties["canmount"] = canmount_noauto;
   auto name = name_by_handle(part.name.kind, part.handle);
   remember(part.handle, {.name = name, .is_zvol = part.is_block, .has_device = part.is_block});
@@ -146,7 +151,8 @@ outcome<void> zfs_store::clone_part(const part_request& wanted) {
   auto naming = lock_names();
   auto part = wanted;
   auto source = TRY(find_part(part.source)).name;
-  if (part.is_block && is_true(get(part.options, "zfs.reserve_space"))) part.bytes = TRY(calls_.number(source, "volsize"));
+  if (part.is_block && is_true(get(part.options, "zfs.reserve_space")))
+    part.bytes = TRY(calls_.number(source, "volsize"));
   auto name = name_by_handle(part.name.kind, part.handle);
   remember(part.handle, {name, part.is_block});
   return calls_.change({{"call", "clone"}, {"name", name}, {"other", source}, {"properties", first_properties(part)}},
@@ -165,8 +171,9 @@ outcome<void> zfs_store::snapshot_parts(std::span<const part_request> parts) {
       taken[part.handle] = {name, source.is_zvol, true};
       if (title.empty()) remember(part.handle, taken[part.handle]);
     }
-    TRY(calls_.change({{"call", "snapshot"}, {"names", names}, {"properties", {{snapshot_property, key_of_handle(parts[0].handle)}}}},
-                      "Cannot take the snapshot " + names.begin().key()));
+    TRY(calls_.change(
+        {{"call", "snapshot"}, {"names", names}, {"properties", {{snapshot_property, key_of_handle(parts[0].handle)}}}},
+        "Cannot take the snapshot " + names.begin().key()));
     for (auto& [handle, part] : taken) remember(handle, part);
     return {};
   };
@@ -179,8 +186,9 @@ outcome<void> zfs_store::snapshot_parts(std::span<const part_request> parts) {
 // The snapshot of a zvol has no device, and a file system on it may have to replay its journal.
 outcome<attached_part> zfs_store::attach_view(const std::string& snapshot) {
   auto view = base() + "/deleted/views/" + make_uuid_v4();
-  auto cloned = calls_.change({{"call", "clone"}, {"name", view}, {"other", snapshot}, {"properties", {{"volmode", volmode_dev}}}},
-                              "Cannot clone " + snapshot);
+  auto cloned = calls_.change(
+      {{"call", "clone"}, {"name", view}, {"other", snapshot}, {"properties", {{"volmode", volmode_dev}}}},
+      "Cannot clone " + snapshot);
   auto device = cloned ? open_zvol(view, device_time) : std::nullopt;
   if (device) device->view = view;
   if (device) return std::move(*device);
@@ -243,7 +251,8 @@ outcome<void> zfs_store::resize(const part_request& wanted) {
   if (part.is_block) part.bytes = rounded_up(part.bytes, TRY(calls_.number(name, "volblocksize")));
   auto limits = limits_of(part);
   if (part.is_block) limits["volsize"] = part.bytes;
-  auto now = TRY(calls_.properties(name, "quota refquota reservation refreservation recordsize volsize used referenced"));
+  auto now =
+      TRY(calls_.properties(name, "quota refquota reservation refreservation recordsize volsize used referenced"));
   bool counts_snapshots = !is_true(get(part.options, "zfs.use_refquota"));
   auto held = parse_number<uint64_t>(now[counts_snapshots ? "used" : "referenced"]).value_or(0);
   if (!part.is_block && part.bytes > 0 && held > part.bytes)
@@ -273,12 +282,14 @@ outcome<bool> zfs_store::set_name(const std::string& handle, const std::string& 
     change_part(handle, [](zfs_part& now) { now.is_labelled = true; });
   }
   std::unique_lock naming{naming_};
-  auto renamed = calls_.change({{"call", "rename"}, {"name", part.name}, {"other", name}}, "Cannot rename " + part.name);
+  auto renamed =
+      calls_.change({{"call", "rename"}, {"name", part.name}, {"other", name}}, "Cannot rename " + part.name);
   if (!renamed && renamed.error().code == fault::already_exists) return false; // an administrator's has the name
   TRY(renamed);
   std::lock_guard lock{mutex_};
   std::vector<std::string> moved{handle};
-  for (auto at = handles_.lower_bound(part.name + '@'); at != handles_.end() && at->first.starts_with(part.name + '@'); ++at)
+  for (auto at = handles_.lower_bound(part.name + '@'); at != handles_.end() && at->first.starts_with(part.name + '@');
+       ++at)
     moved.push_back(at->second);
   for (auto& each : moved) {
     handles_.erase(parts_[each].name);
@@ -295,7 +306,8 @@ outcome<bool> zfs_store::rename(const std::string& handle, const part_name& name
   if (!is_snapshot_name(now)) return set_name(handle, dataset.empty() ? name_by_handle(name.kind, handle) : dataset);
   if (dataset != dataset_of(now)) return dataset.empty();
   auto title = name.snapshot.empty() ? "readonly" : "snapshot-" + name.snapshot;
-  return set_name(handle, dataset + '@' + (is_zfs_component(title) && title.size() <= snapshot_name_max ? title : handle));
+  return set_name(handle,
+                  dataset + '@' + (is_zfs_component(title) && title.size() <= snapshot_name_max ? title : handle));
 }
 
 outcome<bool> zfs_store::remove_snapshot(const std::string& handle, const zfs_part& part) {
@@ -322,17 +334,21 @@ outcome<bool> zfs_store::promote(const std::string& clone, const std::string& or
 
 // True: it has lost snapshots to a clone. The clone that has taken its name, as after a restore, or else its only one
 // gets them, which leaves the layout that LXD has. An image keeps its own.
-outcome<bool> zfs_store::keep_for_snapshots(const std::string& handle, const std::vector<zfs_snapshot_facts>& snapshots) {
+outcome<bool> zfs_store::keep_for_snapshots(const std::string& handle,
+                                            const std::vector<zfs_snapshot_facts>& snapshots) {
   auto part = TRY(find_part(handle));
   auto deleted = base() + "/deleted/";
   std::vector<std::string> heirs;
   for (auto& each : snapshots)
-    std::ranges::copy_if(each.clones, std::back_inserter(heirs), [&](auto& clone) { return !clone.starts_with(deleted) && is_taken(clone); });
+    std::ranges::copy_if(each.clones, std::back_inserter(heirs),
+                         [&](auto& clone) { return !clone.starts_with(deleted) && is_taken(clone); });
   if (std::ranges::count(heirs, part.was_named) > 0) heirs = {part.was_named};
-  if (heirs.size() == 1 && !part.name.starts_with(deleted + "images/") && TRY(promote(heirs[0], part.name))) return true;
+  if (heirs.size() == 1 && !part.name.starts_with(deleted + "images/") && TRY(promote(heirs[0], part.name)))
+    return true;
   if (part.is_rolled_back) return false;
   auto newest = part.name + '@' + last_component(snapshots.back().name);
-  TRY(calls_.change({{"call", "rollback"}, {"name", part.name}, {"other", newest}}, "Cannot free the space of " + part.name));
+  TRY(calls_.change({{"call", "rollback"}, {"name", part.name}, {"other", newest}},
+                    "Cannot free the space of " + part.name));
   change_part(handle, [](zfs_part& now) { now.is_rolled_back = true; });
   return false;
 }
