@@ -126,14 +126,14 @@ struct host_power {
     return !spec || with.pools->is_available(spec->read([](auto s) { return text(s.getPool()); }));
   }
 
-  // A start needs its pool, and may need the cluster's majority, or this member's lease. Not if somebody has started it meanwhile, or
-  // another member has it by now.
+  // A start needs its pool, and may need the cluster's majority, or this member's lease. Not if it was started
+  // meanwhile, or another member has it by now.
   void start_when_able(const std::string& key, int64_t last_boot) const {
     send_later(self, cluster_pause, resume{[host = *this, key, last_boot] {
                  auto now = host.with.cluster->now();
                  if (host.booted_at(key) != last_boot || !own_instance(host.with.db.read(), key)) return;
                  bool is_able = now.self == 0 || (now.leader != 0 && !fence_of(host.with.dir).is_closed());
-                 is_able && host.has_pool(key) ? host.start(key, [] {}) : host.start_when_able(key, last_boot);
+                 is_able&& host.has_pool(key) ? host.start(key, [] {}) : host.start_when_able(key, last_boot);
                }});
   }
 

@@ -39,7 +39,7 @@ void answer_waiters(const pool_ptr& me, const std::string& fingerprint, const ou
 
 void loaded(const pool_ptr& me, const std::string& fingerprint, const outcome<void>& result) {
   auto& load = me->loading[fingerprint];
-  if (!result && load.stop->cancelled() && !load.waiters.empty()) { // somebody came after all had gone
+  if (!result && load.stop->cancelled() && !load.waiters.empty()) { // a waiter came after the cancellation
     load.stop = std::make_shared<cancel_token>();
     return load_image(me, fingerprint);
   }
@@ -155,7 +155,7 @@ outcome<void> sweep_images(const store& db, const std::string& pool, storage_dri
 }
 
 void unload_image(const pool_ptr& me, const std::string& fingerprint, const step_promise& promise) {
-  // Completed late, it may meet the same image imported anew.
+  // Completed late, it may meet a new import of the same image.
   if (me->loading.count(fingerprint) || !projects_with_image(me->with.db.read(), fingerprint).empty())
     return answer_step(promise, {});
   on_pool_thread(

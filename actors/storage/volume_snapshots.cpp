@@ -100,10 +100,10 @@ outcome<plan_ptr> plan_edit(const volume_place& of, const change_volume_snapshot
 }
 
 bool has_snapshot(const std::vector<volume_snapshot>& all, const volume_snapshot& one) {
-  auto marks = [](const volume_snapshot& each) {
+  auto identity = [](const volume_snapshot& each) {
     return each.read([](auto s) { return std::pair{text(s.getName()), s.getCreatedAt()}; });
   };
-  return std::ranges::find(all, marks(one), marks) != all.end();
+  return std::ranges::find(all, identity(one), identity) != all.end();
 }
 
 } // namespace

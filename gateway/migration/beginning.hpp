@@ -16,7 +16,7 @@ struct sending {
   bool live = false, with_snapshots = false, may_change = false;
   std::optional<transfer_link::remote> to = {}; // none: the other server connects to us
   bool may_pause = false;                       // a running instance, if the target reports a move
-  std::string pool = {};                        // of a custom volume; `project` is then the one that it lies in
+  std::string pool = {};                        // of a custom volume; `project` is then the one that holds it
 };
 outcome<sending> sending_of(const header& head, const std::string& name, schema::RenameInstance::Reader post);
 outcome<sending> sending_of(const header& head, const std::string& name, const std::string& snapshot,

@@ -406,7 +406,7 @@ class OnBtrfs(Backups, DaemonTest):
         self.daemon.lxc("export", name, file, "--optimized-storage", "--compression", "none")
         before = self.kept_files()
         refused = self.daemon.lxc("import", file, self.daemon.name("nowhere"), "-s", other, check=False)
-        self.assertIn("only btrfs to btrfs", refused.stderr)
+        self.assertIn("both must be btrfs", refused.stderr)
         self.assertEqual(self.kept_files(), before)
 
     def optimized(self, name, *streams, header=None, more=(), snapshots=(), **changes):

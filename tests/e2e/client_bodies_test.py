@@ -145,7 +145,7 @@ class ClientBodiesTest(DaemonTest):
         configs = self.daemon.get("/1.0/metadata/configuration")["configs"]
         keys = {(driver, part): {name: about for key in configs[f"storage-{driver}"][f"{part}-conf"]["keys"] for name, about in key.items()}
                 for driver in ("dir", "btrfs") for part in ("pool", "volume")}
-        self.assertEqual(set(keys["dir", "pool"]) & set(keys["btrfs", "pool"]), {"source", "user.*", "volatile.initial_source"})
+        self.assertEqual(set(keys["dir", "pool"]) & set(keys["btrfs", "pool"]), {"source", "size", "user.*", "volume.*", "volatile.fs_uuid", "volatile.initial_source"})
         self.assertEqual(keys["dir", "pool"]["dir.shared"]["type"], "bool")
         self.assertEqual(keys["btrfs", "pool"]["btrfs.mount_options"]["defaultdesc"], "`user_subvol_rm_allowed`")
         self.assertEqual(("size" in keys["dir", "volume"], "security.shifted" in keys["dir", "volume"]), (True, True))

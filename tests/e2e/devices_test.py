@@ -24,6 +24,7 @@ PROVED |= {("unix-hotplug", option) for option in ("subsystem", "required")}
 PROVED |= {("disk", option) for option in ("boot.priority", "io.bus", "io.cache", "io.threads")}  # machines_test.py, machine_devices_test.py
 PROVED |= {(kind, "network") for kind in ("nic-macvlan", "nic-physical")}  # networks_test.py
 PROVED |= {("nic-routed", f"{family}.neighbor_probe") for family in ("ipv4", "ipv6")}  # nic_addresses_test.py
+PROVED |= {("disk", "initial.*")}  # driver_cases.py, host/pool_cases.py
 
 
 def proves(kind, *options):

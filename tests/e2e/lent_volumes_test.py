@@ -1,4 +1,4 @@
-"""Containers on a pool whose volumes are mounted only while somebody uses them, as logical volumes, ZFS and Ceph will be. The driver is in tests/loops."""
+"""Containers on a pool whose volumes are mounted only while they are used, as on LVM and ZFS. The driver is in tests/loops."""
 
 import os
 import pathlib
@@ -10,20 +10,24 @@ from troupe_e2e import DaemonTest, eventually, run
 
 class LentVolumesTest(DaemonTest):
     driver = "loops"
-    pool_config = "{}"
+    pool_config = "{volume.size: 64MiB}"
     program = "trouped_with_loops"
 
     def mounted(self):
-        """The volumes of the pool that are mounted, as KIND/NAME."""
-        places = self.daemon.dir / "disks" / "default"
-        mounts = [pathlib.Path(line.split()[4]) for line in pathlib.Path("/proc/self/mountinfo").read_text().splitlines()]
-        return sorted(str(each.relative_to(places)) for each in mounts if places in each.parents)
+        """The volumes of the pool that are mounted, as KIND/NAME. One without a link has the path of its mount point."""
+        pool = self.daemon.dir / "storage-pools/default"
+        names = {os.path.realpath(link): str(link.relative_to(pool)) for link in pool.glob("[!.]*/*")}
+        mounts = [line.split()[4] for line in pathlib.Path("/proc/self/mountinfo").read_text().splitlines()]
+        return sorted(names.get(each, each) for each in mounts if each.startswith(f"{pool}/.mounts/"))
+
+    def assert_mounted(self, volumes):
+        """Volumes are unmounted in the background."""
+        eventually(lambda: self.mounted() == volumes, f"only {volumes}")
 
     def devices(self):
-        """The files that loop devices stand for, as KIND/NAME."""
+        """The pool's files that have a loop device."""
         files = run("losetup", "-l", "-n", "-O", "BACK-FILE").stdout.splitlines()
-        pool = str(self.daemon.dir / "storage-pools" / "default") + "/"
-        return sorted(each.strip().removeprefix(pool) for each in files if each.startswith(pool))
+        return [each for each in files if each.startswith(f"{self.daemon.dir}/disks/default/")]
 
     def is_idle(self):
         return not self.mounted() and not self.devices()
@@ -52,7 +56,7 @@ class LentVolumesTest(DaemonTest):
         self.daemon.lxc("storage", "volume", "attach", "default", "before", name, "data", "/data")
         self.daemon.lxc("storage", "volume", "rename", "default", "before", "after")
         self.write(name, "one", "/data/file")
-        self.assertEqual(self.mounted(), [f"containers/{name}", "custom/default_after"])
+        self.assert_mounted([f"containers/{name}", "custom/default_after"])
         self.daemon.turn("restart", name, force=True)
         self.assertEqual(self.daemon.exec(name, "sh", "-c", "cat /data/file; rm /data/file").stdout, "one\n")
         self.daemon.delete(name)
@@ -69,7 +73,7 @@ class LentVolumesTest(DaemonTest):
         name = self.daemon.launch("c1")
         self.addCleanup(self.daemon.delete, name, check=False)
         self.write(name, "one")
-        self.assertEqual(self.mounted(), [f"containers/{name}"])
+        self.assert_mounted([f"containers/{name}"])
         self.daemon.turn("stop", name, force=True)
         self.check_idle()
         self.daemon.lxc("file", "push", "-", f"{name}/root/pushed", stdin="pushed")  # mounted for that alone
@@ -92,7 +96,7 @@ class LentVolumesTest(DaemonTest):
             self.assertEqual(self.read(other), text)
         self.daemon.lxc("restore", name, "snap")
         self.assertEqual(self.read(name), "one")
-        self.assertEqual(self.mounted(), sorted(f"containers/{each}" for each in (name, moved, old)))
+        self.assert_mounted(sorted(f"containers/{each}" for each in (name, moved, old)))
         self.daemon.lxc("delete", "-f", name, moved, old)
         self.check_idle()
 
@@ -124,7 +128,7 @@ class LentVolumesTest(DaemonTest):
         leader = self.leader(name)
         self.daemon.stop(signal.SIGKILL)
         os.kill(leader, signal.SIGKILL)
-        self.assertEqual(self.mounted(), [f"containers/{name}"])
+        self.assert_mounted([f"containers/{name}"])
         self.daemon.start()
         eventually(lambda: self.daemon.status(name) == "Stopped", "the news of its end")
         self.check_idle()
@@ -136,7 +140,7 @@ class LentVolumesTest(DaemonTest):
         self.addCleanup(self.daemon.lxc, "storage", "volume", "delete", "default", data, check=False)
         self.daemon.lxc("storage", "volume", "attach", "default", data, name, "/srv/data")
         volumes = sorted([f"containers/{name}", f"custom/default_{data}"])
-        self.assertEqual(self.mounted(), volumes)
+        self.assert_mounted(volumes)
         self.write(name, "mine", "/srv/data/file")
         self.new_daemon()
         eventually(lambda: self.mounted() == volumes, "the new daemon's loans")

@@ -119,7 +119,7 @@ class VolumeBackups:
         shown = self.daemon.get(f"{url}/mine")
         self.assertEqual((shown["name"], shown["volume_only"], shown["expires_at"]), ("mine", True, "0001-01-01T00:00:00Z"))
         for method, path, body, code in (("POST", url, {"name": "mine"}, 409), ("POST", url, {"name": "a/b"}, 400), ("GET", f"{url}/none", None, 404),
-                                         ("POST", url, {"optimized_storage": True}, 400), ("POST", url, {"compression_algorithm": "sh -c id"}, 400),
+                                         ("POST", url, {"compression_algorithm": "sh -c id"}, 400),
                                          ("POST", f"{url}/mine", {"name": "backup0"}, 409), ("POST", f"{url}/mine", {"name": ""}, 400),
                                          ("DELETE", f"{url}/none", None, 404), ("POST", f"{self.path('none')}/backups", {}, 404),
                                          ("POST", "/1.0/storage-pools/default/volumes/image/x/backups", {}, 400)):
@@ -155,7 +155,7 @@ class VolumeBackups:
             (volume_backup(name, optimized=True), "optimized"),
             (volume_backup(name, config={"volume_snapshots": []}), "which volume"),
             (volume_backup(name, config=volume(config={"no.such": "key"})), "no.such"),
-            (volume_backup(name, config=volume(config={"volatile.idmap.last": '[{"Isuid":true}]'})), "another server"),
+            (volume_backup(name, config=volume(config={"volatile.idmap.last": '[{"Isuid":true}]'})), "ID map"),
             (volume_backup(name, snapshots=["one"], config={**volume(), "volume_snapshots": [{"name": "one", "config": {"odd.key": "x"}}]}), "odd.key"),
             (volume_backup("../x"), "name"),
             (volume_backup(name, snapshots=["one"]), "two snapshot lists"),

@@ -2,10 +2,11 @@
 #include "backends/storage/managed/managed_driver.hpp"
 #include "backends/storage/pool_volumes.hpp"
 #include "messages/try.hpp"
-#include "runtime/base/io.hpp"
 #include "runtime/base/size.hpp"
 
 #include <cerrno>
+#include <poll.h>
+#include <sys/inotify.h>
 #include <sys/statvfs.h>
 
 namespace troupe {
@@ -49,12 +50,16 @@ outcome<void> grow_files(const managed_pool_ptr& pool, const held_volume& volume
 }
 
 // A container that an earlier daemon started has a mount that `users` may not count. Needs the lock `attaching`.
+// A helper that is just ending has one too, so this waits a while for the end of the file system.
 outcome<bool> is_mounted_elsewhere(managed_pool& pool, const held_volume& volume) {
+  constexpr int patience_ms = 10'000;
+  auto path = TRY(attach_volume(pool, volume)).path;
+  unique_fd watch{inotify_init1(IN_CLOEXEC)};
+  int number = watch && inotify_add_watch(watch.get(), path.c_str(), IN_DELETE_SELF) >= 0 ? 0 : errno;
   detach_volume(pool, *volume);
-  volume->files = TRY(pool.store->attach(pool.index.entry_of(volume).files));
-  if (open_path(volume->files->source, O_RDONLY | O_EXCL)) return false;
-  detach_volume(pool, *volume);
-  return true;
+  if (number != 0) return fail_errno(number, "Cannot watch " + path);
+  pollfd end{watch.get(), POLLIN, 0};
+  return poll(&end, 1, patience_ms) != 1;
 }
 
 outcome<void> resize_files(const managed_pool_ptr& pool, const held_volume& volume, uint64_t bytes) {

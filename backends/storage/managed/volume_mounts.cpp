@@ -81,7 +81,10 @@ outcome<root_mount> attach_volume(managed_pool& pool, const held_volume& volume)
   return attached;
 }
 
+// Another process may keep the file system alive after the unmount, and a snapshot must not miss its cached writes.
 void detach_volume(managed_pool& pool, managed_volume& volume) {
+  if (volume.files && volume.files->device)
+    static_cast<void>(flush_volume(volume)); // an unmount reports no error either
   if (auto was = std::exchange(volume.attached, std::nullopt); was && !was->path.empty()) free_mount_point(was->path);
   set_link(pool, volume, {});
   for (auto* part : {&volume.files, &volume.disk})

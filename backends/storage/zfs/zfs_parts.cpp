@@ -338,12 +338,12 @@ outcome<bool> zfs_store::keep_for_snapshots(const std::string& handle,
                                             const std::vector<zfs_snapshot_facts>& snapshots) {
   auto part = TRY(find_part(handle));
   auto deleted = base() + "/deleted/";
-  std::vector<std::string> heirs;
+  std::vector<std::string> clones;
   for (auto& each : snapshots)
-    std::ranges::copy_if(each.clones, std::back_inserter(heirs),
+    std::ranges::copy_if(each.clones, std::back_inserter(clones),
                          [&](auto& clone) { return !clone.starts_with(deleted) && is_taken(clone); });
-  if (std::ranges::count(heirs, part.was_named) > 0) heirs = {part.was_named};
-  if (heirs.size() == 1 && !part.name.starts_with(deleted + "images/") && TRY(promote(heirs[0], part.name)))
+  if (std::ranges::count(clones, part.was_named) > 0) clones = {part.was_named};
+  if (clones.size() == 1 && !part.name.starts_with(deleted + "images/") && TRY(promote(clones[0], part.name)))
     return true;
   if (part.is_rolled_back) return false;
   auto newest = part.name + '@' + last_component(snapshots.back().name);
