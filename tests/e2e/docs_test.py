@@ -136,6 +136,7 @@ class DocsTest(DaemonTest):
         """The next page begins with a daemon as `init` leaves it."""
         for instance in self.daemon.get("/1.0/instances?recursion=1&all-projects=true"):
             self.daemon.lxc("delete", "-f", instance["name"], "--project", instance["project"])
+        self.daemon.lxc("config", "set", "storage.images_volume=", "storage.backups_volume=")
         for pool in self.daemon.get("/1.0/storage-pools?recursion=1"):
             for volume in self.daemon.get(f"/1.0/storage-pools/{pool['name']}/volumes/custom?recursion=1"):
                 self.daemon.lxc("storage", "volume", "delete", pool["name"], volume["name"])

@@ -21,11 +21,12 @@ class OnBlockDevices(DriverKillCases, DriverPowerCases, unittest.TestCase):
     def has_store(self):
         return (self.daemon.dir / "disks" / self.pool).exists()
 
-    def test_kills_in_operations_on_volumes(self):
+    def kill_steps_of(self, kind):
         # Undoing a shrink grows the file system, which btrfs can do without that capability.
-        self.pool_config = {"volume.size": "288MiB", "volume.block.filesystem": "btrfs"}
-        self.new_sizes = ("320MiB", "256MiB")
-        super().test_kills_in_operations_on_volumes()
+        if kind is not self.disks:
+            self.pool_config = {"volume.size": "288MiB", "volume.block.filesystem": "btrfs"}
+            self.new_sizes = ("320MiB", "256MiB")
+        super().kill_steps_of(kind)
 
 
 if __name__ == "__main__":

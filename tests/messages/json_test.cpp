@@ -130,8 +130,9 @@ TEST_CASE("Requests about instances have LXD's fields") {
                                        "project",
                                        "allow_inconsistent",
                                        "override_snapshot_profiles"});
-  check_names<schema::UpdateInstance>({"architecture", "config", "devices", "ephemeral", "profiles", "restore",
-                                       "restore_disk_volumes_mode", "stateful", "description"});
+  check_names<schema::UpdateInstance>(
+      {"architecture", "config", "devices", "ephemeral", "profiles", "restore", "stateful", "description"},
+      {"restore_disk_volumes_mode"});
   check_names<schema::ChangeInstanceState>({"action", "timeout", "force", "stateful"});
   check_names<schema::RenameInstance>({"name", "migration", "live", "instance_only", "container_only", "target", "pool",
                                        "project", "allow_inconsistent"});
