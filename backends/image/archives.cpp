@@ -11,6 +11,7 @@
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/sha256.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -155,15 +156,29 @@ outcome<unique_fd> pack_disk(const root_mount& volume, const std::string& spool,
     return fail(fault::too_large, "The disk has " + std::to_string(size) +
                                       " bytes, but an image's disk may have at most " + std::to_string(most));
   auto disk = TRY(open_disk_at_rest(volume.disk, false));
-  if (struct stat facts{};
-      fstat(disk.get(), &facts) == 0 && S_ISBLK(facts.st_mode)) { // the converter is given no device
-    auto copy = TRY(unnamed_file(spool));
-    if (ftruncate(copy.get(), static_cast<off_t>(size)) != 0) return fail_errno(errno, "Cannot copy the disk");
-    TRY(copy_disk(disk, copy, stop));
-    disk = std::move(copy);
-  }
-  auto packed = TRY(unnamed_file(spool));
-  TRY(to_qcow2(disk, "raw", size, packed, progress, stop));
+  struct stat facts {};
+  bool is_device = fstat(disk.get(), &facts) == 0 && S_ISBLK(facts.st_mode);
+  // The converter's sandbox mounts its two files, so they need names until it ends, and cannot be devices.
+  auto stem = (is_device ? spool : volume.path) + '/' + make_uuid_v4();
+  auto raw = stem + ".raw", qcow2 = stem + ".qcow2";
+  auto create = [](const std::string& path) -> outcome<unique_fd> {
+    unique_fd file{::open(path.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600)};
+    if (!file) return fail_errno(errno, "Cannot create " + path);
+    return file;
+  };
+  auto packed = [&]() -> outcome<unique_fd> {
+    if (is_device) {
+      auto copy = TRY(create(raw));
+      if (ftruncate(copy.get(), static_cast<off_t>(size)) != 0) return fail_errno(errno, "Cannot copy the disk");
+      TRY(copy_disk(disk, copy, stop));
+      disk = std::move(copy);
+    }
+    auto file = TRY(create(qcow2));
+    TRY(to_qcow2(disk, "raw", size, file, progress, stop));
+    return file;
+  }();
+  unlink(raw.c_str());
+  unlink(qcow2.c_str());
   return packed;
 }
 

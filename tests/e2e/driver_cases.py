@@ -219,6 +219,13 @@ class DriverCases(Api):
         self.must("DELETE", "/1.0/images/" + self.daemon.get(f"/1.0/images/aliases/{name}")["target"])
         self.assertEqual(self.read(launched), "published")
 
+    def test_a_vm_is_published_and_created_from_its_image(self):
+        name = self.vm_with(disk_content(1))
+        self.must("POST", "/1.0/images", {"source": {"type": "instance", "name": name}, "aliases": [{"name": name}], "compression_algorithm": "none"})
+        self.addCleanup(self.must, "DELETE", "/1.0/images/" + self.daemon.get(f"/1.0/images/aliases/{name}")["target"])
+        created = self.create({"type": "image", "alias": name}, {"size": "16MiB"}, type="virtual-machine")
+        self.assert_disks(f"{INSTANCES}/{created}", disk_content(1) + bytes(8 * MIB))
+
     def test_the_disk_of_a_vm_is_copied_restored_and_grown(self):
         then, now = disk_content(1), disk_content(2)
         name = self.vm_with(now, one=then)
