@@ -83,7 +83,8 @@ outcome<std::string> make_top(const std::string& wanted) {
 /// What a daemon that was killed had on its way.
 void empty_spool(const std::string& path) {
   std::error_code ignored;
-  for (auto& each : std::filesystem::directory_iterator{path, ignored}) std::filesystem::remove_all(each.path(), ignored);
+  for (auto& each : std::filesystem::directory_iterator{path, ignored})
+    std::filesystem::remove_all(each.path(), ignored);
 }
 
 /// The owner's process id, as it wrote it: for a person only.

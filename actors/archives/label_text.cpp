@@ -76,7 +76,8 @@ found_label of_snapshot(const snapshot& records, const std::string& key) {
     auto id = without_last(key);
     auto project = id.substr(0, id.find('/')), name = id.substr(id.find('/') + 1);
     auto owner = volume_named(volume_word(type_of(records, project, name), instance_key(project, name)));
-    return label{text(taken.getPool()), volume_named(volume_of(*record)), yaml_of_json(says), owner, text(taken.getName())};
+    return label{text(taken.getPool()), volume_named(volume_of(*record)), yaml_of_json(says), owner,
+                 text(taken.getName())};
   });
 }
 
@@ -96,7 +97,8 @@ found_label of_volume_snapshot(const snapshot& records, const std::string& key) 
   auto place = place_of(*of);
   json says{{"snapshot", record->read([](auto spec) { return fields_of(spec); })},
             {"of", in_project(place.project, place.name)}};
-  return label{place.pool, volume_named(volume_of(*record)), yaml_of_json(says), volume_named(place.volume(content_of(*of))), key.substr(key.rfind('/') + 1)};
+  return label{place.pool, volume_named(volume_of(*record)), yaml_of_json(says),
+               volume_named(place.volume(content_of(*of))), key.substr(key.rfind('/') + 1)};
 }
 
 found_label of_pool(const snapshot& records, const std::string& key) {

@@ -1,6 +1,5 @@
 #include "actors/archives/recovery.hpp"
 
-#include "backends/storage/managed/managed_driver.hpp"
 #include "actors/archives/lost_things.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/networks/networks.hpp"
@@ -13,6 +12,7 @@
 #include "actors/storage/pool_site.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_import.hpp"
+#include "backends/storage/managed/managed_driver.hpp"
 #include "backends/storage/mounts.hpp"
 #include "backends/storage/pool_layout.hpp"
 #include "backends/storage/volume_labels.hpp"
@@ -56,7 +56,8 @@ std::optional<pool_post> pool_in_state_folder(const services& with, const std::s
       return post_of(name, text(p.getDriver()), {{"source", std::string{get(to_map(p.getConfig()), "source")}}});
     });
   bool has_loop_file = access((with.dir.disks + '/' + name + ".img").c_str(), F_OK) == 0;
-  if (auto was = managed_pool_in(directory); was && !has_loop_file) return post_of(name, was->first, {{"source", was->second}});
+  if (auto was = managed_pool_in(directory); was && !has_loop_file)
+    return post_of(name, was->first, {{"source", was->second}});
   for (auto* driver : {"btrfs", "zfs", "lvm", "dir"})
     if (has_loop_file && make_driver(with, name, driver, {})->recognise({})) return post_of(name, driver, {});
   if (has_loop_file) return post_of(name, "btrfs", {}); // whose error says that the file holds no pool

@@ -1,6 +1,5 @@
 #include "actors/instances/instance_backup.hpp"
 
-#include "actors/storage/backup_index.hpp"
 #include "actors/config/compression_choice.hpp"
 #include "actors/config/server_keys.hpp"
 #include "actors/instances/instance_saved_state.hpp"
@@ -8,6 +7,7 @@
 #include "actors/records/instance_records.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
+#include "actors/storage/backup_index.hpp"
 #include "backends/image/archives.hpp"
 #include "backends/storage/storage_driver.hpp"
 #include "messages/try.hpp"
@@ -93,7 +93,7 @@ outcome<std::shared_ptr<saga>> plan_backup(const instance_data& me, const envelo
       plan->before.push_back(step_of(me, "backup.pack",
                                      {{"pool", pool},
                                       {"from", copy},
-{"described", described},
+                                      {"described", described},
                                       {"backup", name},
                                       {"file", make_uuid_v4()},
                                       {"compression", *chosen},

@@ -1,6 +1,5 @@
 #include "actors/instances/instance_import.hpp"
 
-#include "messages/try.hpp"
 #include "actors/instances/arrivals.hpp"
 #include "actors/instances/instance_copy.hpp"
 #include "actors/instances/instances.hpp"
@@ -11,6 +10,7 @@
 #include "actors/storage/pools.hpp"
 #include "backends/image/archives.hpp"
 #include "backends/storage/storage_driver.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <set>
@@ -128,7 +128,8 @@ outcome<void> add_snapshots(saga& plan, const snapshot& records, const project_f
       s.setScheduled(found && found->scheduled);
       s.setSize(-1);
     });
-    plan.before.push_back({found ? "volume.check" : "volume.create", {{"pool", pool}, {"volume", volume_of(kept)}, {"deferred", "true"}}});
+    plan.before.push_back({found ? "volume.check" : "volume.create",
+                           {{"pool", pool}, {"volume", volume_of(kept)}, {"deferred", "true"}}});
     plan.commit.writes.push_back(put(table::snapshots, snapshot_key(in.name, instance, name), kept));
     begun.volumes.push_back({name, volume_named(volume_of(kept)), std::string{get(request.index->idmaps, name, "[]")}});
   }

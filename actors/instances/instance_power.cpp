@@ -1,4 +1,3 @@
-#include "backends/storage/ids/disk_ids.hpp"
 #include "actors/instances/host_change.hpp"
 #include "actors/instances/instance_adapt.hpp"
 #include "actors/instances/instance_fence.hpp"
@@ -13,6 +12,7 @@
 #include "actors/projects/device_conflicts.hpp"
 #include "actors/records/location.hpp"
 #include "actors/storage/pools.hpp"
+#include "backends/storage/ids/disk_ids.hpp"
 #include "messages/far_time.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
@@ -67,7 +67,8 @@ void boot_failed(const instance_ptr& me, const boot_request& request, error why)
   close_guest_door(me, [promise = request.promise, why] { promise.deliver(why); });
 }
 
-// It runs: a template is applied, and what was saved is of the past. `lxc copy --refresh` gives LXD the recorded ID map.
+// It runs: a template is applied, and what was saved is of the past. `lxc copy --refresh` gives LXD the recorded ID
+// map.
 void add_record_after_boot(const instance_ptr& me, const id_range& ids, batch& to) {
   auto records = me->with.db.read();
   auto spec = own_instance(records, me->id());

@@ -1,9 +1,9 @@
-#include "actors/storage/volume_options.hpp"
-#include "messages/try.hpp"
 #include "actors/images/images.hpp"
 #include "actors/images/instance_image.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/projects/instance_admission.hpp"
+#include "actors/storage/volume_options.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"
 
 namespace troupe {
@@ -51,7 +51,8 @@ outcome<std::shared_ptr<saga>> plan_rebuild(const instance_data& me, const envel
       auto fresh = me.volume() + "." + make_uuid_v4();
       if (image->fetch) plan->before.push_back(*image->fetch);
       auto options = TRY(initial_options(records, *root_disk(it->effective.devices)));
-      plan->before.push_back(with_options(make_volume_step(me.type, pool, fresh, image->fingerprint, it->root("size")), options));
+      plan->before.push_back(
+          with_options(make_volume_step(me.type, pool, fresh, image->fingerprint, it->root("size")), options));
       it->bind(*plan);
       plan->may_cancel = !image->fingerprint.empty();
       plan->commit.conditions.push_back(unchanged(records, table::instances, me.id()));

@@ -421,9 +421,9 @@ void recover(operation_ptr op, std::string_view phase) {
 
 caf::behavior operation(caf::event_based_actor* self, services& with, operation_record record,
                         std::shared_ptr<const saga> what) {
-  auto op = std::make_shared<operation_data>(operation_data{with, self, std::move(record), what->head, what->before,
-                                                            what->after, what->commit, what->owner, can_be_cancelled(*what),
-                                                            admission{what->admit}, what->input});
+  auto op = std::make_shared<operation_data>(
+      operation_data{with, self, std::move(record), what->head, what->before, what->after, what->commit, what->owner,
+                     can_be_cancelled(*what), admission{what->admit}, what->input});
   auto begin = envelope_handlers([op, what](const begin_saga&) {
     op->accepted = promise_of(op->self);
     op->pins.take(op->self, op->with, *what, [op](const outcome<void>& pinned) {

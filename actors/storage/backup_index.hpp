@@ -1,8 +1,8 @@
 #pragma once
 
-#include "messages/envelope.hpp"
 #include "actors/records/records.hpp"
 #include "backends/image/backup_layout.hpp"
+#include "messages/envelope.hpp"
 #include "messages/error.hpp"
 #include "messages/volume_snapshot.capnp.h"
 
@@ -54,7 +54,8 @@ backup_texts describe_backup(const snapshot& records, schema::InstanceSpec::Read
 /// `unsupported` if the backup is optimized and the pool has no streams.
 outcome<void> check_optimized_export(const snapshot& records, std::string_view pool, bool optimized);
 /// Whether the client may import streams of that driver into the pool.
-outcome<void> check_optimized_import(const snapshot& records, const principal& who, const std::string& pool, const std::string& backend);
+outcome<void> check_optimized_import(const snapshot& records, const principal& who, const std::string& pool,
+                                     const std::string& backend);
 
 // ---- custom volumes
 

@@ -31,7 +31,8 @@ bool is_good(const volume_id& volume, const root_mount& root) {
   if (volume.kind == "custom") return true;
   if (!root.disk.empty()) {
     auto variables = kind_of(root.path + "/nvram"); // of the firmware
-    return kind_of(root.disk) == (root.disk_part.empty() ? S_IFREG : S_IFBLK) && (variables == S_IFREG || variables == nothing);
+    return kind_of(root.disk) == (root.disk_part.empty() ? S_IFREG : S_IFBLK) &&
+           (variables == S_IFREG || variables == nothing);
   }
   return root.lower.empty() ? kind_of(root.path + "/rootfs") == S_IFDIR : is_overlay_good(root);
 }

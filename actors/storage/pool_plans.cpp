@@ -1,9 +1,9 @@
 #include "actors/storage/pool_plans.hpp"
 
-#include "actors/storage/volume_options.hpp"
-#include "messages/try.hpp"
 #include "actors/records/names.hpp"
 #include "actors/storage/pool_site.hpp"
+#include "actors/storage/volume_options.hpp"
+#include "messages/try.hpp"
 
 namespace troupe {
 namespace {

@@ -46,8 +46,10 @@ outcome<void> create_volume_in(const volume_work& at, const saga_step& step) {
 }
 
 outcome<void> clone_volume_in(const volume_work& at, const saga_step& step) {
-  auto from = step.kind == "volume.clone" ? volume_id{"images", std::string{get(step.args, "image")}} : volume_in(step, "from");
-  return make_limited(at, step, [&](auto& volume, auto& request) { return at.driver.clone_volume(from, volume, request); });
+  auto from =
+      step.kind == "volume.clone" ? volume_id{"images", std::string{get(step.args, "image")}} : volume_in(step, "from");
+  return make_limited(at, step,
+                      [&](auto& volume, auto& request) { return at.driver.clone_volume(from, volume, request); });
 }
 
 // With the argument "options", the step's options replace the volume's; "was_option.KEY" are those of before.
@@ -88,7 +90,8 @@ outcome<void> undo_limit(const volume_work& at, const saga_step& step) {
   auto done = step.args.contains("options") ? at.driver.configure_volume(volume, options) : outcome<void>{};
   if (done && step.args.contains("was") && volume.kind != "virtual-machines" && volume.kind != "disks")
     done = at.driver.limit_volume(volume, bytes_in(step, "was"));
-  bool stays = !done && (done.error().code == fault::not_found || done.error().code == fault::in_use || done.error().code == fault::invalid);
+  bool stays = !done && (done.error().code == fault::not_found || done.error().code == fault::in_use ||
+                         done.error().code == fault::invalid);
   return stays ? outcome<void>{} : done;
 }
 

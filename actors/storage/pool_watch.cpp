@@ -19,8 +19,14 @@ struct trouble_row {
   std::string_view begins = {}, ends = {}; // lifecycle events
 };
 constexpr trouble_row trouble_rows[] = {
-    {pool_trouble::unavailable, {"Storage pool unavailable", pool_severity::HIGH}, "storage-pool-unavailable", "storage-pool-available"},
-    {pool_trouble::read_only, {"Storage pool is read-only", pool_severity::HIGH}, "storage-pool-read-only", "storage-pool-available"},
+    {pool_trouble::unavailable,
+     {"Storage pool unavailable", pool_severity::HIGH},
+     "storage-pool-unavailable",
+     "storage-pool-available"},
+    {pool_trouble::read_only,
+     {"Storage pool is read-only", pool_severity::HIGH},
+     "storage-pool-read-only",
+     "storage-pool-available"},
     {pool_trouble::degraded, {"Storage pool is degraded", pool_severity::HIGH}},
     {pool_trouble::data_low, {"Thin pool is running out of data space", pool_severity::MODERATE}},
     {pool_trouble::metadata_low, {"Thin pool is running out of metadata space", pool_severity::HIGH}},
@@ -32,13 +38,16 @@ std::string url_of_pool(const std::string& name) { return "/1.0/storage-pools/" 
 void report_health(const pool_ptr& me, const pool_health& now) {
   batch change;
   auto emit = [&](std::string_view action, const config_map& context) {
-    if (!action.empty()) change.events.push_back(lifecycle_event(header{}, "storage-pool", me->name, action, url_of_pool(me->name), context));
+    if (!action.empty())
+      change.events.push_back(
+          lifecycle_event(header{}, "storage-pool", me->name, action, url_of_pool(me->name), context));
   };
   for (auto& [trouble, warning, begins, ends] : trouble_rows) {
     auto was = me->troubles.find(trouble);
     auto is = now.troubles.find(trouble);
     bool had = was != me->troubles.end(), has = is != now.troubles.end();
-    if (has && (!had || was->second != is->second)) raise_warning(me->with, warning, "", url_of_pool(me->name), is->second);
+    if (has && (!had || was->second != is->second))
+      raise_warning(me->with, warning, "", url_of_pool(me->name), is->second);
     if (!has && (had || !me->was_checked)) resolve_warning(me->with, warning, "", url_of_pool(me->name));
     if (has != had) emit(has ? begins : ends, has ? config_map{{"reason", is->second}} : config_map{});
   }
@@ -54,10 +63,13 @@ bool needs_opening(const std::map<pool_trouble, std::string>& troubles) {
 
 void check_later(const pool_ptr& me) {
   bool is_down = needs_opening(me->troubles);
-  me->retry_after = is_down ? std::clamp(me->retry_after * 2, first_pool_retry, last_pool_retry) : std::chrono::seconds{0};
+  me->retry_after =
+      is_down ? std::clamp(me->retry_after * 2, first_pool_retry, last_pool_retry) : std::chrono::seconds{0};
   if (!is_down && !me->driver->traits().mounts) return; // a request that fails starts the next check
-  send_later(me->self, is_down ? me->retry_after : watch_interval, resume{[weak = std::weak_ptr{me}, number = me->checks] {
-               if (auto pool = weak.lock(); pool && pool->checks == number) check_pool(pool, needs_opening(pool->troubles));
+  send_later(me->self, is_down ? me->retry_after : watch_interval,
+             resume{[weak = std::weak_ptr{me}, number = me->checks] {
+               if (auto pool = weak.lock(); pool && pool->checks == number)
+                 check_pool(pool, needs_opening(pool->troubles));
              }});
 }
 
@@ -94,7 +106,8 @@ void check_pool(const pool_ptr& me, bool opens, const std::function<void(const o
   ++me->checks;
   on_pool_thread(
       me,
-      [driver = me->driver, &db = me->with.db, name = me->name, opens, sweeps = !me->was_checked]() -> outcome<pool_check> {
+      [driver = me->driver, &db = me->with.db, name = me->name, opens,
+       sweeps = !me->was_checked]() -> outcome<pool_check> {
         pool_check out{opens ? driver->open() : outcome<void>{}, {}};
         if (auto swept = out.opened && sweeps ? sweep_images(db, name, *driver) : outcome<void>{}; !swept)
           log().warn("Pool {}: left-over image volumes could not be found: {}", name, swept.error().message);

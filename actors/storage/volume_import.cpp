@@ -1,11 +1,11 @@
 #include "actors/storage/volume_import.hpp"
 
-#include "messages/try.hpp"
 #include "actors/config/volume_content.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/records/names.hpp"
 #include "actors/storage/volume_snapshots.hpp"
 #include "actors/storage/volumes.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <set>
@@ -46,7 +46,8 @@ outcome<void> add_snapshots(saga& plan, const snapshot& records, const import_vo
     if (auto good = check_text("description", description); !good) return good;
     if (auto good = check_volume_config(records, of.pool, content, config); !good) return good;
     if (!names.insert(name).second) return fail(fault::invalid, "The backup has two snapshots \"" + name + "\"");
-    plan.before.push_back({found ? "volume.check" : "volume.create", {{"pool", of.pool}, {"volume", volume_of(kept)}, {"deferred", "true"}}});
+    plan.before.push_back({found ? "volume.check" : "volume.create",
+                           {{"pool", of.pool}, {"volume", volume_of(kept)}, {"deferred", "true"}}});
     plan.commit.writes.push_back(put(volume_snapshots_table, volume_snapshot_key(of, name), kept));
     begun.volumes.push_back({name, volume_named(volume_of(kept)), std::string{get(request.index->idmaps, name, "[]")}});
   }
@@ -86,7 +87,8 @@ outcome<plan_ptr> plan_of(const snapshot& records, const import_volume_backup& r
   work.kind = "volume.import";
   work.description = "Restoring backup of storage volume";
   work.may_cancel = true;
-  started_volume_import begun{request.file, is_disk(*content) ? backup_kind::disk : backup_kind::volume, request.index->optimized, {}};
+  started_volume_import begun{
+      request.file, is_disk(*content) ? backup_kind::disk : backup_kind::volume, request.index->optimized, {}};
   if (begun.is_optimized) TRY(check_optimized_import(records, request.head->who, of.pool, request.index->backend));
   work.before.front().args.emplace("deferred", "true");
   if (auto done = add_snapshots(work, records, request, of, *content, begun); !done)

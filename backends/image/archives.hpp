@@ -1,9 +1,9 @@
 #pragma once
 
-#include "backends/storage/storage_driver.hpp"
 #include "backends/image/backup_layout.hpp"
 #include "backends/image/image_store.hpp"
 #include "backends/instance/root_mount.hpp"
+#include "backends/storage/storage_driver.hpp"
 
 #include <string>
 #include <vector>
@@ -37,7 +37,8 @@ outcome<std::vector<archive_part>> backup_parts(backup_kind kind, const std::str
 
 /// The disk of a virtual machine as images hold it: packed as qcow2, into an unnamed file in `spool`.
 /// fault::too_large: no image may have such a disk.
-outcome<unique_fd> pack_disk(const root_mount& volume, const std::string& spool, const progress_sink& progress, const cancel_token* stop);
+outcome<unique_fd> pack_disk(const root_mount& volume, const std::string& spool, const progress_sink& progress,
+                             const cancel_token* stop);
 
 struct packed_archive {
   uint64_t size = 0;

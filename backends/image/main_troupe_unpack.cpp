@@ -4,8 +4,8 @@
 //   troupe-unpack unpack KIND PARENT_PID BYTES_MAX TREE...    KIND: of a backup, see backup_layout.cpp
 //   troupe-unpack streams KIND PARENT_PID BYTES_MAX TREE...
 // Descriptors: 1 report, 2 errors of libraries, 3 the unified or metadata archive or the backup, 4 the root archive
-// (split) or the disks of a backup (disk_records.hpp), from 5 on the empty directories to fill: one, or one for each tree of the backup; with streams, a
-// file for each.
+// (split) or the disks of a backup (disk_records.hpp), from 5 on the empty directories to fill: one, or one for each
+// tree of the backup; with streams, a file for each.
 #include "backends/image/helper/backup_judge.hpp"
 #include "backends/image/helper/confine.hpp"
 #include "backends/image/helper/disk_sink.hpp"
@@ -36,7 +36,9 @@ struct order {
   uint64_t bytes_max = 0;
   std::vector<std::string> trees; // of a backup
   bool split() const { return form == archive_form::metadata; }
-  size_t targets() const { return !to_disk || (backup && backup->kind == backup_kind::disk) ? 0 : backup ? trees.size() : 1; }
+  size_t targets() const {
+    return !to_disk || (backup && backup->kind == backup_kind::disk) ? 0 : backup ? trees.size() : 1;
+  }
 };
 
 outcome<order> parse_order(int count, char** words) {

@@ -3,7 +3,6 @@
 #include "backends/storage/root_disk.hpp"
 #include "messages/try.hpp"
 
-
 namespace troupe {
 
 outcome<void> import_disk(storage_driver& driver, const volume_id& id, const unique_fd& file, volume_request request) {

@@ -7,6 +7,7 @@ namespace troupe {
 
 /// Makes a volume that is a disk with the content of `file`, whatever that is, filled up to whole sectors of a CD.
 /// `invalid`: there is none.
-outcome<void> import_disk(storage_driver& driver, const volume_id& id, const unique_fd& file, volume_request request = {});
+outcome<void> import_disk(storage_driver& driver, const volume_id& id, const unique_fd& file,
+                          volume_request request = {});
 
 } // namespace troupe

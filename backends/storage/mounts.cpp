@@ -25,18 +25,12 @@ struct mount_flag {
 };
 
 constexpr mount_flag mount_flags[] = {
-    {"noatime", MS_NOATIME},
-    {"nodiratime", MS_NODIRATIME},
-    {"relatime", MS_RELATIME},
-    {"strictatime", MS_STRICTATIME},
-    {"lazytime", MS_LAZYTIME},
-    {"nodev", MS_NODEV},
-    {"nosuid", MS_NOSUID},
-    {"noexec", MS_NOEXEC},
-    {"sync", MS_SYNCHRONOUS},
-    {"dirsync", MS_DIRSYNC},
-    {"ro", MS_RDONLY},
-    {"rw", 0},
+    {"noatime", MS_NOATIME},   {"nodiratime", MS_NODIRATIME},
+    {"relatime", MS_RELATIME}, {"strictatime", MS_STRICTATIME},
+    {"lazytime", MS_LAZYTIME}, {"nodev", MS_NODEV},
+    {"nosuid", MS_NOSUID},     {"noexec", MS_NOEXEC},
+    {"sync", MS_SYNCHRONOUS},  {"dirsync", MS_DIRSYNC},
+    {"ro", MS_RDONLY},         {"rw", 0},
     {"defaults", 0},
 };
 

@@ -44,7 +44,8 @@ bool is_fixed(std::string_view key) {
 
 std::vector<config_key> pool_keys(const storage_driver_row& driver) {
   std::vector<config_key> out;
-  std::ranges::copy_if(common_keys, std::back_inserter(out), [&](auto& row) { return !find_key(driver.keys, row.key); });
+  std::ranges::copy_if(common_keys, std::back_inserter(out),
+                       [&](auto& row) { return !find_key(driver.keys, row.key); });
   std::copy(driver.keys.begin(), driver.keys.end(), std::back_inserter(out));
   return out;
 }

@@ -17,7 +17,8 @@ namespace {
 
 outcome<uint64_t> free_for_loop_files(const pool_place& place) {
   struct statvfs facts {};
-  if (statvfs(place.disks.c_str(), &facts) != 0) return fail_errno(errno, "Cannot get the free space of " + place.disks);
+  if (statvfs(place.disks.c_str(), &facts) != 0)
+    return fail_errno(errno, "Cannot get the free space of " + place.disks);
   return uint64_t{facts.f_bavail} * facts.f_frsize;
 }
 

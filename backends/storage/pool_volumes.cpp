@@ -1,10 +1,10 @@
 #include "backends/storage/pool_volumes.hpp"
 
-#include "messages/try.hpp"
 #include "backends/host/replace_file.hpp"
 #include "backends/storage/mounts.hpp"
 #include "backends/storage/root_disk.hpp"
 #include "backends/storage/tree.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -120,7 +120,9 @@ outcome<void> grow_disk(const volume_id& id, const std::string& directory, uint6
 }
 
 outcome<void> check_clone(const volume_id& source, bool machine, const volume_id& target) {
-  auto refuse = [&](const std::string& why) { return fail(fault::invalid, "The storage volume " + source.kind + '/' + source.name + why); };
+  auto refuse = [&](const std::string& why) {
+    return fail(fault::invalid, "The storage volume " + source.kind + '/' + source.name + why);
+  };
   if ((source.kind == "disks") != (target.kind == "disks")) return refuse(" cannot become one of kind " + target.kind);
   if (target.kind == "virtual-machines" && !machine) return refuse(" is not of a virtual machine");
   if (target.kind == "containers" && machine) return refuse(" is of a virtual machine");

@@ -1,9 +1,9 @@
 #include "backends/storage/storage_driver.hpp"
 
-#include "messages/try.hpp"
 #include "backends/storage/pool_config.hpp"
 #include "backends/storage/storage_drivers.hpp"
 #include "backends/storage/volume_labels.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 

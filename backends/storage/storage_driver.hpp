@@ -22,10 +22,10 @@ class volume_streams;
 
 /// What a driver can do, whichever pool it is for.
 struct storage_traits {
-  std::string_view name;         // "btrfs"
-  bool snapshots = false;        // of one moment, at once, also while the volume is written
-  bool mounts = false;           // volumes are brought up when they are used: `use` may take its time
-  std::string_view streams = {}; // whose streams its pools send and receive, "btrfs"; empty: it has no `streams`
+  std::string_view name;              // "btrfs"
+  bool snapshots = false;             // of one moment, at once, also while the volume is written
+  bool mounts = false;                // volumes are brought up when they are used: `use` may take its time
+  std::string_view streams = {};      // whose streams its pools send and receive, "btrfs"; empty: it has no `streams`
   bool kernel_parses_streams = false; // a hostile stream could crash the host
 };
 

@@ -1,11 +1,11 @@
 #include "backends/storage/storage_drivers.hpp"
 
-#include "backends/storage/lvm/lvm_driver.hpp"
-#include "backends/storage/zfs/zfs_driver.hpp"
 #include "backends/storage/btrfs/btrfs_config.hpp"
 #include "backends/storage/btrfs/btrfs_driver.hpp"
 #include "backends/storage/btrfs/btrfs_format.hpp"
 #include "backends/storage/dir/dir_driver.hpp"
+#include "backends/storage/lvm/lvm_driver.hpp"
+#include "backends/storage/zfs/zfs_driver.hpp"
 
 namespace troupe {
 namespace {

@@ -11,7 +11,7 @@ struct storage_driver_row {
   storage_traits traits;
   std::span<const config_key> keys; // of a pool's config, beside those that all drivers have
   std::unique_ptr<storage_driver> (*make)(pool_place place, config_map config);
-  std::string (*version)(); // empty: this host cannot use it
+  std::string (*version)();                     // empty: this host cannot use it
   std::span<const config_key> volume_keys = {}; // the driver's own keys of a volume; a pool's volume.KEY is the default
 };
 

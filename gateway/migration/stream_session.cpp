@@ -33,7 +33,8 @@ outcome<void> pass_on(int from, message_channel& over, const moved_bytes& moved)
 
 } // namespace
 
-outcome<void> send_part(message_channel& over, volume_streams& streams, const stream_request& what, const moved_bytes& moved) {
+outcome<void> send_part(message_channel& over, volume_streams& streams, const stream_request& what,
+                        const moved_bytes& moved) {
   auto [ours, theirs] = TRY(make_pipe());
   auto sending = streams.send(what, theirs.get());
   theirs.reset(); // or its end would never come
@@ -43,8 +44,8 @@ outcome<void> send_part(message_channel& over, volume_streams& streams, const st
   return over.end_part() ? outcome<void>{} : gone();
 }
 
-outcome<void> receive_part_into(stream_series& series, stream_part part, const volume_id& into, const std::string& idmap, message_channel& over,
-                                const moved_bytes& moved) {
+outcome<void> receive_part_into(stream_series& series, stream_part part, const volume_id& into,
+                                const std::string& idmap, message_channel& over, const moved_bytes& moved) {
   auto [ours, theirs] = TRY(make_socket_pair());
   bool ended = false;
   helper_call::feed feed{std::move(ours), over.changed_fd()};

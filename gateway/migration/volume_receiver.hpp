@@ -27,7 +27,8 @@ public:
   /// snapshots will not be sent, if streams decide that; then all others are sent, wanted or not.
   outcome<std::optional<size_t>> find_common(const std::map<std::string, volume_id>& kept);
   /// The snapshots that are sent, oldest first, and then the volume itself.
-  outcome<void> receive(const std::vector<std::pair<std::string, volume_id>>& snapshots, const transfer_progress& progress);
+  outcome<void> receive(const std::vector<std::pair<std::string, volume_id>>& snapshots,
+                        const transfer_progress& progress);
 
 private:
   outcome<void> check_offer() const;

@@ -81,8 +81,11 @@ void fill_idmap(wire::Header& into, const std::string& idmap) {
 std::string read_idmap(const wire::Header& from) {
   auto out = nlohmann::json::array();
   for (auto& range : from.idmap())
-    out.push_back({{"Isuid", range.isuid()}, {"Isgid", range.isgid()}, {"Hostid", static_cast<uint32_t>(range.hostid())},
-                   {"Nsid", static_cast<uint32_t>(range.nsid())}, {"Maprange", static_cast<uint32_t>(range.maprange())}});
+    out.push_back({{"Isuid", range.isuid()},
+                   {"Isgid", range.isgid()},
+                   {"Hostid", static_cast<uint32_t>(range.hostid())},
+                   {"Nsid", static_cast<uint32_t>(range.nsid())},
+                   {"Maprange", static_cast<uint32_t>(range.maprange())}});
   return out.dump();
 }
 
@@ -107,7 +110,10 @@ std::vector<std::string> rsync_features::options() const {
 
 std::string encode(const transfer_header& header) {
   wire::Header out;
-  out.set_transport(header.streams == btrfs ? wire::BTRFS : header.streams == zfs ? wire::ZFS : header.by_disk ? wire::BLOCK_AND_RSYNC : wire::RSYNC);
+  out.set_transport(header.streams == btrfs ? wire::BTRFS
+                    : header.streams == zfs ? wire::ZFS
+                    : header.by_disk        ? wire::BLOCK_AND_RSYNC
+                                            : wire::RSYNC);
   if (header.disk_size > 0) out.set_disk_size(static_cast<int64_t>(header.disk_size));
   if (!header.machine.empty()) {
     out.set_processes(machine_state);
@@ -154,7 +160,8 @@ outcome<transfer_header> decode_header(std::string_view bytes) {
   else if (in.has_processes() && in.processes() != no_processes)
     return fail(fault::unsupported, "Live migration of containers is not supported; use --stateless");
   out.by_disk = in.transport() == wire::BLOCK_AND_RSYNC;
-  out.has_other_streams = in.transport() == wire::ZFS || in.transport() == wire::RBD || in.transport() == wire::RBD_AND_RSYNC;
+  out.has_other_streams =
+      in.transport() == wire::ZFS || in.transport() == wire::RBD || in.transport() == wire::RBD_AND_RSYNC;
   out.disk_size = in.disk_size() > 0 ? static_cast<uint64_t>(in.disk_size()) : 0;
   out.by_rsync = in.transport() == wire::RSYNC || in.has_rsync();
   if (in.transport() == wire::BTRFS && in.btrfs().header() && in.btrfs().subvolumes()) out.streams = btrfs;

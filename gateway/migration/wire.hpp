@@ -15,9 +15,9 @@ struct rsync_features {
 
 /// What a sender offers, or what a receiver takes of it.
 struct transfer_header {
-  bool by_rsync = true;     // can be
-  std::string streams = {}; // whose (storage_traits::streams): offered before rsync, or taken
-  bool by_disk = false;     // of a virtual machine: rsync for what is beside its disk, then the disk
+  bool by_rsync = true;           // can be
+  std::string streams = {};       // whose (storage_traits::streams): offered before rsync, or taken
+  bool by_disk = false;           // of a virtual machine: rsync for what is beside its disk, then the disk
   bool has_other_streams = false; // then the offer does not say whether a disk follows
   uint64_t disk_size = 0;
   std::string machine = {}; // one that runs on the way, as `machine_states` describes it

@@ -17,7 +17,8 @@ namespace {
 
 class loop_store final : public part_store {
 public:
-  explicit loop_store(const pool_place& place) : files_{place.disks + '/' + place.name}, catalog_{files_ + "/catalog"} {}
+  explicit loop_store(const pool_place& place)
+      : files_{place.disks + '/' + place.name}, catalog_{files_ + "/catalog"} {}
 
   store_abilities abilities() const override { return {.size_step = 4096}; }
 
@@ -87,7 +88,9 @@ public:
   void detach(attached_part) override {}
 
   outcome<uint64_t> size_of(const std::string& handle) override { return root_disk_size(file_of(handle)); }
-  outcome<void> resize(const part_request& part) override { return grow_loop(file_of(part.handle), in_blocks(part.bytes)); }
+  outcome<void> resize(const part_request& part) override {
+    return grow_loop(file_of(part.handle), in_blocks(part.bytes));
+  }
 
   outcome<uint64_t> usage(const std::string& handle, usage_of) override {
     struct stat facts {};
@@ -109,10 +112,12 @@ private:
   // It gets its name when it is complete.
   outcome<void> add_file(const std::string& handle, uint64_t bytes, const unique_fd& source) {
     auto file = TRY(open_path(files_, O_RDWR | O_TMPFILE));
-    if (ftruncate(file.get(), static_cast<off_t>(in_blocks(bytes))) != 0) return fail_errno(errno, "Cannot size " + handle);
+    if (ftruncate(file.get(), static_cast<off_t>(in_blocks(bytes))) != 0)
+      return fail_errno(errno, "Cannot size " + handle);
     if (source) TRY(copy_disk(source, file));
     auto unnamed = "/proc/self/fd/" + std::to_string(file.get());
-    if (fsync(file.get()) != 0 || linkat(AT_FDCWD, unnamed.c_str(), AT_FDCWD, file_of(handle).c_str(), AT_SYMLINK_FOLLOW) != 0)
+    if (fsync(file.get()) != 0 ||
+        linkat(AT_FDCWD, unnamed.c_str(), AT_FDCWD, file_of(handle).c_str(), AT_SYMLINK_FOLLOW) != 0)
       return fail_errno(errno, "Cannot create " + handle);
     return sync_folder(files_);
   }

@@ -6,7 +6,8 @@
 namespace troupe {
 
 std::span<const storage_driver_row> storage_drivers() {
-  static constexpr config_key pool_keys[] = {pool_uuid_key}, volume_keys[] = {block_filesystem_key, block_mount_options_key};
+  static constexpr config_key pool_keys[] = {pool_uuid_key},
+                              volume_keys[] = {block_filesystem_key, block_mount_options_key};
   static const auto all = [] {
     auto product = product_storage_drivers();
     std::vector<storage_driver_row> rows{product.begin(), product.end()};

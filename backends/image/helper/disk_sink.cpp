@@ -1,9 +1,9 @@
 #include "backends/image/helper/disk_sink.hpp"
 
 #include "backends/image/disk_records.hpp"
+#include "backends/storage/overlay_marks.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
-#include "backends/storage/overlay_marks.hpp"
 
 #include <algorithm>
 #include <cerrno>

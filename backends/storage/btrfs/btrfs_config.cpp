@@ -1,6 +1,5 @@
 #include "backends/storage/btrfs/btrfs_config.hpp"
 
-
 namespace troupe {
 namespace {
 

@@ -51,7 +51,8 @@ std::optional<mapped_device> find_mapped(const std::string& name) {
   name.copy(call.head.name, name.size());
   if (ioctl(control->get(), DM_TABLE_STATUS, &call) != 0 || (call.head.flags & DM_ACTIVE_PRESENT_FLAG) == 0)
     return std::nullopt;
-  return mapped_device{call.head.dev, call.target.length * 512, call.target.target_type, call.status, call.head.open_count};
+  return mapped_device{call.head.dev, call.target.length * 512, call.target.target_type, call.status,
+                       call.head.open_count};
 }
 
 thin_pool_status parse_thin_pool_status(std::string_view status, uint64_t bytes) {

@@ -27,9 +27,9 @@ std::string lvm_name_by_handle(std::string handle) {
 } // namespace
 
 std::string lvm_name_of(std::string_view group, const part_name& name, bool is_disk) {
-  constexpr std::string_view reserved[] = {"_cdata", "_cmeta",   "_corig",  "_cpool", "_cvol",  "_imeta",  "_iorig",
-                                           "_mimage", "_mlog",   "_pmspare", "_rimage", "_rmeta", "_tdata", "_tmeta",
-                                           "_vdata",  "_vorigin", "_wcorig"};
+  constexpr std::string_view reserved[] = {"_cdata", "_cmeta",  "_corig", "_cpool",   "_cvol",   "_imeta",
+                                           "_iorig", "_mimage", "_mlog",  "_pmspare", "_rimage", "_rmeta",
+                                           "_tdata", "_tmeta",  "_vdata", "_vorigin", "_wcorig"};
   constexpr size_t mapper_name_max = 120; // the device mapper's limit, less the suffixes of LVM's layers
   // LXD doubles the dashes in both names and puts a single one between them, as the device mapper does.
   auto own = name.snapshot.empty() ? mapper_name("", name.name).substr(1) : mapper_name(name.name, name.snapshot);
@@ -44,7 +44,8 @@ std::vector<std::string> stripe_options(const config_map& config, const std::str
   auto count = get(config, prefix + "lvm.stripes");
   if (count.empty()) return {};
   std::vector<std::string> out{"--stripes", std::string{count}};
-  if (auto size = parse_size(get(config, prefix + "lvm.stripes.size"))) out.insert(out.end(), {"--stripesize", lvm_bytes(*size)});
+  if (auto size = parse_size(get(config, prefix + "lvm.stripes.size")))
+    out.insert(out.end(), {"--stripesize", lvm_bytes(*size)});
   return out;
 }
 
@@ -71,7 +72,8 @@ outcome<void> lvm_store::load_parts() {
 outcome<lvm_store::lvm_part> lvm_store::find_part(const std::string& handle) const {
   std::lock_guard lock{mutex_};
   if (auto at = parts_.find(handle); at != parts_.end()) return at->second;
-  return fail(fault::backend_failed, "The logical volume with the tag " + std::string{part_tag} + handle + " is missing");
+  return fail(fault::backend_failed,
+              "The logical volume with the tag " + std::string{part_tag} + handle + " is missing");
 }
 
 std::vector<lvm_store::lvm_part> lvm_store::snapshots_of(const std::string& handle) const {
@@ -93,7 +95,8 @@ std::string lvm_store::claim_name(const std::string& handle, const part_name& na
 outcome<void> lvm_store::add_part(const part_request& part, lvm_part made, std::vector<std::string> words) {
   TRY(require_space());
   made.name = claim_name(part.handle, part.name);
-  words.insert(words.begin(), {"lvcreate", "--name", made.name, "--yes", "--addtag", std::string{part_tag} + part.handle});
+  words.insert(words.begin(),
+               {"lvcreate", "--name", made.name, "--yes", "--addtag", std::string{part_tag} + part.handle});
   if (made.is_snapshot) words.insert(words.end(), {"--addtag", snapshot_tag});
   if (made.origin.empty()) words.insert(words.end(), {"--setactivationskip", "y"});
   if (!made.is_snapshot || !made.origin.empty()) words.emplace_back("--ignoreactivationskip");
@@ -120,7 +123,8 @@ outcome<void> lvm_store::clear(const std::string& volume) {
 outcome<void> lvm_store::create_part(const part_request& part) {
   std::shared_lock naming{naming_};
   if (auto pool = thin_pool(); !pool.empty())
-    return add_part(part, {}, {"--thin", "--virtualsize", lvm_bytes(part.bytes), "--wipesignatures", "n", group_.path_of(pool)});
+    return add_part(part, {},
+                    {"--thin", "--virtualsize", lvm_bytes(part.bytes), "--wipesignatures", "n", group_.path_of(pool)});
   auto words = stripe_options(part.options, "");
   words.insert(words.end(), {"--size", lvm_bytes(part.bytes), "--zero", "n", "--wipesignatures", "n", group_.name()});
   TRY(add_part(part, {}, std::move(words)));
@@ -175,8 +179,11 @@ outcome<void> lvm_store::extend_thick_disk(const part_request& wanted) {
   auto name = lvm_name_by_handle(make_uuid_v4());
   auto stripes = stripe_options(wanted.options, "");
   std::shared_lock shared{naming_};
-  std::vector<std::string> words{"lvcreate", "--name", name, "--yes", "--addtag", clearing_tag, "--zero", "n", "--wipesignatures", "n",
-                                 "--size", lvm_bytes(wanted.bytes - TRY(find_part(wanted.handle)).bytes), group_.name()};
+  std::vector<std::string> words{
+      "lvcreate",         "--name",     name,     "--yes",
+      "--addtag",         clearing_tag, "--zero", "n",
+      "--wipesignatures", "n",          "--size", lvm_bytes(wanted.bytes - TRY(find_part(wanted.handle)).bytes),
+      group_.name()};
   words.insert(words.end(), stripes.begin(), stripes.end());
   TRY(group_.change(std::move(words)));
   auto extents = clear(name).and_then([&] {
@@ -225,7 +232,8 @@ outcome<uint64_t> lvm_store::usage(const std::string& handle, usage_of what) {
     active = TRY(group_.activate(TRY(find_part(handle)).name));
   }
   // The status of both a thin volume and a thick snapshot starts with the sectors that it has.
-  auto sectors = active ? parse_number<uint64_t>(active->status.substr(0, active->status.find_first_of(" /"))) : std::nullopt;
+  auto sectors =
+      active ? parse_number<uint64_t>(active->status.substr(0, active->status.find_first_of(" /"))) : std::nullopt;
   if (!sectors) return fail(fault::unsupported, "The usage of the logical volume " + part.name + " is not known");
   return *sectors * 512;
 }
@@ -263,7 +271,9 @@ outcome<bool> lvm_store::remove(const std::string& handle) {
     if (active = group_.mapped(lvm_name_by_handle(handle)); active && active->open_count > 0)
       return fail(fault::in_use, "The deleted volume " + part->name + " is held by " + holder_of(active->number));
   }
-  TRY(group_.change({"lvremove", "--select", "lv_tags={\"" + std::string{part_tag} + handle + "\"} && vg_name=\"" + group_.name() + '"', "--force", "--yes"}));
+  TRY(group_.change({"lvremove", "--select",
+                     "lv_tags={\"" + std::string{part_tag} + handle + "\"} && vg_name=\"" + group_.name() + '"',
+                     "--force", "--yes"}));
   std::lock_guard lock{mutex_};
   names_.erase(parts_[handle].name);
   parts_.erase(handle);

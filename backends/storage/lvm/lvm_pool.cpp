@@ -13,12 +13,14 @@ namespace troupe {
 namespace {
 
 constexpr const char* catalog_volume = "troupe_catalog";
-constexpr std::string_view pool_tag = "troupe.pool="; // on what was created for the pool with that UUID
+constexpr std::string_view pool_tag = "troupe.pool=";     // on what was created for the pool with that UUID
 constexpr std::string_view thin_tag = "troupe.thinpool="; // on the catalog
 constexpr unsigned data_low_percent = 80, metadata_low_percent = 75, full_percent = 98;
 
 bool is_lvm_name(std::string_view name) {
-  auto is_allowed = [](unsigned char c) { return std::isalnum(c) != 0 || c == '+' || c == '_' || c == '.' || c == '-'; };
+  auto is_allowed = [](unsigned char c) {
+    return std::isalnum(c) != 0 || c == '+' || c == '_' || c == '.' || c == '-';
+  };
   return !name.empty() && name.size() < 128 && name[0] != '-' && name != "." && name != ".." &&
          std::ranges::all_of(name, is_allowed);
 }
@@ -83,7 +85,9 @@ store_abilities lvm_store::abilities() const {
 }
 
 outcome<void> lvm_store::complete_existing(config_map& config) {
-  auto refuse = [&](const std::string& why) { return fail(fault::invalid, "The volume group " + config["source"] + why); };
+  auto refuse = [&](const std::string& why) {
+    return fail(fault::invalid, "The volume group " + config["source"] + why);
+  };
   if (config.try_emplace("lvm.vg_name", config["source"]).first->second != config["source"])
     return refuse(" is the source, so lvm.vg_name cannot name another one");
   if (!TRY(group_.find(config))) return refuse(" does not exist");
@@ -100,10 +104,13 @@ outcome<void> lvm_store::complete_existing(config_map& config) {
 }
 
 outcome<config_map> lvm_store::complete(config_map config) {
-  if (lvm_version().empty()) return fail(fault::unsupported, "The storage driver lvm needs the package lvm2, and a kernel with the device mapper");
+  if (lvm_version().empty())
+    return fail(fault::unsupported,
+                "The storage driver lvm needs the package lvm2, and a kernel with the device mapper");
   std::string source{get(config, "source")};
   bool is_loop = source.empty() || source == loop_file_of(place_);
-  if (thin_pool_of(config).empty() && (config.contains("lvm.thinpool_name") || config.contains("lvm.thinpool_metadata_size")))
+  if (thin_pool_of(config).empty() &&
+      (config.contains("lvm.thinpool_name") || config.contains("lvm.thinpool_metadata_size")))
     return fail(fault::invalid, "The config keys lvm.thinpool_* need lvm.use_thinpool=true");
   if (!thin_pool_of(config).empty()) config.try_emplace("lvm.thinpool_name", thin_pool_of(config));
   if (!is_loop && config.contains("size"))
@@ -114,7 +121,8 @@ outcome<config_map> lvm_store::complete(config_map config) {
   auto group = config.try_emplace("lvm.vg_name", place_.name).first->second;
   if (!is_lvm_name(group)) return fail(fault::invalid, "A volume group cannot be named " + group + "; set lvm.vg_name");
   if (TRY(group_.find({{"lvm.vg_name", group}})))
-    return fail(fault::already_exists, "The volume group " + group + " exists; use it as the source, or set lvm.vg_name");
+    return fail(fault::already_exists,
+                "The volume group " + group + " exists; use it as the source, or set lvm.vg_name");
   if (!is_loop) config.insert_or_assign("source", group);
   return config;
 }
@@ -140,8 +148,8 @@ outcome<config_map> lvm_store::recognise(config_map config) {
 // A tenth of the group stays free, so that the metadata can grow.
 outcome<void> lvm_store::create_thin_pool(const config_map& config) {
   auto words = stripe_options(config, "volume.");
-  words.insert(words.begin(), {"lvcreate", "--yes", "--type", "thin-pool", "--zero", "y", "--extents",
-                               "90%FREE", "--addtag", tag_of_pool(config), "--name", thin_pool_of(config), group_.name()});
+  words.insert(words.begin(), {"lvcreate", "--yes", "--type", "thin-pool", "--zero", "y", "--extents", "90%FREE",
+                               "--addtag", tag_of_pool(config), "--name", thin_pool_of(config), group_.name()});
   if (auto bytes = parse_size(get(config, "lvm.thinpool_metadata_size")).value_or(0); bytes > 0)
     words.insert(words.end(), {"--poolmetadatasize", std::to_string((bytes + 511) / 512) + 's'});
   return group_.change(std::move(words));
@@ -163,9 +171,11 @@ outcome<void> lvm_store::create_catalog(const config_map& config, bool has_thin_
 
 outcome<void> lvm_store::create(const config_map& config, const std::string& catalog) {
   TRY(hide_volumes(config));
-  bool is_new_group = get(config, "source") == loop_file_of(place_) || get(config, "volatile.initial_source").starts_with('/');
+  bool is_new_group =
+      get(config, "source") == loop_file_of(place_) || get(config, "volatile.initial_source").starts_with('/');
   if (!TRY(group_.find(config))) {
-    if (!is_new_group) return fail(fault::invalid, "The volume group " + std::string{get(config, "source")} + " does not exist");
+    if (!is_new_group)
+      return fail(fault::invalid, "The volume group " + std::string{get(config, "source")} + " does not exist");
     TRY(group_.create(config, tag_of_pool(config)));
   } else if (is_new_group && !is_tagged(TRY(group_.facts()).tags, config)) {
     return fail(fault::already_exists, "The volume group " + group_.name() + " exists already");
@@ -240,13 +250,15 @@ outcome<void> lvm_store::destroy(const config_map& config) {
       return fail(fault::in_use, "The storage pool " + place_.name + " still holds " + group_.path_of(part->name));
     for (auto& name : {std::string{catalog_volume}, thin_pool_of(config)}) {
       auto* ours = named(volumes, name);
-      if (!ours || !is_tagged(ours->tags, config) || std::ranges::count(volumes, name, &logical_volume::pool) > 0) continue;
+      if (!ours || !is_tagged(ours->tags, config) || std::ranges::count(volumes, name, &logical_volume::pool) > 0)
+        continue;
       TRY(group_.change({"lvremove", "--force", "--yes", group_.path_of(name)}));
       std::erase_if(volumes, [&](auto& each) { return each.name == name; });
     }
     is_gone = volumes.empty() && is_tagged(TRY(group_.facts()).tags, config);
     if (is_gone) TRY(group_.change({"vgremove", "--yes", group_.name()}));
-    if (is_gone && !is_loop && group_.disks().size() == 1) TRY(group_.change({"pvremove", "--yes", group_.disks().front()}));
+    if (is_gone && !is_loop && group_.disks().size() == 1)
+      TRY(group_.change({"pvremove", "--yes", group_.disks().front()}));
   }
   group_.release();
   remove_udev_rule(std::string{get(config, "volatile.fs_uuid")});
@@ -280,7 +292,8 @@ outcome<void> lvm_store::require_space() const {
 }
 
 outcome<pool_space> lvm_store::space() {
-  if (auto status = thin_pool().empty() ? std::nullopt : thin_status()) return pool_space{status->data_used, status->data_total};
+  if (auto status = thin_pool().empty() ? std::nullopt : thin_status())
+    return pool_space{status->data_used, status->data_total};
   auto facts = TRY(group_.facts());
   return pool_space{facts.bytes - facts.free, facts.bytes};
 }
@@ -328,11 +341,14 @@ pool_health lvm_store::check() {
     out.grew = grew.value_or("");
     status = thin_status().value_or(*status);
   }
-  if (status->is_out_of_space) out.troubles[pool_trouble::full] = name + " is full" + advice + ". Writes wait for a minute and then fail";
+  if (status->is_out_of_space)
+    out.troubles[pool_trouble::full] = name + " is full" + advice + ". Writes wait for a minute and then fail";
   if (out.grew.empty() && data() >= data_low_percent)
-    out.troubles[pool_trouble::data_low] = name + " has used over " + std::to_string(data_low_percent) + " % of its data space" + advice;
+    out.troubles[pool_trouble::data_low] =
+        name + " has used over " + std::to_string(data_low_percent) + " % of its data space" + advice;
   if (out.grew.empty() && metadata() >= metadata_low_percent)
-    out.troubles[pool_trouble::metadata_low] = name + " has used over " + std::to_string(metadata_low_percent) + " % of its metadata space" + advice;
+    out.troubles[pool_trouble::metadata_low] =
+        name + " has used over " + std::to_string(metadata_low_percent) + " % of its metadata space" + advice;
   if (status->is_read_only) out.troubles[pool_trouble::read_only] = name + " is read-only; see the kernel's log";
   if (status->needs_check) out.troubles[pool_trouble::degraded] = name + " needs a repair: see lvconvert --repair";
   return out;

@@ -17,8 +17,9 @@ constexpr auto ext4_resize = _IOW('f', 16, uint64_t); // EXT4_IOC_RESIZE_FS, whi
 
 // Tenants may set the options. These would reach other devices of the host, stop the host, or break the volume.
 bool are_block_options(std::string_view value) {
-  constexpr std::string_view refused = "ro remount bind rbind move loop device subvol subvolid logdev rtdev journal_dev "
-                                       "journal_path fatal_errors sb noload norecovery";
+  constexpr std::string_view refused =
+      "ro remount bind rbind move loop device subvol subvolid logdev rtdev journal_dev "
+      "journal_path fatal_errors sb noload norecovery";
   return !has_control_characters(value) && std::ranges::none_of(split(value, ','), [&](std::string_view word) {
     return word.empty() || word == "errors=panic" || has_word(refused, word.substr(0, word.find('=')));
   });

@@ -50,7 +50,8 @@ std::string holder_of(dev_t device, const std::string& mount_source) {
     auto mounts = read_whole_file(process + "/mountinfo").value_or("");
     bool holds = device != 0 ? mounts.find(number) != mounts.npos || has_open(process, device)
                              : mounts.find(' ' + mount_source + ' ') != mounts.npos;
-    if (holds) return "process " + pid + " (" + std::string{trimmed(read_whole_file(process + "/comm").value_or(""))} + ')';
+    if (holds)
+      return "process " + pid + " (" + std::string{trimmed(read_whole_file(process + "/comm").value_or(""))} + ')';
   }
   return "a process or the kernel";
 }

@@ -36,7 +36,8 @@ outcome<void> mount_catalog(const std::string& source, const std::string& type, 
     if (statvfs(catalog.c_str(), &facts) == 0 && (facts.f_flag & ST_RDONLY) == 0) return {};
     TRY(unmount(catalog));
   }
-  std::string options = type == "ext4" ? "noatime,nodev,nosuid,noexec,errors=remount-ro" : "noatime,nodev,nosuid,noexec";
+  std::string options =
+      type == "ext4" ? "noatime,nodev,nosuid,noexec,errors=remount-ro" : "noatime,nodev,nosuid,noexec";
   auto mounted = mount_device(source, type, catalog, options);
   return mounted || !mount_device(source, type, catalog, options + ",ro") ? mounted : outcome<void>{};
 }
@@ -93,7 +94,8 @@ outcome<void> managed_driver::prepare_directory() {
   for (auto* name : {"/.catalog", "/.mounts"})
     if (mkdir((directory + name).c_str(), 0700) != 0 && errno != EEXIST)
       return fail_errno(errno, "Cannot create " + directory + name);
-  return pool_->index.require_loaded() ? outcome<void>{} : lock_pool_directory(pool_->place, LOCK_EX).map([](auto&&) {});
+  return pool_->index.require_loaded() ? outcome<void>{}
+                                       : lock_pool_directory(pool_->place, LOCK_EX).map([](auto&&) {});
 }
 
 outcome<void> managed_driver::load_catalog() {
@@ -126,7 +128,8 @@ outcome<void> managed_driver::create() {
 outcome<void> managed_driver::open() {
   std::lock_guard lock{changing_};
   auto troubles = has_settled_ ? check().troubles : decltype(pool_health::troubles){};
-  if (has_settled_ && !troubles.contains(pool_trouble::unavailable) && !troubles.contains(pool_trouble::read_only)) return {};
+  if (has_settled_ && !troubles.contains(pool_trouble::unavailable) && !troubles.contains(pool_trouble::read_only))
+    return {};
   TRY(prepare_directory());
   TRY(pool_->store->open(pool_->config(), pool_->index.stored().directory()));
   return load_catalog();

@@ -35,7 +35,7 @@ struct attached_part {
   std::string source; // what mount(2) takes: a device node, or a dataset
   /// Of a block device. While it is open, the node cannot come to mean another part.
   unique_fd device = {};
-  std::string view = {}; // a temporary object of the store that shows the part
+  std::string view = {};                // a temporary object of the store that shows the part
   std::shared_ptr<void> name_lock = {}; // keeps a dataset from being renamed until it is mounted
 };
 
@@ -53,9 +53,9 @@ struct store_abilities {
   uint64_t vm_files_bytes = 1 << 30; // where the files beside a VM's disk need a block device
 };
 
-/// The backend of a managed pool: LVM or ZFS. It keeps no record of volumes. Calls block, and come from several threads.
-/// The calls that concern the pool are those of `storage_driver`; `catalog` is the directory on which the store mounts
-/// a small file system of the pool.
+/// The backend of a managed pool: LVM or ZFS. It keeps no record of volumes. Calls block, and come from several
+/// threads. The calls that concern the pool are those of `storage_driver`; `catalog` is the directory on which the
+/// store mounts a small file system of the pool.
 class part_store {
 public:
   virtual ~part_store() = default;

@@ -1,7 +1,7 @@
 // troupe-zfs: makes calls of libzfs_core for the daemon (zfs_calls.cpp), one at a time, until its socket is closed.
 // The library is loaded at run time, so that Troupe builds without it and its licence meets no other in one process.
-// Descriptors: 3 the socket. Each frame is a JSON request. Its first descriptor is a lock that is kept for the call, and
-// its second one a stream. The answer is {"errno": N, "value": …}.
+// Descriptors: 3 the socket. Each frame is a JSON request. Its first descriptor is a lock that is kept for the call,
+// and its second one a stream. The answer is {"errno": N, "value": …}.
 #include "backends/instance/frame.hpp"
 
 #include <cerrno>

@@ -13,7 +13,14 @@ constexpr size_t record_bytes = 312, checksum_at = 280, end_checksum_at = 8;
 constexpr size_t begin_flags_at = 36, begin_name_at = 56, begin_name_bytes = 256;
 constexpr uint32_t clone_flag = 1;
 constexpr uint64_t payload_max = 32 << 20;
-enum record_type : uint32_t { begin_record = 0, object_record = 1, write_record = 3, end_record = 5, spill_record = 7, embedded_record = 8 };
+enum record_type : uint32_t {
+  begin_record = 0,
+  object_record = 1,
+  write_record = 3,
+  end_record = 5,
+  spill_record = 7,
+  embedded_record = 8
+};
 
 template <class Number>
 Number number_at(const char* record, size_t offset) {

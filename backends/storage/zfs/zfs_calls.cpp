@@ -45,7 +45,8 @@ constexpr const char* set_program = R"(
 local arguments = ...
 assert(zfs.sync.set_prop(arguments.dataset, arguments.name, arguments.value) == 0, "the property was not set"))";
 
-nlohmann::json program_request(const char* call, const char* program, const std::string& dataset, config_map arguments) {
+nlohmann::json program_request(const char* call, const char* program, const std::string& dataset,
+                               config_map arguments) {
   arguments.emplace("dataset", dataset);
   return {{"call", call}, {"name", zpool_of(dataset)}, {"other", program}, {"properties", arguments}};
 }
@@ -134,16 +135,19 @@ outcome<uint64_t> zfs_calls::number(const std::string& dataset, std::string_view
   return static_cast<uint64_t>(*value);
 }
 
-outcome<void> zfs_calls::set_user_property(const std::string& dataset, const std::string& name, const std::string& value) {
+outcome<void> zfs_calls::set_user_property(const std::string& dataset, const std::string& name,
+                                           const std::string& value) {
   return change(program_request("write", set_program, dataset, {{"name", name}, {"value", value}}),
                 "Cannot set a property of " + dataset);
 }
 
 outcome<std::vector<zfs_snapshot_facts>> zfs_calls::snapshots(const std::string& dataset) {
-  auto all = TRY(ask(program_request("read", snapshots_program, dataset, {}), "Cannot list the snapshots of " + dataset));
+  auto all =
+      TRY(ask(program_request("read", snapshots_program, dataset, {}), "Cannot list the snapshots of " + dataset));
   std::vector<zfs_snapshot_facts> out;
   for (auto& [name, facts] : all.items()) {
-    auto& added = out.emplace_back(zfs_snapshot_facts{name, parse_number<uint64_t>(facts.value("txg", "")).value_or(0), {}});
+    auto& added =
+        out.emplace_back(zfs_snapshot_facts{name, parse_number<uint64_t>(facts.value("txg", "")).value_or(0), {}});
     for (auto& clone : facts["clones"].items()) added.clones.push_back(clone.key());
   }
   std::ranges::sort(out, {}, &zfs_snapshot_facts::txg);

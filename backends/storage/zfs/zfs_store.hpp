@@ -79,9 +79,9 @@ private:
 
   const pool_place place_;
   zfs_calls calls_;
-  std::shared_mutex naming_; // held shared while a name is in use, and exclusively while one changes
-  mutable std::mutex mutex_; // guards all below
-  std::string base_;         // zfs.pool_name
+  std::shared_mutex naming_;                   // held shared while a name is in use, and exclusively while one changes
+  mutable std::mutex mutex_;                   // guards all below
+  std::string base_;                           // zfs.pool_name
   std::map<std::string, zfs_part> parts_;      // by handle
   std::map<std::string, std::string> handles_; // by name
   std::set<std::string> unused_views_;

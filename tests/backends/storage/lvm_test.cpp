@@ -19,13 +19,15 @@ TEST_CASE("a name that LVM would refuse is not used", "[storage]") {
 
 TEST_CASE("the status of a thin pool has separate numbers for data and metadata", "[storage]") {
   constexpr uint64_t chunk = 64 << 10, block = 4096;
-  auto status = parse_thin_pool_status("3 112/1024 10/7936 - rw discard_passdown queue_if_no_space - 256", 7936 * chunk);
+  auto status =
+      parse_thin_pool_status("3 112/1024 10/7936 - rw discard_passdown queue_if_no_space - 256", 7936 * chunk);
   CHECK(status.data_used == 10 * chunk);
   CHECK(status.data_total == 7936 * chunk);
   CHECK(status.metadata_used == 112 * block);
   CHECK(status.metadata_total == 1024 * block);
   CHECK_FALSE((status.has_failed || status.is_read_only || status.is_out_of_space || status.needs_check));
-  CHECK(parse_thin_pool_status("3 1/2 2/2 - out_of_data_space discard_passdown queue_if_no_space - 0", 2).is_out_of_space);
+  CHECK(parse_thin_pool_status("3 1/2 2/2 - out_of_data_space discard_passdown queue_if_no_space - 0", 2)
+            .is_out_of_space);
   auto damaged = parse_thin_pool_status("3 2/2 1/2 - ro discard_passdown queue_if_no_space needs_check 0", 2);
   CHECK((damaged.is_read_only && damaged.needs_check));
   CHECK(parse_thin_pool_status("Fail", 2).has_failed);
