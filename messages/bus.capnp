@@ -559,14 +559,10 @@ interface Pool extends(Handle(Pool)) {
   resources @3 () -> Stor.PoolResources $reads;
   volumes   @4 (type :Text) -> (items :List(VolumeView)) $reads;   # empty: of all types
   volume    @5 (type :Text, name :Text) -> (volume :Volume) $reads;
-  createVolume @6 Stor.VolumesPost -> VolumeChange;   # a custom one
+  # A custom one. `secrets`: of a migration that waits for the other server to connect.
+  createVolume @6 Stor.VolumesPost -> (volume :Volume, operation :Operation, secrets :List(Json.KeyValue));
   importVolume @7 (name :Text) -> (backup :ByteStream, upload :VolumeUpload);   # `name` empty: as the backup says
   abandon   @8 () -> ();   # one that was only prepared
-}
-struct VolumeChange {
-  volume    @0 :Volume;
-  operation @1 :Operation;
-  secrets   @2 :List(Json.KeyValue) $Json.map;   # of a migration that waits for the other server to connect
 }
 interface VolumeUpload {
   finish @0 () -> (volume :Volume, operation :Operation) $implied;   # once what was sent has been ended

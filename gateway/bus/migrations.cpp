@@ -51,7 +51,7 @@ kj::Promise<void> receive_volume(const call_ptr& c, const place& made) {
   auto sender = value_of(post.read([](auto p) { return sender_of(p); }));
   return ask<operation_record>(c->at, role::pools, create_volume{c->at.name(), {post, c->at.head}})
       .then([c, sender, made](operation_record&& record) {
-        tell_secrets<bus::VolumeChange>(c, receive(c->at.of->context, c->at.head->who, record, sender));
+        tell_secrets<bus::Pool::CreateVolumeResults>(c, receive(c->at.of->context, c->at.head->who, record, sender));
         reply_operation(c, record, made);
       });
 }

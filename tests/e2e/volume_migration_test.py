@@ -125,7 +125,8 @@ class DirToBtrfs(BetweenDaemons, Pair):
         send, create = f"pools.get(default).volume(custom,{name}).send", "pools.get(default).createVolume"
         source = contact(self.near, name, call(self.near, send, to={"migration": True}))
         call(self.far, create, "--wait", name=name, source={"type": "migration", "mode": "pull", **source})
-        target = contact(self.far, pushed, call(self.far, create, name=pushed, source={"type": "migration", "mode": "push"}))
+        listed = call(self.far, create, name=pushed, source={"type": "migration", "mode": "push"})["secrets"]
+        target = contact(self.far, pushed, {"secrets": {each["key"]: each["value"] for each in listed}})
         call(self.near, send, "--wait", to={"migration": True, "target": target})
         for copy in (name, pushed):
             self.assert_contents("far", copy, {"": b"bus"})
