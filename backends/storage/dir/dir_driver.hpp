@@ -18,7 +18,7 @@ inline std::string dir_version() { return "1"; }
 /// Plain directories on any file system. A container made from an image is an overlay on the image volume:
 /// containers/NAME/{upper,work,merged} and `lower`, a link whose text names the image. Where overlays of idmapped
 /// layers do not work it is a copy. Where the file system has project quotas every volume is a project, and can have a
-/// limit. A pool in a shared folder has copies only, so that each volume is whole by itself. A pool with a `size`
+/// limit. A pool in a shared directory has copies only, so that each volume is whole by itself. A pool with a `size`
 /// has an ext4 of its own in a loop file.
 class dir_driver final : public storage_driver, public overlay_volumes {
 public:
