@@ -3,6 +3,7 @@
 import contextlib
 import http.client
 import json
+import shutil
 import signal
 import unittest
 
@@ -186,11 +187,12 @@ class DirToBtrfs(BetweenDaemons, Pair):
         self.assertEqual(len(stored(self.far)), len(before) + 2)
 
 
+@unittest.skipUnless(shutil.which("lxd"), "the package lxd is not installed")
 class WithLxdOnDir(LxdVolumeExchange, DaemonTest):
     driver = "dir"
 
 
-class WithLxdOnBtrfs(LxdVolumeExchange, DaemonTest):
+class WithLxdOnBtrfs(WithLxdOnDir):
     driver = "btrfs"
 
 
