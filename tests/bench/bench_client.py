@@ -75,7 +75,8 @@ class Client:
         return self.call("GET", path)["metadata"]
 
     def wait(self, operation):
-        done = self.get(operation.split("?")[0] + "/wait")
+        reply = self.call("GET", operation.split("?")[0] + "/wait")
+        done = reply["metadata"] or {"status_code": 400, "status": "Failure", "err": reply["error"]}  # Incus answers so
         if done["status_code"] != 200:
             raise Refused(f"{operation}: {done['status']}: {done['err']}")
         return done

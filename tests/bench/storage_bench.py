@@ -2,20 +2,21 @@
 
     storage_bench.py [btrfs] [dir] [zfs] [lvm]
 
-`faster` is LXD's median over ours. Each timed call starts when the clean-up of the one before has ended."""
+On btrfs and dir, Incus takes part if it is installed, and so does another build whose programs are in TROUPE_OLDER.
+`faster` is the median of the faster peer over ours. Each timed call starts when the clean-up of the one before has ended."""
 
+import contextlib
 import os
 import pathlib
 import shutil
-import statistics
 import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 
 from bench_client import BenchDaemon, Client, Timings, report, say  # noqa: E402
-from real_lxd import Lxd  # noqa: E402
-from troupe_e2e import eventually, run  # noqa: E402
+from real_lxd import Incus, Lxd  # noqa: E402
+from troupe_e2e import BIN, eventually, run  # noqa: E402
 
 ROUNDS = int(os.environ.get("BENCH_ROUNDS", "10"))
 SNAPSHOTS = 20
@@ -43,63 +44,77 @@ def one_round(client, timings, settle):
     timed("delete", ("DELETE", me))
     timed("create_empty", ("POST", INSTANCES, {"name": "new", "source": {"type": "none"}}))
     client.call("DELETE", me)
-    timed("copy", ("POST", INSTANCES, {"name": "new", "source": {"type": "copy", "source": "old", "instance_only": True}}))
+    timed("copy", ("POST", INSTANCES, {"name": "new", "profiles": ["default"], "source": {"type": "copy", "source": "old", "instance_only": True}}))
     client.call("DELETE", me)
-    timed("copy_with_snapshots", ("POST", INSTANCES, {"name": "new", "source": {"type": "copy", "source": "old"}}))
+    timed("copy_with_snapshots", ("POST", INSTANCES, {"name": "new", "profiles": ["default"], "source": {"type": "copy", "source": "old"}}))
     timed("delete_with_snapshots", ("DELETE", me))
 
 
-def measure(driver):
-    say(f"storage beside LXD: {driver}")
+def start_troupe(stack, driver, programs, problems):
     daemon = BenchDaemon(driver)
+    stack.callback(lambda: problems.extend(daemon.finish()))
+    daemon.program = programs / "trouped"
     if driver == "lvm":
         daemon.pool_config = "{size: 2GiB, volume.size: 256MiB}"
-    daemon.start().set_up()
-    daemon.add_busybox()
+    daemon.start().set_up().add_busybox()
     daemon.lxc("profile", "device", "remove", "default", "eth0")
-    home = pathlib.Path(tempfile.mkdtemp(prefix="troupe-lxd-", dir="/var/tmp"))
-    home.chmod(0o711)
-    lxd = Lxd(home, driver)
-    pool = daemon.dir / "storage-pools/default"
+    return daemon
 
+
+def start_peer(stack, kind, driver, ours):
+    home = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="troupe-peer-", dir="/var/tmp")))
+    home.chmod(0o711)
+    peer = kind(home, driver)
+    stack.callback(peer.close)
+    assert peer.is_ready(), f"{kind.__name__} does not start on this host"
+    ours.lxc("image", "export", "busybox", home / "busybox")
+    peer.lxc("image", "import", *sorted(home.glob("busybox*")), "--alias", "busybox")
+    return peer
+
+
+def run_rounds(driver, servers):
     def settle():
-        eventually(lambda: not [*pool.glob(".trash/*"), *pool.glob(".catalog/trash/[!.]*")], "an empty trash", 600)
+        pools = [server.dir / "storage-pools/default" for server in servers.values()]
+        eventually(lambda: not any([*pool.glob(".trash/*"), *pool.glob(".catalog/trash/[!.]*")] for pool in pools), "an empty trash", 600)
         os.sync()
 
-    try:
-        if not lxd.is_ready():
-            return {"skipped": "LXD does not start on this host"}, daemon.finish()
-        daemon.lxc("image", "export", "busybox", home / "busybox")
-        lxd.lxc("image", "import", *sorted(home.glob("busybox*")), "--alias", "busybox")
-        sides = [(daemon.client(), Timings()), (Client(lxd.dir / "unix.socket"), Timings())]
-        for client, _ in sides:
-            client.call("POST", INSTANCES, {"name": "old", "source": IMAGE})
-            for number in range(SNAPSHOTS):
-                client.call("POST", f"{INSTANCES}/old/snapshots", {"name": f"s{number}"})
-        (_, ours), (_, theirs) = sides
-        for at in range(ROUNDS):
-            for client, timings in sides if at % 2 else reversed(sides):
-                one_round(client, timings, settle)
-            if driver in BARE_TOOLS:
-                settle()
-                with ours.time("bare_snapshot"):
-                    run(*BARE_TOOLS[driver][0].split())
-                run(*BARE_TOOLS[driver][1].split())
-        faster = {name: round(statistics.median(theirs.all[name]) / statistics.median(ours.all[name]), 1) for name in theirs.all}
-        return {"troupe": ours.report(), "lxd": theirs.report(), "faster": faster}, daemon.finish()
-    finally:
-        lxd.close()
-        shutil.rmtree(home, ignore_errors=True)
+    clients = {name: Client(server.dir / "unix.socket") for name, server in servers.items()}
+    timings = {name: Timings() for name in servers}
+    for client in clients.values():
+        client.call("POST", INSTANCES, {"name": "old", "source": IMAGE})
+        for number in range(SNAPSHOTS):
+            client.call("POST", f"{INSTANCES}/old/snapshots", {"name": f"s{number}"})
+    for at in range(ROUNDS):
+        for name in sorted(servers, reverse=at % 2 == 1):
+            one_round(clients[name], timings[name], settle)
+        if driver in BARE_TOOLS:
+            settle()
+            with timings["troupe"].time("bare_snapshot"):
+                run(*BARE_TOOLS[driver][0].split())
+            run(*BARE_TOOLS[driver][1].split())
+    return {name: each.report() for name, each in timings.items()}
+
+
+def measure(driver, problems):
+    say(f"storage: {driver}")
+    is_directory = driver not in BARE_TOOLS  # the names of zpools and volume groups are global
+    peers = {"lxd": Lxd, **({"incus": Incus} if is_directory and shutil.which(Incus.program) else {})}
+    with contextlib.ExitStack() as stack:
+        servers = {"troupe": start_troupe(stack, driver, BIN, problems)}
+        servers.update({name: start_peer(stack, kind, driver, servers["troupe"]) for name, kind in peers.items()})
+        if is_directory and "TROUPE_OLDER" in os.environ:
+            servers["older"] = start_troupe(stack, driver, pathlib.Path(os.environ["TROUPE_OLDER"]), problems)
+        found = run_rounds(driver, servers)
+    faster = {what: round(min(found[name][what]["median_ms"] for name in peers) / found["troupe"][what]["median_ms"], 1) for what in found["lxd"]}
+    return {**found, "faster": faster}
 
 
 def main():
     if not shutil.which("lxd"):
         report({"skipped": "Debian's package lxd is not installed"})
         return 0
-    results, problems = {}, []
-    for driver in sys.argv[1:] or ("btrfs", "dir"):
-        results[driver], left = measure(driver)
-        problems += left
+    problems = []
+    results = {driver: measure(driver, problems) for driver in sys.argv[1:] or ("btrfs", "dir")}
     report({**results, "problems": problems})
     return 1 if problems else 0
 

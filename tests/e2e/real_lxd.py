@@ -16,6 +16,8 @@ POOL_CONFIGS = {"dir": "{}", "btrfs": "{size: 2GiB}", "zfs": "{size: 2GiB, zfs.p
 class Lxd:
     """A real LXD with a state folder of its own and a pool "default"; `bridge` and `subnet` (10.1.2): with a network, too."""
 
+    program, client, init = "lxd", "lxc", ("lxd", "init")
+
     def __init__(self, home, driver="dir", bridge=None, subnet=None, launcher=()):
         self.driver, self.bridge, self.subnet, self.launcher = driver, bridge, subnet, launcher
         self.dir, self.conf, self.log = home / "lxd", home / "lxd-client", home / "lxd.log"
@@ -25,11 +27,12 @@ class Lxd:
         # Debian's hooks of liblxc for lxcfs sleep half a second in each stop: nothing of LXD's own.
         hooks = home / "lxd-hooks"
         (hooks / "common.conf.d").mkdir(parents=True)
-        self.env = {**os.environ, "LXD_LXC_TEMPLATE_CONFIG": str(hooks), "LXD_DIR": str(self.dir), "LXD_CONF": str(self.conf), "HOME": str(home)}
+        paths = {"LXC_TEMPLATE_CONFIG": hooks, "DIR": self.dir, "CONF": self.conf}
+        self.env = {**os.environ, **{f"{self.init[0].upper()}_{name}": str(path) for name, path in paths.items()}, "HOME": str(home)}
         self.start()
 
     def start(self):
-        self.process = subprocess.Popen([*self.launcher, shutil.which("lxd"), "--group", "root", "--logfile", self.log], env=self.env, stdin=subprocess.DEVNULL,
+        self.process = subprocess.Popen([*self.launcher, shutil.which(self.program), "--group", "root", "--logfile", self.log], env=self.env, stdin=subprocess.DEVNULL,
                                         stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True)
         return self
 
@@ -38,10 +41,10 @@ class Lxd:
         self.process.wait()
 
     def is_ready(self):
-        asked = run("lxd", "waitready", f"--timeout={READY_SECONDS}", env=self.env, check=False, timeout=READY_SECONDS + 30)
+        asked = run(self.program, "waitready", f"--timeout={READY_SECONDS}", env=self.env, check=False, timeout=READY_SECONDS + 30)
         if asked.returncode != 0 or self.process.poll() is not None:
             return False
-        run("lxd", "init", "--preseed", env=self.env, stdin=self.preseed())
+        run(*self.init, "--preseed", env=self.env, stdin=self.preseed())
         return True
 
     def preseed(self):
@@ -54,7 +57,7 @@ class Lxd:
         return text + f"profiles:\n- name: default\n  devices:\n    root: {{type: disk, path: /, pool: default}}\n{card}"
 
     def lxc(self, *args, **more):
-        return run("lxc", *args, env=self.env, **more)
+        return run(self.client, *args, env=self.env, **more)
 
     def delete_pool(self):
         for row in self.lxc("storage", "volume", "list", "default", "-c", "tn", "-f", "csv", check=False).stdout.splitlines():
@@ -83,3 +86,10 @@ class Lxd:
         backing = run("losetup", "-ln", "-O", "NAME,BACK-FILE", check=False).stdout.split("\n")
         for loop in [line.split()[0] for line in backing if f" {self.dir}/" in line]:
             run("losetup", "-d", loop, check=False)
+
+
+class Incus(Lxd):
+    """The same of Debian's package `incus-base`."""
+
+    program = shutil.which("incusd") or "/usr/libexec/incus/incusd"
+    client, init = "incus", ("incus", "admin", "init")
