@@ -15,6 +15,7 @@
 #include "backends/instance/lxc/lxc_requests.hpp"
 #include "backends/instance/lxc/lxcfs_link.hpp"
 #include "backends/instance/lxc/lxcfs_mounts.hpp"
+#include "backends/instance/lxc/overlay_holder.hpp"
 #include "backends/instance/lxc/proc_facts.hpp"
 #include "backends/instance/lxc/waiting_jobs.hpp"
 #include "backends/instance/lxc/zygote.hpp"
@@ -149,6 +150,8 @@ public:
     if (!found || !*found || reply->fds.size() != 2)
       return fail(fault::internal, "The lxc helper sent an invalid reply");
     protect_memory(cgroups_, plan.key);
+    overlays_.release(plan.key);
+    if (!plan.root.lower.empty()) hold_overlay(plan.key, (*found)->leader);
     return boot_result{(*found)->leader, (*found)->monitor, (*found)->monitor_start, std::move(reply->fds[0]),
                        std::move(reply->fds[1])};
   }
@@ -160,9 +163,13 @@ public:
     return ask(key, await_reboot_request(job(key, 0)));
   }
 
-  outcome<void> request_stop(const std::string&, pid_t leader) override { return ask_init(leader); }
+  outcome<void> request_stop(const std::string& key, pid_t leader) override {
+    hold_overlay(key, leader);
+    return ask_init(leader);
+  }
 
   outcome<void> kill(const std::string& key, pid_t leader) override {
+    hold_overlay(key, leader);
     auto killed = signal_process(leader, SIGKILL);
     cgroups_.thaw(key);
     return killed;
@@ -286,6 +293,7 @@ public:
 
   std::vector<pid_t> sweep(const std::string& key) override {
     waiting_->end(key);
+    overlays_.release(key);
     auto hanging = clear_away(cgroups_, key, patience);
     protect_memory(cgroups_, key);
     ::unlink(policy_file(host_, key).c_str());
@@ -299,14 +307,18 @@ private:
   static constexpr uint32_t short_job = 30, file_job = 60, start_job = 120, // seconds
       entry_job = 30;                                                       // until the command runs
   static constexpr std::chrono::seconds patience{5};                        // with processes that were killed
-  // The monitor's end takes the container's mounts down. For an overlay the kernel first writes all that anybody has
-  // left unwritten on the pool's file system, which takes minutes on a busy disk.
+  // The monitor's end takes the container's mounts down. For an overlay that `overlays_` does not hold, the kernel
+  // first syncs the pool's file system, which takes minutes on a busy disk.
   static constexpr std::chrono::minutes unmount_patience{10};
   static constexpr int freeze_wait_ms = 10000;
 
   /// Where liblxc, run by root, keeps its locks.
   std::string lock_directory() const { return "/run/lxc/lock" + place_.lxcpath; }
   std::string stage() const { return place_.lxcpath + "/.stage"; }
+  /// Also before a stop, because an earlier daemon may have started the container.
+  void hold_overlay(const std::string& key, pid_t leader) {
+    overlays_.hold(key, read_proc(leader).parent, stage() + "/merged");
+  }
   static std::vector<int> shelf_of(const lxcfs_view& shown) {
     return shown.tree > 0 ? std::vector<int>{shown.shelf->get()} : std::vector<int>{};
   }
@@ -406,6 +418,7 @@ private:
   lxcfs_link lxcfs_;
   file_sessions sessions_; // that have mounted an overlay: two mounts of one layer do not go together
   file_sessions other_sessions_;
+  overlay_holder overlays_;
   std::shared_ptr<waiting_jobs> waiting_ = std::make_shared<waiting_jobs>(); // commands return to it
 };
 
