@@ -14,8 +14,8 @@ namespace troupe {
 namespace {
 
 // Guests' disks are never scanned. The daemon enlarges thin pools itself, and an archive of each change would pile up.
-// A discard could undo the clearing of extents.
-constexpr const char* lvm_settings = "devices{scan_lvs=0 issue_discards=0} backup{archive=0} "
+// A discard could undo the clearing of extents. Notices would be printed in the middle of a report.
+constexpr const char* lvm_settings = "devices{scan_lvs=0 issue_discards=0} backup{archive=0} log{silent=1} "
                                      "activation{monitoring=0 thin_pool_autoextend_threshold=100 error_when_full=0}";
 
 // Without `disks`, all disks of the host.
@@ -35,8 +35,8 @@ std::vector<std::string> report(const char* command, const char* fields, const s
 outcome<std::vector<config_map>> rows_of(const outcome<std::string>& printed, const char* kind) try {
   if (!printed) return tl::unexpected{printed.error()};
   return nlohmann::json::parse(*printed).at("report").at(0).at(kind).get<std::vector<config_map>>();
-} catch (const nlohmann::json::exception&) {
-  return fail(fault::backend_failed, "The report of LVM cannot be parsed");
+} catch (const nlohmann::json::exception& problem) {
+  return fail(fault::backend_failed, std::string{"The report of LVM cannot be parsed: "} + problem.what());
 }
 
 uint64_t number_at(const config_map& row, std::string_view field) {
