@@ -8,6 +8,7 @@
 #include "actors/instances/instance_backup.hpp"
 #include "actors/instances/instance_saved_state.hpp"
 #include "actors/instances/instance_snapshot.hpp"
+#include "actors/instances/recorded_idmap.hpp"
 #include "actors/projects/instance_admission.hpp"
 #include "actors/records/architecture.hpp"
 #include "actors/records/members.hpp"
@@ -60,6 +61,7 @@ spec_change read_change(const instance_data& me, schema::InstanceSpec::Reader is
   for (auto& [key, value] : own)
     if (key.starts_with("volatile.") || (key == "image.vm_layout" && put.getRestore().size() == 0))
       config.try_emplace(key, value);
+  if (put.getRestore().size() > 0) record_disk_idmap(config, get(to_map(put.getConfig()), disk_idmap_key));
   out.wanted = {me.project, me.name, me.type, to_vector(profiles), std::move(config), std::move(devices), me.id()};
   return out;
 }

@@ -1,6 +1,7 @@
 #include "actors/instances/instance_copy.hpp"
 
 #include "actors/instances/instance_snapshot.hpp"
+#include "actors/instances/recorded_idmap.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/instance_records.hpp"
@@ -50,6 +51,7 @@ void read_settings(original& into, Reader from) {
   into.description = text(from.getDescription());
   into.profiles = to_vector(from.getProfiles());
   into.config = to_map(from.getConfig());
+  into.disk_idmap = get(into.config, disk_idmap_key);
   std::erase_if(into.config, [](auto& entry) { return entry.first.starts_with("volatile."); });
   into.devices = to_map(from.getDevices());
   into.notes = read_notes(from.getVolumeNotes());
@@ -139,12 +141,13 @@ outcome<refreshing> begin_refresh(const instance_data& me, const std::shared_ptr
   out.plan = instance_saga(me, head, "instance.refresh", "Refreshing instance");
   auto& commit = out.plan->commit;
   commit.conditions.push_back(unchanged(records, table::instances, me.id()));
-  commit.writes.push_back(put_record(me, changed(*spec, [](schema::InstanceSpec::Builder b) {
-                                       auto config = to_map(b.asReader().getConfig());
-                                       config["volatile.apply_template"] = "copy";
-                                       fill(b.initConfig(static_cast<unsigned>(config.size())), config);
-                                       b.setStateful(false);
-                                     })));
+  out.record = changed(*spec, [](schema::InstanceSpec::Builder b) {
+    auto config = to_map(b.asReader().getConfig());
+    config["volatile.apply_template"] = "copy";
+    fill(b.initConfig(static_cast<unsigned>(config.size())), config);
+    b.setStateful(false);
+  });
+  commit.writes.push_back(put_record(me, out.record));
   commit.events.push_back(lifecycle_event(*head, "instance", me.name, "instance-updated", me.url(), context));
   out.plan->after.push_back({"volume.replace", {{"pool", out.pool}, {"volume", me.volume()}, {"by", out.volume}}});
   return out;
@@ -165,6 +168,7 @@ outcome<std::shared_ptr<saga>> plan_refresh(const instance_data& me, const envel
       return fail(fault::invalid, "An instance can be refreshed only from an instance of the same type");
     if (from->volume == me.volume()) return fail(fault::invalid, "An instance cannot be refreshed from itself");
     auto& plan = *begun->plan;
+    plan.commit.writes.push_back(put_record(me, with_recorded_idmap(begun->record, from->disk_idmap)));
     copy_at_rest(plan, from->runs, copy_step(begun->pool, begun->volume, from->pool, from->volume, begun->size));
     bool whole = view(source.getSource()).find('/') == std::string_view::npos;
     if (whole && !source.getInstanceOnly() && !source.getContainerOnly())

@@ -12,6 +12,7 @@ namespace troupe {
 struct original {
   std::string pool, volume; // as steps name them
   std::string base_image;   // volatile.base_image
+  std::string disk_idmap;   // volatile.last_state.idmap
   schema::InstanceType type = schema::InstanceType::CONTAINER;
   bool stateful = false;                  // its volume has a machine's state
   std::vector<snapshot_record> snapshots; // that come along, oldest first
@@ -48,6 +49,7 @@ snapshot_copy copy_snapshot(const snapshot& records, const project_facts& in, co
 struct refreshing {
   std::shared_ptr<saga> plan;
   std::string pool, volume, size; // as steps name them
+  spec_record record = {};        // that the commit writes
 };
 /// `context`: of the event. forbidden, wrong_state: it runs.
 outcome<refreshing> begin_refresh(const instance_data& me, const std::shared_ptr<const header>& head,

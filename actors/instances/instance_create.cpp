@@ -7,6 +7,7 @@
 #include "actors/instances/instance_copy.hpp"
 #include "actors/instances/instance_receive.hpp"
 #include "actors/instances/instances.hpp"
+#include "actors/instances/recorded_idmap.hpp"
 #include "actors/projects/instance_admission.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/location.hpp"
@@ -146,6 +147,7 @@ config_map config_of(schema::CreateInstance::Reader post, const admitted_instanc
   if (it.type == schema::InstanceType::VIRTUAL_MACHINE && ((!from.from && !from.comes) || from_lxd))
     config.emplace("image.vm_layout", "lxd");
   if (!from.base_image.empty()) config["volatile.base_image"] = from.base_image;
+  if (from.from) record_disk_idmap(config, from.from->disk_idmap);
   config["volatile.uuid"] = from.uuid.empty() ? make_uuid_v4() : from.uuid;
   if (!from.image.fingerprint.empty()) config["volatile.apply_template"] = "create";
   if (from.from || (from.comes && !from.live)) config["volatile.apply_template"] = "copy";
@@ -230,6 +232,7 @@ outcome<std::shared_ptr<saga>> make_saga(const envelope<schema::CreateInstance>&
   if (from.comes) plan->after.push_back(settle_step(whom, pool, from.live));
   if (from.comes) plan->input = std::make_shared<const spec_record>(spec); // the sender adds its volume's notes
   auto options = TRY(initial_options(it.records, *root_disk(it.effective.devices)));
+  if (from.from) options.merge(driver_options(from.from->notes.config));
   auto volume = with_options(volume_step(it, from, whom, overrides), options);
   if (from.live)
     receive_running(*plan, whom, volume, spec);

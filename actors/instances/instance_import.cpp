@@ -3,6 +3,7 @@
 #include "actors/instances/arrivals.hpp"
 #include "actors/instances/instance_copy.hpp"
 #include "actors/instances/instances.hpp"
+#include "actors/instances/recorded_idmap.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/instance_records.hpp"
@@ -119,6 +120,7 @@ outcome<void> add_snapshots(saga& plan, const snapshot& records, const project_f
     if (auto good = judge_snapshot(records, to); !good) return good;
     if (!names.insert(name).second) return fail(fault::invalid, "The backup has two snapshots \"" + name + "\"");
     auto* found = request.found ? &request.found->snapshots[names.size() - 1] : nullptr;
+    record_disk_idmap(to.config, get(request.index->idmaps, name));
     if (found) to.config.insert(found->own.begin(), found->own.end());
     auto kept = changed(each, [&](schema::SnapshotSpec::Builder s) {
       fill(s.initConfig(static_cast<unsigned>(to.config.size())), to.config);
@@ -172,6 +174,7 @@ spec_record complete_record(saga& plan, const services& with, const snapshot& re
     if (request.found) keep_self(with, records, spec, *request.found, taken);
   });
   record = with_notes(record, notes_of(request.index->what.instance));
+  if (!request.found) record = with_recorded_idmap(record, get(request.index->idmaps, ""));
   at->value = std::string{record.bytes()};
   return record;
 }

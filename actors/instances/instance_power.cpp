@@ -7,6 +7,7 @@
 #include "actors/instances/instance_saved_state.hpp"
 #include "actors/instances/instance_status.hpp"
 #include "actors/instances/lxcfs.hpp"
+#include "actors/instances/recorded_idmap.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/projects/device_conflicts.hpp"
@@ -67,8 +68,7 @@ void boot_failed(const instance_ptr& me, const boot_request& request, error why)
   close_guest_door(me, [promise = request.promise, why] { promise.deliver(why); });
 }
 
-// It runs: a template is applied, and what was saved is of the past. `lxc copy --refresh` gives LXD the recorded ID
-// map.
+// It runs: a template is applied, what was saved is of the past, and its files may have been shifted.
 void add_record_after_boot(const instance_ptr& me, const id_range& ids, batch& to) {
   auto records = me->with.db.read();
   auto spec = own_instance(records, me->id());
@@ -76,9 +76,8 @@ void add_record_after_boot(const instance_ptr& me, const id_range& ids, batch& t
   auto config = spec->read([](auto s) { return to_map(s.getConfig()); });
   auto before = config;
   config.erase("volatile.apply_template");
-  config.erase("volatile.last_state.idmap");
-  if (auto maps = maps_of(ids, get(me->live.config, "raw.idmap")); maps && me->volumes.root.shifted_on_disk)
-    config.emplace("volatile.last_state.idmap", idmap_json(*maps));
+  auto maps = maps_of(ids, get(me->live.config, "raw.idmap"));
+  record_disk_idmap(config, maps && me->volumes.root.shifted_on_disk ? idmap_json(*maps) : "");
   if (config == before && !spec->read([](auto s) { return s.getStateful(); })) return;
   if (is_clustered(records)) // another member may take it over meanwhile
     to.conditions.push_back(unchanged(records, table::instances, me->id()));

@@ -8,8 +8,10 @@
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
+#include "actors/records/root_volumes.hpp"
 #include "actors/storage/attached_snapshots.hpp"
 #include "actors/storage/pools.hpp"
+#include "actors/storage/volume_options.hpp"
 #include "messages/far_time.hpp"
 #include "messages/time.hpp"
 #include "messages/try.hpp"
@@ -231,6 +233,8 @@ outcome<std::shared_ptr<saga>> plan_restore(const instance_data& me, const envel
   work.before = {
       {"volume.copy",
        {{"pool", pool}, {"from", volume_of(*taken)}, {"volume", copy}, {"size", size}, {"replaces", "true"}}}};
+  auto own = notes_of(*load<schema::InstanceSpec>(records, table::instances, me.id())).config;
+  work.before[0] = with_options(std::move(work.before[0]), driver_options(own));
   if (TRY(request.body.read([](auto put) { return includes_volumes(view(put.getRestoreDiskVolumesMode())); })))
     TRY(restore_attached(work, records, {me.project, me.name, *taken}));
   if (!is_down(me)) work.before.push_back(step_of(me, "instance.halt", {{"force", "true"}, {"action", "restore"}}));

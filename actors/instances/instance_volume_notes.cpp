@@ -2,6 +2,7 @@
 
 #include "actors/records/members.hpp"
 #include "actors/records/names.hpp"
+#include "actors/storage/volume_options.hpp"
 #include "messages/try.hpp"
 
 namespace troupe {
@@ -10,8 +11,9 @@ namespace {
 outcome<void> check_note(const std::string& key, std::string_view value) {
   if (key == "size")
     return fail(fault::invalid, "The size of an instance's volume is set with the option \"size\" of its root disk");
-  if (!key.starts_with("user."))
-    return fail(fault::invalid, "The volume of an instance has only user.* keys; \"" + key + "\" cannot be set");
+  if (!key.starts_with("user.") && driver_options({{key, std::string{value}}}).empty())
+    return fail(fault::invalid, "The volume of an instance has only user.* keys and those of its storage driver; \"" +
+                                    key + "\" cannot be set");
   return check_text("config", key).and_then([&] { return check_text(key, value); });
 }
 
@@ -56,6 +58,20 @@ outcome<write> noted_write(const instance_data& me, const snapshot& records, con
   return noted_record(table::snapshots, key, *taken, etag_of(root_volume_snapshot(me.type, *taken).bytes()), change);
 }
 
+// Keys that came with a copy from a pool of another driver stay without effect.
+outcome<void> apply_driver_keys(saga& plan, const instance_data& me, const snapshot& records, const std::string& pool,
+                                const write& noted) {
+  auto before = notes_of(*load<schema::InstanceSpec>(records, table::instances, me.id())).config;
+  auto after = notes_of(spec_record::from_bytes(*noted.value)).config;
+  auto added = driver_options(after);
+  std::erase_if(added, [&](auto& each) { return get(before, each.first) == each.second; });
+  TRY(check_volume_keys(records, pool, added));
+  auto step = with_option_changes({"volume.limit", {{"pool", pool}, {"volume", me.volume()}, {"keeps_size", "true"}}},
+                                  before, after);
+  if (step.args.contains("options")) plan.before.push_back(std::move(step));
+  return {};
+}
+
 } // namespace
 
 outcome<std::shared_ptr<saga>> plan_volume_notes(const instance_data& me, const change_volume_notes& change) {
@@ -66,6 +82,7 @@ outcome<std::shared_ptr<saga>> plan_volume_notes(const instance_data& me, const 
   auto plan = own ? instance_saga(me, change.head, "volume.update", "Updating storage volume")
                   : instance_saga(me, change.head, "volume.snapshot.update", "Updating storage volume snapshot");
   auto url = "/1.0/storage-pools/" + text(change->getPool()) + "/volumes/" + text(change->getType()) + "/" + me.name;
+  if (own) TRY(apply_driver_keys(*plan, me, records, text(change->getPool()), *noted));
   plan->commit.conditions.push_back(unchanged(records, noted->where, noted->key));
   plan->commit.writes.push_back(std::move(*noted));
   plan->commit.events.push_back(lifecycle_event(

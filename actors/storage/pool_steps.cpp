@@ -52,10 +52,22 @@ outcome<void> clone_volume_in(const volume_work& at, const saga_step& step) {
                       [&](auto& volume, auto& request) { return at.driver.clone_volume(from, volume, request); });
 }
 
-// With the argument "options", the step's options replace the volume's; "was_option.KEY" are those of before.
+// The step's options under the prefix `now`, and an empty value for those that are only under `before`.
+config_map option_changes(const saga_step& step, std::string_view now, std::string_view before) {
+  config_map out;
+  for (auto& [key, value] : step.args) {
+    if (key.starts_with(now)) out.insert_or_assign(key.substr(now.size()), value);
+    if (key.starts_with(before)) out.emplace(key.substr(before.size()), "");
+  }
+  return out;
+}
+
+// With the argument "options", the options "option.KEY" replace those of before, "was_option.KEY".
 outcome<void> limit_volume_in(const volume_work& at, const saga_step& step) {
-  if (step.args.contains("options")) TRY(at.driver.configure_volume(volume_in(step), volume_request_of(step).options));
-  return at.driver.limit_volume(volume_in(step), bytes_in(step, "size"));
+  if (step.args.contains("options"))
+    TRY(at.driver.configure_volume(volume_in(step), option_changes(step, "option.", "was_option.")));
+  return is_true(get(step.args, "keeps_size")) ? outcome<void>{}
+                                               : at.driver.limit_volume(volume_in(step), bytes_in(step, "size"));
 }
 
 struct volume_act {
@@ -82,11 +94,8 @@ constexpr volume_act volume_acts[] = {
 
 // A block device that has grown stays so. A volume that is gone has no limit.
 outcome<void> undo_limit(const volume_work& at, const saga_step& step) {
-  constexpr std::string_view was = "was_option.";
   auto volume = volume_in(step);
-  config_map options;
-  for (auto& [key, value] : step.args)
-    if (key.starts_with(was)) options.emplace(key.substr(was.size()), value);
+  auto options = option_changes(step, "was_option.", "option.");
   auto done = step.args.contains("options") ? at.driver.configure_volume(volume, options) : outcome<void>{};
   if (done && step.args.contains("was") && volume.kind != "virtual-machines" && volume.kind != "disks")
     done = at.driver.limit_volume(volume, bytes_in(step, "was"));

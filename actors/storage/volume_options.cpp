@@ -25,8 +25,8 @@ outcome<void> check_keys_for(std::string_view driver, const config_map& config) 
   auto rows = volume_keys_of(driver);
   auto keys = volume_keys;
   keys.keys = rows;
-  auto others = config;
-  if (!is_true(get(config, "zfs.delegate"))) others.erase("zfs.delegate");
+  auto others = config; // "false" is accepted on every driver
+  if (config.contains("zfs.delegate") && !is_true(get(config, "zfs.delegate"))) others.erase("zfs.delegate");
   return check_config(keys, others);
 }
 
@@ -98,6 +98,13 @@ outcome<config_map> initial_options(const snapshot& records, const config_map& r
 saga_step with_options(saga_step step, const config_map& options) {
   for (auto& [key, value] : options) step.args.insert_or_assign("option." + key, value);
   return step;
+}
+
+saga_step with_option_changes(saga_step step, const config_map& before, const config_map& after) {
+  if (driver_options(before) == driver_options(after)) return step;
+  step.args.emplace("options", "true");
+  for (auto& [key, value] : driver_options(before)) step.args.emplace("was_option." + key, value);
+  return with_options(std::move(step), driver_options(after));
 }
 
 volume_request volume_request_of(const saga_step& step) {

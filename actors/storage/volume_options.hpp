@@ -31,6 +31,8 @@ config_map driver_options(const config_map& config);
 /// The initial.* keys of a root disk, without that prefix, validated for its pool.
 outcome<config_map> initial_options(const snapshot& records, const config_map& root_disk);
 saga_step with_options(saga_step step, const config_map& options);
+/// Lets a step volume.limit apply the difference in the driver's keys between two configs of its volume.
+saga_step with_option_changes(saga_step step, const config_map& before, const config_map& after);
 /// The options, the size and the name of the snapshot that a step gives.
 volume_request volume_request_of(const saga_step& step);
 

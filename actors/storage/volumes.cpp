@@ -73,10 +73,7 @@ saga_step limit_step(const volume_place& where, const std::string& content, cons
                   {"volume", where.volume(content)},
                   {"size", std::string{get(after, "size")}},
                   {"was", std::string{get(before, "size")}}}};
-  if (driver_options(before) == driver_options(after)) return step;
-  step.args.emplace("options", "true");
-  for (auto& [key, value] : driver_options(before)) step.args.emplace("was_option." + key, value);
-  return with_options(std::move(step), driver_options(after));
+  return with_option_changes(std::move(step), before, after);
 }
 
 } // namespace

@@ -1,3 +1,4 @@
+#include "actors/instances/recorded_idmap.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/storage/volume_transfer.hpp"
 #include "gateway/migration/volume_receiver.hpp"
@@ -43,10 +44,13 @@ outcome<received> receive_instance(transfer_link& from, store& db, storage_drive
   std::vector<std::pair<std::string, volume_id>> snapshots;
   for (auto& each : taken) {
     snapshots.emplace_back(name_of_taken(each), volume_named(received_volume(step, snapshots.size())));
-    if (!is_true(act.arg("same"))) each = with_notes(each, notes.snapshots[name_of_taken(each)]); // else they are here
+    if (is_true(act.arg("same"))) continue; // its record is here already
+    each = with_recorded_idmap(each, receiver.idmap_of(name_of_taken(each)));
+    each = with_notes(each, notes.snapshots[name_of_taken(each)]);
   }
   TRY(receiver.receive(snapshots, progress));
-  return received{std::move(taken), std::move(offer.snapshots), std::move(notes.own), std::move(offer.machine)};
+  return received{std::move(taken), std::move(offer.snapshots), std::move(notes.own), std::move(offer.machine),
+                  receiver.idmap_of("")};
 }
 
 outcome<batch> receive_custom_volume(transfer_link& from, store& db, storage_driver& driver, const step_act& act,

@@ -74,6 +74,7 @@ struct received {
   std::vector<offered_snapshot> offers;
   volume_notes notes;
   std::string machine; // that is still on its way, as it was described
+  std::string idmap;
 };
 /// Receives the volumes of that step (actors/instances/instance_receive.hpp). The sender is not told of the success
 /// yet.

@@ -2,6 +2,7 @@
 
 #include "actors/config/volume_content.hpp"
 #include "actors/instances/instance.hpp"
+#include "actors/instances/recorded_idmap.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operation_record.hpp"
@@ -297,9 +298,10 @@ outcome<step_result> transfers::receive(const step_act& act, storage_driver& dri
   if (!came->machine.empty()) expect(act, link, std::move(came->machine));
   step_result out;
   out.more = received_snapshots(with_.db.read(), *act.head, act.step(), came->snapshots, came->offers);
-  if (auto spec = input_of<spec_record>(act); spec && !came->notes.empty()) {
-    auto key = in_project(act.arg("project"), act.arg("name"));
-    out.more.writes.push_back(put(table::instances, key, with_notes(*spec, came->notes)));
+  if (auto spec = input_of<spec_record>(act)) {
+    auto record = with_recorded_idmap(*spec, came->idmap);
+    if (act.arg("base").empty() && !came->notes.empty()) record = with_notes(record, came->notes); // not in a refresh
+    out.more.writes.push_back(put(table::instances, in_project(act.arg("project"), act.arg("name")), record));
   }
   return out;
 }

@@ -29,6 +29,8 @@ public:
   /// The snapshots that are sent, oldest first, and then the volume itself.
   outcome<void> receive(const std::vector<std::pair<std::string, volume_id>>& snapshots,
                         const transfer_progress& progress);
+  /// As offered, for a snapshot; for the volume itself if the name is empty.
+  std::string idmap_of(const std::string& snapshot) { return idmaps_[snapshot]; }
 
 private:
   outcome<void> check_offer() const;

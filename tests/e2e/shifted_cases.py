@@ -154,6 +154,21 @@ class RootCases(ShiftedPool):
         config = self.daemon.get(f"/1.0/instances/{self.launch('recorded')}")["config"]
         self.assertEqual(config["volatile.last_state.idmap"], config["volatile.idmap.current"])
 
+    def test_the_recorded_map_follows_the_volume(self):
+        name, copy = self.launch("followed"), self.daemon.name("follower")
+        self.addCleanup(self.daemon.delete, copy, check=False)
+        recorded = lambda each: self.daemon.get(f"/1.0/instances/{each}")["config"]["volatile.last_state.idmap"]
+        first = recorded(name)
+        self.daemon.lxc("snapshot", name, "one")
+        self.restart_with(name, "security.idmap.isolated=true")
+        self.stop(name)
+        self.daemon.lxc("copy", name, copy)
+        self.assertNotEqual(recorded(name), first)
+        self.assertEqual(recorded(copy), recorded(name))
+        self.daemon.lxc("restore", name, "one")
+        self.daemon.lxc("copy", name, copy, "--refresh")
+        self.assertEqual((recorded(name), recorded(copy)), (first, first))
+
     def test_protection_refuses_a_shift(self):
         name = self.launch_with_files("protected")
         self.restart_with(name, "security.protection.shift=true")
