@@ -26,6 +26,7 @@ void end_step(const pool_ptr& me, const step_promise& promise, const saga_step& 
   if (!done) note_failure(me, done.error());
   bool fills_trash = has_word("pool.vacate volume.destroy volume.replace", step.kind);
   if (fills_trash || !done) empty_trash(me);
+  checkpoint_later(me);
 }
 
 template <class Work>
@@ -89,6 +90,7 @@ void roll_back(const pool_ptr& me, const step_undo& what, const undo_promise& pr
       [me, promise](const outcome<void>& done) {
         answer(promise, done);
         empty_trash(me);
+        checkpoint_later(me);
       });
 }
 

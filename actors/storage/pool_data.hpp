@@ -25,7 +25,7 @@ struct pool_data {
   std::map<std::string, image_load> loading = {};                   // by image
   std::map<std::string, std::shared_ptr<cancel_token>> copies = {}; // from other pools, by operation
   bool emptying = false, empty_again = false;
-  bool has_stuck_trash = false;
+  bool has_stuck_trash = false, is_checkpoint_due = false;
 
   std::map<pool_trouble, std::string> troubles = {}; // as last reported
   bool was_checked = false, is_checking = false;
@@ -55,6 +55,8 @@ outcome<void> sweep_images(const store& db, const std::string& pool, storage_dri
 // ---- pool_watch.cpp
 
 void empty_trash(const pool_ptr& me);
+/// Sets a timer for the driver's checkpoint, so that the changes until then share one.
+void checkpoint_later(const pool_ptr& me);
 /// Opens the pool if it needs that, reports its troubles as warnings and events, and sets the timer for the next check.
 /// `then` gets the result of opening.
 void check_pool(const pool_ptr& me, bool opens, const std::function<void(const outcome<void>&)>& then = nullptr);

@@ -11,6 +11,7 @@ namespace {
 using pool_severity = schema::Warning::Severity;
 // The kernel reports neither the use of a thin pool nor the state of a zpool without being asked.
 constexpr std::chrono::seconds watch_interval{2}, first_pool_retry{1}, last_pool_retry{15};
+constexpr std::chrono::seconds checkpoint_delay{1};
 constexpr warning_kind stuck_trash{"Deleted storage volume is not freed", pool_severity::LOW};
 
 struct trouble_row {
@@ -98,6 +99,20 @@ void empty_trash(const pool_ptr& me) {
         me->has_stuck_trash = is_stuck || (!done && me->has_stuck_trash);
         if (std::exchange(me->empty_again, false)) empty_trash(me);
       });
+}
+
+void checkpoint_later(const pool_ptr& me) {
+  if (std::exchange(me->is_checkpoint_due, true)) return;
+  send_later(me->self, checkpoint_delay, resume{[weak = std::weak_ptr{me}] {
+               auto pool = weak.lock();
+               if (!pool) return;
+               pool->is_checkpoint_due = false;
+               on_pool_thread(
+                   pool, [driver = pool->driver] { return driver->checkpoint(); },
+                   [name = pool->name](const outcome<void>& done) {
+                     if (!done) log().warn("Pool {}: the checkpoint failed: {}", name, done.error().message);
+                   });
+             }});
 }
 
 // Images are swept only before the actor serves its first request: later, one may be in the middle of its unpacking.

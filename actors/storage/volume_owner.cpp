@@ -169,10 +169,7 @@ outcome<void> replace_volume(const volume_work& at, const volume_id& volume, con
   if (!has_record(at.db.read(), at.pool, volume)) return at.driver.destroy_volume(by);
   if (auto there = at.driver.use(by); !there) // done before
     return there.error().code == fault::not_found ? outcome<void>{} : tl::unexpected{there.error()};
-  auto rename = [&]() -> outcome<void> {
-    auto gone = at.driver.destroy_volume(of(volume, {}));
-    return gone ? at.driver.rename_volume(by, of(volume, at.operation)) : gone;
-  };
+  auto rename = [&] { return at.driver.replace_volume(of(volume, at.operation), by); };
   auto done = rename();
   bool taken = !done && done.error().code == fault::already_exists; // by a creation that will fail
   return taken ? rename() : done;
@@ -198,7 +195,7 @@ outcome<void> vacate_pool(const volume_work& at, bool for_good) {
   }
   for (auto& volume : *all)
     if (auto gone = at.driver.destroy_volume(volume); !gone) return gone;
-  return {};
+  return at.driver.purge_trash();
 }
 
 } // namespace troupe

@@ -1,6 +1,7 @@
 #include "backends/storage/pool_layout.hpp"
 
 #include "backends/host/replace_file.hpp"
+#include "backends/storage/btrfs/btrfs_subvolumes.hpp"
 #include "backends/storage/pool_config.hpp"
 #include "backends/storage/volume_labels.hpp"
 #include "runtime/base/uuid.hpp"
@@ -75,6 +76,8 @@ std::string process_mark() {
 
 // Guests cannot set it, archives do not carry it.
 constexpr const char* mark_name = "trusted.troupe.maker";
+// The UUID of the btrfs subvolume that the mark was set on. A snapshot inherits both attributes.
+constexpr const char* marked_subvolume_name = "trusted.troupe.subvolume";
 
 // Without the host's own ids there are no such attributes, and they seem to be unset.
 bool can_mark() {
@@ -86,7 +89,23 @@ bool can_mark() {
   return yes;
 }
 
+bool set_attribute(const std::string& path, const char* name, const std::string& value) {
+  int done =
+      value.empty() ? lremovexattr(path.c_str(), name) : lsetxattr(path.c_str(), name, value.data(), value.size(), 0);
+  return done == 0 || errno == ENODATA || errno == ENOTSUP;
+}
+
+std::string marked_subvolume(const std::string& volume) {
+  char uuid[NAME_MAX];
+  auto size = lgetxattr(volume.c_str(), marked_subvolume_name, uuid, sizeof uuid);
+  return {uuid, static_cast<size_t>(std::max<ssize_t>(size, 0))};
+}
+
 std::string read_mark(const std::string& volume) {
+  if (auto marked = marked_subvolume(volume); !marked.empty() && marked != subvolume_uuid(volume)) {
+    auto opened = open_directory(volume);
+    if (opened) return std::string{is_read_only(opened->get()) ? anybody : nobody}; // a read-only one takes no mark
+  }
   char maker[NAME_MAX];
   auto size = lgetxattr(volume.c_str(), mark_name, maker, sizeof maker);
   if (size >= 0) return {maker, static_cast<size_t>(size)};
@@ -251,10 +270,14 @@ std::string pool_layout::maker_of(const volume_id& id) const {
 
 outcome<void> pool_layout::mark(const std::string& volume, const std::string& maker) const {
   if (!can_mark()) return {};
-  int done = maker.empty() ? lremovexattr(volume.c_str(), mark_name)
-                           : lsetxattr(volume.c_str(), mark_name, maker.data(), maker.size(), 0);
-  if (done == 0 || errno == ENODATA || errno == ENOTSUP) return {};
+  auto subvolume = maker.empty() ? "" : subvolume_uuid(volume);
+  if (set_attribute(volume, mark_name, maker) && set_attribute(volume, marked_subvolume_name, subvolume)) return {};
   return fail_errno(errno, "Cannot mark the volume " + volume);
+}
+
+bool pool_layout::bind_mark(const std::string& volume) const {
+  if (!can_mark() || !marked_subvolume(volume).empty()) return true;
+  return set_attribute(volume, marked_subvolume_name, subvolume_uuid(volume));
 }
 
 outcome<void> pool_layout::publish(staged_volume staged, const volume_id& id) const {

@@ -53,6 +53,9 @@ public:
   std::string maker_of(const volume_id& id) const;
   /// Names the maker of what lies at `volume`; none: what was copied along with it goes.
   outcome<void> mark(const std::string& volume, const std::string& maker) const;
+  /// Makes sure that a btrfs snapshot of `volume` is not taken for its maker's, although it inherits the mark. False if
+  /// that is not possible.
+  bool bind_mark(const std::string& volume) const;
   outcome<std::vector<volume_id>> list() const;
   outcome<pool_space> space() const;
 

@@ -30,6 +30,11 @@ outcome<void> storage_driver::fill_volume(const volume_id& id, const volume_fill
   return volume->publish();
 }
 
+outcome<void> storage_driver::replace_volume(const volume_id& id, const volume_id& by) {
+  TRY(destroy_volume({id.kind, id.name}));
+  return rename_volume(by, id);
+}
+
 volume_labels storage_driver::labels() const { return volume_labels{""}; }
 
 outcome<void> storage_driver::adapt(const config_map&) { return {}; }

@@ -128,6 +128,12 @@ public:
   /// Fast: moves it to the pool's trash. `empty_trash` then does the slow part.
   virtual outcome<void> destroy_volume(const volume_id& id) = 0;
   virtual outcome<void> empty_trash() = 0;
+  /// Empties the trash before the pool is destroyed. `in_use` if a deleted volume has to stay.
+  virtual outcome<void> purge_trash() { return empty_trash(); }
+  /// Destroys the volume of that name, whoever made it, and renames `by`, whose name is never used again.
+  virtual outcome<void> replace_volume(const volume_id& id, const volume_id& by);
+  /// Writes to the pool what the driver has only logged elsewhere. Called soon after changes; none waits for it.
+  virtual outcome<void> checkpoint() { return {}; }
   /// Empty: the volume is not there. `anybody` while the pool is unavailable.
   virtual std::string maker_of(const volume_id& id) const = 0;
   /// Lends the volume: it is where the answer says until the last copy of that has gone, whatever the driver has to do
@@ -138,8 +144,13 @@ public:
   /// What the volume may hold, in bytes; 0: no limit. fault::unsupported where the driver cannot. Of what is a
   /// disk: how large it is, which every driver can, and which only grows (fault::invalid); 0: it stays.
   virtual outcome<void> limit_volume(const volume_id& id, uint64_t bytes);
-  /// Replaces the driver's volume keys. fault::invalid for a key that is fixed when the volume is created.
+  /// Sets the driver's volume keys; an empty value unsets one. fault::invalid for a key that is fixed at creation.
   virtual outcome<void> configure_volume(const volume_id&, const config_map&) { return {}; }
+  /// Prepares a volume that is in use for a container that manages it itself (zfs.delegate), and returns the name of
+  /// its dataset. Empty: the volume does not have that option.
+  virtual outcome<std::string> delegate_volume(const volume_id&) { return {}; }
+  /// `unsupported` if the volume has data that `use` does not show, and that a copy of its files would lack.
+  virtual outcome<void> check_exportable(const volume_id&) { return {}; }
   /// Makes sure that so many more bytes fit beside a VM's disk, where its files have a file system of their own.
   virtual outcome<void> reserve_files(const volume_id&, uint64_t) { return {}; }
   /// Says whose snapshot a volume is and what users call it. Drivers that use LXD's names on disk follow in

@@ -55,6 +55,7 @@ def with_files(archive, files):
     with tarfile.open(fileobj=io.BytesIO(archive)) as old, tarfile.open(fileobj=out, mode="w") as new:
         missing = files.keys() - old.getnames()
         for each in old:
+            each.pax_headers = {}  # a sparse file is written in full
             new.addfile(each, old.extractfile(each) if each.isfile() else None)
             for name in [name for name in missing if pathlib.PurePath(each.name).is_relative_to(pathlib.PurePath(name).parent)]:
                 new.addfile(tarfile.TarInfo(name))

@@ -29,5 +29,20 @@ class OnBlockDevices(DriverKillCases, DriverPowerCases, unittest.TestCase):
         super().kill_steps_of(kind)
 
 
+class OnBtrfs(DriverPowerCases, unittest.TestCase):
+    """The cuts come before the pool's checkpoint, so the next daemon replays the redo log."""
+
+    driver = "btrfs"
+    pool_config = {"size": "1GiB", "volume.size": "16MiB"}
+    test_cuts_after_starts_that_shift_ids = None
+
+    def parts(self):
+        pool = self.daemon.dir / "storage-pools" / self.pool
+        return [str(each) for each in pool.glob("*/*") if each.parent.name != ".labels"]
+
+    def has_store(self):
+        return False  # all of it is in the loop file
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -61,6 +61,10 @@ class PowerCutTest(PowerSupply, unittest.TestCase):
         self.must("POST", INSTANCES, {"name": name, "source": {"type": "image", "alias": "busybox"}, "devices": root(pool)})
         return lambda: self.assertEqual(self.file(name, "bin")[0], 200)
 
+    def create_empty(self, pool):
+        self.must("POST", INSTANCES, {"name": f"empty-{pool}", "source": {"type": "none"}, "devices": root(pool)})
+        return lambda: self.assertTrue((self.daemon.dir / f"storage-pools/{pool}/containers/empty-{pool}/rootfs").is_dir())
+
     def copy(self, pool):
         self.write(f"c-{pool}", "mark")
         self.must("POST", INSTANCES, {"name": f"d-{pool}", "source": {"type": "copy", "source": f"c-{pool}"}, "devices": root(pool)})
@@ -136,7 +140,7 @@ class PowerCutTest(PowerSupply, unittest.TestCase):
 
     def test_what_was_acknowledged_is_there(self):
         cuts = []
-        for operation in (self.create, self.copy, self.rename, self.snapshot, self.restore, self.move_to_pool, self.publish, self.back_up,
+        for operation in (self.create, self.create_empty, self.copy, self.rename, self.snapshot, self.restore, self.move_to_pool, self.publish, self.back_up,
                           self.import_backup, self.create_volume, self.copy_volume, self.rename_volume, self.restore_volume,
                           self.move_volume, self.import_iso, self.delete):
             # The dir pool comes last: a sync for the other's loop file would bring its names to the disk.

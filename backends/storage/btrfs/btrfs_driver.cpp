@@ -2,15 +2,12 @@
 
 #include "backends/host/replace_file.hpp"
 #include "backends/storage/btrfs/btrfs_format.hpp"
-#include "backends/storage/btrfs/btrfs_quota.hpp"
 #include "backends/storage/btrfs/btrfs_subvolumes.hpp"
 #include "backends/storage/mounts.hpp"
 #include "backends/storage/pool_config.hpp"
 #include "backends/storage/pool_disks.hpp"
 #include "backends/storage/pool_volumes.hpp"
-#include "backends/storage/root_disk.hpp"
 #include "backends/storage/volume_labels.hpp"
-#include "backends/storage/volume_tree.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/size.hpp"
 #include "runtime/base/uuid.hpp"
@@ -26,7 +23,12 @@
 namespace troupe {
 
 btrfs_driver::btrfs_driver(pool_place place, config_map config)
-    : place_{std::move(place)}, config_{std::move(config)}, layout_{place_.name, place_.directory} {}
+    : place_{std::move(place)}, config_{std::move(config)}, layout_{place_.name, place_.directory},
+      redo_{place_.disks + '/' + place_.name + ".redo",
+            [this] { return layout_.require_made().and_then([&] { return commit_transaction(place_.directory); }); }} {}
+
+// After an orderly shutdown the pool is complete by itself, for example for a backup of its disk.
+btrfs_driver::~btrfs_driver() { static_cast<void>(redo_.checkpoint()); }
 
 std::string btrfs_driver::loop_file() const { return loop_file_of(place_); }
 
@@ -235,6 +237,7 @@ outcome<void> btrfs_driver::destroy() {
     if (!down) return down;
   }
   if (auto unmade = unmake_file_system(); !unmade) return unmade;
+  TRY(redo_.remove());
   return remove_pool_directory(place_.directory);
 }
 
@@ -242,191 +245,15 @@ outcome<void> btrfs_driver::open() {
   std::lock_guard lock{pool_};
   if (auto made = make_pool_directory(place_.directory); !made) return made;
   if (auto up = bring_up(); !up) return up;
-  return layout_.complete();
+  TRY(layout_.complete());
+  return redo_.replay([this](auto& change) { return redo(change); });
 }
 
 outcome<void> btrfs_driver::close() {
   std::lock_guard lock{pool_};
-  return is_ours_mounted() ? unmount(place_.directory) : outcome<void>{};
-}
-
-outcome<std::vector<volume_id>> btrfs_driver::list() { return layout_.list(); }
-
-outcome<staged_volume> btrfs_driver::stage_subvolume() const {
-  auto staged = layout_.stage();
-  if (!staged) return staged;
-  if (auto made = make_subvolume(staged->path); !made) return tl::unexpected{made.error()};
-  if (chmod(staged->path.c_str(), 0700) != 0) return fail_errno(errno, "Cannot set the mode of " + staged->path);
-  return staged;
-}
-
-outcome<void> btrfs_driver::create_volume(const volume_id& id, const volume_request&) {
-  auto there = layout_.is_made(id);
-  if (!there) return tl::unexpected{there.error()};
-  if (*there) return {};
-  auto staged = stage_subvolume();
-  if (!staged) return tl::unexpected{staged.error()};
-  if (auto made = make_root(staged->path, id); !made) return made;
-  if (auto published = layout_.publish(std::move(*staged), id); !published) return published;
-  return id.kind == "images" ? outcome<void>{} : layout_.sync(id); // they are when they are sealed
-}
-
-// A snapshot of the base shares its data at once, but would bring along subvolumes that a sender cannot change.
-outcome<staged_volume> btrfs_driver::stage_from(const volume_id& base) {
-  auto from = TRY(use(base));
-  auto volume = TRY(open_directory(from.path));
-  bool is_plain = !has_nested_subvolumes(volume.get());
-  auto staged = TRY(is_plain ? layout_.stage() : stage_subvolume());
-  TRY(is_plain ? make_snapshot(volume.get(), staged.path) : copy_files(from, staged.path, nested_subvolumes::flatten));
-  return staged;
-}
-
-outcome<new_volume_ptr> btrfs_driver::begin_volume(const volume_id& id, const volume_request& request) {
-  if (TRY(layout_.is_made(id))) return nullptr;
-  auto staged = TRY(request.base ? stage_from(*request.base) : stage_subvolume());
-  return staged_directory(std::move(staged), id, [this, id](auto made) { return publish(std::move(made), id); });
-}
-
-outcome<void> btrfs_driver::publish(staged_volume staged, const volume_id& id) const {
-  if (auto published = layout_.publish(std::move(staged), id); !published) return published;
-  if (!is_snapshot_volume(id)) return layout_.sync(id);
-  // After the publishing: a read-only subvolume cannot move. This brings all that was before it to the disk.
-  auto made = open_directory(layout_.path(id));
-  if (!made) return tl::unexpected{made.error()};
-  if (!set_read_only(made->get(), true)) return fail_errno(errno, "Cannot seal the volume " + layout_.path(id));
-  return {};
-}
-
-// A snapshot is on the disk with its name when it is made: one commit of the file system, where staging takes two. What
-// an image holds is complete from the first moment, and bears no mark that could be taken for this one's.
-outcome<void> btrfs_driver::clone_image(int image, const volume_id& target) const {
-  auto path = layout_.path(target);
-  if (auto made = make_snapshot(image, path); !made) {
-    bool repeated = made.error().code == fault::already_exists && layout_.is_made(target).value_or(false);
-    return repeated ? outcome<void>{} : made;
-  }
-  auto marked = layout_.mark(path, target.maker);
-  if (!marked) static_cast<void>(layout_.discard({target.kind, target.name, std::string{nobody}}));
-  return marked;
-}
-
-outcome<void> btrfs_driver::clone_volume(const volume_id& source, const volume_id& target, const volume_request&) {
-  auto from = layout_.exists(source), to = layout_.is_made(target);
-  if (!from) return tl::unexpected{from.error()};
-  if (!to) return tl::unexpected{to.error()};
-  if (*to) return {};
-  if (!*from) return fail(fault::not_found, "The storage volume " + layout_.path(source) + " does not exist");
-  if (auto alike = check_clone(source, has_root_disk(layout_.path(source)), target); !alike) return alike;
-  if (source.kind == "images" && !is_sealed(source))
-    return fail(fault::wrong_state, "The image volume " + layout_.path(source) + " is not complete");
-  auto volume = open_directory(layout_.path(source));
-  if (!volume) return tl::unexpected{volume.error()};
-  if (source.kind == "images" && target.kind != "snapshots") return clone_image(volume->get(), target);
-  auto staged = layout_.stage();
-  if (!staged) return tl::unexpected{staged.error()};
-  if (auto made = make_snapshot(volume->get(), staged->path); !made) return made;
-  return publish(std::move(*staged), target);
-}
-
-outcome<void> btrfs_driver::seal_volume(const volume_id& id) {
-  if (auto sealable = check_sealable(layout_, id); !sealable) return sealable;
-  if (is_sealed(id)) return {};
-  if (auto synced = sync_volume(layout_.path(id), id); !synced) return synced;
-  auto volume = open_directory(layout_.path(id));
-  if (!volume) return tl::unexpected{volume.error()};
-  if (!set_read_only(volume->get(), true)) return fail_errno(errno, "Cannot seal the volume " + layout_.path(id));
-  return {};
-}
-
-bool btrfs_driver::is_sealed(const volume_id& id) {
-  if (id.kind != "images" || !layout_.check(id)) return false;
-  auto volume = open_directory(layout_.path(id));
-  return volume && is_subvolume(volume->get()) && is_read_only(volume->get());
-}
-
-outcome<void> btrfs_driver::rename_volume(const volume_id& from, const volume_id& to) {
-  auto renamed = layout_.rename(from, to);
-  return renamed ? layout_.sync(to) : renamed;
-}
-
-outcome<void> btrfs_driver::destroy_volume(const volume_id& id) {
-  auto there = layout_.exists(id);
-  if (!there) return tl::unexpected{there.error()};
-  if (!*there) return {};
-  // A read-only subvolume cannot move to another directory. Unsealed it is incomplete, should we die here.
-  bool sealed = id.kind == "images" || is_snapshot_volume(id);
-  auto volume = sealed ? open_directory(layout_.path(id)) : unique_fd{};
-  if (sealed && volume && !set_read_only(volume->get(), false))
-    return fail_errno(errno, "Cannot unseal the volume " + layout_.path(id));
-  auto gone = layout_.discard(id);
-  if (!gone) return tl::unexpected{gone.error()};
-  return gone->empty() ? outcome<void>{} : layout_.sync(id);
-}
-
-outcome<void> btrfs_driver::empty_trash() {
-  if (auto made = layout_.require_made(); !made) return made;
-  return empty_pool_trash(layout_);
-}
-
-std::string btrfs_driver::maker_of(const volume_id& id) const { return layout_.maker_of(id); }
-
-namespace {
-
-// In the pool's .incomplete, so that the pool sweeps it should we die first.
-struct sealed_copy {
-  staged_volume place;
-
-  explicit sealed_copy(staged_volume at) : place{std::move(at)} {}
-  ~sealed_copy() {
-    auto slash = place.path.rfind('/');
-    auto above = open_directory(place.path.substr(0, slash)), copy = open_directory(place.path);
-    if (!above || !copy) return;
-    set_read_only(copy->get(), false);
-    delete_subvolume(above->get(), place.path.c_str() + slash + 1, copy->get());
-  }
-};
-
-} // namespace
-
-outcome<root_mount> btrfs_driver::use(const volume_id& id) { return lend_directory(layout_, id); }
-
-outcome<root_mount> btrfs_driver::use_copy(const volume_id& id) {
-  auto lent = use(id);
-  if (!lent) return lent;
-  auto source = open_directory(lent->path);
-  auto staged = layout_.stage();
-  if (!source) return tl::unexpected{source.error()};
-  if (!staged) return tl::unexpected{staged.error()};
-  auto copy = std::make_shared<sealed_copy>(std::move(*staged));
-  auto& path = copy->place.path;
-  if (auto made = make_snapshot(source->get(), path); !made) return tl::unexpected{made.error()};
-  auto made = open_directory(path);
-  if (!made) return tl::unexpected{made.error()};
-  if (!set_read_only(made->get(), true)) return fail_errno(errno, "Cannot seal " + path);
-  root_mount out;
-  out.path = out.folder = path;
-  if (!lent->disk.empty()) out.disk = path + '/' + root_disk_name;
-  out.loan = std::move(copy);
-  return out;
-}
-
-outcome<void> btrfs_driver::limit_volume(const volume_id& id, uint64_t bytes) {
-  if (auto good = layout_.check(id); !good) return good;
-  if (auto volume = layout_.path(id); is_disk(id, volume)) return grow_disk(id, volume, bytes);
-  auto volume = open_directory(layout_.path(id));
-  if (!volume) return tl::unexpected{volume.error()};
-  return limit_subvolume(volume->get(), bytes).and_then([&] { return sync_limit(volume->get(), id); });
-}
-
-std::optional<uint64_t> btrfs_driver::quick_usage(const volume_id& id) {
-  if (!layout_.check(id)) return std::nullopt;
-  auto volume = open_directory(layout_.path(id));
-  return volume ? subvolume_usage(volume->get()) : std::nullopt;
-}
-
-outcome<uint64_t> btrfs_driver::usage(const volume_id& id) {
-  if (auto known = quick_usage(id)) return *known;
-  return volume_usage(layout_, id);
+  if (!is_ours_mounted()) return {};
+  TRY(redo_.checkpoint());
+  return unmount(place_.directory);
 }
 
 outcome<pool_space> btrfs_driver::space() { return layout_.space(); }

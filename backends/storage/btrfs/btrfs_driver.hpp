@@ -1,6 +1,7 @@
 #pragma once
 
 #include "backends/storage/btrfs/btrfs_streams.hpp"
+#include "backends/storage/btrfs/redo_log.hpp"
 #include "backends/storage/pool_layout.hpp"
 #include "backends/storage/storage_driver.hpp"
 
@@ -12,10 +13,12 @@ inline constexpr storage_traits btrfs_traits{.name = "btrfs", .snapshots = true,
 
 /// Subvolumes in a btrfs: of a loop file that we make, of a block device that we format, or in an existing directory on
 /// a btrfs. A sealed image is a read-only subvolume, a clone is a snapshot. A file system that we made is known again
-/// by its UUID (volatile.fs_uuid).
+/// by its UUID (volatile.fs_uuid). The pool's calls are in btrfs_driver.cpp, those of volumes in btrfs_volumes.cpp.
 class btrfs_driver final : public storage_driver {
 public:
   btrfs_driver(pool_place place, config_map config);
+  btrfs_driver(const btrfs_driver&) = delete;
+  ~btrfs_driver() override;
   storage_traits traits() const noexcept override { return btrfs_traits; }
   outcome<config_map> complete(config_map config) override;
   outcome<config_map> recognise(config_map config) override;
@@ -34,7 +37,9 @@ public:
   bool is_sealed(const volume_id& id) override;
   outcome<void> rename_volume(const volume_id& from, const volume_id& to) override;
   outcome<void> destroy_volume(const volume_id& id) override;
+  outcome<void> replace_volume(const volume_id& id, const volume_id& by) override;
   outcome<void> empty_trash() override;
+  outcome<void> checkpoint() override;
   std::string maker_of(const volume_id& id) const override;
   outcome<root_mount> use(const volume_id& id) override;
   outcome<root_mount> use_copy(const volume_id& id) override;
@@ -66,11 +71,17 @@ private:
   outcome<staged_volume> stage_subvolume() const;
   outcome<staged_volume> stage_from(const volume_id& base);
   outcome<void> publish(staged_volume staged, const volume_id& id) const;
-  outcome<void> clone_image(int image, const volume_id& target) const;
+  outcome<bool> clone_in_place(int source, const volume_id& target) const;
+  outcome<void> add_empty(const volume_id& id) const;
+  outcome<void> discard(const volume_id& id) const;
+  outcome<void> swap_in(const volume_id& id, const volume_id& by) const;
+  outcome<void> redo(const redo_log::entry& change) const;
+  outcome<void> prepare_to_free(const volume_id& id);
 
   const pool_place place_;
   config_map config_;
   const pool_layout layout_;
+  redo_log redo_;
   btrfs_streams streams_{*this};
   std::mutex pool_; // create, open, close, destroy, adapt, grow
 };

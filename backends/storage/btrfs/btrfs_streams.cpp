@@ -4,10 +4,8 @@
 #include "backends/storage/pool_layout.hpp"
 #include "backends/storage/run_program.hpp"
 
-#include <btrfsutil.h>
 #include <cerrno>
 #include <csignal>
-#include <cstdio>
 #include <sys/mman.h>
 #include <sys/wait.h>
 
@@ -65,18 +63,9 @@ outcome<std::unique_ptr<outgoing_stream>> btrfs_streams::send(const stream_reque
 }
 
 outcome<std::string> btrfs_streams::id_of(const root_mount& volume) {
-  struct btrfs_util_subvolume_info info {};
-  auto code = btrfs_util_subvolume_info(volume.path.c_str(), 0, &info);
-  if (code != BTRFS_UTIL_OK)
-    return fail(fault::backend_failed, "Cannot stat " + volume.path + ": " + btrfs_util_strerror(code));
-  std::string out;
-  for (size_t i = 0; i < sizeof info.uuid; ++i) {
-    char digits[3];
-    std::snprintf(digits, sizeof digits, "%02x", static_cast<unsigned>(info.uuid[i]));
-    if (i == 4 || i == 6 || i == 8 || i == 10) out += '-';
-    out += digits;
-  }
-  return out;
+  auto uuid = subvolume_uuid(volume.path);
+  if (uuid.empty()) return fail(fault::backend_failed, volume.path + " is not a btrfs subvolume");
+  return uuid;
 }
 
 } // namespace troupe

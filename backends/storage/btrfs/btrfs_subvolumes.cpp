@@ -1,6 +1,7 @@
 #include "backends/storage/btrfs/btrfs_subvolumes.hpp"
 
 #include "backends/storage/tree.hpp"
+#include "messages/try.hpp"
 #include "messages/unique_fd.hpp"
 
 #include <btrfsutil.h>
@@ -10,6 +11,7 @@
 #include <linux/btrfs_tree.h>
 #include <linux/magic.h>
 #include <memory>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <vector>
@@ -97,17 +99,42 @@ outcome<void> make_subvolume(int parent, const char* name) {
                                : failed(code, errno, std::string{"Cannot create the nested subvolume "} + name);
 }
 
-outcome<void> make_snapshot(int source, const std::string& target) {
+outcome<void> make_flat_snapshot(int source, const std::string& target, bool read_only) {
   errno = 0;
-  auto code = btrfs_util_create_snapshot_fd(source, target.c_str(), 0, nullptr, nullptr);
-  if (code != BTRFS_UTIL_OK) return failed(code, errno, "Cannot create the snapshot " + target);
+  auto code = btrfs_util_create_snapshot_fd(source, target.c_str(),
+                                            read_only ? BTRFS_UTIL_CREATE_SNAPSHOT_READ_ONLY : 0, nullptr, nullptr);
+  return code == BTRFS_UTIL_OK ? outcome<void>{} : failed(code, errno, "Cannot create the snapshot " + target);
+}
+
+std::string subvolume_uuid(const std::string& path) {
+  unique_fd volume{open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
+  btrfs_ioctl_get_subvol_info_args info{};
+  if (!volume || !is_subvolume(volume.get()) || ioctl(volume.get(), BTRFS_IOC_GET_SUBVOL_INFO, &info) != 0) return {};
+  std::string out;
+  for (size_t i = 0; i < sizeof info.uuid; ++i) {
+    if (i == 4 || i == 6 || i == 8 || i == 10) out += '-';
+    for (int digit : {info.uuid[i] >> 4, info.uuid[i] & 15}) out += "0123456789abcdef"[digit];
+  }
+  return out;
+}
+
+outcome<void> commit_transaction(const std::string& path) {
+  uint64_t transaction = 0;
+  errno = 0;
+  auto code = btrfs_util_start_sync(path.c_str(), &transaction);
+  if (code == BTRFS_UTIL_OK) code = btrfs_util_wait_sync(path.c_str(), transaction);
+  return code == BTRFS_UTIL_OK ? outcome<void>{} : failed(code, errno, "Cannot sync " + path);
+}
+
+outcome<void> make_snapshot(int source, const std::string& target) {
+  TRY(make_flat_snapshot(source, target, false));
   if (!has_nested_subvolumes(source)) return {};
   unique_fd made{open(target.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
   auto all = nested(source, 0);
   if (!made || !all) return fail(fault::backend_failed, "Cannot list the subvolumes nested in the source of " + target);
   for (std::vector<std::string> sealed;;) {
     char* path = nullptr;
-    code = btrfs_util_subvolume_iterator_next(all.get(), &path, nullptr);
+    auto code = btrfs_util_subvolume_iterator_next(all.get(), &path, nullptr);
     if (code == BTRFS_UTIL_ERROR_STOP_ITERATION) return seal(made.get(), sealed);
     if (code == BTRFS_UTIL_ERROR_INO_LOOKUP_FAILED && errno == ENAMETOOLONG) return path_too_long();
     if (code != BTRFS_UTIL_OK) return failed(code, 0, "Cannot list the subvolumes nested in the source of " + target);

@@ -17,6 +17,12 @@ outcome<void> make_subvolume(int parent, const char* name);
 /// A writable snapshot in one step: `target` is complete or is not there. `already_exists` if something is.
 /// Nested subvolumes come along too, step by step then: give a place nobody looks at.
 outcome<void> make_snapshot(int source, const std::string& target);
+/// The same without nested subvolumes, in one transaction that is on the disk when this returns.
+outcome<void> make_flat_snapshot(int source, const std::string& target, bool read_only);
+/// Of the subvolume at `path`; never that of another one. Empty if there is none.
+std::string subvolume_uuid(const std::string& path);
+/// Writes the running transaction to the disk, without the file data that is still cached.
+outcome<void> commit_transaction(const std::string& path);
 /// Also true if the subvolumes cannot be listed.
 bool has_nested_subvolumes(int subvolume) noexcept;
 
