@@ -16,6 +16,7 @@
 #include "messages/far_time.hpp"
 #include "messages/may_read.hpp"
 #include "messages/time.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <algorithm>
@@ -115,6 +116,7 @@ outcome<image_facts> pack_image(services& with, const publish_image& request, co
                                 cancel_token* stop) {
   auto driver = driver_of_pool(with, from.pool);
   if (!driver) return tl::unexpected{driver.error()};
+  TRY((*driver)->check_exportable(volume_named(from.volume)));
   auto root = (*driver)->use(volume_named(from.volume));
   if (!root) return tl::unexpected{root.error()};
   auto yaml = metadata_of(*root, request, from.architecture);

@@ -1,5 +1,6 @@
 #include "actors/config/cloud_seed.hpp"
 #include "actors/devices/host_device.hpp"
+#include "actors/instances/delegated_volumes.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/instances/nesting_root.hpp"
 #include "actors/instances/volume_ids.hpp"
@@ -164,6 +165,7 @@ outcome<planned_boot> make_boot_plan(services& with, const spec_record& spec, ro
       return fail_errno(errno, "Cannot create the log directory");
     for (auto& [name, device] : effective.devices)
       TRY(device_type_of(device).add_to({with, boot, effective, name}, plan));
+    if (!vm) TRY(delegate_volumes(with, s, effective.devices, plan));
     // A disk is mounted after the disk that contains its path.
     std::sort(plan.mounts.begin(), plan.mounts.end(), [](auto& a, auto& b) { return a.path < b.path; });
     if (vm) {

@@ -202,6 +202,9 @@ bool differ_by_rule(const expansion& before, const expansion& after) {
 outcome<void> check_snapshots_allowed(const project_facts& in) {
   return check_allowed(in, "restricted.snapshots", "snapshots");
 }
+outcome<void> check_delegation_allowed(const project_facts& in) {
+  return check_allowed(in, "restricted.containers.lowlevel", "zfs.delegate (restricted.containers.lowlevel)");
+}
 outcome<void> check_backups_allowed(const project_facts& in) {
   return check_allowed(in, "restricted.backups", "backups");
 }

@@ -31,5 +31,6 @@ bool differ_by_rule(const expansion& before, const expansion& after);
 /// fault::forbidden: the project is restricted and allows none, of whatever.
 outcome<void> check_snapshots_allowed(const project_facts& in);
 outcome<void> check_backups_allowed(const project_facts& in);
+outcome<void> check_delegation_allowed(const project_facts& in);
 
 } // namespace troupe

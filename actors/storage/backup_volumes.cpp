@@ -101,7 +101,10 @@ outcome<description_text> unpack_streams_of(const services& with, const volume_w
 outcome<std::vector<archive_part>> pack_trees(storage_driver& driver, backup_kind kind,
                                               const std::vector<backup_volume>& volumes) {
   std::vector<archive_part> out;
-  for (auto& each : volumes) TRY(add_volume(out, driver, kind, each.snapshot, each.id.kind + '/' + each.id.name));
+  for (auto& each : volumes) {
+    TRY(driver.check_exportable(each.id));
+    TRY(add_volume(out, driver, kind, each.snapshot, each.id.kind + '/' + each.id.name));
+  }
   return out;
 }
 
@@ -121,6 +124,7 @@ outcome<std::vector<archive_part>> pack_streams(const services& with, storage_dr
   std::vector<root_mount> roots;
   auto list = nlohmann::json::array();
   for (auto& each : volumes) {
+    TRY(driver.check_exportable(each.id));
     roots.push_back(TRY(layout_of(kind).is_instance ? driver.use(each.id) : driver.use_copy(each.id)));
     auto whole = streams.check(roots.back(), roots.size() > 1 ? &roots[roots.size() - 2] : nullptr);
     if (!whole) return fail(whole.error().code, whole.error().message + "; export it without --optimized-storage");

@@ -115,8 +115,9 @@ struct boot_plan {
   std::vector<node_plan> nodes;
   std::vector<disk_limit> disk_limits;
   std::vector<boot_file> files;
-  std::string log_dir;   // lxc.log, console.log; exists
-  std::string guest_dir; // shown read-only as /dev/lxd; empty: there is none
+  std::vector<std::string> datasets; // of ZFS, which a container may manage itself
+  std::string log_dir;               // lxc.log, console.log; exists
+  std::string guest_dir;             // shown read-only as /dev/lxd; empty: there is none
   // Of virtual machines only; their mounts are folders that are shown inside by `ids`, and mounted by the agent:
   std::string uuid;               // of the machine, as its firmware tells it
   std::vector<drive_plan> drives; // the root disk is one of them

@@ -71,6 +71,7 @@ outcome<void> pass_on_idmap(const root_mount& from, const new_volume& into, cons
 
 outcome<void> copy_between(storage_driver& from, const volume_id& source, storage_driver& to, const volume_id& target,
                            volume_request request, const cancel_token* stop) {
+  TRY(from.check_exportable(source));
   auto root = TRY(from.use(source));
   request.is_vm = !root.disk.empty();
   if (request.size == 0 && !request.is_vm && to.traits().mounts) request.content = TRY(from.usage(source));

@@ -48,6 +48,8 @@ outcome<std::string> idmap_of(const outgoing& what, const volume_id& id) {
 }
 
 outcome<transfer_header> offer_of(const outgoing& what, bool has_streams) {
+  TRY(what.driver->check_exportable(what.volume));
+  for (auto& [offer, volume] : what.snapshots) TRY(what.driver->check_exportable(volume));
   transfer_header out;
   if (has_streams) out.streams = what.driver->traits().streams;
   out.compressed_streams = true;

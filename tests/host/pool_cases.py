@@ -203,6 +203,16 @@ class ZfsPools(PoolCases, DaemonTest):
         self.must("PATCH", f"{VOLUMES}/{volume}", {"config": {"zfs.use_refquota": "false", "zfs.reserve_space": "false"}})
         self.assertEqual(values(), ["16K", "32M", "none", "none"])
 
+    def test_the_keys_of_an_instances_volume_can_be_changed(self):
+        name = self.create(root={"size": "64MiB", "initial.zfs.blocksize": "16KiB"})
+        self.snapshot(name, "one")
+        values = lambda: run("zfs", "list", "-H", "-o", "recordsize,quota,refquota", f"default/containers/{name}", check=False).stdout.split()
+        self.must("PATCH", f"{POOL}/volumes/container/{name}", {"config": {"zfs.use_refquota": "true"}})
+        eventually(lambda: values() == ["16K", "none", "64M"], "the new limit")
+        self.assertIn("cannot be changed", self.refusal("PATCH", f"{POOL}/volumes/container/{name}", {"config": {"zfs.block_mode": "true"}}))
+        self.must("PUT", f"{POOL}/volumes/container/{name}", {"config": {}})
+        self.assertEqual(values(), ["16K", "64M", "none"])
+
 
 class LvmPools(PoolCases, DaemonTest):
     driver = "lvm"
@@ -243,8 +253,10 @@ class LvmPools(PoolCases, DaemonTest):
         self.must("DELETE", disk)
         eventually(lambda: not any(name.startswith("custom_") for name in self.stored("thick")), "a hidden origin")
         self.assertIn("foreign snapshots", self.refusal("DELETE", pool))
+        self.assertEqual(self.daemon.get(pool)["status"], "Created")
         run("lvremove", "-y", "thick/theirs")
-        eventually(lambda: self.daemon.outcome("DELETE", pool)[0] == 404 and self.stored("thick") is None, "the end of the pool")
+        self.must("DELETE", pool)
+        self.assertIsNone(self.stored("thick"))
 
     def test_a_thin_pool_fills_up_and_grows(self):
         pool = self.new_pool("thin", **{"size": "256MiB", "volume.size": "128MiB"})

@@ -33,6 +33,9 @@ class StableHost(ZfsCases, WithZfs):
     def test_shifted_ids(self):
         self.run_cases(storage_cases="ShiftedOnZfs")
 
+    def test_delegation(self):
+        self.run_cases(delegation_cases="WithoutDelegation")
+
     def test_dir_in_a_loop_file(self):
         self.run_cases(storage_cases="OnDirInLoopFile")
 
@@ -43,6 +46,9 @@ class StableHost(ZfsCases, WithZfs):
 
 class BackportsHost(ZfsCases, WithZfs):
     variant = "zfs-backports"
+
+    def test_delegation(self):
+        self.run_cases(delegation_cases="Delegation")
 
 
 if __name__ == "__main__":

@@ -170,6 +170,19 @@ void add_passed_keys(settings& out, const boot_plan& plan) {
   }
 }
 
+// Hooks, because each reboot from inside creates a new user namespace. ZFS keeps a namespace until it is released.
+// liblxc runs them in a shell without a PATH, and names the namespaces in the arguments of a stop hook.
+void add_datasets(settings& out, const boot_plan& plan) {
+  constexpr std::string_view shell = "/bin/sh -c 'PATH=/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/sbin; ";
+  for (auto& dataset : plan.datasets) {
+    auto add = [&](const char* hook, const char* script) {
+      out.emplace_back(hook, std::string{shell} + script + "' '" + dataset + "'");
+    };
+    add("lxc.hook.start-host", R"(zfs zone "/proc/$LXC_PID/ns/user" "$0")");
+    add("lxc.hook.stop", R"(for ns; do case $ns in user:*) zfs unzone "${ns#user:}" "$0";; esac; done)");
+  }
+}
+
 outcome<void> add_raw(settings& out, std::string_view lines) {
   for (auto line : split(lines, '\n')) {
     line = trimmed(line);
@@ -345,6 +358,7 @@ outcome<settings> make_settings(const boot_plan& plan, const id_maps& maps, cons
   add_nics(out, plan);
   TRY(add_limits(out, plan, host));
   add_passed_keys(out, plan);
+  add_datasets(out, plan);
   TRY(add_raw(out, get(plan.config, "raw.lxc")));
   return out;
 }

@@ -22,7 +22,8 @@ struct managed_volume : std::enable_shared_from_this<managed_volume> {
 
   // Guarded by `attaching`.
   std::mutex attaching;
-  std::atomic<size_t> users = 0; // rises only under the lock
+  std::atomic<size_t> users = 0;          // rises only under the lock
+  std::atomic<bool> is_delegated = false; // containers know its parts by name until it is detached
   std::optional<root_mount> attached;
   std::optional<attached_part> files, disk;
   std::string link; // KIND/NAME in the pool's directory, which leads to its mount point

@@ -162,10 +162,7 @@ outcome<void> managed_driver::destroy() {
     if (!volumes.empty())
       return fail(fault::in_use, "The storage pool " + pool_->place.name + " still holds " + volumes.front().kind +
                                      '/' + volumes.front().name);
-    TRY(tidy_pool(*pool_, false));
-    if (!pool_->index.all().empty())
-      return fail(fault::in_use, "The storage pool " + pool_->place.name +
-                                     " has deleted volumes that are still in use, or that have foreign snapshots");
+    TRY(purge_trash());
   }
   std::scoped_lock lock{changing_, pool_->tidying};
   TRY(take_down());
@@ -195,6 +192,13 @@ pool_health managed_driver::check() {
 }
 
 volume_labels managed_driver::labels() const { return volume_labels{pool_->index.stored().labels()}; }
+
+outcome<void> managed_driver::purge_trash() {
+  TRY(tidy_pool(*pool_, false));
+  if (pool_->index.all().empty()) return {};
+  return fail(fault::in_use, "The storage pool " + pool_->place.name +
+                                 " has deleted volumes that are still in use, or that have foreign snapshots");
+}
 
 outcome<void> managed_driver::empty_trash() {
   auto done = tidy_pool(*pool_, static_cast<bool>(pool_->place.aside));

@@ -36,11 +36,14 @@ public:
   outcome<void> rename_volume(const volume_id& from, const volume_id& to) override;
   outcome<void> destroy_volume(const volume_id& id) override;
   outcome<void> empty_trash() override;
+  outcome<void> purge_trash() override;
   std::string maker_of(const volume_id& id) const override;
   outcome<root_mount> use(const volume_id& id) override;
   outcome<root_mount> use_copy(const volume_id& id) override;
   outcome<void> limit_volume(const volume_id& id, uint64_t bytes) override;
   outcome<void> configure_volume(const volume_id& id, const config_map& options) override;
+  outcome<std::string> delegate_volume(const volume_id& id) override;
+  outcome<void> check_exportable(const volume_id& id) override;
   outcome<void> reserve_files(const volume_id& id, uint64_t bytes) override;
   void title_snapshot(const volume_id& id, const volume_id& owner, const std::string& name) override;
   outcome<uint64_t> usage(const volume_id& id) override;

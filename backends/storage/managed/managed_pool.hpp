@@ -56,6 +56,8 @@ config_map options_with_defaults(const managed_pool& pool, const config_map& own
 outcome<new_volume_ptr> begin_managed(const managed_pool_ptr& pool, const volume_id& id, const volume_request& request);
 outcome<void> clone_managed(const managed_pool_ptr& pool, const held_volume& source, const volume_id& target,
                             const volume_request& request);
+/// `unsupported` if a copy of the volume's files would lack the datasets that a container has created below it.
+outcome<void> check_childless(managed_pool& pool, const volume_entry& entry);
 /// A hidden snapshot of the volume as it is now, which is deleted when it is no longer held.
 outcome<held_volume> temporary_snapshot(const managed_pool_ptr& pool, const held_volume& source);
 /// Makes an image or a snapshot that has been filled unchangeable.

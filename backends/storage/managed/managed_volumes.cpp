@@ -169,6 +169,8 @@ outcome<void> managed_driver::configure_volume(const volume_id& id, const config
   auto entry = pool_->index.entry_of(volume);
   bool is_block = !entry.disk.empty() || !entry.file_system.empty();
   auto wanted = options;
+  wanted.insert(entry.options.begin(), entry.options.end());
+  std::erase_if(wanted, [](auto& each) { return each.second.empty(); });
   for (std::string key : {"block.filesystem", "zfs.block_mode", "zfs.blocksize", "lvm.stripes", "lvm.stripes.size"}) {
     if (key == "zfs.blocksize" && !is_block) continue;
     if (wanted.contains(key) && wanted[key] != get(entry.options, key))
@@ -180,6 +182,22 @@ outcome<void> managed_driver::configure_volume(const volume_id& id, const config
   auto bytes = is_block ? TRY(pool_->store->size_of(handle)) : entry.size;
   TRY(pool_->store->resize({.handle = handle, .is_block = is_block, .bytes = bytes, .options = wanted}));
   return pool_->index.update(volume, [&](volume_entry& now) { now.options = wanted; });
+}
+
+// The dataset first gets its final name, which programs in the container may store.
+outcome<std::string> managed_driver::delegate_volume(const volume_id& id) {
+  auto volume = TRY(pool_->index.require(id));
+  auto entry = pool_->index.entry_of(volume);
+  if (!is_true(get(entry.options, "zfs.delegate"))) return {};
+  static_cast<void>(tidy_pool(*pool_, true)); // the pool reports volumes that cannot be removed
+  std::lock_guard no_renames{pool_->tidying};
+  volume->is_delegated = true;
+  return pool_->store->delegate(
+      {.handle = entry.files, .is_block = !entry.file_system.empty(), .options = entry.options});
+}
+
+outcome<void> managed_driver::check_exportable(const volume_id& id) {
+  return check_childless(*pool_, pool_->index.entry_of(TRY(pool_->index.require(id))));
 }
 
 outcome<void> managed_driver::reserve_files(const volume_id& id, uint64_t bytes) {

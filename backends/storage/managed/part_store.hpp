@@ -96,6 +96,10 @@ public:
   virtual outcome<bool> rename(const std::string& handle, const part_name& name) = 0;
   /// False: other parts depend on it, and it is hidden until they are gone. `in_use`: something has it open.
   virtual outcome<bool> remove(const std::string& handle) = 0;
+  /// Prepares a file system for a container that manages it, and returns its name.
+  virtual outcome<std::string> delegate(const part_request&) { return std::string{}; }
+  /// Whether a container has created file systems below it, which its mount does not show.
+  virtual outcome<bool> has_children(const std::string&) { return false; }
   /// Removes what `detach` could not.
   virtual void tidy() {}
   virtual std::unique_ptr<volume_streams> make_streams(const std::shared_ptr<managed_pool>& pool);

@@ -196,6 +196,7 @@ outcome<staged_ptr> begin_copy(const managed_pool_ptr& pool, const held_volume& 
                                volume_request request) {
   auto from = pool->index.entry_of(source);
   bool is_image = pool->index.id_of(source).kind == "images";
+  TRY(check_childless(*pool, from));
   request.is_vm = !from.disk.empty();
   request.is_iso = from.is_iso;
   if (request.size == 0 && !is_image && !from.file_system.empty()) request.size = from.size;
@@ -261,6 +262,13 @@ config_map options_with_defaults(const managed_pool& pool, const config_map& own
   return out;
 }
 
+outcome<void> check_childless(managed_pool& pool, const volume_entry& entry) {
+  if (entry.files.empty() || !TRY(pool.store->has_children(entry.files))) return {};
+  return fail(fault::unsupported,
+              "The volume or one of its snapshots has datasets below it (zfs.delegate), which can only be copied "
+              "within their storage pool");
+}
+
 outcome<held_volume> temporary_snapshot(const managed_pool_ptr& pool, const held_volume& source) {
   auto entry = entry_like(pool->index.entry_of(source));
   entry.is_frozen = true;
@@ -311,7 +319,7 @@ outcome<void> clone_managed(const managed_pool_ptr& pool, const held_volume& sou
   else
     request.options.insert(from.options.begin(), from.options.end());
   auto clone_copy = std::string{get(pool->config(), "zfs.clone_copy", "true")};
-  bool must_copy = !is_image && !request.replaces && !is_true(clone_copy);
+  bool must_copy = !is_image && !request.replaces && !is_true(clone_copy) && check_childless(*pool, from);
   if (is_snapshot_volume(target) && (!from.is_frozen || (pool->store->abilities().clones && !must_copy)))
     return take_snapshot(pool, source, target, request);
   if (must_copy || !can_clone(*pool, from, request)) return TRY(begin_copy(pool, source, target, request))->publish();

@@ -87,6 +87,7 @@ void detach_volume(managed_pool& pool, managed_volume& volume) {
     static_cast<void>(flush_volume(volume)); // an unmount reports no error either
   if (auto was = std::exchange(volume.attached, std::nullopt); was && !was->path.empty()) free_mount_point(was->path);
   set_link(pool, volume, {});
+  volume.is_delegated = false;
   for (auto* part : {&volume.files, &volume.disk})
     if (auto attached = std::exchange(*part, std::nullopt)) {
       attached->name_lock.reset();

@@ -55,7 +55,7 @@ outcome<bool> rename_parts(managed_pool& pool, const volume_entry& entry, part_n
 outcome<bool> name_parts(managed_pool& pool) {
   outcome<bool> out = false;
   for (auto& [volume, name] : pool.index.take_misnamed()) {
-    auto named = rename_parts(pool, pool.index.entry_of(volume), name);
+    auto named = volume->is_delegated ? false : rename_parts(pool, pool.index.entry_of(volume), name);
     if (!named.value_or(false)) pool.index.postpone_name(volume);
     if (out) out = named.map([&](bool now) { return now || *out; });
   }

@@ -71,7 +71,8 @@ int perform(const json& request, int stream, nvlist** result) {
                 properties.get(), nullptr, 0u);
   if (what == "clone") return call("lzc_clone", name.c_str(), base, properties.get());
   if (what == "snapshot") return call("lzc_snapshot", names.get(), properties.get(), result);
-  if (what == "destroy_snapshots") return call("lzc_destroy_snaps", names.get(), 0, result);
+  if (what == "destroy_snapshots")
+    return call("lzc_destroy_snaps", names.get(), request.value("defer", false) ? 1 : 0, result);
   if (what == "destroy") return call("lzc_destroy", name.c_str());
   if (what == "rename") return call("lzc_rename", name.c_str(), base);
   if (what == "promote") return call("lzc_promote", name.c_str(), nullptr, 0);

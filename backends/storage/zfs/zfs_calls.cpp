@@ -39,6 +39,17 @@ else
 end
 return out)";
 
+constexpr const char* descendants_program = R"(
+local arguments, out = ..., {}
+local queue = {arguments.dataset}
+while #queue > 0 do
+  for child in zfs.list.children(table.remove(queue)) do
+    table.insert(queue, child)
+    if zfs.exists(child .. arguments.suffix) then out[child .. arguments.suffix] = "" end
+  end
+end
+return out)";
+
 constexpr const char* exists_program = "return tostring(zfs.exists((...).dataset))";
 
 constexpr const char* set_program = R"(
@@ -151,6 +162,14 @@ outcome<std::vector<zfs_snapshot_facts>> zfs_calls::snapshots(const std::string&
     for (auto& clone : facts["clones"].items()) added.clones.push_back(clone.key());
   }
   std::ranges::sort(out, {}, &zfs_snapshot_facts::txg);
+  return out;
+}
+
+outcome<std::vector<std::string>> zfs_calls::descendants(const std::string& dataset, const std::string& suffix) {
+  auto all = TRY(ask(program_request("read", descendants_program, dataset, {{"suffix", suffix}}),
+                     "Cannot list the datasets below " + dataset));
+  std::vector<std::string> out;
+  for (auto& each : all.items()) out.push_back(each.key());
   return out;
 }
 

@@ -53,6 +53,8 @@ public:
   outcome<void> set_user_property(const std::string& dataset, const std::string& name, const std::string& value);
   /// Oldest first. For a snapshot: only itself.
   outcome<std::vector<zfs_snapshot_facts>> snapshots(const std::string& dataset);
+  /// All datasets below it. With a `suffix` such as "@one": their snapshots of that name.
+  outcome<std::vector<std::string>> descendants(const std::string& dataset, const std::string& suffix);
   /// Whether a change has timed out since the last call. It may have been made all the same.
   bool take_timeout() { return has_timed_out_.exchange(false); }
   /// Runs `zfs` or `zpool`, for what the library cannot do.

@@ -28,7 +28,7 @@ inline constexpr config_key zfs_volume_keys[] = {
     block_mount_options_key,
     {"zfs.block_mode", forms::boolean, "false", "Whether files are in a file system on a zvol; fixed at creation"},
     {"zfs.blocksize", zfs_block_size, "", "recordsize of a dataset, or volblocksize of a zvol (at most 128KiB, fixed at creation)"},
-    {"zfs.delegate", forms::boolean, "false", "", {.refused = "datasets cannot be delegated to containers yet"}},
+    {"zfs.delegate", forms::boolean, "false", "Whether containers may manage the dataset with the zfs command; needs ZFS 2.2"},
     {"zfs.promote", forms::boolean, "false", "No effect: a clone is promoted when its origin is deleted"},
     {"zfs.remove_snapshots", forms::boolean, "false", "No effect: any snapshot is restored without deleting newer ones"},
     {"zfs.reserve_space", forms::boolean, "false", "Whether the volume's size is also reserved in the pool"},

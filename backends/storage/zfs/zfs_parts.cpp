@@ -11,9 +11,6 @@
 namespace troupe {
 namespace {
 
-// Snapshots inherit the user properties of their dataset, so they have one of their own. Those that are taken together
-// have the same value, the handle without the suffix of a disk.
-constexpr const char *dataset_property = "troupe:volume", *snapshot_property = "troupe:snapshot";
 constexpr int volmode_dev = 2, canmount_noauto = 2;
 constexpr size_t zfs_name_max = 255, snapshot_name_max = 80;
 constexpr std::chrono::seconds device_time{60};
@@ -23,20 +20,20 @@ std::string dataset_of(std::string_view name) { return std::string{name.substr(0
 std::string last_component(std::string_view name) { return std::string{name.substr(name.find_last_of("/@") + 1)}; }
 std::string key_of_handle(std::string_view handle) { return std::string{handle.substr(0, handle.find('.'))}; }
 
-bool is_handle(std::string_view name) {
-  if (name.ends_with(disk_suffix)) name.remove_suffix(disk_suffix.size());
-  return name.size() == 36 && name[8] == '-' && name.find_first_not_of("0123456789abcdef-") == name.npos;
-}
-
 uint64_t volume_block_size(const config_map& options) {
   return std::min<uint64_t>(parse_size(get(options, "zfs.blocksize")).value_or(16 << 10), 128 << 10);
 }
 
 uint64_t rounded_up(uint64_t bytes, uint64_t step) { return (bytes + step - 1) / step * step; }
 
+// A refquota would not limit the datasets that a container creates.
+bool counts_snapshots(const config_map& options) {
+  return !is_true(get(options, "zfs.use_refquota")) || is_true(get(options, "zfs.delegate"));
+}
+
 // The native properties that the size and the options of a part stand for. 0 is none.
 std::map<std::string, uint64_t> limits_of(const part_request& part) {
-  bool leaves_out_snapshots = is_true(get(part.options, "zfs.use_refquota"));
+  bool leaves_out_snapshots = !counts_snapshots(part.options);
   auto reserved = is_true(get(part.options, "zfs.reserve_space")) ? part.bytes : 0;
   std::map<std::string, uint64_t> out{{"reservation", leaves_out_snapshots ? 0 : reserved},
                                       {"refreservation", leaves_out_snapshots ? reserved : 0}};
@@ -55,6 +52,11 @@ nlohmann::json first_properties(const part_request& part) {
 
 } // namespace
 
+bool is_handle(std::string_view name) {
+  if (name.ends_with(disk_suffix)) name.remove_suffix(disk_suffix.size());
+  return name.size() == 36 && name[8] == '-' && name.find_first_not_of("0123456789abcdef-") == name.npos;
+}
+
 bool is_zfs_component(std::string_view name) {
   auto is_allowed = [](unsigned char c) {
     return std::isalnum(c) != 0 || c == '_' || c == '-' || c == '.' || c == ':';
@@ -65,7 +67,7 @@ bool is_zfs_component(std::string_view name) {
 outcome<void> zfs_store::load_parts() {
   std::unique_lock naming{naming_};
   auto root = base();
-  auto fields = std::string{"name,type,volmode,origin,"} + dataset_property + ',' + snapshot_property;
+  auto fields = std::string{"name,type,volmode,zoned,"} + dataset_property + ',' + snapshot_property;
   auto listed =
       TRY(calls_.run({"zfs", "list", "-H", "-p", "-d", "4", "-t", "all", "-s", "createtxg", "-o", fields, root}));
   std::vector<std::vector<std::string_view>> rows;
@@ -84,8 +86,9 @@ outcome<void> zfs_store::load_parts() {
       continue;
     }
     auto label = row[is_snapshot_name(name) ? 5 : 4];
-    auto handle = is_handle(label) ? std::string{label} : last_component(name);
-    zfs_part part{name, row[1] == "volume", is_handle(label), row[2] == "dev"};
+    bool is_labelled = is_handle(label) && !is_handle(last_component(name));
+    auto handle = is_labelled ? std::string{label} : last_component(name);
+    zfs_part part{name, row[1] == "volume", is_labelled, row[2] == "dev", row[3] == "on"};
     if (auto dataset = handles_.find(dataset_of(name)); dataset != handles_.end()) {
       part.is_zvol = parts_[dataset->second].is_zvol;
       if (part.is_labelled && dataset->second.ends_with(disk_suffix))
@@ -101,7 +104,12 @@ outcome<void> zfs_store::load_parts() {
 
 outcome<zfs_store::zfs_part> zfs_store::find_part(const std::string& handle) const {
   std::lock_guard lock{mutex_};
-  if (auto at = parts_.find(handle); at != parts_.end()) return at->second;
+  if (auto at = parts_.find(handle); at != parts_.end()) {
+    auto part = at->second;
+    if (auto dataset = handles_.find(dataset_of(part.name)); dataset != handles_.end())
+      part.is_zoned = parts_.at(dataset->second).is_zoned;
+    return part;
+  }
   return fail(fault::backend_failed, "The dataset or snapshot with the handle " + handle + " is missing from " + base_);
 }
 
@@ -121,6 +129,12 @@ bool zfs_store::is_taken(const std::string& name) const {
   return handles_.contains(name);
 }
 
+bool zfs_store::is_zoned(const std::string& dataset) const {
+  std::lock_guard lock{mutex_};
+  auto at = handles_.find(dataset);
+  return at != handles_.end() && parts_.at(at->second).is_zoned;
+}
+
 std::string zfs_store::name_by_handle(const std::string& kind, const std::string& handle) const {
   return base() + '/' + kind + '/' + handle;
 }
@@ -134,6 +148,7 @@ std::string zfs_store::lxd_name(const part_name& name, bool is_disk) const {
 
 // A part is remembered before it is created: a call that fails or times out may create it all the same.
 outcome<void> zfs_store::create_part(const part_request& wanted) {
+  TRY(check_delegation(wanted));
   auto part = wanted;
   auto block_size = volume_block_size(part.options);
   if (part.is_block) part.bytes = rounded_up(part.bytes, block_size);
@@ -148,19 +163,27 @@ outcome<void> zfs_store::create_part(const part_request& wanted) {
 }
 
 outcome<void> zfs_store::clone_part(const part_request& wanted) {
+  TRY(check_delegation(wanted));
   auto naming = lock_names();
   auto part = wanted;
-  auto source = TRY(find_part(part.source)).name;
+  auto origin = TRY(find_part(part.source));
+  auto& source = origin.name;
   if (part.is_block && is_true(get(part.options, "zfs.reserve_space")))
     part.bytes = TRY(calls_.number(source, "volsize"));
   auto name = name_by_handle(part.name.kind, part.handle);
-  remember(part.handle, {name, part.is_block});
+  remember(part.handle, {.name = name, .is_zvol = part.is_block, .is_zoned = origin.is_zoned});
+  if (origin.is_zoned) {
+    TRY(replicate(source, name));
+    naming.unlock();
+    return resize(part);
+  }
   return calls_.change({{"call", "clone"}, {"name", name}, {"other", source}, {"properties", first_properties(part)}},
                        "Cannot clone " + source);
 }
 
 outcome<void> zfs_store::snapshot_parts(std::span<const part_request> parts) {
   auto naming = lock_names();
+  if (auto first = TRY(find_part(parts[0].source)); first.is_zoned) return snapshot_tree(parts[0].handle, first);
   auto take = [&](const std::string& title) -> outcome<void> {
     std::map<std::string, zfs_part> taken;
     auto names = nlohmann::json::object();
@@ -245,6 +268,7 @@ outcome<uint64_t> zfs_store::size_of(const std::string& handle) {
 }
 
 outcome<void> zfs_store::resize(const part_request& wanted) {
+  TRY(check_delegation(wanted));
   auto naming = lock_names();
   auto part = wanted;
   auto name = TRY(find_part(part.handle)).name;
@@ -253,11 +277,11 @@ outcome<void> zfs_store::resize(const part_request& wanted) {
   if (part.is_block) limits["volsize"] = part.bytes;
   auto now =
       TRY(calls_.properties(name, "quota refquota reservation refreservation recordsize volsize used referenced"));
-  bool counts_snapshots = !is_true(get(part.options, "zfs.use_refquota"));
-  auto held = parse_number<uint64_t>(now[counts_snapshots ? "used" : "referenced"]).value_or(0);
+  bool with_snapshots = counts_snapshots(part.options);
+  auto held = parse_number<uint64_t>(now[with_snapshots ? "used" : "referenced"]).value_or(0);
   if (!part.is_block && part.bytes > 0 && held > part.bytes)
     return fail(fault::invalid, "The volume holds more than " + size_text(part.bytes) +
-                                    (counts_snapshots ? ", with its snapshots; see zfs.use_refquota" : ""));
+                                    (with_snapshots ? ", with its snapshots; see zfs.use_refquota" : ""));
   std::vector<std::string> words{"zfs", "set"};
   for (auto& [property, value] : limits)
     if (now.contains(property) && now[property] != std::to_string(value))
@@ -275,7 +299,7 @@ outcome<uint64_t> zfs_store::usage(const std::string& handle, usage_of what) {
 
 outcome<bool> zfs_store::set_name(const std::string& handle, const std::string& name) {
   auto part = TRY(find_part(handle));
-  if (part.name == name) return true;
+  if (part.name == name || (part.is_zoned && is_snapshot_name(name))) return true;
   if (is_taken(name)) return false;
   if (!part.is_labelled && last_component(name) != handle) {
     TRY(calls_.set_user_property(part.name, is_snapshot_name(name) ? snapshot_property : dataset_property, handle));
@@ -312,8 +336,14 @@ outcome<bool> zfs_store::rename(const std::string& handle, const part_name& name
 
 outcome<bool> zfs_store::remove_snapshot(const std::string& handle, const zfs_part& part) {
   auto facts = TRY(calls_.snapshots(part.name));
-  if (!facts.empty() && !facts[0].clones.empty())
+  auto needs_it = [&](auto& clone) { return !part.is_zoned || !clone.starts_with(dataset_of(part.name) + '/'); };
+  if (!facts.empty() && std::ranges::any_of(facts[0].clones, needs_it))
     return set_name(handle, dataset_of(part.name) + '@' + handle).map([](bool) { return false; });
+  if (part.is_zoned) {
+    auto all = TRY(descendants_of(part));
+    all.push_back(part.name);
+    return destroy_deferred(all).map([] { return true; });
+  }
   return calls_.change({{"call", "destroy_snapshots"}, {"names", {{part.name, true}}}}, "Cannot destroy " + part.name)
       .map([] { return true; });
 }
@@ -340,8 +370,9 @@ outcome<bool> zfs_store::keep_for_snapshots(const std::string& handle,
   auto deleted = base() + "/deleted/";
   std::vector<std::string> clones;
   for (auto& each : snapshots)
-    std::ranges::copy_if(each.clones, std::back_inserter(clones),
-                         [&](auto& clone) { return !clone.starts_with(deleted) && is_taken(clone); });
+    std::ranges::copy_if(each.clones, std::back_inserter(clones), [&](auto& clone) {
+      return !clone.starts_with(deleted) && is_taken(clone) && !is_zoned(clone);
+    });
   if (std::ranges::count(clones, part.was_named) > 0) clones = {part.was_named};
   if (clones.size() == 1 && !part.name.starts_with(deleted + "images/") && TRY(promote(clones[0], part.name)))
     return true;
@@ -368,6 +399,11 @@ outcome<bool> zfs_store::remove(const std::string& handle) {
   };
   if (is_snapshot_name(found->name)) {
     if (!TRY(remove_snapshot(handle, *found))) return false;
+  } else if (found->is_zoned) {
+    if (TRY(calls_.exists(found->name))) {
+      auto name = TRY(hide());
+      if (!TRY(destroy_tree(name))) return false;
+    }
   } else {
     for (auto snapshots = TRY(calls_.snapshots(found->name)); !snapshots.empty();) {
       auto name = TRY(hide());

@@ -8,9 +8,13 @@
 
 namespace troupe {
 
+// Snapshots inherit the user properties of their dataset, so they have one of their own. Those that are taken together
+// have the same value, the handle without the suffix of a disk.
+inline constexpr const char *dataset_property = "troupe:volume", *snapshot_property = "troupe:snapshot";
+
 /// Parts are datasets, zvols and their snapshots. A part is found by a user property that holds its handle, or by a
 /// name that is its handle; a new dataset has such a name, so that creating it is one transaction.
-/// The pool's calls are in zfs_pool.cpp, those of parts in zfs_parts.cpp.
+/// The pool's calls are in zfs_pool.cpp, those of parts in zfs_parts.cpp and zfs_delegation.cpp.
 class zfs_store final : public part_store {
 public:
   explicit zfs_store(pool_place place) : place_{place}, calls_{std::move(place)} {}
@@ -39,6 +43,8 @@ public:
   outcome<uint64_t> usage(const std::string& handle, usage_of what) override;
   outcome<bool> rename(const std::string& handle, const part_name& name) override;
   outcome<bool> remove(const std::string& handle) override;
+  outcome<std::string> delegate(const part_request& wanted) override;
+  outcome<bool> has_children(const std::string& handle) override;
   void tidy() override;
   std::unique_ptr<volume_streams> make_streams(const std::shared_ptr<managed_pool>& pool) override;
 
@@ -48,6 +54,7 @@ public:
     bool is_zvol = false;
     bool is_labelled = false;    // it has the user property
     bool has_device = false;     // volmode=dev
+    bool is_zoned = false;       // it is or was delegated; of a snapshot: its dataset
     bool is_rolled_back = false; // a hidden dataset that holds nothing but its snapshots
     std::string was_named = {};  // before it was hidden
   };
@@ -76,6 +83,13 @@ private:
   outcome<bool> remove_snapshot(const std::string& handle, const zfs_part& part);
   outcome<bool> keep_for_snapshots(const std::string& handle, const std::vector<zfs_snapshot_facts>& snapshots);
   outcome<bool> promote(const std::string& clone, const std::string& origin);
+  bool is_zoned(const std::string& dataset) const;
+
+  outcome<std::vector<std::string>> descendants_of(const zfs_part& part);
+  outcome<void> snapshot_tree(const std::string& handle, const zfs_part& dataset);
+  outcome<void> replicate(const std::string& snapshot, const std::string& name);
+  outcome<void> destroy_deferred(const std::vector<std::string>& snapshots);
+  outcome<bool> destroy_tree(const std::string& dataset);
 
   const pool_place place_;
   zfs_calls calls_;
@@ -89,5 +103,8 @@ private:
 
 /// Whether ZFS accepts it as one component of a name.
 bool is_zfs_component(std::string_view name);
+bool is_handle(std::string_view name);
+/// Fails if the part has the option zfs.delegate, and it or this ZFS cannot support that.
+outcome<void> check_delegation(const part_request& part);
 
 } // namespace troupe
