@@ -30,8 +30,8 @@ BARE_TOOLS = {
 
 
 def one_round(client, timings, settle):
-    def timed(what, *calls):
-        settle()
+    def timed(what, *calls, needed=0):
+        settle(needed)
         with timings.time(what):
             for call in calls:
                 client.call(*call)
@@ -47,7 +47,7 @@ def one_round(client, timings, settle):
     timed("copy", ("POST", INSTANCES, {"name": "new", "profiles": ["default"], "source": {"type": "copy", "source": "old", "instance_only": True}}))
     client.call("DELETE", me)
     timed("copy_with_snapshots", ("POST", INSTANCES, {"name": "new", "profiles": ["default"], "source": {"type": "copy", "source": "old"}}))
-    timed("delete_with_snapshots", ("DELETE", me))
+    timed("delete_with_snapshots", ("DELETE", me), needed=1)  # a copy on ZFS needs a hidden snapshot
 
 
 def start_troupe(stack, driver, programs, problems):
@@ -73,20 +73,24 @@ def start_peer(stack, kind, driver, ours):
 
 
 def run_rounds(driver, servers):
-    def settle():
+    def settle(needed=0):
         pools = [server.dir / "storage-pools/default" for server in servers.values()]
-        eventually(lambda: not any([*pool.glob(".trash/*"), *pool.glob(".catalog/trash/[!.]*")] for pool in pools), "an empty trash", 600)
+        eventually(lambda: all(len([*pool.glob(".trash/*"), *pool.glob(".catalog/trash/[!.]*")]) <= needed for pool in pools), "an empty trash", 600)
         os.sync()
 
-    clients = {name: Client(server.dir / "unix.socket") for name, server in servers.items()}
+    def connect(name):  # for each round, because an idle connection is closed
+        return contextlib.closing(Client(servers[name].dir / "unix.socket"))
+
     timings = {name: Timings() for name in servers}
-    for client in clients.values():
-        client.call("POST", INSTANCES, {"name": "old", "source": IMAGE})
-        for number in range(SNAPSHOTS):
-            client.call("POST", f"{INSTANCES}/old/snapshots", {"name": f"s{number}"})
+    for name in servers:
+        with connect(name) as client:
+            client.call("POST", INSTANCES, {"name": "old", "source": IMAGE})
+            for number in range(SNAPSHOTS):
+                client.call("POST", f"{INSTANCES}/old/snapshots", {"name": f"s{number}"})
     for at in range(ROUNDS):
         for name in sorted(servers, reverse=at % 2 == 1):
-            one_round(clients[name], timings[name], settle)
+            with connect(name) as client:
+                one_round(client, timings[name], settle)
         if driver in BARE_TOOLS:
             settle()
             with timings["troupe"].time("bare_snapshot"):
