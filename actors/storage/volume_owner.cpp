@@ -167,8 +167,7 @@ outcome<void> destroy_forgotten(const volume_work& at, const volume_id& volume) 
 
 outcome<void> replace_volume(const volume_work& at, const volume_id& volume, const volume_id& by) {
   if (!has_record(at.db.read(), at.pool, volume)) return at.driver.destroy_volume(by);
-  if (auto there = at.driver.use(by); !there) // done before
-    return there.error().code == fault::not_found ? outcome<void>{} : tl::unexpected{there.error()};
+  if (at.driver.maker_of(by).empty()) return {}; // done before
   auto rename = [&] { return at.driver.replace_volume(of(volume, at.operation), by); };
   auto done = rename();
   bool taken = !done && done.error().code == fault::already_exists; // by a creation that will fail
