@@ -21,11 +21,20 @@
 #include <unistd.h>
 
 namespace troupe {
+namespace {
+
+// The first directory with a changed subvolume commits the transaction. syncfs would also write all cached file data.
+outcome<void> sync_names(const pool_layout& layout) {
+  for (auto* kind : {"containers", "virtual-machines", "snapshots", "images", "custom", "disks"})
+    TRY(layout.sync({kind, ""}));
+  return {};
+}
+
+} // namespace
 
 btrfs_driver::btrfs_driver(pool_place place, config_map config)
     : place_{std::move(place)}, config_{std::move(config)}, layout_{place_.name, place_.directory},
-      redo_{place_.disks + '/' + place_.name + ".redo",
-            [this] { return layout_.require_made().and_then([&] { return commit_transaction(place_.directory); }); }} {}
+      redo_{place_.disks + '/' + place_.name + ".redo", [this] { return sync_names(layout_); }} {}
 
 // After an orderly shutdown the pool is complete by itself, for example for a backup of its disk.
 btrfs_driver::~btrfs_driver() { static_cast<void>(redo_.checkpoint()); }

@@ -118,14 +118,6 @@ std::string subvolume_uuid(const std::string& path) {
   return out;
 }
 
-outcome<void> commit_transaction(const std::string& path) {
-  uint64_t transaction = 0;
-  errno = 0;
-  auto code = btrfs_util_start_sync(path.c_str(), &transaction);
-  if (code == BTRFS_UTIL_OK) code = btrfs_util_wait_sync(path.c_str(), transaction);
-  return code == BTRFS_UTIL_OK ? outcome<void>{} : failed(code, errno, "Cannot sync " + path);
-}
-
 outcome<void> make_snapshot(int source, const std::string& target) {
   TRY(make_flat_snapshot(source, target, false));
   if (!has_nested_subvolumes(source)) return {};

@@ -21,8 +21,6 @@ outcome<void> make_snapshot(int source, const std::string& target);
 outcome<void> make_flat_snapshot(int source, const std::string& target, bool read_only);
 /// Of the subvolume at `path`; never that of another one. Empty if there is none.
 std::string subvolume_uuid(const std::string& path);
-/// Writes the running transaction to the disk, without the file data that is still cached.
-outcome<void> commit_transaction(const std::string& path);
 /// Also true if the subvolumes cannot be listed.
 bool has_nested_subvolumes(int subvolume) noexcept;
 

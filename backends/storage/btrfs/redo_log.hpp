@@ -17,7 +17,7 @@ class redo_log {
 public:
   using entry = std::vector<std::string>;
 
-  /// `commit` writes all earlier changes of the file system to its disk.
+  /// `commit` makes all earlier changes of the kinds that are logged durable in the file system itself.
   redo_log(std::string path, std::function<outcome<void>()> commit)
       : path_{std::move(path)}, commit_{std::move(commit)} {}
 
