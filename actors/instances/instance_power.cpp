@@ -68,7 +68,7 @@ void boot_failed(const instance_ptr& me, const boot_request& request, error why)
   close_guest_door(me, [promise = request.promise, why] { promise.deliver(why); });
 }
 
-// It runs: a template is applied, what was saved is of the past, and its files may have been shifted.
+// After a start, the pending template is applied, a saved state is obsolete, and the files may have been shifted.
 void add_record_after_boot(const instance_ptr& me, const id_range& ids, batch& to) {
   auto records = me->with.db.read();
   auto spec = own_instance(records, me->id());

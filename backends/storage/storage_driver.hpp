@@ -130,9 +130,9 @@ public:
   virtual outcome<void> empty_trash() = 0;
   /// Empties the trash before the pool is destroyed. `in_use` if a deleted volume has to stay.
   virtual outcome<void> purge_trash() { return empty_trash(); }
-  /// Destroys the volume of that name, whoever made it, and renames `by`, whose name is never used again.
+  /// Destroys the volume `id` regardless of its maker, and gives `by` its name. The name of `by` is never reused.
   virtual outcome<void> replace_volume(const volume_id& id, const volume_id& by);
-  /// Writes to the pool what the driver has only logged elsewhere. Called soon after changes; none waits for it.
+  /// Makes the changes in the driver's redo log durable in the pool itself. Called in the background after changes.
   virtual outcome<void> checkpoint() { return {}; }
   /// Empty: the volume is not there. `anybody` while the pool is unavailable.
   virtual std::string maker_of(const volume_id& id) const = 0;
