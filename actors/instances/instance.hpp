@@ -115,6 +115,7 @@ struct instance_data {
   std::shared_ptr<const header> halted_by; // whose step that is
   bool halt_forced = false;
   bool boot_abandoned = false; // a forced stop came while it was starting
+  std::string changed_by;      // the operation that began the last boot, freeze or thaw; empty: unknown
 
   uint64_t guest_door = 0;    // the id by which its guest API was opened; 0: by a daemon of before, or not at all
   bool telling_ready = false; // what the guest has said of itself is on its way to the disk
@@ -133,7 +134,7 @@ struct instance_data {
   std::function<void()> when_files_rest;
   move_guard moved; // to another server
 
-  bool clearing = false; // what the last life left on the host is being removed
+  int clearing = 0; // jobs that remove what the last life left on the host; a boot waits for them
   std::vector<std::function<void()>> when_clear;
 
   std::string id() const { return in_project(project, name); }
@@ -190,7 +191,6 @@ outcome<planned_boot> make_boot_plan(services& with, const spec_record& spec, ro
 
 /// instance_power.cpp: the steps that boot, halt, freeze and thaw.
 step_promise perform(const instance_ptr& me, const step_act& act);
-undo_promise take_back(const instance_ptr& me, const step_undo& undo);
 /// If it has been asked to stop: once more, for who inside can only hear it now.
 void repeat_stop(const instance_ptr& me);
 
@@ -202,6 +202,8 @@ void on_machine_news(const instance_ptr& me, const machine_news& told);
 
 /// instance_host.cpp: what the host reports of the instance's processes.
 void restore(const instance_ptr& me, const status_record& recorded);
+/// Ends one of the jobs that `instance_data::clearing` counts.
+void end_clearing(const instance_ptr& me);
 void on_monitor_ended(const instance_ptr& me, uint64_t life);
 void on_leader_ended(const instance_ptr& me, uint64_t life);
 void on_halt_timeout(const instance_ptr& me, const halt_timeout& late);

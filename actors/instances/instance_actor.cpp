@@ -9,6 +9,7 @@
 #include "actors/instances/instance_receive.hpp"
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/instances/instance_snapshot.hpp"
+#include "actors/instances/instance_undo.hpp"
 #include "actors/instances/instance_volume_notes.hpp"
 #include "actors/instances/lxcfs.hpp"
 #include "actors/instances/retention.hpp"

@@ -30,7 +30,7 @@ void warn_of(const instance_ptr& me, const std::vector<pid_t>& hanging) {
 
 // What the last life left on the host goes before the next begins: they would bear the same names.
 void clear_host(const instance_ptr& me) {
-  me->clearing = true;
+  ++me->clearing;
   me->forwarding.clear(); // proxies end with the instance's init
   on_blocking_thread(
       me->self, me->with,
@@ -46,10 +46,7 @@ void clear_host(const instance_ptr& me) {
       },
       [me](const outcome<std::vector<pid_t>>& hanging) {
         if (hanging && !hanging->empty()) warn_of(me, *hanging);
-        close_guest_door(me, [me] {
-          me->clearing = false;
-          for (auto& go_on : std::exchange(me->when_clear, {})) go_on();
-        });
+        close_guest_door(me, [me] { end_clearing(me); });
       });
 }
 
@@ -138,6 +135,11 @@ config_map end_of(const instance_data& me) {
 }
 
 } // namespace
+
+void end_clearing(const instance_ptr& me) {
+  if (--me->clearing > 0) return;
+  for (auto& go_on : std::exchange(me->when_clear, {})) go_on();
+}
 
 void on_monitor_ended(const instance_ptr& me, uint64_t life) {
   if (life != me->life) return;

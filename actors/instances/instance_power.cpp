@@ -6,6 +6,7 @@
 #include "actors/instances/instance_receive.hpp"
 #include "actors/instances/instance_saved_state.hpp"
 #include "actors/instances/instance_status.hpp"
+#include "actors/instances/instance_undo.hpp"
 #include "actors/instances/lxcfs.hpp"
 #include "actors/instances/recorded_idmap.hpp"
 #include "actors/messaging/ask.hpp"
@@ -20,7 +21,6 @@
 
 #include <caf/event_based_actor.hpp>
 #include <poll.h>
-#include <sys/syscall.h>
 
 namespace troupe {
 namespace {
@@ -34,10 +34,6 @@ struct booted {
 };
 using boot_outcome = outcome<std::shared_ptr<booted>>;
 
-std::string argument(const saga_step& step, std::string_view key) { return std::string{get(step.args, key)}; }
-
-bool holds_still(const saga_step& step) { return argument(step, "still") == "true"; }
-
 constexpr int64_t force_patience = 10; // seconds that killed processes have before more is done
 constexpr std::chrono::milliseconds first_pause{20}, last_pause{1000}; // between requests that nobody hears
 
@@ -45,7 +41,7 @@ constexpr std::chrono::milliseconds first_pause{20}, last_pause{1000}; // betwee
 
 struct boot_request {
   std::shared_ptr<const header> head;
-  std::string action;
+  std::string operation, action;
   bool from_state = false; // that was saved; it stands still then
   step_promise promise;
   std::optional<spec_record> arriving = {}; // its record to be: it comes from another server, running
@@ -181,25 +177,6 @@ boot_outcome boot_now(services& with, const spec_record& spec, const root_mount&
       booted{std::move(*alive), behind.to, plan.ids, std::move(*forwarding), std::move(planned->volumes)});
 }
 
-// Undoes a boot that a crash or a failed commit left: the record does not know these processes, the driver does. What
-// the record knows was started by somebody else, and stays. True: nothing runs any more.
-outcome<bool> end_what_is_not_recorded(instance_driver& driver, const std::string& key, const status_record& recorded) {
-  auto found = driver.find(key);
-  if (!found) return tl::unexpected{found.error()};
-  if (*found) {
-    bool known = recorded.read([&](schema::InstanceStatus::Reader status) {
-      return status.getMonitor() == (*found)->monitor && status.getMonitorStart() == (*found)->monitor_start;
-    });
-    if (known) return false;
-    unique_fd monitor{static_cast<int>(syscall(SYS_pidfd_open, (*found)->monitor, 0))};
-    TRY(driver.kill(key, (*found)->leader));
-    pollfd end{monitor.get(), POLLIN, 0};
-    if (monitor && poll(&end, 1, 10'000) != 1) TRY(driver.end_by_force(key, **found));
-  }
-  driver.sweep(key);
-  return true;
-}
-
 // On shared storage it runs only as long as this member has its lease.
 outcome<void> pass_fence(const services& with, const spec_record& spec, const std::string& key) {
   auto pool = with.pools->find(spec.read([](auto s) { return text(s.getPool()); }));
@@ -260,6 +237,7 @@ void begin_boot(const instance_ptr& me, const boot_request& request) {
     return request.promise.deliver(here.error());
   if ((!request.arriving && !me->spec()) || !move(me, trigger::start))
     return request.promise.deliver(error{fault::wrong_state, std::string{words_of(me->now).refusal}});
+  me->changed_by = request.operation;
   if (request.arriving) return boot_settled(me, request, *request.arriving);
   settle_record(me, [me, request](const outcome<spec_record>& spec) {
     spec ? boot_settled(me, request, *spec) : boot_failed(me, request, spec.error());
@@ -270,20 +248,17 @@ void boot(const instance_ptr& me, const step_act& step, step_promise promise) {
   // Behind a saga's commit the step is repeated after a crash.
   if (step.arg("action") == "restore" && me->now == instance_state::RUNNING)
     return promise.deliver(step_done{result_with(me, "")});
-  boot_request request{step.head, std::string{step.arg("action")}, step.arg("state") == "true", std::move(promise),
-                       arriving_spec(step.step())};
+  boot_request request{
+      step.head,          step.operation(),          std::string{step.arg("action")}, step.arg("state") == "true",
+      std::move(promise), arriving_spec(step.step())};
   if (request.arriving) me->type = schema::InstanceType::VIRTUAL_MACHINE;
-  if (me->clearing)
+  if (me->clearing > 0)
     me->when_clear.push_back([me, request] { begin_boot(me, request); });
   else
     begin_boot(me, request);
 }
 
 // ---- halt
-
-bool is_asked_to_stop(const instance_data& me) {
-  return me.now == instance_state::STOPPING && me.halting.pending() && !me.halt_forced;
-}
 
 pid_t leader_of(const instance_ptr& me) {
   return static_cast<pid_t>(me->status.read([](auto s) { return s.getLeader(); }));
@@ -353,6 +328,7 @@ void halt(const instance_ptr& me, const step_act& step, step_promise promise) {
 void change_freezer(const instance_ptr& me, const step_act& step, bool freeze, step_promise promise) {
   if (!move(me, freeze ? trigger::freeze : trigger::thaw))
     return promise.deliver(error{fault::wrong_state, std::string{words_of(me->now).refusal}});
+  me->changed_by = step.operation();
   on_blocking_thread(
       me->self, me->with,
       [&driver = me->driver(), key = me->key(), freeze] { return freeze ? driver.freeze(key) : driver.unfreeze(key); },
@@ -377,71 +353,6 @@ void change_devices(const instance_ptr& me, const saga_step& step, step_promise 
     resolve_warning(me->with, warnings::not_applied, me->project, me->url());
     promise.deliver(step_done{result_with(me, "")});
   });
-}
-
-// The record never heard of the change, of which some may be there.
-void take_back_devices(const instance_ptr& me, const saga_step& step, undo_promise promise) {
-  auto had = me->status.read([](schema::InstanceStatus::Reader s) {
-    return expansion{to_map(s.getConfig()), to_map(s.getDevices())};
-  });
-  auto recorded = load<schema::InstanceStatus>(me->with.db.read(), table::statuses, me->id());
-  if (recorded)
-    recorded->read([&](schema::InstanceStatus::Reader s) { had = {to_map(s.getConfig()), to_map(s.getDevices())}; });
-  adapt(me, had, true, {from_arguments(step.args)}, [promise](outcome<void> done) { answer(promise, done); });
-}
-
-// ---- undoing
-
-// What is down stays down, and the record shows it.
-void take_back_halt(const instance_ptr& me, undo_promise promise) {
-  auto recorded = load<schema::InstanceStatus>(me->with.db.read(), table::statuses, me->id());
-  bool known = recorded && recorded->read([](auto s) { return s.getState() == instance_state::STOPPED; });
-  if (me->now == instance_state::STOPPED && !known) record_unasked(me, "instance-stopped");
-  promise.deliver();
-}
-
-void take_back(const instance_ptr& me, const saga_step& step, const std::string& operation, undo_promise promise) {
-  auto& kind = step.kind;
-  if (kind == "instance.halt") return take_back_halt(me, promise);
-  if (kind == "instance.adapt") return take_back_devices(me, step, promise);
-  if (kind == "instance.release") return promise.deliver();
-  if (kind == "instance.close") return open_files(me, promise);
-  if (kind == "instance.hold")
-    return release_disks(me, operation, holds_still(step),
-                         [promise](const outcome<void>& done) { answer(promise, done); });
-  if (kind == "instance.save") return wake_machine(me, [promise](const outcome<void>& done) { answer(promise, done); });
-  bool arrived = argument(step, "action") == "arrive"; // nobody else could have started it
-  if (arrived) me->type = schema::InstanceType::VIRTUAL_MACHINE;
-  on_blocking_thread(
-      me->self, me->with,
-      [&with = me->with, &driver = me->driver(), id = me->id(), key = me->key(), kind, arrived]() -> outcome<bool> {
-        if (kind == "instance.boot") {
-          auto recorded = load<schema::InstanceStatus>(with.db.read(), table::statuses, id);
-          if (arrived) recorded.reset();
-          return end_what_is_not_recorded(driver, key, recorded.value_or(status_record{}));
-        }
-        auto done = kind == "instance.freeze" ? driver.unfreeze(key) : driver.freeze(key);
-        if (!done) return tl::unexpected{done.error()};
-        return false;
-      },
-      [me, promise, kind](outcome<bool> ended) mutable {
-        if (!ended) {
-          enter_error(me, ended.error());
-          promise.deliver(ended.error());
-          return;
-        }
-        bool was_error = me->now == instance_state::ERROR;
-        if (*ended && me->now != instance_state::STOPPED) {
-          auto recorded = load<schema::InstanceStatus>(me->with.db.read(), table::statuses, me->id());
-          set_gone_down(me, recorded && has_gone_down(*recorded));
-          settle_down(me);
-        }
-        bool up = me->now != instance_state::STOPPED; // it may have ended meanwhile
-        if (up && kind == "instance.freeze") enter(me, instance_state::RUNNING);
-        if (up && kind == "instance.thaw") enter(me, instance_state::FROZEN);
-        if (was_error) record_state(me, "");
-        promise.deliver();
-      });
 }
 
 } // namespace
@@ -484,14 +395,6 @@ step_promise perform(const instance_ptr& me, const step_act& act) {
     else
       promise.deliver(error{fault::internal, "Unknown instance step: " + kind});
   });
-}
-
-// A graceful stop may wait for ever for its end: whoever undoes it waits no longer.
-undo_promise take_back(const instance_ptr& me, const step_undo& undo) {
-  if (undo.kind() == "instance.halt" && is_asked_to_stop(*me)) // a forced one ends soon by itself
-    give_up_halting(me, {fault::cancelled, "The stop was cancelled"});
-  return in_turn(me->self, me->with, undo,
-                 [me, undo](const auto& promise) { take_back(me, undo.step(), undo.operation(), promise); });
 }
 
 } // namespace troupe

@@ -105,6 +105,16 @@ struct scene {
   }
   state run(const std::string& action, bool force = false) { return end_of(change(action, force)); }
 
+  /// Sends the step of an operation that does not wait in the instance's queue, such as a creation or a takeover.
+  template <class Step>
+  std::shared_ptr<std::optional<outcome<void>>> send_step(const Step& step) {
+    auto out = std::make_shared<std::optional<outcome<void>>>();
+    d.system.spawn([this, step, out](caf::event_based_actor* self) {
+      ask<void>(self, with.find(role::instances), step, [out](const outcome<void>& done) { *out = done; });
+    });
+    return out;
+  }
+
   status_record status() { return *load<schema::InstanceStatus>(db->read(), table::statuses, "default/c1"); }
   instance_state now() {
     return status().read([](auto s) { return s.getState(); });
@@ -176,6 +186,25 @@ TEST_CASE("A stop that comes when the instance has just ended has what it wants"
   });
   s.until([&] { return done; });
   CHECK(s.now() == instance_state::STOPPED);
+}
+
+TEST_CASE("The undo of a refused step leaves the boot of another operation alone") {
+  scene s;
+  auto head = std::make_shared<header>();
+  // Nothing commits the result of this boot, so the record does not know its processes.
+  auto boot = s.send_step(step_act{"takeover", head, start_step({"default", "c1"})});
+  s.until([&] { return boot->has_value(); });
+  REQUIRE(**boot);
+  s.driver.set_failing({"freeze", "kill"});
+  std::string kind = GENERATE("instance.boot", "instance.thaw");
+  saga_step second{kind, {{"project", "default"}, {"name", "c1"}, {"action", "start"}}};
+  auto refused = s.send_step(step_act{"second", head, second});
+  s.until([&] { return refused->has_value(); });
+  REQUIRE_FALSE(**refused);
+  auto undone = s.send_step(step_undo{"second", second, false});
+  s.until([&] { return undone->has_value(); });
+  CHECK(**undone);
+  CHECK(s.driver.running);
 }
 
 TEST_CASE("An instance that ends unasked is stopped, and the events tell it") {
