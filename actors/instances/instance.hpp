@@ -194,7 +194,8 @@ step_promise perform(const instance_ptr& me, const step_act& act);
 /// If it has been asked to stop: once more, for who inside can only hear it now.
 void repeat_stop(const instance_ptr& me);
 
-/// instance_volumes.cpp: a new daemon borrows what an instance has that ran under an earlier one, if only to let it go.
+/// instance_volumes.cpp: acquires the volumes of an instance that an earlier daemon started, and waits for pools that
+/// are not open. A driver syncs a volume for a snapshot, and releases it after a stop, only if it was acquired.
 void borrow_again(const instance_ptr& me);
 
 /// instance_machine.cpp: what a running virtual machine tells.

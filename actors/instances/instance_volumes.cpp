@@ -37,6 +37,34 @@ outcome<disk_volume> lend(const services& with, const volume_place& place, const
   return out;
 }
 
+volume_place place_of(const std::string& home, const config_map& device) {
+  return {home, std::string{get(device, "pool")}, std::string{get(device, "source")}};
+}
+
+struct reacquired {
+  instance_volumes volumes;
+  bool awaits_pool = false; // a volume is missing because its pool is not open
+};
+
+void note_missing(reacquired& result, const std::string& instance, const error& why) {
+  if (why.code == fault::unavailable || why.code == fault::wrong_state)
+    result.awaits_pool = true;
+  else
+    log().error("Instance {}: {}", instance, why.message);
+}
+
+// A device change may have acquired or detached volumes meanwhile.
+void keep_reacquired(const instance_ptr& me, const reacquired& result) {
+  constexpr std::chrono::seconds pool_pause{1};
+  if (me->volumes.root.path.empty()) me->volumes.root = result.volumes.root;
+  for (auto& [name, device] : me->live.devices)
+    if (auto* volume = result.volumes.find(device)) me->volumes.disks.emplace(key_of(device), *volume);
+  if (!result.awaits_pool) return;
+  send_later(me->self, pool_pause, resume{[me, life = me->life] {
+               if (life == me->life) borrow_again(me);
+             }});
+}
+
 } // namespace
 
 outcome<void> lend_disks(const services& with, const std::string& home, const device_map& devices,
@@ -44,7 +72,7 @@ outcome<void> lend_disks(const services& with, const std::string& home, const de
   outcome<void> first;
   for (auto& [name, device] : devices) {
     if (!is_volume(device) || into.find(device)) continue;
-    auto lent = lend(with, {home, std::string{get(device, "pool")}, std::string{get(device, "source")}}, device, user);
+    auto lent = lend(with, place_of(home, device), device, user);
     if (lent)
       into.disks.emplace(key_of(device), std::move(*lent));
     else if (first && is_required(device)) // what is not found is not what the request was about
@@ -57,22 +85,29 @@ outcome<void> lend_disks(const services& with, const std::string& home, const de
 void borrow_again(const instance_ptr& me) {
   auto spec = me->spec();
   if (!spec) return;
-  auto keep = [me, life = me->life](const outcome<instance_volumes>& lent) {
-    if (!lent) return log().error("Instance {}: {}", me->id(), lent.error().message);
-    bool is_first = me->volumes.root.path.empty(); // else a change has borrowed them meanwhile
-    if (is_first && life == me->life && me->now != instance_state::STOPPED) me->volumes = *lent;
+  auto keep = [me, life = me->life](const outcome<reacquired>& result) {
+    if (result && life == me->life && me->now != instance_state::STOPPED) keep_reacquired(me, *result);
   };
-  auto located = [me, keep, devices = me->live.devices](const outcome<root_mount_ptr>& root) {
-    if (!root) return keep(tl::unexpected{root.error()});
-    instance_volumes all{**root, {}};
-    if (std::none_of(devices.begin(), devices.end(), [](auto& entry) { return is_volume(entry.second); }))
-      return keep(all);
+  auto disks = me->live.devices;
+  std::erase_if(disks, [&](auto& entry) { return !is_volume(entry.second) || me->volumes.find(entry.second); });
+  auto located = [me, keep, disks](const outcome<root_mount_ptr>& root) {
+    reacquired result;
+    if (root)
+      result.volumes.root = **root;
+    else
+      note_missing(result, me->id(), root.error());
+    if (disks.empty()) return keep(result);
     on_blocking_thread(
         me->self, me->with,
-        [&with = me->with, project = me->project, all, devices]() mutable -> outcome<instance_volumes> {
-          auto lent = lend_disks(with, home_of(with.db.read(), project, feature::volumes), devices, all);
-          if (!lent) log().error("{}", lent.error().message); // it has what it has
-          return std::move(all);
+        [&with = me->with, id = me->id(), project = me->project, result, disks]() mutable -> outcome<reacquired> {
+          auto home = home_of(with.db.read(), project, feature::volumes);
+          for (auto& [name, device] : disks) {
+            if (auto volume = lend(with, place_of(home, device), device, nullptr))
+              result.volumes.disks.emplace(key_of(device), std::move(*volume));
+            else
+              note_missing(result, id, volume.error());
+          }
+          return std::move(result);
         },
         keep);
   };

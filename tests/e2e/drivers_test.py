@@ -1,9 +1,10 @@
 """The abilities of the storage drivers that need no kernel module. tests/host runs the same cases on ZFS and LVM."""
 
 import pathlib
+import signal
 import unittest
 
-from driver_cases import DriverCases, QuotaCases, StreamCases
+from driver_cases import POOL, DriverCases, QuotaCases, StreamCases
 from troupe_e2e import DaemonTest, eventually, run
 
 
@@ -34,6 +35,22 @@ class OnBlockDevices(DriverCases, DaemonTest):
     pool_config = f"{{volume.size: {volume_size}}}"
     # Growing a mounted ext4 needs CAP_SYS_RESOURCE, which build machines may lack.
     test_a_root_disk_shrinks = QuotaCases.test_a_root_disk_shrinks
+
+    def test_a_running_container_gets_its_volumes_back_when_the_pool_opens_late(self):
+        volume, name = self.volume(), self.create()
+        self.attach(name, volume)
+        self.daemon.turn("start", name)
+        files, pool = pathlib.Path(self.daemon.get(POOL)["config"]["source"]), self.daemon.dir / "storage-pools/default"
+        self.daemon.stop(signal.SIGKILL)
+        files.joinpath("catalog").rename(files / "away")
+        self.daemon.start()
+        eventually(lambda: self.daemon.get(POOL)["status"] == "Unavailable", "the missing pool")
+        files.joinpath("away").rename(files / "catalog")
+        eventually(lambda: self.daemon.get(POOL)["status"] == "Created", "the pool")
+        eventually(lambda: (pool / "containers" / name).exists() and (pool / "custom" / f"default_{volume}").exists(), "the mounts")
+        self.daemon.exec(name, "sh", "-c", "echo cached >/root/file")
+        self.snapshot(name, "one")
+        self.assertEqual(self.read(self.copy(f"{name}/one")), "cached\n")
 
 
 if __name__ == "__main__":
