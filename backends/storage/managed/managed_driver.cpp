@@ -181,6 +181,8 @@ outcome<pool_space> managed_driver::space() {
 pool_health managed_driver::check() {
   auto health = pool_->store->check();
   if (health.troubles.contains(pool_trouble::unavailable)) return health;
+  if (auto lost = pool_->write_error(); !lost.empty())
+    health.troubles.emplace(pool_trouble::degraded, "A volume may have lost its last writes: " + lost);
   struct statvfs facts {};
   if (auto loaded = pool_->index.require_loaded(); !loaded)
     health.troubles.emplace(pool_trouble::unavailable, "The catalog of the pool is not mounted");

@@ -18,6 +18,15 @@ struct managed_pool {
     std::lock_guard lock{mutex_};
     return config_ = std::move(config);
   }
+  /// The last failed sync of a volume that was being unmounted, which no request waits for. Empty: none.
+  std::string write_error() const {
+    std::lock_guard lock{mutex_};
+    return write_error_;
+  }
+  void set_write_error(std::string message) {
+    std::lock_guard lock{mutex_};
+    write_error_ = std::move(message);
+  }
 
   const pool_place place;
   const std::unique_ptr<part_store> store;
@@ -27,6 +36,7 @@ struct managed_pool {
 private:
   mutable std::mutex mutex_;
   config_map config_;
+  std::string write_error_;
 };
 using managed_pool_ptr = std::shared_ptr<managed_pool>;
 
