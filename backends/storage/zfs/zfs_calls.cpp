@@ -8,6 +8,7 @@
 #include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
 
+#include <algorithm>
 #include <poll.h>
 
 namespace troupe {
@@ -62,6 +63,10 @@ nlohmann::json program_request(const char* call, const char* program, const std:
   return {{"call", call}, {"name", zpool_of(dataset)}, {"other", program}, {"properties", arguments}};
 }
 
+bool is_read_only(const outcome<nlohmann::json>& answer) {
+  return !answer && answer.error().code == fault::wrong_state;
+}
+
 } // namespace
 
 outcome<std::unique_ptr<zfs_worker>> zfs_worker::start() {
@@ -99,7 +104,10 @@ outcome<nlohmann::json> value_of_answer(const nlohmann::json& answer, const std:
   if (number == 0) return value.value("return", nlohmann::json::object());
   if (auto said = value.value("error", ""); !said.empty())
     return fail(fault::backend_failed, what + ": " + said.substr(0, said.find('\n')));
-  auto code = number == EBUSY ? fault::in_use : number == EEXIST ? fault::already_exists : fault::backend_failed;
+  auto code = number == EBUSY    ? fault::in_use
+              : number == EEXIST ? fault::already_exists
+              : number == EROFS  ? fault::wrong_state
+                                 : fault::backend_failed;
   return fail(code, fail_errno(number, what).value().message);
 }
 
@@ -130,13 +138,26 @@ outcome<nlohmann::json> zfs_calls::ask(const nlohmann::json& request, const std:
   return call(request, what, -1, question_deadline);
 }
 
+// The kernel runs no channel program on a read-only zpool, so these two ask the `zfs` command there.
 outcome<config_map> zfs_calls::properties(const std::string& dataset, std::string_view names) {
   auto request = program_request("read", properties_program, dataset, {{"names", std::string{names}}});
-  return TRY(ask(request, "Cannot read the properties of " + dataset)).get<config_map>();
+  auto answer = ask(request, "Cannot read the properties of " + dataset);
+  if (!is_read_only(answer)) return TRY(answer).get<config_map>();
+  std::string list{names};
+  std::ranges::replace(list, ' ', ',');
+  auto listed = TRY(run({"zfs", "get", "-H", "-p", "-o", "property,value", list, dataset}));
+  config_map out;
+  for (auto line : split_nonempty(listed, '\n'))
+    if (auto row = split(line, '\t'); row.size() == 2 && row[1] != "-") out.emplace(row[0], row[1]);
+  return out;
 }
 
 outcome<bool> zfs_calls::exists(const std::string& dataset) {
-  return TRY(ask(program_request("read", exists_program, dataset, {}), "Cannot look for " + dataset)) == "true";
+  auto answer = ask(program_request("read", exists_program, dataset, {}), "Cannot look for " + dataset);
+  if (!is_read_only(answer)) return TRY(answer) == "true";
+  auto listed = run({"zfs", "get", "-H", "type", dataset});
+  if (!listed && listed.error().message.find("dataset does not exist") != std::string::npos) return false;
+  return listed.map([](auto&&) { return true; });
 }
 
 // Lua's numbers are signed.

@@ -28,8 +28,8 @@ private:
   unique_fd socket_;
 };
 
-/// The value of an answer, or its errno as an error that starts with `what`. EBUSY is `in_use`, and EEXIST
-/// `already_exists`.
+/// The value of an answer, or its errno as an error that starts with `what`. EBUSY is `in_use`, EEXIST
+/// `already_exists`, and EROFS `wrong_state`.
 outcome<nlohmann::json> value_of_answer(const nlohmann::json& answer, const std::string& what);
 
 struct zfs_snapshot_facts {
