@@ -4,6 +4,7 @@
 #include "backends/image/unpack_rules.hpp"
 #include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/pool_layout.hpp"
+#include "backends/storage/pool_volumes.hpp"
 #include "messages/try.hpp"
 
 #include <cerrno>
@@ -31,6 +32,12 @@ outcome<void> check_container(const unique_fd& volume) {
   return root ? outcome<void>{} : fail(fault::invalid, "The received volume has no directory rootfs");
 }
 
+// LXD gives a container without an image no rootfs.
+outcome<void> complete_empty_container(const std::string& directory) {
+  if (TRY(read_names(directory)) != std::vector<std::string>{"backup.yaml"}) return {};
+  return make_root(directory, {"containers", ""});
+}
+
 } // namespace
 
 outcome<void> check_received(const std::string& directory, backup_kind kind) {
@@ -41,6 +48,7 @@ outcome<void> check_received(const std::string& directory, backup_kind kind) {
 
 outcome<std::optional<std::string>> settle_received(const std::string& directory, backup_kind kind,
                                                     const std::string& idmap) {
+  if (kind == backup_kind::container) TRY(complete_empty_container(directory));
   TRY(check_received(directory, kind));
   if (!layout_of(kind).has_disk) TRY(write_disk_idmap(directory, kind == backup_kind::volume, idmap));
   if (!layout_of(kind).is_instance) return std::nullopt;

@@ -187,6 +187,11 @@ class BtrfsToDir(Copies, Kills, Pulls, Pair):
             self.assertEqual(status, 400, problem)
         self.assertEqual(self.volumes(self.far), before)
 
+    def test_an_empty_container_of_lxd_arrives(self):
+        tree = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
+        (tree / "backup.yaml").write_text("{}")
+        self.assertEqual(self.pull(self.source(offer=Header.make(), tree=tree)), (200, ""))
+
     def test_what_is_no_container_is_refused(self):
         tree = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
         (tree / "rootfs").symlink_to("/etc")
