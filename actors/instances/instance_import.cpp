@@ -9,6 +9,7 @@
 #include "actors/records/instance_records.hpp"
 #include "actors/records/names.hpp"
 #include "actors/storage/pools.hpp"
+#include "actors/storage/volume_options.hpp"
 #include "backends/image/archives.hpp"
 #include "backends/storage/storage_driver.hpp"
 #include "messages/try.hpp"
@@ -163,7 +164,7 @@ void keep_self(const services& with, const snapshot& records, schema::InstanceSp
 
 // Adds what a request to create an instance cannot say: its age, its saved state and its volume's notes.
 spec_record complete_record(saga& plan, const services& with, const snapshot& records, const import_backup& request,
-                            const taken_things& taken) {
+                            const taken_things& taken, const volume_notes& notes) {
   int64_t made = request.index->what.instance.read([](auto i) { return i.getCreatedAt(); });
   bool stateful = request.index->what.instance.read([](auto i) { return i.getStateful(); });
   auto is_record = [](auto& each) { return each.where == table::instances && each.value; };
@@ -173,7 +174,7 @@ spec_record complete_record(saga& plan, const services& with, const snapshot& re
     spec.setStateful(stateful && spec.getType() == schema::InstanceType::VIRTUAL_MACHINE);
     if (request.found) keep_self(with, records, spec, *request.found, taken);
   });
-  record = with_notes(record, notes_of(request.index->what.instance));
+  record = with_notes(record, notes);
   if (!request.found) record = with_recorded_idmap(record, get(request.index->idmaps, ""));
   at->value = std::string{record.bytes()};
   return record;
@@ -221,7 +222,9 @@ outcome<std::shared_ptr<saga>> plan_import(const services& with, const import_ba
   if (auto done = add_snapshots(work, records, in, request, name, pool, begun); !done)
     return tl::unexpected{done.error()};
   begun.volumes.push_back({"", volume_named(get(made, "volume")), std::string{get(request.index->idmaps, "", "[]")}});
-  auto record_now = complete_record(work, with, records, request, taken);
+  auto notes = notes_of(request.index->what.instance);
+  auto options = TRY(adopt_options(records, pool, notes.config));
+  auto record_now = complete_record(work, with, records, request, taken, notes);
   if (request.found) {
     if (auto done = take_found(work, request, record_now); !done) return tl::unexpected{done.error()};
     return plan;
@@ -229,7 +232,7 @@ outcome<std::shared_ptr<saga>> plan_import(const services& with, const import_ba
   work.input = std::make_shared<const started_import>(std::move(begun));
   made.erase("volume");
   made.insert({{"project", request.head->project}, {"name", name}});
-  work.before.push_back({"backup.unpack", std::move(made)});
+  work.before.push_back(with_options({"backup.unpack", std::move(made)}, options));
   return plan;
 }
 

@@ -7,8 +7,11 @@
 #include "actors/records/instance_records.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
+#include "actors/records/root_volumes.hpp"
 #include "actors/storage/pools.hpp"
+#include "actors/storage/volume_options.hpp"
 #include "messages/rights.hpp"
+#include "messages/try.hpp"
 
 namespace troupe {
 namespace {
@@ -91,12 +94,12 @@ outcome<admitted_instance> admit_move(const snapshot& records, const planned_mov
 }
 
 // A volume that keeps its pool is renamed; to another pool it is copied, and the old one goes behind the commit.
-void move_root(saga& plan, const planned_move& m, const std::string& size) {
+void move_root(saga& plan, const planned_move& m, const std::string& size, const config_map& options) {
   if (!m.changes_pool()) {
     plan.before.push_back({"volume.rename", {{"pool", m.to.pool}, {"from", m.source()}, {"to", m.target()}}});
     return;
   }
-  plan.before.push_back(copy_step(m.to.pool, m.target(), m.from.pool, m.source(), size));
+  plan.before.push_back(with_options(copy_step(m.to.pool, m.target(), m.from.pool, m.source(), size), options));
   plan.after.push_back({"volume.destroy", {{"pool", m.from.pool}, {"volume", m.source()}}});
 }
 
@@ -190,8 +193,10 @@ outcome<std::shared_ptr<saga>> plan_rename(const instance_data& me, const envelo
                       : instance_saga(me, request.head, "instance.rename", "Renaming instance");
     plan->resources = resources_of(me.type, m.to.project, m.to.name);
     it->bind(*plan);
-    move_root(*plan, m, it->root("size"));
-    move_records(*plan, m, *it, *spec);
+    auto notes = notes_of(*spec);
+    auto options = m.changes_pool() ? TRY(adopt_options(records, m.to.pool, notes.config)) : config_map{};
+    move_root(*plan, m, it->root("size"), options);
+    move_records(*plan, m, *it, with_notes(*spec, notes));
     move_snapshots(*plan, m, *it);
     tell(*plan, m, head);
     if (m.changes_key()) {

@@ -5,6 +5,8 @@
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
+#include "actors/records/root_volumes.hpp"
+#include "actors/storage/volume_options.hpp"
 #include "runtime/base/text.hpp"
 
 namespace troupe {
@@ -28,6 +30,7 @@ void add_arrival_steps(saga& plan, const to_instance& whom, const spec_record& s
   auto* root = root_disk(effective.devices);
   auto receive = receive_step(whom, pool, volume_word(type, instance_key(whom.project, whom.name)),
                               root ? std::string{get(*root, "size")} : "", true);
+  receive = with_options(std::move(receive), driver_options(notes_of(spec).config));
   receive.args.emplace("same", "true");
   plan.resources = resources_of(type, whom.project, whom.name);
   plan.after.push_back(settle_step(whom, pool, live));

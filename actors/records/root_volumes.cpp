@@ -1,6 +1,7 @@
 #include "actors/records/root_volumes.hpp"
 
 #include "actors/records/names.hpp"
+#include "messages/config_key.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -50,6 +51,8 @@ void write_notes(schema::VolumeNotes::Builder to, const volume_notes& notes) {
 }
 
 volume_notes notes_in(const nlohmann::json& volume) {
+  constexpr std::string_view portable_keys =
+      "user.* zfs.delegate zfs.remove_snapshots zfs.reserve_space zfs.use_refquota";
   auto is_text = [](const std::string& field, const nlohmann::json& value) {
     return value.is_string() && check_text("config", field) && check_text(field, value.get_ref<const std::string&>());
   };
@@ -59,7 +62,7 @@ volume_notes notes_in(const nlohmann::json& volume) {
   auto config = volume.find("config");
   if (config == volume.end() || !config->is_object()) return out;
   for (const auto& [key, value] : config->items())
-    if (key.starts_with("user.") && is_text(key, value)) out.config.emplace(key, value.get<std::string>());
+    if (matches_key(portable_keys, key) && is_text(key, value)) out.config.emplace(key, value.get<std::string>());
   return out;
 }
 
@@ -70,7 +73,9 @@ std::map<std::string, volume_notes> notes_by_name(const nlohmann::json& snapshot
     auto name = each.find("name");
     if (name == each.end() || !name->is_string()) continue;
     const auto& whole = name->get_ref<const std::string&>(); // "snap0" or "c1/snap0"
-    out.emplace(whole.substr(whole.rfind('/') + 1), notes_in(each));
+    auto notes = notes_in(each);
+    std::erase_if(notes.config, [](auto& entry) { return !entry.first.starts_with("user."); });
+    out.emplace(whole.substr(whole.rfind('/') + 1), std::move(notes));
   }
   return out;
 }

@@ -18,14 +18,14 @@ message<schema::VolumeSnapshotSpec> root_volume_snapshot(schema::InstanceType ty
 /// What users have set on a root volume.
 struct volume_notes {
   std::string description;
-  config_map config; // user.* keys
+  config_map config; // user.* keys and those of the storage driver
   bool empty() const { return description.empty() && config.empty(); }
 };
 volume_notes read_notes(schema::VolumeNotes::Reader from);
 void write_notes(schema::VolumeNotes::Builder to, const volume_notes& notes);
-/// From a volume as backups and other servers describe it. The keys of their storage drivers are left out.
+/// From a volume as backups and other servers describe it. Keys that describe its layout in their pool are left out.
 volume_notes notes_in(const nlohmann::json& volume);
-/// The same for a list of snapshots, by their names.
+/// The descriptions and user.* keys of a list of snapshots, by their names.
 std::map<std::string, volume_notes> notes_by_name(const nlohmann::json& snapshots);
 
 /// `Spec` is InstanceSpec or SnapshotSpec.

@@ -79,6 +79,13 @@ void drop_foreign_options(const snapshot& records, const std::string& pool, conf
   });
 }
 
+outcome<config_map> adopt_options(const snapshot& records, const std::string& pool, config_map& config) {
+  drop_foreign_options(records, pool, config);
+  auto options = driver_options(config);
+  TRY(check_volume_keys(records, pool, options));
+  return options;
+}
+
 config_map driver_options(const config_map& config) {
   auto out = config;
   std::erase_if(out, [](auto& each) { return !matches_key(option_patterns, each.first); });

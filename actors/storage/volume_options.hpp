@@ -25,6 +25,8 @@ outcome<void> check_pool_defaults(std::string_view driver, const config_map& con
 void add_pool_defaults(const snapshot& records, const std::string& pool, std::string_view content, config_map& config);
 /// Removes the keys of other drivers from the config of a volume that comes to the pool.
 void drop_foreign_options(const snapshot& records, const std::string& pool, config_map& config);
+/// The same, and validates the driver's keys that remain. Returns them.
+outcome<config_map> adopt_options(const snapshot& records, const std::string& pool, config_map& config);
 
 /// The driver's keys in a volume's config.
 config_map driver_options(const config_map& config);

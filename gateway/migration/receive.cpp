@@ -35,6 +35,8 @@ outcome<received> receive_instance(transfer_link& from, store& db, storage_drive
   std::vector<std::string> wanted;
   std::ranges::transform(taken, std::back_inserter(wanted), name_of_taken);
   auto notes = notes_in_index(TRY(receiver.answer(wanted)));
+  bool has_record = is_true(act.arg("same")) || !act.arg("base").empty(); // which keeps its keys
+  if (!has_record) receiver.add_options(TRY(adopt_options(db.read(), at.pool, notes.own.config)));
   std::map<std::string, volume_id> kept;
   for (auto& each : snapshots_of(db.read(), act.arg("project"), act.arg("name")))
     if (std::ranges::count(wanted, name_of_taken(each)) == 0)

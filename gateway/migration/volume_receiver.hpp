@@ -1,5 +1,6 @@
 #pragma once
 
+#include "actors/storage/volume_options.hpp"
 #include "actors/storage/volume_owner.hpp"
 #include "gateway/migration/transfer.hpp"
 
@@ -23,6 +24,8 @@ public:
   outcome<transfer_header> read_offer();
   /// `wanted`: the snapshots that are not here yet. Returns the sender's index, or null if it has none.
   outcome<nlohmann::json> answer(const std::vector<std::string>& wanted);
+  /// Adds keys of the driver that the sender's index has for the volume.
+  void add_options(const config_map& options) { step_ = with_options(std::move(step_), options); }
   /// `kept`: the volumes of the offered snapshots that are here, by name. Returns how many of the first offered
   /// snapshots will not be sent, if streams decide that; then all others are sent, wanted or not.
   outcome<std::optional<size_t>> find_common(const std::map<std::string, volume_id>& kept);
@@ -43,7 +46,7 @@ private:
 
   transfer_link& from_;
   const volume_work& at_;
-  const saga_step step_;
+  saga_step step_;
   const std::string rsync_;
   const volume_id volume_;
   const backup_kind kind_;

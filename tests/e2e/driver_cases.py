@@ -41,6 +41,16 @@ def disk_content(seed, mib=8):
     return bytes(disk)
 
 
+def counting_disk(boots):
+    """Its boot sector adds one to its own byte 256, writes itself back, and prints "~" and that digit on the serial port."""
+    code = bytes.fromhex("31c0 8ed8 8ec0"  # xor ax,ax; mov ds,ax; mov es,ax
+                         "fe06007d"  # inc byte [0x7d00]
+                         "b80103 bb007c b90100 30f6 cd13"  # BIOS call: write one sector from 0x7c00 to the start of the boot disk
+                         "baf803 b07e ee a0007d 0430 ee"  # out 0x3f8,'~'; out 0x3f8,'0'+[0x7d00]
+                         "f4 ebfd")  # hlt, for ever
+    return (code.ljust(256, b"\0") + bytes([boots]).ljust(254, b"\0") + b"\x55\xaa").ljust(8 * MIB, b"\0")
+
+
 class Api:
     """Short calls of `self.daemon`."""
 
@@ -140,6 +150,11 @@ class Api:
         self.daemon.delete(empty)
         return self.import_instance(archive)
 
+    def boot_counting_disk(self, name, boots):
+        self.must("PATCH", f"{INSTANCES}/{name}", {"config": {"boot.mode": "bios", "limits.memory": "128MiB"}})
+        self.daemon.turn("start", name)
+        eventually(lambda: b"~%d" % boots in self.daemon.request("GET", f"{INSTANCES}/{name}/console")[1], f"boot {boots}")
+
     def assert_disks(self, url, disk, **snapshots):
         tree = "backup/volume" if "/volumes/" in url else "backup/virtual-machine"
         found = members_of(self.export(url))
@@ -236,6 +251,14 @@ class DriverCases(Api):
         self.assertEqual(self.set_root(copy, size="16MiB"), (200, ""))
         self.assertIn("shrink", self.set_root(copy, size="8MiB")[1])
         self.assert_disks(f"{INSTANCES}/{copy}", now + bytes(8 * MIB), one=then)
+
+    def test_a_vm_boots_from_its_disk_and_a_snapshot_has_what_it_wrote(self):
+        name = self.vm_with(counting_disk(0))
+        for boots in (1, 2):
+            self.boot_counting_disk(name, boots)
+            self.snapshot(name, f"s{boots}")
+            self.daemon.turn("stop", name, force=True)
+        self.assert_disks(f"{INSTANCES}/{name}", counting_disk(2), s1=counting_disk(1), s2=counting_disk(2))
 
     def test_a_new_disk_shows_no_deleted_data(self):
         filled = self.volume("block", size="8MiB")

@@ -2,10 +2,10 @@
 
 import unittest
 
-from driver_cases import INSTANCES, Api, disk_content, members_of
+from driver_cases import INSTANCES, POOL, Api, counting_disk, disk_content, members_of
 from identities import free_port
 from real_lxd import Lxd
-from troupe_e2e import DaemonTest, run
+from troupe_e2e import DaemonTest, eventually, run
 from volume_migration_cases import LxdVolumeExchange
 
 
@@ -70,11 +70,33 @@ class ExchangeCases(Api):
 class OnZfs(ExchangeCases, DaemonTest):
     driver = "zfs"
 
-    def assert_came_as_streams(self, name, pool):
+    def assert_came_as_streams(self, name, pool, kind="containers", suffix=""):
         """A received snapshot keeps its GUID."""
         rows = [line.split() for line in run("zfs", "list", "-H", "-t", "snapshot", "-o", "name,guid").stdout.splitlines()]
-        guid = dict(rows)[f"lxd/containers/{name}@snapshot-one"]
+        guid = dict(rows)[f"lxd/{kind}/{name}{suffix}@snapshot-one"]
         self.assertEqual(sum(each[0].startswith("default/") and each[1] == guid for each in rows), 1 if pool == "lxd" else 2)
+
+    def test_a_vm_goes_there_and_comes_back_as_streams(self):
+        name, back = self.vm_with(counting_disk(0)), self.fresh("back")
+        self.snapshot(name, "one")
+        self.boot_counting_disk(name, 1)
+        self.daemon.turn("stop", name, force=True)
+        self.must("PATCH", f"{INSTANCES}/{name}", {"config": {"boot.mode": ""}})  # LXD 5.0 does not know the key
+        self.daemon.lxc("copy", f"troupe:{name}", f"lxd:{name}")
+        self.assert_came_as_streams(name, "lxd", "virtual-machines", ".block")
+        self.daemon.lxc("copy", f"lxd:{name}", f"troupe:{back}")
+        self.assert_came_as_streams(name, "default", "virtual-machines", ".block")
+        self.assert_disks(f"{INSTANCES}/{back}", counting_disk(1), one=counting_disk(0))
+
+    def test_the_drivers_keys_of_a_volume_come_from_lxd(self):
+        name = self.fresh("keys")
+        self.lxd.lxc("init", "--empty", name)
+        self.lxd.lxc("config", "device", "override", name, "root", "size=64MiB")
+        self.lxd.lxc("storage", "volume", "set", "default", f"container/{name}", "zfs.use_refquota=true")
+        self.daemon.lxc("copy", f"lxd:{name}", f"troupe:{name}")
+        self.assertEqual(self.daemon.get(f"{POOL}/volumes/container/{name}")["config"]["zfs.use_refquota"], "true")
+        limits = lambda: run("zfs", "list", "-H", "-o", "quota,refquota", f"default/containers/{name}", check=False).stdout.split()
+        eventually(lambda: limits() == ["none", "64M"], "the limit")
 
 
 class OnLvm(ExchangeCases, DaemonTest):

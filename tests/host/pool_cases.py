@@ -129,7 +129,8 @@ class PoolCases(Api):
         run("vgcreate", "inner", device)
         run("lvcreate", "-L4m", "-an", "-Zn", "-n", "root", "inner")
         content = pathlib.Path(device).read_bytes()
-        run("wipefs", "-a", device)
+        # The host may activate the group on this device, which is not the guest's disk yet.
+        eventually(lambda: run("sh", "-c", f"vgchange -an inner; wipefs -a {device}", check=False).returncode == 0, "the wiped device")
         empty = self.volume("block", size="16MiB")
         disk = self.import_volume(with_members(self.export(f"{VOLUMES}/{empty}"), {"backup/volume.img": content}))
         self.assert_disks(f"{VOLUMES}/{disk}", content)
@@ -173,6 +174,8 @@ class ZfsPools(PoolCases, DaemonTest):
     def test_a_read_only_zpool_is_reported_and_returns(self):
         pool = self.new_pool("frozen", size="256MiB")
         self.new_volume(pool, "data")
+        name = self.create(root={"pool": "frozen"})
+        self.write(name, "to rescue")
         for options in (("-o", "readonly=on"), ()):
             self.daemon.stop()
             run("umount", self.daemon.dir / "storage-pools/frozen/.catalog")
@@ -180,6 +183,9 @@ class ZfsPools(PoolCases, DaemonTest):
             run("zpool", "import", "-N", *options, "-d", self.daemon.dir / "disks", "frozen")
             self.daemon.start()
             eventually(lambda: list(self.warnings("frozen")) == ["Storage pool is read-only"] * bool(options), "the state of the pool")
+            self.assertEqual(self.read(name), "to rescue")
+            self.assertGreater(self.daemon.get(f"{pool}/resources")["space"]["total"], 0)
+            self.assertGreater(self.daemon.get(f"{pool}/volumes/custom/data/state")["usage"]["used"], 0)
             self.assertEqual(self.daemon.outcome("POST", f"{pool}/volumes/custom/data/snapshots", {"name": "one"})[0] == 200, not options)
 
     def test_a_zpool_is_found_among_others_of_its_name(self):
@@ -212,6 +218,18 @@ class ZfsPools(PoolCases, DaemonTest):
         self.assertIn("cannot be changed", self.refusal("PATCH", f"{POOL}/volumes/container/{name}", {"config": {"zfs.block_mode": "true"}}))
         self.must("PUT", f"{POOL}/volumes/container/{name}", {"config": {}})
         self.assertEqual(values(), ["16K", "64M", "none"])
+
+    def test_the_keys_of_an_instances_volume_follow_imports_and_moves(self):
+        name = self.create(root={"size": "64MiB"})
+        self.must("PATCH", f"{POOL}/volumes/container/{name}", {"config": {"zfs.use_refquota": "true"}})
+        self.must("POST", "/1.0/storage-pools", {"name": "second", "driver": "zfs", "config": {"size": "256MiB"}})
+        self.addCleanup(self.must, "DELETE", "/1.0/storage-pools/second")
+        imported = [self.import_instance(self.export(f"{INSTANCES}/{name}", optimized_storage=each)) for each in (False, True)]
+        self.must("POST", f"{INSTANCES}/{imported[0]}", {"pool": "second", "migration": True})
+        for pool, each in zip(("second", "default"), imported):
+            limits = lambda: run("zfs", "list", "-H", "-o", "quota,refquota", f"{pool}/containers/{each}", check=False).stdout.split()
+            eventually(lambda: limits() == ["none", "64M"], f"the limit in {pool}")
+            self.assertEqual(self.daemon.get(f"/1.0/storage-pools/{pool}/volumes/container/{each}")["config"]["zfs.use_refquota"], "true")
 
 
 class LvmPools(PoolCases, DaemonTest):
