@@ -53,6 +53,7 @@ class Delegation(Api, DaemonTest):
         self.inside(name, "zfs create -o mountpoint=legacy $own/later")
         self.snapshot(name, "two")
         copy = self.copy(name)
+        self.inside(name, "zfs snapshot $own@11111111-2222-4333-8444-555555555555")  # named like one of Troupe's
         self.restore(name, "one")
         self.daemon.stop()
         self.daemon.start()

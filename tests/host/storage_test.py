@@ -48,7 +48,7 @@ class BackportsHost(ZfsCases, WithZfs):
     variant = "zfs-backports"
 
     def test_delegation(self):
-        self.run_cases(delegation_cases="Delegation")
+        self.run_cases(delegation_cases="Delegation", delegation_fault_cases="OnZfs")
 
 
 if __name__ == "__main__":

@@ -100,7 +100,7 @@ public:
 
   outcome<bool> rename(const std::string&, const part_name&) override { return true; }
 
-  outcome<bool> remove(const std::string& handle) override {
+  outcome<bool> remove(const std::string& handle, const handle_test&) override {
     if (unlink(file_of(handle).c_str()) != 0 && errno != ENOENT) return fail_errno(errno, "Cannot remove " + handle);
     return true;
   }

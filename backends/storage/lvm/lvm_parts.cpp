@@ -258,7 +258,7 @@ outcome<bool> lvm_store::rename(const std::string& handle, const part_name& name
 }
 
 // The tag selects it: after a failed creation, its name may be that of another's volume.
-outcome<bool> lvm_store::remove(const std::string& handle) {
+outcome<bool> lvm_store::remove(const std::string& handle, const handle_test&) {
   auto part = find_part(handle);
   if (!part) return true;
   auto active = group_.mapped(part->name);

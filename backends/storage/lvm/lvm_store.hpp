@@ -37,7 +37,7 @@ public:
   outcome<void> resize(const part_request& part) override;
   outcome<uint64_t> usage(const std::string& handle, usage_of what) override;
   outcome<bool> rename(const std::string& handle, const part_name& name) override;
-  outcome<bool> remove(const std::string& handle) override;
+  outcome<bool> remove(const std::string& handle, const handle_test&) override;
 
 private:
   struct lvm_part {

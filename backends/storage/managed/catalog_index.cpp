@@ -246,10 +246,10 @@ std::vector<std::shared_ptr<managed_volume>> catalog_index::trash() const {
   return out;
 }
 
-bool catalog_index::is_shared(const std::string& handle) const {
+int catalog_index::references_to(const std::string& handle) const {
   std::lock_guard lock{mutex_};
   auto at = references_.find(handle);
-  return at != references_.end() && at->second > 1;
+  return at == references_.end() ? 0 : at->second;
 }
 
 outcome<void> catalog_index::forget(const std::shared_ptr<managed_volume>& volume) {

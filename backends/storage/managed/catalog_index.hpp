@@ -76,7 +76,8 @@ public:
 
   /// Hidden volumes without holders. These pointers do not count as holders.
   std::vector<std::shared_ptr<managed_volume>> trash() const;
-  bool is_shared(const std::string& handle) const;
+  /// How many volumes have this part, those in the trash included.
+  int references_to(const std::string& handle) const;
   /// Drops a hidden volume. Not durable: its parts are found missing again.
   outcome<void> forget(const std::shared_ptr<managed_volume>& volume);
   /// Whether volumes were hidden or renamed since the last `take_misnamed`, or a hidden one was held then.

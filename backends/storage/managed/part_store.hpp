@@ -53,6 +53,8 @@ struct store_abilities {
   uint64_t vm_files_bytes = 1 << 30; // where the files beside a VM's disk need a block device
 };
 
+using handle_test = std::function<bool(const std::string& handle)>;
+
 /// The backend of a managed pool: LVM or ZFS. It keeps no record of volumes. Calls block, and come from several
 /// threads. The calls that concern the pool are those of `storage_driver`; `catalog` is the directory on which the
 /// store mounts a small file system of the pool.
@@ -95,7 +97,7 @@ public:
   /// False: it cannot have that name now.
   virtual outcome<bool> rename(const std::string& handle, const part_name& name) = 0;
   /// False: other parts depend on it, and it is hidden until they are gone. `in_use`: something has it open.
-  virtual outcome<bool> remove(const std::string& handle) = 0;
+  virtual outcome<bool> remove(const std::string& handle, const handle_test& is_in_catalog) = 0;
   /// Prepares a file system for a container that manages it, and returns its name.
   virtual outcome<std::string> delegate(const part_request&) { return std::string{}; }
   /// Whether a container has created file systems below it, which its mount does not show.

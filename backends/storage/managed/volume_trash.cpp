@@ -16,8 +16,9 @@ outcome<bool> remove_volume(managed_pool& pool, const std::shared_ptr<managed_vo
     detach_volume(pool, *volume);
   }
   bool is_gone = true;
+  auto is_in_catalog = [&](const std::string& handle) { return pool.index.references_to(handle) > 0; };
   for (auto& handle : pool.index.entry_of(volume).parts())
-    if (!pool.index.is_shared(handle)) is_gone &= TRY(pool.store->remove(handle));
+    if (pool.index.references_to(handle) <= 1) is_gone &= TRY(pool.store->remove(handle, is_in_catalog));
   if (is_gone) TRY(pool.index.forget(volume));
   return is_gone;
 }

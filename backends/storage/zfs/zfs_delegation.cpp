@@ -81,24 +81,38 @@ outcome<void> zfs_store::replicate(const std::string& snapshot, const std::strin
   auto lock = TRY(lock_for_change(place_));
   TRY(run_program({"bash", "-o", "pipefail", "-c", pipeline, "bash", snapshot, name},
                   {lock.get(), replication_deadline}));
-  auto listed = TRY(calls_.run({"zfs", "list", "-H", "-r", "-t", "snapshot", "-o", "name", name}));
-  std::vector<std::string> copies;
+  auto fields = std::string{"name,"} + snapshot_property;
+  auto listed = TRY(calls_.run({"zfs", "list", "-H", "-r", "-t", "snapshot", "-o", fields, name}));
   auto source = snapshot.substr(0, snapshot.find('@'));
+  std::set<std::string> suffixes; // of ours, also of those that the source has lost meanwhile
+  std::vector<std::string> all, copies;
   for (auto line : split_nonempty(listed, '\n')) {
-    std::string copy{line};
-    bool may_be_ours = copy.starts_with(name + '@') || is_handle(suffix_of(copy).substr(1));
-    if (may_be_ours && is_taken(source + suffix_of(copy))) copies.push_back(copy);
+    auto row = split(line, '\t');
+    auto suffix = suffix_of(all.emplace_back(row[0]));
+    if (all.back().starts_with(name + '@') && (is_handle(row.back()) || is_taken(source + suffix)))
+      suffixes.insert(suffix);
   }
+  std::ranges::copy_if(all, std::back_inserter(copies), [&](auto& each) {
+    return suffixes.contains(suffix_of(each)) && (each.starts_with(name + '@') || is_handle(suffix_of(each).substr(1)));
+  });
   return destroy_deferred(copies);
 }
 
-// False: it still has snapshots of Troupe's, which need the datasets below it.
-outcome<bool> zfs_store::destroy_tree(const std::string& dataset) {
-  auto snapshots = TRY(calls_.snapshots(dataset));
-  if (std::ranges::any_of(snapshots, [&](auto& each) { return is_taken(each.name); })) return false;
-  auto gone = calls_.run({"zfs", "destroy", "-r", dataset});
-  if (gone || !TRY(calls_.exists(dataset))) return true;
-  return fail(fault::in_use, "The deleted volume " + dataset + " cannot be destroyed: " + gone.error().message);
+// False: it still has snapshots of Troupe's, which need the datasets below it. A snapshot that only has the name of a
+// handle is the container's, or a copy that an interrupted `replicate` left.
+outcome<bool> zfs_store::destroy_tree(const std::string& dataset, const handle_test& is_in_catalog) {
+  std::vector<std::string> handles;
+  std::unique_lock lock{mutex_};
+  for (auto at = handles_.lower_bound(dataset + '@'); at != handles_.end() && at->first.starts_with(dataset + '@');)
+    handles.push_back(at++->second);
+  lock.unlock();
+  if (std::ranges::any_of(handles, is_in_catalog)) return false;
+  if (auto gone = calls_.run({"zfs", "destroy", "-r", dataset}); !gone && TRY(calls_.exists(dataset)))
+    return fail(fault::in_use, "The deleted volume " + dataset + " cannot be destroyed: " + gone.error().message);
+  lock.lock();
+  for (auto& handle : handles)
+    if (auto part = parts_.extract(handle)) handles_.erase(part.mapped().name);
+  return true;
 }
 
 } // namespace troupe

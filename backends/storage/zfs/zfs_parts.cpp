@@ -385,7 +385,7 @@ outcome<bool> zfs_store::keep_for_snapshots(const std::string& handle,
 }
 
 // Only the thread that empties the trash changes names, so this needs no lock for them.
-outcome<bool> zfs_store::remove(const std::string& handle) {
+outcome<bool> zfs_store::remove(const std::string& handle, const handle_test& is_in_catalog) {
   if (calls_.take_timeout()) TRY(load_parts());
   auto found = find_part(handle);
   if (!found) return true;
@@ -402,7 +402,7 @@ outcome<bool> zfs_store::remove(const std::string& handle) {
   } else if (found->is_zoned) {
     if (TRY(calls_.exists(found->name))) {
       auto name = TRY(hide());
-      if (!TRY(destroy_tree(name))) return false;
+      if (!TRY(destroy_tree(name, is_in_catalog))) return false;
     }
   } else {
     for (auto snapshots = TRY(calls_.snapshots(found->name)); !snapshots.empty();) {

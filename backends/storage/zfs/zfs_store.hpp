@@ -42,7 +42,7 @@ public:
   outcome<void> resize(const part_request& part) override;
   outcome<uint64_t> usage(const std::string& handle, usage_of what) override;
   outcome<bool> rename(const std::string& handle, const part_name& name) override;
-  outcome<bool> remove(const std::string& handle) override;
+  outcome<bool> remove(const std::string& handle, const handle_test& is_in_catalog) override;
   outcome<std::string> delegate(const part_request& wanted) override;
   outcome<bool> has_children(const std::string& handle) override;
   void tidy() override;
@@ -89,7 +89,7 @@ private:
   outcome<void> snapshot_tree(const std::string& handle, const zfs_part& dataset);
   outcome<void> replicate(const std::string& snapshot, const std::string& name);
   outcome<void> destroy_deferred(const std::vector<std::string>& snapshots);
-  outcome<bool> destroy_tree(const std::string& dataset);
+  outcome<bool> destroy_tree(const std::string& dataset, const handle_test& is_in_catalog);
 
   const pool_place place_;
   zfs_calls calls_;
