@@ -6,9 +6,11 @@ On btrfs and dir, Incus takes part if it is installed, and so does another build
 `faster` is the median of the faster peer over ours. Each timed call starts when the clean-up of the one before has ended."""
 
 import contextlib
+import fcntl
 import os
 import pathlib
 import shutil
+import struct
 import sys
 import tempfile
 
@@ -48,6 +50,23 @@ def one_round(client, timings, settle):
     client.call("DELETE", me)
     timed("copy_with_snapshots", ("POST", INSTANCES, {"name": "new", "profiles": ["default"], "source": {"type": "copy", "source": "old"}}))
     timed("delete_with_snapshots", ("DELETE", me), needed=1)  # a copy on ZFS needs a hidden snapshot
+
+
+def time_btrfs_floors(daemon, timings):
+    """What no daemon can avoid: the system call that takes a snapshot, and one synced write to the disk of the database."""
+    snap_create, snap_destroy = 0x50009401, 0x5000940F
+    volumes = daemon.dir / "storage-pools/default/containers"
+    with contextlib.ExitStack() as stack:
+        parent, source, log = (os.open(*each) for each in (
+            (volumes, os.O_RDONLY), (volumes / "old", os.O_RDONLY), (daemon.dir / "floor", os.O_WRONLY | os.O_CREAT | os.O_DSYNC)))
+        for each in (parent, source, log):
+            stack.callback(os.close, each)
+        with timings.time("bare_snapshot"):
+            fcntl.ioctl(parent, snap_create, bytearray(struct.pack("q4088s", source, b"bare")))
+        fcntl.ioctl(parent, snap_destroy, bytearray(struct.pack("q4088s", 0, b"bare")))
+        os.pwrite(log, bytes(4096), 0)  # allocates the block
+        with timings.time("synced_write"):
+            os.pwrite(log, bytes(4096), 0)
 
 
 def start_troupe(stack, driver, programs, problems):
@@ -91,6 +110,9 @@ def run_rounds(driver, servers):
         for name in sorted(servers, reverse=at % 2 == 1):
             with connect(name) as client:
                 one_round(client, timings[name], settle)
+        if driver == "btrfs":
+            settle()
+            time_btrfs_floors(servers["troupe"], timings["troupe"])
         if driver in BARE_TOOLS:
             settle()
             with timings["troupe"].time("bare_snapshot"):
