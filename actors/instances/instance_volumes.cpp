@@ -86,7 +86,8 @@ void borrow_again(const instance_ptr& me) {
   auto spec = me->spec();
   if (!spec) return;
   auto keep = [me, life = me->life](const outcome<reacquired>& result) {
-    if (result && life == me->life && me->now != instance_state::STOPPED) keep_reacquired(me, *result);
+    if (!result) return log().error("Instance {}: {}", me->id(), result.error().message);
+    if (life == me->life && me->now != instance_state::STOPPED) keep_reacquired(me, *result);
   };
   auto disks = me->live.devices;
   std::erase_if(disks, [&](auto& entry) { return !is_volume(entry.second) || me->volumes.find(entry.second); });
