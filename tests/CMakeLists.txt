@@ -1,3 +1,11 @@
+# Every test runs under support/deadline.py, so that a hang fails one test with a report instead of the whole run.
+# Debian's Python has the modules that Debian's packages bring; there may be another one before it.
+function(troupe_test name seconds)
+  add_test(NAME ${name} COMMAND /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/support/deadline.py ${seconds} ${ARGN})
+  math(EXPR with_report "${seconds} + 120")
+  set_tests_properties(${name} PROPERTIES TIMEOUT ${with_report} SKIP_RETURN_CODE 77)
+endfunction()
+
 # tests/FOLDER/**/*_test.cpp become one program test_FOLDER against the library of that folder.
 add_library(test_main STATIC support/test_main.cpp)
 target_link_libraries(test_main PUBLIC troupe_flags $<IF:$<TARGET_EXISTS:Catch2::Catch2WithMain>,Catch2::Catch2WithMain,Catch2::Catch2>)
@@ -14,7 +22,7 @@ foreach(folder messages persist backends net runtime actors gateway cli)
     elseif(NOT folder MATCHES "gateway|cli") # which have little of it
       troupe_prelude(test_${folder} messages/prelude.hpp)
     endif()
-    add_test(NAME ${folder} COMMAND test_${folder})
+    troupe_test(${folder} 900 $<TARGET_FILE:test_${folder}>)
   endif()
 endforeach()
 
@@ -27,9 +35,10 @@ add_dependencies(test_backends troupe-zfs troupe-unpack troupe-pack troupe-conve
 # Before all: the tests use more of it than the one format in troupe_backends, whose static library lacks the rest.
 target_link_options(test_backends PRIVATE -Wl,--no-as-needed ${archive_LINK_LIBRARIES} -Wl,--as-needed)
 
-add_test(NAME lint_rules COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/lint_test.py)
-add_test(NAME lint_wording COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/wording_test.py)
-add_test(NAME lint_tidy COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/tidy_test.py)
+troupe_test(lint_rules 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/lint_test.py)
+troupe_test(lint_wording 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/wording_test.py)
+troupe_test(lint_tidy 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/tidy_test.py)
+troupe_test(deadline 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/deadline_test.py)
 
 # A storage driver for tests, whose volumes are mounted while somebody uses them, and a daemon that has it.
 add_library(loop_volumes OBJECT loops/loop_store.cpp loops/storage_drivers.cpp)
@@ -41,26 +50,24 @@ target_link_libraries(trouped_with_loops PRIVATE loop_volumes troupe_gateway CLI
 # Whole programs against the real daemon; each script is one test, needs root and cleans up after itself.
 file(GLOB scripts CONFIGURE_DEPENDS e2e/*_test.py fault/*_test.py)
 list(FILTER scripts EXCLUDE REGEX "saga_kill_test")
-# Debian's Python has the modules that Debian's packages bring; there may be another one before it.
-function(troupe_script name script)
-  add_test(NAME e2e_${name} COMMAND /usr/bin/python3 ${script})
-  set_tests_properties(e2e_${name} PROPERTIES ENVIRONMENT "TROUPE_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};${ARGN}" TIMEOUT 900
-    SKIP_RETURN_CODE 77)
+function(troupe_script name seconds script)
+  troupe_test(e2e_${name} ${seconds} /usr/bin/python3 ${script})
+  set_tests_properties(e2e_${name} PROPERTIES ENVIRONMENT "TROUPE_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};${ARGN}")
 endfunction()
 foreach(script ${scripts})
   get_filename_component(name ${script} NAME_WE)
-  troupe_script(${name} ${script})
+  troupe_script(${name} 900 ${script})
 endforeach()
 # In an emulated Debian host. All but the smoke test are left to ./dev test --all.
-foreach(name smoke kvm kernel_features storage)
-  troupe_script(host_${name}_test ${CMAKE_CURRENT_SOURCE_DIR}/host/${name}_test.py)
-endforeach()
-set_tests_properties(e2e_host_smoke_test PROPERTIES TIMEOUT 2400 RUN_SERIAL TRUE)
-set_tests_properties(e2e_host_kvm_test e2e_host_kernel_features_test PROPERTIES TIMEOUT 5400 RUN_SERIAL TRUE LABELS long)
-set_tests_properties(e2e_host_storage_test PROPERTIES TIMEOUT 21600 RUN_SERIAL TRUE LABELS long)
+troupe_script(host_smoke_test 2400 ${CMAKE_CURRENT_SOURCE_DIR}/host/smoke_test.py)
+troupe_script(host_kvm_test 5400 ${CMAKE_CURRENT_SOURCE_DIR}/host/kvm_test.py)
+troupe_script(host_kernel_features_test 5400 ${CMAKE_CURRENT_SOURCE_DIR}/host/kernel_features_test.py)
+troupe_script(host_storage_test 21600 ${CMAKE_CURRENT_SOURCE_DIR}/host/storage_test.py)
+set_tests_properties(e2e_host_smoke_test PROPERTIES RUN_SERIAL TRUE)
+set_tests_properties(e2e_host_kvm_test e2e_host_kernel_features_test e2e_host_storage_test PROPERTIES RUN_SERIAL TRUE LABELS long)
 # Hundreds of kills, in parts.
 foreach(part RANGE 1 4)
-  troupe_script(saga_kill_test_${part} ${CMAKE_CURRENT_SOURCE_DIR}/fault/saga_kill_test.py TROUPE_PART=${part}/4)
+  troupe_script(saga_kill_test_${part} 900 ${CMAKE_CURRENT_SOURCE_DIR}/fault/saga_kill_test.py TROUPE_PART=${part}/4)
 endforeach()
 # The longest are begun first, in this order, so that at the end nobody waits for one of them. Some of these mostly wait
 # (cloud_init, package, backends, snapshots), and stand beside others that need the processor.

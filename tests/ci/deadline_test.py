@@ -1,0 +1,45 @@
+"""tests/support/deadline.py, which runs every test."""
+
+import os
+import pathlib
+import select
+import signal
+import subprocess
+import sys
+import unittest
+
+SCRIPT = pathlib.Path(__file__).resolve().parents[1] / "support/deadline.py"
+
+
+def run(seconds, *command):
+    return subprocess.run([sys.executable, SCRIPT, str(seconds), *command], capture_output=True, text=True, timeout=120)
+
+
+class DeadlineTest(unittest.TestCase):
+    def test_status_and_all_output_are_passed_on(self):
+        for script, status in (("exit 0", 0), ("exit 77", 77), ("kill -KILL $$", 137)):
+            done = run(60, "sh", "-c", f"seq 100000; echo end >&2; {script}")
+            self.assertEqual(done.returncode, status)
+            self.assertEqual(done.stdout.split(), [*map(str, range(1, 100001)), "end"])
+
+    def test_a_process_that_keeps_the_output_open_is_not_awaited(self):
+        done = run(600, "sh", "-c", "sleep 600 & echo $!")
+        os.kill(int(done.stdout), signal.SIGKILL)
+        self.assertEqual(done.returncode, 0)
+
+    def test_a_hanging_test_is_described_and_killed(self):
+        script = "import subprocess\ndef hanging_case():\n child = subprocess.Popen(['sleep', '601'])\n print(child.pid, flush=True)\n child.wait()\nhanging_case()"
+        done = run(5, sys.executable, "-c", script)
+        child = int(done.stdout.split()[0])
+        self.assertEqual(done.returncode, 124)
+        self.assertIn(f"process {child}: sleep 601", done.stdout)
+        self.assertIn("in hanging_case", done.stdout)
+        try:
+            exited = os.pidfd_open(child)
+        except ProcessLookupError:
+            return
+        self.assertEqual(select.select([exited], [], [], 60)[0], [exited])
+
+
+if __name__ == "__main__":
+    unittest.main()
