@@ -264,6 +264,7 @@ outcome<std::shared_ptr<saga>> plan_instance(const services& with, const envelop
     if (!from) return tl::unexpected{from.error()};
     auto it = admit(records, head.who, std::move(*wanted));
     if (!it) return tl::unexpected{it.error()};
+    if (from->from) TRY(adopt_options(records, it->root("pool"), from->from->notes.config));
     if (post.getStart())
       if (auto good = judge_start(head, *it); !good) return tl::unexpected{good.error()};
     auto ids = choose_ids(with, records, it->effective.config, "");

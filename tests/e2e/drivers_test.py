@@ -36,6 +36,15 @@ class OnBlockDevices(DriverCases, DaemonTest):
     # Growing a mounted ext4 needs CAP_SYS_RESOURCE, which build machines may lack.
     test_a_root_disk_shrinks = QuotaCases.test_a_root_disk_shrinks
 
+    def test_a_copy_keeps_only_the_keys_that_its_driver_has(self):
+        self.must("POST", "/1.0/storage-pools", {"name": "plain", "driver": "dir"})
+        self.addCleanup(self.must, "DELETE", "/1.0/storage-pools/plain")
+        name, config = self.create(), {"block.mount_options": "noatime", "user.note": "kept"}
+        self.must("PATCH", f"{POOL}/volumes/container/{name}", {"config": config})
+        for pool, expected in (("default", config), ("plain", {"user.note": "kept"})):
+            found = self.daemon.get(f"/1.0/storage-pools/{pool}/volumes/container/{self.copy(name, pool=pool)}")["config"]
+            self.assertEqual({key: found[key] for key in config if key in found}, expected)
+
     def test_a_running_container_gets_its_volumes_back_when_the_pool_opens_late(self):
         volume, name = self.volume(), self.create()
         self.attach(name, volume)
