@@ -1,4 +1,5 @@
 #include "tests/backends/agent_fixture.hpp"
+#include "tests/support/child.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -70,31 +71,26 @@ bool soon(const std::function<bool()>& check) {
 TEST_CASE("QEMU's agent tells of its guest's cards, and what it refuses is told", "[agent]") {
   scratch dir;
   auto socket = dir / "port";
-  auto pid = ::fork();
-  if (pid == 0) {
+  // It must end by SIGKILL: the SIGTERM handler of qemu-ga can deadlock on the lock of its main loop.
+  test::child guest{[&] {
     // It would do all that to this host.
     const char* never = "guest-shutdown,guest-set-time,guest-fsfreeze-freeze,guest-fsfreeze-freeze-list,guest-exec";
     auto state = std::string{dir / ""};
     ::execl("/usr/sbin/qemu-ga", "qemu-ga", "-m", "unix-listen", "-p", socket.c_str(), "-t", state.c_str(), "-f",
             std::string{dir / "pid"}.c_str(), "-b", never, nullptr);
-    ::_exit(127);
-  }
+  }};
   REQUIRE(soon([&] { return std::filesystem::exists(socket); }));
-  {
-    auto agent = make_qemu_agent(socket);
-    std::optional<guest_report> told;
-    REQUIRE(soon([&] { return (told = agent->report()).has_value(); }));
-    auto lo = std::find_if(told->cards.begin(), told->cards.end(), [](auto& card) { return card.name == "lo"; });
-    REQUIRE(lo != told->cards.end());
-    REQUIRE_FALSE(lo->addresses.empty());
-    CHECK(lo->addresses[0].family + lo->addresses[0].address + lo->addresses[0].scope == "inet127.0.0.1local");
-    CHECK(lo->addresses[0].prefix == 8);
-    auto held = agent->hold_writes(std::chrono::seconds{5});
-    CHECK(held.error().code == fault::backend_failed);
-    CHECK(held.error().message.find("disabled") != std::string::npos);
-  }
-  ::kill(pid, SIGTERM);
-  ::waitpid(pid, nullptr, 0);
+  auto agent = make_qemu_agent(socket);
+  std::optional<guest_report> told;
+  REQUIRE(soon([&] { return (told = agent->report()).has_value(); }));
+  auto lo = std::find_if(told->cards.begin(), told->cards.end(), [](auto& card) { return card.name == "lo"; });
+  REQUIRE(lo != told->cards.end());
+  REQUIRE_FALSE(lo->addresses.empty());
+  CHECK(lo->addresses[0].family + lo->addresses[0].address + lo->addresses[0].scope == "inet127.0.0.1local");
+  CHECK(lo->addresses[0].prefix == 8);
+  auto held = agent->hold_writes(std::chrono::seconds{5});
+  CHECK(held.error().code == fault::backend_failed);
+  CHECK(held.error().message.find("disabled") != std::string::npos);
 }
 
 TEST_CASE("QEMU's agent holds a guest's writes until it is told, or that time is over", "[agent]") {

@@ -1,7 +1,7 @@
-#include "child.hpp"
 #include "disk_faults.hpp"
 #include "persist/migrations.hpp"
 #include "store_fixture.hpp"
+#include "tests/support/child.hpp"
 
 #include <cerrno>
 
