@@ -1,5 +1,7 @@
 """Containers on a pool whose volumes are mounted only while they are used, as on LVM and ZFS. The driver is in tests/loops."""
 
+import contextlib
+import glob
 import os
 import pathlib
 import signal
@@ -16,7 +18,10 @@ class LentVolumesTest(DaemonTest):
     def mounted(self):
         """The volumes of the pool that are mounted, as KIND/NAME. One without a link has the path of its mount point."""
         pool = self.daemon.dir / "storage-pools/default"
-        names = {os.path.realpath(link): str(link.relative_to(pool)) for link in pool.glob("[!.]*/*")}
+        names = {}
+        for name in glob.glob("*/*", root_dir=pool):  # unlike Path.glob, this skips a directory that has just been removed
+            with contextlib.suppress(FileNotFoundError):
+                names[os.readlink(pool / name)] = name
         mounts = [line.split()[4] for line in pathlib.Path("/proc/self/mountinfo").read_text().splitlines()]
         return sorted(names.get(each, each) for each in mounts if each.startswith(f"{pool}/.mounts/"))
 
