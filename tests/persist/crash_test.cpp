@@ -18,6 +18,7 @@ void commit_forever(const std::string& folder, int next, int acked) {
   if (!s) ::_exit(3);
   for (;;) {
     std::vector<batch> batches;
+    batches.reserve(4);
     for (int i = 0; i < 1 + next % 3; ++i) batches.push_back(numbered_batch(next + i, 700));
     batches.push_back({{}, {{table::journal, "j", std::to_string(next)}}, {}});
     for (const auto& result : (*s)->commit(batches))
