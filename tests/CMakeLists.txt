@@ -3,7 +3,7 @@
 function(troupe_test name seconds)
   add_test(NAME ${name} COMMAND /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/support/deadline.py ${seconds} ${ARGN})
   math(EXPR with_report "${seconds} + 120")
-  set_tests_properties(${name} PROPERTIES TIMEOUT ${with_report} SKIP_RETURN_CODE 77)
+  set_tests_properties(${name} PROPERTIES TIMEOUT ${with_report})
 endfunction()
 
 # tests/FOLDER/**/*_test.cpp become one program test_FOLDER against the library of that folder.
@@ -52,7 +52,7 @@ file(GLOB scripts CONFIGURE_DEPENDS e2e/*_test.py fault/*_test.py)
 list(FILTER scripts EXCLUDE REGEX "saga_kill_test")
 function(troupe_script name seconds script)
   troupe_test(e2e_${name} ${seconds} /usr/bin/python3 ${script})
-  set_tests_properties(e2e_${name} PROPERTIES ENVIRONMENT "TROUPE_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};${ARGN}")
+  set_tests_properties(e2e_${name} PROPERTIES ENVIRONMENT "TROUPE_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};${ARGN}" SKIP_RETURN_CODE 77)
 endfunction()
 foreach(script ${scripts})
   get_filename_component(name ${script} NAME_WE)
