@@ -1,6 +1,9 @@
 # Every test runs under support/deadline.py, so that a hang fails one test with a report instead of the whole run.
 # Debian's Python has the modules that Debian's packages bring; there may be another one before it.
 function(troupe_test name seconds)
+  if(TROUPE_SANITIZE)
+    math(EXPR seconds "${seconds} * 4")
+  endif()
   add_test(NAME ${name} COMMAND /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/support/deadline.py ${seconds} ${ARGN})
   math(EXPR with_report "${seconds} + 120")
   set_tests_properties(${name} PROPERTIES TIMEOUT ${with_report})

@@ -58,15 +58,15 @@ def relay_output(test, seconds):
     watched, end = [exited, output], time.monotonic() + seconds
     sys.stdout.flush()
     while (left := end - time.monotonic()) > 0:
-        ready = select.select(watched, [], [], left)[0]
-        if output in ready:
+        has_exited = exited in select.select(watched, [], [], left)[0]
+        if output in watched and select.select([output], [], [], 0)[0]:
             # A pipe holds 64 KiB, so this read gets all that a test has written before its exit.
             data = os.read(output, 1 << 20)
             sys.stdout.buffer.write(data)
             sys.stdout.flush()
             if not data:
                 watched.remove(output)
-        if exited in ready:
+        if has_exited:
             return True
     return False
 
