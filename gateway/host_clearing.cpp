@@ -1,13 +1,15 @@
 #include "gateway/host_clearing.hpp"
 
 #include "actors/instances/instance_fence.hpp"
-#include "actors/networks/service_process.hpp"
+#include "actors/networks/host_services.hpp"
+#include "actors/networks/networks.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/storage/pools.hpp"
 #include "backends/instance/lxc/cgroup_tree.hpp"
 #include "backends/instance/lxc/leftovers.hpp"
 #include "backends/storage/mounts.hpp"
+#include "messages/try.hpp"
 #include "runtime/process.hpp"
 
 #include <algorithm>
@@ -28,12 +30,17 @@ struct first_failure {
   }
 };
 
-outcome<void> clear_network(loop& io, managed_network network) {
+outcome<void> clear_network(loop& io, const state_dir& dir, const managed_network& network) {
   auto* driver = find_network_driver(network.type);
   if (!driver) return {};
   if (auto* service = driver->service()) end_service(io, service->note(network), nullptr);
-  network.dir.clear(); // it keeps its leases
-  return driver->remove(network);
+  TRY(driver->remove(network)); // its directory keeps the leases
+  return apply_firewall(firewall_name(dir, network.id()), {}).map([](bool) {});
+}
+
+outcome<void> clear_network_services(loop& io, const state_dir& dir) {
+  for (auto* service : {&zone_service, &bgp_service}) end_service(io, service->note_in(dir), nullptr);
+  return apply_firewall(former_firewall_name(dir), {}).map([](bool) {});
 }
 
 std::vector<std::string> folders_in(const std::string& path) {
@@ -63,16 +70,14 @@ void end_guard(const state_dir& dir) {
     lxc::await_end(pid, std::chrono::seconds{5});
 }
 
-std::string table_of(const state_dir& dir) { return "troupe-" + dir.id; }
-
 } // namespace
 
 outcome<void> clear_host(services& with) {
   first_failure out;
   end_guard(with.dir);
   auto records = with.db.read();
-  for (auto& network : all_networks(records, with.dir.networks)) out.note(clear_network(with.io, network));
-  out.note(apply_firewall(table_of(with.dir), {}));
+  for (auto& network : all_networks(records, with.dir.networks)) out.note(clear_network(with.io, with.dir, network));
+  out.note(clear_network_services(with.io, with.dir));
   records.scan(table_here(records, table::pools), "", [&](std::string_view name, std::string_view) {
     auto driver = driver_of_pool(with, name);
     out.note(driver ? (*driver)->close() : tl::unexpected{driver.error()});
@@ -90,8 +95,8 @@ outcome<void> clear_host_by_traces(const state_dir& dir, instance_driver& contai
   end_guard(dir);
   loop io{"io"};
   for (auto& name : folders_in(dir.networks)) // only bridges have one
-    out.note(clear_network(io, {"bridge", name, {}, dir.networks + "/" + name}));
-  out.note(apply_firewall(table_of(dir), {}));
+    out.note(clear_network(io, dir, {"bridge", name, {}, dir.networks + "/" + name}));
+  out.note(clear_network_services(io, dir));
   for (auto& name : folders_in(dir.storage_pools))
     if (auto pool = dir.storage_pools + "/" + name; is_mount_point(pool)) out.note(unmount(pool));
   return out.found;

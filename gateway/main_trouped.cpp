@@ -19,6 +19,7 @@
 #include "actors/messaging/stall_watch.hpp"
 #include "actors/messaging/supervised_actor.hpp"
 #include "actors/messaging/warnings.hpp"
+#include "actors/networks/host_watch.hpp"
 #include "actors/networks/networks.hpp"
 #include "actors/operations/operations.hpp"
 #include "actors/resources/resources.hpp"
@@ -281,6 +282,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   image_store image_files{dir->images, programs + "/troupe-unpack"};
   blocking_pool blocking{blocking_threads_max};
   loop io{"io"};
+  host_watch kernel{io, blocking};
 
   caf::actor_system_config actor_config;
   actor_config.set("scheduler.max-threads", actor_threads());
@@ -289,6 +291,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   services with{system,    io,          blocking,        **db,        *containers,
                 *machines, image_files, std::move(*dir), host_name(), subordinate_ids(read_id_facts())};
   with.network_drivers = find_network_driver;
+  with.kernel = &kernel;
   with.faults = faults->get();
   image_files.locate_with([&with] { return locate_files(with, images_volume_key); });
   machines->listen([&with](const machine_news& told) { post(with.find(role::instances), vm_event{told}); });

@@ -12,15 +12,18 @@ using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::bus");
 using Json = import "json.capnp";
 using Node = import "/capnp/schema.capnp".Node;
+using Acl = import "network_acl.capnp";
 using Act = import "actors.capnp";
 using Bak = import "backup.capnp";
 using Cert = import "certificate.capnp";
 using Clu = import "cluster.capnp";
 using Event = import "event.capnp".Event;
+using Fwd = import "network_forward.capnp";
 using Id = import "identity.capnp";
 using Img = import "image.capnp";
 using Inst = import "instance.capnp";
 using Net = import "network.capnp";
+using NetStatus = import "network_status.capnp";
 using Op = import "operation.capnp";
 using Prof = import "profile.capnp";
 using Sinks = import "sink.capnp";
@@ -28,6 +31,7 @@ using Srv = import "server.capnp";
 using Stor = import "storage.capnp";
 using VolSnap = import "volume_snapshot.capnp";
 using Warn = import "warning.capnp";
+using Zone = import "network_zone.capnp";
 
 annotation reads @0xd3a7c01be5f64921 (method) :Void;    # changes nothing: a read-only handle may call it
 annotation implied @0xe94b80d12c7fa635 (method) :Void;  # of a handle that an allowed call gave out: no rule judges it again
@@ -93,6 +97,7 @@ interface Bus extends(Handle(Bus)) {
   # The same, and all that is reached through it is asked of that member or @GROUP, as with --target. Empty: of any.
   actors       @18 () -> (items :List(Act.Actor)) $reads;   # the supervision tree, parents first
   trace        @19 (resource :Text) -> (trace :Trace) $reads;   # "instance/default/c1"; empty: all messages
+  diagnoseNetworks @20 (network :Text) -> (findings :List(NetStatus.NetworkFinding)) $reads;   # of this host; empty: all
 }
 interface Trace {
   # Dropping it ends the trace.
@@ -150,6 +155,9 @@ interface Project extends(Handle(Project)) $resource("project") {
   delete     @10 () -> (operation :Operation);
   state      @11 () -> (limits :List(LimitState)) $reads;
   on         @12 (target :Text) -> (project :Project) $reads;   # as Bus.on
+  networkAcls        @13 () -> (acls :NetworkAcls) $reads;
+  networkAddressSets @14 () -> (addressSets :NetworkAddressSets) $reads;
+  networkZones       @15 () -> (zones :NetworkZones) $reads;
 }
 
 # ---- clusters
@@ -414,6 +422,7 @@ interface Instance extends(Handle(Instance)) {
   send           @40 (to :Inst.RenameInstance, snapshot :Text) -> Sending;
   # To another server: its streams are websockets, to `to.target` or, without that, for who brings the secrets.
   move           @41 (target :Text, live :Bool) -> InstanceChange;   # to another member of the cluster, or to an @GROUP
+  diagnoseNetwork @42 () -> (findings :List(NetStatus.NetworkFinding)) $reads;
 }
 struct Sending { operation @0 :Operation; secrets @1 :List(Json.KeyValue) $Json.map; }
 struct BackupView { spec @0 :Bak.BackupSpec; size @1 :UInt64; etag @2 :Text; }   # size: bytes
@@ -540,6 +549,86 @@ interface Network extends(Handle(Network)) $resource("network") {
   leases @4 () -> (leases :List(Net.NetworkLease)) $reads;
   state  @5 () -> Net.NetworkState $reads;      # also of a host's interface that is not managed
   abandon @6 () -> ();   # one that was only prepared
+  forwards      @7 () -> (forwards :NetworkForwards) $reads;
+  loadBalancers @8 () -> (loadBalancers :NetworkLoadBalancers) $reads;
+  explain       @9 Acl.NetworkPacket -> Acl.NetworkAclDecision $reads;   # which ACL rule decides the packet
+}
+
+struct NetworkAclView { spec @0 :Acl.NetworkAcl; etag @1 :Text; usedBy @2 :List(Text); }
+interface NetworkAcls extends(Handle(NetworkAcls)) $resource("network_acl") {
+  list   @0 Page -> (items :List(NetworkAclView), next :Text) $reads;
+  get    @1 (name :Text) -> (acl :NetworkAcl) $reads;
+  create @2 Acl.NetworkAcl -> (acl :NetworkAcl, operation :Operation);
+}
+interface NetworkAcl extends(Handle(NetworkAcl)) $resource("network_acl") {
+  view   @0 () -> NetworkAclView $reads;
+  update @1 (body :Acl.NetworkAclPut, guard :Guard) -> (operation :Operation);
+  delete @2 () -> (operation :Operation);
+  rename @3 Net.Rename -> (acl :NetworkAcl, operation :Operation);
+  log    @4 () -> (entries :List(Acl.NetworkAclLogEntry)) $reads;   # the newest hits of logged rules
+}
+
+struct NetworkAddressSetView { spec @0 :Acl.NetworkAddressSet; etag @1 :Text; usedBy @2 :List(Text); }
+interface NetworkAddressSets extends(Handle(NetworkAddressSets)) $resource("network_address_set") {
+  list   @0 Page -> (items :List(NetworkAddressSetView), next :Text) $reads;
+  get    @1 (name :Text) -> (addressSet :NetworkAddressSet) $reads;
+  create @2 Acl.NetworkAddressSet -> (addressSet :NetworkAddressSet, operation :Operation);
+}
+interface NetworkAddressSet extends(Handle(NetworkAddressSet)) $resource("network_address_set") {
+  view   @0 () -> NetworkAddressSetView $reads;
+  update @1 (body :Acl.NetworkAddressSetPut, guard :Guard) -> (operation :Operation);
+  delete @2 () -> (operation :Operation);
+  rename @3 Net.Rename -> (addressSet :NetworkAddressSet, operation :Operation);
+}
+
+struct NetworkForwardView { spec @0 :Fwd.NetworkForward; etag @1 :Text; location @2 :Text; }
+interface NetworkForwards extends(Handle(NetworkForwards)) $resource("network_forward") {
+  list   @0 Page -> (items :List(NetworkForwardView), next :Text) $reads;
+  get    @1 (name :Text) -> (forward :NetworkForward) $reads;
+  create @2 Fwd.NetworkForward -> (forward :NetworkForward, operation :Operation);
+}
+interface NetworkForward extends(Handle(NetworkForward)) $resource("network_forward") {
+  view   @0 () -> NetworkForwardView $reads;
+  update @1 (body :Fwd.NetworkForwardPut, guard :Guard) -> (operation :Operation);
+  delete @2 () -> (operation :Operation);
+}
+
+struct NetworkLoadBalancerView { spec @0 :Fwd.NetworkLoadBalancer; etag @1 :Text; location @2 :Text; }
+interface NetworkLoadBalancers extends(Handle(NetworkLoadBalancers)) $resource("network_load_balancer") {
+  list   @0 Page -> (items :List(NetworkLoadBalancerView), next :Text) $reads;
+  get    @1 (name :Text) -> (loadBalancer :NetworkLoadBalancer) $reads;
+  create @2 Fwd.NetworkLoadBalancer -> (loadBalancer :NetworkLoadBalancer, operation :Operation);
+}
+interface NetworkLoadBalancer extends(Handle(NetworkLoadBalancer)) $resource("network_load_balancer") {
+  view   @0 () -> NetworkLoadBalancerView $reads;
+  update @1 (body :Fwd.NetworkLoadBalancerPut, guard :Guard) -> (operation :Operation);
+  delete @2 () -> (operation :Operation);
+  state  @3 () -> Fwd.NetworkLoadBalancerState $reads;
+}
+
+struct NetworkZoneView { spec @0 :Zone.NetworkZone; etag @1 :Text; usedBy @2 :List(Text); }
+interface NetworkZones extends(Handle(NetworkZones)) $resource("network_zone") {
+  list   @0 Page -> (items :List(NetworkZoneView), next :Text) $reads;
+  get    @1 (name :Text) -> (zone :NetworkZone) $reads;
+  create @2 Zone.NetworkZone -> (zone :NetworkZone, operation :Operation);
+}
+interface NetworkZone extends(Handle(NetworkZone)) $resource("network_zone") {
+  view   @0 () -> NetworkZoneView $reads;
+  update @1 (body :Zone.NetworkZonePut, guard :Guard) -> (operation :Operation);
+  delete @2 () -> (operation :Operation);
+  records @3 () -> (records :NetworkZoneRecords) $reads;
+}
+
+struct NetworkZoneRecordView { spec @0 :Zone.NetworkZoneRecord; etag @1 :Text; }
+interface NetworkZoneRecords extends(Handle(NetworkZoneRecords)) $resource("network_zone_record") {
+  list   @0 Page -> (items :List(NetworkZoneRecordView), next :Text) $reads;
+  get    @1 (name :Text) -> (record :NetworkZoneRecord) $reads;
+  create @2 Zone.NetworkZoneRecord -> (record :NetworkZoneRecord, operation :Operation);
+}
+interface NetworkZoneRecord extends(Handle(NetworkZoneRecord)) $resource("network_zone_record") {
+  view   @0 () -> NetworkZoneRecordView $reads;
+  update @1 (body :Zone.NetworkZoneRecordPut, guard :Guard) -> (operation :Operation);
+  delete @2 () -> (operation :Operation);
 }
 
 # ---- storage

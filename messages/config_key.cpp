@@ -2,6 +2,7 @@
 
 #include "messages/try.hpp"
 
+#include <cctype>
 #include <charconv>
 
 namespace troupe {
@@ -21,7 +22,16 @@ bool any_word(std::string_view words, Test test) {
   return false;
 }
 
+// "tunnel.NAME.id"
+bool matches_section(std::string_view prefix, std::string_view suffix, std::string_view key) {
+  if (key.size() <= prefix.size() + suffix.size() || !key.starts_with(prefix) || !key.ends_with(suffix)) return false;
+  auto name = key.substr(prefix.size(), key.size() - prefix.size() - suffix.size());
+  return std::ranges::all_of(name, [](unsigned char c) { return std::isalnum(c) != 0 || c == '-' || c == '_'; });
+}
+
 bool matches_pattern(std::string_view pattern, std::string_view key) {
+  if (auto at = pattern.find("NAME."); at != pattern.npos)
+    return matches_section(pattern.substr(0, at), pattern.substr(at + 4), key);
   if (!pattern.ends_with('*')) return pattern.ends_with('.') ? key.starts_with(pattern) : key == pattern;
   pattern.remove_suffix(1);
   return key.starts_with(pattern) && (!pattern.ends_with('.') || key.size() > pattern.size());

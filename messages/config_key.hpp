@@ -78,8 +78,8 @@ struct key_table {
 
 /// Whether `word` is in the space-separated list.
 bool has_word(std::string_view words, std::string_view word);
-/// Whether one of the space-separated patterns matches. A pattern is a key, a prefix ("a*" or "a."), or a prefix that
-/// needs a suffix ("a.*").
+/// Whether one of the space-separated patterns matches. A pattern is a key, a prefix ("a*" or "a."), a prefix that
+/// needs a suffix ("a.*"), or a key with a section's name ("a.NAME.b").
 bool matches_key(std::string_view patterns, std::string_view key);
 /// The first row that matches, or null.
 const config_key* find_key(std::span<const config_key> keys, std::string_view key);

@@ -64,7 +64,8 @@ struct OperationEnded { id @0 :Text; succeeded @1 :Bool; error @2 :Text; }
 
 struct SinkStep { sink @0 :Text; }
 struct FilesStep { key @0 :Text; from @1 :Text; to @2 :Text; }   # a server key, with its old and its new value
-struct NetworkStep { network @0 :Text; type @1 :Text = "bridge"; }
+struct NetworkStep { network @0 :Text; type @1 :Text = "bridge"; project @2 :Text = "default"; }
+struct NetworkRefreshStep { table @0 :Text; key @1 :Text; }   # the record that has changed
 
 # ---- instances
 
@@ -97,11 +98,19 @@ struct ReleaseUse { instance @0 :Text; }
 
 # ---- networks
 
-struct Network { type @0 :Text; name @1 :Text; config @2 :List(Json.KeyValue) $Json.map; directory @3 :Text; }
+struct Network {
+  type @0 :Text; name @1 :Text; config @2 :List(Json.KeyValue) $Json.map; directory @3 :Text; project @4 :Text;
+  member @5 :UInt32;
+}
 struct ApplyNetwork { wanted @0 :Network; }   # null: as its record says
 struct RemoveNetwork { network @0 :Network; }
 struct Host { key @0 :Text; hwaddr @1 :Text; hostname @2 :Text; ipv4 @3 :Text; ipv6 @4 :Text; }
-struct AnnounceHost { network @0 :Text; host @1 :Host; allocateIpv4 @2 :Bool; allocateIpv6 @3 :Bool; }
+struct AttachNic {
+  network @0 :Text; host @1 :Host; allocateIpv4 @2 :Bool; allocateIpv6 @3 :Bool; project @4 :Text;
+  hostName @5 :Text;
+  options  @6 :List(Json.KeyValue) $Json.map;   # of the device
+}
+struct DetachNic { project @0 :Text; network @1 :Text; key @2 :Text; }
 struct HostAddresses { ipv4 @0 :Text; ipv6 @1 :Text; }
 struct ForgetHost { key @0 :Text; }
 

@@ -1,6 +1,7 @@
 #include "messages/resource_kinds.hpp"
 
 #include <algorithm>
+#include <arpa/inet.h>
 #include <cctype>
 
 namespace troupe {
@@ -15,6 +16,31 @@ constexpr resource_kind kind_rows[] = {
      .fields = "config description devices", .columns = "name description used_by"},
     {.type = "network", .title = "Network", .url = "/1.0/networks/{name}", .table = "networks",
      .feature = "features.networks", .renamable = true, .command = "network"},
+    {.type = "network_address_set", .title = "Network address set", .url = "/1.0/network-address-sets/{name}",
+     .table = "network_address_sets", .feature = "features.networks", .renamable = true, .since_format = 9,
+     .command = "network address-set", .fields = "addresses config description",
+     .columns = "name description addresses used_by"},
+    {.type = "network_acl", .title = "Network ACL", .url = "/1.0/network-acls/{name}", .table = "network_acls",
+     .feature = "features.networks", .renamable = true, .since_format = 9, .command = "network acl",
+     .fields = "config description egress ingress", .columns = "name description used_by"},
+    {.type = "network_forward", .title = "Network forward", .url = "/1.0/networks/{name}/forwards/{address}",
+     .table = "network_forwards", .parent = "network", .feature = "features.networks",
+     .access = permissions::of_parent, .since_format = 9, .command = "network forward",
+     .name_field = "listen_address", .names = name_form::ip_address, .fields = "config description ports",
+     .columns = "listen_address description ports location"},
+    {.type = "network_load_balancer", .title = "Network load balancer",
+     .url = "/1.0/networks/{name}/load-balancers/{address}", .table = "network_load_balancers", .parent = "network",
+     .feature = "features.networks", .access = permissions::of_parent, .since_format = 9,
+     .command = "network load-balancer", .name_field = "listen_address", .names = name_form::ip_address,
+     .fields = "backends config description ports", .columns = "listen_address description backends ports location"},
+    {.type = "network_zone", .title = "Network zone", .url = "/1.0/network-zones/{name}", .table = "network_zones",
+     .feature = "features.networks.zones", .tenants_may_change = true, .since_format = 9, .command = "network zone",
+     .names = name_form::dns_name, .columns = "name description used_by"},
+    {.type = "network_zone_record", .title = "Network zone record",
+     .url = "/1.0/network-zones/{name}/records/{record}", .table = "network_zone_records", .parent = "network_zone",
+     .feature = "features.networks.zones", .access = permissions::of_parent, .tenants_may_change = true,
+     .since_format = 9, .command = "network zone record", .fields = "config description entries",
+     .columns = "name description entries"},
     {.type = "sink", .title = "Sink", .url = "/1.0/sinks/{name}", .table = "sinks",
      .access = permissions::administrators, .fields = "config description filter types",
      .columns = "name type description"},
@@ -39,6 +65,19 @@ std::string resource_kind::noun() const {
 std::string resource_kind::event_prefix() const {
   std::string out{event.empty() ? type : event};
   std::ranges::replace(out, '_', '-');
+  return out;
+}
+
+std::string resource_kind::canonical_name(std::string_view name) const {
+  std::string out{name};
+  if (names == name_form::dns_name) {
+    if (out.ends_with('.')) out.pop_back();
+    for (char& c : out) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  }
+  in6_addr address{};
+  char spelled[INET6_ADDRSTRLEN];
+  if (names == name_form::ip_address && out.find('\0') == out.npos && inet_pton(AF_INET6, out.c_str(), &address) == 1)
+    return inet_ntop(AF_INET6, &address, spelled, sizeof spelled);
   return out;
 }
 

@@ -15,6 +15,9 @@ enum class permissions : uint8_t {
   administrators, // none
 };
 
+/// Which spellings of a name mean the same resource.
+enum class name_form : uint8_t { exact, ip_address, dns_name };
+
 /// One kind of resource. Its table, routes, bus methods, permissions, commands and UI page are derived from this row
 /// and from its hooks (actors/resources/hooks.hpp).
 struct resource_kind {
@@ -31,6 +34,7 @@ struct resource_kind {
   uint32_t since_format = 0;     // of cluster.mdb, if this row adds the table
   std::string_view command = {}; // "network forward": the client has the standard commands under this name
   std::string_view name_field = "name";
+  name_form names = name_form::exact;
   std::string_view fields = "config description"; // that an update can change
   std::string_view columns = "name description";  // of the default list
   std::string_view event = {};                    // the prefix of its events; empty: the type, with dashes
@@ -42,6 +46,8 @@ struct resource_kind {
   /// The title within a sentence: "network forward".
   std::string noun() const;
   std::string event_prefix() const;
+  /// The spelling in which a name is stored.
+  std::string canonical_name(std::string_view name) const;
   /// Its ancestors, the outermost first, and then the kind itself.
   std::vector<const resource_kind*> lineage() const;
   /// The URL with these names in place of the placeholders. Without the last name, it is the collection's URL.

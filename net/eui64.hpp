@@ -17,4 +17,9 @@ inline cidr eui64_address(cidr subnet, const std::string& hwaddr) {
   return subnet;
 }
 
+/// The link-local address that the kernel derives from a MAC address.
+inline cidr link_local_address(const std::string& hwaddr) {
+  return eui64_address({AF_INET6, 64, {0xfe, 0x80}}, hwaddr);
+}
+
 } // namespace troupe

@@ -49,24 +49,18 @@ std::string type_of(unsigned flags) {
   return out;
 }
 
-std::string hwaddr_of(rtnl_link* link) {
-  auto* address = rtnl_link_get_addr(link);
-  if (address == nullptr || nl_addr_get_len(address) != 6 || nl_addr_iszero(address)) return {};
-  char text[32];
-  return nl_addr2str(address, text, sizeof text);
-}
-
 link_facts to_facts(rtnl_link* link) {
   link_facts out;
   auto text = [](const char* value) { return std::string{value == nullptr ? "" : value}; };
   out.name = text(rtnl_link_get_name(link));
   out.alias = text(rtnl_link_get_ifalias(link));
   out.kind = text(rtnl_link_get_type(link));
-  out.hwaddr = hwaddr_of(link);
+  out.hwaddr = netlink::hwaddr_of(link);
   out.type = type_of(rtnl_link_get_flags(link));
   out.index = rtnl_link_get_ifindex(link);
   out.mtu = static_cast<int>(rtnl_link_get_mtu(link));
   out.up = (rtnl_link_get_flags(link) & IFF_UP) != 0;
+  out.carrier = rtnl_link_get_carrier(link) != 0;
   if (out.kind == "veth") out.peer_index = rtnl_link_get_link(link);
   for (auto& row : counter_rows) out.counters.*row.field = rtnl_link_get_stat(link, row.id);
   return out;
@@ -151,6 +145,13 @@ outcome<void> mark_link(const std::string& name, const std::string& mark) {
   if (auto* alias = rtnl_link_get_ifalias(link->get()); alias != nullptr && mark != alias)
     return fail(fault::already_exists, "The interface " + name + " belongs to another owner", name);
   return netlink::set_alias(socket->get(), rtnl_link_get_ifindex(link->get()), mark);
+}
+
+void set_link_down(const std::string& name) {
+  auto socket = netlink::open_route_socket();
+  if (!socket) return;
+  if (auto link = netlink::need_link(socket->get(), name))
+    static_cast<void>(netlink::set_link(socket->get(), link->get(), {.up = false}));
 }
 
 outcome<void> remove_link(const std::string& name, const std::string& mark) {

@@ -25,7 +25,7 @@ struct link_facts {
   std::string master;
   std::string peer; // veth: host name of the other end where known in the asking namespace
   int index = 0, peer_index = 0, mtu = 0;
-  bool up = false;
+  bool up = false, carrier = false;
   std::vector<link_address> addresses;
   link_counters counters;
 };
@@ -42,6 +42,8 @@ outcome<link_facts> get_link(const std::string& name);
 /// Says whose a veth end is, where nothing inside an instance can change it: in its alias. At most 255 bytes.
 /// already_exists: it has another's.
 outcome<void> mark_link(const std::string& name, const std::string& mark);
+/// Sets the link down; a missing one is fine.
+void set_link_down(const std::string& name);
 /// Deletes a veth end that bears this mark. No such link, or one of somebody else: nothing to do.
 outcome<void> remove_link(const std::string& name, const std::string& mark);
 

@@ -39,4 +39,8 @@ bool is_domain(std::string_view text) {
   }
 }
 
+bool is_within_domain(std::string_view name, std::string_view domain) {
+  return name.ends_with(domain) && (name.size() == domain.size() || name[name.size() - domain.size() - 1] == '.');
+}
+
 } // namespace troupe

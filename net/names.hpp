@@ -14,5 +14,7 @@ bool is_hwaddr(std::string_view text);
 bool is_host_label(std::string_view text);
 /// Labels joined by dots, at most 253 bytes.
 bool is_domain(std::string_view text);
+/// Whether `name` is `domain` or a name below it. Case matters.
+bool is_within_domain(std::string_view name, std::string_view domain);
 
 } // namespace troupe

@@ -7,6 +7,7 @@
 #include <cstring>
 #include <fcntl.h>
 #include <linux/rtnetlink.h>
+#include <net/if.h>
 #include <netlink/attr.h>
 #include <netlink/errno.h>
 #include <netlink/msg.h>
@@ -14,6 +15,7 @@
 #include <sched.h>
 #include <system_error>
 #include <thread>
+#include <vector>
 
 namespace troupe::netlink {
 namespace {
@@ -33,12 +35,14 @@ tl::unexpected<error> fail_nl(int code, std::string what) {
 
 bool is_gone(int code) noexcept { return code == -NLE_OBJ_NOTFOUND || code == -NLE_NODEV; }
 
-outcome<socket_ptr> open_route_socket() {
+outcome<socket_ptr> open_socket(int protocol) {
   socket_ptr socket{nl_socket_alloc()};
   if (!socket) return fail(fault::backend_failed, "Cannot allocate a netlink socket");
-  if (int rc = nl_connect(socket.get(), NETLINK_ROUTE); rc < 0) return fail_nl(rc, "Cannot open a netlink socket");
+  if (int rc = nl_connect(socket.get(), protocol); rc < 0) return fail_nl(rc, "Cannot open a netlink socket");
   return socket;
 }
+
+outcome<socket_ptr> open_route_socket() { return open_socket(NETLINK_ROUTE); }
 
 outcome<socket_ptr> open_route_socket_of(pid_t leader) {
   unique_fd space{open(("/proc/" + std::to_string(leader) + "/ns/net").c_str(), O_RDONLY | O_CLOEXEC)};
@@ -79,13 +83,7 @@ outcome<link_ptr> find_link(nl_sock* socket, const std::string& name) {
 }
 
 outcome<void> set_alias(nl_sock* socket, int index, const std::string& text) {
-  std::unique_ptr<nl_msg, freed_by<nlmsg_free>> request{nlmsg_alloc_simple(RTM_SETLINK, 0)};
-  ifinfomsg which{};
-  which.ifi_index = index;
-  if (!request || nlmsg_append(request.get(), &which, sizeof which, NLMSG_ALIGNTO) < 0 ||
-      nla_put_string(request.get(), IFLA_IFALIAS, text.c_str()) < 0)
-    return fail(fault::backend_failed, "Cannot allocate a message");
-  int rc = nl_send_sync(socket, request.release());
+  int rc = request{RTM_SETLINK, 0, ifinfomsg{.ifi_index = index}}.put(IFLA_IFALIAS, text).send(socket);
   return rc < 0 ? fail_nl(rc, "Cannot set the alias of an interface") : outcome<void>{};
 }
 
@@ -98,6 +96,121 @@ outcome<link_ptr> need_link(nl_sock* socket, const std::string& name) {
 bool is_bridge(rtnl_link* link) noexcept {
   const char* type = rtnl_link_get_type(link);
   return type != nullptr && std::strcmp(type, "bridge") == 0;
+}
+
+outcome<void> set_link(nl_sock* socket, rtnl_link* link, const link_change& change) {
+  request it{RTM_SETLINK, 0,
+             ifinfomsg{.ifi_index = rtnl_link_get_ifindex(link),
+                       .ifi_flags = change.up == true ? unsigned{IFF_UP} : 0,
+                       .ifi_change = change.up ? unsigned{IFF_UP} : 0}};
+  if (!change.hwaddr.empty()) it.put_hwaddr(IFLA_ADDRESS, change.hwaddr);
+  if (change.mtu > 0) it.put(IFLA_MTU, change.mtu);
+  if (!change.name.empty()) it.put(IFLA_IFNAME, change.name);
+  if (change.master) it.put(IFLA_MASTER, *change.master);
+  int rc = it.send(socket);
+  return rc < 0 ? fail_nl(rc, std::string{"Cannot change interface "} + rtnl_link_get_name(link)) : outcome<void>{};
+}
+
+bool is_up(rtnl_link* link) { return (rtnl_link_get_flags(link) & IFF_UP) != 0; }
+
+std::string alias_of(rtnl_link* link) {
+  auto* alias = rtnl_link_get_ifalias(link);
+  return alias == nullptr ? "" : alias;
+}
+
+std::string hwaddr_of(rtnl_link* link) {
+  auto* address = rtnl_link_get_addr(link);
+  if (address == nullptr || nl_addr_get_len(address) != 6 || nl_addr_iszero(address)) return {};
+  char text[32];
+  return nl_addr2str(address, text, sizeof text);
+}
+
+link_ptr link_at(nl_sock* socket, int index) {
+  rtnl_link* link = nullptr;
+  return link_ptr{index > 0 && rtnl_link_get_kernel(socket, index, nullptr, &link) >= 0 ? link : nullptr};
+}
+
+request& request::put_bytes(int type, const void* data, size_t size) {
+  good_ = good_ && nla_put(message_.get(), type, static_cast<int>(size), data) == 0;
+  return *this;
+}
+
+request& request::put_hwaddr(int type, const std::string& hwaddr) {
+  nl_addr* parsed = nullptr;
+  good_ = good_ && nl_addr_parse(hwaddr.c_str(), AF_LLC, &parsed) == 0;
+  nl_addr_ptr owned{parsed};
+  return good_ ? put_bytes(type, nl_addr_get_binary_addr(parsed), nl_addr_get_len(parsed)) : *this;
+}
+
+request& request::nest(int type, const std::function<void(request&)>& fill) {
+  auto* start = good_ ? nla_nest_start(message_.get(), type) : nullptr;
+  good_ = start != nullptr;
+  fill(*this);
+  if (good_) nla_nest_end(message_.get(), start);
+  return *this;
+}
+
+int request::send(nl_sock* socket, const message_reader& read) {
+  if (!good_) return -NLE_INVAL;
+  if (int rc = nl_send_auto(socket, message_.get()); rc < 0) return rc;
+  struct reply {
+    const message_reader& read;
+    bool ended = false;
+  } state{read};
+  auto on_message = [](nl_msg* message, void* to) -> int {
+    if (auto& reader = static_cast<reply*>(to)->read) reader(nlmsg_hdr(message));
+    return NL_OK;
+  };
+  auto on_end = [](nl_msg*, void* to) -> int {
+    static_cast<reply*>(to)->ended = true;
+    return NL_STOP;
+  };
+  std::unique_ptr<nl_cb, freed_by<nl_cb_put>> handlers{nl_cb_alloc(NL_CB_DEFAULT)};
+  if (!handlers) return -NLE_NOMEM;
+  nl_cb_set(handlers.get(), NL_CB_VALID, NL_CB_CUSTOM, on_message, &state);
+  for (auto end : {NL_CB_ACK, NL_CB_FINISH}) nl_cb_set(handlers.get(), end, NL_CB_CUSTOM, on_end, &state);
+  int rc = 0;
+  while (rc >= 0 && !state.ended) rc = nl_recvmsgs(socket, handlers.get());
+  return rc;
+}
+
+outcome<socket_ptr> subscribe(int protocol, std::initializer_list<int> groups) {
+  constexpr int buffer_bytes = 16 << 20; // a limit: the kernel allocates only what is waiting
+  auto socket = open_socket(protocol);
+  if (!socket) return socket;
+  int fd = nl_socket_get_fd(socket->get());
+  if (setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &buffer_bytes, sizeof buffer_bytes) != 0)
+    setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &buffer_bytes, sizeof buffer_bytes);
+  for (int group : groups)
+    if (int rc = nl_socket_add_membership(socket->get(), group); rc < 0)
+      return fail_nl(rc, "Cannot subscribe to the kernel's network events");
+  return socket;
+}
+
+bool read_waiting(nl_sock* socket, const message_reader& read) {
+  alignas(nlmsghdr) char buffer[32 << 10];
+  bool complete = true;
+  for (;;) {
+    sockaddr_nl from{};
+    socklen_t length = sizeof from;
+    auto size = static_cast<int>(recvfrom(nl_socket_get_fd(socket), buffer, sizeof buffer, MSG_DONTWAIT,
+                                          reinterpret_cast<sockaddr*>(&from), &length));
+    if (size < 0 && errno != EINTR && errno != ENOBUFS) return complete;
+    if (size < 0 && errno == ENOBUFS) complete = false;
+    for (auto* it = reinterpret_cast<nlmsghdr*>(buffer); from.nl_pid == 0 && nlmsg_ok(it, size);
+         it = nlmsg_next(it, &size))
+      if (it->nlmsg_type >= NLMSG_MIN_TYPE) read(it);
+  }
+}
+
+std::string text_of(nlattr* attribute) {
+  if (attribute == nullptr) return {};
+  auto* text = static_cast<const char*>(nla_data(attribute));
+  return {text, strnlen(text, static_cast<size_t>(nla_len(attribute)))};
+}
+
+nlattr* find_nested(nlattr* attribute, int type) {
+  return attribute ? nla_find(static_cast<nlattr*>(nla_data(attribute)), nla_len(attribute), type) : nullptr;
 }
 
 nl_addr_ptr to_nl(const cidr& value) {

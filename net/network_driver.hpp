@@ -1,7 +1,9 @@
 #pragma once
 
-#include "net/firewall.hpp"
+#include "net/doctor/finding.hpp"
+#include "net/firewall/tables.hpp"
 #include "net/network_keys.hpp"
+#include "net/network_setup.hpp"
 
 #include <optional>
 #include <span>
@@ -10,18 +12,13 @@
 namespace troupe {
 
 class network_service;
-
-/// A network as its record says it.
-struct managed_network {
-  std::string type, name;
-  config_map config;
-  std::string dir; // for its files on this host; not there unless the driver makes it
-};
+struct dhcp_host;
 
 struct network_traits {
   std::string_view type;   // "bridge"
   bool makes_link = false; // the host gets a link of the network's name
-  bool exclusive = false;  // one card at a time is on it
+  bool has_rules = false;  // it supports ACLs, forwards and load balancers
+  bool exclusive = false;  // it has one NIC at a time
 };
 
 /// One kind of managed network. Calls may block, come from any thread and be repeated; nothing is kept between them.
@@ -39,13 +36,31 @@ public:
   /// host. in_use: the other one has what this one wants.
   virtual outcome<void> check_beside(const managed_network&, const managed_network& /*other*/) const { return {}; }
 
-  /// Makes the host equal to it: wanted and found are compared, only the difference is applied.
-  virtual outcome<void> apply(const managed_network&) const { return {}; }
-  /// Takes back what `apply` made. The config may be lost by then.
+  /// The network's own nftables tables. They are written before `apply` runs.
+  virtual outcome<firewall_table> firewall(const network_setup&) const { return {}; }
+  /// Compares the host with the setup, and applies only the difference.
+  virtual outcome<network_applied> apply(const network_setup&) const { return {}; }
+  /// Undoes `apply`, but leaves the network's directory. The config may be lost by then.
   virtual outcome<void> remove(const managed_network&) const { return {}; }
-  /// What the host's firewall does for it; nullopt: nothing.
-  virtual std::optional<firewall_rules> firewall(const managed_network&) const { return std::nullopt; }
+  /// The host interfaces whose changes call for another `apply`.
+  virtual std::vector<std::string> watched_links(const managed_network& it) const { return {link(it)}; }
+  /// An interface has become a port of the network's link. Called only if the network has listeners.
+  virtual outcome<void> port_added(const network_setup&, const std::string& /*port*/) const { return {}; }
 
+  /// Prepares the network for a NIC that is about to be created. An error fails the start or the hot-plug.
+  virtual outcome<void> attach(const managed_network&, const dhcp_host&) const { return {}; }
+  /// The NIC with this key no longer exists on the host. It may never have been attached.
+  virtual outcome<void> detach(const managed_network&, const std::string& /*key*/) const { return {}; }
+
+  /// The checks of `troupe network doctor`. `table`: the name of its firewall tables.
+  virtual finding_list diagnose(const network_setup&, const std::string& /*table*/) const { return {}; }
+  /// The check that runs whenever another program changes the host's firewall.
+  virtual outcome<finding> check_firewalls(const network_setup&) const { return finding{}; }
+
+  /// The addresses of the network's instances, on all cluster members.
+  virtual std::vector<cidr> subnets(const managed_network&) const { return {}; }
+  /// The host's own addresses on the network, with their prefix lengths.
+  virtual std::vector<cidr> gateways(const managed_network&) const { return {}; }
   /// The host's link that shows its state: its own, or what it lies on.
   virtual std::string link(const managed_network&) const = 0;
   /// A port for a card: the options of a nic device that the network decides, with those that it leaves unset. A card

@@ -1,5 +1,6 @@
 #include "net/network_keys.hpp"
 
+#include "net/acl/acl.hpp"
 #include "net/cidr.hpp"
 #include "net/names.hpp"
 #include "net/ranges.hpp"
@@ -42,6 +43,14 @@ bool is_network_key(std::string_view key) {
   return !key.starts_with("user.") || key.find_first_of(std::string_view{"\0\n\r", 3}) == key.npos;
 }
 
+template <int Family>
+bool are_subnets(std::string_view value) {
+  return std::ranges::all_of(split_list(value), [](auto word) {
+    auto subnet = parse_cidr(word, Family);
+    return subnet && network_of(*subnet) == *subnet && subnet->prefix > 0; // a default route is the host's own
+  });
+}
+
 constexpr value_form network_key_name{"string", "one line of text", is_network_key, true};
 
 } // namespace
@@ -53,6 +62,7 @@ constexpr value_form bridge_address_v4{"string", "an IPv4 host address with a pr
 constexpr value_form bridge_address_v6{"string", "an IPv6 host address with a prefix length, \"auto\" or \"none\"",
                                        is_bridge_address<AF_INET6>};
 constexpr value_form ipv4{"string", "an IPv4 address", [](std::string_view v) { return !!parse_ip(v, AF_INET); }};
+constexpr value_form ip{"string", "an IP address", [](std::string_view v) { return !!parse_ip(v); }};
 constexpr value_form ipv6{"string", "an IPv6 address", [](std::string_view v) { return !!parse_ip(v, AF_INET6); }};
 constexpr value_form ranges_v4{"string", "a list of IPv4 ranges (FIRST-LAST, separated by commas)",
                                [](std::string_view v) { return parse_ranges(v, AF_INET).has_value(); }};
@@ -63,8 +73,28 @@ constexpr value_form hwaddr{"string", "a unicast MAC address", is_hwaddr};
 constexpr value_form interface_name{"string", "an interface name", is_interface_name};
 constexpr value_form domain{"string", "a domain name", is_domain};
 constexpr value_form domains{"string", "a list of at most 16 domain names separated by commas", is_domain_list};
+constexpr value_form subnets_v4{"string", "IPv4 subnets", are_subnets<AF_INET>};
+constexpr value_form subnets_v6{"string", "IPv6 subnets", are_subnets<AF_INET6>};
+constexpr value_form acl_list{"string", "a list of ACL names separated by commas",
+                              [](std::string_view v) { return std::ranges::all_of(split_list(v), is_acl_name); }};
 
 } // namespace forms
+
+config_map without_secrets(std::span<const config_key> keys, config_map config) {
+  std::erase_if(config, [&](auto& entry) {
+    auto* row = find_key(keys, entry.first);
+    return row && row->secret;
+  });
+  return config;
+}
+
+device_map named_sections(const config_map& config, std::string_view prefix) {
+  device_map out;
+  for (auto at = config.lower_bound(prefix); at != config.end() && at->first.starts_with(prefix); ++at)
+    if (auto dot = at->first.find('.', prefix.size()); dot != at->first.npos && !at->second.empty())
+      out[at->first.substr(prefix.size(), dot - prefix.size())][at->first.substr(dot + 1)] = at->second;
+  return out;
+}
 
 outcome<void> network_keys::check(const config_map& config) const {
   return check_config(

@@ -2,13 +2,29 @@
 
 #include "messages/config_key.hpp"
 
+#include <array>
+
 namespace troupe {
 
 /// The forms of network keys. network_keys.cpp says what each accepts.
 namespace forms {
-extern const value_form bridge_address_v4, bridge_address_v6, ipv4, ipv6, ranges_v4, ranges_v6, lease_time;
-extern const value_form hwaddr, interface_name, domain, domains;
+extern const value_form bridge_address_v4, bridge_address_v6, ip, ipv4, ipv6, ranges_v4, ranges_v6, lease_time;
+extern const value_form hwaddr, interface_name, domain, domains, subnets_v4, subnets_v6, acl_list;
 } // namespace forms
+
+/// The rows of `first`, and then those of `second`.
+template <size_t First, size_t Second>
+constexpr auto joined_keys(const config_key (&first)[First], const config_key (&second)[Second]) {
+  return [&]<size_t... I, size_t... J>(std::index_sequence<I...>, std::index_sequence<J...>) {
+    return std::array{first[I]..., second[J]...};
+  }
+  (std::make_index_sequence<First>{}, std::make_index_sequence<Second>{});
+}
+
+config_map without_secrets(std::span<const config_key> keys, config_map config);
+
+/// The sections of keys such as "tunnel.NAME.protocol", by name. `prefix`: "tunnel.". Unset keys are left out.
+device_map named_sections(const config_map& config, std::string_view prefix);
 
 /// The config keys of one type of network, besides user.*. A key that applies when `stopped` cannot be changed while
 /// instances or profiles use the network.

@@ -67,6 +67,10 @@ public:
 
   /// The addresses that are given out, the network's own first.
   virtual outcome<std::vector<dhcp_lease>> leases(const managed_network& of) const = 0;
+  /// The IPv6 address that a NIC derives by SLAAC, for which there is no lease. Empty: none.
+  virtual std::string derived_address(const managed_network&, const std::string& /*hwaddr*/) const { return {}; }
+  /// The file that changes with the leases. Empty: none.
+  virtual std::string lease_file(const managed_network&) const { return {}; }
   /// The MAC address of who else has a lease for one of the card's fixed addresses; empty: nobody.
   virtual outcome<std::string> lease_holder(const managed_network& of, const dhcp_host& host) const = 0;
   /// Lets go of all leases of a MAC address, while the card is still known. None is fine.

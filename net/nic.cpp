@@ -5,6 +5,9 @@
 #include "net/links.hpp"
 #include "net/names.hpp"
 #include "net/netlink.hpp"
+#include "net/nic_routes.hpp"
+#include "net/nic_settings.hpp"
+#include "net/routes.hpp"
 #include "net/sysctl.hpp"
 #include "net/vlan.hpp"
 
@@ -18,11 +21,8 @@
 #include <netlink/route/link/ipvlan.h>
 #include <netlink/route/link/macvlan.h>
 #include <netlink/route/link/veth.h>
-#include <netlink/route/neighbour.h>
-#include <netlink/route/nexthop.h>
 #include <netlink/route/qdisc.h>
 #include <netlink/route/qdisc/tbf.h>
-#include <netlink/route/route.h>
 #include <unistd.h>
 
 namespace troupe {
@@ -30,12 +30,8 @@ namespace {
 
 using netlink::fail_nl;
 using netlink::link_ptr;
-using route_ptr = std::unique_ptr<rtnl_route, netlink::freed_by<rtnl_route_put>>;
-using neigh_ptr = std::unique_ptr<rtnl_neigh, netlink::freed_by<rtnl_neigh_put>>;
 using qdisc_ptr = std::unique_ptr<rtnl_qdisc, netlink::freed_by<rtnl_qdisc_put>>;
 
-// By this our routes on the host are told from those of the kernel and of others.
-constexpr uint8_t route_protocol = 116;
 constexpr uint64_t burst_min = 64 << 10, rate_max = INT32_MAX; // bytes; libnl's numbers are ints
 
 outcome<void> set_hwaddr(rtnl_link* link, const std::string& hwaddr) {
@@ -60,11 +56,11 @@ outcome<void> add_veth(nl_sock* socket, const nic_link& nic, pid_t leader) {
   if (!pair) return fail(fault::backend_failed, "Cannot allocate a link");
   rtnl_link_set_name(pair.get(), nic.host_name.c_str());
   auto mtu = TRY(mtu_of(nic));
-  if (nic.what == nic_link::kind::bridged) {
+  if (nic.what == nic_kind::bridged) {
     auto bridge = TRY(netlink::need_link(socket, nic.parent));
     rtnl_link_set_master(pair.get(), rtnl_link_get_ifindex(bridge.get()));
   }
-  if (mtu > 0) rtnl_link_set_mtu(pair.get(), mtu);
+  if (auto outside = TRY(host_end_mtu(nic))) rtnl_link_set_mtu(pair.get(), outside);
   link_ptr inside{rtnl_link_veth_get_peer(pair.get())};
   auto card = nic;
   card.mtu = mtu;
@@ -118,93 +114,10 @@ outcome<void> raise(nl_sock* socket, const std::string& name) {
   return {};
 }
 
-std::optional<cidr> parse_network(const std::string& text) {
-  auto with_prefix = parse_cidr(text);
-  return with_prefix ? with_prefix : parse_ip(text);
-}
-
-outcome<void> add_address(nl_sock* socket, int index, const std::string& text) {
-  auto value = parse_network(text);
-  if (!value) return fail(fault::invalid, "Malformed address: " + text);
-  netlink::addr_ptr entry{rtnl_addr_alloc()};
-  auto local = netlink::to_nl(*value);
-  rtnl_addr_set_ifindex(entry.get(), index);
-  rtnl_addr_set_local(entry.get(), local.get());
-  if (value->family == AF_INET6) rtnl_addr_set_flags(entry.get(), IFA_F_NODAD);
-  int rc = rtnl_addr_add(socket, entry.get(), NLM_F_REPLACE);
-  if (rc < 0 && rc != -NLE_EXIST) return fail_nl(rc, "Cannot set the address " + text);
-  return {};
-}
-
-/// `via` empty: to whoever is on the link.
-outcome<route_ptr> make_route(const std::string& to, const std::string& via, int index, uint32_t table,
-                              uint8_t protocol) {
-  auto target = parse_network(to);
-  if (!target) return fail(fault::invalid, "Malformed subnet: " + to);
-  route_ptr route{rtnl_route_alloc()};
-  rtnl_route_set_family(route.get(), static_cast<uint8_t>(target->family));
-  auto destination = netlink::to_nl(*target);
-  rtnl_route_set_dst(route.get(), destination.get());
-  rtnl_route_set_table(route.get(), table);
-  rtnl_route_set_protocol(route.get(), protocol);
-  rtnl_route_set_scope(route.get(), via.empty() && target->family == AF_INET ? RT_SCOPE_LINK : RT_SCOPE_UNIVERSE);
-  auto* hop = rtnl_route_nh_alloc();
-  rtnl_route_nh_set_ifindex(hop, index);
-  if (auto gateway = parse_ip(via)) rtnl_route_nh_set_gateway(hop, netlink::to_nl(*gateway).get());
-  rtnl_route_add_nexthop(route.get(), hop); // takes it
-  return route;
-}
-
-/// Inside an instance, where all routes are its own.
+/// Inside an instance, where all routes are its own. `via` empty: to whoever is on the link.
 outcome<void> set_route(nl_sock* socket, const std::string& to, const std::string& via, int index) {
-  auto route = TRY(make_route(to, via, index, RT_TABLE_MAIN, RTPROT_STATIC));
-  int rc = rtnl_route_add(socket, route.get(), NLM_F_REPLACE);
-  if (rc < 0 && rc != -NLE_EXIST) return fail_nl(rc, "Cannot set the route to " + to);
-  return {};
-}
-
-outcome<bool> has_route(nl_sock* socket, rtnl_route* wanted) {
-  auto routes = TRY(netlink::dump_routes(socket));
-  auto link_of = [](rtnl_route* route) {
-    return rtnl_route_get_nnexthops(route) == 1 ? rtnl_route_nh_get_ifindex(rtnl_route_nexthop_n(route, 0)) : 0;
-  };
-  bool found = false;
-  netlink::for_each<rtnl_route>(routes, [&](rtnl_route* route) {
-    found = found || (rtnl_route_get_table(route) == rtnl_route_get_table(wanted) &&
-                      rtnl_route_get_protocol(route) == route_protocol && link_of(route) == link_of(wanted) &&
-                      nl_addr_cmp(rtnl_route_get_dst(route), rtnl_route_get_dst(wanted)) == 0);
-  });
-  return found;
-}
-
-/// On the host, where a route that is there already is somebody's.
-outcome<void> add_route(nl_sock* socket, const std::string& to, int index, uint32_t table = RT_TABLE_MAIN) {
-  auto route = TRY(make_route(to, "", index, table, route_protocol));
-  int rc = rtnl_route_add(socket, route.get(), NLM_F_CREATE | NLM_F_EXCL);
-  if (rc == -NLE_EXIST) {
-    auto ours = TRY(has_route(socket, route.get()));
-    return ours ? outcome<void>{} : fail(fault::already_exists, "The host has another route to " + to, to);
-  }
-  return rc < 0 ? fail_nl(rc, "Cannot set the route to " + to) : outcome<void>{};
-}
-
-/// What is routed to an instance must not be where the host itself, or another network, is.
-/// `bridge`: the index of the NIC's bridge, or 0.
-outcome<void> check_routes(nl_sock* socket, const std::vector<std::string>& routes, int bridge) {
-  auto addresses = TRY(netlink::dump_addresses(socket));
-  outcome<void> good;
-  for (auto& text : routes) {
-    auto wanted = parse_network(text);
-    if (!wanted || wanted->prefix == 0)
-      return fail(fault::invalid, "The host does not route " + text + " to an instance");
-    netlink::for_each<rtnl_addr>(addresses, [&](rtnl_addr* entry) {
-      auto there = netlink::from_nl(rtnl_addr_get_local(entry));
-      if (good && there && route_conflicts(*wanted, *there, rtnl_addr_get_ifindex(entry) == bridge))
-        good = fail(fault::invalid, "The route to " + text + " overlaps with " + cidr_text(network_of(*there)) +
-                                        ", a network of the host");
-    });
-  }
-  return good;
+  auto target = TRY(parse_network(to));
+  return replace_route(socket, {.to = target, .link = index, .protocol = RTPROT_STATIC, .via = parse_ip(via)});
 }
 
 outcome<void> set_up_inside(const nic_link& nic, pid_t leader) {
@@ -214,75 +127,13 @@ outcome<void> set_up_inside(const nic_link& nic, pid_t leader) {
   int index = rtnl_link_get_ifindex(link.get());
   outcome<void> done;
   for (auto& address : nic.addresses)
-    if (done) done = add_address(socket.get(), index, address);
+    if (done) done = ensure_address(socket.get(), index, address).map([](bool) {});
   for (auto& gateway : nic.gateways) {
     bool v6 = gateway.find(':') != gateway.npos, itself = gateway == "::" || gateway == "0.0.0.0";
     if (done && !v6 && !itself) done = set_route(socket.get(), gateway + "/32", "", index);
     if (done) done = set_route(socket.get(), v6 ? "::/0" : "0.0.0.0/0", itself ? "" : gateway, index);
   }
   return done;
-}
-
-/// Others on the parent's network are told that the host takes what is for these addresses.
-outcome<void> answer_for(nl_sock* socket, const nic_link& nic, bool add) {
-  bool shares = nic.what == nic_link::kind::ipvlan && nic.mode == "l3s";
-  if ((nic.what != nic_link::kind::routed && !shares) || nic.parent.empty()) return {};
-  auto parent = TRY(netlink::need_link(socket, nic.parent));
-  for (auto& text : nic.addresses) {
-    auto value = parse_network(text);
-    if (!value) continue;
-    bool v6 = value->family == AF_INET6;
-    if (add) {
-      auto done = v6 ? set_net_sysctl("ipv6/conf/" + nic.parent + "/proxy_ndp", "1")
-                     : set_net_sysctl("ipv4/conf/" + nic.parent + "/forwarding", "1");
-      if (!done) return done;
-    }
-    neigh_ptr entry{rtnl_neigh_alloc()};
-    rtnl_neigh_set_ifindex(entry.get(), rtnl_link_get_ifindex(parent.get()));
-    rtnl_neigh_set_family(entry.get(), value->family);
-    rtnl_neigh_set_flags(entry.get(), NTF_PROXY);
-    rtnl_neigh_set_dst(entry.get(), netlink::to_nl(*value).get());
-    int rc = add ? rtnl_neigh_add(socket, entry.get(), NLM_F_CREATE | NLM_F_REPLACE)
-                 : rtnl_neigh_delete(socket, entry.get(), 0);
-    if (add && rc < 0 && rc != -NLE_EXIST)
-      return fail_nl(rc, "Cannot add a neighbor proxy entry for " + text + " on " + nic.parent);
-  }
-  return {};
-}
-
-/// An ipvlan card's addresses are the host's for its neighbours: it answers for them only if it has a route elsewhere.
-outcome<void> settle_shared(nl_sock* socket, const nic_link& nic) {
-  if (nic.mode != "l3s") return {};
-  auto tables = nic.tables;
-  tables.push_back(RT_TABLE_MAIN);
-  auto loopback = static_cast<int>(::if_nametoindex("lo"));
-  outcome<void> done;
-  for (auto& address : nic.addresses) {
-    auto forwarding = "ipv6/conf/" + nic.parent + "/forwarding";
-    // It is not switched on for the host: it would not listen to routers any more.
-    if (address.find(':') != address.npos && read_net_sysctl(forwarding) != "1")
-      return fail(fault::invalid,
-                  "IPv6 addresses of an ipvlan NIC need the host's sysctl net/" + forwarding + " to be 1");
-    for (auto table : tables)
-      if (done) done = add_route(socket, address, loopback, table);
-  }
-  return done ? answer_for(socket, nic, true) : done;
-}
-
-outcome<void> set_routed(nl_sock* socket, const nic_link& nic, int index) {
-  if (nic.what != nic_link::kind::routed) return {};
-  outcome<void> done = set_net_sysctl("ipv4/conf/" + nic.host_name + "/forwarding", "1");
-  for (auto& address : nic.host_addresses) {
-    if (done && address.find(':') != address.npos)
-      done = set_net_sysctl("ipv6/conf/" + nic.host_name + "/forwarding", "1");
-    if (done) done = add_address(socket, index, address);
-  }
-  auto tables = nic.tables;
-  tables.push_back(RT_TABLE_MAIN);
-  for (auto& address : nic.addresses)
-    for (auto table : tables)
-      if (done) done = add_route(socket, address, index, table);
-  return done ? answer_for(socket, nic, true) : done;
 }
 
 outcome<void> set_queue(nl_sock* socket, rtnl_link* link, uint32_t length) {
@@ -327,26 +178,6 @@ outcome<void> isolate(const nic_link& nic) {
   return {};
 }
 
-/// Routes of a bridged card are the bridge's: what is behind it finds its way by ARP.
-const std::string& route_link(const nic_link& nic) {
-  return nic.what == nic_link::kind::bridged ? nic.parent : nic.host_name;
-}
-
-outcome<void> set_host_routes(nl_sock* socket, const nic_link& nic) {
-  auto link = TRY(netlink::need_link(socket, route_link(nic)));
-  int index = rtnl_link_get_ifindex(link.get());
-  auto done = check_routes(socket, nic.routes, nic.what == nic_link::kind::bridged ? index : 0);
-  auto* alias = rtnl_link_get_ifalias(link.get());
-  bool managed = alias != nullptr && std::string_view{alias} == network_mark;
-  for (auto& route : nic.routes) {
-    // IPv6 is disabled on a managed bridge without an IPv6 address, and the kernel takes no route there.
-    if (done && managed && route.find(':') != route.npos)
-      done = set_net_sysctl("ipv6/conf/" + nic.parent + "/disable_ipv6", "0");
-    if (done) done = add_route(socket, route, index);
-  }
-  return done;
-}
-
 } // namespace
 
 outcome<uint32_t> mtu_of(const nic_link& nic) {
@@ -356,12 +187,19 @@ outcome<uint32_t> mtu_of(const nic_link& nic) {
   return std::min<uint32_t>(rtnl_link_get_mtu(parent.get()), UINT16_MAX); // the most that a veth takes
 }
 
+outcome<uint32_t> host_end_mtu(const nic_link& nic) {
+  if (nic.what != nic_kind::bridged) return mtu_of(nic);
+  auto on_bridge = nic;
+  on_bridge.mtu = 0;
+  return std::max(nic.mtu, TRY(mtu_of(on_bridge)));
+}
+
 outcome<void> plug_nic(const nic_link& nic, pid_t leader) {
   auto socket = TRY(netlink::open_route_socket());
-  auto make = nic.what == nic_link::kind::macvlan    ? add_macvlan
-              : nic.what == nic_link::kind::ipvlan   ? add_ipvlan
-              : nic.what == nic_link::kind::physical ? move_in
-                                                     : add_veth;
+  auto make = nic.what == nic_kind::macvlan    ? add_macvlan
+              : nic.what == nic_kind::ipvlan   ? add_ipvlan
+              : nic.what == nic_kind::physical ? move_in
+                                               : add_veth;
   TRY(prepare_nic(nic));
   if (auto made = make(socket.get(), nic, leader); !made) {
     release_nic(nic);
@@ -377,19 +215,18 @@ outcome<void> plug_nic(const nic_link& nic, pid_t leader) {
 }
 
 outcome<void> prepare_nic(const nic_link& nic) {
-  bool moves = nic.what == nic_link::kind::physical;
+  bool moves = nic.what == nic_kind::physical;
   if (nic.vlan.of.empty() && !moves) return {};
   auto socket = TRY(netlink::open_route_socket());
-  if (nic.vlan.of.empty()) {
-    auto there = netlink::need_link(socket.get(), nic.parent); // it may be with another instance
-    return there ? outcome<void>{} : tl::unexpected{there.error()};
-  }
-  return hold_vlan(socket.get(), nic.parent, nic.vlan, nic.mark, moves);
+  if (!nic.vlan.of.empty()) TRY(hold_vlan(socket.get(), nic.parent, nic.vlan, nic.mark, moves));
+  return moves ? override_link_settings(socket.get(), nic) : outcome<void>{};
 }
 
 void release_nic(const nic_link& nic) {
-  if (nic.vlan.of.empty()) return;
-  if (auto socket = netlink::open_route_socket()) release_vlan(socket->get(), nic.parent, nic.mark);
+  if (nic.vlan.of.empty() && nic.what != nic_kind::physical) return;
+  auto socket = netlink::open_route_socket();
+  if (socket && nic.what == nic_kind::physical) restore_link_settings(socket->get(), nic.parent);
+  if (socket && !nic.vlan.of.empty()) release_vlan(socket->get(), nic.parent, nic.mark);
 }
 
 outcome<void> claim_nic(const nic_link& nic) {
@@ -397,41 +234,22 @@ outcome<void> claim_nic(const nic_link& nic) {
 }
 
 outcome<void> settle_nic(const nic_link& nic) {
-  bool shares = nic.what == nic_link::kind::ipvlan;
-  if (!nic.has_host_end() && !shares) return {};
+  if (!nic.has_host_end() && nic.what != nic_kind::ipvlan) return {};
   auto socket = TRY(netlink::open_route_socket());
-  if (shares) return settle_shared(socket.get(), nic);
-  auto end = TRY(netlink::need_link(socket.get(), nic.host_name));
-  int index = rtnl_link_get_ifindex(end.get());
-  auto done = set_routed(socket.get(), nic, index);
-  if (done) done = set_queue(socket.get(), end.get(), nic.queue_length);
-  if (done) done = shape(socket.get(), index, nic.ingress);
-  if (done && nic.what == nic_link::kind::bridged) done = silence(nic).and_then([&] { return isolate(nic); });
-  if (done) done = set_port_vlans(socket.get(), nic.parent, nic.host_name, nic.vlans);
-  if (!done || nic.routes.empty()) return done;
-  return set_host_routes(socket.get(), nic);
+  if (nic.has_host_end()) {
+    auto end = TRY(netlink::need_link(socket.get(), nic.host_name));
+    TRY(set_queue(socket.get(), end.get(), nic.queue_length));
+    TRY(shape(socket.get(), rtnl_link_get_ifindex(end.get()), nic.ingress));
+    if (nic.what == nic_kind::bridged) TRY(silence(nic).and_then([&] { return isolate(nic); }));
+    TRY(set_port_vlans(socket.get(), nic.parent, nic.host_name, nic.vlans));
+  }
+  TRY(check_nic_routes(socket.get(), nic));
+  return ensure_nic_routes(socket.get(), nic).map([](bool) {});
 }
 
 void unsettle_nic(const nic_link& nic) {
-  bool shares = nic.what == nic_link::kind::ipvlan;
-  if (!nic.has_host_end() && !shares) return;
-  auto socket = netlink::open_route_socket();
-  if (!socket) return;
-  static_cast<void>(answer_for(socket->get(), nic, false));
-  auto take_away = [&](const std::string& to, int index, uint32_t table) {
-    if (auto route = make_route(to, "", index, table, route_protocol))
-      static_cast<void>(rtnl_route_delete(socket->get(), route->get(), 0));
-  };
-  if (shares) {
-    auto tables = nic.tables;
-    tables.push_back(RT_TABLE_MAIN);
-    for (auto& address : nic.addresses)
-      for (auto table : tables) take_away(address, static_cast<int>(::if_nametoindex("lo")), table);
-    return;
-  }
-  auto link = nic.routes.empty() ? outcome<link_ptr>{} : netlink::find_link(socket->get(), route_link(nic));
-  if (!link || !*link) return;
-  for (auto& text : nic.routes) take_away(text, rtnl_link_get_ifindex(link->get()), RT_TABLE_MAIN);
+  if (!nic.has_host_end() && nic.what != nic_kind::ipvlan) return;
+  if (auto socket = netlink::open_route_socket()) remove_nic_routes(socket->get(), nic);
 }
 
 } // namespace troupe

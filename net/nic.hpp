@@ -1,6 +1,7 @@
 #pragma once
 
 #include "messages/error.hpp"
+#include "messages/nic_kind.hpp"
 #include "net/cidr.hpp"
 
 #include <cstdint>
@@ -31,8 +32,7 @@ struct vlan_link {
 /// A network card of an instance. The functions below may be repeated, block for as long as the kernel's answer takes,
 /// and may be called from any thread.
 struct nic_link {
-  enum class kind : uint8_t { bridged, p2p, routed, macvlan, physical, ipvlan };
-  kind what = kind::bridged;
+  nic_kind what = nic_kind::bridged;
   std::string parent;    // bridged: the bridge; macvlan, physical, ipvlan: the host's link; routed: may be empty
   std::string host_name; // the host's end of a veth pair
   std::string mark;      // that it bears there: it is only removed with this
@@ -50,7 +50,7 @@ struct nic_link {
   port_vlans vlans;                             // bridged
   vlan_link vlan;                               // what `parent` is, if it is to be made; `parent` is its name
   std::vector<std::string> probed;              // routed: addresses that no neighbor on the parent may have
-  bool has_host_end() const noexcept { return what < kind::macvlan; }
+  bool has_host_end() const noexcept { return traits_of(what).has_host_end; }
 };
 
 /// Makes the link of the VLAN that a card is to lie on, where the host has none, until it is let go.
@@ -59,6 +59,8 @@ outcome<void> prepare_nic(const nic_link& nic);
 void release_nic(const nic_link& nic);
 /// The MTU that the NIC gets: its own, or that of its parent, which must exist. 0: the kernel's default.
 outcome<uint32_t> mtu_of(const nic_link& nic);
+/// That of its veth or tap on the host: never less than its bridge's, because a bridge follows its smallest port.
+outcome<uint32_t> host_end_mtu(const nic_link& nic);
 /// Makes the card and puts it, up, into the network namespace of process `leader`.
 outcome<void> plug_nic(const nic_link& nic, pid_t leader);
 /// Marks the host's end of a card that the driver has made, so that it can be removed.

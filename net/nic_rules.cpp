@@ -3,8 +3,8 @@
 #include "messages/try.hpp"
 #include "net/cidr.hpp"
 #include "net/eui64.hpp"
+#include "net/firewall/nft_text.hpp"
 #include "net/names.hpp"
-#include "net/nft.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -14,19 +14,6 @@ namespace troupe {
 namespace {
 
 constexpr uint64_t drop_burst_min = 64 << 10; // bytes
-
-bool is_nic_table_name(const std::string& name) {
-  return !name.empty() && name.size() <= 200 &&
-         std::all_of(name.begin(), name.end(),
-                     [](char c) {
-                       return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
-                              c == '_' || c == '.';
-                     }) &&
-         !(name[0] >= '0' && name[0] <= '9') && name[0] != '-' && name[0] != '.';
-}
-
-/// The link-local address that the kernel makes of a MAC.
-cidr link_local(const std::string& hwaddr) { return eui64_address({AF_INET6, 64, {0xfe, 0x80}}, hwaddr); }
 
 /// The bytes that a neighbour advertisement may have there, as far as the subnet goes: the rest of the last one is
 /// looked at by ranges.
@@ -86,7 +73,7 @@ outcome<void> add_ipv6(std::string& to, const std::string& in, const nic_rules& 
     to += in + "ether type ip6 drop\n";
     return {};
   }
-  allowed.push_back(link_local(nic.hwaddr));
+  allowed.push_back(link_local_address(nic.hwaddr));
   to += in + "ether type ip6" + none_of("ip6 saddr", allowed) + " ip6 saddr != :: drop\n";
   // What a neighbour advertisement is about stands behind eight bytes of its header.
   to += in + "icmpv6 type nd-neighbor-advert";
@@ -153,39 +140,22 @@ outcome<void> add_nat(texts& to, const nat_rule& nat) {
   return {};
 }
 
-std::string nic_chain(const char* name, const char* hook, const std::string& rules) {
-  return rules.empty()
-             ? ""
-             : std::string{"  chain "} + name + " {\n    type " + hook + "; policy accept;\n" + rules + "  }\n";
-}
-
-/// Adding first makes the deletion succeed whether or not the table is there.
-std::string replace(const std::string& family, const std::string& table, const std::string& chains) {
-  auto name = family + " " + table;
-  auto out = "add table " + name + "\ndelete table " + name + "\n";
-  return chains.empty() ? out : out + "table " + name + " {\n" + chains + "}\n";
-}
-
 } // namespace
 
-outcome<std::string> rules_text(const std::string& table, const std::vector<nic_rules>& nics,
-                                const std::vector<nat_rule>& nats) {
-  if (!is_nic_table_name(table)) return fail(fault::invalid, "The name of the firewall table is malformed");
+outcome<firewall_table> instance_firewall(const std::vector<nic_rules>& nics, const std::vector<nat_rule>& nats) {
   texts all;
   for (auto& nic : nics) TRY(add_nic(all, nic));
   for (auto& nat : nats) TRY(add_nat(all, nat));
-  return replace("bridge", table, nic_chain("from", "filter hook prerouting priority -300", all.bridge)) +
-         replace("inet", table,
-                 nic_chain("from", "filter hook prerouting priority -300", all.inet) +
-                     nic_chain("natin", "nat hook prerouting priority -100", all.nat_in) +
-                     nic_chain("natout", "nat hook output priority -100", all.nat_out) +
-                     nic_chain("natafter", "nat hook postrouting priority 100", all.nat_after));
+  return firewall_table{base_chain("from", "filter hook prerouting priority -300", {all.inet}) +
+                            base_chain("natin", "nat hook prerouting priority -100", {all.nat_in}) +
+                            base_chain("natout", "nat hook output priority -100", {all.nat_out}) +
+                            base_chain("natafter", "nat hook postrouting priority 100", {all.nat_after}),
+                        base_chain("from", "filter hook prerouting priority -300", {all.bridge})};
 }
 
-outcome<void> apply_rules(const std::string& table, const std::vector<nic_rules>& nics,
+outcome<bool> apply_rules(const std::string& table, const std::vector<nic_rules>& nics,
                           const std::vector<nat_rule>& nats) {
-  auto text = TRY(rules_text(table, nics, nats));
-  return run_nft(text);
+  return apply_firewall(table, TRY(instance_firewall(nics, nats)));
 }
 
 } // namespace troupe

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "messages/error.hpp"
+#include "net/firewall/tables.hpp"
 #include "net/proxy_address.hpp"
 
 #include <cstdint>
@@ -26,10 +26,9 @@ struct nat_rule {
 
 /// One instance's tables, replaced in one transaction; without rules they are removed. `table` is unique to it. Nothing
 /// of it needs the card to exist, so that no packet is before it. Thread-safe.
-outcome<void> apply_rules(const std::string& table, const std::vector<nic_rules>& nics,
+/// True: another program had changed the tables.
+outcome<bool> apply_rules(const std::string& table, const std::vector<nic_rules>& nics,
                           const std::vector<nat_rule>& nats);
-/// The transaction, in nft's language.
-outcome<std::string> rules_text(const std::string& table, const std::vector<nic_rules>& nics,
-                                const std::vector<nat_rule>& nats);
+outcome<firewall_table> instance_firewall(const std::vector<nic_rules>& nics, const std::vector<nat_rule>& nats);
 
 } // namespace troupe

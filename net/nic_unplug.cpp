@@ -63,8 +63,8 @@ outcome<link_ptr> find_card(nl_sock* host, nl_sock* inside, const nic_link& nic)
   auto parent = netlink::find_link(host, nic.parent);
   if (!parent) return tl::unexpected{parent.error()};
   bool on_vlan = !nic.vlan.of.empty();
-  bool ours = nic.what != nic_link::kind::physical; // else it was the host's
-  auto kind = nic.what == nic_link::kind::ipvlan ? "ipvlan" : "macvlan";
+  bool ours = nic.what != nic_kind::physical; // else it was the host's
+  auto kind = nic.what == nic_kind::ipvlan ? "ipvlan" : "macvlan";
   if (!ours && *parent) return link_ptr{}; // it is back, or never went
   auto below = netlink::find_link(host, nic.vlan.of);
   if (on_vlan && !below) return tl::unexpected{below.error()};
@@ -109,7 +109,7 @@ outcome<void> unplug_nic(const nic_link& nic, pid_t leader) {
   auto link = find_card(host_socket->get(), inside->get(), nic);
   if (!link) return tl::unexpected{link.error()};
   if (!*link) return {};
-  if (nic.what != nic_link::kind::physical) {
+  if (nic.what != nic_kind::physical) {
     int rc = rtnl_link_delete(inside->get(), link->get());
     if (rc < 0 && !netlink::is_gone(rc)) return fail_nl(rc, "Cannot remove the NIC " + nic.name);
     return {};

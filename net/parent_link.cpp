@@ -29,7 +29,7 @@ outcome<void> check_owner(const link_facts& link) {
 /// Whether the kernel knows VLANs, and whether this one is free, only a card can tell.
 outcome<void> try_vlan(const managed_network& network, bool moves) {
   nic_link card;
-  card.what = moves ? nic_link::kind::physical : nic_link::kind::macvlan;
+  card.what = moves ? nic_kind::physical : nic_kind::macvlan;
   card.parent = link_on_parent(network.config);
   card.mark = "network." + network.name;
   card.vlan.of = get(network.config, "parent");

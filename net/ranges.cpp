@@ -1,11 +1,15 @@
 #include "net/ranges.hpp"
 
 #include "runtime/base/text.hpp"
+#include <algorithm>
+#include <tuple>
 
 namespace troupe {
 namespace {
 
 constexpr size_t ranges_max = 64;
+
+bool comes_before(const cidr& a, const cidr& b) { return std::tie(a.family, a.bytes) < std::tie(b.family, b.bytes); }
 
 } // namespace
 
@@ -26,6 +30,76 @@ std::optional<std::vector<address_range>> parse_ranges(std::string_view text, in
     out.push_back({*first, *last});
   }
   return out;
+}
+
+address_list merged(std::vector<address_range> ranges) {
+  std::ranges::sort(ranges, comes_before, &address_range::first);
+  address_list out;
+  for (auto& range : ranges)
+    if (out.empty() || comes_before(out.back().last, range.first))
+      out.push_back(range);
+    else
+      out.back().last = std::max(out.back().last, range.last, comes_before);
+  return out;
+}
+
+bool contains(const address_list& list, const cidr& address) {
+  auto at = std::ranges::lower_bound(list, address, comes_before, &address_range::last);
+  return at != list.end() && !comes_before(address, at->first);
+}
+
+address_range range_of(const cidr& subnet) {
+  address_range out{network_of(subnet), nth_address(subnet, -1)};
+  out.first.prefix = out.last.prefix = subnet.width();
+  return out;
+}
+
+std::optional<address_range> parse_address_range(std::string_view text) {
+  if (auto subnet = text.find('/') == text.npos ? parse_ip(text) : parse_cidr(text)) return range_of(*subnet);
+  auto ranges = parse_ranges(text, text.find(':') == text.npos ? AF_INET : AF_INET6);
+  return ranges && ranges->size() == 1 ? std::optional{ranges->front()} : std::nullopt;
+}
+
+address_list address_list_of(const std::vector<std::string>& texts) {
+  std::vector<address_range> out;
+  for (auto& text : texts)
+    if (auto range = parse_address_range(text)) out.push_back(*range);
+  return merged(std::move(out));
+}
+
+std::optional<port_list> parse_ports(std::string_view text) {
+  port_list out;
+  for (auto part : split(trimmed(text), ',')) {
+    auto dash = part.find('-');
+    auto first = parse_number<uint16_t>(trimmed(part.substr(0, dash)));
+    auto last = dash == part.npos ? first : parse_number<uint16_t>(trimmed(part.substr(dash + 1)));
+    if (!first || !last || *last < *first) return std::nullopt;
+    out.push_back({*first, *last});
+  }
+  return out;
+}
+
+size_t count_ports(const port_list& list) {
+  size_t out = 0;
+  for (auto [first, last] : list) out += last - first + 1;
+  return out;
+}
+
+std::optional<size_t> position_of(const port_list& list, uint16_t port) {
+  size_t before = 0;
+  for (auto [first, last] : list) {
+    if (first <= port && port <= last) return before + port - first;
+    before += last - first + 1;
+  }
+  return std::nullopt;
+}
+
+uint16_t port_at(const port_list& list, size_t position) {
+  for (auto [first, last] : list) {
+    if (first + position <= last) return static_cast<uint16_t>(first + position);
+    position -= last - first + 1;
+  }
+  return 0;
 }
 
 } // namespace troupe

@@ -22,8 +22,8 @@ outcome<void> connect(const nic_link& nic) {
   auto socket = TRY(netlink::open_route_socket());
   auto tap = TRY(netlink::need_link(socket.get(), nic.host_name));
   link_ptr change{rtnl_link_alloc()};
-  auto mtu = TRY(mtu_of(nic));
-  if (nic.what == nic_link::kind::bridged) {
+  auto mtu = TRY(host_end_mtu(nic));
+  if (nic.what == nic_kind::bridged) {
     auto bridge = TRY(netlink::need_link(socket.get(), nic.parent));
     rtnl_link_set_master(change.get(), rtnl_link_get_ifindex(bridge.get()));
   }
@@ -83,7 +83,7 @@ std::string macvtap_name(const std::string& hwaddr) {
 }
 
 outcome<unique_fd> open_tap(const nic_link& nic) {
-  if (nic.what == nic_link::kind::macvlan) return open_macvtap(nic);
+  if (nic.what == nic_kind::macvlan) return open_macvtap(nic);
   unique_fd tap{open("/dev/net/tun", O_RDWR | O_CLOEXEC)};
   if (!tap) return fail_errno(errno, "Cannot open /dev/net/tun");
   ifreq request{};

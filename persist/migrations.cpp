@@ -79,6 +79,8 @@ constexpr migration steps[] = {
     {scope::cluster, 6, no_records}, // the tables of clusters, from `proposers` to `cluster_facts`
     {scope::local, 4, no_records},   // the same, from `raft` to `own_images`
     {scope::cluster, 7, no_records}, // `leases`
+    {scope::cluster, 8, no_records}, // ACLs, address sets, forwards, load balancers and zones
+    {scope::local, 5, no_records},   // `network_status`
 };
 
 void run(const migration& step, environment& env, environment& other) {
@@ -96,7 +98,7 @@ void run(const migration& step, environment& env, environment& other) {
 const format_history& built_in_formats() {
   static std::vector<migration> all{std::begin(steps), std::end(steps)};
   static const auto history = [] {
-    formats newest{.cluster = 8, .local = 5};
+    formats newest{.cluster = 9, .local = 6};
     for (auto& kind : resource_kinds()) // a format that only adds their tables needs no step of its own
       while (newest.cluster < kind.since_format) all.push_back({scope::cluster, newest.cluster++, no_records});
     return format_history{newest, all};

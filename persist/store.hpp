@@ -66,7 +66,8 @@ enum class table : uint8_t {
   dead_letters,
   subscriptions,
   warnings,
-  meta, // single facts of this member
+  network_status, // PROJECT/NETWORK/WHAT/KEY: see actors/records/network_status.hpp
+  meta,           // single facts of this member
 };
 
 /// Resource kinds add their own tables (messages/resource_kinds.hpp).

@@ -54,6 +54,7 @@ constexpr table_row rows[] = {
     {table::dead_letters, "dead_letters", scope::local, true},
     {table::subscriptions, "subscriptions", scope::local, true},
     {table::warnings, "warnings", scope::local, true},
+    {table::network_status, "network_status", scope::local, true},
     {table::meta, "meta", scope::local, true},
 };
 

@@ -3,6 +3,7 @@
 #include "runtime/base/io.hpp"
 
 #include <filesystem>
+#include <fstream>
 
 namespace troupe {
 namespace {
@@ -27,6 +28,16 @@ pid_t find_process(const std::vector<std::string>& command) {
       return static_cast<pid_t>(std::stol(name));
   }
   return 0;
+}
+
+bool handles_signal(pid_t pid, int signal) {
+  std::ifstream status{"/proc/" + std::to_string(pid) + "/status"};
+  if (!status) return true;
+  unsigned long long handled = 0;
+  for (std::string line; std::getline(status, line);)
+    if (line.starts_with("SigBlk:") || line.starts_with("SigCgt:"))
+      handled |= std::strtoull(line.c_str() + 7, nullptr, 16);
+  return (handled >> (signal - 1) & 1) != 0;
 }
 
 } // namespace troupe

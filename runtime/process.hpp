@@ -10,4 +10,7 @@ namespace troupe {
 /// daemon, whose command names something that only they have. Reads /proc, so it blocks.
 pid_t find_process(const std::vector<std::string>& command);
 
+/// Whether the process catches or blocks the signal. True if it has ended.
+bool handles_signal(pid_t pid, int signal);
+
 } // namespace troupe

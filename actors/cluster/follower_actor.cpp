@@ -6,9 +6,13 @@
 #include "actors/messaging/commit.hpp"
 #include "actors/messaging/settle_store.hpp"
 #include "actors/messaging/warnings.hpp"
+#include "actors/networks/networks.hpp"
+#include "actors/networks/zone_contents.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
+#include "actors/records/network_records.hpp"
+#include "actors/resources/hooks.hpp"
 #include "actors/storage/image_replicas.hpp"
 
 #include <deque>
@@ -92,6 +96,41 @@ void plan_things(const follower_ptr& me, const snapshot& records, const std::set
   }
 }
 
+// ---- what depends on networks
+
+bool is_network_dependent(table where) {
+  auto* kind = kind_in(where);
+  return kind && hooks_of(*kind).on_all_members;
+}
+
+// The records whose changes on other members only networks, zones and BGP follow.
+bool concerns_networks(table where, std::string_view key) {
+  if (where == table::reports)
+    return is_report_of(key, table::network_status) || is_report_of(key, table::own_networks);
+  return where == table::counters ? key.starts_with(zone_serial_prefix) : is_network_dependent(where);
+}
+
+// A network that cannot apply a record raises its own warning, and tries again.
+void plan_refreshes(const follower_ptr& me, const std::set<record_key>& changed) {
+  std::set<record_key> causes;
+  for (auto [where, key] : changed) {
+    if (!concerns_networks(where, key) && where != table::members && where != table::config) continue;
+    if (where == table::reports && is_report_of(key, table::network_status))
+      key.erase(key.rfind('/')); // one for all NICs
+    causes.emplace(where, where == table::reports || is_network_dependent(where) ? key : "");
+  }
+  for (auto& cause : causes)
+    me->jobs.emplace_back([me, cause](auto then) {
+      perform_steps(me->self, me->with, {refresh_step(cause)}, [me, cause, then](const outcome<void>& done) {
+        auto url =
+            is_network_dependent(cause.first) ? resource_id::of_key(*kind_in(cause.first), cause.second).url() : "";
+        me->problems.erase(url);
+        if (!done && !url.empty()) me->problems.emplace(url, done.error());
+        then();
+      });
+    });
+}
+
 // ---- images
 
 void drop_image(const follower_ptr& me, const snapshot& records, const std::string& fingerprint) {
@@ -170,6 +209,7 @@ void plan_jobs(const follower_ptr& me) {
   auto records = me->with.db.read();
   auto changed = std::exchange(me->changed, {});
   plan_things(me, records, changed);
+  plan_refreshes(me, changed);
   if (has_changed(changed, {table::config, table::cluster_facts}))
     me->jobs.emplace_back([me](auto then) {
       perform_steps(me->self, me->with, {{"door.apply", {}}}, [then](const outcome<void>&) { then(); });
@@ -181,7 +221,12 @@ void plan_jobs(const follower_ptr& me) {
       then();
     });
   if (has_changed(changed, {table::profiles})) follow_profiles(me, records, changed);
-  if (has_changed(changed, {table::images, table::reports, table::members, table::config})) follow_images(me);
+  auto is_image_report = [](auto& one) {
+    return one.first == table::reports && is_report_of(one.second, table::own_images);
+  };
+  if (has_changed(changed, {table::images, table::members, table::config}) ||
+      std::ranges::any_of(changed, is_image_report))
+    follow_images(me);
 
   for (auto& [where, key] : changed)
     if (where == table::sinks) perform_quietly(me, {{"sink.apply", {{"sink", key}}}});
@@ -207,6 +252,8 @@ void follow_standing(const follower_ptr& me) {
   if (me->current && !was_current) {
     for (auto where : {table::pools, table::networks, table::profiles, table::cluster_facts})
       for (auto& key : keys_of(records, where)) me->changed.emplace(where, key);
+    for (auto where : {network_tables().acls, network_tables().forwards, network_tables().load_balancers})
+      for (auto& key : keys_of(records, where)) me->changed.emplace(where, key);
     for (auto where : {table::pools, table::networks})
       for (auto& key : keys_of(records, own_table(where))) me->changed.emplace(where, key);
   }
@@ -219,6 +266,8 @@ void follow_standing(const follower_ptr& me) {
 bool is_followed(const write& what, bool elsewhere) {
   constexpr table always[] = {table::images, table::member_parts, table::config, table::cluster_facts};
   constexpr table of_others[] = {table::pools, table::networks, table::profiles, table::sinks};
+  if (what.where == table::members) return true; // the peers of a fan
+  if (concerns_networks(what.where, what.key)) return elsewhere || !is_network_dependent(what.where);
   if (what.where == table::reports) return is_report_of(what.key, table::own_images);
   return std::count(std::begin(always), std::end(always), what.where) > 0 ||
          (elsewhere && std::count(std::begin(of_others), std::end(of_others), what.where) > 0);

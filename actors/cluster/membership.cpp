@@ -4,6 +4,7 @@
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
+#include "actors/records/network_records.hpp"
 #include "persist/keys.hpp"
 #include "persist/migrations.hpp"
 #include "persist/origins.hpp"
@@ -56,6 +57,16 @@ void split_records(batch& into, const snapshot& records, table where, bool found
 void split_pools_and_networks(batch& into, const snapshot& records, bool founds) {
   split_records<schema::PoolSpec>(into, records, table::pools, founds);
   split_records<schema::NetworkSpec>(into, records, table::networks, founds);
+}
+
+template <class Schema>
+void keep_own_listeners(batch& into, const snapshot& records, table where) {
+  for (auto& key : keys_of(records, where)) {
+    auto record = *load<Schema>(records, where, key);
+    bool is_own = record.read([](auto it) { return it.getMember(); }) == own_member(records);
+    into.writes.push_back(is_own ? put(where, key, changed(record, [](auto it) { it.setMember(first_member); }))
+                                 : erase(where, key));
+  }
 }
 
 template <class Schema>
@@ -167,6 +178,8 @@ batch leaving_batch(const snapshot& records) {
       out.writes.push_back({where, key, unchanged(records, own_table(where), key).value});
   keep_own_things<schema::InstanceSpec>(out, records, table::instances);
   keep_own_things<schema::VolumeSpec>(out, records, table::custom_volumes);
+  keep_own_listeners<schema::NetworkForward>(out, records, network_tables().forwards);
+  keep_own_listeners<schema::NetworkLoadBalancer>(out, records, network_tables().load_balancers);
   return out;
 }
 

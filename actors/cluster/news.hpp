@@ -10,8 +10,8 @@ struct events_on_disk {
 };
 
 /// A member's own tables of which table::reports has a copy for the others.
-inline constexpr table reported_tables[] = {table::statuses, table::warnings, table::own_pools, table::own_networks,
-                                            table::own_images};
+inline constexpr table reported_tables[] = {table::statuses,     table::warnings,   table::own_pools,
+                                            table::own_networks, table::own_images, table::network_status};
 inline bool is_reported(table where) {
   return std::find(std::begin(reported_tables), std::end(reported_tables), where) != std::end(reported_tables);
 }

@@ -170,7 +170,7 @@ outcome<void> check_expanded(const snapshot& from, const project_facts& in, sche
         !from.get(table::networks, in_project(in.home_of(feature::networks), network)))
       return fail(fault::invalid, "Device \"" + name + "\": network \"" + std::string{network} + "\" does not exist");
   }
-  for (auto& [name, device] : effective.devices) TRY(check_on_port(name, device, port_of(from, device)));
+  for (auto& [name, device] : effective.devices) TRY(check_on_port(name, device, port_of(from, in.name, device)));
   return {};
 }
 

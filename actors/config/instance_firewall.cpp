@@ -41,7 +41,7 @@ std::vector<nat_rule> nats_of(const expansion& effective) {
 
 bool has_rules(const expansion& effective) { return !nats_of(effective).empty() || !nic_rules_of(effective).empty(); }
 
-outcome<void> apply_rules_of(const expansion& effective, const std::string& table) {
+outcome<bool> apply_rules_of(const expansion& effective, const std::string& table) {
   return apply_rules(table, nic_rules_of(effective), nats_of(effective));
 }
 

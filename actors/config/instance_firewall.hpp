@@ -16,6 +16,7 @@ std::vector<nat_rule> nats_of(const expansion& effective);
 /// Whether the firewall has anything to do for it.
 bool has_rules(const expansion& effective);
 /// All of the firewall's part, by the table that is the instance's own.
-outcome<void> apply_rules_of(const expansion& effective, const std::string& table);
+/// True: another program had changed it.
+outcome<bool> apply_rules_of(const expansion& effective, const std::string& table);
 
 } // namespace troupe

@@ -3,6 +3,7 @@
 #include "actors/config/cloud_seed.hpp"
 #include "actors/config/device_options.hpp"
 #include "actors/records/names.hpp"
+#include "net/acl/acl.hpp"
 #include "net/rates.hpp"
 #include "net/tap.hpp"
 #include "runtime/base/text.hpp"
@@ -17,15 +18,9 @@ std::string volatile_key(std::string_view device, std::string_view what) {
   return "volatile." + std::string{device} + "." + std::string{what};
 }
 
+// A NIC that names a bridge as its network has no nictype.
 nic_kind kind_of_nic(const config_map& device) {
-  constexpr std::pair<std::string_view, nic_kind> words[] = {{"p2p", nic_kind::p2p},
-                                                             {"routed", nic_kind::routed},
-                                                             {"macvlan", nic_kind::macvlan},
-                                                             {"physical", nic_kind::physical},
-                                                             {"ipvlan", nic_kind::ipvlan}};
-  for (auto [word, kind] : words)
-    if (get(device, "nictype") == word) return kind;
-  return nic_kind::bridged;
+  return find_nic_kind(get(device, "nictype")).value_or(nic_kind::bridged);
 }
 
 std::vector<std::string> list_of(const nic_facts& nic, std::string_view option) {
@@ -98,7 +93,7 @@ port_vlans port_vlans_of(const nic_facts& nic) {
 // The addresses and subnets that the filter of one family lets the NIC send from.
 std::vector<std::string> allowed_sources(const nic_facts& nic, const std::string& family, const std::string& address) {
   if (get(nic.config, family + ".address") == "none") return {};
-  auto out = list_of(nic, family + ".routes");
+  auto out = routes_to(nic.config, family);
   if (!address.empty()) out.push_back(address);
   return out;
 }
@@ -111,10 +106,19 @@ std::string parent_of(const nic_facts& nic) {
 
 } // namespace
 
+bool filters_addresses(const config_map& nic, const std::string& family) {
+  return is_true(get(nic, "security." + family + "_filtering")) || has_acl_keys(nic);
+}
+
+std::vector<std::string> routes_to(const config_map& nic, const std::string& family) {
+  auto out = words_of(get(nic, family + ".routes"));
+  std::ranges::copy(words_of(get(nic, family + ".routes.external")), std::back_inserter(out));
+  return out;
+}
+
 bool needs_allocation(const nic_facts& nic, std::string_view family) {
   std::string name{family};
-  return nic.managed && is_true(get(nic.config, "security." + name + "_filtering")) &&
-         get(nic.config, name + ".address").empty();
+  return nic.managed && filters_addresses(nic.config, name) && get(nic.config, name + ".address").empty();
 }
 
 std::string allocation_key(std::string_view device, std::string_view family) {
@@ -139,7 +143,7 @@ nic_plan plan_of(const nic_facts& nic) {
 
 nic_link link_of(const nic_facts& nic, const std::string& table) {
   nic_link link;
-  link.what = static_cast<nic_link::kind>(nic.kind);
+  link.what = nic.kind;
   link.parent = parent_of(nic);
   link.host_name = nic.kind == nic_kind::macvlan ? macvtap_name(nic.hwaddr) : nic.host_name; // a container's has none
   link.mark = table + "." + nic.device;
@@ -157,7 +161,7 @@ nic_link link_of(const nic_facts& nic, const std::string& table) {
   for (auto& address : host_addresses(nic, false))
     link.host_addresses.push_back(address + (address.find(':') == address.npos ? "/32" : "/128"));
   for (std::string family : families) {
-    for (auto& route : list_of(nic, family + ".routes")) link.routes.push_back(route);
+    for (auto& route : routes_to(nic.config, family)) link.routes.push_back(route);
     if (auto number = number_of(nic, family + ".host_table"); number > 0) link.tables.push_back(number);
     if (nic.kind == nic_kind::routed && is_true(option_of(nic.config, family + ".neighbor_probe")))
       for (auto& address : list_of(nic, family + ".address")) link.probed.push_back(address);
@@ -170,10 +174,10 @@ nic_link link_of(const nic_facts& nic, const std::string& table) {
 
 nic_rules rules_of(const nic_facts& nic) {
   nic_rules rules{nic.host_name, nic.hwaddr, nic.kind == nic_kind::bridged};
-  if (nic.kind >= nic_kind::macvlan) return rules; // nothing of it on the host
+  if (!traits_of(nic.kind).has_host_end) return rules;
   rules.mac_filtering = is_true(get(nic.config, "security.mac_filtering"));
-  rules.ipv4_filtering = is_true(get(nic.config, "security.ipv4_filtering"));
-  rules.ipv6_filtering = is_true(get(nic.config, "security.ipv6_filtering"));
+  rules.ipv4_filtering = filters_addresses(nic.config, "ipv4");
+  rules.ipv6_filtering = filters_addresses(nic.config, "ipv6");
   rules.ipv4 = allowed_sources(nic, "ipv4", nic.ipv4.empty() ? nic.allocated_ipv4 : nic.ipv4);
   rules.ipv6 = allowed_sources(nic, "ipv6", nic.ipv6.empty() ? nic.allocated_ipv6 : nic.ipv6);
   rules.egress = rate_of(nic, "limits.egress");
@@ -197,7 +201,7 @@ std::vector<nic_facts> nics_of(const expansion& effective) {
     nic.managed = !nic.network.empty();
     nic.config = config;
     nic.host_name = pick("host_name");
-    nic.hwaddr = pick("hwaddr");
+    nic.hwaddr = traits_of(nic.kind).gets_hwaddr ? pick("hwaddr") : std::string{get(config, "hwaddr")};
     nic.name = pick("name");
     if (nic.name.empty()) nic.name = "eth" + std::to_string(out.size());
     nic.ipv4 = get(config, "ipv4.address");
@@ -257,14 +261,14 @@ void settle_volatile(const std::string& name, config_map& own_config, const expa
   for (auto& [device, config] : effective.devices) {
     if (get(config, "type") != "nic") continue;
     auto kind = kind_of_nic(config);
-    if (kind == nic_kind::physical || kind == nic_kind::ipvlan) continue; // its link's
+    if (!traits_of(kind).gets_hwaddr) continue;
     auto mac = std::string{get(config, "hwaddr")};
     if (mac.empty()) {
       auto& kept = own_config[volatile_key(device, "hwaddr")];
       if (kept.empty()) kept = random_mac();
       mac = kept;
     }
-    if (kind != nic_kind::macvlan && get(config, "host_name").empty()) {
+    if (traits_of(kind).has_host_end && get(config, "host_name").empty()) {
       auto& kept = own_config[volatile_key(device, "host_name")];
       if (kept.empty()) kept = "veth" + random_hex(4); // daemons side by side never meet
     }

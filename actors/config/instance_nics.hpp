@@ -23,6 +23,10 @@ struct nic_facts {
 /// with_ports.
 std::vector<nic_facts> nics_of(const expansion& effective);
 
+/// Whether the NIC may send only from its own addresses of the family ("ipv4", "ipv6"). ACLs of its own imply that.
+bool filters_addresses(const config_map& nic, const std::string& family);
+/// Its routes, and its external routes.
+std::vector<std::string> routes_to(const config_map& nic, const std::string& family);
 /// Whether the NIC filters this family ("ipv4", "ipv6") without a configured address. Its network then allocates one.
 bool needs_allocation(const nic_facts& nic, std::string_view family);
 /// The config key of the allocated address. It is stored in the status of a running instance, never in its record.

@@ -3,6 +3,7 @@
 #include "actors/config/config_keys.hpp"
 #include "actors/records/names.hpp"
 #include "messages/try.hpp"
+#include "net/bgp/bgp.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/listen_address.hpp"
 
@@ -40,6 +41,10 @@ constexpr value_form ip_list{"string", "IP addresses, separated by commas", is_i
 constexpr value_form issuer_url{"string", "an https URL without user, query and fragment", is_issuer};
 constexpr value_form listeners{
     .json_type = "string", .words = "IP:PORT, separated by commas", .parse = check_listeners};
+constexpr value_form one_listener{.json_type = "string",
+                                  .words = "one IP:PORT",
+                                  .accept = [](std::string_view v) { return v.find(',') == v.npos; },
+                                  .parse = check_listeners};
 constexpr value_form scope_list{"string", "space-separated scopes, including openid and email", is_scope_list};
 constexpr value_form secret_text{"string", "at most 1024 bytes", [](std::string_view v) { return v.size() <= 1024; },
                                  true};
@@ -66,8 +71,12 @@ constexpr config_key server_rows[] = {
     {"cluster.max_voters", voter_count, "3", "Number of voters in the database's quorum"},
     {"cluster.offline_threshold", forms::range<2, 86400>, "20",
      "Seconds without a heartbeat until a member counts as offline"},
+    {"core.bgp_address", one_listener, "", "Address at which the BGP server listens; empty: it does not run", {.per_member = true}},
+    {"core.bgp_asn", forms::asn, "", "AS number of the BGP server"},
+    {"core.bgp_routerid", forms::ipv4, "", "Router ID of the BGP server", {.per_member = true}},
     {"core.bus_address", listeners, "", "Addresses at which the message bus listens for TLS; empty: none",
      {.per_member = true}},
+    {"core.dns_address", listeners, "", "Addresses at which secondary servers can transfer the network zones; empty: none", {.per_member = true}},
     {"core.https_address", listeners, "", "Addresses at which the REST API listens for HTTPS; empty: none",
      {.per_member = true}},
     {"core.https_allowed_credentials", forms::boolean, "", "Browsers may send credentials from other origins (CORS)"},

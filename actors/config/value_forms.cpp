@@ -60,15 +60,6 @@ bool is_words(std::string_view value) {
   return true;
 }
 
-template <int Family>
-bool are_subnets(std::string_view value) {
-  auto words = words_of(value);
-  return !words.empty() && std::all_of(words.begin(), words.end(), [](auto& word) {
-    auto net = parse_cidr(word, Family);
-    return net && network_of(*net) == *net && net->prefix > 0; // a default route is the host's own
-  });
-}
-
 bool is_mode(std::string_view value) {
   return !value.empty() && value.size() <= 4 && value.find_first_not_of("01234567") == value.npos;
 }
@@ -102,8 +93,6 @@ constexpr value_form lines{"string", "lines", is_lines, true};
 constexpr value_form names{"string", "a list of names", is_words};
 constexpr value_form path{"string", "an absolute path without \"..\"", is_path};
 constexpr value_form mode{"string", "an octal mode", is_mode};
-constexpr value_form subnets_v4{"string", "IPv4 subnets", are_subnets<AF_INET>};
-constexpr value_form subnets_v6{"string", "IPv6 subnets", are_subnets<AF_INET6>};
 constexpr value_form memory{"string", "a size or a percentage",
                             [](std::string_view v) { return is_percent(v) || is_size(v); }};
 constexpr value_form cpus{"string", "a number or a set", is_cpu_set};

@@ -1,11 +1,11 @@
 #pragma once
 
-#include "messages/config_key.hpp"
+#include "net/network_keys.hpp"
 
 /// The forms that several key tables of the actors use. value_forms.cpp says what each accepts.
 namespace troupe::forms {
 
-extern const value_form whole, integer, level, size, line, lines, names, path, mode, subnets_v4, subnets_v6;
+extern const value_form whole, integer, level, size, line, lines, names, path, mode;
 extern const value_form memory, cpus, allowance, rlimit, idmap, user_key, span, times, pattern, compression;
 
 } // namespace troupe::forms

@@ -6,10 +6,12 @@
 #include "actors/config/oidc_settings.hpp"
 #include "actors/config/server_keys.hpp"
 #include "actors/messaging/ask.hpp"
+#include "actors/networks/networks.hpp"
 #include "actors/records/members.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/server_files.hpp"
 #include "messages/try.hpp"
+#include "net/bgp/bgp.hpp"
 
 #include <caf/event_based_actor.hpp>
 
@@ -36,6 +38,16 @@ void add_door_steps(saga& plan, const config_map& before, const config_map& afte
     plan.before.push_back({"door.listen", {{"key", std::string{key}}, {"addresses", std::string{get(after, key)}}}});
   }
   if (touched) plan.after.push_back({"door.apply", {}});
+}
+
+outcome<void> add_network_step(saga& plan, const config_map& before, const config_map& after) {
+  if (differs(before, after, "core.bgp_address") && after.contains("core.bgp_address")) TRY(find_bird());
+  for (auto* key : {"core.bgp_address", "core.bgp_asn", "core.bgp_routerid", "core.dns_address"})
+    if (differs(before, after, key)) {
+      plan.after.push_back(refresh_step({table::config, key}));
+      break;
+    }
+  return {};
 }
 
 // A provider that does not answer, or is not who it should be, changes nothing. True: who came in by the one of before
@@ -74,6 +86,7 @@ outcome<std::shared_ptr<saga>> plan_config(const snapshot& records, const change
   plan->head = request.head;
   plan->entity = "server";
   add_door_steps(*plan, before, after);
+  TRY(add_network_step(*plan, before, after));
   TRY(plan_file_moves(*plan, records, before, after));
   config_map context;
   if (add_provider_step(*plan, before, after)) context.emplace(narrowed_mark, "true");

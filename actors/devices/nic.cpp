@@ -5,6 +5,7 @@
 #include "net/names.hpp"
 #include "net/neighbor_probe.hpp"
 #include "net/network_keys.hpp"
+#include "net/nic_repair.hpp"
 #include "net/rates.hpp"
 #include "net/tap.hpp"
 #include "runtime/base/text.hpp"
@@ -61,9 +62,10 @@ constexpr std::string_view veths = "nic-bridged nic-p2p nic-routed",
                            own_mac = "nic-bridged nic-macvlan nic-p2p nic-routed",
                            on_vlans = "nic-ipvlan nic-macvlan nic-physical nic-routed",
                            no_vlan = "a veth pair has no VLAN; create one inside the instance",
-                           no_maas = "MAAS is not supported, nor by newer LXD", no_bgp = "routes are not announced";
+                           no_maas = "MAAS is not supported, nor by newer LXD";
 constexpr key_traits bridged{.kinds = "nic-bridged"}, routed{.kinds = "nic-routed"}, ipvlan{.kinds = "nic-ipvlan"},
     bridged_live{.when = applies::in_place, .kinds = "nic-bridged"},
+    acl_default{.when = applies::in_place, .kinds = "nic-bridged", .choices = "allow reject drop"},
     veths_live{.when = applies::in_place, .kinds = veths};
 
 // clang-format off
@@ -74,7 +76,8 @@ constexpr config_key nic_options[] = {
      {.kinds = veths}},
     {"hwaddr", forms::hwaddr, "", "MAC address. If unset, one is generated and kept", {.kinds = own_mac}},
     {"hwaddr", forms::hwaddr, "", "MAC address",
-     {.kinds = "nic-ipvlan nic-physical", .refused = "the NIC has the MAC address of the host interface"}},
+     {.kinds = "nic-ipvlan", .refused = "the NIC has the MAC address of the host interface"}},
+    {"hwaddr", forms::hwaddr, "", "MAC address while the instance has the interface", {.kinds = "nic-physical"}},
     {"ipv4.address", forms::ipv4, "", "Static IP address, assigned by DHCP. With filtering, none blocks IPv4",
      bridged_live},
     {"ipv4.address", ipv4_hosts, "", "The NIC's addresses; with mode l2 also in the form 10.0.0.2/24", ipvlan},
@@ -90,7 +93,7 @@ constexpr config_key nic_options[] = {
      "Refuse an address that a neighbor on the parent's network answers for",
      {.when = applies::in_place, .kinds = "nic-routed"}},
     {"ipv4.routes", forms::subnets_v4, "", "Subnets that the host routes to the NIC", veths_live},
-    {"ipv4.routes.external", forms::text, "", "Subnets to announce", {.kinds = "nic-bridged", .refused = no_bgp}},
+    {"ipv4.routes.external", forms::subnets_v4, "", "The same, and announced by BGP while the instance runs", bridged_live},
     {"ipv6.address", forms::ipv6, "", "Static IP address, assigned by DHCP. With filtering, none blocks IPv6",
      bridged_live},
     {"ipv6.address", ipv6_hosts, "", "The NIC's addresses; with mode l2 also in the form fd00::2/64", ipvlan},
@@ -106,7 +109,7 @@ constexpr config_key nic_options[] = {
      "Refuse an address that a neighbor on the parent's network answers for",
      {.when = applies::in_place, .kinds = "nic-routed"}},
     {"ipv6.routes", forms::subnets_v6, "", "Subnets that the host routes to the NIC", veths_live},
-    {"ipv6.routes.external", forms::text, "", "Subnets to announce", {.kinds = "nic-bridged", .refused = no_bgp}},
+    {"ipv6.routes.external", forms::subnets_v6, "", "The same, and announced by BGP while the instance runs", bridged_live},
     {"limits.egress", bit_rate, "", "Limit of outgoing traffic; the excess is dropped", veths_live},
     {"limits.ingress", bit_rate, "", "Limit of incoming traffic; the excess is queued", veths_live},
     {"limits.max", bit_rate, "", "Sets both limits.egress and limits.ingress", veths_live},
@@ -117,7 +120,7 @@ constexpr config_key nic_options[] = {
      {.kinds = "nic-ipvlan", .choices = "l3s l2"}},
     {"mtu", nic_mtu, "", "MTU. If unset, the parent's", {.kinds = own_mac}},
     {"mtu", nic_mtu, "", "MTU. If unset, the parent's", ipvlan},
-    {"mtu", nic_mtu, "", "MTU", {.kinds = "nic-physical", .refused = "the host interface keeps its MTU"}},
+    {"mtu", nic_mtu, "", "MTU while the instance has the interface", {.kinds = "nic-physical"}},
     {"name", forms::interface_name, "", "Interface name in the instance. If unset, eth0, eth1, …"},
     {"network", forms::text, "", "A managed network; replaces nictype and parent",
      {.kinds = "nic-bridged nic-macvlan nic-physical"}},
@@ -126,10 +129,14 @@ constexpr config_key nic_options[] = {
     {"parent", forms::interface_name, "", "The host interface",
      {.required = true, .kinds = "nic-ipvlan nic-macvlan nic-physical"}},
     {"queue.tx.length", forms::whole, "", "Transmit queue length of the host-side interface", veths_live},
-    {"security.acls", forms::text, "", "Access lists",
-     {.kinds = "nic-bridged", .refused = "networks have no ACLs yet"}},
-    {"security.acls.*", forms::text, "", "Access lists",
-     {.kinds = "nic-bridged", .refused = "networks have no ACLs yet"}},
+    {"security.acls", forms::acl_list, "",
+     "ACLs in addition to the network's. Any security.acls option turns on IPv4 and IPv6 filtering", bridged_live},
+    {"security.acls.default.egress.action", forms::text, "",
+     "Action for outgoing packets that no rule matches. If unset, the network's", acl_default},
+    {"security.acls.default.egress.logged", forms::boolean, "", "Whether these packets are logged", bridged_live},
+    {"security.acls.default.ingress.action", forms::text, "",
+     "Action for incoming packets that no rule matches. If unset, the network's", acl_default},
+    {"security.acls.default.ingress.logged", forms::boolean, "", "Whether these packets are logged", bridged_live},
     {"security.ipv4_filtering", forms::boolean, "false",
      "Allow only ipv4.address and ipv4.routes as source. A managed bridge allocates the address if it is unset",
      bridged_live},
@@ -191,7 +198,7 @@ nic_link link_for(const placed_device& it) { return link_of(nic_of(it), it.table
 // A routed NIC is not attached to its parent, so neither liblxc nor QEMU knows that parent's MTU.
 outcome<void> prepare_routed(nic_plan& plan, const nic_link& link, bool probe) {
   constexpr uint32_t default_mtu = 1500; // not set, so that the virtual hardware of a saved VM state still fits
-  if (link.what != nic_link::kind::routed) return {};
+  if (link.what != nic_kind::routed) return {};
   auto mtu = TRY(mtu_of(link));
   if (mtu != default_mtu) plan.mtu = mtu;
   return probe ? probe_neighbors(link) : outcome<void>{};
@@ -260,7 +267,7 @@ public:
   void release(const placed_device& it) const override {
     auto link = link_for(it);
     unsettle_nic(link);
-    if (link.what == nic_link::kind::macvlan) remove_links({link}); // a VM's macvtap outlives it
+    if (link.what == nic_kind::macvlan) remove_links({link}); // a VM's macvtap outlives it
     release_nic(link);
   }
 
@@ -302,6 +309,15 @@ outcome<void> prepare_routed_nics(boot_plan& plan, const host_change& change, bo
   return {};
 }
 
+outcome<void> set_inner_mtus(const host_change& change) {
+  for (auto& nic : nics_of(change.to))
+    if (!change.is_vm() && nic.kind == nic_kind::bridged && nic.mtu > 0) {
+      auto link = link_of(nic, change.table);
+      TRY(set_veth_mtus(link, change.who.leader));
+    }
+  return {};
+}
+
 outcome<void> make_taps(boot_plan& plan, const host_change& change) {
   if (!change.is_vm()) return {};
   for (auto& nic : plan.nics) {
@@ -313,7 +329,7 @@ outcome<void> make_taps(boot_plan& plan, const host_change& change) {
 
 void remove_links(const std::vector<nic_link>& links) {
   for (auto& link : links)
-    if (link.has_host_end() || link.what == nic_link::kind::macvlan)
+    if (link.has_host_end() || link.what == nic_kind::macvlan)
       static_cast<void>(remove_link(link.host_name, link.mark));
 }
 

@@ -104,11 +104,13 @@ outcome<host_now> change_host(services& with, host_change what) {
 outcome<void> prepare_host(const expansion& effective, const std::string& table) {
   for (auto& [name, device] : effective.devices)
     TRY(device_type_of(device).prepare({{name, device}, effective, table}));
-  return has_rules(effective) ? apply_rules_of(effective, table) : outcome<void>{};
+  if (has_rules(effective)) TRY(apply_rules_of(effective, table));
+  return {};
 }
 
 outcome<forwarders> complete_host(services& with, host_change what) {
   for (auto& [name, device] : what.to.devices) TRY(device_type_of(device).claim({{name, device}, what.to, what.table}));
+  TRY(set_inner_mtus(what));
   forwarders out;
   for (auto& [name, device] : what.to.devices) {
     if (!has_forwarder(device)) continue;

@@ -1,18 +1,22 @@
 #include "actors/instances/host_power.hpp"
 
+#include "actors/config/instance_nics.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/instances/instance_fence.hpp"
 #include "actors/instances/instance_waves.hpp"
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/commit.hpp"
 #include "actors/messaging/warnings.hpp"
+#include "actors/networks/host_watch.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
+#include "actors/records/network_records.hpp"
 #include "runtime/base/text.hpp"
 
 #include <caf/event_based_actor.hpp>
+#include <net/if.h>
 
 namespace troupe {
 namespace {
@@ -87,12 +91,16 @@ struct host_power {
       auto last_boot = host.booted_at(key); // an attempt that was undone may have booted it
       if (done || runs_now(host.with.db.read(), key) || !host.is_still_due(key, last_boot)) return then();
       if (!host.has_pool(key)) host.warn(key, done.error());
-      if (done.error().code == fault::unavailable)
+      if (done.error().code == fault::unavailable) {
         host.start_when_able(key, last_boot);
-      else if (attempt < autostart_attempts)
-        return host.retry(key, last_boot, then, attempt + 1);
-      else
-        host.warn(key, done.error());
+        return then();
+      }
+      if (attempt < autostart_attempts) return host.retry(key, last_boot, then, attempt + 1);
+      host.warn(key, done.error());
+      host.when_link_appears(key, [host, key, last_boot] {
+        host.start_if_due(
+            key, last_boot, [] {}, autostart_attempts);
+      });
       then();
     };
     change(key, "start", -1, false, ended);
@@ -100,11 +108,34 @@ struct host_power {
 
   // A network file system or a bridge of the host may come up a few seconds after the daemon.
   void retry(const std::string& key, int64_t last_boot, const std::function<void()>& then, int attempt) const {
-    send_later(self, autostart_pause, resume{[host = *this, key, last_boot, then, attempt] {
-                 bool going_down = host.with.db.read().get(table::meta, gone_down_key).has_value();
-                 if (going_down || !host.is_still_due(key, last_boot)) return then();
-                 host.start(key, then, attempt);
-               }});
+    auto go_on = [host = *this, key, last_boot, then, attempt, done = std::make_shared<bool>()] {
+      if (!std::exchange(*done, true)) host.start_if_due(key, last_boot, then, attempt);
+    };
+    send_later(self, autostart_pause, resume{go_on});
+    when_link_appears(key, go_on);
+  }
+
+  void start_if_due(const std::string& key, int64_t last_boot, const std::function<void()>& then, int attempt) const {
+    bool going_down = with.db.read().get(table::meta, gone_down_key).has_value();
+    going_down || !is_still_due(key, last_boot) ? then() : start(key, then, attempt);
+  }
+
+  // Runs `then` once, when a missing parent of one of the instance's NICs appears.
+  void when_link_appears(const std::string& key, const std::function<void()>& then) const {
+    auto records = with.db.read();
+    auto spec = own_instance(records, key);
+    if (!spec || !with.kernel) return;
+    host_watch::interest parents;
+    for (auto& nic : spec->read([&](auto s) { return nics_of(with_ports(records, expand(records, s))); }))
+      if (!nic.bridge.empty() && ::if_nametoindex(nic.bridge.c_str()) == 0) parents.links.push_back(nic.bridge);
+    if (parents.links.empty()) return;
+    auto watch = std::make_shared<host_watch::subscription>();
+    resume appeared{[watch, then] {
+      if (std::exchange(*watch, nullptr)) then();
+    }};
+    *watch = with.kernel->subscribe(parents, [actor = handle_of(self), appeared](auto&) { post(actor, appeared); });
+    if (std::ranges::any_of(parents.links, [](auto& name) { return ::if_nametoindex(name.c_str()) != 0; }))
+      send(self, self, appeared);
   }
 
   // Not if somebody has started, deleted or moved the instance meanwhile. An evacuated member starts nothing.

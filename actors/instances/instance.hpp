@@ -105,7 +105,8 @@ struct instance_data {
   device_map booted;        // the devices it began with
   instance_volumes volumes; // what it is made of, lent while it runs; dropped with it
   std::map<std::string, std::shared_ptr<child>, std::less<>> forwarding; // proxies, by device
-  std::unique_ptr<path_watch> node_watch; // the host's nodes of devices with required=false
+  std::unique_ptr<path_watch> node_watch;  // the host's nodes of devices with required=false
+  std::shared_ptr<struct nic_upkeep> nics; // repairs its NICs and firewall rules while it runs
   bool adapting = false;
   std::deque<std::function<void()>> adaptations;
 

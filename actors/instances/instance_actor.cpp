@@ -202,6 +202,7 @@ caf::behavior instance(caf::event_based_actor* self, services& with, std::string
     me->monitor_watch.reset();
     me->leader_watch.reset();
     me->node_watch.reset();
+    me->nics.reset();
   });
   return envelope_handlers(
       [me](const envelope<schema::UpdateInstance>& request) {

@@ -5,6 +5,7 @@
 #include "actors/instances/inside.hpp"
 #include "actors/instances/instance_guest.hpp"
 #include "actors/instances/instance_status.hpp"
+#include "actors/instances/nic_upkeep.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/commit.hpp"
 #include "actors/messaging/warnings.hpp"
@@ -69,15 +70,25 @@ host_change change_of(const instance_ptr& me, expansion to) {
 }
 
 // The NICs whose network has to hear of the change: new and changed ones, and those that lack an allocated address.
-std::vector<nic_facts> nics_to_announce(const expansion& live, const expansion& to) {
-  auto nics = nics_of(to);
+std::vector<nic_facts> nics_to_attach(const host_change& change) {
+  auto nics = nics_of(change.to);
   std::erase_if(nics, [&](const nic_facts& nic) {
-    auto at = live.devices.find(nic.device);
     bool lacks = (needs_allocation(nic, "ipv4") && nic.allocated_ipv4.empty()) ||
                  (needs_allocation(nic, "ipv6") && nic.allocated_ipv6.empty());
-    return at != live.devices.end() && at->second == nic.config && !lacks;
+    return !lacks &&
+           std::ranges::all_of(change.from, [&](auto& from) { return device_in(from, nic.device) == nic.config; });
   });
   return nics;
+}
+
+// Those that the change takes off their network.
+std::vector<nic_facts> nics_to_detach(const host_change& change) {
+  std::vector<nic_facts> out, stay = nics_of(change.to);
+  for (auto& from : change.from)
+    for (auto& nic : nics_of(from))
+      if (std::ranges::none_of(stay, [&](auto& it) { return it.device == nic.device && it.network == nic.network; }))
+        out.push_back(std::move(nic));
+  return out;
 }
 
 void change_now(const instance_ptr& me, host_change what, std::function<void(outcome<void>)> then) {
@@ -85,13 +96,15 @@ void change_now(const instance_ptr& me, host_change what, std::function<void(out
   auto life = me->life;
   inside_instance(
       me->self, me->with, me->key(), [&with = me->with, what]() mutable { return change_host(with, std::move(what)); },
-      [me, to, life, then](outcome<host_now> done) mutable {
+      [me, to, life, then, gone = nics_to_detach(what)](outcome<host_now> done) mutable {
         if (done && life == me->life) {
           me->forwarding = std::move(done->running);
           me->live = {std::move(to.config), std::move(done->devices)};
           me->volumes = std::move(done->volumes);
           me->status = with_life(*me, me->status);
           watch_optional_nodes(me);
+          detach_nics(me, gone);
+          keep_up_nics(me);
         }
         then(done ? outcome<void>{} : outcome<void>{tl::unexpected{done.error()}});
         next_change(me);
@@ -174,6 +187,7 @@ bool names_a_card(const std::string& key) {
 expansion live_part(const expansion& effective) {
   expansion out;
   out.devices = effective.devices;
+  out.project = effective.project;
   for (auto& [key, value] : effective.config)
     if (key.starts_with("limits.") || names_a_card(key) || is_allocation_key(key)) out.config.emplace(key, value);
   if (!has_guest_api(effective)) out.config.emplace(guest_api_key, "false");
@@ -217,24 +231,46 @@ std::function<void(const std::string&)> restarts_forwarders(const instance_ptr& 
   };
 }
 
-void announce_nics(const instance_ptr& me, std::vector<nic_facts> nics, config_map allocated,
-                   std::function<void(outcome<config_map>)> then) {
+void attach_nics(const instance_ptr& me, std::vector<nic_facts> nics, config_map allocated,
+                 std::function<void(outcome<config_map>)> then) {
   std::erase_if(nics, [](auto& nic) { return !nic.managed; });
   if (nics.empty()) return then(std::move(allocated));
   auto nic = std::move(nics.front());
   nics.erase(nics.begin());
-  announce_host request{nic.network,
-                        {me->key() + "." + nic.device, nic.hwaddr, dns_name(me->project, me->name), nic.ipv4, nic.ipv6},
-                        needs_allocation(nic, "ipv4"),
-                        needs_allocation(nic, "ipv6")};
+  attach_nic request{network_of_nic(me->with.db.read(), me->project, nic.config),
+                     {me->key() + "." + nic.device, nic.hwaddr, dns_name(me->project, me->name), nic.ipv4, nic.ipv6},
+                     {nic.host_name, nic.config, needs_allocation(nic, "ipv4"), needs_allocation(nic, "ipv6")}};
   auto announced = [me, nics, allocated, then, request,
                     device = nic.device](const outcome<host_addresses_reply>& host) mutable {
     if (!host) return then(tl::unexpected{host.error()});
     if (request->getAllocateIpv4()) allocated[allocation_key(device, "ipv4")] = (*host)->getIpv4();
     if (request->getAllocateIpv6()) allocated[allocation_key(device, "ipv6")] = (*host)->getIpv6();
-    announce_nics(me, std::move(nics), std::move(allocated), std::move(then));
+    attach_nics(me, std::move(nics), std::move(allocated), std::move(then));
   };
   ask<host_addresses_reply>(me->self, me->with.find(role::networks), request, announced);
+}
+
+void detach_nics(const instance_ptr& me, const std::vector<nic_facts>& nics) {
+  std::set<std::pair<network_id, std::string>> ports;
+  for (auto& nic : nics)
+    if (nic.managed)
+      ports.emplace(network_of_nic(me->with.db.read(), me->project, nic.config), me->key() + '.' + nic.device);
+  for (auto& [network, key] : ports) tell(me->self, me->with.find(role::networks), detach_nic{network, key});
+}
+
+std::vector<nic_facts> possible_nics(const instance_data& me) {
+  auto out = nics_of(me.live);
+  auto records = me.with.db.read();
+  if (auto spec = me.spec())
+    for (auto& nic : spec->read([&](auto s) { return nics_of(with_ports(records, expand(records, s))); }))
+      out.push_back(std::move(nic));
+  return out;
+}
+
+void between_adaptations(const instance_ptr& me, const std::function<void(std::function<void()>)>& work) {
+  if (me->adapting) return me->adaptations.push_back([me, work] { between_adaptations(me, work); });
+  me->adapting = true;
+  work([me] { next_change(me); });
 }
 
 void adapt(const instance_ptr& me, expansion to, bool repair, std::vector<expansion> also_from,
@@ -252,8 +288,8 @@ void adapt(const instance_ptr& me, expansion to, bool repair, std::vector<expans
   what.repair = repair;
   what.from = std::move(also_from);
   what.from.push_back(me->live);
-  auto nics = nics_to_announce(me->live, what.to);
-  announce_nics(me, std::move(nics), what.to.config, [me, what, then](outcome<config_map> config) mutable {
+  auto nics = nics_to_attach(what);
+  attach_nics(me, std::move(nics), what.to.config, [me, what, then](outcome<config_map> config) mutable {
     if (config) what.to.config = std::move(*config);
     if (config || what.repair) return add_guest_api(me, std::move(what), then);
     then(tl::unexpected{config.error()});
@@ -397,11 +433,13 @@ void refresh_disks(const instance_ptr& me, std::function<void()> then) {
 
 void recover_life(const instance_ptr& me, bool rebooted) {
   if (!rebooted) {
+    keep_up_nics(me);
     for (auto& [name, device] : me->live.devices)
       if (has_forwarder(device)) run_forwarder_again(me, me->life, name);
     return follow_devices(me);
   }
   auto to = me->live;
+  end_nic_upkeep(*me); // until it has its devices again
   me->live = {me->live.config, me->booted};
   if (me->live.config.contains(late_guest_api_key)) me->live.config[guest_api_key] = "false"; // the mount is gone
   me->forwarding.clear(); // they have ended with the init they were for
@@ -414,6 +452,7 @@ void recover_life(const instance_ptr& me, bool rebooted) {
         adapt(me, to, false, {}, [me](const outcome<void>& changed) {
           if (!changed) warn_not_applied(me, "Cannot restore its devices after its reboot", changed.error());
           record_state(me, "");
+          keep_up_nics(me);
         });
       });
 }

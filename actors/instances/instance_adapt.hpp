@@ -22,9 +22,14 @@ std::function<void(const std::string&)> restarts_forwarders(const instance_ptr& 
 
 /// Tells the networks of these NICs about them, one after the other. Answers with the config keys of the addresses that
 /// the networks allocated (see `allocation_key`), added to `allocated`.
-void announce_nics(const instance_ptr& me, std::vector<nic_facts> nics, config_map allocated,
-                   std::function<void(outcome<config_map>)> then);
+void attach_nics(const instance_ptr& me, std::vector<nic_facts> nics, config_map allocated,
+                 std::function<void(outcome<config_map>)> then);
 
+/// Tells the networks that these NICs no longer exist. Nobody waits: a later attach arrives after it.
+void detach_nics(const instance_ptr& me, const std::vector<nic_facts>& nics);
+
+/// Runs `work` while no change of the running instance does. It ends its turn by calling its argument.
+void between_adaptations(const instance_ptr& me, const std::function<void(std::function<void()>)>& work);
 /// Gives the instance what `to` says, and remembers it; one change after the other.
 void adapt(const instance_ptr& me, expansion to, bool repair, std::vector<expansion> also_from,
            std::function<void(outcome<void>)> then);
@@ -41,6 +46,8 @@ void watch_optional_nodes(const instance_ptr& me);
 /// After a reboot from inside it has what it was booted with, and after a restart of the daemon nobody looks after its
 /// forwarders.
 void recover_life(const instance_ptr& me, bool rebooted);
+/// The NICs that it has now, and those that its record gives it.
+std::vector<nic_facts> possible_nics(const instance_data& me);
 
 /// The status with what the instance has.
 status_record with_life(const instance_data& me, const status_record& status);

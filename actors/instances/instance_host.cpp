@@ -4,9 +4,9 @@
 #include "actors/instances/instance_guest.hpp"
 #include "actors/instances/instance_status.hpp"
 #include "actors/instances/lxcfs.hpp"
+#include "actors/instances/nic_upkeep.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/warnings.hpp"
-#include "actors/records/network_records.hpp"
 #include "runtime/child.hpp"
 
 #include <algorithm>
@@ -32,6 +32,8 @@ void warn_of(const instance_ptr& me, const std::vector<pid_t>& hanging) {
 void clear_host(const instance_ptr& me) {
   ++me->clearing;
   me->forwarding.clear(); // proxies end with the instance's init
+  end_nic_upkeep(*me);
+  detach_nics(me, possible_nics(*me));
   on_blocking_thread(
       me->self, me->with,
       [&with = me->with, &driver = me->driver(), key = me->key(), links = host_links_of(*me),
@@ -102,13 +104,8 @@ void watch(const instance_ptr& me, boot_result& alive) {
 }
 
 std::vector<nic_link> host_links_of(const instance_data& me) {
-  auto cards = nics_of(me.live);
-  auto records = me.with.db.read();
-  if (auto spec = me.spec())
-    for (auto& nic : spec->read([&](auto s) { return nics_of(with_ports(records, expand(records, s))); }))
-      cards.push_back(std::move(nic));
   std::vector<nic_link> out;
-  for (auto& nic : cards) {
+  for (auto& nic : possible_nics(me)) {
     auto link = link_of(nic, table_of(me));
     bool known = std::any_of(out.begin(), out.end(),
                              [&](auto& had) { return had.host_name == link.host_name && had.mark == link.mark; });

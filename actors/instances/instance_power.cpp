@@ -8,6 +8,7 @@
 #include "actors/instances/instance_status.hpp"
 #include "actors/instances/instance_undo.hpp"
 #include "actors/instances/lxcfs.hpp"
+#include "actors/instances/nic_upkeep.hpp"
 #include "actors/instances/recorded_idmap.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/warnings.hpp"
@@ -53,6 +54,7 @@ bool may_pass(const error& why) {
 
 void boot_failed(const instance_ptr& me, const boot_request& request, error why) {
   move(me, trigger::failed);
+  if (why.code != fault::wrong_state) detach_nics(me, possible_nics(*me)); // else it runs
   if (!request.from_state || why.code == fault::not_found) forget_state(me);
   if (!may_pass(why)) set_gone_down(me, false);
   me->status = status_now(me);
@@ -109,6 +111,7 @@ void boot_done(const instance_ptr& me, const boot_request& request, boot_outcome
         [](const auto&) {}); // the timeout above handles a failure
   }
   request.promise.deliver(step_done{result});
+  keep_up_nics(me);
   if (request.arriving) return;
   resolve_warning(me->with, warnings::autostart_failed, me->project, me->url());
   follow_record(me, [] {});                       // a profile may have changed while it started
@@ -216,7 +219,7 @@ void boot_settled(const instance_ptr& me, const boot_request& request, const spe
   auto effective = stored.read([&](auto s) { return expand(records, s); });
   if (auto free = check_beside_running(records, me->id(), effective); !free)
     return boot_failed(me, request, free.error());
-  announce_nics(me, nics_of(effective), {}, [me, request, stored, pool](outcome<config_map> allocated) {
+  attach_nics(me, nics_of(effective), {}, [me, request, stored, pool](outcome<config_map> allocated) {
     if (!allocated) return boot_failed(me, request, allocated.error());
     auto spec = allocated->empty() ? stored : changed(stored, [&](schema::InstanceSpec::Builder s) {
       allocated->merge(to_map(s.asReader().getConfig()));

@@ -52,6 +52,7 @@ constexpr size_t role_count = 22;
 
 class network_driver;
 using driver_lookup = const network_driver* (*)(std::string_view type);
+class host_watch;
 class cluster_view;
 std::shared_ptr<cluster_view> make_cluster_view();
 struct pin_table;
@@ -77,6 +78,7 @@ struct services {
   std::shared_ptr<cluster_view> cluster = make_cluster_view();
   std::shared_ptr<pin_table> pins = make_pin_table();
   driver_lookup network_drivers = nullptr;
+  host_watch* kernel = nullptr;   // reports changes of the host's network; null in tests without a host
   fault_points* faults = nullptr; // only for fault tests
   std::chrono::steady_clock::time_point started = std::chrono::steady_clock::now();
 

@@ -1,42 +1,24 @@
-#include "actors/messaging/warnings.hpp"
-#include "actors/networks/network_hosts.hpp"
-#include "actors/networks/networks.hpp"
-#include "actors/networks/service_keeper.hpp"
+#include "actors/networks/host_setup.hpp"
+#include "actors/networks/network_data.hpp"
+#include "actors/networks/setup_reader.hpp"
 #include "actors/records/network_records.hpp"
 #include "messages/try.hpp"
-#include "net/cidr.hpp"
-#include "net/names.hpp"
+#include "net/links.hpp"
 #include "runtime/base/text.hpp"
 
 #include <caf/event_based_actor.hpp>
-#include <deque>
+#include <filesystem>
 
 namespace troupe {
 namespace {
 
-struct driven_network {
-  managed_network network;
-  const network_driver* driver;
-  const network_service* service() const { return driver->service(); }
-};
-using driven_ptr = std::shared_ptr<const driven_network>;
+using severity = schema::Warning::Severity;
+constexpr warning_kind network_unavailable{"Network unavailable", severity::HIGH};
+constexpr warning_kind firewall_blocks{"Another firewall blocks a network", severity::HIGH};
+constexpr warning_kind acls_incomplete{"ACLs are not fully enforced", severity::MODERATE};
+constexpr warning_kind resolver_failed{"The host cannot resolve the names of instances", severity::LOW};
 
-struct network_data {
-  services& with;
-  caf::event_based_actor* self;
-  std::string name;
-  std::shared_ptr<service_keeper> served;
-  driven_ptr now = {}; // as it was last applied, or is being applied
-  std::optional<network_hosts> hosts = {};
-  std::vector<std::function<void()>> when_read = {}; // `hosts`
-  bool changing = false;
-  std::deque<std::function<void()>> changes = {}; // that wait
-  std::string url() const { return "/1.0/networks/" + name; }
-};
-using network_ptr = std::shared_ptr<network_data>;
-
-constexpr warning_kind doubled_mac{"Two running instances have one MAC address", schema::Warning::Severity::MODERATE};
-constexpr warning_kind not_given{"Fixed address is not given", schema::Warning::Severity::MODERATE};
+using setup_ptr = std::shared_ptr<const network_setup>;
 
 outcome<driven_ptr> driven(const network_data& me, outcome<managed_network> network) {
   if (!network) return tl::unexpected{network.error()};
@@ -53,8 +35,7 @@ void change_in_turn(const network_ptr& me, std::function<void()> change) {
   change();
 }
 
-void finish_change(const network_ptr& me, const reply_promise<void>& promise, const outcome<void>& done) {
-  answer(promise, done);
+void finish_change(const network_ptr& me) {
   me->changing = false;
   if (me->changes.empty()) return;
   auto next = std::move(me->changes.front());
@@ -62,233 +43,325 @@ void finish_change(const network_ptr& me, const reply_promise<void>& promise, co
   change_in_turn(me, std::move(next));
 }
 
-// The arguments of what is to serve it. Who makes a network hears why it cannot be served; one that is there tries
-// again until it can.
-outcome<std::vector<std::string>> apply_on_host(const driven_network& it, bool fresh) {
-  std::vector<std::string> none;
-  TRY(it.driver->apply(it.network));
-  if (it.service() == nullptr) return none;
-  auto command = it.service()->command(it.network);
-  if (fresh && command && !command->empty()) TRY(it.service()->check_free(it.network));
-  return command;
+// Work for a blocking thread that must not overlap a change. It is skipped if the network has been removed.
+template <class Work, class Then>
+void between_changes(const network_ptr& me, Work work, Then then) {
+  change_in_turn(me, [me, work, then] {
+    if (!me->applied) return finish_change(me);
+    on_blocking_thread(
+        me->self, me->with, [work, on = me->now, setup = me->applied] { return work(*on->driver, *setup); },
+        [me, then](const auto& result) {
+          then(result);
+          finish_change(me);
+        });
+  });
 }
 
-// What is written of its cards is read once; that also removes what a killed daemon had not written whole.
-void with_hosts(const network_ptr& me, std::function<void()> then) {
-  if (me->hosts || !me->now || !me->now->service()) return then();
-  me->when_read.push_back(std::move(then));
-  if (me->when_read.size() > 1) return;
-  on_blocking_thread(
-      me->self, me->with,
-      [&db = me->with.db, on = me->now]() -> outcome<network_hosts> {
-        auto found = on->service()->hosts(on->network);
-        if (!found) return tl::unexpected{found.error()};
-        return network_hosts{db.read(), std::move(*found)};
-      },
-      [me](outcome<network_hosts> read) {
-        if (!read) log().error("Network {}: {}", me->name, read.error().message);
-        if (me->now) me->hosts = read ? std::move(*read) : network_hosts{}; // else it is gone by now
-        for (auto& next : std::exchange(me->when_read, {})) next();
+// ---- other firewalls
+
+// On a host whose rules change all the time, the probes become rarer while their result stays the same.
+void check_firewalls_soon(const network_ptr& me) {
+  constexpr std::chrono::milliseconds first_pause{250}, pause_max{8000}, calm_after{30'000};
+  auto& checks = me->foreign;
+  if (!me->with.kernel || std::exchange(checks.scheduled, true)) return;
+  bool is_busy = std::chrono::steady_clock::now() - checks.last < calm_after;
+  checks.pause = is_busy ? std::clamp(2 * checks.pause, first_pause, pause_max) : first_pause;
+  auto report = [me](const outcome<finding>& found) {
+    if (!found) return log().warn("Network {}: {}", me->id.name, found.error().message);
+    auto message = found->status == finding::error ? found->message : "";
+    if (!message.empty() && !found->fix.empty()) message += ". To allow it, run: " + joined(found->fix, "; ");
+    if (message != me->foreign.found) me->foreign.pause = {};
+    if (message.empty() || message != me->foreign.found) me->warn(firewall_blocks, message);
+    me->foreign.found = message;
+  };
+  send_later(me->self, checks.pause, resume{[me, report] {
+               me->foreign.scheduled = false;
+               me->foreign.last = std::chrono::steady_clock::now();
+               between_changes(
+                   me, [](auto& driver, auto& setup) { return driver.check_firewalls(setup); }, report);
+             }});
+}
+
+// ---- applying
+
+struct apply_job {
+  services& with;
+  driven_ptr on;
+  setup_ptr before;
+  firewall_table rules; // of `before`
+  std::shared_ptr<acl_hits> hits;
+  int link_index;
+  bool repeats; // `before` is applied again, instead of what the records say
+  bool is_new;
+};
+
+struct apply_result {
+  setup_ptr setup;
+  network_applied applied;
+  std::vector<std::string> command; // of its service
+  std::string acl_gap;
+  firewall_table rules = {};
+  bool rules_changed = false;
+};
+
+outcome<network_setup> setup_for(const apply_job& job) {
+  auto out = job.repeats ? *job.before : TRY(read_setup(job.with.db.read(), *job.on->driver, job.on->network));
+  out.link_index = job.link_index;
+  out.prunes = !job.before || job.before->network.config != out.network.config;
+  if (out.acls.logs()) out.log_group = TRY(job.hits->open());
+  return out;
+}
+
+// The firewall comes first, so that no packet passes without its ACLs. If damaged ACLs cannot be restored, the bridge
+// goes down. A client that creates a network hears why it cannot be served; an existing one tries again until it can.
+outcome<apply_result> apply_on_host(const apply_job& job) {
+  auto& driver = *job.on->driver;
+  auto setup = TRY(setup_for(job));
+  apply_result out{.acl_gap = prepare_kernel_for_acls(setup)};
+  bool was_damaged = false;
+  if (driver.traits().has_rules) {
+    auto rules = TRY(driver.firewall(setup));
+    auto written = apply_firewall(firewall_name(job.with.dir, setup.network.id()), rules);
+    if (!written && setup.acls.filters() && (job.repeats || !job.before)) set_link_down(driver.link(setup.network));
+    was_damaged = TRY(std::move(written));
+    out.rules_changed = !job.repeats && job.before && rules != job.rules;
+    out.rules = std::move(rules);
+  }
+  out.applied = TRY(driver.apply(setup));
+  if (was_damaged) out.applied.changes.emplace_back("restored the firewall rules");
+  setup.link_index = out.applied.link_index;
+  out.setup = std::make_shared<network_setup>(std::move(setup));
+  if (auto* service = job.on->service()) {
+    out.command = TRY(service->command(job.on->network));
+    if (job.is_new && !out.command.empty()) TRY(service->check_free(job.on->network));
+  }
+  return out;
+}
+
+void follow_port(const network_ptr& me, const std::string& port) {
+  between_changes(
+      me, [port](auto& driver, auto& setup) { return driver.port_added(setup, port); },
+      [me](const outcome<void>& done) {
+        if (!done) log().warn("Network {}: {}", me->id.name, done.error().message);
       });
 }
 
-void apply(const network_ptr& me, const std::optional<managed_network>& wanted, const reply_promise<void>& promise) {
-  auto it = driven(*me, wanted ? *wanted : find_network(me->with.db.read(), me->name, me->with.dir.networks));
-  if (!it) return finish_change(me, promise, tl::unexpected{it.error()});
-  bool fresh = wanted && !me->served->serves();
-  me->now = *it; // cards may be announced before it is there
+// Before the network is applied, so that no change is missed.
+void watch_host(const network_ptr& me, const driven_network& on) {
+  host_watch::interest wanted{on.driver->watched_links(on.network), link_changed | route_removed | port_added,
+                              firewall_name(me->with.dir, me->id), on.driver->traits().has_rules};
+  if (!me->with.kernel || (me->watch && wanted == me->watched)) return;
+  me->watched = wanted;
+  auto react = [weak = std::weak_ptr{me}](const host_watch::notice& it) {
+    auto alive = weak.lock();
+    if (!alive || !alive->watch) return;
+    if (it.what == host_watch::notice::foreign_rules) return check_firewalls_soon(alive);
+    if (it.what == host_watch::notice::damage) {
+      if (!it.name.empty()) alive->damaged_by = it.name;
+      return alive->repairs->request();
+    }
+    if (alive->changing || (alive->applied && !alive->applied->listeners.empty())) follow_port(alive, it.name);
+  };
+  me->watch = me->with.kernel->subscribe(wanted, [actor = handle_of(me->self), react](const host_watch::notice& it) {
+    post(actor, resume{[react, it] { react(it); }});
+  });
+}
+
+void follow_resolver(const network_ptr& me, const driven_network& on) {
+  auto settings = resolver_settings(*on.driver, on.network, me->link_index);
+  if (!me->with.kernel || std::exchange(me->resolver, settings) == settings) return;
+  between_changes(
+      me, [settings](auto& driver, auto& setup) { return configure_resolver(driver.link(setup.network), settings); },
+      [me](const outcome<void>& done) { me->warn(resolver_failed, done ? "" : done.error().message); });
+}
+
+void serve(const network_ptr& me, const driven_ptr& on, const apply_result& done, bool is_first) {
+  auto* service = on->service();
+  if (!service) return;
+  me->served->serve({done.command, service->note(on->network), [on] { return on->service()->check_free(on->network); },
+                     [service](int code) { return service->reason(code); }});
+  if (done.applied.reload || is_first) me->served->reload(); // the last daemon may have died before it could
+  with_hosts(me, [me, on] { me->names->follow(*on->driver, on->network); });
+}
+
+void tell_of_repair(const network_ptr& me, const repair_list& changes) {
+  config_map context{{"repairs", joined(changes, ", ")}};
+  if (auto program = std::exchange(me->damaged_by, {}); !program.empty()) context["program"] = program;
+  header head;
+  head.project = me->id.project;
+  log().warn("Network {} was repaired: {}", me->id.name, context["repairs"]);
+  propose_quietly(me->self, me->with,
+                  {{}, {}, {lifecycle_event(head, "network", me->id.name, "network-repaired", me->id.url(), context)}});
+}
+
+void enter_applied(const network_ptr& me, const driven_ptr& on, const apply_result& done, bool repeats) {
+  bool is_first = !std::exchange(me->applied, done.setup);
+  me->link_index = done.applied.link_index;
+  me->rules = done.rules;
+  serve(me, on, done, is_first && !repeats);
+  follow_resolver(me, *on);
+  if (repeats) return;
+  me->health->follow(done.setup->listeners);
+  if (std::exchange(me->acl_gap, done.acl_gap) != done.acl_gap || is_first) me->warn(acls_incomplete, done.acl_gap);
+  if (done.setup->prunes && on->driver->traits().has_rules) check_firewalls_soon(me);
+}
+
+// The client does not wait for this part of an ACL change: it walks the kernel's whole table of connections.
+void end_stale_flows(const network_ptr& me, const setup_ptr& before, const std::function<void()>& then) {
   on_blocking_thread(
-      me->self, me->with, [it = *it, fresh] { return apply_on_host(*it, fresh); },
-      [me, it = *it, promise](outcome<std::vector<std::string>> command) {
-        if (command && it->service()) {
-          me->served->serve(*it->service(), it->network, std::move(*command));
-          with_hosts(me, [] {});
-        }
-        finish_change(me, promise, command ? outcome<void>{} : tl::unexpected{command.error()});
+      me->self, me->with, [before, now = me->applied] { return forget_stale_flows(*before, *now); },
+      [me, then](const outcome<void>& done) {
+        if (!done) log().error("Network {}: {}", me->id.name, done.error().message);
+        then();
       });
+}
+
+// In the network's turn, which it ends.
+void apply(const network_ptr& me, const driven_ptr& on, bool repeats, bool is_new,
+           const std::function<void(const outcome<network_applied>&)>& then) {
+  me->now = on; // NICs may be attached before it is there
+  watch_host(me, *on);
+  apply_job job{me->with, on, me->applied, me->rules, me->hits, me->link_index, repeats, is_new};
+  auto back = [me, on, repeats, before = me->applied, then](const outcome<apply_result>& done) {
+    if (!repeats) me->is_behind = !done;
+    if (done) enter_applied(me, on, *done, repeats);
+    auto reply = [then, applied = done.map([](auto& it) { return it.applied; })] { then(applied); };
+    bool waits = done && done->rules_changed && (!before->listeners.empty() || !done->setup->listeners.empty());
+    if (!waits) reply();
+    if (!done || !done->rules_changed) return finish_change(me);
+    end_stale_flows(me, before, [me, waits, reply] {
+      if (waits) reply();
+      finish_change(me);
+    });
+  };
+  on_blocking_thread(
+      me->self, me->with, [job] { return apply_on_host(job); }, back);
+}
+
+std::string problem_of(const outcome<network_applied>& done) { return done ? done->problem : done.error().message; }
+
+// A repair restores the last setup, so that a change that is committed meanwhile does not count as damage.
+void repair(const network_ptr& me, const std::function<void(const repair_loop::result&)>& then) {
+  change_in_turn(me, [me, then] {
+    bool repeats = me->applied && !me->is_behind;
+    auto on = repeats ? me->now
+                      : driven(*me, find_network(me->with.db.read(), me->id, me->with.dir.networks)).value_or(nullptr);
+    if (!me->now || !on) {
+      then({});
+      return finish_change(me);
+    }
+    apply(me, on, repeats, false, [me, then](const outcome<network_applied>& done) {
+      bool changed = done && !done->changes.empty();
+      if (changed) tell_of_repair(me, done->changes);
+      then({changed, problem_of(done)});
+    });
+  });
+}
+
+// A network that is not committed yet.
+void create(const network_ptr& me, const managed_network& wanted, const reply_promise<void>& promise) {
+  auto on = driven(*me, wanted);
+  if (!on) {
+    promise.deliver(on.error());
+    return finish_change(me);
+  }
+  apply(me, *on, false, !me->served->serves(),
+        [promise](const outcome<network_applied>& done) { answer(promise, done.map([](auto&) {})); });
+}
+
+outcome<void> remove_from_host(const services& with, const driven_network& it) {
+  TRY(it.driver->remove(it.network));
+  if (it.driver->traits().has_rules) TRY(apply_firewall(firewall_name(with.dir, it.network.id()), {}));
+  std::error_code ignored;
+  std::filesystem::remove_all(it.network.dir, ignored);
+  return {};
+}
+
+void forget_state(const network_ptr& me) {
+  me->now.reset();
+  me->applied.reset();
+  me->hosts.reset();
+  me->watch.reset();
+  me->link_index = 0;
+  me->repairs->note({});
+  me->health->stop();
+  me->names->stop();
+  for (auto* kind : {&firewall_blocks, &acls_incomplete, &resolver_failed}) me->warn(*kind, {});
+  batch change;
+  erase_all(change, me->with.db.read(), table::network_status, me->id.key() + '/');
+  if (!change.writes.empty()) propose_quietly(me->self, me->with, change);
 }
 
 void take_down(const network_ptr& me, const managed_network& what, const reply_promise<void>& promise) {
   auto it = me->now ? outcome<driven_ptr>{me->now} : driven(*me, what);
-  if (!it) return finish_change(me, promise, tl::unexpected{it.error()});
-  me->now.reset();
-  me->hosts.reset();
-  auto remove = [me, it = *it, promise] {
-    on_blocking_thread(
-        me->self, me->with, [it] { return it->driver->remove(it->network); },
-        [me, promise](const outcome<void>& done) { finish_change(me, promise, done); });
+  auto finish = [me, promise](const outcome<void>& done) {
+    answer(promise, done);
+    finish_change(me);
   };
-  (*it)->service() ? me->served->end(*(*it)->service(), (*it)->network, remove) : remove();
+  if (!it) return finish(tl::unexpected{it.error()});
+  forget_state(me);
+  auto remove = [me, it = *it, finish] {
+    on_blocking_thread(
+        me->self, me->with, [&with = me->with, it] { return remove_from_host(with, *it); }, finish);
+  };
+  (*it)->service() ? me->served->end((*it)->service()->note((*it)->network), remove) : remove();
 }
 
-// ---- its NICs
-
-using host_promise = reply_promise<host_addresses_reply>;
-
-void enter_host(const network_ptr& me, const driven_ptr& on, const dhcp_host& host, const host_promise& promise) {
-  auto change = me->hosts ? me->hosts->announce(me->with.db.read(), host)
-                          : outcome<network_hosts::change>{fail(fault::not_found, "Network not found")};
-  if (!change) return promise.deliver(change.error());
-  if (!change->doubled.empty())
-    raise_warning(me->with, doubled_mac, "default", me->url(),
-                  "NIC " + host.key + " has the same MAC address as " + change->doubled + ", which is also running");
-  on_blocking_thread(
-      me->self, me->with,
-      [on, change = std::move(*change)] {
-        return on->service()->change_hosts(on->network, change.remove, change.write);
-      },
-      [me, host, promise](outcome<dhcp_notice> done) {
-        if (!done) return promise.deliver(done.error());
-        if (*done == dhcp_notice::sighup) me->served->tell_of_changes();
-        promise.deliver(host);
-      });
-}
-
-// Addresses that are in use on the network without being in its host entries.
-struct known_addresses {
-  std::vector<dhcp_lease> leases;
-  std::set<std::string> configured;
-};
-
-// Gives `host` a free address of that family. A network without DHCP leaves it empty, with a warning: the filter then
-// drops all.
-outcome<void> allocate_address(const network_data& me, const driven_network& on, const known_addresses& known,
-                               dhcp_host& host, int family) {
-  address_request request{family, host.hwaddr, {}, known.configured};
-  for (auto& lease : known.leases) {
-    if (lease.kind != lease_kind::dynamic) continue;
-    if (lease.hwaddr == lower(host.hwaddr))
-      request.preferred.push_back(lease.address);
-    else
-      request.taken.insert(lease.address);
-  }
-  me.hosts->add_addresses(request, host.key);
-  auto chosen = on.service()->choose_address(on.network, request);
-  if (chosen) {
-    (family == AF_INET ? host.ipv4 : host.ipv6) = std::move(*chosen);
-    return {};
-  }
-  auto why = "NIC " + host.key + " has IP filtering and no address: " + chosen.error().message;
-  if (chosen.error().code != fault::unsupported) return fail(chosen.error().code, why);
-  raise_warning(me.with, not_given, "default", me.url(), why);
-  return {};
-}
-
-// Choosing and entering happen in one turn of the actor, so that two NICs never get the same address.
-void allocate_and_enter(const network_ptr& me, const driven_ptr& on, const announce_host& request,
-                        const host_promise& promise) {
-  if (!me->hosts || (!request->getAllocateIpv4() && !request->getAllocateIpv6()))
-    return enter_host(me, on, request.host(), promise);
-  // Only the NIC's first allocation reads the records of all instances.
-  bool first = me->hosts->address_of(request.host().key, AF_INET).empty() &&
-               me->hosts->address_of(request.host().key, AF_INET6).empty();
-  on_blocking_thread(
-      me->self, me->with,
-      [&db = me->with.db, on, first]() -> outcome<known_addresses> {
-        auto leases = on->service()->leases(on->network);
-        if (!leases) return tl::unexpected{leases.error()};
-        return known_addresses{std::move(*leases),
-                               first ? configured_addresses(db.read(), on->network.name) : std::set<std::string>{}};
-      },
-      [me, on, request, promise](const outcome<known_addresses>& known) {
-        if (!known) return promise.deliver(known.error());
-        auto host = request.host();
-        outcome<void> done;
-        if (me->hosts && request->getAllocateIpv4()) done = allocate_address(*me, *on, *known, host, AF_INET);
-        if (me->hosts && request->getAllocateIpv6() && done) done = allocate_address(*me, *on, *known, host, AF_INET6);
-        done ? enter_host(me, on, host, promise) : promise.deliver(done.error());
-      });
-}
-
-// An address that is not given although somebody asks for it: the record is of an older daemon, or the network was
-// changed since.
-void warn_of_address(const network_ptr& me, const driven_network& on, const dhcp_host& host) {
-  for (auto& address : {host.ipv4, host.ipv6})
-    if (auto good = on.service()->check_address(on.network, address); !good && good.error().code == fault::invalid)
-      raise_warning(me->with, not_given, "default", me->url(), "NIC " + host.key + ": " + good.error().message);
-}
-
-// Whether another instance runs with the only card there can be. Which one is not everybody's business.
-bool is_taken(const snapshot& records, const std::string& network, const std::string& card) {
-  bool taken = false;
-  records.scan(table::statuses, "", [&](std::string_view id, std::string_view bytes) {
-    auto slash = id.find('/');
-    if (card.starts_with(instance_key(id.substr(0, slash), id.substr(slash + 1)) + ".")) return true; // itself
-    message<schema::InstanceStatus>::from_bytes(bytes).read([&](schema::InstanceStatus::Reader status) {
-      if (status.getMonitor() <= 0) return;
-      for (auto& [name, device] : to_map(status.getDevices())) taken = taken || get(device, "network") == network;
-    });
-    return !taken;
+network_ptr make_network_data(caf::event_based_actor* self, services& with, const network_id& id) {
+  auto served = std::make_shared<service_keeper>(with, self, warnings::no_dnsmasq, id.project, id.url());
+  auto me = std::make_shared<network_data>(network_data{with, self, id, std::move(served)});
+  std::weak_ptr weak = me;
+  me->repairs =
+      std::make_shared<repair_loop>(with, self, repair_loop::subject{network_unavailable, id.project, id.url()},
+                                    [weak](const auto& then) { repair(weak.lock(), then); });
+  me->health = std::make_shared<health_checker>(with, self, id, [weak] { refresh_network(weak.lock(), [](auto&) {}); });
+  me->names = std::make_shared<name_publisher>(with, self, [weak] {
+    auto& hosts = weak.lock()->hosts;
+    return hosts ? hosts->all() : name_publisher::host_list{};
   });
-  return taken;
-}
-
-// Nobody has to be told of the card. But an instance may have changed the link that it had, or has it still.
-void announce_quietly(const network_ptr& me, const driven_ptr& on, const dhcp_host& host, const host_promise& promise) {
-  if (on->driver->traits().exclusive && is_taken(me->with.db.read(), me->name, host.key))
-    return promise.deliver(error{fault::in_use, "NIC " + host.key + ": network " + me->name +
-                                                    " supports only one NIC, and another running instance uses it"});
-  on_blocking_thread(
-      me->self, me->with, [on] { return on->driver->apply(on->network); },
-      [host, promise](const outcome<void>& done) { done ? promise.deliver(host) : promise.deliver(done.error()); });
-}
-
-// Somebody may have got the address by DHCP meanwhile.
-void announce(const network_ptr& me, const announce_host& request, const host_promise& promise) {
-  auto host = request.host();
-  auto on = me->now;
-  if (!on) return promise.deliver(error{fault::not_found, "Network not found"});
-  if (!on->service()) return announce_quietly(me, on, host, promise);
-  if (host.ipv4.empty() && host.ipv6.empty()) return allocate_and_enter(me, on, request, promise);
-  warn_of_address(me, *on, host);
-  on_blocking_thread(
-      me->self, me->with, [on, host] { return on->service()->lease_holder(on->network, host); },
-      [me, on, request, promise](outcome<std::string> holder) {
-        if (!holder || holder->empty()) return allocate_and_enter(me, on, request, promise);
-        if (me->hosts && me->hosts->is_up(me->with.db.read(), *holder))
-          return promise.deliver(error{
-              fault::in_use,
-              "NIC " + request.host().key +
-                  ": its static address is in use by another instance that is running and has a DHCP lease for it"});
-        on_blocking_thread(
-            me->self, me->with, [on, mac = *holder] { return on->service()->release(on->network, mac); },
-            [me, on, request, promise](const outcome<void>&) { allocate_and_enter(me, on, request, promise); });
-      });
-}
-
-void forget(const network_ptr& me, const forget_host& request, const reply_promise<void>& promise) {
-  auto gone = me->hosts ? me->hosts->forget(request->getKey()) : std::vector<dhcp_host>{};
-  if (gone.empty()) return promise.deliver();
-  on_blocking_thread(
-      me->self, me->with,
-      [on = me->now, gone]() -> outcome<void> {
-        std::vector<std::string> keys;
-        for (auto& host : gone) {
-          static_cast<void>(on->service()->release(on->network, host.hwaddr));
-          keys.push_back(host.key);
-        }
-        auto done = on->service()->change_hosts(on->network, keys, {});
-        return done ? outcome<void>{} : tl::unexpected{done.error()};
-      },
-      [me, promise](const outcome<void>& done) {
-        if (!done) log().warn("Network {}: {}", me->name, done.error().message);
-        me->served->tell_of_changes();
-        promise.deliver();
-      });
+  me->hits = std::make_shared<acl_hits>(with, id);
+  return me;
 }
 
 } // namespace
 
-caf::behavior network(caf::event_based_actor* self, services& with, std::string name) {
-  auto served = std::make_shared<service_keeper>(with, self, name);
-  auto me = std::make_shared<network_data>(network_data{with, self, std::move(name), std::move(served)});
-  self->attach_functor([me] { me->served->forget(); });
+// Requests that wait together share one run.
+void refresh_network(const network_ptr& me, when_done then) {
+  me->when_refreshed.push_back(std::move(then));
+  if (me->when_refreshed.size() > 1) return;
+  change_in_turn(me, [me] {
+    auto tell_all = [waiting = std::exchange(me->when_refreshed, {})](const outcome<void>& done) {
+      for (auto& each : waiting) each(done);
+    };
+    auto on = driven(*me, find_network(me->with.db.read(), me->id, me->with.dir.networks));
+    if (!on) {
+      tell_all(on.error().code == fault::not_found ? outcome<void>{} : tl::unexpected{on.error()}); // deleted meanwhile
+      return finish_change(me);
+    }
+    apply(me, *on, false, false, [me, tell_all](const outcome<network_applied>& done) {
+      if (me->with.kernel) me->repairs->note(problem_of(done));
+      tell_all(done.map([](auto&) {}));
+    });
+  });
+}
+
+caf::behavior network(caf::event_based_actor* self, services& with, network_id id) {
+  auto me = make_network_data(self, with, id);
+  self->attach_functor([me] {
+    me->served->forget();
+    me->watch.reset();
+    me->names->stop();
+    me->hits->close();
+    me->changes.clear();
+    me->when_refreshed.clear();
+  });
   return envelope_handlers(
       [me](const apply_network& request) {
         reply_promise<void> promise = promise_of(me->self);
-        change_in_turn(me,
-                       [me, wanted = request->hasWanted() ? std::optional{decode(request->getWanted())} : std::nullopt,
-                        promise] { apply(me, wanted, promise); });
+        if (request->hasWanted())
+          change_in_turn(me, [me, wanted = decode(request->getWanted()), promise] { create(me, wanted, promise); });
+        else
+          refresh_network(me, [promise](const outcome<void>& done) { answer(promise, done); });
         return promise;
       },
       [me](const take_down_network& request) {
@@ -296,9 +369,14 @@ caf::behavior network(caf::event_based_actor* self, services& with, std::string 
         change_in_turn(me, [me, what = decode(request->getNetwork()), promise] { take_down(me, what, promise); });
         return promise;
       },
-      [me](const announce_host& request) {
-        host_promise promise = promise_of(me->self);
-        with_hosts(me, [me, request, promise] { announce(me, request, promise); });
+      [me](const attach_nic& request) {
+        reply_promise<host_addresses_reply> promise = promise_of(me->self);
+        attach(me, request, promise);
+        return promise;
+      },
+      [me](const detach_nic& request) {
+        reply_promise<void> promise = promise_of(me->self);
+        detach(me, request->getKey(), [promise](const outcome<void>& done) { answer(promise, done); });
         return promise;
       },
       [me](const forget_host& request) {

@@ -1,12 +1,16 @@
+#include "actors/networks/dependent_kinds.hpp"
+#include "actors/networks/host_setup.hpp"
 #include "actors/networks/networks.hpp"
+#include "actors/networks/zone_contents.hpp"
 #include "actors/projects/network_limit.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/resources/hooks.hpp"
+#include "messages/rights.hpp"
 #include "net/links.hpp"
 #include "net/names.hpp"
-#include "runtime/base/uuid.hpp"
+#include "runtime/base/text.hpp"
 
 #include <filesystem>
 
@@ -15,23 +19,23 @@ namespace {
 
 using network_record = message<schema::NetworkSpec>;
 
-// Every change that can conflict with another network writes this key, so concurrent ones are validated in turn.
-constexpr char neighbours_mark[] = "networks";
-
 // In the arguments of "network.make", beside the config, whose keys have no '@'.
-constexpr char name_argument[] = "@network", type_argument[] = "@type";
+constexpr char name_argument[] = "@network", type_argument[] = "@type", project_argument[] = "@project";
 
 saga_step step_of(const char* kind, const managed_network& network) {
   return typed_step<mail::NetworkStep>(kind, [&](auto args) {
     args.setNetwork(network.name);
     args.setType(network.type);
+    args.setProject(network.project);
   });
 }
 
-saga_step making_step(const managed_network& network) {
-  auto arguments = network.config;
+// The API shows the arguments of a step, and the step needs no secret.
+saga_step making_step(const network_driver& driver, const managed_network& network) {
+  auto arguments = without_secrets(driver.keys().known, network.config);
   arguments[name_argument] = network.name;
   arguments[type_argument] = network.type;
+  arguments[project_argument] = network.project;
   return {"network.make", std::move(arguments)};
 }
 
@@ -40,7 +44,11 @@ outcome<const network_driver*> driver_of(driver_lookup drivers, const std::strin
   return fail(fault::unsupported, "Network type \"" + type + "\" is not supported yet");
 }
 
-managed_network network_in(capnp::DynamicStruct::Reader spec) { return to_network(spec.as<schema::NetworkSpec>()); }
+managed_network network_after(const resource_change& change) {
+  return to_network(change.records, change.after.asReader().as<schema::NetworkSpec>());
+}
+
+network_id id_before(const resource_change& change) { return {change.id.project, change.name()}; }
 
 // Recognized by the interface's tag, and by the directory that only networks of this daemon have.
 bool is_left_over(const services& with, const link_facts& link) {
@@ -74,8 +82,8 @@ outcome<void> validate_network_name(const resource_change& change) {
   return check_no_link(change.new_name(), change.request->getRecovers() ? &change.with : nullptr);
 }
 
-outcome<void> check_unused(const snapshot& records, const std::string& name) {
-  auto users = users_of_network(records, name);
+outcome<void> check_unused(const snapshot& records, const network_id& id) {
+  auto users = users_of_network(records, id.project, id.name);
   return users.empty() ? outcome<void>{} : fail(fault::in_use, "The network is currently in use by " + users.front());
 }
 
@@ -85,14 +93,11 @@ outcome<void> check_beside(driver_lookup drivers, const managed_network& it, con
 }
 
 outcome<batch> admit_beside(const snapshot& now, driver_lookup drivers, const managed_network& it) {
-  for (auto& other : all_networks(now, {}, it.name)) {
+  for (auto& other : all_networks(now, {}, it.id())) {
     TRY(check_beside(drivers, it, other));
     TRY(check_beside(drivers, other, it));
   }
-  batch out;
-  out.conditions.push_back(unchanged(now, table::counters, neighbours_mark));
-  out.writes.push_back({table::counters, neighbours_mark, make_uuid_v4()});
-  return out;
+  return in_turn_with_networks(now);
 }
 
 // A key that a network in use must keep.
@@ -100,13 +105,13 @@ outcome<void> check_change(const snapshot& records, const network_keys& keys, co
                            const config_map& after) {
   for (auto& row : keys.known)
     if (row.when == applies::stopped && get(before.config, row.key) != get(after, row.key))
-      if (auto unused = check_unused(records, before.name); !unused)
+      if (auto unused = check_unused(records, before.id()); !unused)
         return fail(fault::in_use, "\"" + std::string{row.key} + "\" cannot be changed: " + unused.error().message);
   return {};
 }
 
 // The steps that apply the network's new NIC options to its running instances.
-std::vector<saga_step> steps_of_users(const snapshot& records, const std::string& network) {
+std::vector<saga_step> steps_of_users(const snapshot& records, const network_id& network) {
   std::vector<saga_step> out;
   expander expand{records};
   records.scan(table::instances, "", [&](std::string_view key, std::string_view bytes) {
@@ -114,7 +119,10 @@ std::vector<saga_step> steps_of_users(const snapshot& records, const std::string
     if (!status || status->read([](auto s) { return s.getMonitor(); }) <= 0) return true;
     message<schema::InstanceSpec>::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
       auto devices = expand(spec).devices;
-      if (std::any_of(devices.begin(), devices.end(), [&](auto& it) { return get(it.second, "network") == network; }))
+      auto is_on_it = [&](auto& it) {
+        return it.second.contains("network") && network_of_nic(records, view(spec.getProject()), it.second) == network;
+      };
+      if (std::ranges::any_of(devices, is_on_it))
         out.push_back({"instance.follow", {{"project", text(spec.getProject())}, {"name", text(spec.getName())}}});
     });
     return true;
@@ -122,18 +130,49 @@ std::vector<saga_step> steps_of_users(const snapshot& records, const std::string
   return out;
 }
 
+// dnsmasq starts as root, and its configuration can name scripts.
+outcome<void> check_dnsmasq_change(const principal& who, const config_map& before, const config_map& after) {
+  auto lines = get(after, "raw.dnsmasq");
+  if (lines.empty() || lines == get(before, "raw.dnsmasq")) return {};
+  if (!who.may("admin", the_server())) return fail(fault::forbidden, "Only an administrator can set \"raw.dnsmasq\"");
+  return check_raw_dnsmasq(std::string{lines});
+}
+
+outcome<void> check_zones_of(const snapshot& records, const config_map& config) {
+  for (auto& zone : zones_of_network(config))
+    if (zone_key(records, zone).empty()) return fail(fault::invalid, "Network zone \"" + zone + "\" does not exist");
+  for (auto [key, suffix] : {std::pair{"dns.zone.reverse.ipv4", "in-addr.arpa"}, {"dns.zone.reverse.ipv6", "ip6.arpa"}})
+    if (auto zone = lower(get(config, key)); !zone.empty() && !zone.ends_with(suffix))
+      return fail(fault::invalid, '"' + std::string{key} + "\" must name a zone in " + suffix);
+  std::set<std::string> projects;
+  for (auto& zone : zones_of_network(config, "dns.zone.forward"))
+    if (auto project = network_id::of_key(zone_key(records, zone)).project; !projects.insert(project).second)
+      return fail(fault::invalid, "\"dns.zone.forward\" names two zones of project \"" + project + '"');
+  return {};
+}
+
+outcome<void> check_dependents(const snapshot& records, const network_driver& driver, const managed_network& wanted) {
+  for (auto& acl : acl_names(wanted.config))
+    if (!records.get(network_tables().acls, in_project(wanted.project, acl)))
+      return fail(fault::invalid, "Network ACL \"" + acl + "\" does not exist");
+  TRY(check_zones_of(records, wanted.config));
+  return check_listeners_fit(records, driver, wanted);
+}
+
 outcome<void> validate_network(resource_change& change) {
   auto& records = change.records;
-  managed_network wanted{type_of_network(change), change.name(), {}, {}};
+  auto wanted = network_after(change);
+  wanted.type = type_of_network(change);
   auto* driver = TRY(driver_of(change.with.network_drivers, wanted.type));
-  auto given = change.creates()
-                   ? config_of_new(records, change.id.place(), wanted.type, network_in(change.after.asReader()).config)
-                   : config_of_changed(records, change.id.place(), change.given_config(), change.is(change_verb::PATCH),
-                                       change.request->getOfMember());
+  auto given = change.creates() ? config_of_new(records, change.id.place(), wanted.type, wanted.config)
+                                : config_of_changed(records, change.id.place(), change.given_config(),
+                                                    change.is(change_verb::PATCH), change.request->getOfMember());
   wanted.config = TRY(given);
-  auto before = find_network(records, wanted.name);
+  auto before = find_network(records, wanted.id());
   wanted.config =
-      TRY(driver->complete(wanted, change.creates() ? nullptr : &*before, all_networks(records, {}, wanted.name)));
+      TRY(driver->complete(wanted, change.creates() ? nullptr : &*before, all_networks(records, {}, wanted.id())));
+  TRY(check_dnsmasq_change(change.who(), before ? before->config : config_map{}, wanted.config));
+  TRY(check_dependents(records, *driver, wanted));
   auto spec = change.after.as<schema::NetworkSpec>();
   spec.setType(wanted.type);
   fill(spec.initConfig(count(wanted.config)), wanted.config);
@@ -143,24 +182,25 @@ outcome<void> validate_network(resource_change& change) {
 // The steps that create or update the network on this host, and the NICs that are attached to it.
 void add_host_steps(saga& plan, const services& with, const snapshot& records, const managed_network* before,
                     const managed_network& after) {
-  if (!before) plan.before.push_back(making_step(after));
-  plan.after.push_back(step_of("network.apply", after));
   auto* driver = with.network_drivers(after.type);
+  if (!before) plan.before.push_back(making_step(*driver, after));
+  plan.after.push_back(step_of("network.apply", after));
   if (before && driver->port(*before) != driver->port(after))
-    std::ranges::move(steps_of_users(records, after.name), std::back_inserter(plan.after));
+    std::ranges::move(steps_of_users(records, after.id()), std::back_inserter(plan.after));
 }
 
 void store_network(resource_change& change) {
-  auto wanted = network_in(change.after.asReader());
-  auto before = find_network(change.records, wanted.name);
+  auto wanted = network_after(change);
+  auto before = find_network(change.records, wanted.id());
   put_shared(change.plan.commit, change.records, change.id.place(), network_record::from_bytes(change.stored()));
   add_host_steps(change.plan, change.with, change.records, change.creates() ? nullptr : &*before, wanted);
   if (change.request->getRecovers()) change.plan.before.clear(); // its undo would disconnect the network's users
   change.plan.admit = [drivers = change.with.network_drivers, wanted,
                        adds = change.creates()](const snapshot& now) -> outcome<batch> {
     auto out = TRY(admit_beside(now, drivers, wanted));
+    TRY(check_dependents(now, *drivers(wanted.type), wanted));
     if (!adds) return out;
-    auto within = TRY(admit_network(now, "default"));
+    auto within = TRY(admit_network(now, wanted.project));
     std::ranges::move(within.conditions, std::back_inserter(out.conditions));
     std::ranges::move(within.writes, std::back_inserter(out.writes));
     return out;
@@ -175,14 +215,32 @@ outcome<void> apply_network_change(resource_change& change) {
     store_network(change);
     return {};
   }
-  TRY(check_unused(change.records, change.name()));
+  TRY(check_unused(change.records, id_before(change)));
   // A cluster member may lack the network, because an interface of its host has the name.
-  if (auto here = find_network(change.records, change.name())) plan.after.push_back(step_of("network.remove", *here));
-  if (change.is(change_verb::RENAME))
-    plan.after.push_back(step_of("network.apply", network_in(change.after.asReader())));
-  else
+  if (auto here = find_network(change.records, id_before(change)))
+    plan.after.push_back(step_of("network.remove", *here));
+  if (!change.is(change_verb::RENAME)) {
     erase_shared(plan.commit, change.records, change.id.place());
+    return {};
+  }
+  // The names of its tunnels follow its own.
+  auto renamed = network_after(change);
+  auto before = TRY(find_network(change.records, id_before(change)));
+  auto* driver = TRY(driver_of(change.with.network_drivers, renamed.type));
+  TRY(driver->complete(renamed, &before, all_networks(change.records, {}, before.id())));
+  plan.after.push_back(step_of("network.apply", renamed));
   return {};
+}
+
+references references_of_network(expander& expand, std::string_view key, std::string_view bytes) {
+  references out;
+  auto config = config_in(network_record::from_bytes(bytes));
+  for (auto& acl : acl_names(config)) out.both(network_tables().acls, in_project(network_id::of_key(key).project, acl));
+  for (auto& zone : zones_of_network(config)) {
+    auto found = zone_key(expand.records(), zone);
+    out.both(network_tables().zones, found.empty() ? in_project("default", zone) : found);
+  }
+  return out;
 }
 
 } // namespace
@@ -195,6 +253,8 @@ resource_hooks network_hooks() {
           .validate_name = validate_network_name,
           .validate = validate_network,
           .apply = apply_network_change,
+          .names = references_of_network,
+          .held = {network_tables().acls, network_tables().zones},
           .blocks = true,
           .per_member = true,
           .etag_only_updates = true};
@@ -206,12 +266,12 @@ outcome<std::shared_ptr<saga>> plan_following(const services& with, const follow
   auto difference = difference_to_cluster(records, place);
   if (difference == own_difference::none)
     return fail(fault::precondition, "The network already matches the cluster's configuration");
-  auto name = request.key.substr(request.key.find('/') + 1);
-  auto before = find_network(records, name);
+  auto id = network_id::of_key(request.key);
+  auto before = find_network(records, id);
   auto plan = std::make_shared<saga>(saga{"network." + verb_of(difference),
                                           "Applying the cluster's network configuration",
                                           internal_header(),
-                                          {{"networks", {"/1.0/networks/" + name}}},
+                                          {{"networks", {id.url()}}},
                                           "network/" + request.key});
   if (difference == own_difference::gone) {
     plan->commit = following_commit(records, place, std::nullopt);
@@ -219,11 +279,11 @@ outcome<std::shared_ptr<saga>> plan_following(const services& with, const follow
     return plan;
   }
   auto shared = *load<schema::NetworkSpec>(records, table::networks, request.key);
-  managed_network wanted{
-      shared.read([](auto n) { return text(n.getType()); }), name, config_to_follow(records, place), {}};
-  if (!before) TRY(check_no_link(name));
+  auto wanted = shared.read([&](auto spec) { return to_network(records, spec); });
+  wanted.config = config_to_follow(records, place);
+  if (!before) TRY(check_no_link(id.name));
   auto* driver = TRY(driver_of(with.network_drivers, wanted.type));
-  auto config = TRY(driver->complete(wanted, before ? &*before : nullptr, all_networks(records, {}, name)));
+  auto config = TRY(driver->complete(wanted, before ? &*before : nullptr, all_networks(records, {}, id)));
   auto own = with_own_keys(table::networks, shared, config);
   wanted.config = config_in(own);
   TRY(admit_beside(records, with.network_drivers, wanted));
@@ -234,15 +294,17 @@ outcome<std::shared_ptr<saga>> plan_following(const services& with, const follow
 
 managed_network network_of_step(const services& with, const saga_step& step) {
   auto args = arguments_of<mail::NetworkStep>(step);
-  managed_network out{text(args->getType()), text(args->getNetwork()), {}, {}};
+  managed_network out{text(args->getType()), text(args->getNetwork()), {}, {}, text(args->getProject())};
   if (step.kind == "network.make") {
     out = {std::string{get(step.args, type_argument, "bridge")},
            std::string{get(step.args, name_argument)},
            step.args,
-           {}};
+           {},
+           std::string{get(step.args, project_argument, "default")}};
     std::erase_if(out.config, [](auto& entry) { return entry.first.starts_with('@'); });
   }
-  out.dir = with.dir.networks + "/" + out.name;
+  out.dir = with.dir.networks + "/" + out.id().host_name();
+  out.member = std::max(own_member(with.db.read()), first_member);
   return out;
 }
 

@@ -2,6 +2,7 @@
 
 #include "actors/config/instance_nics.hpp"
 #include "actors/records/expander.hpp"
+#include "actors/records/network_records.hpp"
 #include "net/cidr.hpp"
 #include "net/names.hpp"
 #include "runtime/base/text.hpp"
@@ -55,12 +56,13 @@ std::string settled_name(const snapshot& records, const std::string& instance, c
   return longer.size() > label_max ? std::string{} : longer;
 }
 
-std::set<std::string> configured_addresses(const snapshot& records, const std::string& network) {
+std::set<std::string> configured_addresses(const snapshot& records, const network_id& network) {
   std::set<std::string> out;
   expander expand{records};
   each_own_instance(records, "", [&](const std::string&, schema::InstanceSpec::Reader spec) {
     for (auto& nic : nics_of(expand(spec)))
-      if (nic.network == network) out.insert({canonical(nic.ipv4), canonical(nic.ipv6)});
+      if (nic.managed && network_of_nic(records, view(spec.getProject()), nic.config) == network)
+        out.insert({canonical(nic.ipv4), canonical(nic.ipv6)});
   });
   return out;
 }
@@ -136,6 +138,12 @@ void network_hosts::add_addresses(address_request& into, const std::string& key)
 std::string network_hosts::address_of(const std::string& key, int family) const {
   auto at = all_.find(key);
   return at == all_.end() ? std::string{} : family == AF_INET ? at->second.host.ipv4 : at->second.host.ipv6;
+}
+
+std::vector<std::pair<std::string, dhcp_host>> network_hosts::all() const {
+  std::vector<std::pair<std::string, dhcp_host>> out;
+  for (auto& [key, one] : all_) out.emplace_back(one.instance, one.host);
+  return out;
 }
 
 std::vector<dhcp_host> network_hosts::forget(const std::string& instance) {

@@ -2,6 +2,7 @@
 
 #include "actors/records/records.hpp"
 #include "net/network_service.hpp"
+#include "net/network_setup.hpp"
 
 #include <chrono>
 
@@ -28,6 +29,8 @@ public:
   void add_addresses(address_request& into, const std::string& key) const;
   /// The address of that family that is entered for the NIC `key`; empty: none.
   std::string address_of(const std::string& key, int family) const;
+  /// All NICs, each with the key of its instance.
+  std::vector<std::pair<std::string, dhcp_host>> all() const;
   /// All cards of an instance (by its key) go.
   std::vector<dhcp_host> forget(const std::string& instance);
   /// Whether an instance that runs has a card with this MAC address.
@@ -46,7 +49,7 @@ private:
 };
 
 /// The static addresses that the instances of this host have on a network, also those that have never started.
-std::set<std::string> configured_addresses(const snapshot& records, const std::string& network);
+std::set<std::string> configured_addresses(const snapshot& records, const network_id& network);
 
 /// The name that an instance has in DNS, so that nobody takes that of another project's instance: what looks like one
 /// (NAME--PROJECT) and is in project default ends in its own project's name, too.

@@ -1,12 +1,17 @@
 #include "actors/networks/networks.hpp"
+#include "actors/operations/helper_steps.hpp"
+#include "persist/tables.hpp"
 
 namespace troupe {
 
-announce_host::announce_host(const std::string& network, const dhcp_host& host, bool allocate_ipv4, bool allocate_ipv6)
-    : command{[&](mail::AnnounceHost::Builder m) {
-        m.setNetwork(network);
-        m.setAllocateIpv4(allocate_ipv4);
-        m.setAllocateIpv6(allocate_ipv6);
+attach_nic::attach_nic(const network_id& network, const dhcp_host& host, const details& more)
+    : command{[&](mail::AttachNic::Builder m) {
+        m.setProject(network.project);
+        m.setNetwork(network.name);
+        m.setAllocateIpv4(more.allocate_ipv4);
+        m.setAllocateIpv6(more.allocate_ipv6);
+        m.setHostName(more.host_name);
+        fill(m.initOptions(count(more.options)), more.options);
         auto nic = m.initHost();
         nic.setKey(host.key);
         nic.setHwaddr(host.hwaddr);
@@ -15,7 +20,25 @@ announce_host::announce_host(const std::string& network, const dhcp_host& host, 
         nic.setIpv6(host.ipv6);
       }} {}
 
-dhcp_host announce_host::host() const {
+detach_nic::detach_nic(const network_id& network, const std::string& key)
+    : command{[&](mail::DetachNic::Builder m) {
+        m.setProject(network.project);
+        m.setNetwork(network.name);
+        m.setKey(key);
+      }} {}
+
+saga_step refresh_step(const record_key& changed) {
+  return typed_step<mail::NetworkRefreshStep>("network.refresh", [&](auto args) {
+    args.setTable(row_of(changed.first).name);
+    args.setKey(changed.second);
+  });
+}
+
+void announce_status(caf::event_based_actor* self, const services& with, const std::string& key) {
+  perform_steps(self, with, {refresh_step({table::network_status, key})}, [](const outcome<void>&) {});
+}
+
+dhcp_host attach_nic::host() const {
   auto nic = (*this)->getHost();
   return {nic.getKey(), nic.getHwaddr(), nic.getHostname(), nic.getIpv4(), nic.getIpv6()};
 }
@@ -23,12 +46,15 @@ dhcp_host announce_host::host() const {
 void encode(mail::Network::Builder into, const managed_network& from) {
   into.setType(from.type);
   into.setName(from.name);
+  into.setProject(from.project);
+  into.setMember(from.member);
   into.setDirectory(from.dir);
   fill(into.initConfig(count(from.config)), from.config);
 }
 
 managed_network decode(mail::Network::Reader from) {
-  return {from.getType(), from.getName(), to_map(from.getConfig()), from.getDirectory()};
+  return {from.getType(),      from.getName(),    to_map(from.getConfig()),
+          from.getDirectory(), from.getProject(), from.getMember()};
 }
 
 } // namespace troupe

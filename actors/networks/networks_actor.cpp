@@ -1,8 +1,13 @@
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/child_set.hpp"
+#include "actors/networks/host_services.hpp"
+#include "actors/networks/host_watch.hpp"
 #include "actors/networks/networks.hpp"
-#include "actors/records/member_parts.hpp"
+#include "actors/networks/setup_reader.hpp"
+#include "actors/records/location.hpp"
 #include "actors/records/network_records.hpp"
+#include "net/bridge/fan.hpp"
+#include "persist/tables.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
@@ -10,54 +15,89 @@
 namespace troupe {
 namespace {
 
+constexpr warning_kind host_not_watched{"Networks are not repaired", schema::Warning::Severity::HIGH};
+
 struct networks_data {
   services& with;
   caf::event_based_actor* self;
-  child_set all;
-  bool rebuilding = false; // the firewall
-  std::vector<std::function<void(outcome<void>)>> when_rebuilt = {};
+  child_set all; // by child_name
+  std::shared_ptr<host_service_keeper> zones, bgp;
 };
 using networks_ptr = std::shared_ptr<networks_data>;
+using when_applied = std::function<void(const outcome<void>&)>;
 
-caf::actor actor_of(const networks_ptr& me, const std::string& name) {
-  if (auto child = me->all.find(name)) return child;
+std::string child_name(const network_id& id) { return id.project == "default" ? id.name : id.key(); }
+
+caf::actor actor_of(const networks_ptr& me, const network_id& id) {
+  if (auto child = me->all.find(child_name(id))) return child;
   return me->all.start(
-      name, [&with = me->with, name](caf::event_based_actor* child) { return network(child, with, name); },
-      "network/default/" + name);
+      child_name(id), [&with = me->with, id](caf::event_based_actor* child) { return network(child, with, id); },
+      "network/" + id.key());
 }
 
-bool is_there(const networks_ptr& me, const std::string& name) {
-  return find_network(me->with.db.read(), name).has_value();
+bool is_there(const networks_ptr& me, const network_id& id) { return find_network(me->with.db.read(), id).has_value(); }
+
+// ---- what depends on a record
+
+struct dependents {
+  std::vector<network_id> networks = {};
+  bool zones = false, bgp = false;
+};
+
+template <class Select>
+std::vector<network_id> networks_where(const snapshot& records, const Select& select) {
+  std::vector<network_id> out;
+  for (auto& network : all_networks(records))
+    if (select(network)) out.push_back(network.id());
+  return out;
 }
 
-// ---- the firewall: one table for all networks of this daemon, replaced in one transaction
-
-outcome<void> set_firewall(const services& with) {
-  std::vector<firewall_rules> rules;
-  for (auto& network : all_networks(with.db.read()))
-    if (auto* driver = with.network_drivers(network.type))
-      if (auto own = driver->firewall(network)) rules.push_back(std::move(*own));
-  return apply_firewall("troupe-" + with.dir.id, rules);
+// A report's key is LOCATION/TABLE/PROJECT/NETWORK[/KIND/NAME].
+dependents dependents_of_report(const snapshot& records, const std::string& key) {
+  auto id = network_id::of_key(key.substr(key.find('/', key.find('/') + 1) + 1));
+  auto network = find_network(records, id);
+  dependents out{.zones = is_report_of(key, table::network_status)};
+  if (network && is_fan(network->config) && !key.starts_with(own_location(records) + '/')) out.networks = {id};
+  return out;
 }
 
-// Who asks while it is being set needs another one, which then is for all who wait.
-void rebuild(const networks_ptr& me, std::function<void(outcome<void>)> then) {
-  me->when_rebuilt.push_back(std::move(then));
-  if (std::exchange(me->rebuilding, true)) return;
-  on_blocking_thread(
-      me->self, me->with, [&with = me->with] { return set_firewall(with); },
-      [me, told = std::exchange(me->when_rebuilt, {})](const outcome<void>& done) {
-        if (!done) log().error("Cannot apply the firewall rules: {}", done.error().message);
-        me->rebuilding = false;
-        if (!me->when_rebuilt.empty()) rebuild(me, [](const outcome<void>&) {});
-        for (auto& each : told) each(done);
-      });
+dependents dependents_of(const snapshot& records, table where, const std::string& key) {
+  auto& tables = network_tables();
+  auto id = network_id::of_key(key);
+  if (where == tables.acls || where == tables.address_sets)
+    return {networks_where(records, [&](auto& it) { return it.project == id.project && uses_acls(records, it); })};
+  if (where == tables.forwards || where == tables.load_balancers)
+    return {.networks = networks_where(records, [&](auto& it) { return it.id() == id; }), .bgp = true};
+  if (where == table::members)
+    return {.networks = networks_where(records, [](auto& it) { return is_fan(it.config); }), .zones = true};
+  if (where == table::reports) return dependents_of_report(records, key);
+  return {.zones = true, .bgp = where == table::config || where == table::networks || where == table::network_status};
 }
 
+// `then` gets the first failure.
+void refresh(const networks_ptr& me, const dependents& what, const when_applied& then) {
+  auto left = std::make_shared<size_t>(what.networks.size() + 2);
+  auto one_done = [left, first = std::make_shared<outcome<void>>(), then](const outcome<void>& done) {
+    if (*first) *first = done;
+    if (--*left == 0) then(*first);
+  };
+  for (auto& id : what.networks) ask<void>(me->self, actor_of(me, id), apply_network{}, one_done);
+  what.zones ? me->zones->refresh([one_done] { one_done({}); }) : one_done({});
+  what.bgp ? me->bgp->refresh([one_done] { one_done({}); }) : one_done({});
+}
+
+// The rules of an earlier release stay until those of all networks have replaced them.
 void apply_recorded(const networks_ptr& me) {
-  auto networks = all_networks(me->with.db.read());
-  for (auto& network : networks) tell(me->self, actor_of(me, network.name), apply_network{});
-  if (!networks.empty()) rebuild(me, [](const outcome<void>&) {});
+  auto networks = networks_where(me->with.db.read(), [](auto&) { return true; });
+  refresh(me, {networks, true, true}, [me, any = !networks.empty()](const outcome<void>& done) {
+    if (!done) return log().error("Cannot apply a network: {}", done.error().message);
+    if (!any || !me->with.kernel) return;
+    on_blocking_thread(
+        me->self, me->with, [name = former_firewall_name(me->with.dir)] { return apply_firewall(name, {}); },
+        [](const outcome<bool>& removed) {
+          if (!removed) log().error("{}", removed.error().message);
+        });
+  });
 }
 
 // ---- requests and steps
@@ -74,39 +114,43 @@ sure_promise begin(const networks_ptr& me, const follow_record_of& request) {
 }
 
 void perform(const networks_ptr& me, const saga_step& step, const step_promise& promise) {
+  auto reply = [promise](const outcome<void>& done) { answer_step(promise, done); };
+  if (step.kind == "network.refresh") {
+    auto args = arguments_of<mail::NetworkRefreshStep>(step);
+    auto where = table_named(view(args->getTable())).value_or(table::config);
+    return refresh(me, dependents_of(me->with.db.read(), where, args->getKey()), reply);
+  }
   auto it = network_of_step(me->with, step);
-  if (step.kind == "network.make")
-    return ask<void>(me->self, actor_of(me, it.name), apply_network{it},
-                     [promise](const outcome<void>& done) { answer_step(promise, done); });
+  if (step.kind == "network.make") return ask<void>(me->self, actor_of(me, it.id()), apply_network{it}, reply);
   bool remove = step.kind == "network.remove";
-  auto done = [me, promise, name = it.name, remove](const outcome<void>& changed) {
-    if (!changed) return promise.deliver(changed.error());
-    if (remove && !is_there(me, name)) me->all.stop(name);
-    rebuild(me, [promise](const outcome<void>& set) { answer_step(promise, set); });
+  auto done = [me, reply, id = it.id(), remove](const outcome<void>& changed) {
+    if (!changed) return reply(changed);
+    if (remove && !is_there(me, id)) me->all.stop(child_name(id));
+    refresh(me, {.zones = true, .bgp = true}, reply);
   };
-  // A network that was deleted before its application came through has nothing to apply; one that was made anew before
-  // its removal came through stays.
-  if (remove == is_there(me, it.name))
+  // A network that was deleted before its application came through has nothing to apply; one that was created again
+  // before its removal came through stays.
+  if (remove == is_there(me, it.id()))
     done({});
   else if (remove)
-    ask<void>(me->self, actor_of(me, it.name), take_down_network{it}, done);
+    ask<void>(me->self, actor_of(me, it.id()), take_down_network{it}, done);
   else
-    ask<void>(me->self, actor_of(me, it.name), apply_network{}, done);
+    ask<void>(me->self, actor_of(me, it.id()), apply_network{}, done);
 }
 
 void take_back(const networks_ptr& me, const saga_step& step, const undo_promise& promise) {
   if (step.kind != "network.make") return promise.deliver();
   auto it = network_of_step(me->with, step);
   // Another creation of that name was faster: its network stays, as its record says.
-  if (is_there(me, it.name)) return ask_for(promise, me->self, actor_of(me, it.name), apply_network{});
-  ask<void>(me->self, actor_of(me, it.name), take_down_network{it},
-            [me, promise, name = it.name](const outcome<void>& done) {
-              if (done) me->all.stop(name);
+  if (is_there(me, it.id())) return ask_for(promise, me->self, actor_of(me, it.id()), apply_network{});
+  ask<void>(me->self, actor_of(me, it.id()), take_down_network{it},
+            [me, promise, id = it.id()](const outcome<void>& done) {
+              if (done) me->all.stop(child_name(id));
               answer(promise, done);
             });
 }
 
-// An instance does not say which networks it was on: each network looks for its cards.
+// An instance does not say which networks it was on: each network looks for its NICs.
 answers<void> forget_everywhere(const networks_ptr& me, const forget_host& request) {
   if (me->all.all().empty()) return {};
   auto promise = promise_of(me->self);
@@ -118,20 +162,42 @@ answers<void> forget_everywhere(const networks_ptr& me, const forget_host& reque
   return promise;
 }
 
+void warn_of_watch(const services& with) {
+  if (!with.kernel) return;
+  auto& problem = with.kernel->problem();
+  problem.empty() ? resolve_warning(with, host_not_watched, "", "/1.0")
+                  : raise_warning(with, host_not_watched, "", "/1.0", problem);
+}
+
 } // namespace
 
 caf::behavior networks(caf::event_based_actor* self, services& with) {
-  auto me = std::make_shared<networks_data>(networks_data{with, self, {self, with, "network"}});
+  auto me =
+      std::make_shared<networks_data>(networks_data{with,
+                                                    self,
+                                                    {self, with, "network"},
+                                                    std::make_shared<host_service_keeper>(with, self, zone_service),
+                                                    std::make_shared<host_service_keeper>(with, self, bgp_service)});
+  self->attach_functor([zones = me->zones, bgp = me->bgp] {
+    zones->forget();
+    bgp->forget();
+  });
+  warn_of_watch(with);
   apply_recorded(me);
   me->all.supervise([me](const std::string& name, bool failed) {
-    if (failed && is_there(me, name)) tell(me->self, actor_of(me, name), apply_network{});
+    auto id = name.find('/') == name.npos ? network_id{"default", name} : network_id::of_key(name);
+    if (failed && is_there(me, id)) tell(me->self, actor_of(me, id), apply_network{});
   });
   return handlers{
       [me](const follow_record_of& request) { return begin(me, request); },
-      [me](const announce_host& request) -> answers<host_addresses_reply> {
-        // A bridge of the host's own has nobody to be told.
-        if (!is_there(me, request->getNetwork())) return host_addresses_reply{request.host()};
-        return hand_over(me->self, actor_of(me, request->getNetwork()), request);
+      // A bridge of the host's own has no actor.
+      [me](const attach_nic& request) -> answers<host_addresses_reply> {
+        if (!is_there(me, request.network())) return host_addresses_reply{request.host()};
+        return hand_over(me->self, actor_of(me, request.network()), request);
+      },
+      [me](const detach_nic& request) -> answers<void> {
+        if (!is_there(me, request.network())) return {};
+        return hand_over(me->self, actor_of(me, request.network()), request);
       },
       [me](const forget_host& request) { return forget_everywhere(me, request); },
       [me](const step_act& act) {

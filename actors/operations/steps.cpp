@@ -60,6 +60,8 @@ constexpr step_kind rows[] = {
     {"network.apply", role::networks, "", false,
      capnp::typeId<mail::NetworkStep>()}, // bridge, firewall, dnsmasq (after the commit)
     {"network.remove", role::networks, "", false, capnp::typeId<mail::NetworkStep>()}, // (after the commit)
+    {"network.refresh", role::networks, "", false,
+     capnp::typeId<mail::NetworkRefreshStep>()}, // the networks, zones and announcements that depend on a record
     {"files.copy", role::server, "remove the copied files", false, capnp::typeId<mail::FilesStep>()},
     {"files.drop", role::server, "", false, capnp::typeId<mail::FilesStep>()}, // the originals (after the commit)
     {"door.listen", role::doors, "stop listening on the address"},

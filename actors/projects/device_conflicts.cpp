@@ -5,6 +5,7 @@
 #include "actors/records/expander.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
+#include "net/bridge/fan.hpp"
 #include "net/cidr.hpp"
 #include "net/names.hpp"
 #include "net/network_service.hpp"
@@ -141,7 +142,7 @@ outcome<void> check_addresses(const snapshot& records, const expansion& it, cons
     for (auto& each : families) {
       wish now{nic.device, nic.bridge, each.address, spelled(nic.*each.own)};
       if (now.value.empty() || std::find(had.begin(), had.end(), now) != had.end()) continue;
-      auto network = find_network(records, nic.bridge);
+      auto network = find_network(records, network_of_nic(records, it.project, nic.config));
       auto good = network ? check_address(*network, nic, each) : check_on_foreign_bridge(nic, each);
       if (!good) return good;
     }
@@ -157,22 +158,36 @@ bool lacks_filter_address(const config_map& nic, const family& of) {
 outcome<void> check_filter(const snapshot& records, const nic_facts& nic, const config_map& had, const family& of) {
   if (nic.kind != nic_kind::bridged || !lacks_filter_address(nic.config, of)) return {};
   if (lacks_filter_address(had, of) && get(had, "parent") == nic.bridge) return {};
-  if (find_network(records, nic.bridge)) return {};
+  if (nic.config.contains("network") || find_network(records, {"default", nic.bridge})) return {};
   return bad(fault::invalid, nic.device,
              '"' + std::string{of.filtering} + "\" needs \"" + std::string{of.address} +
                  "\" (an address, or none) on the unmanaged bridge " + nic.bridge);
 }
 
+// An ACL that nothing enforces must not look as if it did.
+outcome<void> check_nic_acls(const snapshot& records, std::string_view project, const nic_facts& nic) {
+  if (!has_acl_keys(nic.config)) return {};
+  auto id = network_of_nic(records, project, nic.config);
+  auto network = find_network(records, id);
+  if (auto* driver = network ? find_network_driver(network->type) : nullptr; !driver || !driver->traits().has_rules)
+    return bad(fault::invalid, nic.device, "ACLs need a managed bridge");
+  for (auto& name : acl_names(nic.config))
+    if (!records.get(network_tables().acls, in_project(id.project, name)))
+      return bad(fault::invalid, nic.device, "network ACL \"" + name + "\" does not exist");
+  return {};
+}
+
 // The start checks the routes again, against all addresses of the host.
 outcome<void> check_nic_routes(const snapshot& records, const nic_facts& nic, const config_map& had, const family& of) {
-  auto routes = get(nic.config, of.routes);
-  if (routes.empty() || routes == get(had, of.routes)) return {};
+  auto name = std::string{of.routes}.substr(0, 4);
+  auto routes = routes_to(nic.config, name);
+  if (routes.empty() || routes == routes_to(had, name)) return {};
   auto networks = all_networks(records);
-  for (auto& word : words_of(routes)) {
+  for (auto& word : routes) {
     auto route = parse_cidr(word);
     if (!route) continue;
     for (auto& network : networks) {
-      auto subnet = parse_cidr(get(network.config, of.address));
+      auto subnet = is_fan(network.config) ? fan_overlay(network.config) : parse_cidr(get(network.config, of.address));
       bool own = nic.kind == nic_kind::bridged && nic.bridge == network.name;
       if (subnet && route_conflicts(*route, *subnet, own))
         return bad(fault::invalid, nic.device,
@@ -239,6 +254,8 @@ outcome<void> check_together(const snapshot& records, const expansion& wants, co
     auto known = before ? check_alone(*before) : outcome<void>{};
     if (known || known.error().message != alone.error().message) return alone;
   }
+  for (auto& nic : nics_of(effective))
+    if (auto good = check_nic_acls(records, effective.project, nic); !good) return good;
   if (!carried_over)
     if (auto good = check_filters_and_routes(records, effective, before ? before->devices : device_map{}); !good)
       return good;
@@ -253,7 +270,9 @@ outcome<void> check_together(const snapshot& records, const expansion& wants, co
 
 outcome<void> check_beside_running(const snapshot& records, std::string_view id, const expansion& effective) {
   auto wanted = wishes_of(with_ports(records, effective));
-  std::erase_if(wanted, [&](auto& one) { return one.option != "hwaddr" && find_network(records, one.network); });
+  std::erase_if(wanted, [&](auto& one) {
+    return one.option != "hwaddr" && find_network(records, {"default", one.network});
+  });
   outcome<void> good;
   if (wanted.empty()) return good;
   records.scan(table::statuses, "", [&](std::string_view other, std::string_view bytes) {

@@ -26,6 +26,7 @@ resolved_instance resolve(const snapshot& records, const instance_draft& wanted,
   resolved_instance out{records, find_project(records, wanted.project), wanted.type};
   out.effective =
       expand_at(records, out.project.home_of(feature::profiles), wanted.profiles, wanted.config, wanted.devices);
+  out.effective.project = out.project.name;
   if (replaced) out.before = replaced->read([&](auto spec) { return expand(records, spec); });
   out.is_snapshot = wanted.name.empty();
   out.carried_over = wanted.carried_over;

@@ -76,7 +76,7 @@ outcome<void> judge_routes(const judged& what, const std::string& name, const co
   constexpr std::string_view rule = "restricted.networks.subnets";
   auto list = what.rule(rule);
   if (list.empty() && what.rule("restricted.devices.nic") == "allow") return {};
-  for (auto option : {"ipv4.routes", "ipv6.routes"})
+  for (auto option : {"ipv4.routes", "ipv4.routes.external", "ipv6.routes", "ipv6.routes.external"})
     for (auto& route : words_of(get(device, option)))
       if (!is_granted(list, network_of(device), route))
         return refuse(what, "The route to " + route + " of device \"" + name + '"', rule);
@@ -93,9 +93,10 @@ outcome<void> judge_nic(const judged& what, const std::string& name, const confi
   if (!may_have(may, managed)) return refuse(what, "Device \"" + name + '"', nic_rule);
   // A name on the host may be somebody's: only who may use every link of the host chooses it.
   // The same holds for VLANs, which keep others apart.
-  for (auto option : {"host_name", "vlan", "vlan.tagged"})
-    if (may != "allow" && !get(device, option).empty())
-      return refuse(what, "Option \"" + std::string{option} + "\" of device \"" + name + '"', nic_rule);
+  // A NIC's own ACLs could allow what those of its network reject.
+  for (auto& [option, value] : device)
+    if (may != "allow" && !value.empty() && matches_key("host_name vlan vlan.tagged security.acls*", option))
+      return refuse(what, "Option \"" + option + "\" of device \"" + name + '"', nic_rule);
   if (auto good = judge_routes(what, name, device); !good) return good;
   if (has_network(what.in.config, network_of(device), managed)) return {};
   return refuse(what, "Network \"" + std::string{network_of(device)} + "\" of device \"" + name + '"', access_rule);

@@ -220,7 +220,7 @@ resource_hooks profile_hooks() {
           .validate = validate_profile,
           .apply = apply_profile,
           .names = references_of_profile,
-          .held = {table::pools, table::custom_volumes, table::networks},
+          .held = {table::pools, table::custom_volumes, table::networks, network_tables().acls},
           .used_by = instances_by_profile,
           .etag_only_updates = true};
 }

@@ -80,6 +80,7 @@ outcome<void> check_features(const snapshot& records, const std::string& name, c
   for (auto& row : project_keys()) {
     if (!row.key.starts_with("features.")) continue;
     if (is_true(project_value_of(before, row.key)) == is_true(project_value_of(after, row.key))) continue;
+    if (name == "default" && row.key == "features.networks.zones") continue; // it has them in either case
     if (name == "default") return fail(fault::invalid, "The default project's features cannot be changed");
     if (!is_empty(records, name))
       return fail(fault::in_use, "Features can only be changed on empty projects (\"" + std::string{row.key} + "\")");

@@ -1,6 +1,7 @@
 #include "actors/records/cluster_features.hpp"
 
 #include "actors/records/member_parts.hpp"
+#include "messages/config_key.hpp"
 #include "messages/resource_kinds.hpp"
 #include "persist/tables.hpp"
 
@@ -14,11 +15,23 @@ struct cluster_feature {
   bool (*is_used_by)(const write& record);
 };
 
+// A member of format 8 would refuse to apply such a network.
+bool has_network_keys_of_9(const write& one) {
+  constexpr std::string_view keys =
+      "bgp. bridge.multicast_snooping dns.host_resolution dns.zone. fan. ipv4.nat. ipv4.routes "
+      "ipv6.nat. ipv6.routes raw.dnsmasq security.acls* tunnel.";
+  auto config = config_in(message<schema::NetworkSpec>::from_bytes(*one.value));
+  return get(config, "bridge.mode") == "fan" ||
+         std::ranges::any_of(config, [&](auto& entry) { return matches_key(keys, entry.first); });
+}
+
 constexpr cluster_feature cluster_features[] = {
     {8, "cluster.healing_threshold", table::config, [](auto& one) { return one.key == "cluster.healing_threshold"; }},
     {8, "dir.shared", table::pools,
      [](auto& one) { return config_in(message<schema::PoolSpec>::from_bytes(*one.value)).contains("dir.shared"); }},
     {8, "A lease", table::leases, [](auto&) { return true; }},
+    {9, "This network configuration", table::networks, has_network_keys_of_9},
+    {9, "core.bgp_asn", table::config, [](auto& one) { return one.key == "core.bgp_asn"; }},
 };
 
 outcome<void> check_feature(const snapshot& records, const cluster_feature& feature) {

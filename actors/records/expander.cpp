@@ -47,6 +47,7 @@ expansion expander::operator()(schema::InstanceSpec::Reader spec) {
   }
   auto out = at->second;
   lay_over(out, spec);
+  out.project = text(spec.getProject());
   return out;
 }
 

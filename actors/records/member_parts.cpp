@@ -10,8 +10,7 @@ namespace {
 
 // The keys that are `per_member` for any driver, since a member's part may be stored before the type is known.
 std::vector<std::pair<table, std::string_view>> find_member_keys() {
-  // No row has this key yet, but LXD's clients send it with --target.
-  std::vector<std::pair<table, std::string_view>> out{{table::networks, "bridge.external_interfaces"}};
+  std::vector<std::pair<table, std::string_view>> out;
   auto add = [&](table where, std::span<const config_key> keys) {
     for (auto& row : keys)
       if (row.per_member) out.emplace_back(where, row.key);

@@ -5,20 +5,33 @@
 
 namespace troupe {
 
-// Managed networks as their records say them. All belong to project default. `folder`: where they keep files
-// (state_dir::networks); who only reads their config needs none.
+// Managed networks as this host has them. `folder`: where they keep files (state_dir::networks); a caller that only
+// reads their config needs none.
 
-managed_network to_network(schema::NetworkSpec::Reader spec, const std::string& folder = {});
-/// not_found: there is none of that name.
-outcome<managed_network> find_network(const snapshot& from, std::string_view name, const std::string& folder = {});
-/// All but the one of that name.
+managed_network to_network(const snapshot& from, schema::NetworkSpec::Reader spec, const std::string& folder = {});
+/// not_found: there is none.
+outcome<managed_network> find_network(const snapshot& from, const network_id& id, const std::string& folder = {});
+/// Of all projects, except the one with that ID.
 std::vector<managed_network> all_networks(const snapshot& from, const std::string& folder = {},
-                                          std::string_view except = {});
+                                          const network_id& except = {});
 
-/// Its cards as they are on the host: what their networks decide of them is theirs, too. For who puts them there; what
-/// people and rules see is what the devices themselves say.
+/// The network that a NIC of an instance or profile in `project` names. A `parent` is an interface of the host, which
+/// only a network of project default can have.
+network_id network_of_nic(const snapshot& from, std::string_view project, const config_map& device);
+
+/// The NICs as they are on the host, with the options that their networks decide. Users and project rules see only what
+/// the devices themselves say.
 expansion with_ports(const snapshot& from, expansion effective);
-/// What the network of a card decides of it; empty: nothing.
-config_map port_of(const snapshot& from, const config_map& device);
+/// The options that the network of a NIC decides; empty: none.
+config_map port_of(const snapshot& from, std::string_view project, const config_map& device);
+
+/// The tables of the resource kinds that depend on networks.
+struct network_table_ids {
+  table acls, address_sets, forwards, load_balancers, zones, zone_records;
+};
+const network_table_ids& network_tables();
+
+/// PROJECT/NAME of the zone, whose name is unique among all projects; empty if there is none.
+std::string zone_key(const snapshot& from, std::string_view name);
 
 } // namespace troupe

@@ -8,8 +8,8 @@
 namespace troupe {
 namespace {
 
-constexpr std::array<std::string_view, 4> feature_keys = {"features.images", "features.profiles", "features.networks",
-                                                          "features.storage.volumes"};
+constexpr std::array<std::string_view, 5> feature_keys = {"features.images", "features.profiles", "features.networks",
+                                                          "features.storage.volumes", "features.networks.zones"};
 
 } // namespace
 

@@ -1,6 +1,7 @@
 #include "actors/records/records.hpp"
 
 #include "actors/records/expander.hpp"
+#include "actors/records/network_records.hpp"
 #include "actors/records/project_homes.hpp"
 #include "runtime/base/sha256.hpp"
 
@@ -9,10 +10,10 @@
 namespace troupe {
 namespace {
 
-bool uses_network(const device_map& devices, std::string_view network) {
+bool uses_network(const snapshot& from, std::string_view project, const device_map& devices,
+                  const network_id& network) {
   for (auto& [name, device] : devices)
-    if (get(device, "type") == "nic" && (get(device, "network") == network || get(device, "parent") == network))
-      return true;
+    if (get(device, "type") == "nic" && network_of_nic(from, project, device) == network) return true;
   return false;
 }
 
@@ -35,10 +36,10 @@ std::vector<std::string> users(const snapshot& from, Uses&& uses) {
 }
 
 void add_profiles(const snapshot& from, std::vector<std::string>& out,
-                  const std::function<bool(const device_map&)>& uses) {
+                  const std::function<bool(std::string_view project, const device_map&)>& uses) {
   from.scan(table::profiles, "", [&](std::string_view, std::string_view bytes) {
     message<schema::ProfileSpec>::from_bytes(bytes).read([&](auto profile) {
-      if (uses(to_map(profile.getDevices())))
+      if (uses(view(profile.getProject()), to_map(profile.getDevices())))
         out.push_back(url_of_in("profiles", view(profile.getProject()), view(profile.getName())));
     });
     return true;
@@ -64,7 +65,9 @@ std::vector<std::string> projects_with_image(const snapshot& from, std::string_v
 
 expansion expand(const snapshot& from, std::string_view project, const std::vector<std::string>& profiles,
                  const config_map& config, const device_map& devices) {
-  return expand_at(from, home_of(from, project, feature::profiles), profiles, config, devices);
+  auto out = expand_at(from, home_of(from, project, feature::profiles), profiles, config, devices);
+  out.project = project;
+  return out;
 }
 
 expansion expand(const snapshot& from, schema::InstanceSpec::Reader spec) {
@@ -127,16 +130,18 @@ std::vector<std::string> users_of_profile(const snapshot& from, std::string_view
   });
 }
 
-std::vector<std::string> users_of_network(const snapshot& from, std::string_view name) {
-  auto out = users(from, [&](auto spec) { return uses_network(expand(from, spec).devices, name); });
-  add_profiles(from, out, [&](const device_map& devices) { return uses_network(devices, name); });
+std::vector<std::string> users_of_network(const snapshot& from, std::string_view project, std::string_view name) {
+  network_id id{std::string{project}, std::string{name}};
+  auto uses = [&](std::string_view in, const device_map& devices) { return uses_network(from, in, devices, id); };
+  auto out = users(from, [&](auto spec) { return uses(view(spec.getProject()), expand(from, spec).devices); });
+  add_profiles(from, out, uses);
   return out;
 }
 
 std::vector<std::string> users_of_pool(const snapshot& from, std::string_view name) {
   auto out = users(
       from, [&](auto spec) { return view(spec.getPool()) == name || uses_pool(expand(from, spec).devices, name); });
-  add_profiles(from, out, [&](const device_map& devices) { return uses_pool(devices, name); });
+  add_profiles(from, out, [&](std::string_view, const device_map& devices) { return uses_pool(devices, name); });
   auto prefix = std::string{name} + "/image/";
   from.scan(table::image_volumes, prefix, [&](std::string_view key, std::string_view) {
     auto fingerprint = key.substr(prefix.size());

@@ -76,6 +76,7 @@ std::vector<std::string> projects_with_image(const snapshot& from, std::string_v
 struct expansion {
   config_map config;
   device_map devices;
+  std::string project = "default"; // of the instance
 };
 expansion expand(const snapshot& from, schema::InstanceSpec::Reader spec);
 expansion expand(const snapshot& from, std::string_view project, const std::vector<std::string>& profiles,
@@ -108,7 +109,7 @@ std::string url_of_in(std::string_view collection, std::string_view project, std
 
 /// What `used_by` shows.
 std::vector<std::string> users_of_profile(const snapshot& from, std::string_view project, std::string_view name);
-std::vector<std::string> users_of_network(const snapshot& from, std::string_view name);
+std::vector<std::string> users_of_network(const snapshot& from, std::string_view project, std::string_view name);
 std::vector<std::string> users_of_pool(const snapshot& from, std::string_view name);
 
 /// Copies a struct so that a few fields can be changed: `change` receives the builder.

@@ -1,12 +1,13 @@
 #pragma once
 
+#include "actors/records/network_records.hpp"
 #include "actors/records/project_homes.hpp"
 #include "actors/records/volume_records.hpp"
 #include "actors/resources/hooks.hpp"
 
 namespace troupe {
 
-/// Adds the pools, volumes and networks that the devices of an instance or a profile name.
+/// Adds the pools, volumes, networks and ACLs that the devices of an instance or a profile name.
 inline void add_device_references(const snapshot& records, std::string_view project, const device_map& devices,
                                   references& out) {
   for (auto& [name, device] : devices) {
@@ -20,6 +21,8 @@ inline void add_device_references(const snapshot& records, std::string_view proj
     }
     if (get(device, "type") != "nic") continue;
     if (!network.empty()) out.both(table::networks, in_project(home_of(records, project, feature::networks), network));
+    for (auto& acl : acl_names(device))
+      out.both(network_tables().acls, in_project(network_of_nic(records, project, device).project, acl));
     if (!parent.empty()) out.holds.insert({table::networks, in_project("default", parent)}); // or any link of the host
   }
 }

@@ -79,8 +79,9 @@ struct resource_hooks {
   /// Add fields to the JSON object, and to the kind's view on the bus.
   void (*show)(const resource_view&, std::string& json) = nullptr;
   void (*show_on_bus)(const resource_view&, capnp::DynamicStruct::Builder view) = nullptr;
-  bool blocks = false;     // the hooks read from the host
-  bool per_member = false; // each member has its own record too, and `apply` stores it (records/member_parts.hpp)
+  bool on_all_members = false; // every cluster member applies a change, and the reply waits for them
+  bool blocks = false;         // the hooks read from the host
+  bool per_member = false;     // each member has its own record too, and `apply` stores it (records/member_parts.hpp)
   bool etag_only_updates = false; // a rename or delete ignores If-Match, as in LXD
 };
 

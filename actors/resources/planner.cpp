@@ -204,6 +204,7 @@ outcome<std::shared_ptr<saga>> plan_resource(const services& with, const change_
   auto body = request->getBody().getAs<capnp::DynamicStruct>(creates ? hooks.post : hooks.put);
   resource_id id{&kind, request.head->project, to_vector(request->getNames())};
   if (creates) id.names.push_back(name_in(kind, body));
+  if (!id.names.empty()) id.names.back() = kind.canonical_name(id.names.back());
   auto new_id = id;
   if (request->getVerb() == change_verb::RENAME) new_id.names.back() = text(request->getNewName());
 

@@ -30,8 +30,10 @@ resource_id resource_id::of_key(const resource_kind& kind, std::string_view key)
 
 std::string resource_id::key() const {
   auto out = kind->in_project() ? project + '/' : "";
-  for (auto& name : names) out += name + '/';
-  if (names.size() == kind->lineage().size()) out.pop_back();
+  auto lineage = kind->lineage();
+  for (size_t i = 0; i < names.size(); ++i)
+    out += (i < lineage.size() ? lineage[i]->canonical_name(names[i]) : names[i]) + '/';
+  if (names.size() == lineage.size()) out.pop_back();
   return out;
 }
 

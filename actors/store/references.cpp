@@ -131,7 +131,8 @@ struct naming_row {
 const std::vector<naming_row>& names() {
   static const auto all = [] {
     std::vector<naming_row> out{
-        {table::instances, set_of({table::pools, table::profiles, table::custom_volumes, table::networks}),
+        {table::instances,
+         set_of({table::pools, table::profiles, table::custom_volumes, table::networks, network_tables().acls}),
          of_instance},
         {table::images, set_of({table::profiles}), of_image},
         {table::aliases, set_of({table::images}), of_alias},

@@ -3,6 +3,7 @@
 #include "backends/instance/root_mount.hpp"
 #include "messages/config_map.hpp"
 #include "messages/error.hpp"
+#include "messages/nic_kind.hpp"
 #include "messages/unique_fd.hpp"
 
 #include <cstdint>
@@ -23,7 +24,6 @@ struct id_range {
 };
 
 /// One network card as the driver sees it; everything is decided by the caller.
-enum class nic_kind : uint8_t { bridged, p2p, routed, macvlan, physical, ipvlan };
 struct nic_plan {
   std::string parent;    // the host's bridge (bridged) or link (macvlan, physical, ipvlan)
   std::string host_name; // host side of a veth pair

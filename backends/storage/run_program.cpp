@@ -19,6 +19,7 @@ namespace troupe {
 namespace {
 
 std::string find_program(const std::string& name) {
+  if (name.starts_with('/')) return name;
   for (const char* directory : {"/usr/sbin/", "/usr/bin/", "/sbin/", "/bin/", "/usr/local/sbin/", "/usr/local/bin/"})
     if (auto path = directory + name; access(path.c_str(), X_OK) == 0) return path;
   return {};

@@ -16,9 +16,9 @@ struct program_options {
   std::chrono::seconds deadline{300};
 };
 
-/// Runs a storage tool to its end and returns all of its standard output. `arguments[0]` is looked up in the system's
-/// own directories, never in PATH. `backend_failed` carries its last lines of error output. After the deadline it is
-/// killed, and the result is `timed_out`.
+/// Runs a storage tool to its end and returns all of its standard output. `arguments[0]` is a path, or is looked up in
+/// the system's own directories, never in PATH. `backend_failed` carries its last lines of error output. After the
+/// deadline it is killed, and the result is `timed_out`.
 outcome<std::string> run_program(std::vector<std::string> arguments, const program_options& options = {});
 bool is_installed(const std::string& program);
 

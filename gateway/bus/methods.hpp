@@ -212,6 +212,12 @@ kj::Promise<void> abandon_network(const call_ptr& c);
 kj::Promise<void> view_network(const call_ptr& c);
 kj::Promise<void> network_leases(const call_ptr& c);
 kj::Promise<void> network_state(const call_ptr& c);
+// network_analysis.cpp
+kj::Promise<void> explain_network_packet(const call_ptr& c);
+kj::Promise<void> network_acl_log(const call_ptr& c);
+kj::Promise<void> network_load_balancer_state(const call_ptr& c);
+kj::Promise<void> diagnose_host_networks(const call_ptr& c);
+kj::Promise<void> diagnose_instance_network(const call_ptr& c);
 // pools.cpp
 kj::Promise<void> list_pools(const call_ptr& c);
 kj::Promise<void> create_pool(const call_ptr& c);

@@ -21,18 +21,20 @@ message<schema::NetworkSpec> network_of(const call_ptr& c, const snapshot& recor
   return *network;
 }
 
-void fill_view(bus::NetworkView::Builder out, const principal& who, const snapshot& records,
+void fill_view(bus::NetworkView::Builder out, const header& head, const snapshot& records,
                schema::NetworkSpec::Reader network) {
-  copy_shown(network, out.initSpec());
+  shown_network(head.who, head.project, copy_of<schema::NetworkSpec>(network)).read([&](auto shown) {
+    copy_shown(shown, out.initSpec());
+  });
   out.setManaged(true);
-  fill_used_by(out, who, users_of_network(records, view(network.getName())));
+  fill_used_by(out, head.who, users_of_network(records, head.project, view(network.getName())));
 }
 
 void fill_view(bus::NetworkView::Builder out, const snapshot& records, const host_link& link) {
   auto spec = out.initSpec();
   spec.setName(link.name);
   spec.setType(link.type);
-  auto users = users_of_network(records, link.name);
+  auto users = users_of_network(records, "default", link.name);
   fill(out.initUsedBy(static_cast<unsigned>(users.size())), users);
 }
 
@@ -64,7 +66,7 @@ kj::Promise<void> list_unmanaged_networks(const call_ptr& c) {
 kj::Promise<void> list_networks(const call_ptr& c) {
   return reply_page<bus::Networks::ListResults, schema::NetworkSpec>(
       c, c->params<bus::Page>(), table::networks, c->at.head->project + "/",
-      [head = c->at.head](auto out, auto& records, auto network) { fill_view(out, head->who, records, network); },
+      [head = c->at.head](auto out, auto& records, auto network) { fill_view(out, *head, records, network); },
       [seen = visible_as(c, "network"), &db = c->with().db, project = c->at.project()](std::string_view name) {
         return seen(name) && shows_network(db.read(), project, name);
       });
@@ -94,7 +96,7 @@ kj::Promise<void> view_network(const call_ptr& c) {
   auto network = network_of(c, records);
   auto results = c->results<bus::NetworkView>();
   as_asked(records, {table::networks, key_of(c)}, network, names_member(c->at)).read([&](auto n) {
-    fill_view(results, c->at.head->who, records, n);
+    fill_view(results, *c->at.head, records, n);
   });
   results.setEtag(etag_of(network.bytes()));
   return kj::READY_NOW;
@@ -118,7 +120,7 @@ kj::Promise<void> network_leases(const call_ptr& c) {
 kj::Promise<void> network_state(const call_ptr& c) {
   if (!sees_host_links(*c->at.head)) network_of(c, c->with().db.read()); // the host's are not his business
   return reply_from_blocking_thread(c, [&with = c->with(), name = c->at.name(), head = c->at.head] {
-    return measure_network(with, name, head->who);
+    return measure_network(with, {head->project, name}, head->who);
   });
 }
 

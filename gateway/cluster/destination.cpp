@@ -173,6 +173,7 @@ constexpr destination_row destination_rows[] = {
     {"/1.0/storage-pools/{name}/volumes", to_new_volume},
     {"/1.0/storage-pools", to_target},
     {"/1.0/networks", to_target},
+    {"/1.0/network-doctor", to_target},
     {"/1.0/images", to_published_instance},
     {"/1.0/operations/{id}", to_operation_owner},
     {"/1.0/warnings/{id}", to_warning_owner},

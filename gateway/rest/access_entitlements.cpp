@@ -36,7 +36,7 @@ constexpr source sources[] = {
 
 // LXD's, for things that cannot be made here. Nobody has them, but lxd-ui asks for them with every project.
 bool is_held_by_nobody(std::string_view type, std::string_view entitlement) {
-  return type == "project" && (entitlement == "can_create_network_acls" || entitlement == "can_create_storage_buckets");
+  return type == "project" && entitlement == "can_create_storage_buckets";
 }
 
 std::optional<source> find_source(const route& of) {

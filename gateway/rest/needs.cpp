@@ -41,6 +41,7 @@ constexpr need need_rows[] = {
     {"/1.0/events", "project", "*", "", "", ""},
     {"/1.0/operations/{id}/attach", "project", "", "*", "", ""},
     {"/1.0/operations", "project", "*", "", "", "*"},
+    {"/1.0/instances/{name}/network-doctor", "server", "admin", "", "", ""},
     {"/1.0/instances/{name}/state", "instance", "can_view", "", "can_update_state", ""},
     {"/1.0/instances/{name}/exec", "instance", "", "can_exec", "", ""},
     {"/1.0/instances/{name}/files", "instance", "can_access_files", "can_access_files", "", "can_access_files"},
@@ -73,7 +74,7 @@ constexpr need need_rows[] = {
     {"/1.0/storage-pools", "server", "*", "can_create_storage_pools", "", ""},
     {"/1.0/storage-volumes", "project", "*", "", "", ""},
     {"/1.0/network-allocations", "project", "*", "", "", ""},
-    {"/1.0/network-acls", "project", "*", "*", "", ""},
+    {"/1.0/network-doctor", "server", "can_view_warnings", "", "", ""},
     {"/1.0/placement-groups", "project", "*", "*", "", ""},
     {"/1.0", "server", "*", "", "can_edit", ""},
 };

@@ -1,6 +1,7 @@
 #include "actors/config/instance_nics.hpp"
 #include "actors/networks/networks.hpp"
 #include "actors/records/project_homes.hpp"
+#include "actors/resources/resource_id.hpp"
 #include "gateway/rest/all_projects.hpp"
 #include "gateway/rest/overviews.hpp"
 #include "gateway/rest/request.hpp"
@@ -40,10 +41,14 @@ struct allocation {
 
 void write_allocation(std::string& out, const allocation& one, const std::string& network, const config_map& config) {
   bool six = one.address.find(':') != std::string::npos;
-  out += nlohmann::json{{"addresses", one.address}, {"used_by", shown_url(one.used_by)},
-                        {"type", one.type},         {"hwaddr", one.hwaddr},
-                        {"network", network},       {"nat", is_true(get(config, six ? "ipv6.nat" : "ipv4.nat"))}}
-             .dump();
+  out +=
+      nlohmann::json{{"addresses", one.address},
+                     {"used_by", shown_url(one.used_by)},
+                     {"type", one.type},
+                     {"hwaddr", one.hwaddr},
+                     {"network", network},
+                     {"nat", !one.type.starts_with("network-") && is_true(get(config, six ? "ipv6.nat" : "ipv4.nat"))}}
+          .dump();
 }
 
 /// The network's own addresses, and those of its instances.
@@ -66,6 +71,14 @@ outcome<std::vector<allocation>> allocations_of(const rest_request& from, const 
   return out;
 }
 
+void add_listen_addresses(const snapshot& records, const network_id& network, std::vector<allocation>& to) {
+  for (auto where : {network_tables().forwards, network_tables().load_balancers})
+    for (auto& key : keys_of(records, where, network.key() + '/')) {
+      auto id = resource_id::of_key(*kind_in(where), key);
+      to.push_back({cidr_text(parse_ip(id.names.back()).value_or(cidr{})), id.full_url(), id.kind->event_prefix(), ""});
+    }
+}
+
 outcome<std::string> list_allocations(const rest_request& from) {
   auto records = from.with().db.read();
   bool all = is_true(from.http->parameter("all-projects"));
@@ -81,6 +94,7 @@ outcome<std::string> list_allocations(const rest_request& from) {
     auto config = network.read([](schema::NetworkSpec::Reader n) { return to_map(n.getConfig()); });
     auto found = allocations_of(from, network, url_of_in("networks", thing.project, thing.name), config, owners);
     if (!found) good = tl::unexpected{found.error()};
+    if (found) add_listen_addresses(records, network_id::of_key(key), *found);
     if (found)
       for (auto& one : *found) write_allocation(list.next(), one, thing.name, config);
     return good.has_value();

@@ -19,12 +19,13 @@ std::string key_of(const rest_request& from, const std::string& name) { return i
 std::string network_json(const rest_request& from, const snapshot& records, const network_record& network) {
   std::string out = "{";
   record_key thing{table::networks, key_of(from, network.read([](auto n) { return text(n.getName()); }))};
-  as_asked(records, thing, network, !named_target(from).empty()).read([&](schema::NetworkSpec::Reader n) {
-    write_json_fields(out, n);
-    out += R"(,"managed":true)";
-    write_presence(out, records, thing);
-    write_used_by(out, from.head->who, users_of_network(records, view(n.getName())));
-  });
+  shown_network(from.head->who, from.head->project, as_asked(records, thing, network, !named_target(from).empty()))
+      .read([&](schema::NetworkSpec::Reader n) {
+        write_json_fields(out, n);
+        out += R"(,"managed":true)";
+        write_presence(out, records, thing);
+        write_used_by(out, from.head->who, users_of_network(records, from.head->project, view(n.getName())));
+      });
   return out + "}";
 }
 
@@ -50,7 +51,7 @@ std::string host_link_json(const snapshot& records, const host_link& link) {
   write_json_name(out, "type");
   write_json_string(out, link.type);
   out += R"(,"description":"","managed":false,"status":"","config":{},"locations":null)";
-  write_string_list(out, "used_by", users_of_network(records, link.name));
+  write_string_list(out, "used_by", users_of_network(records, "default", link.name));
   return out + "}";
 }
 
@@ -112,9 +113,9 @@ void get_network_state(const rest_request& from) {
   if (!sees_host_links(*from.head) && !from.with().db.read().get(table::networks, key_of(from, from.parameter(0))))
     return reply_error(from, {fault::not_found, "Network not found"});
   reply_from_blocking_thread(from, [from]() -> outcome<std::string> {
-    auto state = measure_network(from.with(), from.parameter(0), from.head->who);
+    auto state = measure_network(from.with(), {from.head->project, from.parameter(0)}, from.head->who);
     if (!state) return tl::unexpected{state.error()};
-    return with_bond(to_json(*state), link_of_network(from.with(), from.parameter(0)));
+    return with_bond(to_json(*state), link_of_network(from.with(), {from.head->project, from.parameter(0)}));
   });
 }
 

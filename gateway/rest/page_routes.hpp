@@ -12,9 +12,6 @@ void figures_websocket(const rest_request&);
 void get_image_catalog(const rest_request&);
 // absent_things.cpp: what LXD has and we have not: there are none, and none can be made
 void get_absent_things(const rest_request&);
-void get_network_forwards(const rest_request&);
-void refuse_network_acl(const rest_request&);
-void refuse_network_forward(const rest_request&);
 void refuse_placement_group(const rest_request&);
 
 } // namespace troupe

@@ -86,6 +86,8 @@ outcome<void> send_change(const rest_request& from, change_verb verb) {
     ask_async(from, role::resources, request);
   else if (hooks.per_member && verb != change_verb::RENAME)
     change_per_member(from, id, request);
+  else if (hooks.on_all_members)
+    change_on_all(from, role::resources, resource_id::of_key(*id.kind, id.key()).url(), request);
   else
     ask_sync(from, role::resources, from.http->method == "POST" ? id.url() : "", request);
   return {};

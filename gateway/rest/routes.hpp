@@ -167,6 +167,12 @@ void get_networks(const rest_request&);
 void get_network(const rest_request&);
 void get_leases(const rest_request&);
 void get_network_state(const rest_request&);
+// network_analysis.cpp
+void get_acl_decision(const rest_request&);
+void get_acl_log(const rest_request&);
+void get_load_balancer_state(const rest_request&);
+void get_network_findings(const rest_request&);
+void get_instance_findings(const rest_request&);
 // storage.cpp
 void get_pools(const rest_request&);
 void post_pools(const rest_request&);

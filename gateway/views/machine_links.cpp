@@ -22,13 +22,13 @@ link_facts as_link(const guest_report::card& card) {
   return link;
 }
 
-std::string prefix_of(const config_map& network, std::string_view family) {
-  auto own = parse_cidr(get(network, std::string{family} + ".address"));
-  return own ? std::to_string(own->prefix) : std::string{};
+std::string prefix_of(const std::vector<cidr>& gateways, int family) {
+  auto own = std::ranges::find(gateways, family, &cidr::family);
+  return own != gateways.end() ? std::to_string(own->prefix) : std::string{};
 }
 
 void add_leases(services& with, link_facts& link, const std::string& network) {
-  auto it = find_network(with.db.read(), network, with.dir.networks);
+  auto it = find_network(with.db.read(), {"default", network}, with.dir.networks);
   auto* driver = it ? find_network_driver(it->type) : nullptr;
   if (driver == nullptr || driver->service() == nullptr) return;
   auto leases = driver->service()->leases(*it);
@@ -37,7 +37,7 @@ void add_leases(services& with, link_facts& link, const std::string& network) {
     bool v6 = lease.address.find(':') != lease.address.npos;
     if (lease.hwaddr != link.hwaddr) continue;
     link.addresses.push_back(
-        {v6 ? "inet6" : "inet", lease.address, prefix_of(it->config, v6 ? "ipv6" : "ipv4"), "global"});
+        {v6 ? "inet6" : "inet", lease.address, prefix_of(driver->gateways(*it), v6 ? AF_INET6 : AF_INET), "global"});
   }
 }
 

@@ -2,10 +2,12 @@
 
 #include "actors/config/instance_nics.hpp"
 #include "actors/projects/policy.hpp"
+#include "actors/records/member_parts.hpp"
 #include "actors/records/members.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/records/project_homes.hpp"
 #include "gateway/views/link_addresses.hpp"
+#include "gateway/views/sys_files.hpp"
 #include "messages/rights.hpp"
 #include "net/links.hpp"
 #include "net/network_service.hpp"
@@ -37,11 +39,12 @@ message<schema::NetworkState> state_of(const link_facts& link, const std::vector
     for (auto& other : all)
       if (other.master == link.name && (!shown || shown->count(other.name))) ports.push_back(other.name);
     auto bridge = out.initBridge();
-    auto id = link.hwaddr;
-    std::erase(id, ':');
-    bridge.setId("8000." + id);
-    bridge.setForwardDelay(1500);
-    bridge.setVlanDefault(1);
+    auto files = std::filesystem::path{"/sys/class/net"} / link.name / "bridge";
+    bridge.setId(line_of(files / "bridge_id"));
+    bridge.setStp(number_of(files / "stp_state") != 0);
+    bridge.setForwardDelay(number_of(files / "forward_delay"));
+    bridge.setVlanDefault(number_of(files / "default_pvid"));
+    bridge.setVlanFiltering(number_of(files / "vlan_filtering") != 0);
     fill(bridge.initUpperDevices(static_cast<unsigned>(ports.size())), ports);
   });
 }
@@ -76,28 +79,28 @@ names of_cards(const services& with, const principal& who, std::string (*fact)(c
 
 } // namespace
 
-std::string link_of_network(const services& with, const std::string& name) {
-  auto managed = find_network(with.db.read(), name);
+std::string link_of_network(const services& with, const network_id& id) {
+  auto managed = find_network(with.db.read(), id);
   auto* driver = managed ? find_network_driver(managed->type) : nullptr;
-  return driver == nullptr ? name : driver->link(*managed);
+  return driver == nullptr ? id.name : driver->link(*managed);
 }
 
-outcome<message<schema::NetworkState>> measure_network(const services& with, const std::string& name,
+outcome<message<schema::NetworkState>> measure_network(const services& with, const network_id& id,
                                                        const principal& who) {
   auto links = list_links();
   if (!links) return tl::unexpected{links.error()};
-  auto shown = link_of_network(with, name);
+  auto shown = link_of_network(with, id);
   auto at = std::find_if(links->begin(), links->end(), [&](auto& link) { return link.name == shown; });
   if (at == links->end()) return fail(fault::not_found, "Network interface " + shown + " not found on the host");
   bool all = who.may("can_view_unmanaged_networks", the_server());
-  if (!all && shown != name) at->addresses.clear(); // the host's own
+  if (!all && shown != id.name) at->addresses.clear(); // the host's own
   return state_of(*at, *links, all ? names{} : of_cards(with, who, [](const nic_facts& nic) { return nic.host_name; }));
 }
 
 outcome<std::vector<message<schema::NetworkLease>>>
 leases_of(const services& with, const message<schema::NetworkSpec>& network, const principal& who) {
   std::vector<message<schema::NetworkLease>> out;
-  auto it = network.read([&](auto spec) { return to_network(spec, with.dir.networks); });
+  auto it = network.read([&](auto spec) { return to_network(with.db.read(), spec, with.dir.networks); });
   auto* driver = find_network_driver(it.type);
   if (driver == nullptr || driver->service() == nullptr) return out; // it gives out no addresses
   auto leases = driver->service()->leases(it);
@@ -107,6 +110,15 @@ leases_of(const services& with, const message<schema::NetworkSpec>& network, con
     if (!shown || lease.hwaddr.empty() || shown->count(lease.hwaddr))
       out.push_back(to_message(lease, own_name(with.db.read(), "none")));
   return out;
+}
+
+message<schema::NetworkSpec> shown_network(const principal& who, const std::string& project,
+                                           const message<schema::NetworkSpec>& network) {
+  auto [name, type] = network.read([](auto spec) { return std::pair{text(spec.getName()), text(spec.getType())}; });
+  auto* driver = find_network_driver(type);
+  bool edits =
+      who.level == trust::full || (who.level == trust::granted && who.may("can_edit", {"network", project, name}));
+  return edits || !driver ? network : with_config(network, without_secrets(driver->keys().known, config_in(network)));
 }
 
 bool shows_network(const snapshot& records, std::string_view project, std::string_view name) {

@@ -1,8 +1,7 @@
 #pragma once
 
 #include "actors/messaging/services.hpp"
-#include "actors/records/records.hpp"
-
+#include "actors/records/network_records.hpp"
 #include "messages/envelope.hpp"
 
 #include <string>
@@ -13,14 +12,18 @@ namespace troupe {
 // What the host knows of a network; both read the host, so they block.
 
 /// The host's link that shows the state of a network, managed or not.
-std::string link_of_network(const services& with, const std::string& name);
+std::string link_of_network(const services& with, const network_id& id);
 /// Of any interface, managed or not; error not_found. Ports of a bridge: those that `who` may know of.
-outcome<message<schema::NetworkState>> measure_network(const services& with, const std::string& name,
+outcome<message<schema::NetworkState>> measure_network(const services& with, const network_id& id,
                                                        const principal& who);
 
 /// Addresses given out, the network's own first; of instances, those that `who` may see.
 outcome<std::vector<message<schema::NetworkLease>>>
 leases_of(const services& with, const message<schema::NetworkSpec>& network, const principal& who);
+
+/// The record without its secrets, unless `who` may change the network.
+message<schema::NetworkSpec> shown_network(const principal& who, const std::string& project,
+                                           const message<schema::NetworkSpec>& network);
 
 /// Whether who comes through that project sees a network of that name, if there is one: restricted.networks.access.
 bool shows_network(const snapshot& records, std::string_view project, std::string_view name);

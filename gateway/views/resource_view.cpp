@@ -4,6 +4,7 @@
 #include "actors/store/references.hpp"
 #include "gateway/views/json_lists.hpp"
 #include "messages/json_plan.hpp"
+#include "net/network_keys.hpp"
 #include "runtime/base/text.hpp"
 
 #include <nlohmann/json.hpp>
@@ -25,6 +26,23 @@ nlohmann::json fields_json(capnp::StructSchema schema) {
   return out;
 }
 
+// Only a client that may change the resource sees its secrets.
+template <class Use>
+void read_shown_spec(const principal& who, const resource_id& id, std::string_view record, const Use& use) {
+  auto keys = hooks_of(*id.kind).keys;
+  read_spec(*id.kind, record, [&](capnp::DynamicStruct::Reader spec) {
+    if (std::ranges::none_of(keys, &config_key::secret) ||
+        who.may("can_edit", {std::string{id.kind->type}, id.project, id.names[0]}))
+      return use(spec);
+    capnp::MallocMessageBuilder copy;
+    copy.setRoot(spec);
+    auto shown = copy.getRoot<capnp::DynamicStruct>(spec.getSchema());
+    auto config = without_secrets(keys, to_map(spec.get("config").as<capnp::List<schema::KeyValue>>()));
+    fill(shown.init("config", count(config)).as<capnp::List<schema::KeyValue>>(), config);
+    use(shown.asReader());
+  });
+}
+
 } // namespace
 
 std::vector<std::string> resource_printer::users_of(const resource_id& id) {
@@ -36,7 +54,7 @@ std::vector<std::string> resource_printer::users_of(const resource_id& id) {
 std::string resource_printer::json(const resource_id& id, std::string_view record, bool with_state) {
   auto& hooks = hooks_of(kind_);
   std::string out = "{";
-  read_spec(kind_, record, [&](capnp::DynamicStruct::Reader spec) {
+  read_shown_spec(who_, id, record, [&](capnp::DynamicStruct::Reader spec) {
     write_json_fields(out, spec);
     if (hooks.show) hooks.show({with_, records_, who_, spec, with_state}, out);
   });
@@ -50,7 +68,7 @@ std::string resource_printer::json(const resource_id& id, std::string_view recor
 
 void resource_printer::fill_view(capnp::DynamicStruct::Builder out, const resource_id& id, std::string_view record) {
   auto& hooks = hooks_of(kind_);
-  read_spec(kind_, record, [&](capnp::DynamicStruct::Reader spec) {
+  read_shown_spec(who_, id, record, [&](capnp::DynamicStruct::Reader spec) {
     copy_shown(spec, out.init("spec").as<capnp::DynamicStruct>());
     if (hooks.show_on_bus) hooks.show_on_bus({with_, records_, who_, spec}, out);
   });

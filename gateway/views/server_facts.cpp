@@ -269,21 +269,46 @@ constexpr std::string_view extensions[] = {
     "images_all_projects",
     "override_snapshot_profiles_on_copy",
     "networks_all_projects",
+    "network_firewall_filtering",
+    "network_routes",
+    "network_vxlan_interface",
+    "network_nat_order",
+    "network_vxlan_ttl",
+    "network_nat_address",
+    "network_dns_search",
+    "network_acl",
+    "network_bridge_acl",
+    "network_acl_log",
+    "network_acls_all_projects",
+    "network_bgp",
+    "network_bgp_holdtime",
+    "network_forward",
+    "network_load_balancer",
+    "network_dns",
+    "network_dns_nat",
+    "network_dns_records",
+    "projects_networks_zones",
+    "network_zones_all_projects",
     "oidc_client_secret",
     "instance_boot_mode",
     "oidc_device_client_id",
-    "projects_restricted_image_servers", // of Incus
-    "troupe_event_cursor",               // ours: see docs/reference/events.md
-    "troupe_operation_history",          // ours: see docs/reference/operations.md
-    "troupe_sinks",                      // ours: see docs/how-to/sinks.md
-    "troupe_exec_attach",                // ours: see docs/how-to/instances.md
-    "troupe_figures",                    // ours: see docs/reference/metrics.md
-    "troupe_image_catalog",              // ours: see docs/how-to/images.md
-    "troupe_event_history",              // ours: see docs/reference/events.md
-    "troupe_volume_url",                 // ours: see docs/how-to/volumes.md
-    "troupe_actors",                     // ours: see docs/reference/actors.md
-    "troupe_resource_kinds",             // ours: see docs/reference/resource-kinds.md
-    "troupe_browser_login",              // ours: see docs/how-to/authentication.md
+    "projects_restricted_image_servers",  // of Incus
+    "network_address_set",                // of Incus
+    "network_load_balancer_health_check", // of Incus
+    "network_load_balancer_state",        // of Incus
+    "troupe_network_doctor",              // ours: see docs/how-to/firewalls.md
+    "troupe_acl_decision",                // ours: see docs/how-to/network-acls.md
+    "troupe_event_cursor",                // ours: see docs/reference/events.md
+    "troupe_operation_history",           // ours: see docs/reference/operations.md
+    "troupe_sinks",                       // ours: see docs/how-to/sinks.md
+    "troupe_exec_attach",                 // ours: see docs/how-to/instances.md
+    "troupe_figures",                     // ours: see docs/reference/metrics.md
+    "troupe_image_catalog",               // ours: see docs/how-to/images.md
+    "troupe_event_history",               // ours: see docs/reference/events.md
+    "troupe_volume_url",                  // ours: see docs/how-to/volumes.md
+    "troupe_actors",                      // ours: see docs/reference/actors.md
+    "troupe_resource_kinds",              // ours: see docs/reference/resource-kinds.md
+    "troupe_browser_login",               // ours: see docs/how-to/authentication.md
 };
 
 std::string os_release(std::string_view key) {

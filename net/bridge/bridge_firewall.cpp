@@ -1,62 +1,97 @@
+#include "messages/try.hpp"
+#include "net/acl/acl_firewall.hpp"
 #include "net/bridge/bridge.hpp"
-#include "net/cidr.hpp"
+#include "net/bridge/fan.hpp"
+#include "net/firewall/nft_text.hpp"
 #include "net/names.hpp"
 
 namespace troupe {
 namespace {
 
-/// What differs between the families in a rule.
-struct family_words {
-  const char* protocol; // of meta nfproto
-  const char* address;  // ip or ip6
-  const char* icmp;     // match of the control protocol
-  const char* dhcp_port;
+struct bridge_chains {
+  nft_rules input, forward, nat_before, nat_after;
 };
 
-constexpr family_words words_v4{"ipv4", "ip", "ip protocol icmp", "67"};
-constexpr family_words words_v6{"ipv6", "ip6", "meta l4proto ipv6-icmp", "547"};
-
-struct family_wish {
-  const std::string& bridge;
-  const std::string& address;
-  bool nat, dhcp, routing, firewall, dns;
+struct family_options {
+  int family;
+  const std::string &address, &nat_address;
+  bool nat, nat_after, dhcp, routing, firewall;
 };
 
-/// Input accepts what instances need of the host; other chains of the host may still refuse the rest. Forwarding is
-/// accepted both ways, or refused both ways where routing is off.
-void add_filters(firewall_rules& to, const family_words& words, const family_wish& wish) {
-  const std::string in = "    iifname \"" + wish.bridge + "\" meta nfproto " + words.protocol + " ";
-  const std::string out = "    oifname \"" + wish.bridge + "\" meta nfproto " + words.protocol + " ";
-  to.input += in + words.icmp + " accept\n";
-  if (wish.dhcp) to.input += in + "udp dport " + words.dhcp_port + " accept\n";
-  if (wish.dns) to.input += in + "udp dport 53 accept\n" + in + "tcp dport 53 accept\n";
-  const char* verdict = wish.routing ? "accept\n" : "reject\n";
-  to.forward += in + verdict + out + verdict;
+// Input accepts what instances need of the host; other chains of the host may still refuse the rest. With br_netfilter,
+// packets between two ports pass the forward chain too.
+void add_filters(bridge_chains& to, const bridge_plan& plan, const family_options& options) {
+  bool v4 = options.family == AF_INET;
+  auto bridge = nft_quoted(plan.name), family = ' ' + family_match(options.family) + ' ';
+  auto in = "iifname " + bridge + family, out = "oifname " + bridge + family;
+  to.input.add(in + (v4 ? "ip protocol icmp" : "meta l4proto ipv6-icmp") + " accept");
+  if (options.dhcp) to.input.add(in + (v4 ? "udp dport 67" : "udp dport 547") + " accept");
+  if (plan.dns_mode != "none")
+    for (auto* protocol : {"udp", "tcp"}) to.input.add(in + protocol + " dport 53 accept");
+  to.forward.add(in + (options.routing ? "accept" : "oifname != " + bridge + " reject"));
+  to.forward.add(out + (options.routing ? "accept" : "iifname != " + bridge + " reject"));
 }
 
-outcome<void> add_family(firewall_rules& to, const family_words& words, const family_wish& wish, int family) {
-  if (wish.address.empty()) return {};
-  auto subnet = parse_cidr(wish.address, family);
+// With br_netfilter, multicast between two ports passes the NAT chain too.
+outcome<void> add_family(bridge_chains& to, const bridge_plan& plan, const family_options& options) {
+  if (options.address.empty()) return {};
+  auto subnet = parse_cidr(options.address, options.family);
   if (!subnet) return fail(fault::invalid, "The bridge's address is malformed");
-  if (wish.firewall) add_filters(to, words, wish);
-  auto net = cidr_text(network_of(*subnet));
-  if (wish.nat)
-    to.postrouting += std::string{"    "} + words.address + " saddr " + net + " " + words.address + " daddr != " + net +
-                      " masquerade\n";
+  if (options.firewall) add_filters(to, plan, options);
+  if (!options.nat) return {};
+  auto ip = nft_family(options.family);
+  (options.nat_after ? to.nat_after : to.nat_before)
+      .add(ip + " saddr " + cidr_text(network_of(*subnet)) + ' ' + ip + " daddr != " +
+           cidr_text(plan.overlay.value_or(network_of(*subnet))) + " oifname != " + nft_quoted(plan.name) +
+           (options.nat_address.empty() ? " masquerade" : " snat " + ip + " to " + options.nat_address));
   return {};
+}
+
+// VXLAN has no authentication. Only members may send to the overlay, and never on behalf of an instance, whose packets
+// would get the member's address by NAT.
+std::string fan_chains(const bridge_plan& plan, const fan_plan& fan) {
+  std::vector<address_range> members;
+  for (auto& peer : fan.peers) members.push_back(range_of(peer.underlay));
+  auto ip = nft_family(fan.own.underlay.family), bridge = nft_quoted(plan.name);
+  auto peers = nft_set(nft_elements(merged(members), fan.own.underlay.family));
+  auto overlay = "udp dport " + std::to_string(fan_port) + " @th,96,24 " + std::to_string(fan.vni) + ' ';
+  nft_rules input, forward;
+  input.add(overlay + "fib saddr . iif oif missing drop");
+  if (!peers.empty())
+    input.add(overlay + ip + " saddr " + peers + ' ' + ip + " daddr " + ip_text(fan.own.underlay) + " accept");
+  input.add(overlay + "drop");
+  if (!peers.empty()) forward.add(overlay + ip + " daddr " + peers + " drop");
+  forward.add("iifname " + bridge + " ip daddr " + cidr_text(*plan.overlay) +
+              " oifname != " + nft_set({bridge, nft_quoted(fan_link_name(plan.name))}) + " reject");
+  return base_chain("fan_input", "filter hook input priority -3", input) +
+         base_chain("fan_forward", "filter hook forward priority -3", forward);
 }
 
 } // namespace
 
-outcome<firewall_rules> rules_of(const bridge_plan& plan) {
+outcome<firewall_table> bridge_firewall(const bridge_plan& plan, const network_setup& setup) {
   if (!is_interface_name(plan.name)) return fail(fault::invalid, "The bridge's name is malformed");
-  firewall_rules rules;
-  bool dns = plan.dns_mode != "none";
-  family_wish v4{plan.name, plan.ipv4, plan.ipv4_nat, plan.ipv4_dhcp, plan.ipv4_routing, plan.ipv4_firewall, dns};
-  family_wish v6{plan.name, plan.ipv6, plan.ipv6_nat, plan.ipv6_dhcp, plan.ipv6_routing, plan.ipv6_firewall, dns};
-  if (auto ok = add_family(rules, words_v4, v4, AF_INET); !ok) return tl::unexpected{ok.error()};
-  if (auto ok = add_family(rules, words_v6, v6, AF_INET6); !ok) return tl::unexpected{ok.error()};
-  return rules;
+  bridge_chains chains;
+  family_options v4{AF_INET,        plan.ipv4,         plan.ipv4_nat_address, plan.ipv4_nat, plan.ipv4_nat_after,
+                    plan.ipv4_dhcp, plan.ipv4_routing, plan.ipv4_firewall};
+  family_options v6{AF_INET6,       plan.ipv6,         plan.ipv6_nat_address, plan.ipv6_nat, plan.ipv6_nat_after,
+                    plan.ipv6_dhcp, plan.ipv6_routing, plan.ipv6_firewall};
+  TRY(add_family(chains, plan, v4));
+  TRY(add_family(chains, plan, v6));
+  auto fan = plan_fan(setup);
+  auto subnets = plan.routes;
+  for (auto* address : {&plan.ipv4, &plan.ipv6})
+    if (auto subnet = parse_cidr(*address)) subnets.push_back(*subnet);
+  std::vector<address_range> local;
+  std::ranges::transform(subnets, std::back_inserter(local), range_of);
+  auto out = acl_firewall(setup.acls, plan.name, setup.log_group);
+  out.inet += base_chain("input", "filter hook input priority filter", chains.input) +
+              base_chain("forward", "filter hook forward priority filter", chains.forward) +
+              base_chain("postrouting", "nat hook postrouting priority 99", chains.nat_before) +
+              base_chain("postrouting_after", "nat hook postrouting priority 120", chains.nat_after) +
+              listener_chains(setup.listeners, fan ? fan_link_name(plan.name) : "", merged(std::move(local))) +
+              (fan ? fan_chains(plan, *fan) : "");
+  return out;
 }
 
 } // namespace troupe

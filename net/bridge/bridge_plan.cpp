@@ -1,5 +1,7 @@
+#include "messages/try.hpp"
 #include "net/bridge/bridge.hpp"
 #include "net/bridge/bridge_keys.hpp"
+#include "net/bridge/fan.hpp"
 #include "net/bridge/free_subnet.hpp"
 #include "net/cidr.hpp"
 #include "net/names.hpp"
@@ -8,7 +10,6 @@
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdio>
 
 namespace troupe {
@@ -97,6 +98,8 @@ void plan_v4(bridge_plan& plan, const config_map& config) {
   plan.ipv4_ranges = planned_ranges(bridge_value(config, "ipv4.dhcp.ranges"), AF_INET);
   plan.ipv4_expiry = planned_expiry(bridge_value(config, "ipv4.dhcp.expiry"));
   plan.ipv4_gateway = bridge_value(config, "ipv4.dhcp.gateway");
+  plan.ipv4_nat_address = bridge_value(config, "ipv4.nat.address");
+  plan.ipv4_nat_after = bridge_value(config, "ipv4.nat.order") == "after";
 }
 
 void plan_v6(bridge_plan& plan, const config_map& config) {
@@ -107,11 +110,18 @@ void plan_v6(bridge_plan& plan, const config_map& config) {
   plan.ipv6_firewall = bridge_flag(config, "ipv6.firewall");
   plan.ipv6_ranges = planned_ranges(bridge_value(config, "ipv6.dhcp.ranges"), AF_INET6);
   plan.ipv6_expiry = planned_expiry(bridge_value(config, "ipv6.dhcp.expiry"));
+  plan.ipv6_nat_address = bridge_value(config, "ipv6.nat.address");
+  plan.ipv6_nat_after = bridge_value(config, "ipv6.nat.order") == "after";
 }
 
 void plan_rest(bridge_plan& plan, const config_map& config) {
-  auto mtu = bridge_value(config, "bridge.mtu");
-  std::from_chars(mtu.data(), mtu.data() + mtu.size(), plan.mtu);
+  plan.mtu = !plan.tunnels.empty() ? 1400 : plan.overlay ? 1450 : 1500;
+  parse_into(get(config, "bridge.mtu"), plan.mtu);
+  plan.snooping = bridge_flag(config, "bridge.multicast_snooping");
+  plan.raw_dnsmasq = bridge_value(config, "raw.dnsmasq");
+  plan.external = *parse_external_interfaces(get(config, "bridge.external_interfaces"));
+  for (auto* key : {"ipv4.routes", "ipv6.routes"})
+    for (auto& route : words_of(get(config, key))) plan.routes.push_back(*parse_cidr(route));
   plan.domain = bridge_value(config, "dns.domain");
   plan.dns_mode = bridge_value(config, "dns.mode");
   auto search = bridge_value(config, "dns.search");
@@ -152,7 +162,7 @@ outcome<config_map> complete_bridge_config(config_map config, const std::vector<
   return out;
 }
 
-outcome<bridge_plan> plan_bridge(const std::string& name, const config_map& config) {
+outcome<bridge_plan> plan_bridge(const std::string& name, const config_map& config, uint32_t member) {
   if (!is_interface_name(name))
     return fail(fault::invalid, "A network name has 2 to 15 letters, digits, dots, hyphens and underscores");
   if (auto ok = check_bridge_config(config); !ok) return tl::unexpected{ok.error()};
@@ -164,6 +174,11 @@ outcome<bridge_plan> plan_bridge(const std::string& name, const config_map& conf
   if (!ipv6) return tl::unexpected{ipv6.error()};
   plan.ipv4 = *ipv4;
   plan.ipv6 = *ipv6;
+  if (is_fan(config)) {
+    plan.overlay = fan_overlay(config);
+    plan.ipv4 = cidr_text(TRY(fan_gateway(config, member)));
+  }
+  plan.tunnels = TRY(tunnels_of(name, config));
   plan_v4(plan, config);
   plan_v6(plan, config);
   plan_rest(plan, config);

@@ -9,13 +9,19 @@
 
 namespace troupe {
 
-/// Argument vector of the network's dnsmasq (foreground, unprivileged user, no config file, nothing written but the
-/// lease file); `dir` is the network's state folder. Empty when the plan needs neither DHCP nor DNS. The answer is a
-/// pure function of the plan and `dir`, so that a changed vector means: restart dnsmasq. Also makes what dnsmasq needs
-/// in `dir`, whose parent must exist: DIR and DIR/dnsmasq.hosts belong to root and dnsmasq's group, 0710 and 0750;
-/// DIR/dnsmasq.leases is 0600 (dnsmasq opens it before it drops root). All folders above DIR must let others pass
-/// (0711).
+/// Argument vector of the network's dnsmasq (foreground, unprivileged user, nothing written but the
+/// lease file); `dir` is the network's state folder. Empty when the plan needs neither DHCP nor DNS. The answer depends
+/// only on the plan, `dir` and the bridge's index, so that a changed vector means: restart dnsmasq. Also makes what
+/// dnsmasq needs in `dir`, whose parent must exist: DIR and DIR/dnsmasq.hosts belong to root and dnsmasq's group, 0710
+/// and 0750; DIR/dnsmasq.leases is 0600 (dnsmasq opens it before it drops root). All folders above DIR must let others
+/// pass (0711).
 outcome<std::vector<std::string>> dnsmasq_command(const bridge_plan& plan, const std::string& dir);
+
+/// The bridge's IPv6 address with the subnet that instances are configured from: at most a /64.
+std::string served_ipv6(const bridge_plan& plan);
+/// Writes the names of the instances on the other members of a fan. True: dnsmasq needs SIGHUP.
+outcome<bool> write_peer_hosts(const bridge_plan& plan, const std::string& dir,
+                               const std::vector<std::pair<std::string, std::string>>& hosts);
 
 /// Whether dnsmasq can have its ports on this bridge, which is up: DNS on its addresses, DHCP. in_use: another program
 /// has one; says which. Only while none runs for the bridge.

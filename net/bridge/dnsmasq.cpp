@@ -5,11 +5,14 @@
 #include "net/cidr.hpp"
 #include "net/names.hpp"
 #include "net/ranges.hpp"
+#include "net/small_file.hpp"
+#include "runtime/base/sha256.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <net/if.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -43,6 +46,18 @@ std::vector<std::string> range_pairs(const std::string& ranges, const std::strin
 
 std::string ip_of(const std::string& address) { return address.substr(0, address.find('/')); }
 
+std::string peer_hosts_path(const std::string& dir) { return dir + "/dnsmasq.peers"; }
+
+// dnsmasq reads its configuration and binds to the bridge only at its start. Tags that nothing uses put both into the
+// command, so that a change restarts it.
+outcome<void> add_restart_causes(arguments& to, const bridge_plan& plan, const std::string& dir) {
+  to.push_back("--tag-if=set:ifindex-" + std::to_string(::if_nametoindex(plan.name.c_str())));
+  to.push_back("--conf-file=" + (plan.raw_dnsmasq.empty() ? "/dev/null" : dir + "/dnsmasq.raw"));
+  if (plan.raw_dnsmasq.empty()) return {};
+  to.push_back("--tag-if=set:raw-" + sha256_hex(plan.raw_dnsmasq).substr(0, 16));
+  return update_file(dir + "/dnsmasq.raw", plan.raw_dnsmasq + '\n').map([](bool) {});
+}
+
 /// Of both families together. By itself it stops at 1,000, whatever the subnet.
 std::string leases_max(const bridge_plan& plan) {
   constexpr unsigned least = 1000, most = 1u << 20;
@@ -53,9 +68,9 @@ std::string leases_max(const bridge_plan& plan) {
 
 void add_common(arguments& to, const bridge_plan& plan, const std::string& dir, const dhcp_account& account) {
   to.insert(to.end(),
-            {"--keep-in-foreground", "--conf-file=/dev/null", "--pid-file=", "--log-facility=-", "--bind-interfaces",
-             "--except-interface=lo", "--interface=" + plan.name, "--no-ping", "--quiet-dhcp", "--quiet-dhcp6",
-             "--quiet-ra", "--dhcp-no-override", "--dhcp-authoritative", "--dhcp-rapid-commit",
+            {"--keep-in-foreground", "--pid-file=", "--log-facility=-", "--bind-interfaces", "--except-interface=lo",
+             "--interface=" + plan.name, "--no-ping", "--quiet-dhcp", "--quiet-dhcp6", "--quiet-ra",
+             "--dhcp-no-override", "--dhcp-authoritative", "--dhcp-rapid-commit",
              "--dhcp-lease-max=" + leases_max(plan), "--dhcp-leasefile=" + lease_path(dir),
              "--dhcp-hostsdir=" + hosts_path(dir), "--user=" + account.user, "--group=" + account.group});
   for (auto* address : {&plan.ipv4, &plan.ipv6})
@@ -63,7 +78,7 @@ void add_common(arguments& to, const bridge_plan& plan, const std::string& dir, 
 }
 
 /// The host's own /etc/hosts stays out: its names are none of the instances' business, and would win over theirs.
-void add_dns(arguments& to, const bridge_plan& plan) {
+void add_dns(arguments& to, const bridge_plan& plan, const std::string& dir) {
   if (!has_dns(plan)) {
     to.push_back("--port=0");
     return;
@@ -71,6 +86,11 @@ void add_dns(arguments& to, const bridge_plan& plan) {
   to.insert(to.end(), {"--no-hosts", "--domain=" + plan.domain, "--local=/" + plan.domain + "/",
                        "--interface-name=_gateway." + plan.domain + "," + plan.name});
   if (plan.dns_mode == "managed") to.push_back("--dhcp-ignore-names"); // a client cannot take another one's name
+  if (plan.overlay) to.push_back("--addn-hosts=" + peer_hosts_path(dir));
+  // The host's resolver may send these queries to the bridge, so passing them on could loop.
+  if (gives_v4(plan))
+    to.push_back("--rev-server=" + cidr_text(plan.overlay.value_or(network_of(*parse_cidr(plan.ipv4)))));
+  if (auto subnet = parse_cidr(served_ipv6(plan))) to.push_back("--rev-server=" + cidr_text(network_of(*subnet)));
 }
 
 void add_v4(arguments& to, const bridge_plan& plan) {
@@ -85,16 +105,19 @@ void add_v4(arguments& to, const bridge_plan& plan) {
 
 /// Router advertisements in every case: without them instances would have no route.
 void add_v6(arguments& to, const bridge_plan& plan) {
-  auto subnet = parse_cidr(plan.ipv6, AF_INET6);
+  auto subnet = parse_cidr(served_ipv6(plan), AF_INET6);
   if (!subnet) return;
   to.push_back("--enable-ra");
-  const std::string whole = "--dhcp-range=::,constructor:" + plan.name;
-  if (!plan.ipv6_dhcp) {
+  bool is_slaac_subnet = subnet->prefix == 64 && served_ipv6(plan) == plan.ipv6;
+  const auto whole = "--dhcp-range=" + (is_slaac_subnet ? "::,constructor:" + plan.name : ip_text(network_of(*subnet)));
+  if (subnet->prefix > 64 && !(plan.ipv6_dhcp && plan.ipv6_stateful)) { // too small for SLAAC
+    to.push_back(whole + ",static," + std::to_string(subnet->prefix));
+  } else if (!plan.ipv6_dhcp) {
     to.push_back(whole + ",ra-only,ra-names");
   } else if (!plan.ipv6_stateful) {
     to.push_back(whole + ",ra-stateless,ra-names");
   } else {
-    for (auto& pair : range_pairs(plan.ipv6_ranges, plan.ipv6, -1))
+    for (auto& pair : range_pairs(plan.ipv6_ranges, served_ipv6(plan), -1))
       to.push_back("--dhcp-range=" + pair + "," + std::to_string(subnet->prefix) + "," + plan.ipv6_expiry);
   }
   if (!plan.dns_search.empty())
@@ -145,6 +168,19 @@ int try_port(const port_wish& wish) {
 
 } // namespace
 
+std::string served_ipv6(const bridge_plan& plan) {
+  auto own = parse_cidr(plan.ipv6);
+  return own && own->prefix < 64 ? ip_text(*own) + "/64" : plan.ipv6;
+}
+
+outcome<bool> write_peer_hosts(const bridge_plan& plan, const std::string& dir,
+                               const std::vector<std::pair<std::string, std::string>>& hosts) {
+  std::string text;
+  for (auto& [address, name] : hosts)
+    if (parse_ip(address) && is_host_label(name)) text += address + ' ' + name + '.' + plan.domain + ' ' + name + '\n';
+  return update_file(peer_hosts_path(dir), text, 0644);
+}
+
 outcome<void> check_dhcp_ports(const bridge_plan& plan) {
   for (auto& wish : ports_of(plan)) {
     if (try_port(wish) != EADDRINUSE) continue; // what else may be wrong dnsmasq says itself
@@ -169,7 +205,8 @@ outcome<arguments> dnsmasq_command(const bridge_plan& plan, const std::string& d
   TRY(prepare_dhcp_dir(dir, account));
   arguments out{program};
   add_common(out, plan, dir, account);
-  add_dns(out, plan);
+  TRY(add_restart_causes(out, plan, dir));
+  add_dns(out, plan, dir);
   add_v4(out, plan);
   add_v6(out, plan);
   return out;

@@ -1,6 +1,9 @@
 #include "net/bridge/dnsmasq_service.hpp"
 
+#include "net/bridge/bridge_driver.hpp"
+#include "net/bridge/bridge_keys.hpp"
 #include "net/bridge/dhcp.hpp"
+#include "net/bridge/dhcp_files.hpp"
 #include "net/cidr.hpp"
 #include "net/eui64.hpp"
 #include "net/network_driver.hpp"
@@ -11,7 +14,9 @@
 namespace troupe {
 namespace {
 
-outcome<bridge_plan> plan_of(const managed_network& network) { return plan_bridge(network.name, network.config); }
+outcome<bridge_plan> plan_of(const managed_network& network) {
+  return plan_bridge(network.name, network.config, network.member);
+}
 
 /// What keeps the bridge from giving out an address; empty: nothing.
 std::string fault_of(const cidr& address, const cidr& subnet, const std::string& network) {
@@ -88,7 +93,7 @@ public:
     auto wanted = parse_ip(address);
     if (!wanted) return {}; // which its option has been checked for
     bool v4 = wanted->family == AF_INET;
-    auto subnet = parse_cidr(v4 ? plan->ipv4 : plan->ipv6, wanted->family);
+    auto subnet = parse_cidr(v4 ? plan->ipv4 : served_ipv6(*plan), wanted->family);
     bool gives = subnet && (v4 ? plan->ipv4_dhcp : plan->ipv6_dhcp && plan->ipv6_stateful);
     if (!gives)
       return fail(fault::unsupported,
@@ -102,7 +107,7 @@ public:
     auto plan = plan_of(of);
     if (!plan) return tl::unexpected{plan.error()};
     bool v4 = request.family == AF_INET;
-    auto subnet = parse_cidr(v4 ? plan->ipv4 : plan->ipv6, request.family);
+    auto subnet = parse_cidr(v4 ? plan->ipv4 : served_ipv6(*plan), request.family);
     if (!subnet) return std::string{};
     bool dhcp = v4 ? plan->ipv4_dhcp : plan->ipv6_dhcp && plan->ipv6_stateful, slaac = !v4 && subnet->prefix == 64;
     if (!dhcp && !slaac)
@@ -118,14 +123,18 @@ public:
 
   outcome<std::vector<dhcp_lease>> leases(const managed_network& of) const override {
     std::vector<dhcp_lease> out;
-    for (auto key : {"ipv4.address", "ipv6.address"})
-      if (auto own = parse_cidr(get(of.config, key)))
-        out.push_back({of.name + ".gw", "", ip_text(*own), lease_kind::gateway});
+    for (auto& own : bridges().gateways(of)) out.push_back({of.name + ".gw", "", ip_text(own), lease_kind::gateway});
     auto given = list_leases(of.dir);
     if (!given) return given;
     out.insert(out.end(), given->begin(), given->end());
     return out;
   }
+  std::string derived_address(const managed_network& of, const std::string& hwaddr) const override {
+    auto own = parse_cidr(get(of.config, "ipv6.address"));
+    bool stateful = bridge_flag(of.config, "ipv6.dhcp") && has_stateful_dhcp(of.config);
+    return own && own->prefix <= 64 && !stateful ? ip_text(eui64_address(*own, hwaddr)) : "";
+  }
+  std::string lease_file(const managed_network& of) const override { return lease_path(of.dir); }
   outcome<std::string> lease_holder(const managed_network& of, const dhcp_host& host) const override {
     return find_lease_holder(of.dir, host);
   }

@@ -1,6 +1,9 @@
 #include "net/macvlan/macvlan_driver.hpp"
 
+#include "net/doctor/doctor.hpp"
 #include "net/parent_link.hpp"
+
+#include <net/if.h>
 
 namespace troupe {
 namespace {
@@ -23,6 +26,17 @@ public:
                                std::span<const managed_network>) const override {
     auto good = keys().check(wanted.config).and_then([&] { return check_parent(wanted, before, false); });
     return good ? outcome<config_map>{wanted.config} : tl::unexpected{good.error()};
+  }
+  outcome<network_applied> apply(const network_setup& setup) const override {
+    auto parent = watched_links(setup.network).front();
+    if (::if_nametoindex(parent.c_str()) != 0) return {};
+    return network_applied{.problem = "Its parent interface " + parent + " does not exist"};
+  }
+  std::vector<std::string> watched_links(const managed_network& it) const override {
+    return {std::string{get(it.config, "parent")}};
+  }
+  finding_list diagnose(const network_setup& setup, const std::string&) const override {
+    return {diagnose_parent(watched_links(setup.network).front())};
   }
   std::string link(const managed_network& it) const override { return link_on_parent(it.config); }
   config_map port(const managed_network& it) const override { return port_on_parent("macvlan", it.config); }

@@ -1,5 +1,8 @@
 #include "net/physical/physical_driver.hpp"
 
+#include "messages/try.hpp"
+#include "net/bgp/bgp.hpp"
+#include "net/network_service.hpp"
 #include "net/parent_link.hpp"
 #include "net/physical/parent_mtu.hpp"
 
@@ -7,7 +10,7 @@ namespace troupe {
 namespace {
 
 // clang-format off
-constexpr config_key known[] = {
+constexpr config_key own_rows[] = {
     {"gvrp", forms::boolean, "false", "Register the VLAN with the network's switches (GVRP)"},
     {"mtu", forms::range<1280, 16384>, "", "MTU of the interface. If unset, it stays unchanged"},
     {"parent", forms::interface_name, "", "The host interface that an instance gets; required",
@@ -16,9 +19,10 @@ constexpr config_key known[] = {
      {.when = applies::stopped}},
 };
 // clang-format on
+constexpr auto known = joined_keys(bgp_peer_keys, own_rows);
 constexpr network_keys physical_keys{
     known,
-    "bgp.* dns.nameservers ipv4.gateway ipv4.ovn.ranges ipv4.routes ipv4.routes.anycast ipv6.gateway ipv6.ovn.ranges "
+    "dns.nameservers ipv4.gateway ipv4.ovn.ranges ipv4.routes ipv4.routes.anycast ipv6.gateway ipv6.ovn.ranges "
     "ipv6.routes ipv6.routes.anycast maas.subnet.ipv4 maas.subnet.ipv6 ovn.ingress_mode",
     "it only applies to OVN networks or to MAAS"};
 
@@ -28,8 +32,10 @@ public:
   const network_keys& keys() const noexcept override { return physical_keys; }
   outcome<config_map> complete(const managed_network& wanted, const managed_network* before,
                                std::span<const managed_network>) const override {
-    auto good = keys().check(wanted.config).and_then([&] { return check_parent(wanted, before, true); });
-    return good ? outcome<config_map>{wanted.config} : tl::unexpected{good.error()};
+    TRY(keys().check(wanted.config));
+    TRY(bgp_peers_of(wanted.config));
+    TRY(check_parent(wanted, before, true));
+    return wanted.config;
   }
   outcome<void> check_beside(const managed_network& it, const managed_network& other) const override {
     auto parent = get(it.config, "parent"), own = get(it.config, "vlan"), theirs = get(other.config, "vlan");
@@ -39,7 +45,11 @@ public:
                                    std::string{parent} + ": " + it.name +
                                    " is a physical network, which needs the interface exclusively");
   }
-  outcome<void> apply(const managed_network& it) const override {
+  outcome<network_applied> apply(const network_setup& setup) const override {
+    return attach(setup.network, {}).map([] { return network_applied{}; });
+  }
+  // The last instance may have changed the MTU.
+  outcome<void> attach(const managed_network& it, const dhcp_host&) const override {
     return set_parent_mtu(it.dir, get(it.config, "parent"),
                           get(it.config, "vlan").empty() ? get(it.config, "mtu") : std::string_view{});
   }

@@ -23,19 +23,19 @@ class LxdUiTest(RolesTest):
 
     def test_of_what_we_have_not_there_is_none_and_none_is_made(self):
         viewer = self.member(("project", "/1.0/projects/default", "viewer"))
-        for path in ("/1.0/network-acls", f"/1.0/networks/{self.daemon.bridge}/forwards", "/1.0/placement-groups"):
-            self.assertEqual(self.shown(viewer, path + "?project=default&recursion=1&with-access-entitlements=can_edit"), [])
-            status, error = self.daemon.outcome("POST", path, {"name": "one"})
-            self.assertEqual(status, 400, path)
-            self.assertIn("are not supported", error)
-            self.assertEqual(self.daemon.get(path), [])
-            self.assertEqual(self.call("GET", path)[0], 403)
+        path = "/1.0/placement-groups"
+        self.assertEqual(self.shown(viewer, path + "?project=default&recursion=1&with-access-entitlements=can_edit"), [])
+        status, error = self.daemon.outcome("POST", path, {"name": "one"})
+        self.assertEqual(status, 400, path)
+        self.assertIn("are not supported", error)
+        self.assertEqual(self.daemon.get(path), [])
+        self.assertEqual(self.call("GET", path)[0], 403)
         self.assertEqual(self.daemon.outcome("GET", "/1.0/networks/nowhere/forwards"), (404, "Network not found"))
-        self.assertFalse({"network_acl", "network_forward", "instance_placement_groups"} & set(self.daemon.get("/1.0")["api_extensions"]))
+        self.assertNotIn("instance_placement_groups", self.daemon.get("/1.0")["api_extensions"])
 
     def test_nobody_is_entitled_to_create_what_we_have_not(self):
         operator = self.member(("project", "/1.0/projects/default", "operator"))
-        asked = "with-access-entitlements=can_create_network_acls,can_create_instances,can_create_storage_buckets"
+        asked = "with-access-entitlements=can_create_instances,can_create_storage_buckets"
         project, = self.shown(operator, f"/1.0/projects?recursion=1&{asked}")
         self.assertEqual(project["access_entitlements"], ["can_create_instances"])
         self.assertEqual(self.call("GET", "/1.0/projects/default?with-access-entitlements=can_create_nonsense", identity=operator)[0], 400)

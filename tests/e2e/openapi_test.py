@@ -73,7 +73,7 @@ class Responses(DaemonTest):
             for path, item in DOCUMENT["paths"].items():
                 parent, _, last = path.rpartition("/")
                 is_below = "{" not in last and re.fullmatch(re.sub(r"{\w+}", "[^/]+", parent), url)
-                if is_below and "200" in item.get("get", {}).get("responses", {}) and last not in ("files", "image-catalog"):
+                if is_below and "200" in item.get("get", {}).get("responses", {}) and last not in ("files", "image-catalog", "acl-decision"):
                     for query in ("", "?recursion=1", "?recursion=2"):
                         self.check("GET", f"{url}/{last}{query}")
 
@@ -88,6 +88,9 @@ class Responses(DaemonTest):
             "projects": {},
             "profiles": {"devices": {"none": {"type": "none"}}},
             "sinks": {"type": "file"},
+            "network-acls": {"ingress": [{"action": "allow", "state": "enabled"}]},
+            "network-address-sets": {"addresses": ["192.0.2.1"]},
+            "network-zones": {},
             "auth/groups": {"permissions": [{"entity_type": "server", "url": "/1.0", "entitlement": "viewer"}]},
             "auth/identity-provider-groups": {},
         }
@@ -98,7 +101,7 @@ class Responses(DaemonTest):
             self.check("GET", f"/1.0/{collection}?recursion=1")
             self.read_all(url)
             self.check("PATCH", url, {})
-            if collection != "sinks":
+            if collection not in ("sinks", "network-zones"):
                 self.check("POST", url, {"name": "two"})
                 url = f"/1.0/{collection}/two"
             self.check("DELETE", url)
@@ -118,6 +121,11 @@ class Responses(DaemonTest):
         self.check("GET", f"{instance}/files?path=/")
         self.check("GET", created["operation"] + "?recursion=1")
         self.read_all("/1.0", image, instance, volume, "/1.0/storage-pools/default", f"/1.0/networks/{self.daemon.bridge}")
+        network = f"/1.0/networks/{self.daemon.bridge}"
+        self.check("GET", f"{network}/acl-decision?source=192.0.2.1&destination={self.daemon.subnet}.9&protocol=icmp4")
+        for listeners, address in (("forwards", "192.0.2.1"), ("load-balancers", "192.0.2.2")):
+            self.check("POST", f"{network}/{listeners}", {"listen_address": address})
+            self.read_all(f"{network}/{listeners}/{address}")
         for url in ("/", "/1.0/events/history", "/1.0/events/subscriptions", "/1.0/auth/permissions?recursion=1", "/1.0/metadata/configuration", "/1.0/metadata/resources"):
             self.check("GET", url)
         self.check("PUT", f"{instance}/state", {"action": "stop", "force": True})

@@ -11,6 +11,9 @@
 #include "messages/instance.capnp.h"
 #include "messages/json_plan.hpp"
 #include "messages/network.capnp.h"
+#include "messages/network_acl.capnp.h"
+#include "messages/network_forward.capnp.h"
+#include "messages/network_status.capnp.h"
 #include "messages/operation.capnp.h"
 #include "messages/profile.capnp.h"
 #include "messages/server.capnp.h"
@@ -51,10 +54,11 @@ inline std::vector<capnp::StructSchema> named_structs() {
                  s::SnapshotSpec, s::CreateInstance, s::UpdateInstance, s::SnapshotsPost, s::SnapshotPut,
                  s::SnapshotPost, s::RetainedSnapshot, s::RebuildInstance, s::ChangeInstanceState, s::RenameInstance,
                  s::ExecInstance, s::InstanceConsole, s::InstanceState, s::Rename, s::NetworkLease, s::NetworkState,
-                 s::Operation, s::OperationDetails, s::OperationPlan, s::Server, s::Server::Environment, s::ServerPut,
-                 s::SinkStatus, s::DeadLetter, s::PoolSpec, s::PoolsPost, s::PoolPut, s::VolumeSpec, s::VolumesPost,
-                 s::VolumePut, s::VolumePost, s::PoolResources, s::VolumeState, s::VolumeSnapshotSpec,
-                 s::VolumeSnapshotsPost, s::VolumeSnapshotPut, s::VolumeSnapshotPost, s::Warning, s::WarningPut>();
+                 s::NetworkAclDecision, s::NetworkLoadBalancerState, s::NetworkFinding, s::Operation,
+                 s::OperationDetails, s::OperationPlan, s::Server, s::Server::Environment, s::ServerPut, s::SinkStatus,
+                 s::DeadLetter, s::PoolSpec, s::PoolsPost, s::PoolPut, s::VolumeSpec, s::VolumesPost, s::VolumePut,
+                 s::VolumePost, s::PoolResources, s::VolumeState, s::VolumeSnapshotSpec, s::VolumeSnapshotsPost,
+                 s::VolumeSnapshotPut, s::VolumeSnapshotPost, s::Warning, s::WarningPut>();
 }
 
 /// An object that a handler composes. `parts`: the structs whose fields it has, and further fields as NAME:TYPE.
@@ -105,6 +109,8 @@ inline const std::vector<shape> shapes = {
 /// The fields that the handlers add to the resources of a kind, beside project, used_by and access_entitlements.
 inline const std::map<std::string_view, std::string> added_fields = {
     {"network", "managed:bool status:string locations:[string]?"},
+    {"network_forward", "location:string"},
+    {"network_load_balancer", "location:string"},
     {"sink", "secrets:[string] state:SinkState"},
     {"group", "identities:{[string]} identity_provider_groups:[string]"},
 };

@@ -57,7 +57,8 @@ TEST_CASE("the key table names every key once and its defaults are valid values"
     CHECK(names.insert(row.key).second);
     CHECK_FALSE(row.meaning.empty());
     CHECK_FALSE(describe(*row.form).empty());
-    CHECK(check_bridge_config({{std::string{row.key}, std::string{row.fallback}}}));
+    CHECK(check_bridge_config({{std::string{row.key}, std::string{row.fallback}},
+                               {"bridge.mode", row.key.starts_with("fan.") ? "fan" : "standard"}}));
   }
 }
 
@@ -86,11 +87,11 @@ TEST_CASE("unknown keys are invalid, documented ones we lack are unsupported") {
   CHECK(fault_of({{"", "x"}}) == fault::invalid);
   CHECK(fault_of({{"evil\nkey", "x"}}) == fault::invalid);
   CHECK(fault_of({{"user.a\nb", "x"}}) == fault::invalid);
-  for (auto* key : {"raw.dnsmasq", "bridge.driver", "ipv4.nat.address", "tunnel.a.protocol", "bgp.peers.x.address",
-                    "security.acls", "security.acls.default.ingress.action", "ipv4.routes", "fan.type"})
+  for (auto* key : {"bridge.driver", "ipv4.ovn.ranges", "maas.subnet.ipv4"})
     CHECK(fault_of({{key, "x"}}) == fault::unsupported);
-  CHECK(check_bridge_config({{"raw.dnsmasq", ""}}).error().message ==
-        "Config key \"raw.dnsmasq\" is not supported yet");
+  for (auto* key : {"ipv4.nat.address", "tunnel.a.protocol", "bgp.peers.x.address",
+                    "security.acls.default.ingress.action", "ipv4.routes", "fan.type"})
+    CHECK(fault_of({{key, "x"}}) == fault::invalid);
 }
 
 TEST_CASE("values that could smuggle something into files or arguments are refused") {
@@ -152,12 +153,13 @@ TEST_CASE("contradictions are refused") {
   CHECK(fault_of(with("ipv6.dhcp.ranges", "fd42:191::2-fd42:191::9")) == fault::invalid);
   CHECK(fault_of(with("ipv4.dhcp.gateway", "10.190.2.1")) == fault::invalid);
   CHECK(fault_of(with("ipv4.address", "10.190.1.1/31")) == fault::invalid);
-  CHECK(fault_of(with("ipv6.address", "fd42:190::1/48")) == fault::invalid);
+  CHECK(check_bridge_config(with("ipv6.address", "fd42:190::1/48")));
   auto small = with("ipv6.address", "fd42:190::1/80");
   CHECK(plan_bridge("trnplan", small).value().ipv6_stateful); // SLAAC needs a /64
   CHECK_FALSE(plan_bridge("trnplan", with("ipv6.address", "fd42:190::1/64")).value().ipv6_stateful);
-  small["ipv6.dhcp.stateful"] = "false";
-  CHECK(fault_of(small) == fault::invalid);
+  small["ipv6.dhcp.stateful"] = "false"; // the instances have static addresses
+  CHECK(check_bridge_config(small));
+  CHECK(fault_of(with("ipv6.address", "fd42:190::1/126")) == fault::invalid);
 }
 
 TEST_CASE("a plan is typed and spelled in one way") {

@@ -26,7 +26,7 @@ public:
     enter_own_network();
     plan = plan_bridge("trn" + std::to_string(getpid()) + "d", config).value();
     REQUIRE(apply_bridge(plan));
-    REQUIRE(apply_firewall(table, {rules_of(plan).value()}));
+    REQUIRE(apply_firewall(table, bridge_firewall(plan).value()));
     // Leaves the host's resolver configuration alone: configures eth0 and nothing else.
     write_file(dir.path() + "/lease-script",
                "#!/usr/bin/env -S busybox sh\n"

@@ -19,11 +19,7 @@ bridge_plan plan_of(const std::string& name, const std::string& third, config_ma
   return plan_bridge(name, more).value();
 }
 
-std::vector<firewall_rules> rules(const std::vector<bridge_plan>& bridges) {
-  std::vector<firewall_rules> out;
-  for (auto& plan : bridges) out.push_back(rules_of(plan).value());
-  return out;
-}
+firewall_table rules(const bridge_plan& plan) { return bridge_firewall(plan).value(); }
 
 bool has(const std::string& text, const std::string& part) { return text.find(part) != std::string::npos; }
 
@@ -34,34 +30,33 @@ struct clean_table {
 
 } // namespace
 
-TEST_CASE("the ruleset holds NAT, services and forwarding of every bridge") {
+TEST_CASE("the table of a bridge has its NAT, services and forwarding") {
   clean_table cleaner;
-  REQUIRE(apply_firewall(table, rules({plan_of("trnfw0", "20"), plan_of("trnfw1", "21", {{"ipv4.nat", "false"}})})));
+  REQUIRE(apply_firewall(table, rules(plan_of("trnfw0", "20"))));
   auto text = ruleset();
   CHECK(has(text, "table inet " + table));
-  CHECK(has(text, "ip saddr 10.190.20.0/24 ip daddr != 10.190.20.0/24 masquerade"));
-  CHECK_FALSE(has(text, "saddr 10.190.21.0/24"));
+  CHECK(has(text, "ip saddr 10.190.20.0/24 ip daddr != 10.190.20.0/24 oifname != \"trnfw0\" masquerade"));
   CHECK_FALSE(has(text, "ip6 saddr"));
-  for (auto* name : {"trnfw0", "trnfw1"}) {
-    CHECK(has(text, std::string{"iifname \""} + name + "\" meta nfproto ipv4 udp dport 67 accept"));
-    CHECK(has(text, std::string{"iifname \""} + name + "\" meta nfproto ipv6 udp dport 547 accept"));
-    CHECK(has(text, std::string{"iifname \""} + name + "\" meta nfproto ipv4 tcp dport 53 accept"));
-    CHECK(has(text, std::string{"oifname \""} + name + "\" meta nfproto ipv6 accept"));
-  }
+  for (std::string rule : {"ipv4 udp dport 67", "ipv6 udp dport 547", "ipv4 tcp dport 53"})
+    CHECK(has(text, "iifname \"trnfw0\" meta nfproto " + rule + " accept"));
+  CHECK(has(text, "oifname \"trnfw0\" meta nfproto ipv6 accept"));
+  CHECK_FALSE(has(rules(plan_of("trnfw1", "21", {{"ipv4.nat", "false"}})).inet, "masquerade"));
 }
 
-TEST_CASE("a new ruleset replaces the old one, an equal one does nothing, none removes the table") {
+TEST_CASE("new rules replace the old ones, equal ones do nothing unless damaged, none remove the table") {
   clean_table cleaner;
-  auto first = plan_of("trnfw0", "20"), second = plan_of("trnfw1", "21");
-  REQUIRE(apply_firewall(table, rules({first, second})));
+  auto first = rules(plan_of("trnfw0", "20")), second = rules(plan_of("trnfw1", "21"));
+  REQUIRE(apply_firewall(table, first));
   listener changes{listener::of::firewall};
-  REQUIRE(apply_firewall(table, rules({first, second})));
+  CHECK(apply_firewall(table, first) == false);
   CHECK(changes.count() == 0);
-  REQUIRE(apply_firewall(table, rules({second})));
+  REQUIRE(apply_firewall(table, second));
   CHECK(changes.count() > 0);
-  auto text = ruleset();
-  CHECK_FALSE(has(text, "trnfw0"));
-  CHECK(has(text, "trnfw1"));
+  CHECK_FALSE(has(ruleset(), "trnfw0"));
+  REQUIRE(run({"nft", "flush", "ruleset"}).code == 0);
+  REQUIRE(note_firewall_damage(table));
+  CHECK(apply_firewall(table, second) == true);
+  CHECK(has(ruleset(), "trnfw1"));
   REQUIRE(apply_firewall(table, {}));
   CHECK_FALSE(has(ruleset(), table));
   CHECK(apply_firewall(table, {}));
@@ -69,8 +64,8 @@ TEST_CASE("a new ruleset replaces the old one, an equal one does nothing, none r
 
 TEST_CASE("tables of two daemons do not touch each other") {
   clean_table cleaner;
-  REQUIRE(apply_firewall(table, rules({plan_of("trnfw0", "20")})));
-  REQUIRE(apply_firewall(table + "-b", rules({plan_of("trnfw1", "21")})));
+  REQUIRE(apply_firewall(table, rules(plan_of("trnfw0", "20"))));
+  REQUIRE(apply_firewall(table + "-b", rules(plan_of("trnfw1", "21"))));
   REQUIRE(apply_firewall(table, {}));
   CHECK(has(ruleset(), "trnfw1"));
   REQUIRE(apply_firewall(table + "-b", {}));
@@ -78,27 +73,26 @@ TEST_CASE("tables of two daemons do not touch each other") {
 }
 
 TEST_CASE("switches take their rules away") {
-  auto text = firewall_text(
-      table,
-      rules({plan_of(
-          "trnfw0", "20",
-          {{"ipv4.firewall", "false"}, {"ipv6.routing", "false"}, {"ipv6.dhcp", "false"}, {"dns.mode", "none"}})}));
-  REQUIRE(text);
-  CHECK_FALSE(has(*text, "ipv4"));
-  CHECK(has(*text, "masquerade")); // NAT is its own switch
-  CHECK(has(*text, "iifname \"trnfw0\" meta nfproto ipv6 reject"));
-  CHECK_FALSE(has(*text, "dport"));
+  auto text =
+      rules(plan_of(
+                "trnfw0", "20",
+                {{"ipv4.firewall", "false"}, {"ipv6.routing", "false"}, {"ipv6.dhcp", "false"}, {"dns.mode", "none"}}))
+          .inet;
+  CHECK_FALSE(has(text, "ipv4"));
+  CHECK(has(text, "masquerade")); // NAT is its own switch
+  CHECK(has(text, "iifname \"trnfw0\" meta nfproto ipv6 oifname != \"trnfw0\" reject"));
+  CHECK_FALSE(has(text, "dport"));
 }
 
 TEST_CASE("names that are no names do not become rules") {
   auto plan = plan_of("trnfw0", "20");
   plan.name = "a\" accept; x";
-  CHECK(rules_of(plan).error().code == fault::invalid);
-  CHECK(firewall_text("a; flush ruleset", {}).error().code == fault::invalid);
-  CHECK(firewall_text("", {}).error().code == fault::invalid);
+  CHECK(bridge_firewall(plan).error().code == fault::invalid);
+  CHECK(apply_firewall("a; flush ruleset", {}).error().code == fault::invalid);
+  CHECK(apply_firewall("", {}).error().code == fault::invalid);
   auto other = plan_of("trnfw0", "20");
   other.ipv4 = "10.0.0.1/24 accept";
-  CHECK(rules_of(other).error().code == fault::invalid);
+  CHECK(bridge_firewall(other).error().code == fault::invalid);
 }
 
 TEST_CASE("threads may apply at the same time") {
@@ -109,7 +103,7 @@ TEST_CASE("threads may apply at the same time") {
   for (int t = 0; t < 4; ++t)
     threads.emplace_back([&, t] {
       for (int i = 0; i < 4; ++i)
-        if (!apply_firewall(table, rules({t % 2 ? one : two}))) ++failures;
+        if (!apply_firewall(table, rules(t % 2 ? one : two))) ++failures;
     });
   for (auto& thread : threads) thread.join();
   CHECK(failures == 0);
@@ -121,7 +115,7 @@ TEST_CASE("an instance reaches another network through NAT") {
   clean_table cleaner;
   auto plan = plan_of("trnnat", "22");
   REQUIRE(apply_bridge(plan));
-  REQUIRE(apply_firewall(table, rules({plan})));
+  REQUIRE(apply_firewall(table, rules(plan)));
   { // The far side has no route back to the instance's subnet.
     ip("link add trnfar type bridge");
     ip("addr add 10.190.33.1/24 dev trnfar");
@@ -133,12 +127,12 @@ TEST_CASE("an instance reaches another network through NAT") {
     std::vector<std::string> ping{"busybox", "ping", "-c", "1", "-W", "5", "10.190.33.2"};
     CHECK(instance.run(ping).code == 0);
     plan.ipv4_nat = false;
-    REQUIRE(apply_firewall(table, rules({plan})));
+    REQUIRE(apply_firewall(table, rules(plan)));
     ping[5] = "1";
     CHECK(instance.run(ping).code != 0);
     plan.ipv4_nat = true;
     plan.ipv4_routing = false;
-    REQUIRE(apply_firewall(table, rules({plan})));
+    REQUIRE(apply_firewall(table, rules(plan)));
     CHECK(instance.run(ping).code != 0);
   }
   run({"ip", "link", "del", "trnfar"});

@@ -126,11 +126,11 @@ TEST_CASE("the rules of an instance bear its whole name") {
 TEST_CASE("rules are made of checked words only") {
   auto card = strict_card();
   card.host_name = "x\" drop; add table ip evil";
-  CHECK_FALSE(rules_text("trnic-test", {card}, {}));
+  CHECK_FALSE(instance_firewall({card}, {}));
   card = strict_card();
   card.ipv4 = {"1.2.3.4 drop"};
-  CHECK_FALSE(rules_text("trnic-test", {card}, {}));
-  CHECK_FALSE(rules_text("a b", {}, {}));
+  CHECK_FALSE(instance_firewall({card}, {}));
+  CHECK_FALSE(apply_rules("a b", {strict_card()}, {}));
 }
 
 TEST_CASE("a card that could not be made takes nothing of others away") {
@@ -189,8 +189,7 @@ TEST_CASE("who renames a card inside gives back that card, and no other") {
   ip("link add trnicm0 type veth peer name trnicm1");
   auto index_of = [](const char* name) { return get_link(name) ? get_link(name)->peer_index : -1; };
   auto peer = index_of("trnicp2");
-  for (auto [what, parent] :
-       {std::pair{nic_link::kind::physical, "trnicp2"}, std::pair{nic_link::kind::macvlan, "trnicm0"}}) {
+  for (auto [what, parent] : {std::pair{nic_kind::physical, "trnicp2"}, std::pair{nic_kind::macvlan, "trnicm0"}}) {
     INFO(parent);
     nic_link card;
     card.what = what;
@@ -211,7 +210,7 @@ TEST_CASE("who renames a card inside gives back that card, and no other") {
   guest third{"trnicb7", "trnicva", "00:16:3e:00:00:8a"};
   ip("link add trnicp5 type veth peer name far netns " + std::to_string(third.pid()));
   nic_link card;
-  card.what = nic_link::kind::physical;
+  card.what = nic_kind::physical;
   card.parent = "trnicp5";
   card.name = "lan9";
   REQUIRE(plug_nic(card, other.pid()));
@@ -251,7 +250,7 @@ TEST_CASE("a card is made inside, shaped, routed to, and gone when it is taken o
   CHECK_FALSE(get_link("trnicv0"));
 
   nic_link away;
-  away.what = nic_link::kind::physical;
+  away.what = nic_kind::physical;
   away.parent = "trnicp0";
   away.name = "phys7";
   ip("link add trnicp0 type veth peer name trnicp1");

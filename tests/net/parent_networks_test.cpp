@@ -112,20 +112,20 @@ TEST_CASE("a physical network gives its parent an MTU, and the former one back")
   auto& driver = driver_of(network);
   ip("link set trnup0 mtu 1450");
   for (int again = 0; again < 2; ++again) {
-    REQUIRE(driver.apply(network));
+    REQUIRE(driver.apply({network}));
     CHECK(mtu() == 1400);
   }
   network.config["mtu"] = "1300";
-  REQUIRE(driver.apply(network));
+  REQUIRE(driver.apply({network}));
   CHECK(mtu() == 1300);
   network.config.erase("mtu");
-  REQUIRE(driver.apply(network));
+  REQUIRE(driver.apply({network}));
   CHECK(mtu() == 1450);
   ip("link set trnup0 mtu 1500"); // the host's own business from now on
-  REQUIRE(driver.apply(network));
+  REQUIRE(driver.apply({network}));
   CHECK(mtu() == 1500);
   network.config["mtu"] = "1400";
-  REQUIRE(driver.apply(network));
+  REQUIRE(driver.apply({network}));
   network.config.clear(); // its record is gone
   for (int again = 0; again < 2; ++again) REQUIRE(driver.remove(network));
   CHECK(mtu() == 1500);
@@ -140,14 +140,14 @@ TEST_CASE("a link that is away is no error for its network, but for the card tha
   }};
   managed_network network{"physical", "up", {{"parent", "trnup0"}, {"mtu", "1400"}}, dir.path() + "/up"};
   nic_link card;
-  card.what = nic_link::kind::physical;
+  card.what = nic_kind::physical;
   card.parent = "trnup0";
   CHECK(prepare_nic(card));
   REQUIRE(eventually([&] { // its namespace may not be made yet
     run({"ip", "link", "set", "trnup0", "netns", std::to_string(instance.pid())});
     return !get_link("trnup0");
   }));
-  CHECK(driver_of(network).apply(network));
+  CHECK(driver_of(network).apply({network}));
   CHECK(prepare_nic(card).error().message == "There is no interface trnup0");
 }
 

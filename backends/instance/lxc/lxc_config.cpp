@@ -123,13 +123,6 @@ void add_security(settings& out, const boot_plan& plan, const id_maps& maps, con
     out.emplace_back("lxc.seccomp.profile", nesting ? host.seccomp_deny_nesting : host.seccomp_deny);
 }
 
-/// liblxc's word for a kind of card.
-std::string_view type_of(nic_kind kind) {
-  if (kind == nic_kind::macvlan) return "macvlan";
-  if (kind == nic_kind::ipvlan) return "ipvlan";
-  return kind == nic_kind::physical ? "phys" : "veth";
-}
-
 void add_nics(settings& out, const boot_plan& plan) {
   if (plan.nics.empty()) out.emplace_back("lxc.net.0.type", "empty");
   for (size_t i = 0; i < plan.nics.size(); ++i) {
@@ -138,7 +131,7 @@ void add_nics(settings& out, const boot_plan& plan) {
     auto add = [&](const char* key, std::string_view value) {
       if (!value.empty()) out.emplace_back(prefix + key, value);
     };
-    auto type = type_of(nic.kind);
+    auto type = traits_of(nic.kind).lxc_type;
     add("type", type);
     add("flags", "up");
     add("link", nic.parent);
@@ -147,7 +140,8 @@ void add_nics(settings& out, const boot_plan& plan) {
     if (type == "veth") add("veth.pair", nic.host_name);
     add("name", nic.name);
     add("hwaddr", nic.hwaddr);
-    if (nic.mtu > 0) add("mtu", std::to_string(nic.mtu));
+    // liblxc would give both ends this MTU, and a bridge follows its smallest port. The daemon sets it after the start.
+    if (nic.mtu > 0 && nic.kind != nic_kind::bridged) add("mtu", std::to_string(nic.mtu));
     for (auto& address : nic.addresses)
       add(address.find(':') == address.npos ? "ipv4.address" : "ipv6.address", address);
     for (auto& gateway : nic.gateways)

@@ -7,8 +7,8 @@
 namespace troupe {
 namespace {
 
-cluster_management::done reply_about(const rest_request& from, const record_key& thing) {
-  return reply_when_done(from, from.http->method == "POST" ? url_of_shared(thing) : "");
+cluster_management::done reply_about(const rest_request& from, const std::string& url) {
+  return reply_when_done(from, from.http->method == "POST" ? url : "");
 }
 
 /// True: it has been answered.
@@ -28,12 +28,15 @@ void reply_with_all_lists(const rest_request& from) {
 }
 
 void change_on_all(const rest_request& from, role whom, const record_key& thing, question<operation_record> request) {
-  auto url = url_of_shared(thing);
+  change_on_all(from, whom, url_of_shared(thing), std::move(request));
+}
+
+void change_on_all(const rest_request& from, role whom, const std::string& url, question<operation_record> request) {
   if (!is_clustered(from.with().db.read()))
     return ask_sync(from, whom, from.http->method == "POST" ? url : "", std::move(request));
-  auto ended = [from, thing, url](const outcome<operation_record>& record) {
+  auto ended = [from, url](const outcome<operation_record>& record) {
     auto done = record.and_then(outcome_of);
-    done ? management_for(from).await_followers(url, reply_about(from, thing)) : reply_error(from, done.error());
+    done ? management_for(from).await_followers(url, reply_about(from, url)) : reply_error(from, done.error());
   };
   ask_operation(from, whom, std::move(request), [from, ended](const outcome<operation_record>& begun) {
     begun ? ask<operation_record>(from, role::operations, ended, await_operation{id_of(*begun)}) : ended(begun);
@@ -42,7 +45,8 @@ void change_on_all(const rest_request& from, role whom, const record_key& thing,
 
 void note_member_keys(const rest_request& from, const record_key& thing, const std::string& type,
                       const config_map& config) {
-  if (!refuse_planning(from)) management_for(from).prepare(thing, type, config, reply_about(from, thing));
+  if (!refuse_planning(from))
+    management_for(from).prepare(thing, type, config, reply_about(from, url_of_shared(thing)));
 }
 
 void delete_on_all(const rest_request& from, role whom, const record_key& thing, question<operation_record> request) {

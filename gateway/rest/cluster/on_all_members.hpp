@@ -12,6 +12,7 @@ void reply_with_all_lists(const rest_request& from);
 
 /// As ask_sync, and the answer waits for the other members.
 void change_on_all(const rest_request& from, role whom, const record_key& thing, question<operation_record> request);
+void change_on_all(const rest_request& from, role whom, const std::string& url, question<operation_record> request);
 /// For a creation that names a member: only notes that member's own keys.
 void note_member_keys(const rest_request& from, const record_key& thing, const std::string& type,
                       const config_map& config);

@@ -168,7 +168,7 @@ TEST_CASE("new kinds of steps have a schema for their arguments") {
   // Do not raise this number. Lower it when an older kind gets a schema.
   CHECK(std::ranges::count(step_kinds(), uint64_t{0}, &step_kind::arguments) == 48);
   auto step = typed_step<mail::NetworkStep>("network.apply", [](auto args) { args.setNetwork("br0"); });
-  CHECK(step.args == config_map{{"network", "br0"}, {"type", "bridge"}});
+  CHECK(step.args == config_map{{"network", "br0"}, {"project", "default"}, {"type", "bridge"}});
   CHECK(view(arguments_of<mail::NetworkStep>({"network.apply", {{"network", "old"}}})->getType()) == "bridge");
 }
 

@@ -15,10 +15,11 @@ struct fake_network final : network_driver, network_service {
   mutable std::mutex mutex;
   mutable std::map<std::string, config_map> host;             // what is applied, by name
   mutable std::map<std::string, std::set<std::string>> cards; // that are known, by network
+  mutable std::set<std::string> attached;                     // NETWORK/NIC
   mutable barrier applying;                                   // a call of apply waits here
   mutable int applied = 0;                                    // calls
   network_traits is{.type = "fake"};                          //
-  std::set<std::string> failing;                              // "apply", "remove", "check_free"
+  std::set<std::string> failing;                              // "apply", "attach", "remove", "check_free"
   std::vector<std::string> program;                           // that serves each; empty: no service
   mutable std::string lease;                                  // the MAC address that holds every address
 
@@ -27,7 +28,7 @@ struct fake_network final : network_driver, network_service {
     return failing.count(call) ? fail(fault::backend_failed, "No " + call) : outcome<void>{};
   }
   template <class Change>
-  void set(Change change) {
+  void set(Change change) const {
     std::lock_guard lock{mutex};
     change();
   }
@@ -56,13 +57,23 @@ struct fake_network final : network_driver, network_service {
     if (get(it.config, "parent").empty() || get(it.config, "parent") != get(other.config, "parent")) return {};
     return fail(fault::in_use, "Both lie on one link");
   }
-  outcome<void> apply(const managed_network& it) const override {
+  outcome<network_applied> apply(const network_setup& setup) const override {
+    auto& it = setup.network;
     applying.pass();
-    if (auto good = plainly("apply"); !good) return good;
+    if (auto good = plainly("apply"); !good) return tl::unexpected{good.error()};
     std::filesystem::create_directories(it.dir);
     std::lock_guard lock{mutex};
     host[it.name] = it.config;
     ++applied;
+    return {};
+  }
+  outcome<void> attach(const managed_network& to, const dhcp_host& nic) const override {
+    if (auto good = plainly("attach"); !good) return good;
+    set([&] { attached.insert(to.name + '/' + nic.key); });
+    return {};
+  }
+  outcome<void> detach(const managed_network& from, const std::string& key) const override {
+    set([&] { attached.erase(from.name + '/' + key); });
     return {};
   }
   outcome<void> remove(const managed_network& it) const override {

@@ -122,7 +122,7 @@ struct scene {
   result announce(const std::string& network, const dhcp_host& card) {
     auto out = std::make_shared<std::string>();
     d.system.spawn([=, this](caf::event_based_actor* self) {
-      ask<void>(self, subject, announce_host{network, card},
+      ask<void>(self, subject, attach_nic{{"default", network}, card, {}},
                 [out](const outcome<void>& done) { *out = done ? "done" : done.error().message; });
     });
     d.run();
@@ -288,4 +288,20 @@ TEST_CASE("a network with room for one card gives it to one instance that runs")
   CHECK(s.end_of(s.announce("a", {"c2.eth0", "", "c2", "", ""})) == "done"); // itself, as it reboots
   s.run_instance("c2", "");
   CHECK(s.end_of(s.announce("a", card)) == "done");
+}
+
+TEST_CASE("the driver hears of each NIC, and can refuse it") {
+  scene s;
+  REQUIRE(s.end_of(s.create("a")) == "done");
+  CHECK(s.end_of(s.announce("a", {"c1.eth0", "", "c1", "", ""})) == "done");
+  s.host.set([&] { s.host.failing = {"attach"}; });
+  CHECK(s.end_of(s.announce("a", {"c2.eth0", "", "c2", "", ""})).find("No attach") != std::string::npos);
+  CHECK(s.host.attached == std::set<std::string>{"a/c1.eth0"});
+  bool detached = false;
+  s.d.system.spawn([&](caf::event_based_actor* self) {
+    ask<void>(self, s.subject, detach_nic{{"default", "a"}, "c1.eth0"},
+              [&](const outcome<void>& done) { detached = done.has_value(); });
+  });
+  s.until([&] { return detached; });
+  CHECK(s.host.attached.empty());
 }

@@ -1,0 +1,69 @@
+#include "actors/networks/bgp_service.hpp"
+
+#include "actors/config/server_keys.hpp"
+#include "actors/networks/host_services.hpp"
+#include "actors/networks/setup_reader.hpp"
+#include "actors/records/network_records.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/text.hpp"
+#include "runtime/listen_address.hpp"
+
+namespace troupe {
+namespace {
+
+// Subnets without NAT, NAT addresses, listen addresses with a live target, and the external routes of running NICs.
+outcome<std::vector<cidr>> prefixes_of(const snapshot& records, const network_driver& driver,
+                                       const managed_network& network) {
+  std::vector<cidr> out;
+  for (auto& gateway : driver.gateways(network)) {
+    std::string family = gateway.family == AF_INET ? "ipv4" : "ipv6";
+    if (!is_true(get(network.config, family + ".nat")))
+      out.push_back(network_of(gateway));
+    else if (auto address = parse_ip(get(network.config, family + ".nat.address")))
+      out.push_back(*address);
+  }
+  for (auto& listener : TRY(own_listeners(records, network.id())))
+    if (listener.has_live_target()) out.push_back(listener.address);
+  each_own_status(records, network.id(), status_kind::port, [&](auto&, std::string_view bytes) {
+    auto options =
+        message<schema::NetworkPort>::from_bytes(bytes).read([](auto port) { return to_map(port.getOptions()); });
+    for (auto* key : {"ipv4.routes.external", "ipv6.routes.external"})
+      for (auto& route : words_of(get(options, key)))
+        if (auto subnet = parse_cidr(route)) out.push_back(*subnet);
+  });
+  return out;
+}
+
+bool has_bgp(const snapshot& records) { return !server_text(records, "core.bgp_address").empty(); }
+
+outcome<host_service::plan> prepare_bgp(const services& with, const std::string& dir) {
+  auto server = TRY(read_bgp_server(with.db.read()));
+  if (!server) return host_service::plan{};
+  auto files = TRY(prepare_bird(dir, *server));
+  return host_service::plan{{files.command}, files.changed};
+}
+
+} // namespace
+
+outcome<std::optional<bgp_server>> read_bgp_server(const snapshot& records) {
+  constexpr uint16_t bgp_port = 179;
+  auto asn = parse_number<uint32_t>(server_text(records, "core.bgp_asn"));
+  auto router_id = server_text(records, "core.bgp_routerid");
+  if (!has_bgp(records) || !asn || router_id.empty()) return std::nullopt;
+  auto listener = TRY(parse_listen_addresses(server_text(records, "core.bgp_address"), bgp_port)).front();
+  bgp_server out{parse_ip(host_of(listener.text)).value_or(cidr{}), listener.port(), *asn, router_id};
+  for (auto& network : all_networks(records)) {
+    auto* driver = find_network_driver(network.type);
+    if (!driver) continue;
+    std::ranges::copy(TRY(bgp_peers_of(network.config)), std::back_inserter(out.peers));
+    for (auto& prefix : TRY(prefixes_of(records, *driver, network)))
+      out.prefixes.push_back(
+          {prefix, parse_ip(get(network.config, prefix.family == AF_INET ? "bgp.ipv4.nexthop" : "bgp.ipv6.nexthop"))});
+  }
+  return out;
+}
+
+const host_service bgp_service{
+    "bgp", {"BGP server does not run", schema::Warning::Severity::HIGH}, has_bgp, prepare_bgp};
+
+} // namespace troupe

@@ -1,0 +1,123 @@
+#include "actors/networks/dependent_kinds.hpp"
+
+#include "actors/networks/networks.hpp"
+#include "actors/records/network_records.hpp"
+#include "messages/json.hpp"
+#include "runtime/base/uuid.hpp"
+
+namespace troupe {
+namespace {
+
+outcome<address_listener> parse_listener(table where, std::string_view bytes) {
+  return where == network_tables().forwards
+             ? message<schema::NetworkForward>::from_bytes(bytes).read(parse_forward)
+             : message<schema::NetworkLoadBalancer>::from_bytes(bytes).read(parse_load_balancer);
+}
+
+// A backend that no port uses yet is checked when one does.
+outcome<void> check_targets(const address_listener& listener, const network_driver& driver,
+                            const managed_network& network) {
+  std::vector<cidr> targets;
+  if (listener.default_target) targets.push_back(*listener.default_target);
+  for (auto& entry : listener.ports)
+    std::ranges::transform(entry.targets, std::back_inserter(targets), &port_target::address);
+  auto subnets = driver.subnets(network), gateways = driver.gateways(network);
+  auto refuse = [&](const cidr& target, const char* why) {
+    return fail(fault::invalid, "The target " + ip_text(target) + " of listen address " + ip_text(listener.address) +
+                                    why + network.name);
+  };
+  for (auto& target : targets) {
+    if (std::ranges::none_of(subnets, [&](auto& subnet) { return contains(subnet, target); }))
+      return refuse(target, " is outside of the subnets of network ");
+    if (std::ranges::count(gateways, target.bytes, &cidr::bytes) > 0)
+      return refuse(target, " is the host's own address on network ");
+  }
+  return {};
+}
+
+outcome<void> check_listen_address(const snapshot& records, driver_lookup drivers, const record_key& own,
+                                   const cidr& address) {
+  for (auto& network : all_networks(records))
+    if (auto* driver = drivers(network.type))
+      for (auto& gateway : driver->gateways(network))
+        if (contains(gateway, address) && gateway.bytes != address.bytes)
+          return fail(fault::invalid, "The listen address is in the subnet of network " + network.name);
+  for (auto where : {network_tables().forwards, network_tables().load_balancers})
+    for (auto& key : keys_of(records, where))
+      if (key.ends_with('/' + ip_text(address)) && record_key{where, key} != own)
+        return fail(fault::already_exists, "The listen address is in use by a " + kind_in(where)->noun());
+  return {};
+}
+
+outcome<batch> admit_listener(const snapshot& now, driver_lookup drivers, const record_key& own,
+                              const address_listener& listener) {
+  auto network = TRY(find_network(now, network_id::of_key(own.second)));
+  auto* driver = drivers(network.type);
+  if (!driver || !driver->traits().has_rules)
+    return fail(fault::unsupported, "Networks of type \"" + network.type + "\" have no forwards and load balancers");
+  if (!now.get(own.first, own.second)) TRY(check_listen_address(now, drivers, own, listener.address));
+  TRY(check_targets(listener, *driver, network));
+  return in_turn_with_networks(now);
+}
+
+std::string listener_location(const resource_view& view) {
+  if (!is_clustered(view.records)) return "none";
+  return shown_location(view.records, location_of_member(view.spec.get("member").as<uint32_t>()));
+}
+
+} // namespace
+
+batch in_turn_with_networks(const snapshot& now) {
+  constexpr char mark[] = "networks";
+  return {{unchanged(now, table::counters, mark)}, {{table::counters, mark, make_uuid_v4()}}};
+}
+
+outcome<void> apply_dependent(resource_change& change) {
+  change.plan.after.push_back(refresh_step(change.new_id.place()));
+  return {};
+}
+
+outcome<void> check_listeners_fit(const snapshot& records, const network_driver& driver,
+                                  const managed_network& network) {
+  for (auto where : {network_tables().forwards, network_tables().load_balancers})
+    for (auto& key : keys_of(records, where, network.id().key() + '/'))
+      TRY(check_targets(TRY(parse_listener(where, *records.get(where, key))), driver, network));
+  return {};
+}
+
+outcome<void> check_listen_name(const resource_change& change) {
+  return parse_ip(change.new_name()) ? outcome<void>{}
+                                     : fail(fault::invalid, "The listen address must be an IP address");
+}
+
+outcome<void> set_listener_member(resource_change& change) {
+  if (change.creates()) change.after.set("member", std::max(own_member(change.records), first_member));
+  return {};
+}
+
+outcome<void> apply_listener_change(resource_change& change) {
+  if (!change.is(change_verb::REMOVE)) {
+    auto place = change.id.place();
+    auto listener = TRY(parse_listener(place.first, change.stored()));
+    change.plan.admit = [drivers = change.with.network_drivers, place, listener](const snapshot& now) {
+      return admit_listener(now, drivers, place, listener);
+    };
+  }
+  return apply_dependent(change);
+}
+
+void show_listener(const resource_view& view, std::string& json) {
+  write_json_name(json, "location");
+  write_json_string(json, listener_location(view));
+}
+
+void show_listener_on_bus(const resource_view& view, capnp::DynamicStruct::Builder to) {
+  to.set("location", capnp::Text::Reader{listener_location(view)});
+}
+
+outcome<void> check_user_config(const resource_change& change) {
+  return check_config({.owner = change.id.kind->noun()},
+                      to_map(change.after.asReader().get("config").as<capnp::List<schema::KeyValue>>()));
+}
+
+} // namespace troupe

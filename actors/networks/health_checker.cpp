@@ -1,0 +1,104 @@
+#include "actors/networks/health_checker.hpp"
+
+#include "actors/networks/networks.hpp"
+#include "actors/records/network_status.hpp"
+
+namespace troupe {
+
+void health_checker::follow(const std::vector<address_listener>& listeners) {
+  auto records = with_.db.read();
+  auto before = std::exchange(balancers_, {});
+  for (auto& listener : listeners) {
+    if (!listener.check) continue;
+    auto it = std::make_shared<balancer>(listener.address, *listener.check);
+    auto health = backend_health(records, std::max(own_member(records), first_member), id_, listener.address);
+    for (auto& entry : listener.ports)
+      for (auto& one : entry.targets) {
+        auto key = entry.health_key(one);
+        it->targets.emplace(key, target{{entry.protocol, one.address, entry.target_port(one, 0)},
+                                        one.backend,
+                                        std::string{get(health, key)}});
+      }
+    auto& running = before[ip_text(listener.address)];
+    auto same_target = [](auto& a, auto& b) { return a.first == b.first && a.second.backend == b.second.backend; };
+    bool is_same =
+        running && running->settings == it->settings && std::ranges::equal(running->targets, it->targets, same_target);
+    balancers_[ip_text(listener.address)] = is_same ? running : it;
+    if (!is_same && !it->targets.empty()) check(it);
+  }
+  batch gone;
+  each_own_status(records, id_, status_kind::health, [&](auto& address, auto) {
+    if (!balancers_.contains(address))
+      gone.writes.push_back(erase(table::network_status, status_key(id_, status_kind::health, address)));
+  });
+  if (!gone.writes.empty()) propose_quietly(self_, with_, gone);
+}
+
+void health_checker::check(const std::weak_ptr<balancer>& which) {
+  auto it = which.lock();
+  if (!it) return;
+  std::vector<probed_port> ports;
+  for (auto& [key, one] : it->targets) ports.push_back(one.port);
+  auto back = [weak = weak_from_this(), which,
+               next = std::chrono::steady_clock::now() + it->settings.interval](auto& states) {
+    auto me = weak.lock();
+    auto current = which.lock();
+    if (!me || !current) return;
+    me->evaluate(current, states);
+    send_later(me->self_, std::max(next - std::chrono::steady_clock::now(), {}),
+               resume{[me, which] { me->check(which); }});
+  };
+  probe_ports(with_.io, std::move(ports), it->settings.timeout,
+              [actor = handle_of(self_), back](std::vector<port_state> states) {
+                post(actor, resume{[back, states = std::move(states)] { back(states); }});
+              });
+}
+
+// A backend of unknown health gets traffic.
+void health_checker::evaluate(const balancer_ptr& it, const std::vector<port_state>& states) {
+  std::vector<message<schema::Event>> events;
+  auto state = states.begin();
+  for (auto& [key, one] : it->targets) {
+    auto found = *state++;
+    if (found == port_state::unknown) continue;
+    std::string status = found == port_state::open ? "online" : "offline";
+    one.streak = status == one.status ? 0 : one.streak + 1;
+    int needed = found == port_state::closed ? it->settings.failure_count
+                 : one.status.empty()        ? 1
+                                             : it->settings.success_count;
+    if (one.streak < needed) continue;
+    one.status = status;
+    one.streak = 0;
+    header head;
+    head.project = id_.project;
+    auto address = ip_text(it->address);
+    events.push_back(lifecycle_event(head, "network-load-balancer", id_.name + '/' + address,
+                                     "network-load-balancer-backend-" + status,
+                                     id_.url() + "/load-balancers/" + address,
+                                     {{"backend", one.backend},
+                                      {"address", ip_text(one.port.address)},
+                                      {"protocol", protocol_text(one.port.protocol)},
+                                      {"port", std::to_string(one.port.port)}}));
+  }
+  store(*it, std::move(events));
+}
+
+// After a failed commit, the next round finds the record out of date.
+void health_checker::store(const balancer& it, std::vector<message<schema::Event>> events) {
+  config_map health;
+  for (auto& [key, one] : it.targets)
+    if (!one.status.empty()) health[key] = one.status;
+  auto records = with_.db.read();
+  if (events.empty() && health == backend_health(records, std::max(own_member(records), first_member), id_, it.address))
+    return;
+  auto key = status_key(id_, status_kind::health, ip_text(it.address));
+  auto record = message<schema::BackendHealth>::make([&](auto to) { fill(to.initTargets(count(health)), health); });
+  commit(self_, with_, {{}, {put(table::network_status, key, record)}, std::move(events)},
+         [me = shared_from_this(), key](const outcome<void>& done) {
+           if (!done) return log().error("Network {}: {}", me->id_.name, done.error().message);
+           me->changed_();
+           announce_status(me->self_, me->with_, key);
+         });
+}
+
+} // namespace troupe

@@ -1,0 +1,147 @@
+#include "actors/networks/name_publisher.hpp"
+
+#include "actors/networks/networks.hpp"
+#include "actors/records/network_status.hpp"
+#include "messages/try.hpp"
+#include "net/bridge/fan.hpp"
+#include "runtime/base/text.hpp"
+
+#include <sys/inotify.h>
+
+namespace troupe {
+namespace {
+
+using name_record = message<schema::NetworkName>;
+constexpr std::chrono::seconds confirm_pause{1};
+
+bool needs_names(const config_map& config) {
+  return is_fan(config) ||
+         std::ranges::any_of(config, [](auto& entry) { return entry.first.starts_with("dns.zone."); });
+}
+
+// A static address replaces the leases of its family.
+std::vector<std::string> addresses_of_host(const network_service& service, const managed_network& network,
+                                           const dhcp_host& host,
+                                           const std::multimap<std::string, std::string>& leases) {
+  std::set<std::string> out{host.ipv4, host.ipv6, service.derived_address(network, host.hwaddr)};
+  for (auto [at, end] = leases.equal_range(lower(host.hwaddr)); at != end; ++at)
+    if ((at->second.find(':') == std::string::npos ? host.ipv4 : host.ipv6).empty()) out.insert(at->second);
+  out.erase("");
+  return {out.begin(), out.end()};
+}
+
+struct name_changes {
+  batch change;
+  bool has_losses = false; // that are not in `change`
+};
+
+// dnsmasq rewrites its lease file in place, so a lease that is missing may only be unwritten. A NIC that has merely
+// lost addresses keeps its record until a later look confirms that.
+outcome<name_changes> find_name_changes(const snapshot& records, const network_service& service,
+                                        const managed_network& network, const name_publisher::host_list& hosts,
+                                        bool confirms_losses) {
+  std::multimap<std::string, std::string> leases;
+  for (auto& lease : TRY(service.leases(network)))
+    if (lease.kind == lease_kind::dynamic && !lease.hwaddr.empty()) leases.emplace(lease.hwaddr, lease.address);
+  std::map<std::string, name_record> stored;
+  each_own_status(records, network.id(), status_kind::name,
+                  [&](auto& key, auto bytes) { stored.emplace(key, name_record::from_bytes(bytes)); });
+  name_changes out;
+  for (auto& [instance, host] : hosts) {
+    auto addresses = addresses_of_host(service, network, host, leases);
+    auto underscore = instance.rfind('_'); // which no instance's name has
+    auto record = name_record::make([&, &key = instance, &nic = host](schema::NetworkName::Builder name) {
+      name.setProject(underscore == key.npos ? "default" : key.substr(0, underscore));
+      name.setInstance(key.substr(underscore + 1));
+      name.setHostname(nic.hostname);
+      fill(name.initAddresses(count(addresses)), addresses);
+    });
+    auto old = stored.extract(host.key);
+    if (old ? old.mapped().bytes() == record.bytes() : addresses.empty()) continue;
+    auto had =
+        old ? old.mapped().read([](auto name) { return to_vector(name.getAddresses()); }) : std::vector<std::string>{};
+    if (!confirms_losses && had.size() > addresses.size() && std::ranges::includes(had, addresses))
+      out.has_losses = true;
+    else
+      out.change.writes.push_back(
+          put(table::network_status, status_key(network.id(), status_kind::name, host.key), record));
+  }
+  for (auto& [key, record] : stored)
+    out.change.writes.push_back(erase(table::network_status, status_key(network.id(), status_kind::name, key)));
+  return out;
+}
+
+} // namespace
+
+struct name_publisher::lease_watch {
+  unique_fd changes{::inotify_init1(IN_CLOEXEC | IN_NONBLOCK)};
+  loop::handle_ptr handle;
+};
+
+void name_publisher::watch_leases() {
+  auto path = service_->lease_file(network_);
+  auto watch = std::make_shared<lease_watch>();
+  if (path.empty()) return;
+  if (!watch->changes || ::inotify_add_watch(watch->changes.get(), path.c_str(), IN_MODIFY) < 0) {
+    if (int number = errno; number != ENOENT)
+      log().error("{}", fail_errno(number, "Cannot watch " + path).value().message);
+    return;
+  }
+  watch_ = watch;
+  auto changed = [actor = handle_of(self_), weak = weak_from_this(), fd = watch->changes.get()] {
+    for (char events[4096]; ::read(fd, events, sizeof events) > 0;) continue;
+    post(actor, resume{[weak] {
+           if (auto me = weak.lock()) me->publish();
+         }});
+  };
+  with_.io.post([&io = with_.io, watch, changed] { watch->handle = io.watch_readable(watch->changes.get(), changed); });
+}
+
+void name_publisher::follow(const network_driver& driver, const managed_network& network) {
+  if (needs_names(network.config)) {
+    bool is_same = service_ && watch_ && network_.config == network.config;
+    service_ = driver.service();
+    network_ = network;
+    if (!watch_) watch_leases();
+    if (!is_same) publish();
+    return;
+  }
+  stop();
+  batch change;
+  erase_all(change, with_.db.read(), table::network_status, status_key(network.id(), status_kind::name));
+  if (!change.writes.empty()) propose_quietly(self_, with_, change);
+}
+
+void name_publisher::stop() {
+  service_ = nullptr;
+  if (watch_) with_.io.post([watch = std::move(watch_)] { watch->handle.reset(); });
+}
+
+void name_publisher::publish(bool confirms_losses) {
+  if (!service_) return;
+  if (std::exchange(running_, true)) return void(again_ = true);
+  auto work = [&db = with_.db, service = service_, network = network_, hosts = hosts_(), confirms_losses] {
+    return find_name_changes(db.read(), *service, network, hosts, confirms_losses);
+  };
+  on_blocking_thread(self_, with_, work, [me = shared_from_this()](const outcome<name_changes>& found) {
+    if (!found) log().error("Network {}: {}", me->network_.name, found.error().message);
+    if (!found || !me->service_ || found->change.writes.empty()) return me->finish(!found || found->has_losses);
+    commit(me->self_, me->with_, found->change, [me, has_losses = found->has_losses](const outcome<void>& done) {
+      if (done) announce_status(me->self_, me->with_, status_key(me->network_.id(), status_kind::name));
+      me->finish(!done || has_losses);
+    });
+  });
+}
+
+// A failure is tried again in the same way as a loss is confirmed.
+void name_publisher::finish(bool has_losses) {
+  running_ = false;
+  if (has_losses && !std::exchange(will_confirm_, true))
+    send_later(self_, confirm_pause, resume{[me = shared_from_this()] {
+                 me->will_confirm_ = false;
+                 me->publish(true);
+               }});
+  if (std::exchange(again_, false)) publish();
+}
+
+} // namespace troupe

@@ -1,0 +1,52 @@
+#include "actors/networks/dependent_kinds.hpp"
+#include "actors/records/network_records.hpp"
+#include "actors/records/project_homes.hpp"
+#include "net/names.hpp"
+#include "net/zones/zone.hpp"
+#include "runtime/base/text.hpp"
+
+namespace troupe {
+namespace {
+
+// The name of a TSIG key is the zone's and the peer's.
+outcome<void> check_zone_name(const resource_change& change) {
+  constexpr size_t zone_name_max = 200;
+  if (is_domain(change.new_name()) && change.new_name().size() <= zone_name_max) return {};
+  return fail(fault::invalid, "The name of a network zone must be a domain name of at most " +
+                                  std::to_string(zone_name_max) + " characters");
+}
+
+outcome<batch> admit_zone(const snapshot& now, const std::string& project, const std::string& name) {
+  auto config = project_config(now, project);
+  auto domains = words_of(lower(get(config, "restricted.networks.zones")));
+  auto covers = [&](auto& domain) { return is_within_domain(name, domain); };
+  if (is_true(get(config, "restricted")) && std::ranges::none_of(domains, covers))
+    return fail(fault::forbidden,
+                "Project \"" + project + "\" does not allow this network zone (restricted.networks.zones)");
+  if (!zone_key(now, name).empty())
+    return fail(fault::already_exists, "The network zone already exists, perhaps in another project");
+  return in_turn_with_networks(now);
+}
+
+outcome<void> apply_zone_change(resource_change& change) {
+  if (change.creates())
+    change.plan.admit = [project = change.id.project, name = change.name()](const snapshot& now) {
+      return admit_zone(now, project, name);
+    };
+  return apply_dependent(change);
+}
+
+} // namespace
+
+resource_hooks network_zone_hooks() {
+  return {.spec = capnp::Schema::from<schema::NetworkZone>(),
+          .post = capnp::Schema::from<schema::NetworkZone>(),
+          .put = capnp::Schema::from<schema::NetworkZonePut>(),
+          .example = R"({"name": "lxd.example.net", "config": {"dns.nameservers": "ns1.example.net"}})",
+          .keys = zone_keys(),
+          .validate_name = check_zone_name,
+          .apply = apply_zone_change,
+          .on_all_members = true};
+}
+
+} // namespace troupe

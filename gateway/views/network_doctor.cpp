@@ -1,0 +1,104 @@
+#include "gateway/views/network_doctor.hpp"
+
+#include "actors/config/instance_nics.hpp"
+#include "actors/networks/bgp_service.hpp"
+#include "actors/networks/host_services.hpp"
+#include "actors/networks/networks.hpp"
+#include "actors/networks/setup_reader.hpp"
+#include "actors/records/location.hpp"
+#include "actors/records/network_records.hpp"
+#include "messages/try.hpp"
+#include "net/doctor/doctor.hpp"
+#include "runtime/base/text.hpp"
+
+namespace troupe {
+namespace {
+
+void add_findings(network_findings& to, const std::string& subject, const finding_list& found) {
+  constexpr const char* words[] = {"ok", "warning", "error"};
+  for (auto& one : found)
+    to.push_back(message<schema::NetworkFinding>::make([&](schema::NetworkFinding::Builder out) {
+      out.setSubject(subject);
+      out.setCheck(one.check);
+      out.setStatus(words[one.status]);
+      out.setMessage(one.message);
+      fill(out.initFix(count(one.fix)), one.fix);
+    }));
+}
+
+outcome<network_setup> setup_here(const services& with, const network_id& id) {
+  auto records = with.db.read();
+  auto network = TRY(find_network(records, id, with.dir.networks));
+  auto* driver = with.network_drivers(network.type);
+  if (!driver) return fail(fault::unsupported, "Unknown network type \"" + network.type + '"');
+  return read_setup(records, *driver, network);
+}
+
+outcome<void> add_network_findings(network_findings& to, const services& with, const network_id& id) {
+  auto setup = TRY(setup_here(with, id));
+  add_findings(to, url_of_in("networks", id.project, id.name),
+               with.network_drivers(setup.network.type)->diagnose(setup, firewall_name(with.dir, id)));
+  return {};
+}
+
+finding_list diagnose_bgp(const services& with) {
+  auto server = read_bgp_server(with.db.read());
+  if (server && !*server) return {};
+  auto states = server.and_then([&](auto&) { return bgp_session_states(bgp_service.dir_in(with.dir)); });
+  if (!states) return {{"bgp", finding::error, states.error().message, {"lxc warning list"}}};
+  finding_list out;
+  for (auto& [peer, state] : *states)
+    out.push_back({"bgp", state.starts_with("Established") ? finding::ok : finding::error,
+                   "The session with " + peer + " is " + state});
+  return out;
+}
+
+bool has_dhcp_lease(const services& with, const managed_network& network, const std::string& hwaddr) {
+  auto* service = with.network_drivers(network.type)->service();
+  auto leases = service ? service->leases(network).value_or(std::vector<dhcp_lease>{}) : std::vector<dhcp_lease>{};
+  return std::ranges::count(leases, lower(hwaddr), &dhcp_lease::hwaddr) > 0;
+}
+
+} // namespace
+
+outcome<network_findings> diagnose_networks(const services& with, const std::string& name) {
+  network_findings out;
+  if (!name.empty()) return add_network_findings(out, with, {"default", name}).map([&] { return out; });
+  for (auto& network : all_networks(with.db.read()))
+    if (auto added = add_network_findings(out, with, network.id()); !added && added.error().code != fault::not_found)
+      return tl::unexpected{added.error()};
+  add_findings(out, "/1.0", diagnose_bgp(with));
+  return out;
+}
+
+outcome<network_findings> diagnose_instance(const services& with, const std::string& project, const std::string& name) {
+  auto spec = own_instance(with.db.read(), in_project(project, name));
+  if (!spec) return fail(fault::not_found, "Instance not found");
+  auto status = load<schema::InstanceStatus>(with.db.read(), table::statuses, in_project(project, name))
+                    .value_or(status_record{});
+  auto nics = status.read([](auto it) { return nics_of({to_map(it.getConfig()), to_map(it.getDevices())}); });
+  auto leader = status.read([](auto it) { return it.getMonitor() > 0 ? it.getLeader() : 0; });
+  bool is_vm = spec->read([](auto it) { return it.getType(); }) == schema::InstanceType::VIRTUAL_MACHINE;
+  auto url = url_of_in("instances", project, name),
+       arguments = name + (project == "default" ? "" : " --project " + project);
+  network_findings out;
+  if (leader == 0)
+    add_findings(out, url, {{"nic", finding::error, "The instance is not running", {"troupe start " + arguments}}});
+  else if (nics.empty())
+    add_findings(out, url,
+                 {{"nic", finding::error, "The instance has no NIC", {"troupe network attach NETWORK " + arguments}}});
+  if (leader == 0) return out;
+  std::set<network_id> networks;
+  for (auto& nic : nics) {
+    auto setup = setup_here(with, network_of_nic(with.db.read(), project, nic.config));
+    bool on_bridge = setup && nic.kind == nic_kind::bridged;
+    if (on_bridge) networks.insert(setup->network.id());
+    add_findings(out, url,
+                 diagnose_nic({link_of(nic, {}), arguments, is_vm ? 0 : leader, on_bridge ? &*setup : nullptr,
+                               is_vm && on_bridge && has_dhcp_lease(with, setup->network, nic.hwaddr)}));
+  }
+  for (auto& id : networks) TRY(add_network_findings(out, with, id));
+  return out;
+}
+
+} // namespace troupe

@@ -1,0 +1,24 @@
+#pragma once
+
+#include "net/acl/acl.hpp"
+#include "net/firewall/tables.hpp"
+
+namespace troupe {
+
+/// The sets and chains that enforce the ACLs of a bridge. The rules are in the family inet, which has connection
+/// tracking and rejects on every kernel. Packets between the bridge's ports get there through br_netfilter.
+/// `log_group`: the nflog group for logged hits; 0: nothing is logged.
+firewall_table acl_firewall(const acl_setup& setup, const std::string& bridge, uint16_t log_group);
+
+/// Whether the kernel can match the bridge of a frame. Without that, frames other than ARP and IP pass between the
+/// ports of a bridge with ACLs. Blocks on the first call.
+bool can_filter_frames();
+
+/// The rule that has logged a packet.
+struct acl_hit {
+  std::string acl; // empty: the default of the policy
+  std::string direction, index, action;
+};
+std::optional<acl_hit> parse_log_prefix(std::string_view prefix);
+
+} // namespace troupe

@@ -1,0 +1,31 @@
+#pragma once
+
+#include "net/acl/acl.hpp"
+
+namespace troupe {
+
+// The definition of what ACLs mean. The firewall rules are tested against these pure functions.
+
+/// The decision of one NIC about the first packet of a connection.
+struct acl_verdict {
+  struct match {
+    std::string acl;
+    uint32_t index; // in the ACL's list for this direction
+    acl_action action;
+  };
+  acl_direction direction;
+  acl_action action = acl_action::allow;
+  bool baseline = false;           // the network needs such packets, so no rule applies
+  const acl_port* port = nullptr;  // whose own policy applies; it points into the setup
+  std::vector<match> matches = {}; // in the order of evaluation; none: the default decides
+};
+
+/// The sender's egress and then the receiver's ingress, for each end that is a NIC of the network.
+std::vector<acl_verdict> evaluate(const acl_setup& setup, const packet& first);
+/// That of the first verdict that does not allow the packet.
+acl_action final_action(const std::vector<acl_verdict>& verdicts);
+
+/// The ICMPv6 types of neighbor discovery and MLD that always pass. Only the host may advertise a router.
+inline constexpr uint8_t baseline_icmp6_types[] = {130, 131, 132, 133, 135, 136, 143};
+
+} // namespace troupe
