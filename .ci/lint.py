@@ -31,7 +31,7 @@ BASE = "runtime/base/"  # everybody above messages/ may include it
 FLOORS = {
     "actors": "records messaging config operations resources events access projects networks storage devices images instances archives cluster store daemon",
     "gateway": "http trust cluster views streams guest_api migration oidc rest bus",
-    "cli": "text yaml base http list remote tasks image resources server instances files web tree operations events bus auth audit cluster init ui usage",
+    "cli": "text yaml base http list remote tasks image resources networks server instances files web tree operations events bus auth audit cluster init ui usage",
 }
 
 # The same of the web page.

@@ -80,6 +80,7 @@ struct command {
 std::span<const command> commands();
 std::span<const command> instance_commands() noexcept; // instances/commands.cpp
 std::span<const command> resource_commands() noexcept; // resources/commands.cpp
+std::vector<command> network_commands();               // networks/commands.cpp
 std::span<const command> server_commands() noexcept;   // usage/server_commands.cpp
 
 } // namespace troupe

@@ -22,7 +22,8 @@ std::string check_address(const std::string& text) {
   return text.find('/') != std::string::npos ? "" : "an address needs its prefix length, as in 10.1.2.1/24";
 }
 
-outcome<bridge_wish> ask_bridge(questions& ask, const surroundings& found) {
+/// The default in a cluster is a fan, which has no IPv6.
+outcome<bridge_wish> ask_bridge(questions& ask, const surroundings& found, bool clustered) {
   bridge_wish wish;
   auto name = TRY(ask.text("What should the new bridge be called?", found.free_bridge_name, check_bridge_name));
   wish.name = name;
@@ -33,11 +34,19 @@ outcome<bridge_wish> ask_bridge(questions& ask, const surroundings& found) {
   };
   for (auto& [title, address, nat] :
        {family{"IPv4", &wish.ipv4, &wish.ipv4_nat}, family{"IPv6", &wish.ipv6, &wish.ipv6_nat}}) {
-    auto typed = TRY(
-        ask.text(std::string{"What "} + title + " address should be used? (CIDR subnet notation, \"auto\" or \"none\")",
-                 "auto", check_address));
+    bool offers_fan = clustered && address == &wish.ipv4;
+    auto typed = TRY(ask.text(std::string{"What "} + title + " address should be used? (" +
+                                  (offers_fan ? "\"fan\" for an overlay across all members, " : "") +
+                                  "CIDR subnet notation, \"auto\" or \"none\")",
+                              offers_fan           ? "fan"
+                              : wish.ipv4 == "fan" ? "none"
+                                                   : "auto",
+                              [&](const std::string& text) {
+                                if (wish.ipv4 == "fan") return std::string{text == "none" ? "" : "a fan has no IPv6"};
+                                return offers_fan && text == "fan" ? std::string{} : check_address(text);
+                              }));
     *address = typed;
-    if (typed == "auto" || typed == "none") continue;
+    if (typed.find('/') == std::string::npos) continue;
     auto masked = TRY(ask.yes_no(std::string{"Would you like to NAT "} + title + " traffic on your bridge?", true));
     *nat = masked;
   }
@@ -89,7 +98,7 @@ outcome<json> ask_setup(questions& ask, const server& daemon, const surroundings
   }
   auto new_bridge = TRY(ask.yes_no("Would you like to create a new local network bridge?", found.bridge.empty()));
   if (new_bridge) {
-    auto wish = TRY(ask_bridge(ask, found));
+    auto wish = TRY(ask_bridge(ask, found, setup.contains("cluster")));
     bridge = wish.name;
     setup["networks"] = {network_entry(wish)};
   }

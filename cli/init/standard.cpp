@@ -64,6 +64,8 @@ json pool_entry(const pool_wish& wish) {
 }
 
 json network_entry(const bridge_wish& wish) {
+  if (wish.ipv4 == "fan")
+    return {{"name", wish.name}, {"type", "bridge"}, {"description", ""}, {"config", {{"bridge.mode", "fan"}}}};
   json config = {{"ipv4.address", wish.ipv4}, {"ipv6.address", wish.ipv6}};
   if (wish.ipv4 != "none") config["ipv4.nat"] = wish.ipv4_nat ? "true" : "false";
   if (wish.ipv6 != "none") config["ipv6.nat"] = wish.ipv6_nat ? "true" : "false";

@@ -32,7 +32,7 @@ struct pool_wish {
 
 struct bridge_wish {
   std::string name;
-  std::string ipv4 = "auto", ipv6 = "auto"; // "auto", "none" or a CIDR address
+  std::string ipv4 = "auto", ipv6 = "auto"; // "auto", "none" or a CIDR address; IPv4 also "fan"
   bool ipv4_nat = true, ipv6_nat = true;
 };
 

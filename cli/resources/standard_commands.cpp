@@ -27,10 +27,6 @@ outcome<resource> resolve_names(const resource_kind& kind, const invocation& cal
   return resource{first.on.targeted(call), kind.url_for(encoded), kind.noun(), name, client_kind_of(kind).writable};
 }
 
-outcome<resource> find_standard(const invocation& call) {
-  return resolve_names(*call.kind, call, call.kind->lineage().size());
-}
-
 outcome<void> list_standard(const invocation& call) {
   auto all = TRY(find_collection(*call.kind, call));
   return print_list(call, client_kind_of(*call.kind).columns, TRY(all.on.at.get(all.url("recursion=1"))));
@@ -122,6 +118,10 @@ std::vector<command> with_standard_commands(std::span<const command> written,
     return std::ranges::find(written, group(row.name), [&](const command& each) { return group(each.name); });
   });
   return out;
+}
+
+outcome<resource> find_standard(const invocation& call) {
+  return resolve_names(*call.kind, call, call.kind->lineage().size());
 }
 
 std::vector<std::string> name_arguments(const resource_kind& kind) {

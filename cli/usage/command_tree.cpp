@@ -38,6 +38,11 @@ constexpr group_line group_lines[] = {
     {"file", "Download, upload, edit and delete files in instances"},
     {"image", "List, copy, build, import and serve images"},
     {"image alias", "Manage image aliases"},
+    {"network acl rule", "Manage the rules of an ACL"},
+    {"network forward port", "Manage the ports of a forward"},
+    {"network load-balancer backend", "Manage the backends of a load balancer"},
+    {"network load-balancer port", "Manage the ports of a load balancer"},
+    {"network zone record entry", "Manage the entries of a record"},
     {"operation", "List, follow, wait for and cancel operations"},
     {"placement", "Explain the placement of new instances in a cluster"},
     {"profile", "Manage profiles: configuration and devices that instances share"},
@@ -87,7 +92,9 @@ size_t distance(const std::string& a, const std::string& b) { // two letters tha
 
 std::span<const section> sections() {
   static const auto resources = [] {
-    auto rows = with_standard_commands(resource_commands(), command_kinds());
+    std::vector<command> written{resource_commands().begin(), resource_commands().end()};
+    std::ranges::copy(network_commands(), std::back_inserter(written));
+    auto rows = with_standard_commands(written, command_kinds());
     for (auto other : {server_commands(), cluster_commands()})
       std::erase_if(rows,
                     [&](auto& row) { return std::ranges::count(other, std::string_view{row.name}, &command::name); });

@@ -47,7 +47,7 @@ completions documented_keys(const remote& on, const std::string& section) {
     for (auto& entry : content.value("keys", json::array()))
       for (auto& key : entry.items())
         if (group != "volume-conf" && !key.key().starts_with("volatile."))
-          out.push_back(key.key().substr(0, key.key().find_first_of("*<")));
+          out.push_back(key.key().substr(0, std::min(key.key().find_first_of("*<"), key.key().find("NAME"))));
   return out;
 }
 

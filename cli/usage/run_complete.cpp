@@ -4,6 +4,7 @@
 #include "cli/usage/completions.hpp"
 #include "cli/usage/parser.hpp"
 #include "cli/usage/runs.hpp"
+#include "messages/config_key.hpp"
 
 #include <algorithm>
 #include <iostream>
@@ -109,7 +110,8 @@ void offer_standard(const parsed_line& line, std::string_view verb, const std::s
   if (position < lineage.size()) return void(offer_all(names_in(all->on, all->path, ""), typed));
   auto& name = call.text(name_arguments(*call.kind).back());
   auto found = lineage.size() == 1 ? find_remote(call, name) : remote_name{all->on, name};
-  if (found && verb != "rename") offer_all(complete_key(*found, all->path, call.kind->event_prefix(), verb), typed);
+  if (found && has_word("get set unset create", verb))
+    offer_all(complete_key(*found, all->path, call.kind->event_prefix(), verb), typed);
 }
 
 /// The first word of `file push` is on this host, and that of `file pull` in an instance. Later words may be either.

@@ -6,9 +6,11 @@
 #include "cli/cluster/membership.hpp"
 #include "cli/cluster/runs.hpp"
 #include "cli/list/text.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <iostream>
+#include <nlohmann/json.hpp>
 #include <unistd.h>
 
 namespace troupe {
@@ -93,12 +95,28 @@ outcome<candidates> find_candidates(size_t expected, const std::string& passphra
   return expected > 0 ? list.first(expected) : list.picked_by_user();
 }
 
+/// Gives a new cluster a fan, unless the server has a managed network or the default profile has a NIC.
+outcome<void> create_default_fan(const server& daemon) {
+  const std::string name = "troupefan0", profile = "/1.0/profiles/default";
+  auto networks = TRY(daemon.get("/1.0/networks?recursion=1"));
+  auto devices = TRY(daemon.get(profile)).value("devices", nlohmann::json::object());
+  if (std::any_of(networks.begin(), networks.end(), [](auto& one) { return one.value("managed", false); }) ||
+      std::any_of(devices.begin(), devices.end(), [](auto& one) { return one.value("type", "") == "nic"; }))
+    return {};
+  TRY(daemon.change("POST", "/1.0/networks", {{"name", name}, {"config", {{"bridge.mode", "fan"}}}}));
+  TRY(daemon.change("PATCH", profile,
+                    {{"devices", {{"eth0", {{"type", "nic"}, {"name", "eth0"}, {"network", name}}}}}}));
+  std::cerr << "Created network " << name << ", which connects the instances of all members\n";
+  return {};
+}
+
 outcome<void> found_cluster(const server& daemon, const invocation& call, const candidate& peer) {
   auto address = member_address(daemon, call.text("--address"), {peer.place.text()});
   if (!address) return tl::unexpected{address.error()};
   auto name = call.flag("--name") ? call.text("--name") : usual_member_name();
-  auto done = become_member(daemon, {{"server_name", name}, {"server_address", *address}});
-  return done.map([](const std::string& said) { std::cout << said << std::endl; });
+  auto said = TRY(become_member(daemon, {{"server_name", name}, {"server_address", *address}}));
+  std::cout << said << std::endl;
+  return create_default_fan(daemon);
 }
 
 /// One that fails does not keep the others out.
