@@ -35,6 +35,9 @@ class Pages(DaemonTest):
     def test_kinds_without_a_page_of_their_own(self):
         play("kinds.mjs", self.daemon)
 
+    def test_networks(self):
+        play("networks.mjs", self.daemon)
+
     def test_every_page(self):
         play("pages.mjs", self.daemon)
 

@@ -69,6 +69,9 @@ const memberKeys = [
   "lvm.thinpool_name",
   "parent",
   "bridge.external_interfaces",
+  "bgp.ipv4.nexthop",
+  "bgp.ipv6.nexthop",
+  "fan.underlay_address",
 ];
 
 /** In a cluster, a network or a pool takes each member's own keys first, and then the others. */

@@ -9,7 +9,7 @@ export type Concerns = (event: ServerEvent) => boolean;
 
 const restMilliseconds = 150; // between two readings, however many events come
 const retryPauses = [500, 2000, 8000]; // milliseconds, after a reading that found the server busy
-const changesNothing = /-(retrieved|exec|console)$/;
+const changesNothing = /-(retrieved|exec|console|hit)$/;
 
 export const isChange = (action: string) => !changesNothing.test(action);
 

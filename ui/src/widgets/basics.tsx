@@ -6,7 +6,19 @@ import { now } from "../live/clock";
 import { ago, moment, percent } from "../text/units";
 
 const tones: Record<string, string[]> = {
-  good: ["Running", "Ready", "Online", "Created", "Success", "done", "resolved", "connected", "delivering"],
+  good: [
+    "Running",
+    "Ready",
+    "Online",
+    "Created",
+    "Success",
+    "done",
+    "resolved",
+    "connected",
+    "delivering",
+    "online",
+    "allow",
+  ],
   busy: [
     "Starting",
     "Stopping",
@@ -18,8 +30,24 @@ const tones: Record<string, string[]> = {
     "Evacuated",
     "moderate",
     "new",
+    "warning",
   ],
-  bad: ["Error", "Errored", "Failure", "Offline", "Unavailable", "Blocked", "failed", "left", "high", "failing"],
+  bad: [
+    "Error",
+    "Errored",
+    "Failure",
+    "Offline",
+    "Unavailable",
+    "Blocked",
+    "failed",
+    "left",
+    "high",
+    "failing",
+    "offline",
+    "error",
+    "reject",
+    "drop",
+  ],
 };
 
 export function Badge({ text }: { text: string }) {

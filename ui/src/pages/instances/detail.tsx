@@ -1,8 +1,10 @@
 import type { ComponentChildren } from "preact";
 import type { Instance } from "../../api/types";
+import { inProject, path } from "../../api/urls";
 import { instanceThing } from "../../changes/things";
 import { useInstance } from "../../live/instances";
 import type { Query } from "../../live/query";
+import { session } from "../../live/session";
 import { follows } from "../../live/stream";
 import { Actions, present } from "../../widgets/actions";
 import { Badge, Empty, Loaded, Notice } from "../../widgets/basics";
@@ -13,6 +15,7 @@ import { href, project as shownProject } from "../../widgets/router";
 import { KeptOperations, OperationCard, subjectOf, tasks } from "../activity/operations";
 import { Events, ofInstance } from "../activity/timeline";
 import { KeptList } from "../kept";
+import { NetworkDoctor } from "../network_doctor";
 import { actionsFor, mayDo, offspringActions } from "./actions";
 import { DisplayTab } from "./display";
 import { isMachine, isUp, runs } from "./facts";
@@ -58,6 +61,10 @@ function tabsOf(instance: Instance, query: Query<Instance>): Tab[] {
     can("can_manage_backups") && ["Backups", () => <KeptList thing={thing} kind="backups" mayManage />],
     can("can_access_files") && ["Files", () => <FilesTab instance={instance} />],
     ["Logs", () => <LogsTab instance={instance} />],
+    session.value?.rights === "all" && [
+      "Network doctor",
+      whileUp(<NetworkDoctor url={inProject(path`/1.0/instances/${name}/network-doctor`, project)} />),
+    ],
     follows(project) && ["Timeline", () => <Events choice={ofInstance(project, name)} named={false} />],
     ["Operations", () => <KeptOperations project={project} entity={`instance/${project}/${name}`} />],
   ];

@@ -1,19 +1,21 @@
 import { useEffect } from "preact/hooks";
 import type { Config, Lease, Network } from "../../api/types";
-import { inProject, path } from "../../api/urls";
+import { inProject, path, withQuery } from "../../api/urls";
 import { ConfigEditor } from "../../editors/config";
 import { keysOf } from "../../editors/keys";
 import { useFigures } from "../../live/figures";
 import { useInstances } from "../../live/instances";
 import { useNetworks } from "../../live/lists";
 import { about, useLive } from "../../live/query";
-import { clustered } from "../../live/session";
+import { clustered, mayOnServer } from "../../live/session";
 import { Badge, Empty, Loaded } from "../../widgets/basics";
 import type { Value } from "../../widgets/fields";
 import { project } from "../../widgets/router";
 import { type Column, Table } from "../../widgets/table";
 import { descriptionColumn, usedColumn } from "../columns";
 import { addressesOf, runs, stateOf } from "../instances/facts";
+import { NetworkDoctor } from "../network_doctor";
+import { ExplainPacket } from "./network_acls";
 import { defineView } from "./view";
 
 const usual = ["ipv4.address", "ipv4.nat", "ipv6.address", "parent", "vlan"];
@@ -71,6 +73,11 @@ export const networkView = defineView<Network>({
   tabs: ({ name, type }, editor) => [
     type === "bridge" && ["Leases", () => <Leases name={name} />],
     ["Configuration", () => editor()],
+    type === "bridge" && ["Explain ACLs", () => <ExplainPacket network={name} />],
+    mayOnServer("can_view_warnings") && [
+      "Doctor",
+      () => <NetworkDoctor url={withQuery("/1.0/network-doctor", { network: name })} />,
+    ],
   ],
   badge: ({ type }) => <Badge text={type} />,
   inherited: true,

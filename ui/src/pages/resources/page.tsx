@@ -128,7 +128,7 @@ function Details({ at, parents = [] }: Props) {
       tabTitle(child),
       () => <ResourceList at={{ ...at, kind: child }} parents={[...parents, one]} />,
     ];
-    const own: Tab[] = tabs?.(one, editor) ?? [["Configuration", () => editor()]];
+    const own: Tab[] = tabs?.(one, editor, names) ?? [["Configuration", () => editor()]];
     return [
       ...(isManaged(one) ? [...own, ...childrenOf(kind.type).map(nested)] : []),
       "used_by" in one && ["Used by", () => <UsedBy urls={one.used_by as string[] | null} />],

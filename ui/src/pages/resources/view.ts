@@ -24,8 +24,8 @@ export interface View<T = Resource> {
   /** What the user must still enter before the resource can be created. */
   incomplete?: (draft: Partial<T>) => string | undefined;
   initial?: () => Partial<T>;
-  /** Replaces the tab "Configuration". `editor` edits the named fields, or all of them. */
-  tabs?: (one: T, editor: (...fields: string[]) => ComponentChildren) => Tab[];
+  /** Replaces the tab "Configuration". `editor` edits the named fields, or all of them. `names` includes the parents. */
+  tabs?: (one: T, editor: (...fields: string[]) => ComponentChildren, names: string[]) => Tab[];
   badge?: (one: T) => ComponentChildren;
   actions?: (one: T) => Offered[];
   /** The name of the resource that cannot be renamed or deleted. */

@@ -1,5 +1,7 @@
 import type { ResourceKind } from "../../api/types";
 import { groupView, providerGroupView } from "./groups";
+import { aclView } from "./network_acls";
+import { balancerView, forwardView, recordView } from "./network_lists";
 import { networkView } from "./networks";
 import { poolView } from "./pools";
 import { profileView } from "./profiles";
@@ -12,6 +14,12 @@ const views: Record<string, View> = {
   project: projectView,
   profile: profileView,
   network: networkView,
+  network_acl: aclView,
+  network_address_set: { inherited: true },
+  network_forward: forwardView,
+  network_load_balancer: balancerView,
+  network_zone: { inherited: true },
+  network_zone_record: recordView,
   storage_pool: poolView,
   sink: sinkView,
   group: groupView,

@@ -1,0 +1,79 @@
+// ACLs, load balancers, zone records and the network doctor.
+import assert from "node:assert/strict";
+import { isAccessible } from "./looks.mjs";
+import { api, apply, button, curtain, dialog, field, get, goTo, link, row, scene, shows, visit } from "./stage.mjs";
+
+const network = (await get("/1.0/profiles/default")).devices.eth0.network;
+const networkUrl = `/1.0/networks/${network}`;
+const guest = (await get(networkUrl)).config["ipv4.address"].replace(/1\/24$/, "9");
+
+async function save(page) {
+  await button(page, "Review").click();
+  await apply(page, "Apply");
+}
+
+scene("a rule is added to an ACL, and explains a packet", async () => {
+  const page = await visit("network-acls");
+  await button(page, "Create network ACL").first().click();
+  await field(dialog(page), "Name").fill("web");
+  await apply(page, "Create");
+  await button(page, "Add ingress rule").click();
+  await field(page, "Protocol").selectOption("tcp");
+  await field(page, "Destination port").fill("80,443");
+  await isAccessible(page, "the rules of an ACL");
+  await save(page);
+  const rule = { action: "allow", protocol: "tcp", destination_port: "80,443", state: "enabled" };
+  assert.deepEqual((await get("/1.0/network-acls/web")).ingress, [rule]);
+  await link(page, "Log").click();
+  await shows(page, "No logged packets");
+
+  await api("PATCH", networkUrl, { config: { "security.acls": "web" } });
+  await goTo(page, `networks/${network}`);
+  await link(page, "Explain ACLs").click();
+  await field(page, "Source address").fill("192.0.2.7");
+  await field(page, "Destination address").fill(guest);
+  await field(page, "Destination port").fill("443");
+  await button(page, "Explain").click();
+  await shows(page, "allow: rule 1 of ACL web");
+  await api("PATCH", networkUrl, { config: { "security.acls": "" } });
+  await shows(page, "no ACL applies");
+  await api("DELETE", "/1.0/network-acls/web");
+  await link(page, "Doctor").click();
+  await shows(page, `The bridge ${network} is up`);
+  await isAccessible(page, "the doctor");
+});
+
+scene("a load balancer gets a backend and a port, and shows their health", async () => {
+  const url = `${networkUrl}/load-balancers/192.0.2.2`;
+  await api("POST", `${networkUrl}/load-balancers`, {
+    listen_address: "192.0.2.2",
+    config: { "healthcheck.timeout": "1" },
+  });
+  const page = await visit(url.slice("/1.0/".length));
+  await button(page, "Add backend").click();
+  await field(page, "Name").fill("one");
+  await field(page, "Target address").fill(guest);
+  await button(page, "Add port").click();
+  await field(page, "Listen port").fill("80");
+  await field(page, "one").check();
+  await save(page);
+  assert.deepEqual((await get(url)).ports[0].target_backend, ["one"]);
+  await link(page, "Health").click();
+  await row(page, "offline").waitFor();
+  await api("DELETE", url);
+});
+
+scene("a zone record gets an entry", async () => {
+  await api("POST", "/1.0/network-zones", { name: "example.net" });
+  await api("POST", "/1.0/network-zones/example.net/records", { name: "www" });
+  const page = await visit("network-zones/example.net/records/www");
+  await button(page, "Add entry").click();
+  await field(page, "Value").first().fill("192.0.2.80");
+  await field(page, "TTL in seconds (0: default)").fill("60");
+  await save(page);
+  const { entries } = await get("/1.0/network-zones/example.net/records/www");
+  assert.deepEqual(entries, [{ type: "A", ttl: 60, value: "192.0.2.80" }]);
+  await api("DELETE", "/1.0/network-zones/example.net");
+});
+
+await curtain();
