@@ -21,6 +21,7 @@ BEFORE = {
     "README.md": ["lxc launch busybox first", "lxc init busybox c1"],
     "docs/how-to/backups.md": ["lxc init busybox c1", "lxc storage create fast dir", "lxc storage volume create default data"],
     "docs/how-to/networks.md": ["lxc init busybox c1"],
+    "docs/how-to/network-acls.md": ["lxc init busybox db", "lxc network acl create postgres"],
     "docs/how-to/port-forwarding.md": ["lxc launch busybox c1"],
     "docs/how-to/troubleshooting.md": ["lxc launch busybox c1"],
     "docs/reference/bus.md": ["lxc init busybox c1"],
@@ -44,8 +45,8 @@ BRIDGE = "$(lxc profile device get default eth0 network)"
 # What stands for the reader's own, and servers that are not ours.
 WORDS = {
     " ubuntu:24.04 ": " busybox ",
-    "ipv4.address=10.1.2.40": f"ipv4.address=$(lxc network get {BRIDGE} ipv4.address | cut -d. -f1-3).40",
-    "list-leases troupebr0": f"list-leases {BRIDGE}",
+    "10.1.2.4": f"$(lxc network get {BRIDGE} ipv4.address | cut -d. -f1-3).4",
+    " troupebr0": f" {BRIDGE}",
     "listen=tcp:0.0.0.0:8080": "listen=tcp:127.0.0.2:{port}",
     " create NAME": " create net-{tag}",
     " NAME": " one",
@@ -70,6 +71,8 @@ LEFT_OUT = {
     r"--destination-target": "volume_migration: needs a cluster",
     r"operation attach": "exec_restart",
     r"^troupe ui\b": "ui_relay, browser_login: it serves until it is ended, or needs a listener",
+    r"core\.dns_address|bgp": "network_services: needs peers",
+    r"bridge\.mode=fan": "network_bridge: needs a cluster",
     r"parent=": "networks: needs a card of the host",
     r"^troupe init|apt-get": "package: needs a whole Debian",
 }
@@ -137,6 +140,7 @@ class DocsTest(DaemonTest):
         for instance in self.daemon.get("/1.0/instances?recursion=1&all-projects=true"):
             self.daemon.lxc("delete", "-f", instance["name"], "--project", instance["project"])
         self.daemon.lxc("config", "set", "storage.images_volume=", "storage.backups_volume=")
+        self.daemon.lxc("network", "set", self.daemon.bridge, "security.acls=")
         for pool in self.daemon.get("/1.0/storage-pools?recursion=1"):
             for volume in self.daemon.get(f"/1.0/storage-pools/{pool['name']}/volumes/custom?recursion=1"):
                 self.daemon.lxc("storage", "volume", "delete", pool["name"], volume["name"])
