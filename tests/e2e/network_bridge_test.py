@@ -1,0 +1,128 @@
+"""The keys of a bridge, with real packets: NAT, routes, external interfaces, tunnels, IPv6 subnets and the fan."""
+
+import contextlib
+import unittest
+
+from network_e2e import OUTSIDE, Guest, Namespace, NetworkTest, Responder
+from network_peers import resolve
+from troupe_e2e import eventually
+
+
+class BridgeTest(NetworkTest):
+    @classmethod
+    def furnish(cls):
+        super().furnish()
+        cls.guest = Guest(cls.daemon, "a")
+        cls.enterClassContext(Responder(cls.outside, "outside", 80))
+        cls.enterClassContext(Responder(cls.guest, "a", 80))
+
+    def test_nat_address_and_order(self):
+        self.host.ip("address add 10.77.0.50/24 dev eth0", "address add 10.77.0.51/24 dev eth0")
+        self.configure("ipv4.nat.address=10.77.0.50")
+        self.host.run("nft", f"table ip mine {{ chain nat {{ type nat hook postrouting priority 100; ip saddr {self.subnet}.0/24 snat to 10.77.0.51; }}; }}")
+        self.addCleanup(self.host.run, "nft", "delete table ip mine")
+        self.assertEqual(self.guest.ask(OUTSIDE, 80), "outside 80 10.77.0.50")
+        self.configure("ipv4.nat.order=after")
+        self.assertEqual(self.guest.ask(OUTSIDE, 80), "outside 80 10.77.0.51")
+
+    def test_routes(self):
+        self.guest.ip("address add 192.0.2.9/32 dev eth0")
+        self.addCleanup(self.guest.ip, "address delete 192.0.2.9/32 dev eth0")
+        self.configure("ipv4.routes=192.0.2.0/28")
+        self.assertEqual(self.host.ask("192.0.2.9", 80), f"a 80 {self.subnet}.1")
+        self.host.ip("route delete 192.0.2.0/28")
+        self.await_reply(self.host, "192.0.2.9", 80, "a 80")
+        self.network("unset", self.bridge, "ipv4.routes")
+        self.assertNotIn("192.0.2.0", self.host.run("ip", "route").stdout)
+
+    def test_raw_dnsmasq(self):
+        self.configure("raw.dnsmasq=host-record=printer.example,192.0.2.44")
+        eventually(lambda: resolve(self.guest, "printer.example", server=f"{self.subnet}.1") == ["192.0.2.44"], "the record")
+        self.rejects("set", self.bridge, "raw.dnsmasq=no-such-option", saying="dnsmasq")
+        eventually(lambda: resolve(self.guest, "printer.example", server=f"{self.subnet}.1") == ["192.0.2.44"], "the record")
+
+    def reach_guest_through(self, link):
+        """`link` of the machine outside is on the bridge's segment."""
+        self.outside.ip(f"address add {self.subnet}.250/24 dev {link}", f"link set {link} up")
+        self.addCleanup(self.outside.ip, f"link delete {link}")
+        self.await_reply(self.outside, self.guest.address, 80, f"a 80 {self.subnet}.250")
+
+    def test_external_interfaces(self):
+        self.rejects("set", self.bridge, "bridge.external_interfaces=eth0", saying="address")
+        self.outside.ip(f"link add far type veth peer name near netns {self.daemon.host.holder.pid}")
+        self.configure("bridge.external_interfaces=near")
+        self.reach_guest_through("far")
+        self.network("unset", self.bridge, "bridge.external_interfaces")
+        self.assertNotIn("master", self.host.links()["near"])
+
+    def check_tunnel(self, link, *settings):
+        if self.outside.run("ip", "link", "add", "far", "type", *link.split(), "local", OUTSIDE, "remote", self.daemon.ip, check=False).returncode != 0:
+            self.skipTest(f"the kernel has no {link}")
+        self.create(names=["tun"], settings=["ipv4.address=10.9.0.1/24", "ipv6.address=none", f"tunnel.t.local={self.daemon.ip}", f"tunnel.t.remote={OUTSIDE}", *settings])
+        self.addCleanup(self.outside.ip, "link delete far")
+        self.outside.ip("address add 10.9.0.250/24 dev far", "link set far up")
+        with Guest(self.daemon, "b", "tun") as guest:
+            self.assertEqual(guest.links()["eth0"]["mtu"], 1400)
+            self.await_reply(guest, "10.9.0.250", 80, f"outside 80 {guest.address}")
+            self.host.ip("link delete tun-t")
+            self.await_reply(guest, "10.9.0.250", 80, f"outside 80 {guest.address}")
+
+    def test_a_vxlan_tunnel(self):
+        self.check_tunnel("vxlan id 7 dstport 4789", "tunnel.t.protocol=vxlan", "tunnel.t.id=7", "tunnel.t.port=4789")
+
+    def test_a_gre_tunnel(self):
+        self.check_tunnel("gretap", "tunnel.t.protocol=gre")
+
+    def test_a_large_ipv6_subnet_is_served_from_its_first_64(self):
+        self.create(names=["wide"], settings=["ipv4.address=10.9.0.1/24", "ipv6.address=fd42:9::1/56"])
+        with Guest(self.daemon, "b", "wide") as guest, Responder(guest, "b", 80):
+            def address():
+                return next((one["local"] for one in guest.links()["eth0"]["addr_info"] if one["local"].startswith("fd42:9::")), None)
+            self.await_reply(self.host, eventually(address, "an address by SLAAC"), 80, "b 80 fd42:9::1")
+
+
+class FanTest(NetworkTest):
+    count = 3
+    bare = True
+
+    def test_instances_of_a_default_cluster_reach_each_other_by_name(self):
+        first, *others = self.cluster.members
+        answers = ["", "m1", first.ip, "", "", "dir"] + [""] * 10
+        first.troupe("init", "--cluster", stdin="\n".join(answers))
+        first.add_busybox()
+        fan = first.get("/1.0/profiles/default")["devices"]["eth0"]["network"]
+        self.assertEqual(first.get(f"/1.0/networks/{fan}")["config"]["bridge.mode"], "fan")
+        for other in others:
+            self.cluster.join(other)
+        stack = self.enterContext(contextlib.ExitStack())
+        guests = [stack.enter_context(Guest(first, one.member, fan, one.member)) for one in self.cluster.members]
+        for guest in guests:
+            stack.enter_context(Responder(guest, guest.name, 80))
+        stack.enter_context(Responder(self.outside, "outside", 80))
+        self.assertEqual(len({guest.address.rpartition(".")[0] for guest in guests}), 3)
+        for member, client in zip(self.cluster.members, guests):
+            self.assertEqual(client.ask(OUTSIDE, 80), f"outside 80 {member.ip}")
+            for server in guests:
+                gateway = client.address.rpartition(".")[0] + ".1"
+                eventually(lambda: resolve(client, f"{server.name}.lxd", server=gateway) == [server.address], f"the name of {server.name}", 30)
+                self.await_reply(client, server.address, 80, f"{server.name} 80 {client.address}")
+        guests[0].run("busybox", "ping", "-c1", "-s1422", guests[2].address)
+        self.assertIn("All other members answer through the overlay", self.network("doctor", "--target=m2"))
+
+        Namespace(others[0].host.holder.pid).ip(f"link delete {fan}-fan")
+        self.await_reply(guests[0], guests[1].address, 80, guests[1].name)
+
+        self.network("forward", "create", fan, "198.51.100.1", f"target_address={guests[2].address}", "--target=m2")
+        self.outside.ip(f"route add 198.51.100.1 via {others[0].ip}")
+        self.assertRegex(self.outside.ask("198.51.100.1", 80, seconds=10), f"^{guests[2].name} 80")
+
+        self.network("acl", "create", "web")
+        self.network("acl", "rule", "add", "web", "egress", "action=allow")
+        self.network("acl", "rule", "add", "web", "ingress", "action=allow", f"source={guests[0].address}")
+        self.network("set", fan, "security.acls=web")
+        self.assertRegex(guests[0].ask(guests[2].address, 80), f"^{guests[2].name} 80")
+        self.assertEqual(guests[1].ask(guests[2].address, 80), "rejected")
+
+
+if __name__ == "__main__":
+    unittest.main()

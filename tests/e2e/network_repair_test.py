@@ -1,0 +1,110 @@
+"""The daemon repairs what other programs change on the host, and the doctor explains what it must not change."""
+
+import contextlib
+import json
+import os
+import random
+import sys
+import unittest
+
+from network_damage import DAMAGES, Traffic
+from network_e2e import OUTSIDE, SILENCE_SECONDS, Guest, NetworkTest, Responder
+from troupe_e2e import BIN, eventually
+
+SEED = int(os.environ.get("TROUPE_SEED", "1"))
+ROUNDS = int(os.environ.get("TROUPE_ROUNDS", "2"))
+BLOCKED = "Another firewall blocks a network"
+
+
+class RepairTest(NetworkTest):
+    def test_random_damage_under_traffic(self):
+        traffic = self.enterContext(contextlib.closing(Traffic(self.daemon, self.outside)))
+        uplink = self.host.links()["eth0"], self.host.run("ip", "route", "show", "default").stdout
+        order = random.Random(SEED).sample(DAMAGES * ROUNDS, len(DAMAGES) * ROUNDS)
+        seconds = [(traffic.damage(pattern), pattern) for pattern in order]
+        print(f"TROUPE_SEED={SEED}: the slowest repairs were {sorted(seconds)[-3:]}", file=sys.stderr)
+        self.assertTrue(traffic.arrived["neighbor"])
+        self.assertEqual((self.host.links()["eth0"]["mtu"], self.host.run("ip", "route", "show", "default").stdout), (uplink[0]["mtu"], uplink[1]))
+        self.assertEqual(self.warnings(), {})
+        with Guest(self.daemon, "new") as new:
+            self.assertIn(new.address, new.run("drill", f"{new.name}.lxd", f"@{self.subnet}.1").stdout)
+
+    def test_a_repair_has_an_event(self):
+        events = self.events()
+        self.host.run("nft", "flush", "ruleset")
+        event = self.next_event(events, "network-repaired")
+        self.assertEqual((event["source"], event["context"]["program"]), (f"/1.0/networks/{self.bridge}", "nft"))
+
+    def test_a_deleted_nic_is_plugged_again(self):
+        with Guest(self.daemon, "a") as guest:
+            events = self.events()
+            self.host.ip(f"link delete {guest.host_name}")
+            self.assertIn("plugged NIC eth0 again", self.next_event(events, "instance-network-repaired")["context"]["repairs"])
+            self.assertIn("eth0", guest.links())
+
+    def test_a_parent_that_appears_late_and_flaps(self):
+        add_parent = ("link add late type veth peer name far", "link set late up", "link set far up")
+        self.host.ip(*add_parent)
+        self.create(names=["wan"], settings=["--type=macvlan", "parent=late"])
+        name = self.daemon.name("late")
+        self.daemon.create(name, start=True, config={"boot.autostart": "true"}, devices={"eth1": {"type": "nic", "name": "eth1", "network": "wan"}})
+        self.addCleanup(self.daemon.delete, name)
+
+        def has_nic():
+            return "eth1" in (self.daemon.get(f"/1.0/instances/{name}/state")["network"] or {})
+
+        self.host.ip("link delete late")
+        eventually(lambda: "NIC of an instance has no network" in self.warnings(), "a warning about the NIC")
+        self.assertFalse(has_nic())
+        self.host.ip(*add_parent)
+        eventually(has_nic, "the NIC on the new parent")
+        eventually(lambda: self.warnings() == {}, "the end of the warnings")
+
+
+class DoctorTest(NetworkTest):
+    def problems(self, *args):
+        done = self.daemon.troupe("network", "doctor", "--format=json", *args, check=False)
+        found = [one for one in json.loads(done.stdout) if one["status"] == "error"]
+        self.assertEqual(done.returncode, int(bool(found)))
+        return found
+
+    def apply_fixes(self, findings):
+        for finding in findings:
+            self.assertTrue(finding["fix"], finding)
+            for command in finding["fix"]:
+                self.daemon.there("sh", "-c", f'PATH="$0:$PATH"; {command}', BIN)
+
+    def check_firewall(self, rules, name):
+        guest = self.enterContext(Guest(self.daemon, "a"))
+        self.enterContext(Responder(self.outside, "outside", 80))
+        self.assertEqual(self.problems(guest.name), [])
+        self.addCleanup(self.host.run, "nft", "flush", "ruleset")
+        self.host.run("sh", "-ec", rules)
+        self.assertEqual(guest.ask(OUTSIDE, 80, seconds=SILENCE_SECONDS), "dropped")
+        self.assertIn(name, eventually(lambda: self.warnings().get(BLOCKED), "a warning about the firewall"))
+        self.assertIn("fix: ", self.network("doctor", check=False))
+        self.apply_fixes(self.problems(guest.name))
+        self.assertEqual(guest.ask(OUTSIDE, 80), f"outside 80 {self.daemon.ip}")
+        self.assertEqual(self.problems(), [])
+        eventually(lambda: BLOCKED not in self.warnings(), "the end of the warning")
+
+    def test_the_rules_of_docker(self):
+        self.check_firewall("iptables-nft -N DOCKER-USER; iptables-nft -A FORWARD -j DOCKER-USER; iptables-nft -P FORWARD DROP", "Docker")
+
+    def test_an_unknown_firewall(self):
+        chains = "; ".join(f"chain {hook} {{ type filter hook {hook} priority 0; policy drop; }}" for hook in ("input", "forward"))
+        self.check_firewall(f"nft 'table inet mine {{ {chains}; }}'", "inet mine forward")
+
+    def test_a_nic_that_is_down_and_a_large_mtu(self):
+        guest = self.enterContext(Guest(self.daemon, "a"))
+        guest.ip("link set eth0 down")
+        found = self.problems(guest.name)
+        self.assertEqual([one["check"] for one in found], ["nic"])
+        self.apply_fixes(found)
+        self.assertEqual(self.problems(guest.name), [])
+        self.configure("bridge.mtu=9000")
+        self.assertIn(f"fix: troupe network set {self.bridge} bridge.mtu=1500", self.network("doctor", "--network", self.bridge))
+
+
+if __name__ == "__main__":
+    unittest.main()
