@@ -6,13 +6,16 @@
 #include <cerrno>
 #include <cstring>
 #include <fcntl.h>
+#include <future>
 #include <linux/rtnetlink.h>
 #include <net/if.h>
 #include <netlink/attr.h>
 #include <netlink/errno.h>
 #include <netlink/msg.h>
 #include <netlink/route/route.h>
+#include <poll.h>
 #include <sched.h>
+#include <sys/eventfd.h>
 #include <system_error>
 #include <thread>
 #include <vector>
@@ -185,6 +188,27 @@ outcome<socket_ptr> subscribe(int protocol, std::initializer_list<int> groups) {
     if (int rc = nl_socket_add_membership(socket->get(), group); rc < 0)
       return fail_nl(rc, "Cannot subscribe to the kernel's network events");
   return socket;
+}
+
+int delete_link(int index) {
+  auto events = subscribe(NETLINK_ROUTE, {RTNLGRP_LINK});
+  auto socket = open_route_socket();
+  if (!events || !socket) return -NLE_BAD_SOCK;
+  auto replied = std::make_shared<unique_fd>(::eventfd(0, EFD_CLOEXEC));
+  std::promise<int> code;
+  auto result = code.get_future();
+  std::thread{[index, replied, code = std::move(code), socket = std::move(*socket)]() mutable {
+    code.set_value(request{RTM_DELLINK, 0, ifinfomsg{.ifi_index = index}}.send(socket.get()));
+    ::eventfd_write(replied->get(), 1);
+  }}.detach();
+  bool gone = false;
+  auto note = [&](nlmsghdr* message) {
+    auto* link = static_cast<ifinfomsg*>(nlmsg_data(message));
+    gone |= message->nlmsg_type == RTM_DELLINK && link->ifi_family == AF_UNSPEC && link->ifi_index == index;
+  };
+  pollfd sources[] = {{nl_socket_get_fd(events->get()), POLLIN, 0}, {replied->get(), POLLIN, 0}};
+  while (!gone && *replied && ::poll(sources, 2, -1) > 0 && sources[1].revents == 0) read_waiting(events->get(), note);
+  return gone ? 0 : result.get();
 }
 
 bool read_waiting(nl_sock* socket, const message_reader& read) {

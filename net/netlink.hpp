@@ -64,6 +64,9 @@ struct link_change {
   std::optional<int> master = {}; // the index of a bridge; 0: none
 };
 outcome<void> set_link(nl_sock* socket, rtnl_link* link, const link_change& change);
+/// Returns as soon as the link and its name are gone, which is tens of milliseconds before the kernel replies. Returns
+/// libnl's error code.
+int delete_link(int index);
 bool is_up(rtnl_link* link);
 std::string alias_of(rtnl_link* link);
 /// Empty if it has no Ethernet address.

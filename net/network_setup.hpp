@@ -18,7 +18,7 @@ struct network_id {
     auto rest = key.substr(key.find('/') + 1);
     return {std::string{key.substr(0, key.find('/'))}, std::string{rest.substr(0, rest.find('/'))}};
   }
-  auto operator<=>(const network_id&) const = default;
+  auto operator<=>(const network_id&) const = default; // NOLINT(modernize-use-nullptr): the compiler writes the 0
 };
 
 /// A network as one cluster member has it.

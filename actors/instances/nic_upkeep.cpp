@@ -144,9 +144,9 @@ void keep_up_nics(const instance_ptr& me) {
   if (wanted == host_watch::interest{}) return end_nic_upkeep(*me);
   std::weak_ptr weak = me;
   if (!me->nics)
-    me->nics = std::make_shared<nic_upkeep>(
+    me->nics = std::make_shared<nic_upkeep>(nic_upkeep{
         std::make_shared<repair_loop>(me->with, me->self, repair_loop::subject{nic_unavailable, me->project, me->url()},
-                                      [weak](const when_repaired& then) { check_nics(weak.lock(), then); }));
+                                      [weak](const when_repaired& then) { check_nics(weak.lock(), then); })});
   me->nics->indexes.clear();
   me->nics->gone.clear();
   auto react = [weak](const std::string& program) {

@@ -57,7 +57,7 @@ outcome<uint16_t> acl_hits::open() {
   if (closed_) return fail(fault::cancelled, "The network's actor has ended");
   if (reader_) return reader_->source.group();
   auto source = TRY(packet_log::open(with_.dir.id + id_.key()));
-  reader_ = std::make_shared<reader>(with_, id_, std::move(source));
+  reader_ = std::make_shared<reader>(reader{with_, id_, std::move(source)});
   with_.io.post([&io = with_.io, it = reader_] {
     it->handle = io.watch_readable(it->source.descriptor(), [raw = it.get()] { raw->read(); });
   });

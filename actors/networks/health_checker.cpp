@@ -10,7 +10,7 @@ void health_checker::follow(const std::vector<address_listener>& listeners) {
   auto before = std::exchange(balancers_, {});
   for (auto& listener : listeners) {
     if (!listener.check) continue;
-    auto it = std::make_shared<balancer>(listener.address, *listener.check);
+    auto it = std::make_shared<balancer>(balancer{listener.address, *listener.check});
     auto health = backend_health(records, std::max(own_member(records), first_member), id_, listener.address);
     for (auto& entry : listener.ports)
       for (auto& one : entry.targets) {

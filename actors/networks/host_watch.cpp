@@ -4,6 +4,7 @@
 #include "net/firewall/ruleset.hpp"
 #include "net/firewall/tables.hpp"
 
+#include <algorithm>
 #include <future>
 #include <mutex>
 
@@ -79,7 +80,7 @@ host_watch::~host_watch() {
 }
 
 host_watch::subscription host_watch::subscribe(const interest& what, std::function<void(const notice&)> notify) {
-  auto one = std::make_shared<data::subscriber>(what.link_events, std::move(notify));
+  auto one = std::make_shared<data::subscriber>(data::subscriber{what.link_events, std::move(notify)});
   std::vector<data::index::iterator> entries;
   std::lock_guard held{data_->lock};
   for (auto& link : what.links) entries.push_back(data_->subscribers.emplace("link " + link, one));

@@ -206,14 +206,21 @@ void enter_applied(const network_ptr& me, const driven_ptr& on, const apply_resu
   if (done.setup->prunes && on->driver->traits().has_rules) check_firewalls_soon(me);
 }
 
-// The client does not wait for this part of an ACL change: it walks the kernel's whole table of connections.
-void end_stale_flows(const network_ptr& me, const setup_ptr& before, const std::function<void()>& then) {
-  on_blocking_thread(
-      me->self, me->with, [before, now = me->applied] { return forget_stale_flows(*before, *now); },
-      [me, then](const outcome<void>& done) {
-        if (!done) log().error("Network {}: {}", me->id.name, done.error().message);
-        then();
-      });
+void log_failure(const network_ptr& me, const outcome<void>& done) {
+  if (!done) log().error("Network {}: {}", me->id.name, done.error().message);
+}
+
+// The kernel walks its whole table of connections without a pause, which would delay the reply to an ACL change. A
+// series of changes shares one walk.
+void end_denied_flows_soon(const network_ptr& me) {
+  constexpr std::chrono::milliseconds pause{50};
+  if (std::exchange(me->ends_flows_soon, true)) return;
+  send_later(me->self, pause, resume{[me] {
+               me->ends_flows_soon = false;
+               between_changes(
+                   me, [](auto&, auto& setup) { return forget_stale_flows(setup, setup); },
+                   [me](const outcome<void>& done) { log_failure(me, done); });
+             }});
 }
 
 // In the network's turn, which it ends.
@@ -226,13 +233,18 @@ void apply(const network_ptr& me, const driven_ptr& on, bool repeats, bool is_ne
     if (!repeats) me->is_behind = !done;
     if (done) enter_applied(me, on, *done, repeats);
     auto reply = [then, applied = done.map([](auto& it) { return it.applied; })] { then(applied); };
-    bool waits = done && done->rules_changed && (!before->listeners.empty() || !done->setup->listeners.empty());
-    if (!waits) reply();
-    if (!done || !done->rules_changed) return finish_change(me);
-    end_stale_flows(me, before, [me, waits, reply] {
-      if (waits) reply();
-      finish_change(me);
-    });
+    bool changed = done && done->rules_changed;
+    if (changed && (!before->listeners.empty() || !done->setup->listeners.empty()))
+      return on_blocking_thread(
+          me->self, me->with, [before, now = me->applied] { return forget_stale_flows(*before, *now); },
+          [me, reply](const outcome<void>& ended) {
+            log_failure(me, ended);
+            reply();
+            finish_change(me);
+          });
+    if (changed && done->setup->acls.filters()) end_denied_flows_soon(me);
+    reply();
+    finish_change(me);
   };
   on_blocking_thread(
       me->self, me->with, [job] { return apply_on_host(job); }, back);

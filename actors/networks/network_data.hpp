@@ -45,7 +45,8 @@ struct network_data {
   std::shared_ptr<const network_setup> applied = {}; // what a repair restores
   firewall_table rules = {};                         // of that
   bool is_behind = false;                            // the last change has failed, so a repair reads the records
-  std::string acl_gap = {};                          // what the kernel cannot filter
+  bool ends_flows_soon = false;
+  std::string acl_gap = {}; // what the kernel cannot filter
   int link_index = 0;
   host_watch::interest watched = {};
   host_watch::subscription watch = {};

@@ -89,8 +89,8 @@ void add_fan_peer(const snapshot& records, network_setup& to, const member_facts
   auto theirs =
       load<schema::NetworkSpec>(records, table::reports, report_key(member.location(), table::own_networks, id.key()));
   if (!theirs) return;
-  auto& peer = to.peers.emplace_back(theirs->read([&](auto spec) { return to_network(records, spec); }),
-                                     host_of(member.address));
+  auto& peer = to.peers.emplace_back(
+      network_peer{theirs->read([&](auto spec) { return to_network(records, spec); }), host_of(member.address)});
   peer.network.member = member.id;
   each_reported_status(records, member.id, id, status_kind::port,
                        [&](auto& key, auto bytes) { add_acl_port(records, to, key, bytes, false); });

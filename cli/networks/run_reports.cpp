@@ -24,7 +24,8 @@ std::string match_text(const json& match) {
   const auto rule = match.value("rule", json::object());
   const char* separator = ": ";
   for (auto& field : rule.items())
-    if (field.value() != "") out += std::exchange(separator, " ") + field.key() + '=' + text_of(rule, field.key());
+    if (auto value = text_of(rule, field.key()); !value.empty())
+      out += std::exchange(separator, " ") + field.key() + '=' + value;
   return out;
 }
 

@@ -87,20 +87,21 @@ private:
     to.add(match + verdicts[static_cast<size_t>(action)]);
   }
 
-  // The chain with the ACL's rules of one action, which all policies share. Empty if it has none.
-  std::string rule_chain(const std::string& acl, acl_direction direction, acl_action action) {
-    auto name = "acl." + acl + '.' + word_of(direction) + '.' + word_of(action);
-    if (written_.contains(name)) return name;
-    nft_rules lines;
+  // The chains with the ACL's rules of one action, which all policies share. They are short, so that a change of one
+  // rule writes little.
+  void add_rule_jumps(nft_rules& to, const std::string& acl, acl_direction direction, acl_action action) {
+    constexpr size_t rules_per_chain = 16;
     auto& rules = setup_.acls.at(acl)[direction];
-    for (size_t i = 0; i < rules.size(); ++i)
-      if (rules[i].enabled && rules[i].action == action)
-        for (auto& match : matches_of(rules[i]))
+    auto applies = [&](const acl_rule& rule) { return rule.enabled && rule.action == action; };
+    for (size_t first = 0; first < rules.size(); first += rules_per_chain) {
+      auto name = "acl." + acl + '.' + word_of(direction) + '.' + word_of(action) + '.' + std::to_string(first);
+      nft_rules lines;
+      for (auto i = first; !written_.contains(name) && i < std::min(first + rules_per_chain, rules.size()); ++i)
+        for (auto& match : applies(rules[i]) ? matches_of(rules[i]) : std::vector<std::string>{})
           add_verdict(lines, match, action, rules[i].logged, acl + '/' + word_of(direction) + '/' + std::to_string(i));
-    if (lines.text.empty()) return {};
-    written_.insert(name);
-    chains_ += plain_chain(name, lines);
-    return name;
+      if (!lines.text.empty() && written_.insert(name).second) chains_ += plain_chain(name, lines);
+      if (written_.contains(name)) to.add("jump " + name);
+    }
   }
 
   std::string policy_chain(const acl_policy& policy, acl_direction direction) {
@@ -110,8 +111,7 @@ private:
     if (!written_.insert(name).second) return name;
     nft_rules lines;
     for (auto action : {acl_action::drop, acl_action::reject, acl_action::allow})
-      for (auto& acl : policy.acls)
-        if (auto chain = rule_chain(acl, direction, action); !chain.empty()) lines.add("jump " + chain);
+      for (auto& acl : policy.acls) add_rule_jumps(lines, acl, direction, action);
     auto fallback = policy.defaults[direction];
     add_verdict(lines, "", fallback.action, fallback.logged, '/' + word_of(direction) + '/');
     chains_ += plain_chain(name, lines);

@@ -169,7 +169,7 @@ outcome<void> remove_bridge(const std::string& name) {
   auto link = TRY(netlink::find_link(socket.get(), name));
   if (!link) return {};
   if (!netlink::is_bridge(link.get())) return no_bridge(name);
-  int rc = rtnl_link_delete(socket.get(), link.get());
+  int rc = netlink::delete_link(rtnl_link_get_ifindex(link.get()));
   if (rc < 0 && !netlink::is_gone(rc)) return fail_nl(rc, "Cannot remove bridge " + name);
   return {};
 }

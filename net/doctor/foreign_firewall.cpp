@@ -169,6 +169,7 @@ outcome<finding> check_foreign_firewalls(const bridge_plan& plan, const network_
   if (!found.any()) return finding{"foreign-firewall", finding::ok, "The host has no other firewall"};
   auto named = TRY(probes_of(plan, setup.acls));
   std::vector<probe> probes;
+  probes.reserve(named.size());
   for (auto& [name, one] : named) probes.push_back(one);
   auto fates = probes.empty() ? std::vector<probe_fate>{} : TRY(send_probes(plan.name, probes));
   if (std::ranges::count(fates, probe_fate::passed) == std::ssize(fates))

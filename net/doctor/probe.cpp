@@ -97,6 +97,7 @@ std::vector<cidr> silent_dns_servers(std::vector<cidr> servers, const std::strin
   using namespace std::chrono;
   auto deadline = steady_clock::now() + milliseconds{500};
   std::vector<unique_fd> sockets;
+  sockets.reserve(servers.size());
   for (auto& server : servers) sockets.push_back(send_dns_query(server, dns_query(name)));
   std::vector<cidr> out;
   for (size_t i = 0; i < servers.size(); ++i) {

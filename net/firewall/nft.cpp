@@ -12,7 +12,7 @@
 #include <sys/prctl.h>
 
 // A function of the loaded library.
-#define TROUPE_NFT(name) reinterpret_cast<decltype(&name)>(dlsym(library_.get(), #name))
+#define TROUPE_NFT(name) reinterpret_cast<decltype(&(name))>(dlsym(library_.get(), #name))
 
 namespace troupe {
 namespace {

@@ -2,7 +2,50 @@
 
 #include "runtime/base/text.hpp"
 
+#include <map>
+
 namespace troupe {
+namespace {
+
+// By "chain NAME" or "set NAME".
+std::map<std::string_view, std::string_view> blocks_of(std::string_view body) {
+  constexpr std::string_view end = "\n  }\n";
+  std::map<std::string_view, std::string_view> out;
+  while (!body.empty()) {
+    auto block = body.substr(0, std::min(body.find(end), body.size()) + end.size());
+    out[trimmed(block.substr(0, block.find(" {\n")))] = block;
+    body.remove_prefix(block.size());
+  }
+  return out;
+}
+
+std::string_view hook_of(std::string_view chain) {
+  auto line = chain.substr(chain.find('\n') + 1);
+  return line.starts_with("    type ") ? line.substr(0, line.find('\n')) : "";
+}
+
+} // namespace
+
+std::optional<std::string> changed_chains(const std::string& table, std::string_view before, std::string_view after) {
+  auto left = blocks_of(before);
+  std::string flushes, bodies, deletions;
+  auto command = [&](const char* verb, std::string_view chain) {
+    return std::string{verb} + " chain " + table + std::string{chain.substr(chain.find(' '))} + '\n';
+  };
+  for (auto [name, block] : blocks_of(after)) {
+    auto old = left.extract(name);
+    if (old && old.mapped() == block) continue;
+    if (!name.starts_with("chain ") || (old && hook_of(old.mapped()) != hook_of(block))) return std::nullopt;
+    if (old) flushes += command("flush", name);
+    bodies += block;
+  }
+  for (auto [name, block] : left) {
+    if (!name.starts_with("chain ")) return std::nullopt;
+    flushes += command("flush", name);
+    deletions += command("delete", name);
+  }
+  return flushes + (bodies.empty() ? "" : "table " + table + " {\n" + bodies + "}\n") + deletions;
+}
 
 std::string base_chain(std::string_view name, std::string_view hook, const nft_rules& rules) {
   if (rules.text.empty()) return {};

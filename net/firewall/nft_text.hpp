@@ -17,6 +17,10 @@ struct nft_rules {
 std::string base_chain(std::string_view name, std::string_view hook, const nft_rules& rules);
 std::string plain_chain(std::string_view name, const nft_rules& rules);
 
+/// The commands that turn the body `before` of `table` ("inet NAME") into `after`, by writing only the chains that
+/// differ. Nullopt: a set or a hook differs, so the table must be replaced.
+std::optional<std::string> changed_chains(const std::string& table, std::string_view before, std::string_view after);
+
 /// "ip" or "ip6"
 inline std::string nft_family(int family) { return family == AF_INET ? "ip" : "ip6"; }
 /// "meta nfproto ipv4"

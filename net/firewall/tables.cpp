@@ -1,6 +1,7 @@
 #include "net/firewall/tables.hpp"
 
 #include "net/firewall/nft.hpp"
+#include "net/firewall/nft_text.hpp"
 
 #include <algorithm>
 #include <cctype>
@@ -14,7 +15,8 @@ namespace {
 
 struct wanted_table {
   firewall_table content;
-  bool damaged = false; // until its owner has been told
+  std::optional<firewall_table> written = {}; // what the kernel has, if that is known
+  bool damaged = false;                       // until its owner has been told
 };
 
 struct table_registry {
@@ -41,6 +43,12 @@ std::string replacement(const std::string& table, const std::string& body) {
   return body.empty() ? out : out + "table " + table + " {\n" + body + "}\n";
 }
 
+std::string update(const std::string& table, const std::string* before, const std::string& body) {
+  if (before && *before == body) return {};
+  auto changes = before && !before->empty() && !body.empty() ? changed_chains(table, *before, body) : std::nullopt;
+  return changes ? *changes : replacement(table, body);
+}
+
 // The tables count as written from before the transaction, so that damage during it is not forgotten.
 outcome<void> write_tables(table_registry& all, const std::string& only) {
   std::unique_lock lock{all.lock};
@@ -48,14 +56,18 @@ outcome<void> write_tables(table_registry& all, const std::string& only) {
   if (names.empty()) return {};
   std::string text;
   for (auto& name : names) {
-    auto& content = all.wanted[name].content;
-    text += replacement("inet " + name, content.inet) + replacement("bridge " + name, content.bridge);
+    auto& [content, written, damaged] = all.wanted[name];
+    text += update("inet " + name, written ? &written->inet : nullptr, content.inet) +
+            update("bridge " + name, written ? &written->bridge : nullptr, content.bridge);
+    written = content;
     all.unwritten.erase(name);
   }
   lock.unlock();
-  auto done = run_nft(text);
+  auto done = text.empty() ? outcome<void>{} : run_nft(text);
+  if (done) return done;
   lock.lock();
-  if (!done) all.unwritten.merge(names);
+  for (auto& name : names) all.wanted[name].written.reset();
+  all.unwritten.merge(names);
   return done;
 }
 
@@ -73,10 +85,11 @@ outcome<bool> apply_firewall(const std::string& name, const firewall_table& cont
   std::lock_guard writing{all.writing};
   lock.lock();
   if (all.unwritten.contains(name)) {
-    bool shared = all.unwritten.size() > 1;
+    bool may_retry = all.unwritten.size() > 1 || all.wanted[name].written;
     lock.unlock();
     auto done = write_tables(all, {});
-    if (!done && shared) done = write_tables(all, name); // another table may be the cause
+    // The cause may be another table, or damage that has not been reported yet.
+    if (!done && may_retry) done = write_tables(all, name);
     if (!done) return tl::unexpected{done.error()};
     lock.lock();
   }
@@ -91,6 +104,7 @@ bool note_firewall_damage(const std::string& name) {
   auto at = all.wanted.find(name);
   if (at == all.wanted.end() || at->second.content == firewall_table{}) return false;
   at->second.damaged = true;
+  at->second.written.reset();
   all.unwritten.insert(name);
   return true;
 }

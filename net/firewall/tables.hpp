@@ -17,8 +17,8 @@ struct firewall_table {
   bool operator==(const firewall_table&) const = default;
 };
 
-/// Replaces the tables of that name atomically, unless they have this content and nobody has damaged them. All other
-/// tables that wait to be written share the transaction. True: the tables were damaged. Blocks.
+/// Gives the tables of that name this content atomically. Only what differs is written, unless they are damaged. All
+/// other tables that wait to be written share the transaction. True: the tables were damaged. Blocks.
 outcome<bool> apply_firewall(const std::string& name, const firewall_table& content);
 /// Another program has changed the tables of that name. False: they are not ours. Does not block.
 bool note_firewall_damage(const std::string& name);

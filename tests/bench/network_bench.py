@@ -15,35 +15,38 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 from bench_client import Client, Timings, report, summary  # noqa: E402
 from cluster_e2e import Cluster, Host  # noqa: E402
 from network_damage import DAMAGES, Traffic  # noqa: E402
-from network_e2e import Namespace, connect_outside  # noqa: E402
+from network_e2e import OUTSIDE, Namespace, connect_outside  # noqa: E402
 from network_peers import PEER_SETTINGS, ZONE_PORT, resolve, secondary_server  # noqa: E402
 from real_lxd import Lxd  # noqa: E402
 from troupe_e2e import eventually  # noqa: E402
 
 ROUNDS = int(os.environ.get("BENCH_ROUNDS", "10"))
 NICS, RULES, IPERF_PORT = 50, 200, 5201
+SETTLE_SECONDS = 0.2  # so that the background work of one request is not measured with the next
 
 
-def acl_body(variant):
-    """Only the last rule allows iperf."""
-    rules = [{"action": "allow", "state": "enabled", "protocol": "tcp", "source": f"172.{16 + variant % 2}.{at}.0/24", "destination_port": str(1000 + at)}
-             for at in range(RULES - 2)]
+def acl_body(variant, port=999):
+    """Only the last rule allows iperf. `variant` changes all other rules, and `port` the first one."""
+    rules = [{"action": "allow", "state": "enabled", "protocol": "tcp", "source": f"172.{16 + variant % 2}.{at}.0/24",
+              "destination_port": str(1000 + at if at else port)} for at in range(RULES - 2)]
     last = {"action": "allow", "state": "enabled", "protocol": "tcp", "destination_port": str(IPERF_PORT)}
     return {"ingress": [*rules, last], "egress": [last], "config": {}, "description": ""}
 
 
 def one_round(client, instance, at, timings):
-    with timings.time("create_network"):
-        client.call("POST", "/1.0/networks", {"name": "bench", "config": {"ipv4.address": "10.9.0.1/24", "ipv4.nat": "true", "ipv6.address": "none"}})
+    def timed(what, *request):
+        time.sleep(SETTLE_SECONDS)
+        with timings.time(what):
+            client.call(*request)
+
+    timed("create_network", "POST", "/1.0/networks", {"name": "bench", "config": {"ipv4.address": "10.9.0.1/24", "ipv4.nat": "true", "ipv6.address": "none"}})
     url = f"/1.0/instances/{instance}"
     before = client.get(url)
-    with timings.time("hot_plug_nic"):
-        client.call("PUT", url, {**before, "devices": {**before["devices"], "eth1": {"type": "nic", "name": "eth1", "network": "bench"}}})
-    client.call("PUT", url, before)
-    with timings.time("delete_network"):
-        client.call("DELETE", "/1.0/networks/bench")
-    with timings.time("change_acl"):
-        client.call("PUT", "/1.0/network-acls/big", acl_body(at + 1))
+    timed("hot_plug_nic", "PUT", url, {**before, "devices": {**before["devices"], "eth1": {"type": "nic", "name": "eth1", "network": "bench"}}})
+    client.call("PUT", url, {**client.get(url), "devices": before["devices"]})
+    timed("delete_network", "DELETE", "/1.0/networks/bench")
+    timed("change_all_rules", "PUT", "/1.0/network-acls/big", acl_body(at + 1))
+    timed("change_one_rule", "PUT", "/1.0/network-acls/big", acl_body(at + 1, 998))
 
 
 def beside_lxd(member, names, stack):
@@ -69,9 +72,7 @@ def beside_lxd(member, names, stack):
     return {what: {"troupe": ours[what], "lxd": theirs[what], "speedup": round(theirs[what]["median_ms"] / ours[what]["median_ms"], 1)} for what in ours}
 
 
-def throughput(member, names):
-    client, server = (Namespace(member.get(f"/1.0/instances/{name}/state")["pid"]) for name in names)
-    address = member.address(names[1])
+def throughput(member, client, server, address):
     found = {"": [], "big": []}
     with server.running("iperf3", "--server"):
         eventually(lambda: f":{IPERF_PORT}" in server.run("ss", "-ltn").stdout, "iperf3")
@@ -110,7 +111,9 @@ def main():
         figures["name_at_secondary"] = name_at_secondary(member, outside)
         names = [member.launch(f"n{at}") for at in range(NICS)]
         member.must("POST", "/1.0/network-acls", {"name": "big", **acl_body(0)})
-        figures["throughput"] = throughput(member, names[:2])
+        client, neighbor = (Namespace(member.get(f"/1.0/instances/{name}/state")["pid"]) for name in names[:2])
+        figures["throughput_to_neighbor"] = throughput(member, client, neighbor, member.address(names[1]))
+        figures["throughput_to_outside"] = throughput(member, client, outside, OUTSIDE)
         report({**figures, **(beside_lxd(member, names, stack) if shutil.which("lxd") else {"skipped": "Debian's package lxd is not installed"})})
 
 

@@ -139,6 +139,8 @@ def connect_outside(cluster):
     cluster.switch.ip(f"address add {OUTSIDE}/24 dev whole")
     for member in cluster.members:
         member.host.ip(f"route add default via {OUTSIDE}")
+        # As on a host without br_netfilter, so that only a bridge with ACLs uses it.
+        member.host.run("sysctl", "--ignore", "net.bridge.bridge-nf-call-iptables=0", "net.bridge.bridge-nf-call-ip6tables=0")
     return Namespace(cluster.switch.holder.pid)
 
 

@@ -1,9 +1,9 @@
 #include "net/acl/evaluator.hpp"
 #include "net/bridge/bridge.hpp"
-#include "net/sysctl.hpp"
 #include "tests/net/playground.hpp"
 #include "tests/support/catch.hpp"
 
+#include <cstring>
 #include <fcntl.h>
 #include <linux/if_tun.h>
 #include <net/if.h>
@@ -53,7 +53,7 @@ public:
                 .value();
     network_setup filtering{.acls = {.policy = {.defaults = {{{acl_action::drop}, {}}}}}};
     REQUIRE(apply_bridge(plan_, filtering));
-    for (char i = 1; i < std::ssize(ends); ++i) connect(ends[i], i);
+    for (size_t i = 1; i < ends.size(); ++i) connect(ends[i], static_cast<char>(i));
     // Each packet is the first of its connection, and each rejection is answered.
     for (auto* name : {"udp_timeout", "icmp_timeout", "icmpv6_timeout", "tcp_timeout_syn_sent", "tcp_timeout_close"})
       set(std::string{"netfilter/nf_conntrack_"} + name, "0");
@@ -187,7 +187,8 @@ struct generator {
                   .inside = address_list_of({"10.190.40.0/24", "fd42:190:40::/64"}),
                   .host = address_list_of({"10.190.40.1", "fd42:190:40::1"})};
     for (auto* name : {"a", "b", "c"})
-      for (auto& rules : out.acls[name]) std::generate_n(std::back_inserter(rules), below(6), [&] { return rule(); });
+      for (auto& rules : out.acls[name])
+        std::generate_n(std::back_inserter(rules), below(below(10) == 0 ? 40 : 6), [&] { return rule(); });
     for (auto& end : ends)
       if (end.is_nic() && below(3) == 0)
         out.ports.push_back({end.link, end.link, address_list_of({end.addresses[0], end.addresses[1]}), policy()});
@@ -225,6 +226,11 @@ TEST_CASE("nftables agrees with the ACL evaluator") {
   for (auto seed = first; seed < first + rounds; ++seed) {
     generator make{std::mt19937{seed}, network.ends};
     auto setup = make.setup();
+    network.enforce(setup);
+    // A small change is written differently from a new table.
+    for (auto& rules : setup.acls["a"])
+      if (!rules.empty()) rules[make.below(rules.size())].action = make.action();
+    if (make.below(2) == 0) setup.policy = make.policy();
     network.enforce(setup);
     for (int sent = 0; sent < packets_per_setup;) {
       auto &from = network.ends[make.below(network.ends.size())], &to = network.ends[make.below(network.ends.size())];

@@ -62,6 +62,27 @@ TEST_CASE("new rules replace the old ones, equal ones do nothing unless damaged,
   CHECK(apply_firewall(table, {}));
 }
 
+TEST_CASE("a change writes only the chains that differ, and also succeeds after damage") {
+  clean_table cleaner;
+  auto with = [](const std::string& chain, const std::string& port) {
+    return firewall_table{"  chain kept {\n    tcp dport 1 accept\n  }\n  chain " + chain + " {\n    tcp dport " +
+                              port + " drop\n  }\n",
+                          {}};
+  };
+  auto kept = [] { return run({"nft", "--handle", "list", "chain", "inet", table, "kept"}).output; };
+  REQUIRE(apply_firewall(table, with("a", "2")));
+  REQUIRE(run({"nft", "add", "rule", "inet", table, "kept", "counter"}).code == 0);
+  auto before = kept();
+  REQUIRE(apply_firewall(table, with("a", "3")));
+  CHECK((has(ruleset(), "dport 3") && !has(ruleset(), "dport 2")));
+  REQUIRE(apply_firewall(table, with("b", "3")));
+  CHECK((has(ruleset(), "chain b") && !has(ruleset(), "chain a")));
+  CHECK(kept() == before);
+  REQUIRE(run({"nft", "flush", "ruleset"}).code == 0);
+  REQUIRE(apply_firewall(table, with("b", "4")));
+  CHECK((has(ruleset(), "dport 1") && has(ruleset(), "dport 4")));
+}
+
 TEST_CASE("tables of two daemons do not touch each other") {
   clean_table cleaner;
   REQUIRE(apply_firewall(table, rules(plan_of("trnfw0", "20"))));
@@ -99,6 +120,7 @@ TEST_CASE("threads may apply at the same time") {
   clean_table cleaner;
   auto one = plan_of("trnfw0", "20"), two = plan_of("trnfw1", "21");
   std::vector<std::thread> threads;
+  threads.reserve(4);
   std::atomic<int> failures{0};
   for (int t = 0; t < 4; ++t)
     threads.emplace_back([&, t] {
