@@ -223,7 +223,7 @@ TEST_CASE("a network card is attached to its bridge and goes with the container"
   }
   run_program({"ip", "link", "del", bridge});
   REQUIRE(started);
-  CHECK(seen == "00:16:3e:11:22:33\n1400\n");
+  CHECK(seen == "00:16:3e:11:22:33\n1500\n"); // the daemon sets a smaller MTU, which the bridge must not follow
 }
 
 TEST_CASE("a failed start says why and leaves nothing", "[lxc]") {

@@ -35,6 +35,15 @@ class BridgeTest(NetworkTest):
         self.network("unset", self.bridge, "ipv4.routes")
         self.assertNotIn("192.0.2.0", self.host.run("ip", "route").stdout)
 
+    def test_a_nics_mtu_does_not_change_the_hosts_bridge(self):
+        self.host.ip("link add own up type bridge")
+        self.addCleanup(self.host.ip, "link delete own")
+        name = self.daemon.name("small")
+        self.daemon.create(name, start=True, devices={"eth1": {"type": "nic", "nictype": "bridged", "parent": "own", "name": "eth1", "mtu": "1300"}})
+        self.addCleanup(self.daemon.delete, name)
+        self.assertEqual(self.daemon.exec(name, "cat", "/sys/class/net/eth1/mtu").stdout, "1300\n")
+        self.assertEqual(self.host.links()["own"]["mtu"], 1500)
+
     def test_raw_dnsmasq(self):
         self.configure("raw.dnsmasq=host-record=printer.example,192.0.2.44")
         eventually(lambda: resolve(self.guest, "printer.example", server=f"{self.subnet}.1") == ["192.0.2.44"], "the record")
