@@ -86,8 +86,9 @@ outcome<bool> has_ipv6_routes(nl_sock* socket, int index) {
 }
 
 /// Before the link is up, so that the bridge never asks for or takes an address of its own. IPv6 is disabled on a
-/// bridge that needs none: instances could otherwise reach the host at the link-local address.
-outcome<void> prepare_ipv6(nl_sock* socket, int index, const bridge_plan& plan) {
+/// bridge that needs none: instances could otherwise reach the host at the link-local address. A repair leaves it
+/// enabled (`keeps`), because a NIC may be about to add its route.
+outcome<void> prepare_ipv6(nl_sock* socket, int index, const bridge_plan& plan, bool keeps) {
   const std::string base = "ipv6/conf/" + plan.name + "/";
   auto disabled = read_net_sysctl(base + "disable_ipv6");
   if (!disabled) {
@@ -95,7 +96,7 @@ outcome<void> prepare_ipv6(nl_sock* socket, int index, const bridge_plan& plan) 
     return fail(fault::unsupported, "The host has no IPv6, set \"ipv6.address\" to \"none\"");
   }
   bool needed = !plan.ipv6.empty() || std::ranges::count(plan.routes, AF_INET6, &cidr::family) > 0 ||
-                (disabled == "0" && TRY(has_ipv6_routes(socket, index)));
+                (disabled == "0" && (keeps || TRY(has_ipv6_routes(socket, index))));
   TRY(set_net_sysctl(base + "disable_ipv6", needed ? "0" : "1"));
   for (auto* key : {"accept_dad", "autoconf", "accept_ra"}) TRY(set_net_sysctl(base + key, "0"));
   return {};
@@ -152,7 +153,7 @@ outcome<network_applied> apply_bridge(const bridge_plan& plan, const network_set
   int index = out.link_index = rtnl_link_get_ifindex(link.get());
   TRY(set_bridge_options(socket.get(), index, plan, setup.acls.filters()));
   TRY(change_link(socket.get(), link.get(), plan, out.changes));
-  TRY(prepare_ipv6(socket.get(), index, plan));
+  TRY(prepare_ipv6(socket.get(), index, plan, !setup.prunes && index == setup.link_index));
   if (setup.prunes) TRY(prune_addresses(socket.get(), index, plan));
   if (!netlink::is_up(link.get())) {
     TRY(netlink::set_link(socket.get(), link.get(), {.up = true}));

@@ -23,7 +23,7 @@ class OffValuesTest(DaemonTest):
         network, pool = f"/1.0/networks/{self.daemon.bridge}", "/1.0/storage-pools/default"
         self.assertEqual(self.patch(network, {"bridge.driver": "native"}), (200, ""))
         self.assertEqual(self.daemon.outcome("POST", pool + "/volumes/custom", {"name": "v", "config": {"security.shifted": "false"}}), (200, ""))
-        for url, key, value in ((network, "bridge.driver", "openvswitch"), (network, "raw.dnsmasq", "log-queries"),
+        for url, key, value in ((network, "bridge.driver", "openvswitch"), (network, "maas.subnet.ipv4", "lab"),
                                 (pool, "rsync.bwlimit", "5MB"), ("/1.0", "storage.linstor.ca_cert", "text")):
             self.assertRegex(self.patch(url, {key: value})[1], f'{key}"? is not supported')
 

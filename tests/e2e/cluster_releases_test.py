@@ -45,17 +45,16 @@ class TwoReleases(ClusterTest):
         first, *others = self.cluster
         name = first.name("c")
         first.create(name, start=True, config={"boot.host_shutdown_timeout": "0"})
-        healing = lambda: first.outcome("PATCH", "/1.0", {"config": {"cluster.healing_threshold": "60"}})[1]
+        new_key = lambda: first.outcome("PATCH", "/1.0", {"config": {"core.bgp_asn": "65001"}})[1]
         for upgraded, left in ((first, "m2, m3"), (others[0], "m3")):
             start_as(upgraded, older=False)
             self.works(name, upgraded.member)
-            eventually(lambda: f"upgrade {left} first" in healing(), "the refusal that names the older members")
-        (first.home / "share").mkdir()
-        first.lxc("storage", "create", "shared", "dir", f"source={first.home}/share", "--target", "m1")
-        self.refused(first, "storage", "create", "shared", "dir", "dir.shared=true", saying="upgrade m3 first")
-        self.assertEqual(os.listdir(first.home / "share"), [])
+            eventually(lambda: f"upgrade {left} first" in new_key(), "the refusal that names the older members")
+        self.refused(first, "network", "acl", "create", "web", saying="upgrade m3 first")
+        self.refused(first, "network", "set", first.bridge, "ipv4.routes=192.0.2.0/24", saying="upgrade m3 first")
+        self.assertNotIn("192.0.2.0", first.host.run("ip", "route").stdout)
         start_as(others[1], older=False)
-        eventually(lambda: healing() == "", "the feature")
+        eventually(lambda: new_key() == "", "the feature")
         self.works(name, "all")
         self.assertRaisesRegex(AssertionError, "upgrade it first", self.cluster.join, start_as(self.cluster.add_host(), older=True))
 

@@ -24,6 +24,9 @@ PROVED |= {("unix-hotplug", option) for option in ("subsystem", "required")}
 PROVED |= {("disk", option) for option in ("boot.priority", "io.bus", "io.cache", "io.threads")}  # machines_test.py, machine_devices_test.py
 PROVED |= {(kind, "network") for kind in ("nic-macvlan", "nic-physical")}  # networks_test.py
 PROVED |= {("nic-routed", f"{family}.neighbor_probe") for family in ("ipv4", "ipv6")}  # nic_addresses_test.py
+PROVED |= {("nic-physical", "mtu"), ("nic-physical", "hwaddr"), *(("nic-bridged", f"ipv{v}.routes.external") for v in "46")}  # network_bridge_test.py
+PROVED |= {("nic-bridged", f"security.acls.default.{way}.{what}") for way in ("ingress", "egress") for what in ("action", "logged")}  # network_rules_test.py
+PROVED |= {("nic-bridged", "security.acls")}  # the same
 PROVED |= {("disk", "initial.*")}  # driver_cases.py, host/pool_cases.py
 
 

@@ -44,6 +44,26 @@ class BridgeTest(NetworkTest):
         self.assertEqual(self.daemon.exec(name, "cat", "/sys/class/net/eth1/mtu").stdout, "1300\n")
         self.assertEqual(self.host.links()["own"]["mtu"], 1500)
 
+    def test_a_physical_nic_returns_with_its_mtu_and_mac_address(self):
+        self.host.ip("link add spare type veth peer name other")
+        self.addCleanup(self.host.ip, "link delete spare")
+        before = self.host.links()["spare"]
+        self.daemon.lxc("config", "device", "add", self.guest.name, "eth1", "nic", "nictype=physical", "parent=spare", "name=eth1", "mtu=1300", "hwaddr=00:16:3e:11:22:33")
+        inside = self.guest.links()["eth1"]
+        self.daemon.lxc("config", "device", "remove", self.guest.name, "eth1")
+        after = self.host.links()["spare"]
+        self.assertEqual([(one["mtu"], one["address"]) for one in (inside, after)], [(1300, "00:16:3e:11:22:33"), (1500, before["address"])])
+
+    def test_external_routes_of_a_nic(self):
+        subnets = {"4": "198.51.100.0/28", "6": "2001:db8:7::/64"}
+
+        def routed():
+            return [subnet in self.host.run("ip", f"-{v}", "route", "show", "dev", self.bridge).stdout for v, subnet in subnets.items()]
+
+        with Guest(self.daemon, "b", nic={f"ipv{v}.routes.external": subnet for v, subnet in subnets.items()}):
+            self.assertEqual(routed(), [True, True])
+        eventually(lambda: routed() == [False, False], "the removal of the routes")
+
     def test_raw_dnsmasq(self):
         self.configure("raw.dnsmasq=host-record=printer.example,192.0.2.44")
         eventually(lambda: resolve(self.guest, "printer.example", server=f"{self.subnet}.1") == ["192.0.2.44"], "the record")

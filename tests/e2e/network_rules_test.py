@@ -1,6 +1,7 @@
 """ACLs, address sets, forwards and load balancers, with real packets."""
 
 import collections
+import itertools
 import json
 import socket
 import unittest
@@ -81,6 +82,17 @@ class AclTest(RulesTest):
             self.await_reply(db, self.a.address, 80, "a 80")
             self.assertEqual(self.b.ask(self.daemon.address(db.name), 80), "rejected")
         self.assertNotIn("acl", self.host.run("nft", "list", "ruleset").stdout)
+
+    def test_a_nic_has_its_own_default_actions(self):
+        actions = {"ingress": "drop", "egress": "reject"}
+        nic = {f"security.acls.default.{way}.{key}": value for way in actions for key, value in (("action", actions[way]), ("logged", "true"))}
+        with Guest(self.daemon, "db", nic=nic) as db:
+            events = self.events()
+            self.assertEqual(db.ask(self.a.address, 80), "rejected")
+            self.assertEqual(self.a.ask(db.address, 80, seconds=SILENCE_SECONDS), "dropped")
+            hits = (frame["metadata"]["context"] for frame in events if frame["metadata"]["action"] == "network-acl-hit")
+            to_port = (hit for hit in hits if hit.get("dst_port") == "80")
+            self.assertEqual([(hit["src"], hit["action"]) for hit in itertools.islice(to_port, 2)], [(db.address, "reject"), (self.a.address, "drop")])
 
     def test_a_new_rule_ends_established_flows(self):
         with self.outside.open_socket(socket.AF_INET, UDP) as client:
