@@ -35,6 +35,13 @@ class RepairTest(NetworkTest):
         event = self.next_event(events, "network-repaired")
         self.assertEqual((event["source"], event["context"]["program"]), (f"/1.0/networks/{self.bridge}", "nft"))
 
+    def test_the_shared_table_of_an_older_release_is_replaced(self):
+        own = self.host.run("nft", "list", "tables").stdout
+        self.daemon.stop()
+        self.host.run("nft", f"flush ruleset; add {own.partition('.')[0]}")
+        self.daemon.start()
+        eventually(lambda: self.host.run("nft", "list", "tables").stdout == own, "only the network's own table")
+
     def test_a_deleted_nic_is_plugged_again(self):
         with Guest(self.daemon, "a") as guest:
             events = self.events()
