@@ -160,6 +160,8 @@ class Forming(ClusterTest):
         form.type(form.line_with(f"m2  {m2.ip}").split()[0]).succeeds()
         picked.succeeds()
         self.assertEqual(sorted(m1.members()), ["m1", "m2"])
+        self.assertEqual(m2.get("/1.0/profiles/default")["devices"]["eth0"]["network"], "troupefan0")
+        eventually(lambda: m2.host.run("ip", "link", "show", "troupefan0-fan", check=False).returncode == 0, "the fan on the new member")
 
         form = Conversation(self, m2, "form", "--expect", "1")
         form.line_with(f"{m3.ip}: The server does not know the passphrase")  # it still waits with the first one

@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import random
+import signal
 import sys
 import unittest
 
@@ -65,6 +66,14 @@ class RepairTest(NetworkTest):
         self.assertFalse(has_nic())
         self.host.ip(*add_parent)
         eventually(has_nic, "the NIC on the new parent")
+        self.daemon.must("PATCH", f"/1.0/instances/{name}", {"config": {"boot.host_shutdown_timeout": "0"}})
+        self.daemon.stop(signal.SIGPWR)
+        self.host.ip("link delete late")
+        self.daemon.start()
+        eventually(lambda: "Network unavailable" in self.warnings(), "a warning about the network")
+        self.assertNotEqual(self.daemon.status(name), "Running")
+        self.host.ip(*add_parent)
+        eventually(has_nic, "the start of the instance")
         eventually(lambda: self.warnings() == {}, "the end of the warnings")
 
 

@@ -94,6 +94,16 @@ class AclTest(RulesTest):
             to_port = (hit for hit in hits if hit.get("dst_port") == "80")
             self.assertEqual([(hit["src"], hit["action"]) for hit in itertools.islice(to_port, 2)], [(db.address, "reject"), (self.a.address, "drop")])
 
+    def test_the_name_of_an_acl_stands_for_its_nics(self):
+        for name in ("app", "data"):
+            self.create("acl", names=[name])
+        self.rule("app", "egress", "action=allow")
+        self.rule("data", "ingress", "action=allow source=app")
+        with Guest(self.daemon, "db", nic={"security.acls": "data"}) as db, Responder(db, "db", 80):
+            with Guest(self.daemon, "app", nic={"security.acls": "app"}) as app:
+                self.assertEqual(app.ask(db.address, 80), f"db 80 {app.address}")
+            self.assertEqual(self.a.ask(db.address, 80), "rejected")
+
     def test_a_new_rule_ends_established_flows(self):
         with self.outside.open_socket(socket.AF_INET, UDP) as client:
             client.settimeout(30)
@@ -181,6 +191,17 @@ class ListenerTest(RulesTest):
             self.next_event(events, "network-load-balancer-backend-online")
             eventually(lambda: served() == {"a": 5, "b": 5}, "connections to the recovered backend", 10)
         self.rejects("load-balancer", "backend", "remove", self.bridge, LISTEN, "b", saying="backend")
+
+    def test_ipv6_forwards_and_nat(self):
+        self.outside.ip("address add 2001:db8::9/64 dev whole nodad")
+        self.host.ip(*(f"address add 2001:db8::{last}/64 dev eth0 nodad" for last in (1, 2)))
+        self.create(names=["six"], settings=["ipv4.address=10.9.0.1/24", "ipv6.address=fd42:9::1/64", "ipv6.nat=true", "ipv6.nat.address=2001:db8::2"])
+        self.network("forward", "create", "six", "2001:DB8:0::1")
+        self.network("forward", "port", "add", "six", "2001:db8::1", "tcp", "8000-8001", "fd42:9::5", "80,81")
+        with Guest(self.daemon, "c", "six") as guest, Responder(guest, "c", 80, 81):
+            guest.ip("address add fd42:9::5/64 dev eth0 nodad", "route replace 2001:db8::/64 via fd42:9::1")
+            self.await_reply(self.outside, "2001:db8::1", 8001, "c 81 2001:db8::9")
+            self.await_reply(guest, "2001:db8::9", 80, "outside 80 2001:db8::2")
 
     def test_listeners_go_with_their_network(self):
         self.network("create", "gone", "ipv4.address=10.9.0.1/24", "ipv6.address=none")
