@@ -4,7 +4,7 @@ import contextlib
 import unittest
 
 from network_e2e import OUTSIDE, Guest, Namespace, NetworkTest, Responder
-from network_peers import resolve
+from network_peers import PEER_SETTINGS, ZONE_PORT, resolve, secondary_server
 from troupe_e2e import eventually
 
 
@@ -84,10 +84,21 @@ class BridgeTest(NetworkTest):
         self.network("unset", self.bridge, "bridge.external_interfaces")
         self.assertNotIn("master", self.host.links()["near"])
 
+    def test_an_external_vlan_interface(self):
+        if self.outside.run("ip", "link", "add", "link", "whole", "name", "far", "type", "vlan", "id", "5", check=False).returncode != 0:
+            self.skipTest("the kernel has no VLANs")
+        self.configure("bridge.external_interfaces=tagged/eth0/5")
+        self.reach_guest_through("far")
+        self.network("unset", self.bridge, "bridge.external_interfaces")
+        self.assertNotIn("tagged", self.host.links())
+
     def check_tunnel(self, link, *settings):
-        if self.outside.run("ip", "link", "add", "far", "type", *link.split(), "local", OUTSIDE, "remote", self.daemon.ip, check=False).returncode != 0:
+        if "group" not in link:
+            link += f" local {OUTSIDE} remote {self.daemon.ip}"
+            settings += (f"tunnel.t.local={self.daemon.ip}", f"tunnel.t.remote={OUTSIDE}")
+        if self.outside.run("ip", "link", "add", "far", "type", *link.split(), check=False).returncode != 0:
             self.skipTest(f"the kernel has no {link}")
-        self.create(names=["tun"], settings=["ipv4.address=10.9.0.1/24", "ipv6.address=none", f"tunnel.t.local={self.daemon.ip}", f"tunnel.t.remote={OUTSIDE}", *settings])
+        self.create(names=["tun"], settings=["ipv4.address=10.9.0.1/24", "ipv6.address=none", *settings])
         self.addCleanup(self.outside.ip, "link delete far")
         self.outside.ip("address add 10.9.0.250/24 dev far", "link set far up")
         with Guest(self.daemon, "b", "tun") as guest:
@@ -98,6 +109,9 @@ class BridgeTest(NetworkTest):
 
     def test_a_vxlan_tunnel(self):
         self.check_tunnel("vxlan id 7 dstport 4789", "tunnel.t.protocol=vxlan", "tunnel.t.id=7", "tunnel.t.port=4789")
+
+    def test_a_multicast_vxlan_tunnel(self):
+        self.check_tunnel("vxlan id 1 dstport 8472 group 239.0.0.1 dev whole", "tunnel.t.protocol=vxlan")
 
     def test_a_gre_tunnel(self):
         self.check_tunnel("gretap", "tunnel.t.protocol=gre")
@@ -151,6 +165,39 @@ class FanTest(NetworkTest):
         self.network("set", fan, "security.acls=web")
         self.assertRegex(guests[0].ask(guests[2].address, 80), f"^{guests[2].name} 80")
         self.assertEqual(guests[1].ask(guests[2].address, 80), "rejected")
+
+
+class SpanningTest(NetworkTest):
+    count = 2
+    formed = True
+
+    def check_fan(self, name, *settings):
+        self.create(names=[name], settings=["bridge.mode=fan", *settings])
+        near, far = (self.enterContext(Guest(self.daemon, one.member, name, one.member)) for one in self.cluster)
+        self.enterContext(Responder(far, "far", 80))
+        self.await_reply(near, far.address, 80, f"far 80 {near.address}")
+        return near, far
+
+    def test_an_underlay_subnet_determines_the_members_subnets(self):
+        for number, member in enumerate(self.cluster, 7):
+            member.host.ip(f"address add 172.20.3.{number}/16 dev eth0")
+        guests = self.check_fan("fan1", "fan.underlay_subnet=172.20.0.0/16")
+        self.assertEqual([one.address.rpartition(".")[0] for one in guests], ["240.3.7", "240.3.8"])
+
+    def test_a_fan_over_ipv6(self):
+        for number, member in enumerate(self.cluster, 1):
+            member.host.ip(f"address add 2001:db8::{number}/64 dev eth0 nodad")
+            self.network("create", "fan6", f"fan.underlay_address=2001:db8::{number}", "--target", member.member)
+        near, _ = self.check_fan("fan6")
+        self.assertEqual(near.links()["eth0"]["mtu"], 1430)
+
+    def test_a_member_serves_the_names_of_all_members(self):
+        zone, server = "lxd.example.net", self.cluster[1]
+        server.must("PATCH", "/1.0", {"config": {"core.dns_address": f"{server.ip}:{ZONE_PORT}"}})
+        self.create("zone", names=[zone], settings=PEER_SETTINGS)
+        self.enterContext(secondary_server(self.outside, server.ip, zone))
+        for guest in self.check_fan("fan2", f"dns.zone.forward={zone}"):
+            eventually(lambda: resolve(self.outside, f"{guest.name}.{zone}") == [guest.address], f"the name of {guest.name}", 30)
 
 
 if __name__ == "__main__":

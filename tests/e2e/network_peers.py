@@ -37,15 +37,15 @@ def resolve(namespace, name, kind="A", server=OUTSIDE):
 
 
 @contextlib.contextmanager
-def bgp_peer(namespace, neighbor):
+def bgp_peer(namespace, neighbor, password="", family="ipv4"):
     """Yields a function that returns {prefix: next hop} of the received routes."""
     def routes():
-        found = json.loads(namespace.run("gobgp", "-u", "127.0.0.1", "-j", "global", "rib", check=False).stdout or "{}")
+        found = json.loads(namespace.run("gobgp", "-u", "127.0.0.1", "-j", "global", "rib", "-a", family, check=False).stdout or "{}")
         return {prefix: next(each["nexthop"] for each in paths[0]["attrs"] if "nexthop" in each) for prefix, paths in found.items()}
 
     with tempfile.NamedTemporaryFile("w", suffix=".toml") as config:
         config.write(f'[global.config]\nas = {PEER_ASN}\nrouter-id = "{OUTSIDE}"\n'
-                     f'[[neighbors]]\n[neighbors.config]\nneighbor-address = "{neighbor}"\npeer-as = {ASN}\n')
+                     f'[[neighbors]]\n[neighbors.config]\nneighbor-address = "{neighbor}"\npeer-as = {ASN}\nauth-password = "{password}"\n')
         config.flush()
         with namespace.running("gobgpd", "-f", config.name, "--pprof-disable", "--api-hosts=127.0.0.1:50051"):
             yield routes

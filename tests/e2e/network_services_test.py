@@ -88,6 +88,16 @@ class ServicesTest(NetworkTest):
         await_routes()
         self.assertEqual(self.daemon.processes("bird"), set())
 
+    def test_bgp_over_ipv6_with_a_password(self):
+        require(shutil.which("gobgpd"), "gobgpd")
+        self.outside.ip("address add 2001:db8::9/64 dev whole nodad")
+        self.host.ip("address add 2001:db8::1/64 dev eth0 nodad")
+        routes = self.enterContext(bgp_peer(self.outside, "2001:db8::1", "secret", "ipv6"))
+        self.set_server(bgp_address="[2001:db8::1]:179", bgp_asn=ASN, bgp_routerid=self.daemon.ip)
+        peer = ("bgp.peers.up.address=2001:db8::9", f"bgp.peers.up.asn={PEER_ASN}", "bgp.peers.up.password=secret")
+        self.create(names=["six"], settings=["ipv4.address=none", "ipv6.address=2001:db8:5::1/64", *peer])
+        eventually(lambda: routes() == {"2001:db8:5::/64": "2001:db8::1"}, "the IPv6 route", 60)
+
 
 if __name__ == "__main__":
     unittest.main()

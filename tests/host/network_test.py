@@ -15,8 +15,8 @@ class NetworkTest(RealHostTest):
     def test_beside_the_hosts_services(self):
         self.run_inside("host/network_cases.py")
 
-    def test_tunnels(self):
-        self.run_inside("e2e/network_bridge_test.py", "BridgeTest.test_a_gre_tunnel")
+    def test_tunnels_and_vlans(self):
+        self.run_inside("e2e/network_bridge_test.py", "BridgeTest.test_a_gre_tunnel", "BridgeTest.test_an_external_vlan_interface")
 
 
 if __name__ == "__main__":
