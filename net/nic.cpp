@@ -114,7 +114,7 @@ outcome<void> raise(nl_sock* socket, const std::string& name) {
   return {};
 }
 
-/// Inside an instance, where all routes are its own. `via` empty: to whoever is on the link.
+/// Inside an instance, where all routes are its own. `via` empty: directly on the link.
 outcome<void> set_route(nl_sock* socket, const std::string& to, const std::string& via, int index) {
   auto target = TRY(parse_network(to));
   return replace_route(socket, {.to = target, .link = index, .protocol = RTPROT_STATIC, .via = parse_ip(via)});

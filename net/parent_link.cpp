@@ -26,16 +26,16 @@ outcome<void> check_owner(const link_facts& link) {
   return {};
 }
 
-/// Whether the kernel knows VLANs, and whether this one is free, only a card can tell.
+/// Whether the kernel knows VLANs, and whether this one is free, only a NIC can tell.
 outcome<void> try_vlan(const managed_network& network, bool moves) {
-  nic_link card;
-  card.what = moves ? nic_kind::physical : nic_kind::macvlan;
-  card.parent = link_on_parent(network.config);
-  card.mark = "network." + network.name;
-  card.vlan.of = get(network.config, "parent");
-  card.vlan.number = static_cast<uint16_t>(std::stoi(std::string{get(network.config, "vlan")}));
-  auto there = prepare_nic(card);
-  release_nic(card);
+  nic_link nic;
+  nic.what = moves ? nic_kind::physical : nic_kind::macvlan;
+  nic.parent = link_on_parent(network.config);
+  nic.mark = "network." + network.name;
+  nic.vlan.of = get(network.config, "parent");
+  nic.vlan.number = static_cast<uint16_t>(std::stoi(std::string{get(network.config, "vlan")}));
+  auto there = prepare_nic(nic);
+  release_nic(nic);
   return there;
 }
 

@@ -184,7 +184,7 @@ void serve(const network_ptr& me, const driven_ptr& on, const apply_result& done
   with_hosts(me, [me, on] { me->names->follow(*on->driver, on->network); });
 }
 
-void tell_of_repair(const network_ptr& me, const repair_list& changes) {
+void report_repair(const network_ptr& me, const repair_list& changes) {
   config_map context{{"repairs", joined(changes, ", ")}};
   if (auto program = std::exchange(me->damaged_by, {}); !program.empty()) context["program"] = program;
   header head;
@@ -264,7 +264,7 @@ void repair(const network_ptr& me, const std::function<void(const repair_loop::r
     }
     apply(me, on, repeats, false, [me, then](const outcome<network_applied>& done) {
       bool changed = done && !done->changes.empty();
-      if (changed) tell_of_repair(me, done->changes);
+      if (changed) report_repair(me, done->changes);
       then({changed, problem_of(done)});
     });
   });

@@ -144,11 +144,11 @@ void warn_of_address(const network_ptr& me, const driven_network& on, const dhcp
 }
 
 // Whether another instance runs with the only NIC there can be. Which one is not everybody's business.
-bool is_taken(const snapshot& records, const std::string& network, const std::string& card) {
+bool is_taken(const snapshot& records, const std::string& network, const std::string& nic) {
   bool taken = false;
   records.scan(table::statuses, "", [&](std::string_view id, std::string_view bytes) {
     auto slash = id.find('/');
-    if (card.starts_with(instance_key(id.substr(0, slash), id.substr(slash + 1)) + ".")) return true; // itself
+    if (nic.starts_with(instance_key(id.substr(0, slash), id.substr(slash + 1)) + ".")) return true; // itself
     message<schema::InstanceStatus>::from_bytes(bytes).read([&](schema::InstanceStatus::Reader status) {
       if (status.getMonitor() <= 0) return;
       for (auto& [name, device] : to_map(status.getDevices())) taken = taken || get(device, "network") == network;

@@ -7,26 +7,27 @@
 
 namespace troupe {
 
-managed_network to_network(const snapshot& from, schema::NetworkSpec::Reader spec, const std::string& folder) {
+managed_network to_network(const snapshot& from, schema::NetworkSpec::Reader spec, const std::string& directory) {
   managed_network out{text(spec.getType()), text(spec.getName()), to_map(spec.getConfig())};
   if (spec.getProject().size() > 0) out.project = text(spec.getProject());
-  out.dir = folder + '/' + out.id().host_name();
+  out.dir = directory + '/' + out.id().host_name();
   out.member = std::max(own_member(from), first_member);
   return out;
 }
 
-outcome<managed_network> find_network(const snapshot& from, const network_id& id, const std::string& folder) {
+outcome<managed_network> find_network(const snapshot& from, const network_id& id, const std::string& directory) {
   auto record = load<schema::NetworkSpec>(from, table_here(from, table::networks), id.key());
   if (!record) return fail(fault::not_found, "Network not found");
-  return record->read([&](auto spec) { return to_network(from, spec, folder); });
+  return record->read([&](auto spec) { return to_network(from, spec, directory); });
 }
 
-std::vector<managed_network> all_networks(const snapshot& from, const std::string& folder, const network_id& except) {
+std::vector<managed_network> all_networks(const snapshot& from, const std::string& directory,
+                                          const network_id& except) {
   std::vector<managed_network> out;
   from.scan(table_here(from, table::networks), "", [&](std::string_view key, std::string_view bytes) {
     if (key != except.key())
       message<schema::NetworkSpec>::from_bytes(bytes).read(
-          [&](auto spec) { out.push_back(to_network(from, spec, folder)); });
+          [&](auto spec) { out.push_back(to_network(from, spec, directory)); });
     return true;
   });
   return out;

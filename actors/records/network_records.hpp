@@ -5,14 +5,14 @@
 
 namespace troupe {
 
-// Managed networks as this host has them. `folder`: where they keep files (state_dir::networks); a caller that only
+// Managed networks as this host has them. `directory`: where they keep files (state_dir::networks); a caller that only
 // reads their config needs none.
 
-managed_network to_network(const snapshot& from, schema::NetworkSpec::Reader spec, const std::string& folder = {});
+managed_network to_network(const snapshot& from, schema::NetworkSpec::Reader spec, const std::string& directory = {});
 /// not_found: there is none.
-outcome<managed_network> find_network(const snapshot& from, const network_id& id, const std::string& folder = {});
+outcome<managed_network> find_network(const snapshot& from, const network_id& id, const std::string& directory = {});
 /// Of all projects, except the one with that ID.
-std::vector<managed_network> all_networks(const snapshot& from, const std::string& folder = {},
+std::vector<managed_network> all_networks(const snapshot& from, const std::string& directory = {},
                                           const network_id& except = {});
 
 /// The network that a NIC of an instance or profile in `project` names. A `parent` is an interface of the host, which

@@ -24,25 +24,25 @@ std::string check_address(const std::string& text) {
 
 /// The default in a cluster is a fan, which has no IPv6.
 outcome<bridge_wish> ask_bridge(questions& ask, const surroundings& found, bool clustered) {
-  bridge_wish wish;
+  bridge_wish bridge;
   auto name = TRY(ask.text("What should the new bridge be called?", found.free_bridge_name, check_bridge_name));
-  wish.name = name;
+  bridge.name = name;
   struct family {
     const char* title;
     std::string* address;
     bool* nat;
   };
   for (auto& [title, address, nat] :
-       {family{"IPv4", &wish.ipv4, &wish.ipv4_nat}, family{"IPv6", &wish.ipv6, &wish.ipv6_nat}}) {
-    bool offers_fan = clustered && address == &wish.ipv4;
+       {family{"IPv4", &bridge.ipv4, &bridge.ipv4_nat}, family{"IPv6", &bridge.ipv6, &bridge.ipv6_nat}}) {
+    bool offers_fan = clustered && address == &bridge.ipv4;
     auto typed = TRY(ask.text(std::string{"What "} + title + " address should be used? (" +
                                   (offers_fan ? "\"fan\" for an overlay across all members, " : "") +
                                   "CIDR subnet notation, \"auto\" or \"none\")",
-                              offers_fan           ? "fan"
-                              : wish.ipv4 == "fan" ? "none"
-                                                   : "auto",
+                              offers_fan             ? "fan"
+                              : bridge.ipv4 == "fan" ? "none"
+                                                     : "auto",
                               [&](const std::string& text) {
-                                if (wish.ipv4 == "fan") return std::string{text == "none" ? "" : "a fan has no IPv6"};
+                                if (bridge.ipv4 == "fan") return std::string{text == "none" ? "" : "a fan has no IPv6"};
                                 return offers_fan && text == "fan" ? std::string{} : check_address(text);
                               }));
     *address = typed;
@@ -50,7 +50,7 @@ outcome<bridge_wish> ask_bridge(questions& ask, const surroundings& found, bool 
     auto masked = TRY(ask.yes_no(std::string{"Would you like to NAT "} + title + " traffic on your bridge?", true));
     *nat = masked;
   }
-  return wish;
+  return bridge;
 }
 
 std::string check_port(const std::string& text) {
@@ -98,9 +98,9 @@ outcome<json> ask_setup(questions& ask, const server& daemon, const surroundings
   }
   auto new_bridge = TRY(ask.yes_no("Would you like to create a new local network bridge?", found.bridge.empty()));
   if (new_bridge) {
-    auto wish = TRY(ask_bridge(ask, found, setup.contains("cluster")));
-    bridge = wish.name;
-    setup["networks"] = {network_entry(wish)};
+    auto chosen = TRY(ask_bridge(ask, found, setup.contains("cluster")));
+    bridge = chosen.name;
+    setup["networks"] = {network_entry(chosen)};
   }
   setup["profiles"] = {profile_entry(found, pool, bridge)};
   if (setup.contains("cluster")) return setup; // a member is on the network anyway

@@ -63,13 +63,13 @@ json pool_entry(const pool_wish& wish) {
   return {{"name", wish.name}, {"driver", wish.driver}, {"description", ""}, {"config", config}};
 }
 
-json network_entry(const bridge_wish& wish) {
-  if (wish.ipv4 == "fan")
-    return {{"name", wish.name}, {"type", "bridge"}, {"description", ""}, {"config", {{"bridge.mode", "fan"}}}};
-  json config = {{"ipv4.address", wish.ipv4}, {"ipv6.address", wish.ipv6}};
-  if (wish.ipv4 != "none") config["ipv4.nat"] = wish.ipv4_nat ? "true" : "false";
-  if (wish.ipv6 != "none") config["ipv6.nat"] = wish.ipv6_nat ? "true" : "false";
-  return {{"name", wish.name}, {"type", "bridge"}, {"description", ""}, {"config", config}};
+json network_entry(const bridge_wish& bridge) {
+  if (bridge.ipv4 == "fan")
+    return {{"name", bridge.name}, {"type", "bridge"}, {"description", ""}, {"config", {{"bridge.mode", "fan"}}}};
+  json config = {{"ipv4.address", bridge.ipv4}, {"ipv6.address", bridge.ipv6}};
+  if (bridge.ipv4 != "none") config["ipv4.nat"] = bridge.ipv4_nat ? "true" : "false";
+  if (bridge.ipv6 != "none") config["ipv6.nat"] = bridge.ipv6_nat ? "true" : "false";
+  return {{"name", bridge.name}, {"type", "bridge"}, {"description", ""}, {"config", config}};
 }
 
 json profile_entry(const surroundings& found, const std::string& pool, const std::string& bridge) {

@@ -37,7 +37,7 @@ struct bridge_wish {
 };
 
 nlohmann::json pool_entry(const pool_wish& wish);
-nlohmann::json network_entry(const bridge_wish& wish);
+nlohmann::json network_entry(const bridge_wish& bridge);
 
 /// The default profile with what it lacks of a root disk on `pool` and a card on `bridge` (each may be empty: none).
 nlohmann::json profile_entry(const surroundings& found, const std::string& pool, const std::string& bridge);

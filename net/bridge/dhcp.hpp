@@ -10,11 +10,11 @@
 namespace troupe {
 
 /// Argument vector of the network's dnsmasq (foreground, unprivileged user, nothing written but the
-/// lease file); `dir` is the network's state folder. Empty when the plan needs neither DHCP nor DNS. The answer depends
-/// only on the plan, `dir` and the bridge's index, so that a changed vector means: restart dnsmasq. Also makes what
-/// dnsmasq needs in `dir`, whose parent must exist: DIR and DIR/dnsmasq.hosts belong to root and dnsmasq's group, 0710
-/// and 0750; DIR/dnsmasq.leases is 0600 (dnsmasq opens it before it drops root). All folders above DIR must let others
-/// pass (0711).
+/// lease file); `dir` is the network's state directory. Empty when the plan needs neither DHCP nor DNS. The answer
+/// depends only on the plan, `dir` and the bridge's index, so that a changed vector means: restart dnsmasq. Also makes
+/// what dnsmasq needs in `dir`, whose parent must exist: DIR and DIR/dnsmasq.hosts belong to root and dnsmasq's group,
+/// 0710 and 0750; DIR/dnsmasq.leases is 0600 (dnsmasq opens it before it drops root). All directories above DIR must
+/// let others pass (0711).
 outcome<std::vector<std::string>> dnsmasq_command(const bridge_plan& plan, const std::string& dir);
 
 /// The bridge's IPv6 address with the subnet that instances are configured from: at most a /64.
