@@ -65,26 +65,6 @@ std::string listener_location(const resource_view& view) {
   return shown_location(view.records, location_of_member(view.spec.get("member").as<uint32_t>()));
 }
 
-} // namespace
-
-batch in_turn_with_networks(const snapshot& now) {
-  constexpr char mark[] = "networks";
-  return {{unchanged(now, table::counters, mark)}, {{table::counters, mark, make_uuid_v4()}}};
-}
-
-outcome<void> apply_dependent(resource_change& change) {
-  change.plan.after.push_back(refresh_step(change.new_id.place()));
-  return {};
-}
-
-outcome<void> check_listeners_fit(const snapshot& records, const network_driver& driver,
-                                  const managed_network& network) {
-  for (auto where : {network_tables().forwards, network_tables().load_balancers})
-    for (auto& key : keys_of(records, where, network.id().key() + '/'))
-      TRY(check_targets(TRY(parse_listener(where, *records.get(where, key))), driver, network));
-  return {};
-}
-
 outcome<void> check_listen_name(const resource_change& change) {
   return parse_ip(change.new_name()) ? outcome<void>{}
                                      : fail(fault::invalid, "The listen address must be an IP address");
@@ -113,6 +93,38 @@ void show_listener(const resource_view& view, std::string& json) {
 
 void show_listener_on_bus(const resource_view& view, capnp::DynamicStruct::Builder to) {
   to.set("location", capnp::Text::Reader{listener_location(view)});
+}
+
+} // namespace
+
+batch in_turn_with_networks(const snapshot& now) {
+  constexpr char mark[] = "networks";
+  return {{unchanged(now, table::counters, mark)}, {{table::counters, mark, make_uuid_v4()}}};
+}
+
+outcome<void> apply_dependent(resource_change& change) {
+  change.plan.after.push_back(refresh_step(change.new_id.place()));
+  return {};
+}
+
+outcome<void> check_listeners_fit(const snapshot& records, const network_driver& driver,
+                                  const managed_network& network) {
+  for (auto where : {network_tables().forwards, network_tables().load_balancers})
+    for (auto& key : keys_of(records, where, network.id().key() + '/'))
+      TRY(check_targets(TRY(parse_listener(where, *records.get(where, key))), driver, network));
+  return {};
+}
+
+resource_hooks listener_hooks(resource_hooks hooks) {
+  hooks.validate_name = check_listen_name;
+  hooks.validate = set_listener_member;
+  hooks.apply = apply_listener_change;
+  hooks.shows_used_by = false;
+  hooks.show = show_listener;
+  hooks.show_on_bus = show_listener_on_bus;
+  hooks.on_all_members = true;
+  hooks.blocks = true;
+  return hooks;
 }
 
 outcome<void> check_user_config(const resource_change& change) {

@@ -16,12 +16,9 @@ outcome<void> apply_dependent(resource_change& change);
 /// Whether the targets of all forwards and load balancers of the network are in its subnets.
 outcome<void> check_listeners_fit(const snapshot& records, const network_driver& driver,
                                   const managed_network& network);
-/// The hooks of a forward or a load balancer, which listens on the member that has received its creation.
-outcome<void> check_listen_name(const resource_change& change);
-outcome<void> set_listener_member(resource_change& change);
-outcome<void> apply_listener_change(resource_change& change);
-void show_listener(const resource_view& view, std::string& json);
-void show_listener_on_bus(const resource_view& view, capnp::DynamicStruct::Builder to);
+/// Completes the schemas, example and keys of a forward or a load balancer, which listens on the member that has
+/// received its creation.
+resource_hooks listener_hooks(resource_hooks hooks);
 
 /// The keys of a config that has only user.*.
 outcome<void> check_user_config(const resource_change& change);
