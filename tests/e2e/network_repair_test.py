@@ -119,7 +119,8 @@ class DoctorTest(NetworkTest):
         self.apply_fixes(found)
         self.assertEqual(self.problems(guest.name), [])
         self.configure("bridge.mtu=9000")
-        self.assertIn(f"fix: troupe network set {self.bridge} bridge.mtu=1500", self.network("doctor", "--network", self.bridge))
+        eventually(lambda: not self.problems(), "dnsmasq, which restarts after the reply")
+        self.assertIn(f"fix: troupe network set {self.bridge} bridge.mtu=1500", self.network("doctor", "--network", self.bridge, check=False))
 
 
 if __name__ == "__main__":
