@@ -1,6 +1,7 @@
 #include "actors/networks/dependent_kinds.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/records/project_homes.hpp"
+#include "messages/network_zone.capnp.h"
 #include "net/names.hpp"
 #include "net/zones/zone.hpp"
 #include "runtime/base/text.hpp"
