@@ -111,6 +111,7 @@ struct instance_data {
   std::deque<std::function<void()>> adaptations;
 
   std::vector<message<schema::Event>> untold; // transitions; they go with the next commit of the status
+  std::optional<std::vector<message<schema::Event>>> unstored; // set if that commit has failed: its events
 
   step_promise halting;                    // a halt step that waits for the end
   std::shared_ptr<const header> halted_by; // whose step that is

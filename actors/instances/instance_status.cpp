@@ -19,7 +19,38 @@ const header& internal_head(const std::string& project) {
 // The status as it is now and the transitions that led to it, in the order they happened.
 void add_status(const instance_ptr& me, batch& to) {
   to.writes.push_back(put(table::statuses, me->id(), me->status));
+  if (auto earlier = std::exchange(me->unstored, {}))
+    to.events.insert(to.events.end(), earlier->begin(), earlier->end());
   for (auto& event : std::exchange(me->untold, {})) to.events.push_back(std::move(event));
+}
+
+void store_status_again(const instance_ptr& me);
+
+void keep_unstored(const instance_ptr& me, const batch& failed) {
+  if (!me->unstored) {
+    me->unstored.emplace();
+    send_later(me->self, failed_commit_pause, resume{[me] { store_status_again(me); }});
+  }
+  me->unstored->insert(me->unstored->end(), failed.events.begin(), failed.events.end());
+}
+
+// The condition keeps the status of a deleted or renamed instance from coming back.
+void store_status_again(const instance_ptr& me) {
+  batch change{{unchanged(me->with.db.read(), table::statuses, me->id())}};
+  if (!me->unstored || !change.conditions.front().value) return me->unstored.reset();
+  add_status(me, change);
+  commit(me->self, me->with, change, [me, change](const outcome<void>& done) {
+    if (!done) keep_unstored(me, change);
+  });
+}
+
+// Nobody waits for this commit. If it fails, as on a full disk, it is repeated with the status of that time.
+void store_status(const instance_ptr& me, const batch& change) {
+  commit(me->self, me->with, change, [me, change](const outcome<void>& done) {
+    if (done) return;
+    log().error("Cannot store the state of instance {} yet: {}", me->id(), done.error().message);
+    keep_unstored(me, change);
+  });
 }
 
 // Transitions that no commit has taken along by the end of this message are committed by themselves; nobody waits.
@@ -29,7 +60,7 @@ void tell_soon(const instance_ptr& me) {
          me->status = changed(me->status, [&](schema::InstanceStatus::Builder status) { status.setState(me->now); });
          batch change;
          add_status(me, change);
-         propose_quietly(me->self, me->with, change);
+         store_status(me, change);
        }});
 }
 
@@ -101,7 +132,7 @@ void record_unasked(const instance_ptr& me, std::string_view action, const confi
   add_status(me, change);
   change.events.push_back(
       lifecycle_event(internal_head(me->project), "instance", me->name, action, me->url(), context));
-  propose_quietly(me->self, me->with, change);
+  store_status(me, change);
 }
 
 void record_state(const instance_ptr& me, const std::string& reason) {
@@ -111,7 +142,7 @@ void record_state(const instance_ptr& me, const std::string& reason) {
   });
   batch change;
   add_status(me, change);
-  propose_quietly(me->self, me->with, change);
+  store_status(me, change);
 }
 
 void enter_error(const instance_ptr& me, const error& why) {

@@ -26,6 +26,9 @@ struct records_changed {
   std::set<record_key> which;
 };
 
+/// The pause before a failed commit that must not be lost is repeated. No event tells that a full disk has room again.
+constexpr std::chrono::seconds failed_commit_pause{1};
+
 /// Proposes a change whose commit nobody waits for; a failure is logged.
 void propose_quietly(caf::event_based_actor* self, const services& with, const batch& what);
 

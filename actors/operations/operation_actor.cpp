@@ -5,6 +5,7 @@
 #include "actors/operations/operation_record.hpp"
 #include "actors/operations/operations.hpp"
 #include "actors/operations/saga_pins.hpp"
+#include "actors/operations/unstored_results.hpp"
 #include "actors/records/event_cause.hpp"
 #include "actors/records/records.hpp"
 
@@ -113,19 +114,18 @@ void end(operation_ptr op, state how, std::string_view journal, error why) {
   op->now = phase::ending;
   op->pins.release();
   auto ended = in_state(op->record, how, how == state::SUCCEEDED ? nullptr : &why);
-  batch last;
-  add_writes(last, ended, journal);
-  last.events.push_back(operation_event(ended));
   auto done = [op, how, ended] {
     fails_at(op, moment::ended);
     op->record = ended;
     leave(op, how == state::SUCCEEDED);
     if (op->revoked.pending()) op->revoked.deliver();
   };
-  put_on_disk(op, std::move(last), done, [op, done](const error& disk) {
-    log().error("Cannot store the result of operation {}: {}", id_of(op->record), disk.message);
-    done();
-  });
+  put_on_disk(op, result_batch(ended, journal), done,
+              [op, done, result = result_unstored{ended, std::string{journal}}](const error& disk) {
+                log().error("Cannot store the result of operation {} yet: {}", id_of(op->record), disk.message);
+                send(op->self, op->with.find(role::operations), result);
+                done();
+              });
 }
 
 void show_now_and_then(const operation_ptr& op, bool soon = true) {

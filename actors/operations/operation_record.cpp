@@ -1,5 +1,6 @@
 #include "actors/operations/operation_record.hpp"
 
+#include "actors/records/lifecycle_event.hpp"
 #include "actors/records/members.hpp"
 #include "actors/records/records.hpp"
 #include "messages/percent.hpp"
@@ -216,6 +217,13 @@ void add_writes(batch& into, const operation_record& record, std::string_view jo
   into.writes.push_back(put(table::operations, id, record));
   into.writes.push_back(
       {table::journal, id, journal.empty() ? std::nullopt : std::optional<std::string>{std::string{journal}}});
+}
+
+batch result_batch(const operation_record& ended, std::string_view journal) {
+  batch last;
+  add_writes(last, ended, journal);
+  last.events.push_back(operation_event(ended));
+  return last;
 }
 
 namespace {

@@ -35,6 +35,8 @@ constexpr std::string_view journal_running = "running", journal_undoing = "undoi
 
 /// Writes of the operations table and the journal; `journal` empty: the operation is over.
 void add_writes(batch& into, const operation_record& record, std::string_view journal);
+/// The last writes of an operation, with the event of its end.
+batch result_batch(const operation_record& ended, std::string_view journal);
 
 /// The indexes: operations of an entity, in order of their beginning; children of an operation; request ids.
 /// `digest` is the header's, kept so that another request under the same id is noticed.

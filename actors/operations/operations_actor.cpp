@@ -7,6 +7,7 @@
 #include "actors/operations/operation_claims.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/operations/pins.hpp"
+#include "actors/operations/unstored_results.hpp"
 #include "actors/records/members.hpp"
 #include "actors/records/records.hpp"
 #include "messages/time.hpp"
@@ -31,6 +32,7 @@ struct operations_data {
   services& with;
   caf::event_based_actor* self;
   request_claims claims;
+  unstored_results unstored;
   child_set running;
   std::map<std::string, std::vector<std::function<void(const operation_record&)>>> waiting;
   std::set<std::pair<std::string, std::string>> unfinished; // an entity, an operation that left something there
@@ -44,6 +46,7 @@ std::string entity_of(const operation_record& record) {
 }
 
 std::optional<operation_record> stored(const operations_ptr& all, const std::string& id) {
+  if (auto result = all->unstored.find(id)) return result;
   return load<schema::Operation>(all->with.db.read(), table::operations, id);
 }
 
@@ -56,6 +59,7 @@ bool is_settled(const operation_record& record) {
 void recover(const operations_ptr& all, const std::string& id) {
   all->recovering.insert(id);
   auto record = stored(all, id);
+  all->unstored.drop(id);
   if (record) all->unfinished.emplace(entity_of(*record), id);
   auto start = [&with = all->with, id](caf::event_based_actor* child) { return operation_recovery(child, with, id); };
   all->running.start(id, start, record ? entity_of(*record) : "");
@@ -89,7 +93,7 @@ void recover_all(const operations_ptr& all) {
     return true;
   });
   for (auto& id : found)
-    if (!all->running.find(id)) take_up(all, id);
+    if (!all->running.find(id) && !all->unstored.find(id)) take_up(all, id);
 }
 
 // An operation of the actor before this one may have been on its way into the journal when that failed.
@@ -150,6 +154,7 @@ answers<operation_record> begin_or_refuse(const operations_ptr& all, const begin
   auto& what = *plan;
   if (!saga_kinds().contains(what.kind)) return error{fault::internal, "Unknown saga kind: " + what.kind};
   if (what.head->plan) return forecast(all, what);
+  all->unstored.store_all(); // or a restart would undo those operations again, on top of this one
   if (all->running.all().size() >= running_max)
     return error{fault::busy, "Too many operations are running; try again later"};
   if (auto at = all->unfinished.lower_bound({what.entity, ""});
@@ -271,7 +276,8 @@ void trim(const operations_ptr& all) {
 } // namespace
 
 caf::behavior operations(caf::event_based_actor* self, services& with) {
-  auto all = std::make_shared<operations_data>(operations_data{with, self, {with, self}, {self, with, "operation"}});
+  auto all = std::make_shared<operations_data>(
+      operations_data{with, self, {with, self}, {with, self}, {self, with, "operation"}});
   all->running.supervise([all](const std::string& id, bool) { child_down(all, id); });
   self->attach_functor([all] { all->waiting.clear(); }); // they refer to us
   recover_all(all);
@@ -296,6 +302,7 @@ caf::behavior operations(caf::event_based_actor* self, services& with) {
       [all](const await_operation& request) { return await(all, request.id); },
       [all](const find_operation& request) { return find(all, request); },
       [all](const cancel_operation& request) { return cancel(all, request); },
+      [all](const result_unstored& result) { all->unstored.keep(result); },
       [all](const operation_over& last) { over(all, id_of(last.body), last.body); },
       [self](const keep_pins& kept) { send_later(self, kept.time, kept_pins{kept.pins}); },
       [](const kept_pins& over) { over.pins->release(); },
