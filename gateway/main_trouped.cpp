@@ -359,9 +359,9 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   with.forget_all(); // the directory's handles keep dead actors, and the store's thread, in memory
   root = nullptr;
   system.await_all_actors_done();
-  auto ended = config.clear_host && !gave_up ? clear_host(with) : listening;
   with.pools->finish();
-  blocking.finish(); // its work uses the services, which end before it
+  blocking.finish(); // its work uses the services, and would keep the mounts of clear_host busy
+  auto ended = config.clear_host && !gave_up ? clear_host(with) : listening;
   if (listening && gave_up) return fail(fault::internal, "The daemon's top-level actors fail too often");
   return ended;
 }
