@@ -116,8 +116,13 @@ struct bridge_doctor {
     auto own = parse_cidr(plan.ipv4.empty() ? plan.ipv6 : plan.ipv4);
     if (!own) return;
     bool has_dns = plan.dns_mode != "none";
-    bool answers = has_dns && silent_dns_servers({*own}, "_gateway." + plan.domain).empty();
-    bool runs = answers || (has_dns ? is_dns_port_bound(*own) : !find_port_holder(67, false).empty());
+    auto is_bound = [&] { return has_dns ? is_dns_port_bound(*own) : !find_port_holder(67, false).empty(); };
+    // dnsmasq restarts after the reply to a change of the network, so one lost query proves nothing.
+    constexpr int queries_max = 3;
+    bool answers = false;
+    for (int sent = 0; sent < queries_max && !answers && (has_dns || !is_bound()); ++sent)
+      answers = silent_dns_servers({*own}, "_gateway." + plan.domain).empty();
+    bool runs = answers || is_bound();
     auto ports = runs ? outcome<void>{} : check_dhcp_ports(plan);
     finding down{"", finding::error, ports ? "dnsmasq does not answer" : ports.error().message, {"lxc warning list"}};
     if (!plan.ipv4.empty() && !plan.ipv4_dhcp)

@@ -67,11 +67,11 @@ std::string dns_query(const std::string& name) {
   return out.append("\0\0\1\0\1", 5); // type A, class IN
 }
 
+// The socket is not connected, so that a closed port counts as silence and does not end the wait early.
 unique_fd send_dns_query(const cidr& server, const std::string& query) {
   unique_fd socket{::socket(server.family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
   ip_socket_address to{server, 53};
-  if (::connect(socket.get(), to.raw(), to.size) != 0 || ::send(socket.get(), query.data(), query.size(), 0) < 0)
-    socket.reset();
+  if (::sendto(socket.get(), query.data(), query.size(), 0, to.raw(), to.size) < 0) socket.reset();
   return socket;
 }
 

@@ -119,8 +119,13 @@ class DoctorTest(NetworkTest):
         self.apply_fixes(found)
         self.assertEqual(self.problems(guest.name), [])
         self.configure("bridge.mtu=9000")
-        eventually(lambda: not self.problems(), "dnsmasq, which restarts after the reply")
-        self.assertIn(f"fix: troupe network set {self.bridge} bridge.mtu=1500", self.network("doctor", "--network", self.bridge, check=False))
+        self.assertIn(f"fix: troupe network set {self.bridge} bridge.mtu=1500", self.network("doctor", "--network", self.bridge))
+
+    def test_a_restart_of_dnsmasq_is_no_finding(self):
+        self.addCleanup(self.network, "unset", self.bridge, "dns.mode")
+        for mode in 4 * ["none", "managed"]:
+            self.assertEqual(self.daemon.outcome("PATCH", f"/1.0/networks/{self.bridge}", {"config": {"dns.mode": mode}})[0], 200)
+            self.assertEqual(self.problems(), [], mode)
 
 
 if __name__ == "__main__":
