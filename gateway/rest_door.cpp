@@ -39,7 +39,10 @@ constexpr uint64_t upload_limit = uint64_t{1} << 40; // an image or a file
 
 std::string project_of(const http_request& request) {
   auto given = request.parameter("project");
-  return given.empty() ? "default" : std::string{given};
+  if (!given.empty() && given != "default") return std::string{given};
+  auto& path = request.segments;
+  bool reads_image = request.method == "GET" && path.size() > 2 && path[1] == "images";
+  return reads_image ? project_of_secret(request.parameter("secret"), path[2]).value_or("default") : "default";
 }
 
 /// Empty: a list of all projects, of what the caller may see there; or events by a filter, which names its projects

@@ -19,7 +19,7 @@ std::string purpose_of(std::string_view project, std::string_view fingerprint) {
   return "image " + std::string{project} + '/' + std::string{fingerprint};
 }
 
-constexpr int64_t push_seconds = 24 * 3600;
+constexpr int64_t push_seconds = int64_t{24} * 3600;
 
 std::string push_purpose(std::string_view project, std::string_view operation) {
   return "push " + std::string{project} + '/' + std::string{operation};
@@ -72,15 +72,23 @@ void welcome_pusher(principal& who, const http_request& request) {
 
 std::string make_image_secret(std::string_view project, std::string_view fingerprint) {
   auto value = seals().make(now_seconds());
-  return value + '.' + seals().derive(value, purpose_of(project, fingerprint));
+  return value + '.' + seals().derive(value, purpose_of(project, fingerprint)) + '~' + std::string{project};
+}
+
+std::optional<std::string> project_of_secret(std::string_view secret, std::string_view fingerprint) {
+  auto tilde = secret.find('~');
+  auto dot = secret.rfind('.', tilde);
+  if (tilde == secret.npos || dot == secret.npos) return std::nullopt;
+  auto value = secret.substr(0, dot), seal = secret.substr(dot + 1, tilde - dot - 1),
+       project = secret.substr(tilde + 1);
+  if (!same_secret(seal, seals().derive(value, purpose_of(project, fingerprint))) ||
+      !seals().is_ours(value, now_seconds()))
+    return std::nullopt;
+  return std::string{project};
 }
 
 bool opens_image(std::string_view secret, std::string_view project, std::string_view fingerprint) {
-  auto last = secret.rfind('.');
-  if (last == secret.npos) return false;
-  auto value = secret.substr(0, last);
-  return same_secret(secret.substr(last + 1), seals().derive(value, purpose_of(project, fingerprint))) &&
-         seals().is_ours(value, now_seconds());
+  return project_of_secret(secret, fingerprint) == project;
 }
 
 } // namespace troupe

@@ -3,6 +3,7 @@
 #include "gateway/http/http_server.hpp"
 #include "messages/envelope.hpp"
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -11,6 +12,8 @@ namespace troupe {
 /// Another server takes an image that is not public with a secret that somebody got for it here. Whoever shows it may
 /// read this one image of this project for ten minutes. It is remembered nowhere: a key of this process seals it.
 std::string make_image_secret(std::string_view project, std::string_view fingerprint);
+/// The project that a valid secret was issued in. lxc omits the project from the source of an instance.
+std::optional<std::string> project_of_secret(std::string_view secret, std::string_view fingerprint);
 /// `secret`: as the request has it; `fingerprint`: the whole one.
 bool opens_image(std::string_view secret, std::string_view project, std::string_view fingerprint);
 

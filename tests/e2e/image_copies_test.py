@@ -34,6 +34,14 @@ class ImageCopiesTest(Pair):
         self.assertEqual(self.far.exec(name, "echo", "here").stdout, "here\n")
         self.assertTrue(self.far.get(f"/1.0/images/{self.fingerprint}")["cached"])
 
+    def test_a_project_that_inherits_its_images_is_a_source(self):
+        for one in (self.near, self.far):
+            one.lxc("project", "create", "inherits", "-c", "features.images=false", "-c", "features.profiles=false")
+            self.addCleanup(one.lxc, "project", "delete", "inherits")
+        self.lxc("init", "near:busybox", "far:c", "--project", "inherits")
+        self.addCleanup(self.far.lxc, "delete", "c", "--project", "inherits")
+        self.assertEqual(self.far.get("/1.0/instances/c?project=inherits")["config"]["volatile.base_image"], self.fingerprint)
+
     def test_a_public_image_is_found_by_its_alias(self):
         self.near.lxc("image", "alias", "create", "open", self.fingerprint)
         self.addCleanup(self.near.lxc, "image", "alias", "delete", "open")
