@@ -11,13 +11,17 @@ namespace {
 /// Asks the monitor; blocks while it is busy with a reboot. 0: there is no monitor.
 pid_t ask_leader(lxc_container* c) { return std::max<pid_t>(c->init_pid(c), 0); }
 
-outcome<void> send_found(job_context& job, pid_t leader) {
+// An init whose monitor was killed has the host's init or a subreaper as its parent. So the parent counts only if the
+// monitor still answers afterwards.
+outcome<void> send_found(job_context& job, lxc_container* c, pid_t leader) {
   auto monitor = leader > 0 ? read_proc(leader).parent : 0;
+  auto monitor_start = read_proc(monitor).start;
+  if (auto again = monitor > 0 ? ask_leader(c) : leader; again != leader) return send_found(job, c, again);
   auto told = answer::make([&](schema::HelperAnswer::Builder a) {
     auto found = a.initFound();
     found.setLeader(monitor > 0 ? leader : 0);
     found.setMonitor(monitor);
-    found.setMonitorStart(read_proc(monitor).start);
+    found.setMonitorStart(monitor_start);
   });
   return send_message(job.socket, told);
 }
@@ -29,7 +33,7 @@ outcome<void> run_find(job_context& job) {
   if (!locked) return tl::unexpected{locked.error()};
   auto c = open_container(job);
   if (!c) return tl::unexpected{c.error()};
-  return send_found(job, ask_leader(c->get()));
+  return send_found(job, c->get(), ask_leader(c->get()));
 }
 
 outcome<void> run_await_reboot(job_context& job) {
@@ -37,7 +41,7 @@ outcome<void> run_await_reboot(job_context& job) {
   if (!c) return tl::unexpected{c.error()};
   for (;;) {
     auto leader = ask_leader(c->get());
-    if (leader == 0 || read_proc(leader).alive()) return send_found(job, leader);
+    if (leader == 0 || read_proc(leader).alive()) return send_found(job, c->get(), leader);
     // The monitor has not yet seen that its init died. It tells when it does; from then on it answers nobody until the
     // next init runs. The second bounds the case that all this happened between the question and this line.
     (*c)->wait(c->get(), "STOPPING|STOPPED|ABORTING", 1);
