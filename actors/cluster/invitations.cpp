@@ -26,6 +26,8 @@ outcome<std::string> invited_name(const snapshot& records, const std::string& se
       if (it.getExpiresAt() != 0 && it.getExpiresAt() < now_ns()) return false;
       auto issuer = find_member(records, member_in_id(view(it.getOperation())));
       if (!issuer || !issuer->online) return false; // nobody could revoke it now
+      auto token = load<schema::Operation>(records, table::operations, view(it.getOperation()));
+      if (token && is_over(state_of(*token))) return false; // it was revoked, and the invitation is about to go
       return it.getShownBy().size() > 0 ? view(it.getShownBy()) == fingerprint
                                         : view(it.getSecretHash()) == etag_of(secret);
     });
