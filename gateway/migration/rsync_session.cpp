@@ -68,12 +68,14 @@ public:
     }
     return {};
   }
-  /// The last line that rsync complained in; after its end.
+  /// The line that says that the receiver is out of space, or else the last one; after rsync's end.
   std::string complaint() {
     while (read_complaint()) {
     }
     while (!said_.empty() && said_.back() == '\n') said_.pop_back();
-    auto line = said_.substr(said_.rfind('\n') + 1);
+    auto full = std::min(said_.find("No space left on device"), said_.find("Disk quota exceeded"));
+    auto line = said_.substr(said_.rfind('\n', full) + 1);
+    line.resize(std::min(line.size(), line.find('\n')));
     std::replace_if(
         line.begin(), line.end(), [](unsigned char c) { return c < 0x20 || c >= 0x7f; }, '?');
     return line;

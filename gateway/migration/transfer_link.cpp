@@ -2,6 +2,9 @@
 
 #include "gateway/migration/wire.hpp"
 
+#include <cerrno>
+#include <cstring>
+
 namespace troupe {
 namespace {
 
@@ -99,7 +102,9 @@ error transfer_link::explain(error what) {
     if (why_) return *why_;
     control = control_;
   }
-  if (!control) return what;
+  // The other server sees only a broken connection then.
+  auto says = [&](int number) { return what.message.find(std::strerror(number)) != std::string::npos; };
+  if (!control || says(ENOSPC) || says(EDQUOT)) return what;
   auto said = control->receive(last_words);
   if (!said || said->ends_part()) return what;
   auto verdict = decode_verdict(said->data);
