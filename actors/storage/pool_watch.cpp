@@ -117,6 +117,7 @@ void checkpoint_later(const pool_ptr& me) {
 
 // Images are swept only before the actor serves its first request: later, one may be in the middle of its unpacking.
 void check_pool(const pool_ptr& me, bool opens, const std::function<void(const outcome<void>&)>& then) {
+  if (!opens && needs_opening(me->troubles)) return; // it would postpone the next attempt to open the pool
   if (std::exchange(me->is_checking, true)) return;
   ++me->checks;
   on_pool_thread(
@@ -146,7 +147,8 @@ void check_pool(const pool_ptr& me, bool opens, const std::function<void(const o
 std::optional<error> unavailability(const pool_data& me) {
   auto at = me.troubles.find(pool_trouble::unavailable);
   if (at == me.troubles.end()) return std::nullopt;
-  return error{fault::unavailable, "The storage pool " + me.name + " is unavailable: " + at->second};
+  auto prefix = "The storage pool " + me.name + " is unavailable: ";
+  return error{fault::unavailable, at->second.starts_with(prefix) ? at->second : prefix + at->second};
 }
 
 void resolve_pool_warnings(const services& with, const std::string& pool) {
