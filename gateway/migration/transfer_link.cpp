@@ -102,7 +102,7 @@ error transfer_link::explain(error what) {
     if (why_) return *why_;
     control = control_;
   }
-  // The other server sees only a broken connection then.
+  // If this server is out of space, the other one can report only a broken connection.
   auto says = [&](int number) { return what.message.find(std::strerror(number)) != std::string::npos; };
   if (!control || says(ENOSPC) || says(EDQUOT)) return what;
   auto said = control->receive(last_words);
