@@ -1,6 +1,7 @@
 """A cluster member whose pool is missing or full."""
 
 import os
+import signal
 import unittest
 
 from cluster_e2e import ClusterTest
@@ -15,15 +16,20 @@ class PoolFaults(ClusterTest):
         self.cluster.add_shared_pool()
         name = m1.name("c")
         m1.create(name, "m2", profiles=["default", "shared"])
-        m2.stop()
+        booted = m1.name("booted")
+        m1.create(booted, "m2", start=True, profiles=["default", "shared"], config={"boot.host_shutdown_timeout": "0"})
+        m2.stop(signal.SIGPWR)  # as at a shutdown of the host
         m2.host.run("umount", "--quiet", m2.dir / "storage-pools/shared", check=False)
         m2.host.run("mount", "-t", "tmpfs", "empty", m1.home / "share")
         m2.start()
         eventually(lambda: "Storage pool unavailable" in m1.lxc_out("warning", "list"), "the warning")
         write = lambda: m1.outcome("POST", f"/1.0/instances/{name}/files?path=/note", b"x")[1]
         self.assertEqual(write().count("is unavailable"), 1)
+        self.assertEqual(m1.status(booted), "Stopped")
         m2.host.run("umount", m1.home / "share")
         eventually(lambda: write() == "", "the pool, although failed requests keep coming")
+        eventually(lambda: m1.status(booted) == "Running", "the start of the instance that was running")
+        m1.delete(booted)
         m1.delete(name)
 
     def test_a_move_to_a_full_member_names_the_cause(self):
