@@ -98,8 +98,11 @@ class HttpsTest(DaemonTest):
                 tls.sendall(b"\x8a\x80\0\0\0\0")
 
     def assertCut(self, tls):
-        for count, _ in enumerate(self.frames(tls)):
-            self.assertLess(count, 6, "the stream goes on")  # six pings, or what was on its way
+        """The server closes the stream before its sixth ping. Any number of events may come first."""
+        received = b""
+        for more in self.frames(tls):
+            received += more
+            self.assertLess(received.count(b"\x89\x09keepalive"), 6, "the stream goes on")
 
     def trust(self, identity, **more):
         status, error = self.daemon.outcome("POST", "/1.0/certificates", {"type": "client", "certificate": identity.base64, "name": "x", **more})
