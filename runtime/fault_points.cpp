@@ -21,9 +21,11 @@ outcome<void> fault_points::arm(std::string_view list) {
     list.remove_prefix(std::min(entry.size() + 1, list.size()));
     auto equals = entry.find('=');
     auto what = equals == entry.npos ? std::string_view{} : entry.substr(equals + 1);
-    if (what != "kill" && what != "fail")
-      return fail(fault::invalid, "TROUPE_FAULTS must be a list of POINT=kill or POINT=fail");
-    wanted[std::string{entry.substr(0, equals)}] = what == "kill" ? effect::kill : effect::fail;
+    static const std::map<std::string_view, effect> effects{
+        {"kill", effect::kill}, {"fail", effect::fail}, {"stop", effect::stop}};
+    if (!effects.contains(what))
+      return fail(fault::invalid, "TROUPE_FAULTS must be a list of POINT=kill, POINT=stop or POINT=fail");
+    wanted[std::string{entry.substr(0, equals)}] = effects.at(what);
   }
   std::lock_guard lock{guard_};
   armed_ = std::move(wanted);
@@ -35,7 +37,10 @@ fault_points::effect fault_points::reach(const std::string& point) {
   auto at = armed_.find(point);
   if (at == armed_.end()) return effect::none;
   if (at->second == effect::kill) ::kill(getpid(), SIGKILL);
-  return at->second;
+  if (at->second != effect::stop) return at->second;
+  armed_.erase(at);
+  ::kill(getpid(), SIGSTOP);
+  return effect::none;
 }
 
 } // namespace troupe

@@ -15,7 +15,7 @@ namespace troupe {
 /// each point costs the test of one pointer. Thread-safe.
 class fault_points {
 public:
-  enum class effect : uint8_t { none, fail, kill };
+  enum class effect : uint8_t { none, fail, kill, stop };
 
   /// From TROUPE_FAULTS: "POINT=kill,POINT=fail" or empty. nullptr: it is not set. invalid: it is not to be understood.
   static outcome<std::unique_ptr<fault_points>> from_environment();
@@ -23,6 +23,7 @@ public:
   /// Replaces what was armed before. invalid: not to be understood.
   outcome<void> arm(std::string_view list);
   /// Tells what to do at this point. With `kill` it does not return: the process ends as by kill -9.
+  /// With `stop` the process stops as by SIGSTOP, and the call returns `none` after SIGCONT.
   effect reach(const std::string& point);
 
 private:
