@@ -1,5 +1,6 @@
 #include "gateway/bus_door.hpp"
 
+#include "actors/cluster/health.hpp"
 #include "gateway/bus/forwarding.hpp"
 #include "gateway/bus/mailbox.hpp"
 #include "gateway/bus/place.hpp"
@@ -185,13 +186,23 @@ private:
     });
   }
 
+  caller fresh_caller(const http_peer& peer) const {
+    auto records = with_.db.read();
+    auto out = caller_of(peer, records);
+    if (auto fresh = check_access_is_fresh(records, *with_.cluster); !fresh && !peer.address.empty()) {
+      out.who.level = trust::none;
+      out.doubt = fresh.error().message;
+    }
+    return out;
+  }
+
   // Who is not known goes again: his end of the socket pair closes with ours.
   void welcome(arrival one) {
     // That member ends the session when its caller is not trusted any more.
     if (one.forwarded)
       return void(
           begin(io_.lowLevelProvider->wrapSocketFd(one.socket.release(), socket_flags), *one.forwarded, nullptr, true));
-    auto caller = caller_of(one.peer, with_.db.read());
+    auto caller = fresh_caller(one.peer);
     if (!is_known(caller.who)) return turn_away(one.peer, std::move(caller));
     log_.came_in(*head_of(caller.who));
     if (caller.until) trusts_(caller.who.username, caller.until);
@@ -205,7 +216,7 @@ private:
   // Looked up for every call, as for every request of REST: a removed certificate counts no more, nor one that has
   // expired; with other rights than before it has to come again.
   bool still_trusts(const http_peer& peer, connection& made) {
-    auto now = caller_of(peer, with_.db.read());
+    auto now = fresh_caller(peer);
     auto& before = made.of->who;
     bool given_same = now.who.level != trust::granted || now.who.given == before.given ||
                       (before.given && *now.who.given == *before.given);

@@ -342,7 +342,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
       drop_start_pages();
       wait_for_the_end(signals, has.listeners, with);
       notify_stopping();
-      if (with.cluster->now().leads()) ask_and_wait(system, with.find(role::members), give_up_lead{});
+      if (with.cluster->now().self != 0) ask_and_wait(system, with.find(role::members), give_up_vote{});
     }
     door.stop_listening();
     cluster->close();

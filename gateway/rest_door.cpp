@@ -1,5 +1,6 @@
 #include "gateway/rest_door.hpp"
 
+#include "actors/cluster/health.hpp"
 #include "actors/config/server_keys.hpp"
 #include "actors/storage/disk_room.hpp"
 #include "gateway/browser_login.hpp"
@@ -228,6 +229,10 @@ bool is_known_without_certificate(const principal& who, const http_peer& peer) {
   return !who.username.empty() && !(peer.shown && peer.shown->fingerprint == who.username);
 }
 
+bool is_known_over_network(const rest_request& one) {
+  return !one.http->peer.address.empty() && one.head->who.level != trust::none;
+}
+
 void handle(entrance& at, door_kind which, std::shared_ptr<http_request> request, responder answer, caller caller,
             const snapshot& records, member_id via = 0) {
   auto found = match(request->method, request->segments);
@@ -249,6 +254,10 @@ void handle(entrance& at, door_kind which, std::shared_ptr<http_request> request
     return reply_error(one, judged.error());
   if (caller.refused) return refuse_token(at, one, *caller.refused, records);
   if (!found.row) return answer.send(no_such_route(found.path_known));
+  // Scrapers must be able to see that the quorum is lost.
+  if (via == 0 && is_known_over_network(one) && found.row->who != access::metrics)
+    if (auto fresh = check_access_is_fresh(records, *at.context.with.cluster); !fresh)
+      return reply_error(one, fresh.error());
   if (!let_in(at, one, *found.row, records, caller.doubt)) return;
   if (caller.until) at.watch->trusts(one.head->who.username, caller.until);
   bool chooses_itself = found.row->who == access::metrics; // whose figures
@@ -275,17 +284,29 @@ void receive_from_member(entrance& at, member_id via, const std::shared_ptr<http
   });
 }
 
-void receive(entrance& at, door_kind which, http_request request, responder answer) {
-  auto records = at.context.with.db.read();
-  if (auto via = which == door_kind::rest_tls ? sending_member(at, request, records) : 0)
-    return receive_from_member(at, via, std::make_shared<http_request>(std::move(request)), answer);
-  auto known = caller_at_once(at, request, records);
-  auto held = std::make_shared<http_request>(std::move(request));
+void receive_from_client(entrance& at, door_kind which, std::shared_ptr<http_request> held, responder answer,
+                         const snapshot& records) {
+  auto known = caller_at_once(at, *held, records);
   if (which == door_kind::rest_tls && (at.pages.serve(held, answer) || at.browsers.serve(held, answer))) return;
   if (known) return handle(at, which, std::move(held), std::move(answer), std::move(*known), records);
   at.gate.find_caller(*held, [&at, which, held, answer](caller found) {
     handle(at, which, held, answer, std::move(found), at.context.with.db.read());
   });
+}
+
+void receive(entrance& at, door_kind which, http_request request, responder answer) {
+  auto& with = at.context.with;
+  auto records = with.db.read();
+  auto held = std::make_shared<http_request>(std::move(request));
+  if (auto via = which == door_kind::rest_tls ? sending_member(at, *held, records) : 0)
+    return receive_from_member(at, via, held, answer);
+  // A member that has just started trusts no client before it has found the leader, which takes a moment.
+  bool is_starting = which == door_kind::rest_tls && !held->path.starts_with("/internal/") &&
+                     std::chrono::steady_clock::now() - with.started < leader_patience &&
+                     !check_access_is_fresh(records, *with.cluster);
+  if (!is_starting) return receive_from_client(at, which, std::move(held), std::move(answer), records);
+  cluster_door::of(with)->after_election(
+      [&at, which, held, answer] { receive_from_client(at, which, held, answer, at.context.with.db.read()); });
 }
 
 /// Who we are towards clients of the unix socket that say STARTTLS. The files are made with the first of them.

@@ -174,6 +174,10 @@ interface Cluster extends(Handle(Cluster)) {
   group       @6 (name :Text) -> (group :MemberGroup) $reads;
   createGroup @7 Clu.ClusterGroup -> (group :MemberGroup);
   updateCertificate @8 Clu.ClusterCertificatePut -> ();
+  health      @9 () -> Clu.ClusterHealth $reads;
+  setAddresses @10 Clu.ClusterAddresses -> ();               # tells this member where the members are now
+  backup     @11 () -> (backup :Data) $reads;                # contains the cluster's private key
+  restore    @12 (backup :Data, dryRun :Bool) -> (operation :Operation);
 }
 interface Member extends(Handle(Member)) {
   view     @0 () -> MemberView $reads;
@@ -183,6 +187,7 @@ interface Member extends(Handle(Member)) {
   remove   @4 (force :Bool);                  # answered when it is no member any more
   evacuate @5 (mode :Text) -> (operation :Operation);   # a value of cluster.evacuate for all; empty: each one's own
   restore  @6 (mode :Text) -> (operation :Operation);   # "skip": the instances stay where they are
+  failover @7 () -> (operation :Operation);   # the member is switched off: others take over its instances on shared pools
 }
 interface MemberGroup extends(Handle(MemberGroup)) {
   view   @0 () -> MemberGroupView $reads;

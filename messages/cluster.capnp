@@ -21,16 +21,21 @@ struct MemberSpec {
   offlineSince @11 :Int64;                # when the leader heard from it last; 0: it is online
   version      @12 :Text;                 # of its daemon
   format        @7 :UInt32;               # of cluster.mdb: the newest that its daemon knows
+  witness      @13 :Bool;                 # it only votes, and has no instances, pools, networks or images
 }
 
 struct MemberGroup { description @0 :Text; }
-struct MemberPart { type @0 :Text; config @1 :List(Json.KeyValue); }
+struct MemberPart {
+  type     @0 :Text;
+  config   @1 :List(Json.KeyValue);
+  restored @2 :Bool;                      # from a backup: the member may still have the pool or network, without a record
+}
 
 struct Invitation {
-  # A join token that has not been used. Replicated, under the name of the future member.
+  # A join token that has not been used, or a server that has given the trust password. Replicated, under the name of the future member.
   secretHash  @0 :Text;
   expiresAt   @1 :Int64;                  # 0: never
-  operation   @2 :Text;                   # by which clients list and revoke it
+  operation   @2 :Text;                   # by which clients list and revoke it; empty: there is no token
   shownBy     @3 :Text;                   # fingerprint of the server that has shown the secret; it alone can join now
 }
 
@@ -39,6 +44,34 @@ struct Lease {
   renewal @0 :UInt64;                     # grows with each
   seconds @1 :UInt32;                     # for which it holds after each
   revoked @2 :Bool;                       # it has run out: other members may take those instances over
+}
+
+struct InstanceMove {
+  # A move between members that has not ended. Replicated (actors/records/move_records.hpp).
+  enum Phase { copying @0; stopping @1; transferring @2; starting @3; changing @4; }
+  project    @0 :Text;
+  name       @1 :Text;
+  instance   @2 :UInt64;                  # its id; 0 while it is being copied
+  from       @3 :UInt32;                  # this member advances the move, or the leader while it is offline
+  to         @4 :UInt32;
+  phase      @5 :Phase;
+  operation  @6 :Text;                    # the move, copy or evacuation that it belongs to
+  live       @7 :Bool;
+  starts     @8 :Bool;                    # the instance is to run afterwards, wherever it is then
+  isCopy     @9 :Bool;                    # it was created for this move, and is deleted if the move fails
+  changes   @10 :Text;                    # JSON: the name, pool or project that it gets afterwards; empty: none
+  caller    @11 :Caller;                  # whose permissions those changes need
+  resumed   @12 :UInt8;                   # how often
+  failure   @13 :Text;                    # why the transfer failed
+  struct Caller { username @0 :Text; protocol @1 :Text; address @2 :Text; level @3 :Text; projects @4 :List(Text); groups @5 :List(Text); }
+}
+
+struct ClusterBackup {
+  # The replicated tables at one moment (actors/cluster/backup_file.hpp).
+  format    @0 :UInt32;                   # of cluster.mdb
+  createdAt @1 :Int64;
+  records   @2 :List(Record);
+  struct Record { table @0 :Text; key @1 :Data; value @2 :Data; }
 }
 
 struct KeyPair { certificate @0 :Text; key @1 :Text; }
@@ -64,6 +97,7 @@ struct ClusterPut {
   serverAddress      @5 :Text;
   clusterPassword    @6 :Text;
   clusterToken       @7 :Text;
+  witness            @8 :Bool;
 }
 struct ClusterMember {
   serverName    @0 :Text;
@@ -97,6 +131,27 @@ struct Placement {
   struct Candidate { name @0 :Text; eligible @1 :Bool; instances @2 :UInt32; reason @3 :Text; }
 }
 
+struct ClusterAddresses { addresses @0 :List(Json.KeyValue) $Json.map; }   # member's name -> IP or IP:PORT
+struct ClusterHealth {
+  status               @0 :Text;          # healthy, degraded or no-quorum
+  leader               @1 :Text;
+  voters               @2 :UInt32;
+  quorumMargin         @3 :Int32;         # how many more voters can fail; negative: there is no quorum
+  certificateExpiresAt @4 :Int64 $Json.time;
+  members              @5 :List(Member);
+  problems             @6 :List(Problem);
+  struct Member {
+    name        @0 :Text;
+    address     @1 :Text;
+    online      @2 :Bool;
+    voter       @3 :Bool;
+    measured    @4 :Bool;                 # the next two are known: the leader has answered, and hears from this member
+    lag         @5 :UInt64;               # log entries that the leader has applied and this member has not
+    clockSkewMs @6 :Int64;                # its clock minus the leader's
+  }
+  struct Problem { type @0 :Text; member @1 :Text; message @2 :Text; }
+}
+
 struct ClusterRecovery { confirm @0 :Bool $Json.secret; reachable @1 :List(Text); lost @2 :List(Text); }
 
 # ---- between members
@@ -115,7 +170,7 @@ struct JoinAnswer { id @0 :UInt32; peers @1 :Peers; events @2 :List(EventCount);
 
 struct LogPosition { term @0 :UInt64; last @1 :UInt64; hasLeader @2 :Bool; }
 struct InstanceArrival { name @0 :Text; mark @1 :Text; live @2 :Bool; lastUsedAt @3 :Int64; }
-struct InstanceTakeover { name @0 :Text; }
+struct InstanceTakeover { name @0 :Text; stopped @1 :Bool; }   # stopped: it is not started, even if it was running
 
 struct EventCount { origin @0 :UInt32; number @1 :UInt64; }
 
@@ -124,6 +179,7 @@ struct NewsMessage {
     want :group {                         # answered once, as soon as there is something
       has   @0 :List(EventCount);
       after @1 :UInt64;                   # `upTo` of the last answer; 0: there was none
+      used  @6 :UInt64;                   # the highest number of the receiver's own events that any member has
     }
     news :group {
       applied    @2 :UInt64;              # the events tell of changes up to this entry of the cluster's log

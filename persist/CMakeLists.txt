@@ -2,7 +2,7 @@ set(CAPNPC_SRC_PREFIX ${CMAKE_SOURCE_DIR})
 set(CAPNPC_OUTPUT_DIR ${CMAKE_BINARY_DIR})
 set(CAPNPC_IMPORT_DIRS ${CMAKE_SOURCE_DIR})
 capnp_generate_cpp(record_sources record_headers log_record.capnp replication/replication.capnp)
-troupe_library(persist USES troupe_messages lmdb::lmdb raft::raft z)
+troupe_library(persist USES troupe_messages troupe_base lmdb::lmdb raft::raft z)
 # A target of its own: the linter needs the headers, and nothing has to be compiled for them.
 add_custom_target(persist_schemas DEPENDS ${record_headers})
 add_dependencies(troupe_persist persist_schemas)

@@ -62,7 +62,8 @@ void no_records(write_txn&, const read_txn&) {}
 
 // To change a format: raise its number below and add the step from the number before, with a test. A new table: opening
 // makes it, but an older daemon would not know it in the log, so it is a new format, too.
-// What a format brings to a cluster has a row in actors/records/cluster_features.cpp.
+// What a format brings to a cluster has a row in actors/records/cluster_features.cpp. A step that rewrites records of
+// cluster.mdb must do the same for backups of format 10 and later (actors/cluster/backup_file.cpp).
 constexpr migration steps[] = {
     // cluster 4 and local 3 were the first to be released.
     {scope::cluster, 4, [](write_txn& txn, const read_txn& local) { copy(txn, local, to_cluster); }},
@@ -81,6 +82,7 @@ constexpr migration steps[] = {
     {scope::cluster, 7, no_records}, // `leases`
     {scope::cluster, 8, no_records}, // ACLs, address sets, forwards, load balancers and zones
     {scope::local, 5, no_records},   // `network_status`
+    {scope::cluster, 9, no_records}, // witnesses, and the records of moves
 };
 
 void run(const migration& step, environment& env, environment& other) {
@@ -98,7 +100,7 @@ void run(const migration& step, environment& env, environment& other) {
 const format_history& built_in_formats() {
   static std::vector<migration> all{std::begin(steps), std::end(steps)};
   static const auto history = [] {
-    formats newest{.cluster = 9, .local = 6};
+    formats newest{.cluster = 10, .local = 6};
     for (auto& kind : resource_kinds()) // a format that only adds their tables needs no step of its own
       while (newest.cluster < kind.since_format) all.push_back({scope::cluster, newest.cluster++, no_records});
     return format_history{newest, all};

@@ -79,7 +79,7 @@ endforeach()
 # (cloud_init, package, backends, snapshots), and stand beside others that need the processor.
 set(cost 1000)
 foreach(name e2e_host_smoke_test e2e_cloud_init_test e2e_saga_kill_test_1 e2e_ui_test e2e_package_test e2e_machine_devices_test backends e2e_saga_kill_test_2
-    e2e_cluster_members_test e2e_cluster_healing_test e2e_cluster_moves_test e2e_cluster_client_test
+    e2e_cluster_members_test e2e_cluster_healing_test e2e_cluster_moves_test e2e_cluster_upkeep_test e2e_cluster_backup_test e2e_cluster_client_test
     e2e_saga_kill_test_3 e2e_ui_machine_test e2e_ui_access_test e2e_machines_test e2e_machine_migration_test e2e_snapshots_test e2e_saga_kill_test_4 e2e_ansible_test
     e2e_migration_test e2e_volume_migration_test e2e_machine_images_test e2e_warm_test e2e_volumes_test e2e_machine_state_test e2e_micro_test e2e_oidc_test
     e2e_migration_streams_test e2e_misbehaving_test gateway e2e_install_test e2e_backups_test persist e2e_trust_test e2e_power_cut_test

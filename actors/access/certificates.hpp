@@ -27,6 +27,16 @@ struct join_by_secret {
   std::string secret;
 };
 
+/// Answered with unit if it is the trust password. It has the same limits on attempts as join_by_secret.
+struct check_trust_password {
+  std::shared_ptr<const header> head;
+  std::string password;
+};
+
+/// Listed tokens have this in place of their secret. lxc builds a token from every entry that it can revoke, and takes
+/// one with an empty secret for a host name. With this value it contacts the server, which explains the mistake.
+inline constexpr const char* listed_secret = "not-stored";
+
 /// A secret that makes whoever brings it trusted, once. -> issued_token. It dies with the daemon, by its expiry, or
 /// when its operation is cancelled.
 struct issue_token {

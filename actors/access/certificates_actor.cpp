@@ -26,9 +26,6 @@ namespace {
 constexpr size_t tokens_max = 1000;
 constexpr size_t checks_max = 4; // passwords looked at at the same time, and waiting
 constexpr size_t secret_bytes = 32;
-// Listed tokens have this in place of their secret. lxc builds a token from every entry that it can revoke, and takes
-// one with an empty secret for a host name. With this value it contacts the server, which explains the mistake.
-constexpr const char* listed_secret = "not-stored";
 
 struct token {
   std::string operation;
@@ -165,11 +162,32 @@ void redeem_token(const trust_ptr& me, const join_by_secret& request, const std:
   });
 }
 
-void refuse(const trust_ptr& me, const join_by_secret& request, record_promise promise) {
-  me->attempts.was_wrong(request.head->who.address, me->self->clock().now());
-  record_event(me, security_event(*request.head, "join-refused", schema::Event::Level::WARNING,
-                                  "A wrong password or token was given"));
-  promise.deliver(error{fault::forbidden, "not authorized"});
+error refuse(const trust_ptr& me, const header& head) {
+  me->attempts.was_wrong(head.who.address, me->self->clock().now());
+  record_event(
+      me, security_event(head, "join-refused", schema::Event::Level::WARNING, "A wrong password or token was given"));
+  return {fault::forbidden, "not authorized"};
+}
+
+outcome<void> check_may_try(const trust_ptr& me, const header& head) {
+  if (me->attempts.may_try(head.who.address, me->self->clock().now())) return {};
+  return fail(fault::busy, "Too many wrong passwords or tokens came from your address; try again in a minute");
+}
+
+void check_password(const trust_ptr& me, const check_trust_password& request,
+                    const std::function<void(const outcome<void>&)>& then) {
+  if (auto may = check_may_try(me, *request.head); !may) return then(may);
+  if (me->checks >= checks_max) return then(fail(fault::busy, "Too many password checks are in progress; try again"));
+  ++me->checks;
+  auto stored = server_text(me->with.db.read(), "core.trust_password");
+  on_blocking_thread(
+      me->self, me->with,
+      [stored, given = request.password]() -> outcome<bool> { return password_matches(given, stored); },
+      [me, head = request.head, then](const outcome<bool>& good) {
+        --me->checks;
+        if (good && !*good) return then(tl::unexpected{refuse(me, *head)});
+        then(good.map([](bool) {}));
+      });
 }
 
 answers<operation_record> join(const trust_ptr& me, const join_by_secret& request) {
@@ -181,27 +199,15 @@ answers<operation_record> join(const trust_ptr& me, const join_by_secret& reques
     redeem_token(me, request, hash, promise);
     return promise;
   }
-  if (!me->attempts.may_try(request.head->who.address, me->self->clock().now()))
-    return error{fault::busy, "Too many wrong passwords or tokens came from your address; try again in a minute"};
   // A password gives what is asked for. Who asks for no type of trust, as a browser, gets in by a token alone.
   if (request.body.read([](auto put) { return put.getType().size() == 0; })) {
-    auto refused = promise_of(me->self);
-    refuse(me, request, refused);
-    return refused;
+    auto may = check_may_try(me, *request.head);
+    return may ? refuse(me, *request.head) : may.error();
   }
-  if (me->checks >= checks_max) return error{fault::busy, "Too many password checks are in progress; try again"};
   auto promise = promise_of(me->self);
-  ++me->checks;
-  auto stored = server_text(me->with.db.read(), "core.trust_password");
-  on_blocking_thread(
-      me->self, me->with,
-      [stored, secret = request.secret]() -> outcome<bool> { return password_matches(secret, stored); },
-      [me, request, promise](const outcome<bool>& good) mutable {
-        --me->checks;
-        if (!good) return void(promise.deliver(good.error()));
-        if (!*good) return refuse(me, request, promise);
-        begin(me, creation(request, request.body), promise);
-      });
+  check_password(me, {request.head, request.secret}, [me, request, promise](const outcome<void>& good) {
+    good ? begin(me, creation(request, request.body), promise) : promise.deliver(good.error());
+  });
   return promise;
 }
 
@@ -217,6 +223,11 @@ caf::behavior certificates(caf::event_based_actor* self, services& with) {
         return promise;
       },
       [me](const join_by_secret& request) { return join(me, request); },
+      [me](const check_trust_password& request) -> sure_promise {
+        auto promise = promise_of(me->self);
+        check_password(me, request, [promise](const outcome<void>& good) { answer(promise, good); });
+        return promise;
+      },
       [me](const issue_token& request) { return issue(me, request); },
       [me](const operation_ended& last) { forget_token(me, last.id()); },
       [me](const token_expired& old) { expire(me, old.operation); },

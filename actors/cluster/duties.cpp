@@ -53,6 +53,17 @@ std::optional<change_duty> next_departure(const duty_list& all, member_id leader
   return std::nullopt;
 }
 
+std::optional<change_duty> next_leader(const duty_list& all, member_id leader) {
+  auto self = std::find_if(all.begin(), all.end(), [&](auto& one) { return one.id == leader; });
+  if (self == all.end() || (self->online && !self->is_witness)) return std::nullopt;
+  for (bool witness : {false, true})
+    for (auto& heir : all)
+      if (heir.id != leader && is_sound_voter(heir) && heir.answers && heir.is_witness == witness &&
+          !(witness && self->online))
+        return change_duty{heir.id, change_duty::kind::lead};
+  return std::nullopt;
+}
+
 } // namespace
 
 std::vector<member_id> next_voters(const duty_list& members) {
@@ -71,6 +82,7 @@ std::optional<change_duty> next_duty(const duty_list& members, member_id leader,
   for (auto& one : members)
     if (one.stays && !one.follows) return change_duty{one.id, change_duty::kind::follow};
   if (auto departure = next_departure(members, leader)) return departure;
+  if (auto handover = next_leader(members, leader)) return handover;
   auto wanted = voters_wanted(members, voters_max);
   if (count_members(members, [](auto& one) { return one.votes && one.stays; }) > wanted) {
     auto* worst = worst_voter(members, leader);

@@ -1,7 +1,6 @@
 #include "actors/cluster/healing.hpp"
 
-#include "actors/cluster/evacuation.hpp"
-#include "actors/cluster/placement.hpp"
+#include "actors/cluster/move_plans.hpp"
 #include "actors/config/server_keys.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/records/leases.hpp"
@@ -11,38 +10,28 @@ namespace troupe {
 namespace {
 
 constexpr std::chrono::seconds healing_pause_max{600};
-constexpr size_t heirs_max = 3; // that are asked in one round
+constexpr size_t healing_width = 64; // instances at a time
 
 bool heals(const snapshot& records) { return server_number(records, "cluster.healing_threshold") > 0; }
 
-// Those with the fewest instances first.
-outcome<std::vector<member_facts>> heirs_of(const member_job& job, schema::InstanceSpec::Reader instance) {
-  auto records = job.with.db.read();
-  auto effective = expand(records, instance);
-  if (get(effective.config, "cluster.evacuate", "auto") == "auto" && is_bound_to_host(effective.devices))
-    return fail(fault::wrong_state, "The instance uses a host device or a custom volume");
-  auto all = place_instance(records, job.head->who, wish_of(records, instance));
-  if (auto any = all.and_then(&placement_result::chosen); !any) return tl::unexpected{any.error()};
-  std::ranges::stable_sort(all->members, {}, &placement_result::candidate::instances);
-  std::vector<member_facts> out;
-  for (auto& one : all->members)
-    if (one.refusal.empty() && out.size() < heirs_max) out.push_back(one.member);
-  return out;
+void heal_instance(const job_ptr& job, member_id lost, const planned_move& one, bool rescue, size_t tried,
+                   const job_then& then) {
+  if (one.refusal) return then(tl::unexpected{*one.refusal});
+  auto slash = one.key.find('/');
+  job->tell("healing_progress", "Moving \"" + one.key + "\" to \"" + one.to[tried].name + '"');
+  auto request = request_of(job->head_in(one.key.substr(0, slash)), "POST", "/internal/cluster/takeovers",
+                            {{"name", one.key.substr(slash + 1)}, {"stopped", rescue}});
+  run_at(job, one.to[tried].id, request, [=](const outcome<void>& done) {
+    if (!is_revoked(find_lease(job->with.db.read(), lost))) return then({});    // its member is back
+    bool has_moved = done || other_owner(job->with.db.read(), one.key) != lost; // also if its start has failed
+    has_moved || tried + 1 == one.to.size() ? then(done) : heal_instance(job, lost, one, rescue, tried + 1, then);
+  });
 }
 
-outcome<void> heal_instance(const member_job& job, member_id lost, schema::InstanceSpec::Reader instance) {
-  auto name = text(instance.getName()), key = in_project(job.head->project, name);
-  auto heirs = heirs_of(job, instance);
-  if (!heirs) return tl::unexpected{heirs.error()};
-  outcome<void> done;
-  for (auto& heir : *heirs) {
-    job.tell("healing_progress", "Moving \"" + key + "\" to \"" + heir.name + '"');
-    done = job.run(heir.id, "POST", "/internal/cluster/takeovers", {{"name", name}});
-    auto records = job.with.db.read();
-    if (!is_revoked(find_lease(records, lost))) return {}; // its member is back
-    if (done || other_owner(records, key) != lost) break;  // it has moved, also if its start has failed
-  }
-  return done;
+void note_healing(const services& with, const std::string& key, const outcome<void>& done) {
+  auto project = key.substr(0, key.find('/')), url = url_of_in("instances", project, key.substr(key.find('/') + 1));
+  done ? resolve_warning(with, warnings::not_healed, project, url)
+       : raise_warning(with, warnings::not_healed, project, url, done.error().message);
 }
 
 } // namespace
@@ -77,32 +66,42 @@ std::vector<member_id> lease_watch::due_for_healing(const snapshot& records, tim
   return out;
 }
 
-std::vector<spec_record> instances_to_heal(const snapshot& records, member_id lost) {
-  std::vector<spec_record> out;
-  for (auto& [where, key] : things_at(records, location_of_member(lost))) {
-    auto spec = where == table::instances ? load<schema::InstanceSpec>(records, where, key) : std::nullopt;
-    auto may_go = [&](schema::InstanceSpec::Reader s) {
-      return !holder_of(records, lost, text(s.getPool())).empty() &&
-             get(expand(records, s).config, "cluster.evacuate") != "stop";
-    };
-    if (spec && spec->read(may_go)) out.push_back(std::move(*spec));
-  }
-  return out;
+outcome<batch> plan_revocation(const snapshot& records, const header& head, member_id lost) {
+  auto member = find_member(records, lost);
+  if (!member) return fail(fault::not_found, "Cluster member not found");
+  if (member->online)
+    return fail(fault::wrong_state, "Cluster member \"" + member->name + "\" is online; evacuate it instead");
+  auto lease = find_lease(records, lost);
+  if (is_revoked(lease)) return batch{};
+  return batch{
+      {unchanged(records, table::leases, member->location()), unchanged(records, table::members, member->location())},
+      {put(table::leases, member->location(),
+           changed(lease.value_or(lease_record{}), [](auto l) { l.setRevoked(true); }))},
+      {member_event(head, member->name, "cluster-member-lease-revoked")}};
 }
 
-outcome<void> heal_instances(const member_job& job, member_id lost) {
-  std::string failures;
-  auto all = instances_to_heal(job.with.db.read(), lost);
-  for (auto& spec : all)
-    spec.read([&](schema::InstanceSpec::Reader s) {
-      auto project = text(s.getProject()), url = url_of_in("instances", project, view(s.getName()));
-      auto done = heal_instance(job.in(project), lost, s);
-      if (done) return resolve_warning(job.with, warnings::not_healed, project, url);
-      raise_warning(job.with, warnings::not_healed, project, url, done.error().message);
-      failures += (failures.empty() ? "" : "; ") + in_project(project, view(s.getName())) + ": " + done.error().message;
-    });
-  return failures.empty() ? outcome<void>{}
-                          : fail(fault::backend_failed, "Some instances did not fail over: " + failures);
+outcome<void> check_lease_has_ended(const snapshot& records, member_id lost) {
+  auto lease = find_lease(records, lost);
+  auto member = find_member(records, lost);
+  if (!member || !lease || is_revoked(lease) || !heals(records)) return {};
+  return fail(fault::busy, "Cluster member \"" + member->name +
+                               "\" still has a lease; its instances fail over automatically when that expires");
+}
+
+void heal_instances(const job_ptr& job, member_id lost, bool rescue, const job_then& then) {
+  auto plan = plan_failover(job->with.db.read(), lost, rescue);
+  std::vector<job_task> tasks;
+  tasks.reserve(plan.size());
+  for (auto& one : plan) {
+    auto heal = [job, lost, one, rescue](const job_then& healed) {
+      heal_instance(job, lost, one, rescue, 0, [job, key = one.key, healed](const outcome<void>& done) {
+        note_healing(job->with, key, done);
+        healed(done);
+      });
+    };
+    tasks.push_back({one.key, heal, one.needs_own_id_range});
+  }
+  run_tasks(job, std::move(tasks), healing_width, "Some instances did not fail over", then);
 }
 
 } // namespace troupe

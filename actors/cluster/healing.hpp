@@ -1,7 +1,6 @@
 #pragma once
 
-#include "actors/cluster/member_jobs.hpp"
-#include "actors/records/instance_records.hpp"
+#include "actors/cluster/cluster_job.hpp"
 
 #include <chrono>
 
@@ -30,9 +29,13 @@ private:
   std::map<std::string, sighting> seen_; // by location
 };
 
-/// The instances of that member that are on shared storage, and not meant to stay with it.
-std::vector<spec_record> instances_to_heal(const snapshot& records, member_id lost);
-/// Has other members take them over. Blocks. Each that stays where it is gets a warning.
-outcome<void> heal_instances(const member_job& job, member_id lost);
+/// Revokes the lease of a member that is offline, whether it has one or not: an operator has said that it is off.
+outcome<batch> plan_revocation(const snapshot& records, const header& head, member_id lost);
+
+/// fault::busy while the lease of an offline member holds: one that is only cut off stops its instances by its end.
+outcome<void> check_lease_has_ended(const snapshot& records, member_id lost);
+/// Has other members take over that member's instances on shared pools. Each that stays where it is gets a warning.
+/// `rescue`: the member is about to be removed, so all of them are taken over, and none is started.
+void heal_instances(const job_ptr& job, member_id lost, bool rescue, const job_then& then);
 
 } // namespace troupe

@@ -1,5 +1,6 @@
 #include "actors/cluster/invitations.hpp"
 
+#include "actors/access/certificates.hpp"
 #include "actors/cluster/member_change.hpp"
 #include "actors/cluster/membership.hpp"
 #include "actors/config/server_keys.hpp"
@@ -18,15 +19,19 @@ using invitation_record = message<schema::Invitation>;
 
 constexpr const char* last_member_key = "last member"; // in table::cluster_facts: the highest id that was given
 constexpr size_t members_max = 250;
+constexpr int64_t password_invitation_seconds = 3600; // `lxd init` asks its questions in between
 
 /// The name that the secret, or the certificate that has taken its place, is good for.
 outcome<std::string> invited_name(const snapshot& records, const std::string& secret, const std::string& fingerprint) {
+  if (secret == listed_secret)
+    return fail(fault::forbidden, "This token comes from list-tokens and has no secret. A token is shown only once; "
+                                  "create a new one with \"cluster add\"");
   for (auto& name : keys_of(records, table::invitations)) {
     bool fits = load<schema::Invitation>(records, table::invitations, name)->read([&](schema::Invitation::Reader it) {
       if (it.getExpiresAt() != 0 && it.getExpiresAt() < now_ns()) return false;
       auto issuer = find_member(records, member_in_id(view(it.getOperation())));
-      if (!issuer || !issuer->online) return false; // nobody could revoke it now
-      auto token = load<schema::Operation>(records, table::operations, view(it.getOperation()));
+      if (it.getOperation().size() > 0 && (!issuer || !issuer->online)) return false; // nobody could revoke it now
+      auto token = issuer ? load<schema::Operation>(records, table::operations, view(it.getOperation())) : std::nullopt;
       if (token && is_over(state_of(*token))) return false; // it was revoked, and the invitation is about to go
       return it.getShownBy().size() > 0 ? view(it.getShownBy()) == fingerprint
                                         : view(it.getSecretHash()) == etag_of(secret);
@@ -93,7 +98,7 @@ begin_live join_token_operation(const snapshot& records, const invite_member& re
   live.entity = "cluster-member/" + request.name;
   live.head = std::move(head);
   live.metadata = nlohmann::json{{"serverName", request.name},
-                                 {"secret", ""},
+                                 {"secret", listed_secret},
                                  {"fingerprint",
                                   parse_certificate(cluster_certificate(records)).value_or(certificate{}).fingerprint},
                                  {"addresses", addresses},
@@ -125,6 +130,32 @@ outcome<batch> plan_introduction(const snapshot& records, const std::string& sec
   auto record = changed(*load<schema::Invitation>(records, table::invitations, *name),
                         [&](schema::Invitation::Builder it) { it.setShownBy(fingerprint); });
   return batch{{unchanged(records, table::invitations, *name)}, {put(table::invitations, *name, record)}};
+}
+
+outcome<batch> plan_password_invitation(const snapshot& records, const std::string& name,
+                                        const std::string& fingerprint) {
+  if (auto good = check_new_member_name(records, name); !good) return tl::unexpected{good.error()};
+  batch out;
+  if (auto earlier = invited_name(records, {}, fingerprint)) out.writes.push_back(erase(table::invitations, *earlier));
+  out.writes.push_back(put(table::invitations, name, invitation_record::make([&](schema::Invitation::Builder it) {
+                             it.setExpiresAt(now_ns() + password_invitation_seconds * second_ns);
+                             it.setShownBy(fingerprint);
+                           })));
+  return out;
+}
+
+bool has_expired(const snapshot& records, std::string_view name) {
+  auto record = load<schema::Invitation>(records, table::invitations, name);
+  return !record || record->read([](auto it) { return it.getExpiresAt() != 0 && it.getExpiresAt() < now_ns(); });
+}
+
+bool is_token_secret(std::string_view secret) {
+  return secret == listed_secret ||
+         (secret.size() == 64 && secret.find_first_not_of("0123456789abcdef") == secret.npos);
+}
+
+bool is_invited(const snapshot& records, const std::string& secret, const std::string& fingerprint) {
+  return invited_name(records, secret, fingerprint).has_value();
 }
 
 bool is_introduced(const snapshot& records, const std::string& fingerprint) {

@@ -24,4 +24,13 @@ bool is_introduced(const snapshot& records, const std::string& fingerprint);
 outcome<batch> plan_admission(const snapshot& records, const header& head, schema::JoinRequest::Reader request,
                               const std::string& shown);
 
+/// Whether the secret, or the certificate, is that of an invitation.
+bool is_invited(const snapshot& records, const std::string& secret, const std::string& fingerprint);
+/// Whether it has the form of a token's secret. Otherwise it can only be the trust password.
+bool is_token_secret(std::string_view secret);
+/// Invites the server with that certificate, which has given the trust password.
+outcome<batch> plan_password_invitation(const snapshot& records, const std::string& name,
+                                        const std::string& fingerprint);
+bool has_expired(const snapshot& records, std::string_view name);
+
 } // namespace troupe

@@ -149,7 +149,9 @@ bool start_those_gone_down(const lease_ptr& me) {
     return !spec || !is_on_shared_pool(records, *spec);
   });
   for (auto& key : keys) {
-    if (records.get(table::counters, takeover_note(key)) || !me->restarting.insert(key).second) continue;
+    auto pool = own_instance(records, key)->read([](auto s) { return text(s.getPool()); });
+    if (!me->with.pools->is_available(pool) || records.get(table::counters, takeover_note(key))) continue;
+    if (!me->restarting.insert(key).second) continue;
     to_instance whom{key.substr(0, key.find('/')), key.substr(key.find('/') + 1)};
     run_operation(me->self, me->with, role::instances, letter_to_instance{whom, change_to(whom.project, "start")},
                   [me, key](const outcome<void>&) { me->restarting.erase(key); });
@@ -256,8 +258,19 @@ outcome<void> on_shared_volumes(const services& with, const saga_step& step) {
   return {};
 }
 
+step_done end_replacement(const snapshot& records, const saga_step& step) {
+  auto args = arguments_of<mail::ReplacedStep>(step);
+  auto note = replacement_note(in_project(view(args->getProject()), view(args->getName())));
+  step_result result;
+  if (own_instance(records, in_project(view(args->getProject()), view(args->getName()))) &&
+      records.get(table::counters, note) == view(args->getBy()))
+    result.more.writes.push_back(erase(table::counters, note));
+  return step_done{result};
+}
+
 // A daemon that completes this after a crash may have records of long ago. It has the lease when they are new again.
 void perform_takeover(const lease_ptr& me, const saga_step& step, const step_promise& promise) {
+  if (step.kind == "instance.replaced") return promise.deliver(end_replacement(me->with.db.read(), step));
   bool takes = step.kind == "instance.take";
   if (me->around.is_closed()) {
     if (takes) return me->want_lease.push_back([=] { perform_takeover(me, step, promise); });

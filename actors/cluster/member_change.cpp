@@ -1,5 +1,6 @@
 #include "actors/cluster/member_change.hpp"
 
+#include "actors/cluster/addresses.hpp"
 #include "actors/cluster/membership.hpp"
 #include "actors/records/image_holders.hpp"
 #include "actors/records/leases.hpp"
@@ -57,7 +58,7 @@ outcome<void> check_roles(const std::vector<std::string>& roles) {
       return fail(fault::unsupported, "The role \"event-hub\" is not needed: the leader relays all events");
     if (one == "ovn-chassis")
       return fail(fault::unsupported, "The role \"ovn-chassis\" is for OVN networks, which are not supported yet");
-    if (one != "database" && one != "database-leader" && one != "database-standby")
+    if (one != "database" && one != "database-leader" && one != "database-standby" && one != "witness")
       return fail(fault::invalid, "Unknown role \"" + one + '"');
   }
   return {};
@@ -146,6 +147,8 @@ outcome<batch> plan_member_update(const snapshot& records, const header& head, c
     if (request.patch) config.merge(member->record.read([](auto m) { return to_map(m.getConfig()); }));
     std::erase_if(config, [](auto& entry) { return entry.second.empty(); });
     if (auto good = check_member_put(put, config, put.hasGroups()); !good) return tl::unexpected{good.error()};
+    if (!member->is_witness && std::ranges::count(to_vector(put.getRoles()), "witness") > 0)
+      return fail(fault::invalid, "A server becomes a witness only when it joins, with --witness");
     batch out{{}, {}, {member_event(head, member->name, "cluster-member-updated")}};
     change_member(out, *member, [&](schema::MemberSpec::Builder m) {
       if (!request.patch || put.hasDescription()) m.setDescription(put.getDescription());
@@ -175,7 +178,8 @@ outcome<batch> plan_member_removal(const snapshot& records, const header& head, 
   if (member->state == member_state::LEAVING) return batch{};
   auto all = all_members(records);
   auto stays = [&](auto& one) {
-    return one.id != member->id && one.state != member_state::LEAVING && one.state != member_state::JOINING;
+    return one.id != member->id && !one.is_witness && one.state != member_state::LEAVING &&
+           one.state != member_state::JOINING;
   };
   if (std::none_of(all.begin(), all.end(), stays))
     return fail(fault::wrong_state, "The last member cannot be removed from its cluster");
@@ -204,7 +208,12 @@ outcome<batch> plan_own_state(const snapshot& records, const header& head, membe
     refusal = row.refusal;
     if (std::find(row.from.begin(), row.from.end(), member->state) == row.from.end()) continue;
     batch out{{}, {}, {member_event(head, member->name, row.action)}};
-    change_member(out, *member, [&](schema::MemberSpec::Builder m) { m.setState(to); });
+    change_member(out, *member, [&](schema::MemberSpec::Builder m) {
+      m.setState(to);
+      if (member->state != member_state::JOINING || !is_witness_here(records)) return;
+      m.setWitness(true);
+      fill(m.initConfig(1), config_map{{"scheduler.instance", "manual"}}); // older releases know no witness
+    });
     return out;
   }
   return fail(fault::wrong_state, "Cluster member \"" + member->name + "\" " + refusal);
@@ -222,6 +231,14 @@ void erase_member(batch& into, const snapshot& records, const member_facts& memb
   if (find_lease(records, member.id)) into.writes.push_back(erase(table::leases, member.location()));
   into.writes.push_back(shut_out(member.fingerprint));
   into.events.push_back(member_event({}, member.name, "cluster-member-removed", {{"fingerprint", member.fingerprint}}));
+}
+
+void note_own_address(batch& into, const snapshot& records) {
+  auto member = find_member(records, own_member(records));
+  auto address = own_address(records);
+  if (!member || address.empty() || address == member->address) return;
+  change_member(into, *member, [&](schema::MemberSpec::Builder m) { m.setAddress(address); });
+  into.events.push_back(member_event({}, member->name, "cluster-member-updated", {{"address", address}}));
 }
 
 void note_own_version(batch& into, const snapshot& records, uint32_t format) {

@@ -34,6 +34,7 @@ outcome<batch> plan_own_state(const snapshot& records, const header& head, membe
 /// What the daemon notes by itself.
 void set_offline_since(batch& into, const member_facts& member, int64_t since);
 void erase_member(batch& into, const snapshot& records, const member_facts& member);
+void note_own_address(batch& into, const snapshot& records);
 void note_own_version(batch& into, const snapshot& records, uint32_t format);
 
 /// Writes the record, unless somebody else has changed it.

@@ -1,7 +1,7 @@
 #include "actors/cluster/member_jobs.hpp"
 
+#include "actors/cluster/cluster_job.hpp"
 #include "actors/messaging/commit.hpp"
-#include "actors/operations/operations.hpp"
 #include "messages/json.hpp"
 #include "messages/json_read.hpp"
 #include "messages/percent.hpp"
@@ -22,10 +22,7 @@ member_job member_job::trusted() const {
 
 outcome<nlohmann::json> member_job::ask(member_id whom, std::string method, const std::string& path,
                                         const nlohmann::json& body) const {
-  auto target = path + (path.find('?') == path.npos ? '?' : '&') + "project=" + percent_encoded(head->project);
-  return call_member_and_wait(with, whom,
-                              {std::move(method), std::move(target), body.is_null() ? "" : body.dump(), head})
-      .and_then(parse_json_text);
+  return call_member_and_wait(with, whom, request_of(head, std::move(method), path, body)).and_then(parse_json_text);
 }
 
 outcome<void> member_job::await(member_id whom, const nlohmann::json& operation) const {
@@ -34,19 +31,8 @@ outcome<void> member_job::await(member_id whom, const nlohmann::json& operation)
   return ended->value("status_code", 0) == 200 ? outcome<void>{} : fail(fault::backend_failed, ended->value("err", ""));
 }
 
-outcome<void> member_job::run(member_id whom, std::string method, const std::string& path,
-                              const nlohmann::json& body) const {
-  return ask(whom, std::move(method), path, body).and_then([&](const nlohmann::json& operation) {
-    return await(whom, operation);
-  });
-}
-
 outcome<void> member_job::commit(batch what) const {
   return read_answer<void>(ask_and_wait(with.system, with.find(role::store), propose{what}));
-}
-
-void member_job::tell(const std::string& key, const std::string& text) const {
-  post(with.find(role::operations), operation_progress{head->parent, key, text});
 }
 
 outcome<void> push_to_member(const member_job& job, member_id from, const std::string& path, nlohmann::json request,

@@ -6,7 +6,7 @@
 
 namespace troupe {
 
-// Work that spans members is a series of REST requests on a thread that may block.
+// A transfer between members is a series of REST requests on a thread that may block.
 
 /// In whose name it is done. The operations that it begins are children of `head->parent`.
 struct member_job {
@@ -23,11 +23,7 @@ struct member_job {
                               const nlohmann::json& body = {}) const;
   /// Waits for the end of an operation, as `ask` has returned it.
   outcome<void> await(member_id whom, const nlohmann::json& operation) const;
-  /// Both.
-  outcome<void> run(member_id whom, std::string method, const std::string& path, const nlohmann::json& body = {}) const;
   outcome<void> commit(batch what) const;
-  /// Shows it as the progress of the parent operation.
-  void tell(const std::string& key, const std::string& text) const;
 };
 
 /// Has the member `from` send what is at `path` into `arrival`, an operation of the member `to` that waits for a push

@@ -32,19 +32,27 @@ struct ask_for_peers {
   member_id whom = 0;
 };
 
-/// The daemon is about to end: another voter shall lead, without waiting for an election. -> unit, within a second
-struct give_up_lead {};
+/// The daemon is about to end: other members shall lead and vote in its place, as far as there are any. -> unit, within
+/// three seconds
+struct give_up_vote {};
+/// For the leader: that member's daemon is about to end. -> unit, when nothing more can be handed over;
+/// fault::unavailable: this member does not lead, or not any more
+struct relieve_member {
+  member_id who = 0;
+};
 
 /// Whether the MEMBERS actor hears of changes in that table.
 inline bool is_of_membership(table where) {
-  return where == table::members || where == table::invitations || where == table::cluster_facts;
+  return where == table::members || where == table::member_config || where == table::invitations ||
+         where == table::cluster_facts;
 }
 
 /// What the records and the cluster's log say of all members. Who is online counts as answering.
 std::vector<duty_facts> duty_facts_of(const snapshot& records, const cluster_view::standing& now);
 
 /// The MEMBERS actor. On the leader it also keeps the records of who is offline, gives out the votes, revokes leases
-/// and completes removals. On a member that hears no leader it asks the others what has become of the cluster.
+/// and completes removals. It asks the members that it does not hear from whether it is still one of them, and
+/// keeps the warnings of health.hpp.
 caf::behavior members(caf::event_based_actor* self, services& with);
 
 } // namespace troupe

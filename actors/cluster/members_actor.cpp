@@ -1,6 +1,7 @@
 #include "actors/cluster/members.hpp"
 
 #include "actors/cluster/healing.hpp"
+#include "actors/cluster/health.hpp"
 #include "actors/cluster/invitations.hpp"
 #include "actors/cluster/member_change.hpp"
 #include "actors/cluster/membership.hpp"
@@ -9,6 +10,7 @@
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "messages/json_read.hpp"
+#include "messages/percent.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <nlohmann/json.hpp>
@@ -21,7 +23,14 @@ namespace {
 struct members_tick {}; // INTERNAL
 
 constexpr std::chrono::milliseconds members_period{500}, answer_time{1000};
-constexpr std::chrono::seconds departure_patience{30};
+constexpr std::chrono::milliseconds handover_pause{20}; // the store does not tell when a change of voters is agreed on
+constexpr std::chrono::seconds departure_patience{30}, handover_patience{3}, health_period{2};
+constexpr std::chrono::seconds shutdown_time{5}; // after which a member that has announced its shutdown counts again
+
+struct announced_shutdown {
+  cluster_view::clock::time_point since;
+  uint64_t boot;
+};
 
 struct members_data {
   services& with;
@@ -32,10 +41,12 @@ struct members_data {
   std::optional<cluster_view::clock::time_point> leads_since = {};
   cluster_view::clock::time_point looked_at = {};
   std::set<member_id> asked = {}; // for peers, without an answer yet
-  sure_promise giving_up = {};
+  std::map<member_id, announced_shutdown> shutting_down = {};
+  std::multimap<member_id, sure_promise> handovers = {};
+  cluster_view::clock::time_point health_checked_at = {};
   lease_watch leases = {};
   size_t next_asked = 0;
-  bool ticking = false, writing = false, changing_duty = false;
+  bool ticking = false, writing = false, changing_duty = false, is_access_stale = false;
 };
 using members_ptr = std::shared_ptr<members_data>;
 
@@ -52,6 +63,8 @@ bool has_just_answered(const members_data& me, member_id who) {
   return cluster_view::clock::now() - me.with.cluster->heard_from(who) < answer_time;
 }
 
+uint64_t boot_of(const members_data& me, member_id who) { return me.with.cluster->progress_of_members()[who].boot; }
+
 void note_health(batch& into, const members_data& me, const snapshot& records, const cluster_view::standing& now) {
   std::chrono::seconds threshold{server_number(records, "cluster.offline_threshold")};
   for (auto& one : all_members(records)) {
@@ -64,15 +77,35 @@ void note_health(batch& into, const members_data& me, const snapshot& records, c
   }
 }
 
+void answer_handovers(members_data& me, const cluster_view::standing& now, bool is_settled) {
+  std::erase_if(me.handovers, [&](auto& waiting) {
+    if (!now.leads())
+      waiting.second.deliver(error{fault::unavailable, "This member is not the leader"});
+    else if (is_settled || !now.votes.contains(waiting.first) || !now.votes.at(waiting.first))
+      waiting.second.deliver();
+    return !waiting.second.pending();
+  });
+}
+
 // A change that is refused is tried again at the next look.
 void give_duties(const members_ptr& me, const snapshot& records, const cluster_view::standing& now) {
   if (me->changing_duty) return;
+  std::erase_if(me->shutting_down, [&](auto& one) {
+    return cluster_view::clock::now() - one.second.since > shutdown_time || boot_of(*me, one.first) != one.second.boot;
+  });
   auto all = duty_facts_of(records, now);
-  for (auto& one : all) one.answers = one.id == now.self || has_just_answered(*me, one.id);
+  for (auto& one : all) {
+    one.answers = one.id == now.self || has_just_answered(*me, one.id);
+    one.online = one.online && !me->shutting_down.contains(one.id);
+  }
   auto next = next_duty(all, now.self, static_cast<size_t>(server_number(records, "cluster.max_voters")));
+  answer_handovers(*me, now, !next);
   if (!next) return;
   me->changing_duty = true;
-  ask<void>(me->self, me->with.find(role::store), *next, [me](const outcome<void>&) { me->changing_duty = false; });
+  ask<void>(me->self, me->with.find(role::store), *next, [me](const outcome<void>&) {
+    me->changing_duty = false;
+    if (!me->handovers.empty()) send_later(me->self, handover_pause, standing_changed{});
+  });
 }
 
 void heal_lost_members(const members_ptr& me, const snapshot& records) {
@@ -81,18 +114,42 @@ void heal_lost_members(const members_ptr& me, const snapshot& records) {
                           [](const outcome<operation_record>&) {});
 }
 
-answers<void> hand_lead_over(const members_ptr& me) {
-  auto now = me->with.cluster->now();
-  auto heir = std::find_if(now.votes.begin(), now.votes.end(), [&](auto& one) {
-    return one.second && one.first != now.self && has_just_answered(*me, one.first);
-  });
-  if (!now.leads() || heir == now.votes.end()) return {};
-  me->giving_up = promise_of(me->self);
-  tell(me->self, me->with.find(role::store), change_duty{heir->first, change_duty::kind::lead});
-  send_later(me->self, answer_time, resume{[promise = me->giving_up] {
+sure_promise relieve(const members_ptr& me, member_id who) {
+  auto promise = promise_of(me->self);
+  me->shutting_down[who] = {cluster_view::clock::now(), boot_of(*me, who)};
+  me->handovers.emplace(who, promise);
+  look_after_members(me);
+  return promise;
+}
+
+// A leader first hands over the leadership, and then asks the new leader. One of an older release refuses.
+void ask_to_be_relieved(const members_ptr& me, const sure_promise& promise, bool is_first) {
+  if (!promise.pending()) return;
+  auto leader = me->with.cluster->now().leader;
+  auto again = [me, promise] {
+    send_later(me->self, handover_pause, resume{[me, promise] { ask_to_be_relieved(me, promise, false); }});
+  };
+  if (leader == 0) return is_first ? promise.deliver() : again();
+  auto answered = [me, promise, again, leader](const outcome<void>& done) {
+    auto now = me->with.cluster->now();
+    bool has_changed = leader == now.self || leader != now.leader;
+    if (!done && done.error().code == fault::unavailable && has_changed) return again();
+    if (promise.pending()) promise.deliver();
+  };
+  if (leader == me->with.cluster->now().self)
+    return ask<void>(me->self, handle_of(me->self), relieve_member{leader}, answered);
+  call_member(me->self, me->with, leader, {"POST", "/internal/cluster/handover"},
+              [answered](const outcome<std::string>& json) { answered(json.map([](auto&&) {})); });
+}
+
+answers<void> hand_over_vote(const members_ptr& me) {
+  if (me->with.cluster->now().votes.size() < 2) return {};
+  auto promise = promise_of(me->self);
+  send_later(me->self, handover_patience, resume{[promise] {
                if (promise.pending()) promise.deliver();
              }});
-  return me->giving_up;
+  ask_to_be_relieved(me, promise, true);
+  return promise;
 }
 
 // ---- tokens
@@ -116,6 +173,7 @@ void drop_ended_invitations(batch& into, const members_data& me, const snapshot&
   for (auto& name : keys_of(records, table::invitations)) {
     auto operation = operation_of_invitation(records, name);
     auto issuer = member_in_id(operation);
+    if (operation.empty() && !has_expired(records, name)) continue;
     if (issuer == own_member(records) ? me.tokens.contains(operation) : find_member(records, issuer).has_value())
       continue;
     into.conditions.push_back(unchanged(records, table::invitations, name));
@@ -184,24 +242,38 @@ void take_peers(const members_ptr& me, const message<schema::Peers>& peers, cons
 void ask_peer(const members_ptr& me, member_id whom, const std::function<void()>& then) {
   me->asked.insert(whom);
   auto identity = unchanged(me->with.db.read(), table::meta, own_pair_key).value;
-  call_member(me->self, me->with, whom, {"GET", "/internal/cluster/peers"},
-              [me, whom, then, identity](const outcome<std::string>& json) {
-                me->asked.erase(whom);
-                auto peers = json.and_then(parse_json_text).and_then(message_from<schema::Peers>);
-                bool is_same_membership = me->with.db.read().get(table::meta, own_pair_key) == identity;
-                peers&& is_same_membership ? take_peers(me, *peers, then) : then();
-              });
+  auto target = "/internal/cluster/peers?address=" + percent_encoded(own_address(me->with.db.read()));
+  call_member(me->self, me->with, whom, {"GET", target}, [me, whom, then, identity](const outcome<std::string>& json) {
+    me->asked.erase(whom);
+    auto peers = json.and_then(parse_json_text).and_then(message_from<schema::Peers>);
+    bool is_same_membership = me->with.db.read().get(table::meta, own_pair_key) == identity;
+    peers&& is_same_membership ? take_peers(me, *peers, then) : then();
+  });
 }
 
-void ask_next_peer(const members_ptr& me, member_id self) {
-  auto whom = known_peers(me->with).read([&](schema::Peers::Reader peers) {
-    auto all = peers.getMembers();
-    return all.size() == 0 ? self : all[static_cast<unsigned>(me->next_asked++ % all.size())].getId();
+// A leader asks too: the only voter of a cluster leads it also after the others have gone on without it.
+void ask_silent_peers(const members_ptr& me, const cluster_view::standing& now) {
+  std::vector<member_id> silent;
+  known_peers(me->with).read([&](schema::Peers::Reader peers) {
+    for (auto one : peers.getMembers())
+      if (one.getId() != now.self && !me->asked.contains(one.getId()) &&
+          !(now.leads() && has_just_answered(*me, one.getId())))
+        silent.push_back(one.getId());
   });
-  if (whom != self && !me->asked.contains(whom)) ask_peer(me, whom, [] {});
+  if (!silent.empty()) ask_peer(me, silent[me->next_asked++ % silent.size()], [] {});
 }
 
 // ---- every member
+
+void watch_health(const members_ptr& me, bool has_changed) {
+  auto time = cluster_view::clock::now();
+  bool is_stale = !check_access_is_fresh(me->with.db.read(), *me->with.cluster);
+  if (std::exchange(me->is_access_stale, is_stale) != is_stale && is_stale)
+    me->with.cluster->tell_of_access(cluster_event({}, "cluster-quorum-lost"));
+  if (!has_changed && time - me->health_checked_at < health_period) return;
+  me->health_checked_at = time;
+  sync_health_warnings(me->with);
+}
 
 void answer_departures(const members_ptr& me, const snapshot& records) {
   std::erase_if(me->departures, [&](auto& waiting) {
@@ -216,6 +288,8 @@ void write_upkeep(const members_ptr& me, const snapshot& records, const cluster_
   if (now.leads()) note_health(change, *me, records, now);
   if (now.leads()) me->leases.revoke_expired(change, records, cluster_view::clock::now());
   if (change.writes.empty()) note_own_version(change, records, own_format(me->with));
+  if (change.writes.empty()) note_own_address(change, records);
+  drop_told_addresses(change, records);
   drop_ended_invitations(change, *me, records);
   if (change.writes.empty()) return;
   me->writing = true;
@@ -231,7 +305,7 @@ void look_after_members(const members_ptr& me) {
   auto now = me->with.cluster->now();
   auto time = cluster_view::clock::now();
   answer_departures(me, records);
-  if (me->giving_up.pending() && now.leader != 0 && !now.leads()) me->giving_up.deliver();
+  if (!now.leads()) answer_handovers(*me, now, false);
   end_used_tokens(me, records);
   // A leader that has stood still itself has not been listening.
   bool stood_still = time - std::exchange(me->looked_at, time) > members_period + answer_time;
@@ -241,7 +315,8 @@ void look_after_members(const members_ptr& me) {
   }
   if (now.leads() && !me->leads_since) me->leads_since = time;
   if (now.self == 0) return;
-  bool watches = now.leads() || now.leader == 0;
+  // No event says that this host has got its address.
+  bool watches = now.leads() || now.leader == 0 || !open_warnings(records, warnings::address_missing).empty();
   if (watches && !std::exchange(me->ticking, true)) send_later(me->self, members_period, members_tick{});
   if (!now.current || now.leader == 0) return;
   if (now.leads()) give_duties(me, records, now);
@@ -274,6 +349,7 @@ std::vector<duty_facts> duty_facts_of(const snapshot& records, const cluster_vie
     facts.stays = one.state != member_state::LEAVING && !is_shut_out(records, one.fingerprint);
     facts.may_vote = one.state != member_state::JOINING;
     facts.answers = facts.online = one.online;
+    facts.is_witness = one.is_witness;
   }
   std::vector<duty_facts> out;
   out.reserve(all.size());
@@ -298,16 +374,22 @@ caf::behavior members(caf::event_based_actor* self, services& with) {
         ask_peer(me, request.whom, [promise] { promise.deliver(); });
         return promise;
       },
-      [me](give_up_lead) { return hand_lead_over(me); },
+      [me](give_up_vote) { return hand_over_vote(me); },
+      [me](const relieve_member& request) { return relieve(me, request.who); },
       [me](const operation_ended& over) {
         me->tokens.erase(over.id());
         look_after_members(me);
       },
       [me](const records_changed&) { look_after_members(me); },
-      [me](standing_changed) { look_after_members(me); },
+      [me](standing_changed) {
+        watch_health(me, true);
+        look_after_members(me);
+      },
       [me](members_tick) {
         me->ticking = false;
-        if (auto now = me->with.cluster->now(); now.self != 0 && now.leader == 0) ask_next_peer(me, now.self);
+        if (auto now = me->with.cluster->now(); now.self != 0 && (now.leader == 0 || now.leads()))
+          ask_silent_peers(me, now);
+        watch_health(me, false);
         look_after_members(me);
       },
       [](const resume& back) { back.run(); },

@@ -4,13 +4,13 @@
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
+#include "actors/records/move_records.hpp"
 #include "actors/records/network_records.hpp"
 #include "persist/keys.hpp"
 #include "persist/migrations.hpp"
 #include "persist/origins.hpp"
 #include "persist/replication/log.hpp"
 #include "persist/replication/replica.hpp"
-#include "runtime/listen_address.hpp"
 
 namespace troupe {
 namespace {
@@ -95,17 +95,10 @@ void keep_own_images(batch& into, const snapshot& records) {
 
 } // namespace
 
-outcome<std::string> member_address(std::string_view given) {
-  auto parsed = parse_listen_addresses(given, default_https_port);
-  if (!parsed) return tl::unexpected{parsed.error()};
-  if (parsed->size() == 1 && !parsed->front().is_wildcard()) return parsed->front().text;
-  return fail(fault::invalid,
-              "A cluster member needs one address at which the others reach it: set cluster.https_address to IP:PORT");
-}
-
 uint32_t own_format(const services& with) {
   bool plays_older = with.faults && with.faults->reach("member/format") == fault_points::effect::fail;
-  return built_in_formats().newest.cluster - (plays_older ? 1 : 0);
+  constexpr uint32_t older_format = 8;
+  return plays_older ? older_format : built_in_formats().newest.cluster;
 }
 
 member_record new_member(member_id id, schema::JoinRequest::Reader server, member_state state) {
@@ -140,7 +133,11 @@ outcome<batch> founding_batch(const snapshot& records, const header& head, schem
   return out;
 }
 
-outcome<void> check_may_join(const snapshot& records) {
+outcome<void> check_may_join(const snapshot& records, bool as_witness) {
+  for (auto where : {table::pools, table::networks})
+    if (auto names = keys_of(records, where); as_witness && !names.empty())
+      return fail(fault::in_use,
+                  "A witness must have no storage pools or networks; this server has \"" + names.front() + '"');
   if (auto good = check_at_rest(records, {"pool.", "network.", "instance.", "volume."}); !good) return good;
   auto things = things_at(records, own_location(records));
   if (things.empty()) return {};
@@ -148,9 +145,11 @@ outcome<void> check_may_join(const snapshot& records) {
                                  things.front().second + '"');
 }
 
-outcome<batch> joining_batch(const snapshot& records, schema::JoinAnswer::Reader answer, const pair_record& own) {
-  if (auto good = check_may_join(records); !good) return tl::unexpected{good.error()};
+outcome<batch> joining_batch(const snapshot& records, schema::JoinAnswer::Reader answer, const pair_record& own,
+                             bool as_witness) {
+  if (auto good = check_may_join(records, as_witness); !good) return tl::unexpected{good.error()};
   batch out;
+  if (as_witness) out.writes.push_back({table::meta, witness_key, ""});
   take_own_place(out, answer.getId(), own);
   split_pools_and_networks(out, records, false);
   capnp::MallocMessageBuilder peers;
@@ -172,6 +171,8 @@ batch leaving_batch(const snapshot& records) {
   }
   for (auto where : {table::pools, table::networks}) erase_all(out, records, where);
   erase_all(out, records, table::meta, "cluster/");
+  erase_all(out, records, table::counters, move_prefix);
+  out.writes.push_back({table::meta, former_certificate_key, cluster_certificate(records)});
   out.writes.push_back(erase(table::member_config, "cluster.https_address"));
   for (auto where : {table::pools, table::networks})
     for (auto& key : keys_of(records, own_table(where)))
@@ -200,7 +201,11 @@ message<schema::Peers> known_peers(const services& with) {
   auto records = with.db.read();
   auto applied = replication::read_applied(records);
   auto told = load<schema::Peers>(records, table::meta, peers_key);
-  if (told && told->read([](auto p) { return p.getApplied(); }) > applied) return *told;
+  if (told && told->read([](auto p) { return p.getApplied(); }) > applied)
+    return changed(*told, [&](schema::Peers::Builder peers) {
+      for (auto one : peers.getMembers())
+        one.setAddress(address_of(records, one.getId(), text(one.asReader().getAddress())));
+    });
   auto all = all_members(records);
   std::erase_if(all, [&](auto& one) { return is_shut_out(records, one.fingerprint); });
   return message<schema::Peers>::make([&](schema::Peers::Builder peers) {
@@ -209,7 +214,7 @@ message<schema::Peers> known_peers(const services& with) {
     for (unsigned i = 0; i < list.size(); ++i) {
       list[i].setId(all[i].id);
       list[i].setName(all[i].name);
-      list[i].setAddress(all[i].address);
+      list[i].setAddress(address_of(records, all[i].id, all[i].address));
       list[i].setFingerprint(all[i].fingerprint);
     }
   });

@@ -1,7 +1,7 @@
 #pragma once
 
+#include "actors/cluster/addresses.hpp"
 #include "actors/messaging/services.hpp"
-#include "actors/records/members.hpp"
 
 namespace troupe {
 
@@ -9,8 +9,6 @@ namespace troupe {
 
 using pair_record = message<schema::KeyPair>;
 
-/// As IP:PORT. fault::invalid unless it is one address, and not that of every interface.
-outcome<std::string> member_address(std::string_view given);
 /// The newest format of the cluster's records that this daemon understands.
 uint32_t own_format(const services& with);
 member_record new_member(member_id id, schema::JoinRequest::Reader server, member_state state);
@@ -20,8 +18,9 @@ outcome<batch> founding_batch(const snapshot& records, const header& head, schem
                               const pair_record& own, const pair_record& for_clients);
 
 /// A server that joins gets the cluster's records in place of its own, so it must have nothing that they would lose.
-outcome<void> check_may_join(const snapshot& records);
-outcome<batch> joining_batch(const snapshot& records, schema::JoinAnswer::Reader answer, const pair_record& own);
+outcome<void> check_may_join(const snapshot& records, bool as_witness);
+outcome<batch> joining_batch(const snapshot& records, schema::JoinAnswer::Reader answer, const pair_record& own,
+                             bool as_witness);
 
 /// The server keeps its own instances and volumes and what they need. It trusts nobody any more.
 batch leaving_batch(const snapshot& records);

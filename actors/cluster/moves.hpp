@@ -20,16 +20,24 @@ struct copy_to_member {
   member_id to = 0;
 };
 
-/// This one is for the leader: that member's lease stands revoked. fault::precondition: there is nothing to do.
+/// Other members take over that member's instances on shared pools. fault::precondition: there are none.
 struct heal_member {
+  enum class cause : uint8_t {
+    lease_expired, // from the leader
+    operator_asks, // the member is switched off
+    removal,       // it is about to be removed by force, and may still run
+  };
   member_id lost = 0;
+  cause why = cause::lease_expired;
+  std::shared_ptr<const header> head = internal_header();
 };
 
 /// The MOVES actor. (envelope<ClusterMemberStatePost>): evacuates this member, or restores it. (create_volume):
-/// copies a custom volume from another member. It performs the step "instance.depart".
+/// copies a custom volume from another member. It performs the step "instance.depart". When it starts, it resumes its
+/// jobs (cluster_job.hpp). On the leader it completes the moves of members that are offline.
 caf::behavior moves(caf::event_based_actor* self, services& with, blocking_pool& threads);
 
-/// More moves wait for their turn.
+/// Copies of custom volumes at a time. More wait for their turn.
 inline constexpr size_t moves_max = 4;
 
 } // namespace troupe

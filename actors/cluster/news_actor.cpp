@@ -4,6 +4,7 @@
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/commit.hpp"
 #include "actors/records/location.hpp"
+#include "persist/keys.hpp"
 
 #include <caf/event_based_actor.hpp>
 
@@ -35,6 +36,7 @@ struct news_data {
   std::map<member_id, news_reader> readers = {};
   std::map<member_id, std::shared_ptr<news_source>> sources = {};
   std::set<member_id> seeking = {};
+  event_counts used = {}; // the highest numbers that other members have said they have
   std::set<record_key> unreported = {};
   uint64_t on_disk = 0, may_leave = 0; // in the event log
   bool reporting = false, ticking = false;
@@ -72,9 +74,23 @@ void seek_for(const news_ptr& me, member_id who, const event_counts& has) {
   });
 }
 
+// After a restore of its database, a member would number new events as old ones, which the others then drop.
+void skip_used_numbers(const news_ptr& me, uint64_t used) {
+  auto plan = [used, self = me->now.self](const snapshot& records) -> outcome<batch> {
+    if (own_member(records) != self || counted_events(records, self) >= used) return batch{};
+    return batch{{unchanged(records, table::meta, origin_key(self))},
+                 {{table::meta, origin_key(self), encode_number(used)}}};
+  };
+  if (me->now.self != 0 && counted_events(me->with.db.read(), me->now.self) < used)
+    commit_planned(me->self, me->with, plan, [](const outcome<void>&) {});
+}
+
 void take_wish(const news_ptr& me, member_id from, schema::NewsMessage::Want::Reader want) {
   auto& reader = me->readers[from];
   reader.has = read_counts(want.getHas());
+  for (auto [origin, number] : reader.has)
+    if (origin != from) me->used[origin] = std::max(me->used[origin], number);
+  skip_used_numbers(me, std::max(want.getUsed(), me->used[me->now.self]));
   if (want.getAfter() != 0) reader.after = std::max(want.getAfter(), reader.after.value_or(0));
   reader.after ? serve_readers(me) : seek_for(me, from, reader.has);
 }
@@ -130,7 +146,14 @@ void report(const news_ptr& me) {
 void wish(const news_ptr& me, member_id of) {
   auto at = me->sources.find(of);
   if (at != me->sources.end() && !at->second->taking)
-    send_news(me, of, wish_for_news(me->with.db.read(), at->second->after));
+    send_news(me, of, wish_for_news(me->with.db.read(), at->second->after, me->used[of]));
+}
+
+// The other member may have started from an old copy of its event log, in which the positions are others.
+void take_link(const news_ptr& me, member_id to) {
+  me->readers.erase(to);
+  if (auto source = me->sources.find(to); source != me->sources.end()) source->second = std::make_shared<news_source>();
+  wish(me, to);
 }
 
 void append_news(const news_ptr& me, member_id from, const std::shared_ptr<news_source>& source,
@@ -180,6 +203,7 @@ void take_standing(const news_ptr& me) {
     });
   }
   std::erase_if(me->sources, [&](auto& one) { return !is_source(me->now, one.first); });
+  if (me->now.self == 0) me->used.clear();
   if (me->now.self == 0) return me->readers.clear();
   for (auto [id, votes] : me->now.votes)
     if (is_source(me->now, id) && me->sources.try_emplace(id, std::make_shared<news_source>()).second) wish(me, id);
@@ -203,7 +227,7 @@ caf::behavior news(caf::event_based_actor* self, services& with) {
         report(me);
       },
       [me](const from_member& came) { take_message(me, came); },
-      [me](link_opened link) { wish(me, link.to); },
+      [me](link_opened link) { take_link(me, link.to); },
       [me](news_tick) {
         me->ticking = false;
         for (auto& [id, source] : me->sources) wish(me, id);

@@ -34,13 +34,14 @@ void fill(capnp::List<schema::EventCount>::Builder into, const event_counts& cou
   }
 }
 
-news_message wish_for_news(const snapshot& records, uint64_t after) {
+news_message wish_for_news(const snapshot& records, uint64_t after, uint64_t used) {
   auto has = counted_events(records);
   has[own_member(records)] = UINT64_MAX; // also those that happen while the wish waits
   return news_message::make([&](schema::NewsMessage::Builder m) {
     auto want = m.initWant();
     fill(want.initHas(static_cast<unsigned>(has.size())), has);
     want.setAfter(after);
+    want.setUsed(used);
   });
 }
 

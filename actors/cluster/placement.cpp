@@ -3,6 +3,7 @@
 #include "actors/cluster/member_groups.hpp"
 #include "actors/config/project_keys.hpp"
 #include "actors/images/images.hpp"
+#include "actors/messaging/warnings.hpp"
 #include "actors/projects/allowed_members.hpp"
 #include "actors/records/architecture.hpp"
 #include "actors/records/image_records.hpp"
@@ -31,6 +32,7 @@ std::optional<message<schema::ImageSpec>> named_image(const snapshot& records, c
 bool names_member(const placement_wish& wish) { return !wish.target.empty() && wish.target.front() != '@'; }
 
 std::string refusal_by_state(const member_facts& member) {
+  if (member.is_witness) return "is a witness";
   if (!member.online) return "is offline";
   if (member.state == member_state::JOINING) return "is still joining";
   if (member.state == member_state::LEAVING) return "is leaving";
@@ -67,6 +69,9 @@ std::string refusal_by_needs(const snapshot& records, const member_facts& member
   for (auto& [name, device] : wish.devices) {
     std::string pool{get(device, "pool")}, network{get(device, "network")};
     if (!pool.empty() && lacks_shared(records, member, {table::pools, pool})) return "lacks storage pool " + pool;
+    if (!pool.empty() &&
+        has_open_warning(records, member.location(), warnings::pool_unavailable, url_of_shared({table::pools, pool})))
+      return "cannot open storage pool " + pool;
     if (!network.empty() && lacks_shared(records, member, {table::networks, in_project("default", network)}))
       return "lacks network " + network;
   }

@@ -2,6 +2,7 @@
 
 #include "actors/access/access_change.hpp"
 #include "actors/access/trust_password.hpp"
+#include "actors/cluster/addresses.hpp"
 #include "actors/config/config_keys.hpp"
 #include "actors/config/oidc_settings.hpp"
 #include "actors/config/server_keys.hpp"
@@ -74,9 +75,7 @@ outcome<std::shared_ptr<saga>> plan_config(const snapshot& records, const change
   std::erase_if(after, [](auto& entry) { return entry.second.empty(); });
   if (is_clustered(records)) {
     after.emplace(member_address_key, get(before, member_address_key));
-    if (differs(before, after, member_address_key))
-      return fail(fault::wrong_state,
-                  "The cluster.https_address of a member cannot be changed; remove the member, and join it again");
+    if (differs(before, after, member_address_key)) TRY(check_own_address(records, get(after, member_address_key)));
   }
   TRY(check_server_config(after));
   TRY(check_oidc_config(after));

@@ -1,5 +1,6 @@
 #include "actors/instances/instance_copy.hpp"
 
+#include "actors/instances/instance_relocation.hpp"
 #include "actors/instances/instance_snapshot.hpp"
 #include "actors/instances/recorded_idmap.hpp"
 #include "actors/projects/policy.hpp"
@@ -149,7 +150,7 @@ outcome<refreshing> begin_refresh(const instance_data& me, const std::shared_ptr
   });
   commit.writes.push_back(put_record(me, out.record));
   commit.events.push_back(lifecycle_event(*head, "instance", me.name, "instance-updated", me.url(), context));
-  out.plan->after.push_back({"volume.replace", {{"pool", out.pool}, {"volume", me.volume()}, {"by", out.volume}}});
+  add_replacement(*out.plan, me, out.pool, out.volume);
   return out;
 }
 

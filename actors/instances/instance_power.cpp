@@ -248,9 +248,11 @@ void begin_boot(const instance_ptr& me, const boot_request& request) {
 }
 
 void boot(const instance_ptr& me, const step_act& step, step_promise promise) {
-  // Behind a saga's commit the step is repeated after a crash.
-  if (step.arg("action") == "restore" && me->now == instance_state::RUNNING)
-    return promise.deliver(step_done{result_with(me, "")});
+  // After a saga's commit the step is repeated after a crash. Another member may have taken the instance over since.
+  if (step.arg("action") == "restore") {
+    if (!own_instance(me->with.db.read(), me->id())) return promise.deliver(step_done{});
+    if (me->now == instance_state::RUNNING) return promise.deliver(step_done{result_with(me, "")});
+  }
   boot_request request{
       step.head,          step.operation(),          std::string{step.arg("action")}, step.arg("state") == "true",
       std::move(promise), arriving_spec(step.step())};

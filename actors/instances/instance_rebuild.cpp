@@ -1,6 +1,7 @@
 #include "actors/images/images.hpp"
 #include "actors/images/instance_image.hpp"
 #include "actors/instances/instance.hpp"
+#include "actors/instances/instance_relocation.hpp"
 #include "actors/projects/instance_admission.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "messages/try.hpp"
@@ -66,7 +67,7 @@ outcome<std::shared_ptr<saga>> plan_rebuild(const instance_data& me, const envel
         plan->commit.writes.push_back(
             image_used(it->records, it->project.home_of(feature::images), image->fingerprint));
       plan->commit.events.push_back(lifecycle_event(*request.head, "instance", me.name, "instance-rebuilt", me.url()));
-      plan->after.push_back({"volume.replace", {{"pool", pool}, {"volume", me.volume()}, {"by", fresh}}});
+      add_replacement(*plan, me, pool, fresh);
       return plan;
     });
   });

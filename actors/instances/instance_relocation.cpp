@@ -4,6 +4,7 @@
 #include "actors/instances/instance_status.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/move_records.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/root_volumes.hpp"
 #include "actors/storage/volume_options.hpp"
@@ -56,7 +57,16 @@ void commit_arrival(saga& plan, const snapshot& records, const to_instance& whom
                                                {{"from", from}, {"to", own_name(records, {})}}));
 }
 
+saga_step replaced_step(const to_instance& whom, const std::string& by) {
+  return typed_step<mail::ReplacedStep>("instance.replaced", [&](mail::ReplacedStep::Builder step) {
+    step.setProject(whom.project);
+    step.setName(whom.name);
+    step.setBy(by);
+  });
+}
+
 bool was_running(const snapshot& records, member_id on, const std::string& key, const status_record& reported) {
+  if (auto move = find_move(records, key); move && move->read([](auto m) { return m.getStarts(); })) return true;
   auto down_with_host = words_of(records.get(table::counters, shutdown_note(on)).value_or(""));
   auto state = reported.read([](auto s) { return s.getState(); });
   return state == instance_state::RUNNING || state == instance_state::FROZEN || state == instance_state::STARTING ||
@@ -98,6 +108,14 @@ std::vector<saga_step> steps_after_departure(const saga_step& departure) {
     out.push_back({"volume.destroy", {argument("pool"), {"volume", volume}}});
   out.push_back({"instance.forget", {argument("project"), argument("name"), argument("type")}});
   return out;
+}
+
+void add_replacement(saga& plan, const instance_data& me, const std::string& pool, const std::string& by) {
+  plan.after.push_back({"volume.replace", {{"pool", pool}, {"volume", me.volume()}, {"by", by}}});
+  auto records = me.with.db.read();
+  if (!is_clustered(records) || holder_of(records, own_member(records), pool).empty()) return;
+  plan.commit.writes.push_back({table::counters, replacement_note(me.id()), by});
+  plan.after.push_back(replaced_step({me.project, me.name}, by));
 }
 
 outcome<std::shared_ptr<saga>> plan_arrival(const services& with, const envelope<schema::InstanceArrival>& request) {
@@ -144,20 +162,29 @@ outcome<std::shared_ptr<saga>> plan_takeover(const services& with, const envelop
                   {"pool", pool},
                   {"holders", holders},
                   {"volumes", all_volumes(records, whom, type)}};
+  std::string replacement{records.get(table::counters, replacement_note(key)).value_or("")};
+  if (!replacement.empty()) args["volumes"] += ',' + replacement;
+  bool may_start = !request.body.read([](auto takeover) { return takeover.getStopped(); });
   auto plan =
       std::make_shared<saga>(saga{"instance.takeover", "Taking over instance of an offline member", request.head});
   plan->resources = resources_of(type, whom.project, whom.name);
   plan->before.push_back({"instance.reach", args});
   auto status = status_record::make([&](auto s) {
     s.setLastUsedAt(reported.read([](auto was) { return was.getLastUsedAt(); }));
-    s.setGoneDown(was_running(records, from, key, reported));
+    s.setGoneDown(may_start && was_running(records, from, key, reported));
   });
   commit_arrival(*plan, records, whom, *spec, status, "instance-healed");
   // This member may be lost as well before it has reported anything.
   plan->commit.writes.push_back(put(table::reports, report_key(own_location(records), table::statuses, key), status));
   plan->commit.conditions.push_back(unchanged(records, table::leases, location_of_member(from)));
   plan->commit.writes.push_back({table::counters, takeover_note(key), holders});
+  if (find_move(records, key)) plan->commit.writes.push_back(erase(table::counters, move_key(key)));
   plan->after.push_back({"instance.take", args});
+  if (!replacement.empty()) {
+    auto volume = volume_word(type, instance_key(whom.project, whom.name));
+    plan->after.push_back({"volume.replace", {{"pool", pool}, {"volume", volume}, {"by", replacement}}});
+    plan->after.push_back(replaced_step(whom, replacement));
+  }
   if (has_gone_down(status)) plan->after.push_back(start_step(whom));
   return plan;
 }

@@ -23,6 +23,10 @@ outcome<void> check_may_depart(const snapshot& records, schema::InstanceSpec::Re
 /// What is left to do on the old member when the instance has gone. `departure`: its step "instance.depart".
 std::vector<saga_step> steps_after_departure(const saga_step& departure);
 
+/// Adds the steps by which the volume `by` replaces the instance's own after the commit. On a shared pool the commit
+/// records that, so that a member that takes the instance over completes it.
+void add_replacement(saga& plan, const instance_data& me, const std::string& pool, const std::string& by);
+
 /// For the INSTANCES actor of the new member.
 outcome<std::shared_ptr<saga>> plan_arrival(const services& with, const envelope<schema::InstanceArrival>& request);
 

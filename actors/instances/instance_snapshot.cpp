@@ -2,6 +2,7 @@
 
 #include "actors/config/server_keys.hpp"
 #include "actors/config/snapshot_pattern.hpp"
+#include "actors/instances/instance_relocation.hpp"
 #include "actors/instances/instance_saved_state.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/records/instance_records.hpp"
@@ -238,7 +239,7 @@ outcome<std::shared_ptr<saga>> plan_restore(const instance_data& me, const envel
   if (TRY(request.body.read([](auto put) { return includes_volumes(view(put.getRestoreDiskVolumesMode())); })))
     TRY(restore_attached(work, records, {me.project, me.name, *taken}));
   if (!is_down(me)) work.before.push_back(step_of(me, "instance.halt", {{"force", "true"}, {"action", "restore"}}));
-  work.after.push_back({"volume.replace", {{"pool", pool}, {"volume", me.volume()}, {"by", copy}}});
+  add_replacement(work, me, pool, copy);
   if (from_state || !is_down(me)) // the restore stands if the start fails, for example because its address is in use
     work.after.push_back(step_of(me, "instance.boot",
                                  {{"action", "restore"}, {"state", from_state ? "true" : ""}, {"may_fail", "true"}}));

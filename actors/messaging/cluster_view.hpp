@@ -63,6 +63,27 @@ public:
   /// `then` runs at once or on the thread that gets there, and must not block.
   void when_reached(member_id line, uint64_t number, std::function<void()> then);
 
+  /// Of the members that this one hears from.
+  struct progress {
+    uint64_t applied = 0;       // the last entry of the cluster's log in its tables
+    int64_t skew_ms = 0;        // its clock minus this member's
+    std::string differing = {}; // its tables that differ from the leader's
+    uint64_t boot = 0;          // differs after each start of its daemon
+  };
+  std::map<member_id, progress> progress_of_members() const;
+  void set_progress(std::map<member_id, progress> all);
+
+  /// For how long this member has had no leader; the maximum if it has had none since the daemon started.
+  clock::duration time_without_leader() const;
+  /// The error for a change that needs the quorum, while there is no leader.
+  error why_no_quorum() const;
+  /// Why this member cannot store the cluster's log; empty: it can.
+  void set_disk_trouble(std::string why);
+
+  /// `watcher` hears of events that take access away, before or without the event log. It must not block.
+  void watch_access(std::function<void(const message<schema::Event>&)> watcher);
+  void tell_of_access(const message<schema::Event>& event) const;
+
   /// Null while the gateway has none.
   std::shared_ptr<member_network> network() const;
   void use(std::shared_ptr<member_network> network);
@@ -74,6 +95,10 @@ private:
   std::map<member_id, uint64_t> reached_;
   std::multimap<std::pair<member_id, uint64_t>, std::function<void()>> waiting_;
   std::shared_ptr<member_network> network_;
+  std::map<member_id, progress> progress_;
+  std::optional<clock::time_point> lost_leader_at_;
+  std::string disk_trouble_;
+  std::function<void(const message<schema::Event>&)> access_watcher_;
 };
 
 /// From the STORE actor to the actors of actors/cluster: cluster_view::now is another one.

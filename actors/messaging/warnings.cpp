@@ -80,6 +80,22 @@ void resolve_warnings(const services& with, const warning_kind& kind, const std:
   for (auto& key : keys) resolve_warning(with, kind, "", key.substr(kind.type.size() + 1));
 }
 
+std::vector<std::string> open_warnings(const snapshot& records, const warning_kind& kind) {
+  std::vector<std::string> out;
+  records.scan(table::warnings, key_of(kind, "", "/"), [&](std::string_view key, std::string_view bytes) {
+    if (is_open(warning_record::from_bytes(bytes))) out.emplace_back(key.substr(kind.type.size() + 1));
+    return true;
+  });
+  return out;
+}
+
+bool has_open_warning(const snapshot& records, std::string_view location, const warning_kind& kind,
+                      const std::string& url) {
+  auto key = key_of(kind, "", url);
+  if (location == own_location(records)) return is_open(load<schema::Warning>(records, table::warnings, key));
+  return is_open(load<schema::Warning>(records, table::reports, report_key(location, table::warnings, key)));
+}
+
 std::vector<stored_warning> all_warnings(const snapshot& records) {
   std::vector<stored_warning> out;
   auto add = [&](table where, const std::string& prefix, member_id of, const std::string& name) {

@@ -36,6 +36,16 @@ inline constexpr warning_kind not_followed{"Member lacks what the cluster has", 
 inline constexpr warning_kind not_healed{"Instance of a lost member is not started elsewhere",
                                          schema::Warning::Severity::HIGH};
 inline constexpr warning_kind left_cluster{"Server was removed from its cluster", schema::Warning::Severity::MODERATE};
+inline constexpr warning_kind resynchronized{"Database was replaced by the cluster's", schema::Warning::Severity::HIGH};
+inline constexpr warning_kind member_offline{"Offline cluster member", schema::Warning::Severity::HIGH};
+inline constexpr warning_kind no_quorum{"Cluster member has no quorum", schema::Warning::Severity::HIGH};
+inline constexpr warning_kind no_margin{"Cluster cannot lose another voter", schema::Warning::Severity::HIGH};
+inline constexpr warning_kind member_lags{"Cluster member lags behind", schema::Warning::Severity::MODERATE};
+inline constexpr warning_kind clock_skew{"Cluster member's clock differs", schema::Warning::Severity::MODERATE};
+inline constexpr warning_kind tables_differ{"Cluster member's database differs", schema::Warning::Severity::HIGH};
+inline constexpr warning_kind certificate_expires{"Cluster certificate expires", schema::Warning::Severity::MODERATE};
+inline constexpr warning_kind address_missing{"Cluster address is not on this host", schema::Warning::Severity::HIGH};
+inline constexpr warning_kind pool_unavailable{"Storage pool unavailable", schema::Warning::Severity::HIGH};
 inline constexpr warning_kind no_kvm{"Virtual machines run without KVM", schema::Warning::Severity::HIGH};
 inline constexpr warning_kind not_applied{"Configuration is not applied to a running instance",
                                           schema::Warning::Severity::MODERATE};
@@ -50,6 +60,12 @@ void resolve_warning(const services& with, const warning_kind& kind, const std::
                      const std::string& url);
 /// The same for all warnings of no project whose URL starts with `url_prefix`.
 void resolve_warnings(const services& with, const warning_kind& kind, const std::string& url_prefix);
+
+/// The URLs of this server's warnings of that kind and of no project that are not resolved.
+std::vector<std::string> open_warnings(const snapshot& records, const warning_kind& kind);
+/// The same for one URL, and of any member of the cluster. `location`: that member's.
+bool has_open_warning(const snapshot& records, std::string_view location, const warning_kind& kind,
+                      const std::string& url);
 
 struct stored_warning {
   std::string key; // in its member's table

@@ -133,7 +133,9 @@ outcome<apply_result> apply_on_host(const apply_job& job) {
   out.setup = std::make_shared<network_setup>(std::move(setup));
   if (auto* service = job.on->service()) {
     out.command = TRY(service->command(job.on->network));
-    if (job.is_new && !out.command.empty()) TRY(service->check_free(job.on->network));
+    std::error_code none; // a process from before a restore of the database is adopted, and has the ports
+    bool may_run = std::filesystem::exists(service->note(job.on->network), none);
+    if (job.is_new && !may_run && !out.command.empty()) TRY(service->check_free(job.on->network));
   }
   return out;
 }

@@ -281,7 +281,7 @@ outcome<std::shared_ptr<saga>> plan_following(const services& with, const follow
   auto shared = *load<schema::NetworkSpec>(records, table::networks, request.key);
   auto wanted = shared.read([&](auto spec) { return to_network(records, spec); });
   wanted.config = config_to_follow(records, place);
-  if (!before) TRY(check_no_link(id.name));
+  if (!before) TRY(check_no_link(id.name, is_restored_here(records, place) ? &with : nullptr));
   auto* driver = TRY(driver_of(with.network_drivers, wanted.type));
   auto config = TRY(driver->complete(wanted, before ? &*before : nullptr, all_networks(records, {}, id)));
   auto own = with_own_keys(table::networks, shared, config);
@@ -289,6 +289,7 @@ outcome<std::shared_ptr<saga>> plan_following(const services& with, const follow
   TRY(admit_beside(records, with.network_drivers, wanted));
   plan->commit = following_commit(records, place, std::string{own.bytes()});
   add_host_steps(*plan, with, records, before ? &*before : nullptr, wanted);
+  if (!before && get_link(id.name)) plan->before.clear(); // its undo would disconnect the network's users
   return plan;
 }
 

@@ -1,10 +1,7 @@
 #include "actors/messaging/commit.hpp"
-#include "actors/operations/admission.hpp"
-#include "actors/operations/event_pace.hpp"
+#include "actors/operations/operation_data.hpp"
 #include "actors/operations/operation_log.hpp"
 #include "actors/operations/operation_record.hpp"
-#include "actors/operations/operations.hpp"
-#include "actors/operations/saga_pins.hpp"
 #include "actors/operations/unstored_results.hpp"
 #include "actors/records/event_cause.hpp"
 #include "actors/records/records.hpp"
@@ -14,38 +11,13 @@
 namespace troupe {
 namespace {
 
+using namespace running_operation;
 using state = schema::Operation::State;
 using effect = schema::CancelEffect;
 using step_state = schema::Step::State;
 
 constexpr unsigned tries_max = 6;
 constexpr std::chrono::milliseconds first_pause{20}; // doubled with every try
-
-enum class phase : uint8_t { before, committing, undoing, after, ending };
-
-struct operation_data {
-  services& with;
-  caf::event_based_actor* self;
-  operation_record record;
-  std::shared_ptr<const header> head;
-  std::vector<saga_step> before, after;
-  batch commit;
-  caf::actor owner;
-  bool may_cancel = false;
-  admission admit = {};
-  std::any input = {};
-  operation_promise accepted = {}; // the 202, pending until the journal has us
-  reply_promise<void> revoked =
-      {}; // the answer to the cancellation of a live operation, pending until its end is on disk
-  phase now = phase::before;
-  size_t at = 0; // the step that runs
-  bool cancel_asked = false, something_left = false;
-  event_pace pace = {};
-  saga_pins pins = {};
-  unsigned tries_in_a_row = 0; // of a step whose performer failed at it
-  bool recovered = false;      // what was done until now, an earlier daemon did
-};
-using operation_ptr = std::shared_ptr<operation_data>;
 
 void run_before(operation_ptr op, size_t step);
 void run_after(operation_ptr op, size_t step);
@@ -108,36 +80,6 @@ void quit(const operation_ptr& op, bool succeeded) {
 void leave(const operation_ptr& op, bool succeeded) {
   log_end(op->record);
   quit(op, succeeded);
-}
-
-void end(operation_ptr op, state how, std::string_view journal, error why) {
-  op->now = phase::ending;
-  op->pins.release();
-  auto ended = in_state(op->record, how, how == state::SUCCEEDED ? nullptr : &why);
-  auto done = [op, how, ended] {
-    fails_at(op, moment::ended);
-    op->record = ended;
-    leave(op, how == state::SUCCEEDED);
-    if (op->revoked.pending()) op->revoked.deliver();
-  };
-  put_on_disk(op, result_batch(ended, journal), done,
-              [op, done, result = result_unstored{ended, std::string{journal}}](const error& disk) {
-                log().error("Cannot store the result of operation {} yet: {}", id_of(op->record), disk.message);
-                send(op->self, op->with.find(role::operations), result);
-                done();
-              });
-}
-
-void show_now_and_then(const operation_ptr& op, bool soon = true) {
-  auto tell = [op = op.get()] {
-    // The end or the commit is on its way to the disk: what is written after it must not be older.
-    if (op->now != phase::before && op->now != phase::after) return;
-    batch seen;
-    seen.writes.push_back(put(table::operations, id_of(op->record), op->record));
-    seen.events.push_back(operation_event(op->record));
-    propose_quietly(op->self, op->with, seen);
-  };
-  soon ? op->pace.tell_soon(op->self, tell) : op->pace.tell_later(op->self, tell);
 }
 
 // ---- forward
@@ -220,6 +162,16 @@ void leave_unfinished(const operation_ptr& op, size_t row, error why) {
   end(op, state::UNKNOWN, journal_committed, std::move(why));
 }
 
+// The commit stays.
+void undo_optional_step(const operation_ptr& op, size_t step, const error& why) {
+  take_back(
+      op, op->after[step], [op, why] { end(op, state::FAILED, {}, why); },
+      [op, step, why](const error& failed) {
+        if (ask_again(op, failed, [op, step, why] { undo_optional_step(op, step, why); })) return;
+        leave_unfinished(op, op->before.size() + step, failed);
+      });
+}
+
 void run_after(operation_ptr op, size_t step) {
   op->now = phase::after;
   op->at = step;
@@ -245,9 +197,7 @@ void run_after(operation_ptr op, size_t step) {
         if (ask_again(op, why, [op, step] { run_after(op, step); })) return;
         if (!is_true(get(op->after[step].args, "may_fail"))) return leave_unfinished(op, row, std::move(why));
         op->record = with_step(op->record, row, step_state::FAILED, why.message);
-        take_back( // what was committed stays
-            op, op->after[step], [op, why] { end(op, state::FAILED, {}, why); },
-            [op, row](const error& failed) { leave_unfinished(op, row, failed); });
+        undo_optional_step(op, step, why);
       });
 }
 
@@ -270,6 +220,10 @@ void undo(operation_ptr op, size_t steps, error why, state how) {
       },
       [op, steps, why, how](const error& failed) {
         if (ask_again(op, failed, [op, steps, why, how] { undo(op, steps, why, how); })) return;
+        if (failed == has_taken_effect()) {
+          op->record = with_step(op->record, steps - 1, step_state::DONE);
+          return end(op, state::SUCCEEDED, {}, {});
+        }
         op->something_left = true;
         op->record = with_step(op->record, steps - 1, step_state::LEFT, failed.message);
         undo(op, steps - 1, why, how);
@@ -379,11 +333,6 @@ void accept_and_run(operation_ptr op) {
       [op](error why) { refused(op, why); });
 }
 
-operation_ptr make_data(caf::event_based_actor* self, services& with, operation_record record) {
-  return std::make_shared<operation_data>(
-      operation_data{with, self, std::move(record), std::make_shared<header>(), {}, {}, {}, {}});
-}
-
 void recover(operation_ptr op, std::string_view phase) {
   log().info("{} operation {}", phase == journal_committed ? "Completing the" : "Rolling back the", id_of(op->record));
   if (phase == journal_committed) return run_after(op, 0);
@@ -418,6 +367,45 @@ void recover(operation_ptr op, std::string_view phase) {
 }
 
 } // namespace
+
+namespace running_operation {
+
+operation_ptr make_data(caf::event_based_actor* self, services& with, operation_record record) {
+  return std::make_shared<operation_data>(
+      operation_data{with, self, std::move(record), std::make_shared<header>(), {}, {}, {}, {}});
+}
+
+void end(operation_ptr op, state how, std::string_view journal, error why) {
+  op->now = phase::ending;
+  op->pins.release();
+  auto ended = in_state(op->record, how, how == state::SUCCEEDED ? nullptr : &why);
+  auto done = [op, how, ended] {
+    fails_at(op, moment::ended);
+    op->record = ended;
+    leave(op, how == state::SUCCEEDED);
+    if (op->revoked.pending()) op->revoked.deliver();
+  };
+  put_on_disk(op, result_batch(ended, journal), done,
+              [op, done, result = result_unstored{ended, std::string{journal}}](const error& disk) {
+                log().error("Cannot store the result of operation {} yet: {}", id_of(op->record), disk.message);
+                send(op->self, op->with.find(role::operations), result);
+                done();
+              });
+}
+
+void show_now_and_then(const operation_ptr& op, bool soon) {
+  auto tell = [op = op.get()] {
+    // The end or the commit is on its way to the disk: what is written after it must not be older.
+    if (op->now != phase::before && op->now != phase::after) return;
+    batch seen;
+    seen.writes.push_back(put(table::operations, id_of(op->record), op->record));
+    seen.events.push_back(operation_event(op->record));
+    propose_quietly(op->self, op->with, seen);
+  };
+  soon ? op->pace.tell_soon(op->self, tell) : op->pace.tell_later(op->self, tell);
+}
+
+} // namespace running_operation
 
 caf::behavior operation(caf::event_based_actor* self, services& with, operation_record record,
                         std::shared_ptr<const saga> what) {
@@ -458,39 +446,6 @@ caf::behavior operation_recovery(caf::event_based_actor* self, services& with, s
   if (*found == journal_committed) op->pins.force(self, with, *record);
   recover(op, std::string{*found});
   return saga_handlers(op);
-}
-
-caf::behavior live_operation(caf::event_based_actor* self, services& with, operation_record record, caf::actor owner,
-                             bool known) {
-  auto op = make_data(self, with, std::move(record));
-  op->owner = std::move(owner);
-  if (!known) {
-    batch begin;
-    add_writes(begin, op->record, journal_running);
-    add_index(begin, op->record, {});
-    begin.events.push_back(operation_event(op->record));
-    // Nobody waits for this commit: it only has to be there after a crash, and the end comes behind it.
-    propose_quietly(self, with, begin);
-  }
-  return envelope_handlers(
-      [op](const finish_live& last) {
-        if (op->cancel_asked) return;
-        op->record = with_metadata(op->record, to_map(last->getMetadata()));
-        end(op, last->getSucceeded() ? state::SUCCEEDED : state::FAILED, {}, last.why());
-      },
-      [op](const cancel_operation&) -> answers<void> {
-        if (!op->owner || std::exchange(op->cancel_asked, true))
-          return error{fault::invalid, "This operation can't be cancelled"};
-        op->revoked = promise_of(op->self); // lists read the database, and must not show it as running afterwards
-        end(op, state::CANCELLED, {}, {fault::cancelled, "The operation was cancelled"});
-        return op->revoked;
-      },
-      [op](const operation_progress& progress) {
-        if (op->cancel_asked || progress->getKey().size() == 0) return;
-        op->record = with_progress_text(op->record, progress);
-        show_now_and_then(op);
-      },
-      [op](const find_operation&) { return op->record; }, [](const resume& back) { back.run(); });
 }
 
 } // namespace troupe

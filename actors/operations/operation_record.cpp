@@ -3,6 +3,7 @@
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/members.hpp"
 #include "actors/records/records.hpp"
+#include "messages/config_key.hpp"
 #include "messages/percent.hpp"
 #include "runtime/base/uuid.hpp"
 
@@ -110,11 +111,20 @@ operation_record make_record(const begin_live& what, const std::string& id, cons
   return operation_record::make([&](schema::Operation::Builder op) {
     fill_common(op, id, location, what.kind, what.description, *what.head, what.resources, what.entity, what.metadata);
     op.setClass(what.type);
-    if (what.owner) {
+    if (what.owner || is_cluster_job(what.kind)) {
       op.setMayCancel(true);
-      op.setCancelEffect(schema::CancelEffect::NOW);
+      bool undoes = !what.owner && what.kind.starts_with("instance."); // the moves that a member's job has made stay
+      op.setCancelEffect(undoes ? schema::CancelEffect::WILL_UNDO : schema::CancelEffect::NOW);
     }
   });
+}
+
+bool is_cluster_job(std::string_view kind) {
+  return has_word("instance.relocate instance.copy cluster.evacuate cluster.restore cluster.heal", kind);
+}
+
+bool is_cluster_job(const operation_record& record) {
+  return record.read([](schema::Operation::Reader op) { return is_cluster_job(view(op.getKind())); });
 }
 
 operation_record in_state(const operation_record& from, schema::Operation::State state, const error* why) {

@@ -74,9 +74,10 @@ void begin_again(const operations_ptr& all, const operation_record& record, bool
       entity_of(record));
 }
 
-// A command goes on without us; who looks for it will tell how it ended, or that it is gone.
+// A command goes on without us; who looks for it will tell how it ended, or that it is gone. A cluster job is resumed.
 bool outlives_us(const operation_record& record) {
-  return record.read([](schema::Operation::Reader op) { return view(op.getKind()) == "instance.exec"; });
+  return is_cluster_job(record) ||
+         record.read([](schema::Operation::Reader op) { return view(op.getKind()) == "instance.exec"; });
 }
 
 void take_up(const operations_ptr& all, const std::string& id) {

@@ -113,6 +113,9 @@ struct step_undo : step_message<mail::UndoStep, void> {
   step_undo(const std::string& operation, const saga_step& step, bool recovered = false)
       : step_message{operation, step, internal_header(), recovered} {}
 };
+/// The answer to the step_undo of a saga's last step, if another member has committed that step's work. The saga then
+/// succeeds, so it must have no commit or `after` steps of its own.
+inline error has_taken_effect() { return {fault::already_exists, "The step has taken effect on another member"}; }
 /// The operation was cancelled: stop the step soon, and answer its step_act with fault::cancelled. Only for kinds that
 /// can be interrupted.
 struct step_interrupt : step_message<mail::InterruptStep, void> {

@@ -46,11 +46,13 @@ constexpr step_kind rows[] = {
     {"instance.depart", role::moves,
      "keep the instance on this member, unless the target has received it"},           // to another member
     {"instance.close", role::instances, "allow access to the instance's files again"}, // before it departs
-    {"instance.reach", role::lease},      // whether this member can take it over from a lost one; nothing to undo
-    {"instance.take", role::lease},       // its volumes become this member's (after the commit)
-    {"instance.settle", role::doors},     // replaced snapshots' volumes go, the sender is told (after the commit)
-    {"instance.follow", role::instances}, // it gets what its profiles say now (after the commit)
-    {"instance.forget", role::instances}, // logs and leases (after the commit)
+    {"instance.reach", role::lease}, // whether this member can take it over from a lost one; nothing to undo
+    {"instance.take", role::lease},  // its volumes become this member's (after the commit)
+    {"instance.replaced", role::lease, "", false,
+     capnp::typeId<mail::ReplacedStep>()}, // a takeover need not replace its volume any more (after the commit)
+    {"instance.settle", role::doors},      // replaced snapshots' volumes go, the sender is told (after the commit)
+    {"instance.follow", role::instances},  // it gets what its profiles say now (after the commit)
+    {"instance.forget", role::instances},  // logs and leases (after the commit)
     {"backup.pack", role::archives, "remove the backup file", cuts},
     {"backup.unpack", role::archives, "", cuts}, // into volumes that the saga has made
     {"backup.forget", role::archives},           // remove the file (after the commit)

@@ -17,7 +17,7 @@ size_t own_rank_for_image(const snapshot& records, std::string_view fingerprint)
   auto own = lot(own_member(records));
   size_t before = 0;
   for (auto& one : all_members(records))
-    if (one.online && one.state != member_state::LEAVING && lot(one.id) < own) ++before;
+    if (one.online && !one.is_witness && one.state != member_state::LEAVING && lot(one.id) < own) ++before;
   return before;
 }
 

@@ -23,6 +23,7 @@ std::string holder_of(const snapshot& records, member_id member, const std::stri
 }
 
 std::string takeover_note(std::string_view instance) { return "taken from/" + std::string{instance}; }
+std::string replacement_note(std::string_view instance) { return "replaced by/" + std::string{instance}; }
 std::string shutdown_note(member_id of) { return "down with host/" + location_of_member(of); }
 
 } // namespace troupe

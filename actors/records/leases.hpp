@@ -19,6 +19,8 @@ std::string holder_of(const snapshot& records, member_id member, const std::stri
 
 /// Keys of table::counters. The holders that may still have volumes of an instance which was taken over, newest first.
 std::string takeover_note(std::string_view instance);
+/// The volume that is to replace the instance's own, from the commit of a restore, rebuild or refresh until it has.
+std::string replacement_note(std::string_view instance);
 /// The instances that were stopped because the member's host went down, and so count as running.
 std::string shutdown_note(member_id of);
 

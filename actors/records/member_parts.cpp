@@ -124,13 +124,28 @@ outcome<config_map> config_of_changed(const snapshot& records, const record_key&
   return given;
 }
 
-write put_part(const std::string& location, const record_key& thing, const std::string& type,
-               const config_map& config) {
+write put_part(const std::string& location, const record_key& thing, const std::string& type, const config_map& config,
+               bool restored) {
   return put(table::member_parts, report_key(location, thing.first, thing.second),
              message<schema::MemberPart>::make([&](schema::MemberPart::Builder part) {
                part.setType(type);
+               part.setRestored(restored);
                fill(part.initConfig(static_cast<unsigned>(config.size())), config);
              }));
+}
+
+bool is_restored_here(const snapshot& records, const record_key& thing) {
+  return part_of(records, own_location(records), thing).read([](auto part) { return part.getRestored(); });
+}
+
+std::optional<std::pair<std::string, config_map>> missing_here(const snapshot& records, const record_key& thing) {
+  if (!is_clustered(records) || records.get(own_table(thing.first), thing.second)) return std::nullopt;
+  auto part = part_of(records, own_location(records), thing);
+  auto type = part.read([](auto p) { return text(p.getType()); });
+  for (auto& member : all_members(records))
+    if (type.empty()) type = part_of(records, member.location(), thing).read([](auto p) { return text(p.getType()); });
+  if (auto shared = find_shared(records, thing.first, thing.second)) type = shared->type;
+  return type.empty() ? std::nullopt : std::optional{std::pair{type, config_in(part)}};
 }
 
 record_key thing_of_part(std::string_view key) {
@@ -140,6 +155,7 @@ record_key thing_of_part(std::string_view key) {
 
 outcome<batch> plan_part(const snapshot& records, const record_key& thing, const std::string& type,
                          const config_map& config) {
+  if (is_witness_here(records)) return fail(fault::invalid, "A witness has no pools or networks");
   if (records.get(own_table(thing.first), thing.second))
     return fail(fault::already_exists, "The pool or network already exists on this cluster member");
   if (auto shared = shared_keys(thing.first, config); !shared.empty())
@@ -148,7 +164,8 @@ outcome<batch> plan_part(const snapshot& records, const record_key& thing, const
   for (auto& [key, value] : config)
     if (auto good = check_text(key, value); !good) return tl::unexpected{good.error()};
   if (auto good = check_same_type(records, thing, type); !good) return tl::unexpected{good.error()};
-  return batch{{unchanged(records, thing.first, thing.second)}, {put_part(own_location(records), thing, type, config)}};
+  return batch{{unchanged(records, thing.first, thing.second)},
+               {put_part(own_location(records), thing, type, config, is_restored_here(records, thing))}};
 }
 
 void erase_parts(batch& into, const snapshot& records, const record_key& thing) {
@@ -157,7 +174,7 @@ void erase_parts(batch& into, const snapshot& records, const record_key& thing) 
 }
 
 own_difference difference_to_cluster(const snapshot& records, const record_key& thing) {
-  if (!is_clustered(records)) return own_difference::none;
+  if (!is_clustered(records) || is_witness_here(records)) return own_difference::none;
   auto all = find_shared(records, thing.first, thing.second),
        own = find_shared(records, own_table(thing.first), thing.second);
   if (!own) return all ? own_difference::missing : own_difference::none;

@@ -68,7 +68,12 @@ outcome<config_map> config_of_changed(const snapshot& records, const record_key&
 
 // ---- members' keys for one that they do not have yet
 
-write put_part(const std::string& location, const record_key& thing, const std::string& type, const config_map& config);
+write put_part(const std::string& location, const record_key& thing, const std::string& type, const config_map& config,
+               bool restored = false);
+/// The cluster's record comes from a backup, so this host may still have the pool or network.
+bool is_restored_here(const snapshot& records, const record_key& thing);
+/// The type and this member's keys of one that is pending, or that this member has failed to create.
+std::optional<std::pair<std::string, config_map>> missing_here(const snapshot& records, const record_key& thing);
 record_key thing_of_part(std::string_view key);
 outcome<batch> plan_part(const snapshot& records, const record_key& thing, const std::string& type,
                          const config_map& config);

@@ -24,7 +24,8 @@ member_facts read_member(std::string_view bytes) {
                         text(m.getFingerprint()),
                         m.getState(),
                         m.getOfflineSince() == 0,
-                        record};
+                        record,
+                        m.getWitness()};
   });
 }
 

@@ -20,12 +20,16 @@ inline constexpr member_id first_member = 1;
 inline constexpr const char* own_member_key = "cluster/member"; // this server's id; absent: it is in no cluster
 inline constexpr const char* own_pair_key = "cluster/key";      // KeyPair: who it is towards other members
 inline constexpr const char* peers_key = "cluster/peers";       // Peers
+inline constexpr const char* witness_key = "cluster/witness";   // present: this server has joined as a witness
+inline constexpr const char* former_certificate_key = "certificate of the former cluster"; // PEM
 /// Key of table::cluster_facts. KeyPair: who all members are towards clients.
 inline constexpr const char* cluster_pair_key = "certificate";
 
 /// 0: this server is in no cluster.
 member_id own_member(const snapshot& records);
 inline bool is_clustered(const snapshot& records) { return own_member(records) != 0; }
+
+inline bool is_witness_here(const snapshot& records) { return records.get(table::meta, witness_key).has_value(); }
 
 std::string location_of_member(member_id id);
 member_id member_at(std::string_view location);
@@ -43,6 +47,7 @@ struct member_facts {
   member_state state = member_state::JOINING;
   bool online = true;
   member_record record;
+  bool is_witness = false;
 
   std::string location() const { return location_of_member(id); }
 };

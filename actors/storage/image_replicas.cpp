@@ -64,6 +64,7 @@ void record_own_images(const services& with) {
 std::set<std::string> images_to_fetch(const snapshot& records) {
   auto copies = static_cast<size_t>(server_number(records, "cluster.images_minimal_replica")); // -1: as many as can be
   std::set<std::string> out;
+  if (is_witness_here(records)) return out;
   for (auto& key : keys_of(records, table::images)) {
     auto fingerprint = key.substr(key.find('/') + 1);
     if (records.get(table::own_images, fingerprint)) continue;

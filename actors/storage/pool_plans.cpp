@@ -180,12 +180,14 @@ pool_plan plan_pool(const services& with, const follow_record_of& request) {
   }
   auto shared = *load<schema::PoolSpec>(records, table::pools, name);
   bool is_new = difference == own_difference::missing;
-  auto config = is_new ? complete_pool(with, name, shared.read([](auto p) { return text(p.getDriver()); }),
-                                       config_to_follow(records, thing), false)
-                       : adapt_pool_here(*plan, with, records, name, config_to_follow(records, thing));
+  auto driver = shared.read([](auto p) { return text(p.getDriver()); });
+  auto wanted = config_to_follow(records, thing);
+  bool is_found = is_new && is_restored_here(records, thing) && complete_pool(with, name, driver, wanted, true);
+  auto config = is_new ? complete_pool(with, name, driver, wanted, is_found)
+                       : adapt_pool_here(*plan, with, records, name, wanted);
   if (!config) return tl::unexpected{config.error()};
   auto own = with_own_keys(table::pools, shared, *config);
-  if (is_new) plan->before.push_back(whole_pool_step("pool.create", own));
+  if (is_new) plan->before.push_back(whole_pool_step(is_found ? "pool.take" : "pool.create", own));
   plan->commit = following_commit(records, thing, std::string{own.bytes()});
   return plan;
 }

@@ -20,10 +20,7 @@ struct trouble_row {
   std::string_view begins = {}, ends = {}; // lifecycle events
 };
 constexpr trouble_row trouble_rows[] = {
-    {pool_trouble::unavailable,
-     {"Storage pool unavailable", pool_severity::HIGH},
-     "storage-pool-unavailable",
-     "storage-pool-available"},
+    {pool_trouble::unavailable, warnings::pool_unavailable, "storage-pool-unavailable", "storage-pool-available"},
     {pool_trouble::read_only,
      {"Storage pool is read-only", pool_severity::HIGH},
      "storage-pool-read-only",

@@ -45,14 +45,30 @@ private:
   bool takes_up_old_work(const batch& what) const;
   bool release_held();
   void publish();
+  bool awaits_other_members() const;
+  void tidy_old_work();
+  void save_tables(replication::resync_reason why);
+  void note_clock(member_id of, int64_t its_time);
 
   services& with_;
   const member_id self_;
   const ways_out out_;
   std::unique_ptr<replication::replica> replica_;
   std::deque<held_change> held_;
-  std::set<std::string> old_work_; // operations that the journal had at the start
+  std::set<std::string> old_work_;        // operations that the journal had at the start
+  std::vector<std::string> old_arrivals_; // notes of pending_arrivals.hpp that were there at the start
   std::string trouble_;
+  const cluster_view::clock::time_point started_ = cluster_view::clock::now();
+  bool is_tidied_ = false;
+  std::vector<message<schema::Event>> access_events_; // of other members' changes that are being applied
+  std::string saved_tables_;                          // the file of `save_tables`, until a warning has named it
+
+  /// A message that has waited makes its sender's clock look late, so the largest difference of a period counts.
+  struct clock_samples {
+    int64_t skew_ms = 0, largest = INT64_MIN;
+    cluster_view::clock::time_point since = cluster_view::clock::now();
+  };
+  std::map<member_id, clock_samples> clocks_;
 };
 
 } // namespace troupe

@@ -8,6 +8,7 @@
 #include "actors/config/server_keys.hpp"
 #include "actors/messaging/settle_store.hpp"
 #include "actors/store/member_store.hpp"
+#include "actors/store/pending_arrivals.hpp"
 #include "actors/store/permission_upkeep.hpp"
 #include "actors/store/references.hpp"
 #include "messages/time.hpp"
@@ -141,7 +142,9 @@ private:
 void note_for_cluster(store_state& state, const write& one, bool elsewhere) {
   if (is_reported(one.where)) state.untold[role::news].which.emplace(one.where, one.key);
   if (is_followed(one, elsewhere)) state.untold[role::follower].which.emplace(one.where, one.key);
-  if (is_of_lease(one.where)) state.untold[role::lease].which.emplace(one.where, one.key);
+  bool is_own_lease = one.where == table::leases && one.key == location_of_member(state.with.cluster->now().self);
+  if (is_of_lease(one.where) || (elsewhere && is_own_lease))
+    state.untold[role::lease].which.emplace(one.where, one.key);
   if (is_of_membership(one.where)) state.untold[role::members].which.emplace(one.where, one.key);
 }
 
@@ -164,7 +167,7 @@ void name_origin(store_state& state) {
 }
 
 void tell_standing(caf::event_based_actor* self, store_state& state) {
-  for (auto who : {role::members, role::news, role::follower, role::lease})
+  for (auto who : {role::members, role::news, role::follower, role::lease, role::moves})
     send(self, state.with.find(who), standing_changed{});
   if (auto network = state.with.cluster->network()) network->members_changed();
 }
@@ -212,15 +215,23 @@ void commit_as_member(caf::event_based_actor* self, store_state& state) {
   settle_member(self, state);
 }
 
+batch with_undecided_arrivals(snapshot records, const end_membership& request) {
+  auto arrivals = undecided_arrivals(records);
+  records.add(arrivals);
+  auto rest = request.rest(records);
+  rest.writes.insert(rest.writes.begin(), arrivals.begin(), arrivals.end());
+  return rest;
+}
+
 outcome<void> leave_cluster(caf::event_based_actor* self, store_state& state, const end_membership& request) {
   if (!state.member) return {};
   auto held = state.member->end();
-  auto rest = request.rest(state.with.db.read());
+  auto rest = with_undecided_arrivals(state.with.db.read(), request);
   state.with.db.set_origin(0, {});
   auto done = std::move(state.with.db.commit({&rest, 1}).front());
   if (!done) throw std::runtime_error{done.error().message}; // the next store finds out again that it was removed
   note_writes(self, state, rest.writes, true);
-  state.member.reset();
+  auto ended = std::move(state.member); // the answers below refer to it
   state.unanswered.clear();
   state.with.cluster->set({});
   send(self, state.with.find(role::events), std::make_shared<const committed>(std::move(*done)));

@@ -17,6 +17,7 @@ constexpr argument address{"--address", text, "IP or IP:PORT at which the other 
 constexpr argument property{"-p,--property", flag,
                             "use a property (description or failure_domain) instead of a configuration key"};
 constexpr argument yes{"--yes", flag, "do not ask for confirmation"};
+constexpr argument dry_run{"--dry-run", flag, "only show what would be done"};
 } // namespace arg
 
 constexpr argument enable_arguments[] = {arg::future_member, arg::address};
@@ -28,6 +29,7 @@ constexpr argument join_arguments[] = {
     {"-n,--network", texts, "member-specific key of a network: NETWORK,KEY=VALUE"},
     {"--wait", flag, "instead of using a token, wait until `troupe cluster form` selects this server"},
     {"--name", text, "with --wait: name in the cluster (default: the host name)"},
+    {"--witness", flag, "join as a member that only votes, and gets no instances, pools, networks or images"},
 };
 constexpr argument form_arguments[] = {
     {"--name", text, "name of this server, if it creates the cluster (default: the host name)"},
@@ -45,7 +47,18 @@ constexpr argument remove_arguments[] = {
 constexpr argument evacuate_arguments[] = {arg::member,
                                            {"--action", text,
                                             "action for all instances (default: each instance's cluster.evacuate)", "",
-                                            "stop migrate live-migrate"}};
+                                            "stop migrate live-migrate"},
+                                           arg::dry_run,
+                                           {"--force", flag, "no effect: `lxc` needs it to skip its question"}};
+constexpr argument restore_arguments[] = {
+    {"MEMBER", positional, "evacuated member: name, or REMOTE:NAME"},
+    {"--file", text, "instead of a member, restore the cluster of this server from a backup"},
+    arg::dry_run,
+    arg::yes,
+    {"--force", flag, "no effect: `lxc` needs it to skip its question"}};
+constexpr argument failover_arguments[] = {arg::member, arg::dry_run, arg::yes};
+constexpr argument backup_arguments[] = {{"FILE", required_words, "[REMOTE:] FILE"}};
+constexpr argument address_arguments[] = {{"ADDRESSES", required_words, "MEMBER=IP or MEMBER=IP:PORT"}};
 constexpr argument certificate_arguments[] = {{"FILE", required_words, "[REMOTE:] CERTIFICATE KEY, both as PEM"}};
 constexpr argument recover_arguments[] = {arg::yes};
 constexpr argument roles_arguments[] = {arg::member, {"ROLES", required_positional, "roles (comma-separated)"}};
@@ -103,7 +116,22 @@ constexpr command table[] = {
     {"cluster revoke-token", "Revoke a token", token_arguments, run_cluster_revoke_token},
     {"cluster evacuate", "Move or stop a member's instances, and place no new ones on it", evacuate_arguments,
      of_member<evacuate_member>},
-    {"cluster restore", "Return the instances to an evacuated member", member_arguments, of_member<restore_member>},
+    {"cluster restore", "Return the instances to an evacuated member, or restore the cluster from a backup",
+     restore_arguments, run_cluster_restore,
+     "    troupe cluster restore m2\n"
+     "    troupe cluster restore --file cluster.backup\n"},
+    {"cluster backup", "Save the cluster's database to a file", backup_arguments, run_cluster_backup,
+     "The file contains the cluster's private key. It does not contain the data of instances, volumes and images.\n"},
+    {"cluster health", "Show the quorum, each member's lag and clock, and all problems", list_arguments,
+     run_cluster_health, "The exit code is 1 if there is a problem.\n"},
+    {"cluster failover", "Start the instances of a member that is switched off on other members", failover_arguments,
+     of_member<fail_over_member>},
+    {"cluster set-address", "Set the new addresses of members on this server", address_arguments,
+     run_cluster_set_address,
+     "Run it on each member whose address has changed.\n\n"
+     "    m2$ troupe cluster set-address m2=10.1.0.2\n"
+     "    m1$ troupe cluster set-address m1=10.1.0.1 m2=10.1.0.2 m3=10.1.0.3\n",
+     here},
     {"cluster update-certificate", "Replace the certificate that all members present to clients", certificate_arguments,
      run_cluster_update_certificate},
     {"cluster recover", "Continue with the remaining members after quorum is lost", recover_arguments,

@@ -1,21 +1,54 @@
+#include "cli/base/fields.hpp"
 #include "cli/base/interrupt.hpp"
 #include "cli/cluster/confirm.hpp"
 #include "cli/cluster/kinds.hpp"
+#include "cli/cluster/member_address.hpp"
 #include "cli/cluster/runs.hpp"
+#include "cli/list/text.hpp"
 #include "cli/remote/chosen_server.hpp"
 #include "cli/resources/verbs.hpp"
 #include "cli/tasks/task.hpp"
+#include "messages/try.hpp"
+
+#include <iostream>
 
 namespace troupe {
 namespace {
 
 constexpr const char* about_force =
-    "A member that is removed by force is excluded permanently. The cluster forgets its instances and volumes,\n"
-    "and does not stop those that still run there.\n";
+    "A member that is removed by force is excluded permanently. Other members take over its instances on shared\n"
+    "pools, unless they use a custom volume, and do not start them. The cluster forgets its other instances and\n"
+    "volumes, and does not stop those that still run there.\n";
 
-outcome<void> change_member_state(const resource& member, const std::string& doing, const nlohmann::json& body) {
+constexpr const char* about_failover =
+    "The member must be switched off. If it is only cut off, its instances will run twice and damage their data.\n";
+
+std::string action_of_step(const nlohmann::json& step) {
+  auto kind = text_of(step, "kind"), to = text_of(step["args"], "to");
+  if (kind == "instance.halt" || kind == "instance.boot") return kind == "instance.halt" ? "stop" : "start";
+  return (kind == "instance.take"         ? "fail over to "
+          : step["args"].contains("live") ? "live-migrate to "
+                                          : "migrate to ") +
+         to;
+}
+
+outcome<void> print_member_plan(const resource& member, const std::string& path, const nlohmann::json& body) {
+  auto plan = TRY(member.on.at.change("POST", path + "?plan=true", body));
+  for (auto& step : plan["steps"])
+    std::cout << printable(text_of(step["args"], "project") + '/' + text_of(step["args"], "name") + ": " +
+                           action_of_step(step) + " (" + text_of(step["args"], "reason") + ')')
+              << '\n';
+  if (plan.value("possible", false)) return {};
+  std::string refusals;
+  for (auto& one : plan["restrictions"]) refusals += (refusals.empty() ? "" : "; ") + text_of(one, "message");
+  return fail(fault::wrong_state, refusals);
+}
+
+outcome<void> run_member_job(const resource& member, const invocation& call, const std::string& doing,
+                             const char* below, const nlohmann::json& body) {
+  if (call.flag("--dry-run")) return print_member_plan(member, member.path + below, body);
   interrupt stop;
-  return do_task(member.on, stop, doing + " " + member.name, "POST", member.path + "/state", body).map([](auto&&) {});
+  return do_task(member.on, stop, doing + " " + member.name, "POST", member.path + below, body).map([](auto&&) {});
 }
 
 } // namespace
@@ -45,11 +78,30 @@ outcome<void> remove_member(const resource& member, const invocation& call) {
 }
 
 outcome<void> evacuate_member(const resource& member, const invocation& call) {
-  return change_member_state(member, "Evacuating", {{"action", "evacuate"}, {"mode", call.text("--action")}});
+  return run_member_job(member, call, "Evacuating", "/state",
+                        {{"action", "evacuate"}, {"mode", call.text("--action")}});
 }
 
-outcome<void> restore_member(const resource& member, const invocation&) {
-  return change_member_state(member, "Restoring", {{"action", "restore"}});
+outcome<void> restore_member(const resource& member, const invocation& call) {
+  return run_member_job(member, call, "Restoring", "/state", {{"action", "restore"}});
+}
+
+outcome<void> fail_over_member(const resource& member, const invocation& call) {
+  if (!call.flag("--dry-run"))
+    TRY(confirm(call, about_failover + ("Start the instances of " + member.name + " on other members?")));
+  return run_member_job(member, call, "Failing over", "/failover", nlohmann::json::object());
+}
+
+outcome<void> run_cluster_set_address(const invocation& call) {
+  auto addresses = nlohmann::json::object();
+  for (auto& word : call.words) {
+    auto equals = word.find('=');
+    if (equals == 0 || equals == word.npos) return call.misuse('"' + word + "\" is not MEMBER=ADDRESS");
+    if (auto problem = check_member_address(word.substr(equals + 1)); !problem.empty()) return call.misuse(problem);
+    if (addresses.contains(word.substr(0, equals))) return call.misuse(word.substr(0, equals) + " is named twice");
+    addresses[word.substr(0, equals)] = word.substr(equals + 1);
+  }
+  return server{call.dir}.change("POST", "/1.0/cluster/addresses", {{"addresses", addresses}}).map([](auto&&) {});
 }
 
 } // namespace troupe

@@ -51,6 +51,7 @@ outcome<void> run_cluster_join(const invocation& call) {
   if (!config) return tl::unexpected{config.error()};
   server daemon{call.dir};
   json wish{{"server_address", call.text("--address")}, {"member_config", *config}};
+  if (call.flag("--witness")) wish["witness"] = true;
   if (call.flag("--wait")) {
     wish["server_name"] = call.flag("--name") ? call.text("--name") : usual_member_name();
     return join_when_picked(daemon, wish).map(print_line);

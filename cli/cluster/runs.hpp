@@ -23,6 +23,12 @@ outcome<void> rename_member(const resource& member, const invocation& call);
 outcome<void> remove_member(const resource& member, const invocation& call);
 outcome<void> evacuate_member(const resource& member, const invocation& call);
 outcome<void> restore_member(const resource& member, const invocation& call);
+outcome<void> fail_over_member(const resource& member, const invocation& call);
+outcome<void> run_cluster_set_address(const invocation& call);
+
+// run_backup.cpp
+outcome<void> run_cluster_backup(const invocation& call);
+outcome<void> run_cluster_restore(const invocation& call);
 
 // run_groups.cpp
 outcome<void> create_member_group(const resource& group, const invocation& call);
@@ -33,6 +39,7 @@ outcome<void> add_roles(const resource& member, const invocation& call);
 outcome<void> remove_roles(const resource& member, const invocation& call);
 
 outcome<void> run_cluster_form(const invocation& call);
+outcome<void> run_cluster_health(const invocation& call);
 outcome<void> run_cluster_recover(const invocation& call);
 outcome<void> run_placement_explain(const invocation& call);
 

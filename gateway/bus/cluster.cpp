@@ -1,10 +1,13 @@
+#include "actors/cluster/backup_file.hpp"
 #include "actors/cluster/member_change.hpp"
 #include "actors/cluster/member_groups.hpp"
 #include "actors/cluster/members.hpp"
+#include "actors/cluster/moves.hpp"
 #include "gateway/bus/management.hpp"
 #include "gateway/bus/methods.hpp"
 #include "gateway/views/member_view.hpp"
 #include "messages/json_read.hpp"
+#include "persist/log_record.hpp"
 
 #include <kj/encoding.h>
 #include <nlohmann/json.hpp>
@@ -96,6 +99,37 @@ kj::Promise<void> update_cluster_certificate(const call_ptr& c) {
       [&](auto then) { management_for(c).update_certificate(c->params<schema::ClusterCertificatePut>(), then); });
 }
 
+kj::Promise<void> view_cluster_health(const call_ptr& c) {
+  using health = message<schema::ClusterHealth>;
+  return answered_by<health>([&](auto then) { management_for(c).health(then); }).then([c](health&& seen) {
+    reply(c, seen);
+  });
+}
+
+kj::Promise<void> set_member_addresses(const call_ptr& c) {
+  auto addresses = to_map(c->params<schema::ClusterAddresses>().getAddresses());
+  return answered_by<void>([&](auto then) { management_for(c).set_addresses(addresses, then); });
+}
+
+kj::Promise<void> back_up_cluster(const call_ptr& c) {
+  value_of(check_clustered(c->with().db.read()));
+  return on_blocking_thread(c->at,
+                            [&db = c->with().db]() -> outcome<std::string> { return encode_cluster_backup(db.read()); })
+      .then([c](std::string&& backup) { c->results<bus::Cluster::BackupResults>().setBackup(to_data(backup)); });
+}
+
+kj::Promise<void> restore_cluster_backup(const call_ptr& c) {
+  auto params = c->params<bus::Cluster::RestoreParams>();
+  auto begin = [&](const std::function<void(const outcome<operation_record>&)>& then) {
+    auto work = [it = management_for(c), backup = to_string(params.getBackup()), dry_run = params.getDryRun(), then] {
+      it.restore(backup, dry_run, then);
+    };
+    if (!c->with().blocking.submit(work)) then(fail(fault::busy, "The server is overloaded; try again"));
+  };
+  return answered_by<operation_record>(begin).then(
+      [c](operation_record&& begun) { reply_operation(c, begun, std::nullopt); });
+}
+
 kj::Promise<void> explain_placement(const call_ptr& c) {
   reply(c, value_of(management_for(c).explain_placement(c->at.project(), c->params<schema::CreateInstance>())));
   return kj::READY_NOW;
@@ -154,6 +188,11 @@ kj::Promise<void> evacuate_or_restore(const call_ptr& c) {
     post.setMode(c->context.getParams().get("mode").as<capnp::Text>());
   });
   return begin(c, std::nullopt, role::moves, envelope{request, c->at.head});
+}
+
+kj::Promise<void> fail_member_over(const call_ptr& c) {
+  auto lost = value_of(member_named(c->with().db.read(), c->at.name())).id;
+  return begin(c, std::nullopt, role::moves, heal_member{lost, heal_member::cause::operator_asks, c->at.head});
 }
 
 // ---- groups

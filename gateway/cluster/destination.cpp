@@ -200,11 +200,23 @@ outcome<member_id> find_destination(const routing& it) {
   return this_member;
 }
 
+// A witness has no pools, networks or images.
+member_id instead_of_witness(const snapshot& records, const routed_request& request) {
+  auto& pattern = request.pattern;
+  bool needs_host = pattern.starts_with("/1.0/storage-pools") || pattern.starts_with("/1.0/networks") ||
+                    pattern.starts_with("/1.0/images");
+  if (!needs_host || !request.target.empty() || !is_witness_here(records)) return this_member;
+  for (auto& one : all_members(records))
+    if (one.online && !one.is_witness && one.state != member_state::JOINING) return one.id;
+  return this_member;
+}
+
 } // namespace
 
 outcome<member_id> destination_of(const services& with, const snapshot& records, const routed_request& request) {
   auto found = find_destination({with, records, request});
   if (!found) return found;
+  if (*found == this_member) found = instead_of_witness(records, request);
   auto member = find_member(records, *found);
   if (!member || member->id == own_member(records)) return own_member(records);
   return member->online ? found : fail(fault::unavailable, "Cluster member \"" + member->name + "\" is offline");

@@ -28,7 +28,13 @@ outcome<void> read_join_token(cluster_entry& into, schema::ClusterPut::Reader pu
   auto given = text(put.getClusterToken().size() > 0 ? put.getClusterToken() : put.getClusterPassword());
   if (given.empty()) return {};
   auto token = message_from<schema::ClusterJoinToken>(token_fields(given));
-  if (!token || token->read([](auto t) { return t.getServerName().size() == 0 || t.getAddresses().size() == 0; }))
+  bool is_token =
+      token && token->read([](auto t) { return t.getServerName().size() > 0 && t.getAddresses().size() > 0; });
+  if (!is_token && put.getClusterToken().size() == 0 && !into.members.empty()) {
+    into.secret = given; // the trust password
+    return {};
+  }
+  if (!is_token)
     return fail(fault::invalid, "Invalid join token; create one with \"troupe cluster add NAME\" on a member");
   token->read([&](schema::ClusterJoinToken::Reader t) {
     if (into.name.empty()) into.name = text(t.getServerName());
@@ -115,9 +121,12 @@ outcome<cluster_entry> read_entry(const services& with, const message<schema::Cl
     });
     if (!address) return tl::unexpected{address.error()};
     out.address = std::move(*address);
+    if (out.members.empty() && put.getWitness())
+      return fail(fault::invalid, "The first member of a cluster cannot be a witness");
     if (out.members.empty()) return out;
-    if (out.fingerprint.empty()) return fail(fault::invalid, "Joining a cluster needs a join token");
-    return check_may_join(records).map([&] { return out; });
+    if (out.fingerprint.empty())
+      return fail(fault::invalid, "Joining a cluster needs a join token, or its certificate and trust password");
+    return check_may_join(records, put.getWitness()).map([&] { return out; });
   });
 }
 
@@ -139,7 +148,8 @@ outcome<void> enter_cluster(services& with, tls_listeners& listeners, const std:
     auto welcome = ask_to_join(with, entry, *server, request);
     if (!welcome) return tl::unexpected{welcome.error()};
     plan = [=](const snapshot& records) {
-      return welcome->read([&](auto w) { return joining_batch(records, w, record_of(*own)); });
+      bool as_witness = entry.request.read([](auto put) { return put.getWitness(); });
+      return welcome->read([&](auto w) { return joining_batch(records, w, record_of(*own), as_witness); });
     };
   }
   if (auto done = read_answer<void>(ask_and_wait(with.system, with.find(role::members), change_members{plan})); !done)

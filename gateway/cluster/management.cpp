@@ -1,17 +1,28 @@
 #include "gateway/cluster/management.hpp"
 
+#include "actors/access/certificates.hpp"
+#include "actors/cluster/health.hpp"
+#include "actors/cluster/invitations.hpp"
 #include "actors/cluster/member_change.hpp"
 #include "actors/cluster/members.hpp"
 #include "actors/cluster/membership.hpp"
+#include "actors/cluster/moves.hpp"
+#include "actors/daemon/server.hpp"
 #include "actors/messaging/settle_store.hpp"
+#include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/names.hpp"
 #include "actors/storage/pools.hpp"
+#include "backends/storage/pool_config.hpp"
+#include "backends/storage/storage_drivers.hpp"
 #include "gateway/cluster/cluster_door.hpp"
+#include "gateway/cluster/cluster_restore.hpp"
 #include "gateway/cluster/entering.hpp"
 #include "gateway/trust/door.hpp"
+#include "messages/json_read.hpp"
 #include "messages/percent.hpp"
+#include "messages/try.hpp"
 #include "net/network_driver.hpp"
 
 namespace troupe {
@@ -23,6 +34,27 @@ void bid_farewell(const services& with, const member_facts& gone, const cluster_
   cluster_door::of(with)->call(member_way{gone.name, gone.address, gone.fingerprint},
                                {"POST", "/internal/cluster/farewell"},
                                [then](const outcome<std::string>&) { then({}); });
+}
+
+void after_operation(const cluster_management& it, const outcome<operation_record>& begun,
+                     const cluster_management::done& then) {
+  if (!begun) return then(tl::unexpected{begun.error()});
+  auto ended = [then](const outcome<operation_record>& record) { then(record.and_then(outcome_of)); };
+  ask_through<operation_record>(it.door, it.with, role::operations, ended, await_operation{id_of(*begun)});
+}
+
+// Keys that all members share are refused when the part is stored, with a message of their own.
+outcome<void> check_member_keys(table where, const std::string& type, const config_map& config) {
+  std::vector<config_key> known;
+  auto take = [&](std::span<const config_key> keys) { known.assign(keys.begin(), keys.end()); };
+  where == table::pools ? take(pool_keys(*find_storage_driver(type))) : take(find_network_driver(type)->keys().known);
+  for (auto& [key, value] : member_keys(where, config)) {
+    auto row = std::ranges::find(known, key, &config_key::key);
+    if (row == known.end() && !key.starts_with("volatile."))
+      return fail(fault::invalid, "Config key \"" + key + "\" is not valid for the type " + type);
+    if (row != known.end() && !value.empty()) TRY(check_value(*row, key, value));
+  }
+  return {};
 }
 
 outcome<void> check_pending(const services& with, const record_key& thing, const std::string& type) {
@@ -82,9 +114,93 @@ void cluster_management::remove_member(const std::string& name, bool force, cons
     };
     ask_through<void>(it.door, it.with, role::store, settled, settle_store{});
   };
-  change([asked = head, name,
-          force](const snapshot& records) { return plan_member_removal(records, *asked, name, force); },
-         marked);
+  auto remove = [it = *this, name, force, marked](const outcome<void>&) {
+    it.change([asked = it.head, name,
+               force](const snapshot& records) { return plan_member_removal(records, *asked, name, force); },
+              marked);
+  };
+  if (!force || member->online || !plan_member_removal(with.db.read(), *head, name, force)) return remove({});
+  // An instance that cannot be taken over gets a warning, and is forgotten like those on local pools.
+  auto rescuing = [it = *this, remove, then](const outcome<operation_record>& begun) {
+    !begun&& begun.error().code == fault::busy ? then(tl::unexpected{begun.error()})
+                                               : after_operation(it, begun, remove);
+  };
+  ask_through<operation_record>(door, with, role::moves, rescuing,
+                                heal_member{member->id, heal_member::cause::removal, head});
+}
+
+void cluster_management::fail_over(const std::string& name,
+                                   const std::function<void(const outcome<operation_record>&)>& then) const {
+  auto member = member_named(with.db.read(), name);
+  if (!member) return then(tl::unexpected{member.error()});
+  ask_through<operation_record>(door, with, role::moves, then,
+                                heal_member{member->id, heal_member::cause::operator_asks, head});
+}
+
+void cluster_management::health(const std::function<void(const outcome<message<schema::ClusterHealth>>&)>& then) const {
+  if (auto good = check_clustered(with.db.read()); !good) return then(tl::unexpected{good.error()});
+  auto own_view = [&with = with] { return cluster_health(with.db.read(), *with.cluster); };
+  auto now = with.cluster->now();
+  if (now.leader == 0 || now.leads()) return then(own_view());
+  call_member(with, now.leader, {"GET", "/1.0/cluster/health"}, [own_view, then](const outcome<std::string>& json) {
+    auto of_leader = json.and_then(parse_json_text).and_then(message_from<schema::ClusterHealth>);
+    then(of_leader ? *of_leader : own_view());
+  });
+}
+
+void cluster_management::set_addresses(const config_map& addresses, const done& then) const {
+  auto plan = plan_addresses(with.db.read(), addresses);
+  if (!plan) return then(tl::unexpected{plan.error()});
+  change([others = plan->others](const snapshot&) { return others; },
+         [it = *this, own = plan->own, then](const outcome<void>& told) {
+           cluster_door::of(it.with)->members_changed();
+           if (!told || own.empty()) return then(told);
+           ask_through<operation_record>(
+               it.door, it.with, role::server,
+               [it, then](const outcome<operation_record>& begun) { after_operation(it, begun, then); },
+               change_server_config{it.head, own, true});
+         });
+}
+
+void cluster_management::restore(std::string_view backup, bool dry_run,
+                                 const std::function<void(const outcome<operation_record>&)>& then) const {
+  if (!is_clustered(with.db.read()))
+    return then(
+        fail(fault::invalid, "This server is not part of a cluster; create one with the members' old names first"));
+  auto decoded = decode_cluster_backup(backup);
+  if (!decoded) return then(tl::unexpected{decoded.error()});
+  begin_live live{.type = schema::Operation::Class::TASK,
+                  .kind = "cluster.restore-backup",
+                  .description = dry_run ? "Comparing cluster with backup" : "Restoring cluster from backup",
+                  .entity = "cluster",
+                  .head = head};
+  auto begun = [it = *this, saved = std::make_shared<const cluster_backup>(std::move(*decoded)), dry_run,
+                then](const outcome<operation_record>& record) {
+    then(record);
+    if (!record) return;
+    auto as_part = std::make_shared<header>(header{it.head->who});
+    as_part->parent = id_of(*record);
+    auto end = [it, as_part](const restore_report& report) {
+      post(it.with.find(role::operations),
+           finish_live{as_part->parent, report.result.has_value(), report.result ? error{} : report.result.error(),
+                       report.metadata});
+    };
+    if (!cluster_door::of(it.with)->threads().submit([=] { end(restore_cluster(it.with, as_part, *saved, dry_run)); }))
+      end({{}, fail(fault::busy, "The server is stopping")});
+  };
+  ask_through<operation_record>(door, with, role::operations, begun, live);
+}
+
+void cluster_management::accept_password(const std::string& secret, const std::string& name,
+                                         const std::string& fingerprint, const done& then) const {
+  if (secret.empty() || is_invited(with.db.read(), secret, fingerprint)) return then({});
+  auto checked = [it = *this, secret, name, fingerprint, then](const outcome<void>& good) {
+    if (!good) return then(is_token_secret(secret) ? outcome<void>{} : good); // the token's refusal says more
+    it.change(
+        [name, fingerprint](const snapshot& records) { return plan_password_invitation(records, name, fingerprint); },
+        then);
+  };
+  ask_through<void>(door, with, role::certificates, checked, check_trust_password{head, secret});
 }
 
 void cluster_management::update_certificate(schema::ClusterCertificatePut::Reader request, const done& then) const {
@@ -149,11 +265,31 @@ void cluster_management::prepare(const record_key& thing, const std::string& typ
   if (target.empty() || target.starts_with('@'))
     return then(fail(fault::invalid, "The target must be a single cluster member"));
   if (auto good = check_pending(with, thing, type); !good) return then(good);
+  if (auto good = check_member_keys(thing.first, type, config); !good) return then(good);
   change([thing, type, config](const snapshot& records) { return plan_part(records, thing, type, config); },
          [it = *this, thing, then](const outcome<void>& noted) {
            bool is_made = it.with.db.read().get(thing.first, thing.second).has_value();
            noted&& is_made ? it.await_followers(url_of_shared(thing), then) : then(noted);
          });
+}
+
+bool cluster_management::correct(const record_key& thing, config_map config, bool patch, const done& then) const {
+  auto missing = missing_here(with.db.read(), thing);
+  bool is_pending = missing && !with.db.read().get(thing.first, thing.second);
+  if (!missing || (target.empty() && !is_pending)) return false;
+  if (target.empty()) {
+    then(fail(fault::wrong_state,
+              "The pool or network is pending; only the keys of a member can be set, with --target MEMBER"));
+    return true;
+  }
+  // Clients send back the shared keys that they were shown.
+  auto shared = shared_keys(thing.first, config_to_follow(with.db.read(), thing));
+  std::erase_if(config,
+                [&](auto& entry) { return shared.contains(entry.first) && shared.at(entry.first) == entry.second; });
+  if (patch) config.merge(missing->second);
+  std::erase_if(config, [](auto& entry) { return entry.second.empty(); });
+  prepare(thing, missing->first, config, then);
+  return true;
 }
 
 void cluster_management::abandon(const record_key& thing, const done& then) const {

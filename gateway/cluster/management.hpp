@@ -25,6 +25,19 @@ struct cluster_management {
   void change(change_plan plan, const done& then) const;
   void remove_member(const std::string& name, bool force, const done& then) const;
   void update_certificate(schema::ClusterCertificatePut::Reader request, const done& then) const;
+  /// Other members take over the instances that the member has on shared pools.
+  void fail_over(const std::string& name, const std::function<void(const outcome<operation_record>&)>& then) const;
+  /// Tells this member where the members are now, itself included. It needs no quorum.
+  void set_addresses(const config_map& addresses, const done& then) const;
+  /// `backup`: the bytes of the file. It is validated first. Blocks for that.
+  void restore(std::string_view backup, bool dry_run,
+               const std::function<void(const outcome<operation_record>&)>& then) const;
+  /// Invites the server with that certificate if `secret` is the trust password. Does nothing for a token's secret.
+  void accept_password(const std::string& secret, const std::string& name, const std::string& fingerprint,
+                       const done& then) const;
+
+  /// As the leader sees it, which alone hears from all members. If that does not answer, as this member does.
+  void health(const std::function<void(const outcome<message<schema::ClusterHealth>>&)>& then) const;
 
   /// Asks each member that is online, this one too.
   void ask_all(const std::string& method, const std::string& path,
@@ -37,6 +50,9 @@ struct cluster_management {
   /// Notes the target's own keys for a pool or a network (actors/records/member_parts.hpp), which is pending from then
   /// on.
   void prepare(const record_key& thing, const std::string& type, const config_map& config, const done& then) const;
+  /// A PUT or PATCH of the target's keys of one that is pending, or that the target has failed to create. False, and
+  /// `then` does not run: the request is for no such pool or network.
+  bool correct(const record_key& thing, config_map config, bool patch, const done& then) const;
   /// Forgets them for all members.
   void abandon(const record_key& thing, const done& then) const;
 

@@ -86,9 +86,13 @@ std::string secret_of(schema::CertificatesPost::Reader post) {
 void introduce_server(const rest_request& from, schema::CertificatesPost::Reader post) {
   auto given = decode_certificate(view(post.getCertificate()));
   if (!given) return reply_error(from, given.error());
-  reply_after_change(from, [secret = secret_of(post), fingerprint = given->fingerprint](const snapshot& records) {
-    return plan_introduction(records, secret, fingerprint);
-  });
+  auto introduce = [from, secret = secret_of(post), fingerprint = given->fingerprint](const outcome<void>& good) {
+    if (!good) return reply_error(from, good.error());
+    reply_after_change(from, [secret, fingerprint](const snapshot& records) {
+      return plan_introduction(records, secret, fingerprint);
+    });
+  };
+  management_for(from).accept_password(secret_of(post), text(post.getName()), given->fingerprint, introduce);
 }
 
 void add(const rest_request& from, schema::CertificatesPost::Reader post) {

@@ -1,3 +1,4 @@
+#include "actors/cluster/health.hpp"
 #include "actors/instances/instances.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/location.hpp"
@@ -6,6 +7,7 @@
 #include "gateway/trust/trust.hpp"
 #include "gateway/views/metrics_text.hpp"
 #include "gateway/views/open_metrics.hpp"
+#include "messages/far_time.hpp"
 #include "messages/subscription.capnp.h"
 #include "net/links.hpp"
 
@@ -204,8 +206,26 @@ private:
     std::filesystem::directory_iterator files{"/proc/self/fd", none};
     out_.add(metric::daemon_open_files, static_cast<double>(std::distance(begin(files), end(files))));
     measure_actors();
+    if (is_clustered(with_.db.read()))
+      cluster_health(with_.db.read(), *with_.cluster).read([&](auto health) { measure_cluster(health); });
     for (auto& [name, lag] : lags_)
       out_.add(metric::subscription_lag, static_cast<double>(lag), {{"subscription", name}});
+  }
+
+  void measure_cluster(schema::ClusterHealth::Reader health) {
+    out_.add(metric::cluster_has_quorum, health.getQuorumMargin() >= 0 ? 1 : 0);
+    out_.add(metric::cluster_is_leader, with_.cluster->now().leads() ? 1 : 0);
+    out_.add(metric::cluster_voters, health.getVoters());
+    out_.add(metric::cluster_quorum_margin, health.getQuorumMargin());
+    out_.add(metric::cluster_certificate_expiry,
+             static_cast<double>(seconds_of_time(health.getCertificateExpiresAt())));
+    for (auto one : health.getMembers()) {
+      auto name = view(one.getName());
+      out_.add(metric::cluster_member_online, one.getOnline() ? 1 : 0, {{"member", name}});
+      if (!one.getMeasured()) continue;
+      out_.add(metric::cluster_member_lag, static_cast<double>(one.getLag()), {{"member", name}});
+      out_.add(metric::cluster_member_clock_skew, static_cast<double>(one.getClockSkewMs()) / 1e3, {{"member", name}});
+    }
   }
 
   void measure_actors() {

@@ -27,6 +27,9 @@ constexpr need need_rows[] = {
     {"/1.0/metadata", "server", "*", "", "", ""},
     {"/1.0/warnings", "server", "can_view_warnings", "", "can_edit", "can_edit"},
     {"/1.0/cluster/placement", "project", "", "can_create_instances", "", ""},
+    {"/1.0/cluster/health", "server", "can_view_resources", "", "", ""},
+    {"/1.0/cluster/backup", "server", "admin", "", "", ""}, // it has the cluster's private key
+    {"/1.0/cluster/members/{name}/failover", "server", "", "can_edit", "", ""},
     {"/1.0/cluster/members/{name}/state", "server", "can_view_resources", "can_edit", "", ""},
     {"/1.0/cluster/members/{name}", "server", "*", "can_edit", "can_edit", "can_edit"},
     {"/1.0/cluster/groups", "server", "*", "can_edit", "can_edit", "can_edit"},

@@ -58,6 +58,7 @@ void get_resource(const rest_request& from) {
 // A create that names a cluster member only records that member's own keys.
 void change_per_member(const rest_request& from, const resource_id& id, const change_resource& request) {
   if (request->getVerb() == change_verb::REMOVE) return delete_on_all(from, role::resources, id.place(), request);
+  if (request->getVerb() != change_verb::CREATE && correct_member_keys(from, id.place())) return;
   if (request->getVerb() != change_verb::CREATE || !request->getOfMember())
     return change_on_all(from, role::resources, id.place(), request);
   auto post = request->getBody().getAs<capnp::DynamicStruct>(hooks_of(*id.kind).post);

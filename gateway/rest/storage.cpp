@@ -27,6 +27,7 @@ std::string pool_json(const rest_request& from, const snapshot& records, const p
 void ask_pool_update(const rest_request& from, bool patch) {
   auto body = body_of<schema::PoolPut>(from);
   if (!body) return reply_error(from, body.error());
+  if (correct_member_keys(from, {table::pools, from.parameter(0)})) return;
   change_on_all(from, role::pools, {table::pools, from.parameter(0)},
                 update_pool{from.parameter(0), {*body, from.head}, from.etag(), patch, !named_target(from).empty()});
 }

@@ -69,4 +69,12 @@ void expiries::set(const std::string& name, int64_t at) {
   data_->arm();
 }
 
+std::vector<std::string> expiries::names() const {
+  std::lock_guard guard{data_->lock};
+  std::vector<std::string> out;
+  out.reserve(data_->ends.size());
+  for (auto& [name, at] : data_->ends) out.push_back(name);
+  return out;
+}
+
 } // namespace troupe

@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 namespace troupe {
 
@@ -20,6 +21,8 @@ public:
 
   /// `at`: seconds since 1970. Of several the latest counts.
   void set(const std::string& name, int64_t at);
+  /// Those that have not ended.
+  std::vector<std::string> names() const;
 
 private:
   struct data;

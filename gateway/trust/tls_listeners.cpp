@@ -8,6 +8,8 @@
 #include "actors/storage/pools.hpp"
 #include "gateway/http/certificate_authority.hpp"
 #include "gateway/trust/server_certificate.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -42,6 +44,15 @@ std::optional<key_pair> recorded_pair(const snapshot& records, table where, std:
   return record->read([](auto pair) { return key_pair{text(pair.getCertificate()), text(pair.getKey())}; });
 }
 
+// The first member's own certificate is the cluster's. Clients must not take it for the cluster after it has left.
+outcome<void> retire_cluster_certificate(const snapshot& records, const std::string& directory) {
+  auto former = records.get(table::meta, former_certificate_key);
+  auto path = directory + "/server.crt";
+  if (!former || is_clustered(records) || read_whole_file(path).value_or("") != *former) return {};
+  if (::unlink(path.c_str()) != 0) return fail_errno(errno, "Cannot remove " + path);
+  return {};
+}
+
 std::string cluster_keys_in(const snapshot& records) {
   return cluster_certificate(records).append(records.get(table::meta, own_pair_key).value_or(""));
 }
@@ -65,6 +76,7 @@ void tls_listeners::cut_also(http_server* local) {
 }
 
 outcome<void> tls_listeners::load_identity() {
+  TRY(retire_cluster_certificate(with_.db.read(), with_.dir.path));
   auto pair = load_or_make_server_certificate(with_.dir.path, with_.server_name);
   if (!pair) return tl::unexpected{pair.error()};
   auto authority = certificate_authority::load(with_.dir.path);

@@ -1,11 +1,13 @@
 #include "gateway/trust/trust_watch.hpp"
 
 #include "actors/access/access_change.hpp"
+#include "actors/messaging/cluster_view.hpp"
 #include "gateway/trust/event_follower.hpp"
 #include "gateway/trust/expiries.hpp"
 
 #include <algorithm>
 #include <condition_variable>
+#include <deque>
 #include <mutex>
 #include <optional>
 
@@ -18,6 +20,7 @@ struct trust_watch::data : std::enable_shared_from_this<trust_watch::data> {
   void cut(message<schema::Event> event);
   void cut(const std::string& user);
   void run(std::function<void()> work);
+  bool is_repeated(const message<schema::Event>& event);
 
   services& with;
   std::function<void(const std::string&)> lost;
@@ -26,6 +29,7 @@ struct trust_watch::data : std::enable_shared_from_this<trust_watch::data> {
   std::condition_variable idle;
   int cutting = 0; // guarded by lock, as what follows
   bool closed = false;
+  std::deque<std::string> seen_once; // the latest events of other members, see is_repeated
   std::optional<event_follower> events;
   std::optional<expiries> ends;
 };
@@ -74,10 +78,27 @@ std::vector<std::string> losers_of(const snapshot& records, const message<schema
 
 } // namespace
 
+// Another member's event comes with its change, and again by the event log. A client may have connected again by then.
+bool trust_watch::data::is_repeated(const message<schema::Event>& event) {
+  constexpr size_t remembered_max = 1024;
+  auto name = event.read([](schema::Event::Reader e) {
+    return e.getOperation().size() == 0 ? "" : text(e.getOperation()) + text(e.getAction()) + text(e.getEntity());
+  });
+  std::lock_guard guard{lock};
+  if (name.empty()) return false;
+  if (std::erase(seen_once, name) > 0) return true;
+  if (seen_once.size() == remembered_max) seen_once.pop_front();
+  seen_once.push_back(std::move(name));
+  return false;
+}
+
 void trust_watch::data::cut(message<schema::Event> event) {
+  if (is_repeated(event)) return;
   run([this, event = std::move(event)] {
     for (auto& user : losers_of(with.db.read(), event)) lost(user);
     event.read([&](schema::Event::Reader e) {
+      if (view(e.getAction()) == "cluster-quorum-lost" || view(e.getAction()) == "cluster-restored")
+        std::ranges::for_each(ends->names(), lost);
       if (to_map(e.getContext()).contains(authority_mark)) distrusted();
       constexpr int64_t last_answers_seconds = 10; // the request that removes a member may have come through it
       if (view(e.getAction()) == "cluster-member-removed")
@@ -108,8 +129,8 @@ void trust_watch::data::run(std::function<void()> work) {
 trust_watch::trust_watch(services& with, std::function<void(const std::string&)> lost, std::function<void()> distrusted)
     : data_{std::make_shared<data>(with, std::move(lost), std::move(distrusted))} {
   event_filter filter;
-  filter.subjects = {"_.certificate.>", "_.identity.>",      "_.auth-group.>", "_.identity-provider-group.>",
-                     "*.server.>",      "_.cluster-member.>"};
+  filter.subjects = {"_.certificate.>", "_.identity.>",       "_.auth-group.>", "_.identity-provider-group.>",
+                     "*.server.>",      "_.cluster-member.>", "_.cluster.>"};
   filter.types = {"lifecycle"};
   std::weak_ptr<data> weak = data_;
   data_->events.emplace(with, std::move(filter), [weak](const message<schema::Event>& event) {
@@ -117,6 +138,9 @@ trust_watch::trust_watch(services& with, std::function<void(const std::string&)>
   });
   data_->ends.emplace(with.io, [d = data_.get()](const std::string& user) { d->cut(user); });
   data_->events->start();
+  with.cluster->watch_access([weak](const message<schema::Event>& event) {
+    if (auto self = weak.lock()) self->cut(event);
+  });
 }
 
 void trust_watch::trusts(const std::string& user, int64_t until) { data_->ends->set(user, until); }
@@ -124,6 +148,7 @@ void trust_watch::trusts(const std::string& user, int64_t until) { data_->ends->
 trust_watch::~trust_watch() { stop(); }
 
 void trust_watch::stop() {
+  data_->with.cluster->watch_access(nullptr);
   data_->events.reset();
   std::unique_lock guard{data_->lock};
   data_->closed = true;

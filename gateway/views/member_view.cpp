@@ -19,9 +19,10 @@ namespace {
 constexpr std::pair<const char*, const char*> member_words[] = {
     {"Joining", "Receiving the cluster's database"},
     {"Online", "Fully operational"},
-    {"Evacuating", "Its instances are being moved or stopped; evacuate it again if that was interrupted"},
+    {"Evacuating",
+     "Its instances are being moved or stopped; after a failure or a cancellation, evacuate or restore it"},
     {"Evacuated", "Unavailable due to maintenance"},
-    {"Restoring", "Its instances are being moved back; restore it again if that was interrupted"},
+    {"Restoring", "Its instances are being moved back; after a failure or a cancellation, restore it again"},
     {"Leaving", "Being removed from the cluster"},
 };
 
@@ -84,8 +85,9 @@ std::vector<message<schema::ClusterMember>> show_members(const services& with, c
       auto [status, sentence] = status_of_member(records, one, now);
       auto roles = roles_of_member(one.id, now, standby);
       shown.setServerName(one.name);
-      shown.setUrl("https://" + one.address);
+      shown.setUrl("https://" + address_of(records, one.id, one.address));
       shown.setDatabase(!roles.empty());
+      if (one.is_witness) roles.emplace_back("witness");
       shown.setStatus(status);
       shown.setMessage(sentence);
       fill(shown.initRoles(static_cast<unsigned>(roles.size())), roles);
@@ -135,7 +137,7 @@ void write_presence(std::string& out, const snapshot& records, const record_key&
         is_made ? has_shared(records, one, thing)
                 : records.get(table::member_parts, report_key(one.location(), thing.first, thing.second)).has_value();
     if (has) locations.push_back(one.name);
-    is_missed |= !has && one.online && one.state != member_state::JOINING;
+    is_missed |= !has && one.online && !one.is_witness && one.state != member_state::JOINING;
   }
   write_json_name(out, "status");
   write_json_string(out, !is_made ? "Pending" : !is_available ? "Unavailable" : is_missed ? "Errored" : "Created");

@@ -68,6 +68,18 @@ constexpr family families[] = {
     {metric::operation_seconds, "troupe_operations_seconds_total", counter,
      "Duration of operations, from acceptance to completion"},
     {metric::actor_restarts, "troupe_actor_restarts_total", counter, "Actors that failed and were restarted"},
+    {metric::cluster_has_quorum, "troupe_cluster_has_quorum", gauge, "Whether this member reaches a leader"},
+    {metric::cluster_is_leader, "troupe_cluster_is_leader", gauge, "Whether this member is the leader"},
+    {metric::cluster_voters, "troupe_cluster_voters", gauge, "Members that vote"},
+    {metric::cluster_quorum_margin, "troupe_cluster_quorum_margin", gauge,
+     "Voters that can still fail; -1 without a quorum"},
+    {metric::cluster_member_online, "troupe_cluster_member_online", gauge, "Whether the member is online"},
+    {metric::cluster_member_lag, "troupe_cluster_member_lag_entries", gauge,
+     "Log entries that the member has not applied; on the leader only"},
+    {metric::cluster_member_clock_skew, "troupe_cluster_member_clock_skew_seconds", gauge,
+     "The member's clock minus the leader's; on the leader only"},
+    {metric::cluster_certificate_expiry, "troupe_cluster_certificate_expiry_timestamp_seconds", gauge,
+     "When the cluster certificate expires"},
     {metric::subscription_lag, "troupe_subscription_lag_events", gauge, "Events after a durable subscription's cursor"},
 };
 

@@ -59,6 +59,14 @@ enum class metric : uint8_t {
   operations_ended,
   operation_seconds,
   actor_restarts,
+  cluster_has_quorum,
+  cluster_is_leader,
+  cluster_voters,
+  cluster_quorum_margin,
+  cluster_member_online,
+  cluster_member_lag,
+  cluster_member_clock_skew,
+  cluster_certificate_expiry,
   subscription_lag,
 };
 

@@ -9,6 +9,13 @@
 
 namespace troupe::replication {
 
+uint64_t decider::forgotten_run(uint64_t member, schema::Proposal::Reader proposal) const {
+  proposer last = decode_proposer(value_at(db_.read(), table::proposers, proposer_key(member)));
+  uint64_t used = run_of(last.number), run = run_of(proposal.getNumber());
+  bool is_other_boot = last.boot != 0 && proposal.getBoot() != 0 && last.boot != proposal.getBoot();
+  return run < used || (run == used && is_other_boot) ? used : 0;
+}
+
 std::optional<decision> decider::decide(uint64_t member, schema::Proposal::Reader proposal, uint64_t index) {
   auto records = db_.read();
   std::string key = proposer_key(member);
@@ -22,8 +29,9 @@ std::optional<decision> decider::decide(uint64_t member, schema::Proposal::Reade
       if (auto good = check_batch(*judged); !good) judged = tl::unexpected{good.error()};
   } catch (const kj::Exception&) { // nobody else's changes have to wait for it
   }
-  decision out{member, proposal.getNumber(), {}, to_string(proposal.getOwn()), {}, std::nullopt};
+  decision out{member, proposal.getNumber(), {}, to_string(proposal.getOwn()), {}, std::nullopt, proposal.getBoot()};
   now.number = out.number;
+  now.boot = out.boot;
   now.settled = std::max(now.settled, proposal.getSettled());
   std::erase_if(now.refused, [&](uint64_t one) { return one <= now.settled; });
   if (judged) {

@@ -24,6 +24,8 @@ public:
 
   /// nullopt: it is not its turn. It was decided before, or one before it is missing; the member sends that again.
   std::optional<decision> decide(uint64_t member, schema::Proposal::Reader proposal, uint64_t index);
+  /// The member's last run, if the proposal is numbered as if that run had not happened. Otherwise 0.
+  uint64_t forgotten_run(uint64_t member, schema::Proposal::Reader proposal) const;
   /// The log is in the tables up to this index. Ends a series of decisions: the view that they shared must not be there
   /// while the store commits.
   void applied(uint64_t index);

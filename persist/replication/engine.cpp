@@ -363,9 +363,11 @@ outcome<effects> engine::change(uint64_t now, const std::vector<server>& members
   auto before = this->members();
   if (std::find(members.begin(), members.end(), server{library_->it.id, duty::voter}) == members.end())
     return fail(fault::wrong_state, "Leadership must move to another member before this one can lose its vote");
+  // libraft lets no member vote that is missing from its own list, so a new voter must have the current one.
+  uint64_t least = std::max<uint64_t>(library_->it.configuration_committed_index, 1);
   for (auto& one : members)
     if (one.as == duty::voter && std::find(before.begin(), before.end(), one) == before.end() &&
-        (matched(one.id) == 0 || matched(one.id) + lag_max < last()))
+        (matched(one.id) < least || matched(one.id) + lag_max < last()))
       return fail(fault::busy, "The new voter is not up to date yet");
   auto entries = to_library({{term(), entry_kind::CHANGE, encode(members)}});
   raft_event event{};

@@ -41,9 +41,20 @@ bool needs_cluster(const batch& what) {
   return std::any_of(what.writes.begin(), what.writes.end(), [](auto& w) { return is_replicated(w.where); });
 }
 
-outbox::outbox(const store& db, uint64_t run)
-    : db_{db}, next_{first_number(run)}, begins_{next_}, settled_{read_taken(db.read())} {
+outbox::outbox(const store& db, uint64_t run, uint64_t boot)
+    : db_{db}, boot_{boot}, next_{first_number(run)}, begins_{next_}, settled_{read_taken(db.read())} {
   propose({{}, [](const outcome<committed>&) {}}, {});
+}
+
+void outbox::renumber(uint64_t run) {
+  next_ = begins_ = first_number(run);
+  for (auto& [number, one] : std::exchange(open_, {})) {
+    capnp::MallocMessageBuilder copy;
+    one.text.read([&](schema::Proposal::Reader text) { copy.setRoot(text); });
+    copy.getRoot<schema::Proposal>().setNumber(next_);
+    one.text = message<schema::Proposal>::of(copy);
+    open_.emplace(next_++, std::move(one));
+  }
 }
 
 std::vector<outbox::local_change> outbox::sort() {
@@ -80,6 +91,7 @@ void outbox::propose(local_change change, std::vector<std::string> held) {
   uint64_t number = next_++;
   auto text = message<schema::Proposal>::make([&](schema::Proposal::Builder to) {
     to.setNumber(number);
+    to.setBoot(boot_);
     to.setSettled(settled_);
     to.setOwn(to_data(own));
     std::vector<write> conditions;
@@ -104,6 +116,7 @@ void outbox::propose(local_change change, std::vector<std::string> held) {
 std::vector<message<schema::Proposal>> outbox::to_send(bool again) {
   std::vector<message<schema::Proposal>> out;
   for (auto at = again ? open_.begin() : open_.upper_bound(sent_); at != open_.end(); ++at) {
+    if (at->first != begins_ && !is_current()) break;
     out.push_back(at->second.text);
     sent_ = at->first;
   }

@@ -25,13 +25,16 @@ public:
   };
 
   /// Its first proposal changes nothing: once that is decided, so is all that earlier runs have proposed.
-  outbox(const store& db, uint64_t run);
+  outbox(const store& db, uint64_t run, uint64_t boot);
+  /// Gives the proposals the numbers of a later run. Only before `is_current`, when no change has been sent yet.
+  void renumber(uint64_t run);
 
   void add(batch what, answer then) { waiting_.push_back({std::move(what), std::move(then)}); }
   /// Those that need nobody else, to be committed together in this order. The others whose turn it is become proposals.
   std::vector<local_change> sort();
 
-  /// Proposals to be sent: all that are not settled, in order (`again`), or the new ones.
+  /// Proposals to be sent: all that are not settled, in order (`again`), or the new ones. Until the first one is
+  /// settled, only that.
   std::vector<message<schema::Proposal>> to_send(bool again);
   size_t open() const { return open_.size(); }
   size_t size() const { return open_.size() + waiting_.size(); }
@@ -52,6 +55,7 @@ private:
   void propose(local_change change, std::vector<std::string> held);
 
   const store& db_;
+  const uint64_t boot_;
   uint64_t next_;
   uint64_t sent_ = 0; // the last one
   uint64_t begins_;   // number of the first one

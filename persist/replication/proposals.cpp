@@ -62,6 +62,7 @@ std::string encode_decisions(const std::vector<decision>& all) {
     for (uint i = 0; i < all.size(); ++i) {
       list[i].setMember(all[i].member);
       list[i].setNumber(all[i].number);
+      list[i].setBoot(all[i].boot);
       put_events(all[i].events, list[i].initEvents(static_cast<uint>(all[i].events.size())));
       if (all[i].refused) {
         auto why = list[i].initRefused();
@@ -81,13 +82,17 @@ std::vector<decision> decode_decisions(std::string_view bytes) {
     std::vector<decision> out;
     for (auto one : from.getAll()) {
       out.push_back({one.getMember(), one.getNumber(), take_writes(one.getWrites()), to_string(one.getOwn()),
-                     take_events(one.getEvents()), std::nullopt});
+                     take_events(one.getEvents()), std::nullopt, one.getBoot()});
       if (!one.isRefused()) continue;
       auto why = one.getRefused();
       out.back().refused = {static_cast<fault>(why.getCode()), why.getMessage(), why.getEntity()};
     }
     return out;
   });
+}
+
+std::string comparison_entry() {
+  return std::string{message<schema::Decisions>::make([](auto to) { to.setCompare(true); }).bytes()};
 }
 
 std::string proposer_key(uint64_t member) { return encode_number(member); }
@@ -98,6 +103,7 @@ std::string encode_proposer(const proposer& of) {
     auto refused = to.initRefused(static_cast<uint>(of.refused.size()));
     for (uint i = 0; i < refused.size(); ++i) refused.set(i, of.refused[i]);
     to.setSettled(of.settled);
+    to.setBoot(of.boot);
   });
   return std::string{encoded.bytes()};
 }
@@ -105,7 +111,7 @@ std::string encode_proposer(const proposer& of) {
 proposer decode_proposer(std::optional<std::string_view> bytes) {
   if (!bytes) return {};
   return message<schema::Proposer>::from_bytes(*bytes).read([](schema::Proposer::Reader from) {
-    proposer out{from.getNumber(), {}, from.getSettled()};
+    proposer out{from.getNumber(), {}, from.getSettled(), from.getBoot()};
     for (uint64_t one : from.getRefused()) out.refused.push_back(one);
     return out;
   });

@@ -17,6 +17,7 @@ struct decision {
   std::string own;                            // an own_part
   std::vector<message<schema::Event>> events; // more for the member's log
   std::optional<error> refused;               // then only what counts the proposals is written
+  uint64_t boot = 0;                          // of the proposal; 0: unknown
 };
 
 /// How far the leader has come with a member's proposals.
@@ -24,6 +25,7 @@ struct proposer {
   uint64_t number = 0;
   std::vector<uint64_t> refused; // of those after `settled`
   uint64_t settled = 0;          // what was decided up to this number is in the member's tables
+  uint64_t boot = 0;             // of the last proposal; 0: unknown
 };
 
 /// The numbers of a member's proposals: those of one run of its daemon follow each other, and those of the next run are
@@ -40,6 +42,8 @@ own_part decode_own(std::string_view bytes);
 
 std::string encode_decisions(const std::vector<decision>& all);
 std::vector<decision> decode_decisions(std::string_view bytes);
+/// An entry after which the members compare their tables.
+std::string comparison_entry();
 
 std::string proposer_key(uint64_t member);
 std::string encode_proposer(const proposer& of);

@@ -2,6 +2,7 @@
 
 #include "persist/log_record.hpp"
 #include "persist/replication/log.hpp"
+#include "persist/replication/round.hpp"
 #include "persist/tables.hpp"
 
 #include <algorithm>
@@ -12,7 +13,6 @@ namespace {
 
 constexpr size_t entry_bytes = 256 << 10; // proposals beyond that wait for the next entry
 constexpr uint64_t entries_at_once = 512; // to be applied by one write
-const error forgotten{fault::precondition, "The change was refused while this member was disconnected"};
 constexpr uint64_t disk_pause_ms = 1000;
 constexpr uint64_t sync_after_ms = 5; // what needs no write of its own: another one may come meanwhile
 
@@ -20,10 +20,11 @@ using record = ::troupe::write;
 
 std::string name_of(const record& what) { return std::string{row_of(what.where).name} + '/' + what.key; }
 
-std::vector<uint64_t> refused_of(const cluster_state& state, uint64_t member) {
-  for (auto& one : state.records)
-    if (one.where == table::proposers && one.key == proposer_key(member)) return decode_proposer(one.value).refused;
-  return {};
+template <class Schema>
+message<Schema> copy_of_part(typename Schema::Reader part) {
+  capnp::MallocMessageBuilder copy;
+  copy.setRoot(part);
+  return message<Schema>::of(copy);
 }
 
 /// Of the exception being handled. kj's: what was read is damaged, or of a release that says more.
@@ -39,23 +40,6 @@ std::string reason() {
 
 } // namespace
 
-/// What one write to the disk covers.
-struct replica::round {
-  std::vector<batch> batches{{}}; // the first one is the log's
-  std::vector<outbox::answer> answers{nullptr};
-  uint64_t applied = 0;                                  // the last entry; 0: none
-  std::vector<std::pair<uint64_t, std::string>> members; // entries that change them
-  std::optional<log_marker> marker;
-  std::vector<size_t> unasked; // batches of other members, or of an earlier run
-  uint64_t taken;              // the last decision about a proposal of this member
-
-  explicit round(uint64_t taken_before) : taken{taken_before} {}
-  void add(batch what, outbox::answer then) {
-    batches.push_back(std::move(what));
-    answers.push_back(std::move(then));
-  }
-};
-
 // --- beginning -------------------------------------------------------------------------------------------------------
 
 outcome<std::unique_ptr<replica>> replica::make(store& db, replica_options options, ways_out out) {
@@ -66,7 +50,8 @@ outcome<std::unique_ptr<replica>> replica::make(store& db, replica_options optio
 }
 
 replica::replica(store& db, replica_options options, ways_out out, uint64_t run)
-    : db_{db}, options_{options}, out_{std::move(out)}, run_{run}, mine_{db, run}, order_{first_number(run)} {}
+    : db_{db}, options_{options}, out_{std::move(out)}, run_{run}, boot_{uint64_t{options.seed} + 1},
+      first_taken_{read_taken(db.read())}, mine_{db, run, boot_}, order_{first_number(run)} {}
 
 void replica::begin(uint64_t now) {
   auto records = db_.read();
@@ -110,27 +95,42 @@ void replica::receive(uint64_t now, uint64_t from, const message<schema::MemberM
   if (!engine_) return;
   try {
     what.read([&](schema::MemberMessage::Reader text) {
+      if (text.isOutdated() && text.getOutdated().getBoot() == boot_)
+        forgotten_run_ = std::max(forgotten_run_, text.getOutdated().getRun());
       // One that comes twice, or late, counts as lost: libraft takes an old refusal for a new one.
-      auto& last = heard_[from];
-      if (text.getOrder() <= last) return;
-      last = text.getOrder();
-      if (text.isPropose()) {
-        if (engine_->leads()) inbox_.push_back({from, what});
+      auto& peer = peers_[from];
+      bool is_other_boot = text.getBoot() != peer.boot;
+      if (text.getOrder() <= peer.order) {
+        if (is_other_boot) tell_outdated(from, text.getBoot(), run_of(peer.order));
         return;
       }
-      capnp::MallocMessageBuilder copy;
-      copy.setRoot(text.getRaft());
-      take(now, engine_->receive(now, from, raft_message::of(copy)));
+      if (is_other_boot) compare_soon(now);
+      bool was_away = now - std::exchange(peer.heard_at, now) > options_.pace.election_ms; // it had nothing to apply
+      if (is_other_boot || was_away || text.getApplied() != peer.applied) peer.progressed_at = now;
+      peer.order = text.getOrder();
+      peer.boot = text.getBoot();
+      peer.applied = text.getApplied();
+      if (text.isPropose() && engine_->leads()) inbox_.push_back({from, what});
+      if (text.isResync()) return take_resync(now, text.getResync());
+      if (text.isHashes()) return take_hashes(now, from, copy_of_part<schema::TableHashes>(text.getHashes()));
+      if (text.isDiverged() && engine_->leads()) return send_resync(now, from, resync_reason::DIFFERS);
+      if (!text.isRaft() || answers_from_marker(from, text.getRaft())) return;
+      if (peer.boot != 0 && contradicts_applied(text.getRaft()))
+        return out_.send(from, write_message([](schema::MemberMessage::Builder m) { m.setDiverged(); }));
+      take(now, engine_->receive(now, from, copy_of_part<schema::RaftMessage>(text.getRaft())));
+      watch_member(now, from, text.getRaft());
     });
   } catch (...) {
     stop(now, reason());
   }
 }
 
-template <class Fill>
-message<schema::MemberMessage> replica::write_message(Fill&& fill) {
+message<schema::MemberMessage> replica::write_message(const std::function<void(schema::MemberMessage::Builder)>& fill) {
   return message<schema::MemberMessage>::make([&](schema::MemberMessage::Builder m) {
     m.setOrder(++order_);
+    m.setBoot(boot_);
+    m.setApplied(applied_);
+    if (options_.wall_clock) m.setTime(options_.wall_clock());
     fill(m);
   });
 }
@@ -193,7 +193,8 @@ void replica::ask(uint64_t now) {
   std::pair whom{leader, engine_->term()};
   bool again = whom != asked_ || (mine_.open() > 0 && now >= asked_at_ + options_.repeat_ms);
   auto proposals = mine_.to_send(again);
-  if (again || proposals.size() == mine_.open()) asked_at_ = now; // all that wait for an answer are on their way anew
+  if (again || (!proposals.empty() && proposals.size() == mine_.open()))
+    asked_at_ = now; // all that wait for an answer are on their way anew
   for (auto& proposal : proposals) {
     auto text = write_message(
         [&](schema::MemberMessage::Builder m) { proposal.read([&](schema::Proposal::Reader p) { m.setPropose(p); }); });
@@ -218,15 +219,23 @@ void replica::decide(uint64_t now) {
     // An entry of its own term shows what earlier leaders have left that is agreed upon.
     take(now, engine_->submit(now, encode_decisions({})));
     decides_from_ = last_;
+    for (auto& [id, peer] : peers_) peer = {peer.order, peer.boot, peer.applied, {}, now};
+    compare_soon(now);
   }
-  if (applied_ < decides_from_ || inbox_.empty()) return;
+  if (applied_ < decides_from_) return;
+  if (now >= compare_at_) begin_comparison(now);
+  if (inbox_.empty()) return;
   if (!decider_) decider_.emplace(db_, options_.rules);
   std::vector<decision> decisions;
   for (size_t bytes = 0; !inbox_.empty() && bytes < entry_bytes; inbox_.pop_front()) {
     auto& [member, text] = inbox_.front();
     bytes += text.bytes().size();
-    auto one = text.read([&, from = member](schema::MemberMessage::Reader m) {
-      return decider_->decide(from, m.getPropose(), last_ + 1);
+    auto one = text.read([&, from = member](schema::MemberMessage::Reader m) -> std::optional<decision> {
+      uint64_t run = decider_->forgotten_run(from, m.getPropose());
+      if (run == 0) return decider_->decide(from, m.getPropose(), last_ + 1);
+      if (from != options_.self) tell_outdated(from, m.getBoot(), run);
+      if (from == options_.self && run >= run_) forgotten_run_ = std::max(forgotten_run_, run);
+      return std::nullopt;
     });
     if (one) decisions.push_back(std::move(*one));
   }
@@ -258,6 +267,7 @@ void replica::settle(uint64_t now) {
     if (!engine_ && now >= retry_at_) begin(now);
     if (engine_ && now >= engine_->deadline()) take(now, engine_->wake(now));
     for (;;) {
+      skip_forgotten_runs();
       auto own = mine_.sort();
       std::move(own.begin(), own.end(), std::back_inserter(own_));
       if (engine_) {
@@ -344,34 +354,45 @@ void replica::add_trim(round& to) {
 }
 
 void replica::add_applied(round& to) {
+  static const std::string comparison = comparison_entry();
   uint64_t end = std::min(engine_->committed(), applied_ + entries_at_once);
-  for (uint64_t index = applied_ + 1; index <= end; ++index) {
+  for (uint64_t index = applied_ + 1; index <= end && !to.compares; ++index) {
     auto entry = entry_at(index);
-    if (entry.kind == entry_kind::COMMAND)
+    if (entry.kind == entry_kind::COMMAND) {
       for (auto& one : decode_decisions(entry.bytes)) add_decision(std::move(one), to);
-    else if (entry.kind == entry_kind::CHANGE)
+      to.compares = entry.bytes == comparison;
+    } else if (entry.kind == entry_kind::CHANGE) {
       to.members.emplace_back(index, std::move(entry.bytes));
+    }
     to.applied = index;
   }
   if (to.applied != 0) to.batches.front().writes.push_back(applied_record(to.applied));
 }
 
+bool replica::is_of_this_run(const decision& one) const {
+  return one.member == options_.self && run_of(one.number) == run_ && (one.boot == 0 || one.boot == boot_);
+}
+
 void replica::add_decision(decision one, round& to) {
+  if (out_.applies && one.member != options_.self && !one.refused) out_.applies(one);
   batch what{{}, std::move(one.writes), {}};
-  if (one.member != options_.self || run_of(one.number) != run_) to.unasked.push_back(to.batches.size());
+  bool is_asked = is_of_this_run(one);
+  if (!is_asked) to.unasked.push_back(to.batches.size());
   if (one.member != options_.self) return to.add(std::move(what), nullptr);
+  if (!is_asked && run_of(one.number) >= run_) forgotten_run_ = std::max(forgotten_run_, run_of(one.number));
+  if (!what.writes.empty()) check_own_past(decode_proposer(what.writes.back().value));
   bool is_new = one.number > std::exchange(to.taken, std::max(to.taken, one.number));
   if (is_new) what.writes.push_back(taken_record(one.number));
   if (!one.refused && is_new) {
     auto own = decode_own(one.own);
     // Of an earlier run: what this one has written since is newer.
-    if (run_of(one.number) != run_) std::erase_if(own.writes, [&](auto& w) { return touched_.contains(name_of(w)); });
+    if (!is_asked) std::erase_if(own.writes, [&](auto& w) { return touched_.contains(name_of(w)); });
     what.writes.insert(what.writes.end(), own.writes.begin(), own.writes.end());
     what.events = std::move(own.events);
     what.events.insert(what.events.end(), one.events.begin(), one.events.end());
   }
-  to.add(std::move(what), [this, number = one.number, refused = one.refused](outcome<committed> done) {
-    auto then = mine_.settle(number);
+  to.add(std::move(what), [this, is_asked, number = one.number, refused = one.refused](outcome<committed> done) {
+    auto then = is_asked ? mine_.settle(number) : nullptr;
     if (is_current()) touched_.clear();
     if (refused) done = tl::unexpected{*refused};
     if (then) then(std::move(done));
@@ -398,44 +419,7 @@ void replica::finish(uint64_t now, round& done) {
   }
   for (auto& [index, members] : done.members) take(now, engine_->changed(now, index, members));
   if (appended) take(now, engine_->persisted(now, last_));
-}
-
-void replica::install(uint64_t now, const installation& what) {
-  round next{taken_};
-  {
-    auto records = db_.read();
-    auto state = decode_state(records, what.state);
-    auto& writes = next.batches.front().writes;
-    writes = forget_log(records);
-    writes.push_back(term_record(engine_->term(), engine_->vote()));
-    writes.push_back(marker_record(what.marker));
-    writes.push_back(applied_record(state.applied));
-    // The entries with these are not coming any more.
-    for (auto& one : state.own) {
-      if (one.member == options_.self)
-        add_decision(std::move(one), next);
-      else
-        next.batches.front().writes.push_back(unclaimed_record(std::move(one)));
-    }
-    for (uint64_t number : refused_of(state, options_.self))
-      add_decision({options_.self, number, {}, {}, {}, forgotten}, next);
-    std::move(state.records.begin(), state.records.end(), std::back_inserter(next.batches.front().writes));
-    applied_ = state.applied;
-  }
-  auto results = db_.commit(next.batches);
-  if (!results[0]) throw engine_stopped{results[0].error().message};
-  taken_ = next.taken;
-  next.unasked.push_back(0);
-  tell_writes(next);
-  for (auto& done : results)
-    if (done && !done->events.empty()) untold_.push_back(*done);
-  tell_events();
-  for (size_t i = 1; i < results.size(); ++i) next.answers[i](std::move(results[i]));
-  saved();
-  marker_ = what.marker;
-  first_ = marker_.index + 1;
-  last_ = marker_.index;
-  take(now, engine_->installed(now, marker_));
+  if (done.compares) report_hashes(now);
 }
 
 // --- members ---------------------------------------------------------------------------------------------------------

@@ -3,6 +3,7 @@
 #include "persist/replication/decider.hpp"
 #include "persist/replication/engine.hpp"
 #include "persist/replication/outbox.hpp"
+#include "persist/replication/table_hashes.hpp"
 
 namespace troupe::replication {
 
@@ -14,6 +15,19 @@ struct replica_options {
   unsigned trim_after = 1024; // entries applied since the last marker
   unsigned trailing = 2048;   // entries kept before it, for members that are behind
   decider::rules rules = {};
+  unsigned compare_ms = 600'000;            // between two comparisons of the members' tables
+  std::function<int64_t()> wall_clock = {}; // in milliseconds; sent with each message
+};
+
+using resync_reason = schema::Resync::Reason;
+
+/// What a member has heard from another one. Only the leader hears from all.
+struct peer_state {
+  uint64_t order = 0, boot = 0, applied = 0; // of its last message
+  std::string differing = {};                // its tables that differed from the leader's in the last comparison
+  // On the leader:
+  uint64_t progressed_at = 0, resync_after = 0, heard_at = 0;
+  std::optional<table_hashes> hashes = {}; // for the current comparison
 };
 
 /// A member's store in a cluster. All changes of the store go through `change`: those of the member's own tables are
@@ -32,6 +46,10 @@ public:
     std::function<void(const committed&)> tell; // in the order of the event log
     std::function<void(const std::vector<::troupe::write>&)> wrote =
         {}; // in the tables now, and nobody here has asked for it
+    /// Sees each accepted change of another member before it is applied.
+    std::function<void(const decision&)> applies = {};
+    /// Runs before the leader's tables replace this member's. If it throws, they are not replaced.
+    std::function<void(resync_reason)> resyncs = {};
   };
 
   /// Makes a server with its data the first member of a cluster; to be committed once, before the replica is made.
@@ -60,6 +78,11 @@ public:
   uint64_t applied() const { return applied_; }
   /// All that this member had proposed before it began is in its tables.
   bool is_current() const { return mine_.is_current(); }
+  /// It was started from an old copy of its database.
+  bool was_outdated() const { return was_outdated_; }
+  const std::map<uint64_t, peer_state>& peers() const { return peers_; }
+  /// False for a moment after its disk has failed.
+  bool is_running() const { return engine_ != nullptr; }
   /// Why it stopped last; empty: it has not.
   const std::string& trouble() const { return trouble_; }
   /// Changes without an answer.
@@ -78,8 +101,7 @@ private:
   void take(uint64_t now, effects done);
   void tell_applied_changes(uint64_t now, uint64_t first, const std::vector<log_entry>& entries);
   void say(uint64_t to, const raft_message& what);
-  template <class Fill>
-  message<schema::MemberMessage> write_message(Fill&& fill);
+  message<schema::MemberMessage> write_message(const std::function<void(schema::MemberMessage::Builder)>& fill);
   void ask(uint64_t now);
   void decide(uint64_t now);
   bool write(uint64_t now);
@@ -90,14 +112,36 @@ private:
   void finish(uint64_t now, round& done);
   void tell_events();
   void tell_writes(const round& done);
-  void install(uint64_t now, const installation& what);
   void tell_commits();
   log_entry entry_at(uint64_t index) const;
+  bool is_of_this_run(const decision& one) const;
+
+  // replica_repair.cpp
+  void replace_tables(const installation& what, uint64_t term);
+  void install(uint64_t now, const installation& what);
+  void tell_outdated(uint64_t to, uint64_t boot, uint64_t run);
+  void skip_forgotten_runs();
+  void check_own_past(const proposer& known);
+  bool contradicts_applied(schema::RaftMessage::Reader said) const;
+  bool answers_from_marker(uint64_t leader, schema::RaftMessage::Reader said);
+  void watch_member(uint64_t now, uint64_t member, schema::RaftMessage::Reader said);
+  void send_resync(uint64_t now, uint64_t to, resync_reason why);
+  void take_resync(uint64_t now, schema::Resync::Reader what);
+  void compare_soon(uint64_t now);
+  void begin_comparison(uint64_t now);
+  void report_hashes(uint64_t now);
+  void take_hashes(uint64_t now, uint64_t from, const table_hashes& hashes);
+  bool is_of_majority(const table_hashes& hashes) const;
 
   store& db_;
   const replica_options options_;
   const ways_out out_;
   uint64_t run_;
+  const uint64_t boot_;        // tells this start from one with the same run, after a restore of the database
+  uint64_t forgotten_run_ = 0; // the highest that others know and this database does not
+  const uint64_t first_taken_; // `taken_` at the start
+  bool was_outdated_ = false;
+  uint64_t compare_at_ = 0, compared_index_ = 0; // as leader: the next comparison, and the entry of the last one
   outbox mine_;
   std::vector<outbox::local_change> own_; // for the next write
   std::unique_ptr<engine> engine_;
@@ -111,9 +155,9 @@ private:
   std::vector<::troupe::write> log_writes_;
   std::vector<std::pair<uint64_t, raft_message>> after_disk_; // what may only be said then
   bool promises_ = false;
-  uint64_t order_;                     // of the last message that left
-  std::map<uint64_t, uint64_t> heard_; // of the last one of each member
-  std::map<uint64_t, uint64_t> told_;  // members, and the last entry that they know to be agreed upon
+  uint64_t order_;                       // of the last message that left
+  std::map<uint64_t, peer_state> peers_; // on the leader also of itself, for its hashes
+  std::map<uint64_t, uint64_t> told_;    // members, and the last entry that they know to be agreed upon
 
   struct remote_proposal {
     uint64_t member;

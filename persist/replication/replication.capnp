@@ -35,10 +35,45 @@ struct ClusterState {
 
 struct MemberMessage {
   order @0 :UInt64;             # higher than that of all that the sender has said before
+  boot    @3 :UInt64;           # random, for each start of the sender. 0: an older release, which knows only `raft` and `propose`
+  applied @4 :UInt64;           # the last entry in the sender's tables
+  time    @5 :Int64;            # the sender's wall clock, in milliseconds
   union {
-    raft    @1 :RaftMessage;
-    propose @2 :Proposal;
+    raft     @1 :RaftMessage;
+    propose  @2 :Proposal;
+    outdated @6 :Outdated;
+    resync   @7 :Resync;
+    hashes   @8 :TableHashes;
+    diverged @9 :Void;          # to the leader: the sender has applied entries that contradict the leader's log
   }
+}
+
+# To a member that was started from an old copy of its database: it has used this run number before.
+struct Outdated {
+  boot @0 :UInt64;              # the start of the receiver that is meant
+  run  @1 :UInt64;
+}
+
+# From the leader to a member that Raft cannot bring up to date: the leader's tables, in place of the member's.
+struct Resync {
+  enum Reason {
+    lostEntries @0;             # it lacks entries that it has acknowledged
+    stalled     @1;             # it answers, and applies nothing
+    differs     @2;             # it has applied changes that the cluster does not have
+  }
+  reason @0 :Reason;
+  term   @1 :UInt64;
+  marker @2 :LogMarker;
+  state  @3 :Data;              # ClusterState
+  acknowledged @4 :UInt64;      # the last entry that the member has acknowledged to this leader
+}
+
+# To the leader: the replicated tables right after an entry with `compare`.
+struct TableHashes {
+  index  @0 :UInt64;
+  format @1 :UInt32;            # of cluster.mdb
+  tables @2 :List(Table);
+  struct Table { name @0 :Text; hash @1 :Text; }
 }
 
 struct RaftMessage {
@@ -83,6 +118,7 @@ struct Proposal {
   writes     @3 :List(LoggedWrite);
   own        @4 :Data;          # OwnPart
   renames    @5 :List(Renaming);
+  boot       @6 :UInt64;        # see MemberMessage
 
   struct Renaming {
     table @0 :Text;
@@ -100,7 +136,8 @@ struct OwnPart {
 # One entry of the log: what becomes of some proposals. Only bytes, no meaning: members of different releases come to
 # the same tables.
 struct Decisions {
-  all @0 :List(Decision);
+  all     @0 :List(Decision);
+  compare @1 :Bool;             # after this entry, each member sends its TableHashes to the leader
 }
 
 struct Decision {
@@ -109,6 +146,7 @@ struct Decision {
   writes @2 :List(LoggedWrite);
   own    @3 :Data;
   events @4 :List(Data);        # more for the member's log
+  boot   @7 :UInt64;            # of the proposal
   union {
     accepted @5 :Void;
     refused  @6 :Error;         # `writes` has the member's Proposer record only
@@ -120,4 +158,5 @@ struct Proposer {
   number  @0 :UInt64;
   refused @1 :List(UInt64);     # of those after `settled`
   settled @2 :UInt64;           # as the member has said
+  boot    @3 :UInt64;           # of the last proposal
 }

@@ -14,6 +14,7 @@ from event_stream import EventStream
 from troupe_e2e import Daemon, eventually, has_failed, require_root, run
 
 SUBNET = "10.77.0"  # seen by these hosts only
+ONLINE = {"Online", "Evacuating", "Evacuated", "Restoring"}
 
 # The mounts of other tests would be kept busy by their copies here. A sysfs shows the links of whoever mounted it.
 HOST_SCRIPT = """set -e
@@ -203,7 +204,7 @@ class Cluster:
     def await_online(self):
         """Every member sees all online, and has all that was changed by now."""
         for one in self.members:
-            eventually(lambda: {it["status"] for it in one.members().values()} == {"Online"}, f"all online for {one.member}", 60)
+            eventually(lambda: {it["status"] for it in one.members().values()} <= ONLINE, f"all online for {one.member}", 60)
             eventually(lambda: one.outcome("PATCH", "/1.0", {"config": {"user.seen": os.urandom(8).hex()}})[0] == 200, f"a change by {one.member}")
 
     def logs(self):

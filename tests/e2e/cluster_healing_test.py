@@ -5,7 +5,7 @@ import signal
 import threading
 import unittest
 
-from cluster_e2e import ClusterTest
+from cluster_e2e import ClusterTest, living_processes
 from troupe_e2e import BIN, eventually
 
 
@@ -50,8 +50,8 @@ class Healing(ClusterTest):
         self.near.create(name, self.lost.member, profiles=["default", "shared"], **more)
         return name
 
-    def turn_healing_on(self):
-        self.near.must("PATCH", "/1.0", {"config": {"cluster.healing_threshold": "10"}})
+    def turn_healing_on(self, seconds=10):
+        self.near.must("PATCH", "/1.0", {"config": {"cluster.healing_threshold": str(seconds)}})
         for one in self.cluster:  # the end of the lease moves on after its first commit
             until = one.dir / "fence/until"
             first = eventually(lambda: until.is_symlink() and os.readlink(until), f"a fence on {one.member}")
@@ -71,6 +71,49 @@ class Healing(ClusterTest):
 
     def actions(self):
         return [frame["metadata"].get("action") for some in self.near.events().values() for _, frame in some]
+
+    def power_off(self):
+        self.lost.kill()
+        for pid in self.lost.processes("[lxc monitor]"):
+            for child, parent in living_processes().items():
+                if parent == pid:
+                    os.kill(child, signal.SIGKILL)
+        eventually(lambda: not self.cluster.runners(self.name), "the end of its container")
+        eventually(lambda: self.near.members()[self.lost.member]["status"] == "Offline", "its being offline")
+
+    def test_an_operator_fails_a_member_over_without_leases(self):
+        failover = lambda *args, **more: self.near.troupe("cluster", "failover", self.lost.member, *args, **more)
+        self.assertIn("is online", failover("--yes", check=False).stderr)
+        first = self.shared("first", config={"boot.autostart.priority": "5"})
+        self.power_off()
+        self.assertEqual([line.split(":")[0] for line in failover("--dry-run").stdout.splitlines()], [f"default/{first}", f"default/{self.name}"])
+        self.assertEqual(self.cluster.runners(self.name), set())
+        failover("--yes")
+        heir = self.await_heir()
+        self.assertEqual(heir.status(first), "Stopped")
+        self.mend()
+        eventually(lambda: "cluster-member-lease-regained" in self.actions(), "its return")
+        self.assertEqual(self.cluster.runners(self.name), {heir})
+
+    def test_an_operator_cannot_cut_a_lease_short(self):
+        self.turn_healing_on(60)
+        self.cluster.cut(self.lost)
+        eventually(lambda: self.near.members()[self.lost.member]["status"] == "Offline", "its being offline")
+        self.assertIn("still has a lease", self.near.troupe("cluster", "failover", self.lost.member, "--yes", check=False).stderr)
+        self.assertEqual(self.cluster.runners(self.name), {self.lost})
+
+    def test_a_takeover_completes_a_restore_that_was_committed(self):
+        self.near.lxc("snapshot", self.name, "one")
+        self.near.exec(self.name, "sh", "-c", "echo later >/note")
+        self.lost.must("POST", "/internal/faults", {"arm": "instance.restore/committed=kill"})
+        _, accepted = self.near.request("PUT", f"/1.0/instances/{self.name}", {"restore": "one"})
+        self.lost.process.wait(60)
+        self.power_off()
+        self.near.troupe("cluster", "failover", self.lost.member, "--yes")
+        self.assertEqual(self.near.request("GET", f"/1.0/instances/{self.name}/files?path=/note")[1], b"kept\n")
+        self.mend()
+        self.assertEqual(self.lost.get(accepted["operation"] + "/wait")["status"], "Success")
+        self.assertEqual(self.near.request("GET", f"/1.0/instances/{self.name}/files?path=/note")[1], b"kept\n")
 
     def test_a_member_that_is_cut_off_stops_them_first(self):
         self.near.lxc("snapshot", self.name, "one")

@@ -1,6 +1,7 @@
 """Members that fail, are cut off, leave and join: what docs/how-to/high-availability.md promises for each."""
 
 import concurrent.futures
+import json
 import shutil
 import signal
 import socket
@@ -276,7 +277,14 @@ class ByLxdInit(ClusterTest):
   member_config: [{{entity: storage-pool, name: local, key: source, value: {m2.home}/pool}}]
 """)
         m3.there("lxd", "init", stdin="\n".join(["yes", m3.ip, "yes", self.cluster.token("m3"), "yes", "", "", "", ""]))
-        self.assertEqual(list(m1.members()), ["m1", "m2", "m3"])
+        m1.lxc("config", "set", "core.trust_password", "secret")
+        m4, m5 = self.cluster.add_host(), self.cluster.add_host()
+        preseed = lambda password: json.dumps({"cluster": {"enabled": True, "server_name": "m4", "server_address": m4.https, "cluster_address": m1.https,
+                                                           "cluster_certificate": m1.get("/1.0")["environment"]["certificate"], "cluster_password": password}})
+        self.assertIn("not authorized", m4.there("lxd", "init", "--preseed", stdin=preseed("wrong"), check=False).stderr)
+        m4.there("lxd", "init", "--preseed", stdin=preseed("secret"))
+        m5.there("lxd", "init", stdin="\n".join(["yes", m5.ip, "yes", "no", "m5", m2.ip, "yes", "secret", "yes", "", "", "", ""]))
+        self.assertEqual(list(m1.members()), ["m1", "m2", "m3", "m4", "m5"])
         self.assertEqual(m3.lxc_out("storage", "get", "local", "source", "--target", "m2"), f"{m2.home}/pool")
 
 

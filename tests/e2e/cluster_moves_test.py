@@ -2,13 +2,16 @@
 
 import contextlib
 import http.client
+import signal
 import socket
 import unittest
 
-from cluster_e2e import ClusterTest
+from cluster_e2e import ClusterTest, read_process
 from kept_images import take_image
 from machine_e2e import await_agent
 from troupe_e2e import eventually
+
+QUICK_STOP = {"boot.host_shutdown_timeout": "0"}
 
 
 class Moves(ClusterTest):
@@ -35,12 +38,27 @@ class Moves(ClusterTest):
     def move_with_kill(self, here, there, moment, live=False):
         killed = here if moment.startswith("depart") else there
         killed.must("POST", "/internal/faults", {"arm": f"instance.{moment}=kill"})
+        self.begin(here, f"/1.0/instances/{self.name}?target={there.member}", {"migration": True, "live": live})
+        self.restart_when_killed(killed)
+
+    def begin(self, at, path, body):
+        """The daemon may be killed before it answers."""
         with contextlib.suppress(OSError, http.client.HTTPException):
-            here.request("POST", f"/1.0/instances/{self.name}?target={there.member}", {"migration": True, "live": live})
+            at.request("POST", path, body)
+
+    def restart_when_killed(self, killed):
         killed.process.wait(60)
         killed.start()
         self.cluster.await_online()
-        eventually(lambda: not any("running" in one.get("/1.0/operations") for one in self.cluster), f"the end of all after {moment}")
+        eventually(lambda: not any("running" in one.get("/1.0/operations") for one in self.cluster), "the end of all operations")
+
+    def results(self, at, entity, kind):
+        """The states of that member's operations, the oldest first."""
+        found = [at.get(f"/1.0/operations/{one['id']}?recursion=1") for some in at.get(f"/1.0/operations?recursion=1&entity={entity}").values() for one in some]
+        return [one["state"] for one in sorted(found, key=lambda one: one["id"]) if one["kind"] == kind and one["location"] == at.member]
+
+    def shown(self):
+        return {one["name"]: (one["location"], one["status"]) for one in self.m1.get("/1.0/instances?recursion=1")}
 
     def test_a_container_moves_with_its_snapshots_and_stays_the_same(self):
         self.m1.create(self.name, "m2", start=True)
@@ -91,18 +109,17 @@ class Moves(ClusterTest):
         self.m1.create(self.name, "m2", start=True, config={"boot.host_shutdown_timeout": "1"})
         self.m1.create(stays, "m2", start=True, config={"boot.host_shutdown_timeout": "1"}, devices={"host": {"type": "disk", "source": str(self.m2.conf), "path": "/mnt"}})
         self.m1.create("stopped", "m2")
-        shown = lambda: {one["name"]: (one["location"], one["status"]) for one in self.m1.get("/1.0/instances?recursion=1")}
-        before = shown()
+        before = self.shown()
         self.refused(self.m1, "cluster", "restore", "--force", "m2", saying="is not evacuated")
         self.m1.lxc("cluster", "evacuate", "--force", "m2")
-        self.assertEqual(shown(), {self.name: ("m1", "Running"), stays: ("m2", "Stopped"), "stopped": ("m3", "Stopped")})
+        self.assertEqual(self.shown(), {self.name: ("m1", "Running"), stays: ("m2", "Stopped"), "stopped": ("m3", "Stopped")})
         self.assertEqual(self.m1.members()["m2"]["status"], "Evacuated")
         self.refused(self.m1, "start", stays, saying="is evacuated")
         self.refused(self.m1, "init", "--empty", "new", "--target", "m2", saying="is evacuated")
         self.m2.stop()
         self.m2.start()
         self.m1.lxc("cluster", "restore", "--force", "m2")
-        self.assertEqual((shown(), self.m1.members()["m2"]["status"]), (before, "Online"))
+        self.assertEqual((self.shown(), self.m1.members()["m2"]["status"]), (before, "Online"))
 
     def test_a_machine_moves_while_it_runs(self):
         take_image(self.m1, "busybox", "--vm")
@@ -120,19 +137,108 @@ class Moves(ClusterTest):
             self.assertEqual(self.m1.exec(self.name, "cat", "/run/in-memory").stdout, "kept\n", moment)
             self.assertEqual((self.m1.locations(), other.volumes("virtual-machines")), ({self.name: owner.member}, set()), moment)
 
-    def test_it_is_on_one_member_whichever_is_killed_whenever(self):
-        self.m1.create(self.name, "m2")
+    def test_it_runs_on_one_member_whichever_is_killed_whenever(self):
+        self.m1.create(self.name, "m2", start=True, config=QUICK_STOP)
         self.write(b"whole")
         self.m1.lxc("snapshot", self.name, "one")
-        moments = {"depart/accepted": False, "depart/instance.depart/begun": False, "depart/instance.depart/acted": True, "depart/committed": True,
+        # The source resumes its move. A move whose target dies before the commit fails.
+        moments = {"depart/accepted": True, "depart/instance.depart/begun": True, "depart/instance.depart/acted": True, "depart/committed": True,
                    "arrive/accepted": False, "arrive/instance.receive/acted": False, "arrive/committing": False, "arrive/committed": True,
                    "arrive/instance.settle/acted": True}
         here, there = self.m2, self.m3
         for moment, moves in moments.items():
             self.move_with_kill(here, there, moment)
+            self.assertEqual(self.results(here, f"instance/default/{self.name}", "instance.relocate")[-1], "succeeded" if moves else "failed", moment)
+            self.assertEqual(self.results(here, f"instance/default/{self.name}", "instance.depart")[-1] == "succeeded", moves, moment)
             here, there = (there, here) if moves else (here, there)
-            self.assertEqual((self.m1.locations(), self.holders(), self.read()), ({self.name: here.member}, [here.member], b"whole"), moment)
+            self.assertEqual((self.shown(), self.holders(), self.read()), ({self.name: (here.member, "Running")}, [here.member], b"whole"), moment)
             self.assertEqual((len(here.volumes("snapshots")), there.volumes("snapshots")), (1, set()), moment)
+
+    def test_the_leader_starts_an_instance_whose_source_stays_dead(self):
+        self.m1.lxc("config", "set", "cluster.offline_threshold", "3")
+        self.addCleanup(self.m1.lxc, "config", "unset", "cluster.offline_threshold")
+        self.m1.create(self.name, "m2", start=True, config=QUICK_STOP)
+        self.m2.must("POST", "/internal/faults", {"arm": "instance.depart/committed=kill"})
+        self.begin(self.m2, f"/1.0/instances/{self.name}?target=m3", {"migration": True})
+        eventually(lambda: self.shown() == {self.name: ("m3", "Running")}, "its start")
+        self.restart_when_killed(self.m2)
+        self.assertEqual(self.results(self.m2, f"instance/default/{self.name}", "instance.relocate"), ["succeeded"])
+
+    def test_a_copy_and_a_rename_are_completed_after_a_crash(self):
+        self.m1.create(self.name, "m2")
+        self.write(b"whole")
+        self.m2.must("POST", "/internal/faults", {"arm": "instance.create/committed=kill"})
+        self.begin(self.m2, "/1.0/instances?target=m3", {"name": "copy", "source": {"type": "copy", "source": self.name}})
+        self.restart_when_killed(self.m2)
+        self.m2.must("POST", "/internal/faults", {"arm": "instance.depart/accepted=kill"})
+        self.begin(self.m2, f"/1.0/instances/{self.name}?target=m1", {"migration": True, "name": "renamed"})
+        self.restart_when_killed(self.m2)
+        self.assertEqual((self.m1.locations(), self.read("copy"), self.read("renamed")), ({"copy": "m3", "renamed": "m1"}, b"whole", b"whole"))
+
+    def test_an_evacuation_and_a_restore_go_on_after_a_crash(self):
+        for word in "abcdef":
+            self.m1.create(self.m1.name(word), "m2", start=True, config=QUICK_STOP)
+        before = self.shown()
+        self.m2.must("POST", "/internal/faults", {"arm": "instance.depart/instance.depart/acted=kill"})
+        self.begin(self.m2, "/1.0/cluster/members/m2/state", {"action": "evacuate"})
+        self.restart_when_killed(self.m2)
+        self.assertEqual(sorted(self.shown().values()), 3 * [("m1", "Running")] + 3 * [("m3", "Running")])
+        self.assertEqual((self.m1.members()["m2"]["status"], self.results(self.m2, "cluster-member/m2", "cluster.evacuate")[-1]), ("Evacuated", "succeeded"))
+        self.m2.must("POST", "/internal/faults", {"arm": "instance.arrive/committed=kill"})
+        self.begin(self.m2, "/1.0/cluster/members/m2/state", {"action": "restore"})
+        self.restart_when_killed(self.m2)
+        self.assertEqual((self.shown(), self.m1.members()["m2"]["status"]), (before, "Online"))
+
+    def test_plans_change_nothing(self):
+        self.m1.create(self.name, "m2", start=True, config=QUICK_STOP)
+        self.m1.create("pinned", "m2", config={"cluster.evacuate": "stop"})
+        plan = self.m3.request("POST", f"/1.0/instances/{self.name}?target=m3&plan=true", {"migration": True})[1]["metadata"]
+        self.assertEqual([(step["kind"], step["args"].get("to")) for step in plan["steps"]], [("instance.halt", None), ("instance.depart", "m3"), ("instance.boot", None)])
+        said = self.m3.troupe("cluster", "evacuate", "m2", "--dry-run").stdout
+        self.assertEqual(said, "".join(f"default/{self.name}: {action} (cluster.evacuate is auto)\n" for action in ("stop", "migrate to m1", "start")))
+        for other in ("m1", "m3"):
+            self.m1.lxc("cluster", "set", other, "scheduler.instance=manual")
+            self.addCleanup(self.m1.lxc, "cluster", "unset", other, "scheduler.instance")
+        self.assertIn("No cluster member can take", self.m3.troupe("cluster", "evacuate", "m2", "--dry-run", check=False).stderr)
+        self.assertEqual((self.shown()[self.name], self.m1.members()["m2"]["status"]), (("m2", "Running"), "Online"))
+
+    def test_a_cancelled_move_leaves_the_instance_running_where_it_was(self):
+        self.m1.create(self.name, "m2", start=True, config=QUICK_STOP)
+        self.m3.process.send_signal(signal.SIGSTOP)  # so that the transfer has not ended
+        try:
+            self.cluster.leader([self.m1, self.m2])
+            move = self.m2.request("POST", f"/1.0/instances/{self.name}?target=m3", {"migration": True})[1]["operation"]
+            eventually(lambda: self.results(self.m2, f"instance/default/{self.name}", "instance.depart") == ["running"], "the transfer")
+            self.assertIn("already being moved", self.m2.outcome("POST", f"/1.0/instances/{self.name}?target=m1", {"migration": True})[1])
+            self.m2.must("DELETE", move)
+        finally:
+            self.m3.process.send_signal(signal.SIGCONT)
+        self.assertEqual(self.m2.get(move + "/wait")["status"], "Cancelled")
+        eventually(lambda: self.shown() == {self.name: ("m2", "Running")}, "its state")
+        self.assertEqual(self.holders(), ["m2"])
+
+
+class RemovedTarget(ClusterTest):
+    def test_it_keeps_an_instance_whose_arrival_it_could_not_confirm(self):
+        m1, m2, m3 = self.cluster
+        m1.lxc("config", "set", "cluster.offline_threshold", "3")
+        m1.create("c", "m2")
+        m1.must("POST", "/1.0/instances/c/files?path=/note", b"precious")
+        m1.lxc("snapshot", "c", "one")
+        m3.must("POST", "/internal/faults", {"arm": "instance.arrive/committing=stop"})
+        m2.request("POST", "/1.0/instances/c?target=m3", {"migration": True})
+        eventually(lambda: "T" in read_process(m3.process.pid, "stat").split()[2], "the stop before its commit")
+        m3.host.run("nft", "add table ip deaf; add chain ip deaf in_ { type filter hook input priority 0; policy drop; }")
+        m3.process.send_signal(signal.SIGCONT)
+        eventually(lambda: m1.locations() == {"c": "m3"}, "the commit, of which m3 does not hear")
+        m3.kill()
+        eventually(lambda: m1.members()["m3"]["status"] == "Offline" and not m2.volumes(), "the deletion of the source's copy")
+        m1.lxc("cluster", "remove", "--force", "--yes", "m3")
+        m3.host.run("nft", "delete table ip deaf")
+        m3.start()
+        eventually(lambda: not m3.get("/1.0/cluster")["enabled"] and "running" not in m3.get("/1.0/operations"), "a standalone server")
+        m3.lxc("restore", "c", "one")
+        self.assertEqual(m3.request("GET", "/1.0/instances/c/files?path=/note")[1], b"precious")
 
 
 if __name__ == "__main__":

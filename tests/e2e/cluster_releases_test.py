@@ -1,5 +1,5 @@
 """Members of two releases in one cluster. TROUPE_OLDER names the folder with the programs of the release before; without it, today's daemon
-says that it has the format before its own."""
+says that it has format 8."""
 
 import os
 import pathlib
@@ -49,10 +49,12 @@ class TwoReleases(ClusterTest):
         for upgraded, left in ((first, "m2, m3"), (others[0], "m3")):
             start_as(upgraded, older=False)
             self.works(name, upgraded.member)
-            eventually(lambda: f"upgrade {left} first" in new_key(), "the refusal that names the older members")
-        self.refused(first, "network", "acl", "create", "web", saying="upgrade m3 first")
-        self.refused(first, "network", "set", first.bridge, "ipv4.routes=192.0.2.0/24", saying="upgrade m3 first")
-        self.assertNotIn("192.0.2.0", first.host.run("ip", "route").stdout)
+            if not OLDER:  # these are features of format 9
+                eventually(lambda: f"upgrade {left} first" in new_key(), "the refusal that names the older members")
+        if not OLDER:
+            self.refused(first, "network", "acl", "create", "web", saying="upgrade m3 first")
+            self.refused(first, "network", "set", first.bridge, "ipv4.routes=192.0.2.0/24", saying="upgrade m3 first")
+            self.assertNotIn("192.0.2.0", first.host.run("ip", "route").stdout)
         start_as(others[1], older=False)
         eventually(lambda: new_key() == "", "the feature")
         self.works(name, "all")

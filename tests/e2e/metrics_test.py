@@ -147,6 +147,7 @@ class MetricsTest(DaemonTest):
         told = lambda: {line.split()[2] for line in self.daemon.request("GET", "/1.0/metrics")[1].decode().splitlines() if line.startswith("# TYPE")}
         rules = (PROMETHEUS / "alerts.yml").read_text()
         asked = {word for text in [*panel_queries().values(), rules] for word in re.findall(r"\b(?:lxd|troupe)_\w+", text)}
+        asked = {word for word in asked if not word.startswith("troupe_cluster_")}  # cluster_upkeep_test.py checks those
         self.assertGreater(len(asked), 20)
         eventually(lambda: asked <= told() | NOT_COUNTED_EVERYWHERE, "all that is asked for")
 

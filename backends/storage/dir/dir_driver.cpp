@@ -66,6 +66,11 @@ outcome<config_map> dir_driver::complete(config_map config) {
 
 outcome<config_map> dir_driver::recognise(config_map config) {
   if (auto checked = check_pool_config("dir", config); !checked) return tl::unexpected{checked.error()};
+  if (is_true(get(config, shared_key)) && config.contains(std::string{holder_key})) { // from a backup of the cluster
+    auto own = std::string{get(config, "source")} + '/' + std::string{get(config, holder_key)};
+    if (!holds_pool(own)) return fail(fault::not_found, "There is no storage pool in " + own);
+    return take_config(std::move(config));
+  }
   if (is_true(get(config, shared_key)))
     return fail(fault::unsupported, "A member's directory in a shared pool is recovered as a separate pool: omit "
                                     "dir.shared, and use that member's directory as the source");

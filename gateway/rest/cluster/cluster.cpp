@@ -1,4 +1,7 @@
+#include "actors/cluster/backup_file.hpp"
+#include "actors/cluster/health.hpp"
 #include "actors/cluster/invitations.hpp"
+#include "gateway/cluster/cluster_door.hpp"
 #include "gateway/cluster/quorum_recovery.hpp"
 #include "gateway/rest/cluster/routes.hpp"
 #include "gateway/views/member_view.hpp"
@@ -63,6 +66,52 @@ void post_cluster_recovery(const rest_request& from) {
   reply_from_blocking_thread(from, [from, request = *body] {
     return recover_quorum(from.with(), *from.head, request).map(to_json<schema::ClusterRecovery>);
   });
+}
+
+void get_cluster_health(const rest_request& from) {
+  if (from.via != 0) return reply_sync(from, to_json(cluster_health(from.with().db.read(), *from.with().cluster)));
+  management_for(from).health([from](const outcome<message<schema::ClusterHealth>>& health) {
+    health ? reply_sync(from, to_json(*health)) : reply_error(from, health.error());
+  });
+}
+
+void post_cluster_addresses(const rest_request& from) {
+  auto body = body_of<schema::ClusterAddresses>(from);
+  if (!body) return reply_error(from, body.error());
+  management_for(from).set_addresses(body->read([](auto post) { return to_map(post.getAddresses()); }),
+                                     reply_when_done(from));
+}
+
+void get_cluster_backup(const rest_request& from) {
+  if (auto good = check_clustered(from.with().db.read()); !good) return reply_error(from, good.error());
+  auto send = [from] {
+    bool taken = from.with().blocking.submit([from] {
+      http_response out;
+      out.headers.emplace_back("Content-Type", "application/octet-stream");
+      out.body.emplace_back(encode_cluster_backup(from.with().db.read()));
+      from.answer.send(std::move(out));
+    });
+    if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});
+  };
+  cluster_door::of(from.with())->after_catching_up(send);
+}
+
+void post_cluster_restore(const rest_request& from) {
+  if (from.http->spool_size > cluster_backup_bytes_max)
+    return reply_error(from, {fault::too_large, "A cluster backup has at most 512 MiB"});
+  std::string dry_run{from.http->parameter("dry-run")};
+  if (!dry_run.empty() && !is_true(dry_run) && dry_run != "false" && dry_run != "0")
+    return reply_error(from, {fault::invalid, "dry-run must be true or false"});
+  bool taken = from.with().blocking.submit([from, dry_run] {
+    std::string backup = from.http->body;
+    backup.resize(from.http->spool ? from.http->spool_size : backup.size());
+    if (from.http->spool &&
+        pread(from.http->spool.get(), backup.data(), backup.size(), 0) != static_cast<ssize_t>(backup.size()))
+      return reply_error(from, {fault::backend_failed, "Cannot read the uploaded backup"});
+    management_for(from).restore(backup, is_true(dry_run),
+                                 [from](const outcome<operation_record>& record) { reply_begun(from, record); });
+  });
+  if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 } // namespace troupe

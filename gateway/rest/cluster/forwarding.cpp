@@ -32,7 +32,7 @@ void pass_on_request(const rest_request& one, member_id to) {
     return door->forward(to, *one.http, one.head, one.answer);
   door->after_election([one, to, door] {
     one.with().cluster->now().leader != 0 ? door->forward(to, *one.http, one.head, one.answer)
-                                          : reply_error(one, no_majority());
+                                          : reply_error(one, one.with().cluster->why_no_quorum());
   });
 }
 

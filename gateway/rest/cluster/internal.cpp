@@ -1,5 +1,6 @@
 #include "actors/cluster/follower.hpp"
 #include "actors/cluster/invitations.hpp"
+#include "actors/cluster/members.hpp"
 #include "actors/cluster/membership.hpp"
 #include "actors/cluster/news_messages.hpp"
 #include "gateway/cluster/cluster_door.hpp"
@@ -30,6 +31,17 @@ void reply_done(const rest_request& from, role whom, letter request) {
   ask<void>(from, whom, told, std::move(request));
 }
 
+// A member whose address has changed can still call the others, and tells them.
+void note_address(const rest_request& from) {
+  batch change;
+  auto address = member_address(from.http->parameter("address"));
+  if (auto member = find_member(from.with().db.read(), from.via); member && address)
+    add_told_address(change, from.with().db.read(), *member, *address);
+  if (change.writes.empty()) return;
+  auto stored = [door = cluster_door::of(from.with())](const outcome<void>&) { door->members_changed(); };
+  ask<void>(from, role::store, stored, propose{change});
+}
+
 } // namespace
 
 void post_join(const rest_request& from) {
@@ -38,18 +50,26 @@ void post_join(const rest_request& from) {
   auto plan = [head = from.head, request = *body, shown = from.http->peer.shown](const snapshot& records) {
     return request.read([&](auto r) { return plan_admission(records, *head, r, shown->fingerprint); });
   };
-  auto admitted = [from, name = body->read([](auto r) { return text(r.getName()); })](const outcome<void>& done) {
+  auto [name, secret] = body->read([](auto r) { return std::pair{text(r.getName()), text(r.getSecret())}; });
+  auto admitted = [from, name = name](const outcome<void>& done) {
     done ? welcome_member(from, name) : reply_error(from, done.error());
   };
-  ask<void>(from, role::members, admitted, change_members{plan});
+  if (!is_clustered(from.with().db.read())) return reply_error(from, {fault::forbidden, "not authorized"});
+  management_for(from).accept_password(
+      secret, name, from.http->peer.shown->fingerprint, [from, plan, admitted](const outcome<void>& good) {
+        good ? ask<void>(from, role::members, admitted, change_members{plan}) : admitted(good);
+      });
 }
 
 void get_peers(const rest_request& from) {
   auto& shown = from.http->peer.shown;
   if (shown && is_shut_out(from.with().db.read(), shown->fingerprint)) return reply_sync(from, R"({"removed":true})");
-  from.via != 0 ? reply_sync(from, to_json(known_peers(from.with())))
-                : reply_error(from, {fault::forbidden, "not authorized"});
+  if (from.via == 0) return reply_error(from, {fault::forbidden, "not authorized"});
+  note_address(from);
+  reply_sync(from, to_json(known_peers(from.with())));
 }
+
+void post_handover(const rest_request& from) { reply_done(from, role::members, relieve_member{from.via}); }
 
 void post_farewell(const rest_request& from) { reply_done(from, role::members, ask_for_peers{from.via}); }
 

@@ -75,4 +75,10 @@ void post_member_state(const rest_request& from) {
   body ? ask_async(from, role::moves, envelope{*body, from.head}) : reply_error(from, body.error());
 }
 
+void post_member_failover(const rest_request& from) {
+  management_for(from).fail_over(from.parameter(0), [from](const outcome<operation_record>& record) {
+    from.head->plan ? reply_plan(from, record) : reply_begun(from, record);
+  });
+}
+
 } // namespace troupe

@@ -49,6 +49,13 @@ void note_member_keys(const rest_request& from, const record_key& thing, const s
     management_for(from).prepare(thing, type, config, reply_about(from, url_of_shared(thing)));
 }
 
+bool correct_member_keys(const rest_request& from, const record_key& thing) {
+  auto body = body_of<schema::PoolPut>(from); // a network's has the same fields
+  if (!body || !missing_here(from.with().db.read(), thing)) return false;
+  return refuse_planning(from) ||
+         management_for(from).correct(thing, config_in(*body), from.http->method == "PATCH", reply_when_done(from));
+}
+
 void delete_on_all(const rest_request& from, role whom, const record_key& thing, question<operation_record> request) {
   if (!pending_things(from.with().db.read(), thing.first).contains(thing.second))
     return change_on_all(from, whom, thing, std::move(request));

@@ -19,4 +19,7 @@ void note_member_keys(const rest_request& from, const record_key& thing, const s
 /// As change_on_all, also of one that has only such notes.
 void delete_on_all(const rest_request& from, role whom, const record_key& thing, question<operation_record> request);
 
+/// A PUT or PATCH of a pool or network that this member does not have yet. False: it is not, and nothing was answered.
+bool correct_member_keys(const rest_request& from, const record_key& thing);
+
 } // namespace troupe

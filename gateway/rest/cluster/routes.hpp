@@ -19,6 +19,10 @@ void put_cluster(const rest_request&);
 void put_cluster_certificate(const rest_request&);
 void post_placement(const rest_request&);
 void post_cluster_recovery(const rest_request&);
+void get_cluster_health(const rest_request&);
+void post_cluster_addresses(const rest_request&);
+void get_cluster_backup(const rest_request&);
+void post_cluster_restore(const rest_request&);
 // members.cpp
 void get_members(const rest_request&);
 void post_members(const rest_request&);
@@ -28,6 +32,7 @@ void post_member(const rest_request&);
 void delete_member(const rest_request&);
 void get_member_state(const rest_request&);
 void post_member_state(const rest_request&);
+void post_member_failover(const rest_request&);
 // groups.cpp
 void get_member_groups(const rest_request&);
 void post_member_groups(const rest_request&);
@@ -39,6 +44,7 @@ void delete_member_group(const rest_request&);
 void post_join(const rest_request&);
 void get_peers(const rest_request&);
 void post_farewell(const rest_request&);
+void post_handover(const rest_request&);
 void get_member_link(const rest_request&);
 void get_member_bus(const rest_request&);
 void get_log_position(const rest_request&);

@@ -61,6 +61,28 @@ std::set<std::string> domains_of(const member_list& all, bool duty_facts::*which
 
 } // namespace
 
+TEST_CASE("A member that shuts down gives its vote to a standby") {
+  member_list all;
+  for (member_id id = 1; id <= 5; ++id) all.push_back({.id = id, .follows = true, .votes = id <= 3});
+  member_id leaving = GENERATE(1U, 2U);
+  all[leaving - 1].online = false;
+  auto after = settled(all, 3);
+  CHECK(!after[leaving - 1].votes);
+  CHECK(count_of(after, [](auto& one) { return one.votes; }) == 3);
+}
+
+TEST_CASE("A witness leads only while no other voter can") {
+  member_list all;
+  for (member_id id = 1; id <= 3; ++id)
+    all.push_back({.id = id, .follows = true, .votes = true, .is_witness = id == 1});
+  CHECK(next_duty(all, 1, 3) == change_duty{2, change_duty::kind::lead});
+  CHECK(next_duty(all, 2, 3) == std::nullopt);
+  all[1].online = false;
+  all[2].online = all[2].answers = false;
+  CHECK(next_duty(all, 2, 3) == change_duty{1, change_duty::kind::lead});
+  CHECK(next_duty(all, 1, 3) == std::nullopt);
+}
+
 TEST_CASE("votes are given out in steps that end, and that never cost the majority") {
   auto* given = std::getenv("TROUPE_SEED");
   unsigned first = given ? static_cast<unsigned>(std::stoul(given)) : std::random_device{}() % 1000000;

@@ -21,7 +21,7 @@ struct member_log {
   void happen(const std::string& action) { commit({{}, {}, {member_event({}, "x", action)}}); }
 
   std::optional<news_message> news_for(const member_log& other) const {
-    auto has = wish_for_news(other.db->read(), 0).read([](auto m) { return read_counts(m.getWant().getHas()); });
+    auto has = wish_for_news(other.db->read(), 0, 0).read([](auto m) { return read_counts(m.getWant().getHas()); });
     auto after = position_after(db->read(), has).seq;
     return read_news(db->read(), has, after, db->last_seq());
   }

@@ -106,6 +106,20 @@ public:
     std::filesystem::remove_all(m.folder->path);
     std::filesystem::rename(copy, m.folder->path);
   }
+  /// Saves the member's files as they are on disk, for `restore`.
+  void back_up(id one) {
+    auto& m = members_[one];
+    m.copy = std::make_unique<scratch_folder>(medium::memory);
+    std::filesystem::copy(m.folder->path, m.copy->path, std::filesystem::copy_options::recursive);
+  }
+  /// Kills the member, and replaces its files with those of `back_up`.
+  void restore(id one) {
+    kill(one);
+    auto& m = members_[one];
+    std::filesystem::remove_all(m.folder->path);
+    std::filesystem::copy(m.copy->path, m.folder->path, std::filesystem::copy_options::recursive);
+    m.heard.clear();
+  }
   void start(id one) {
     if (members_[one].it) return;
     members_[one].db = open(one);
@@ -115,20 +129,20 @@ public:
   /// Adds a member, brings it up to date and lets it vote.
   void join(id one) {
     std::string why = "there is no leader";
-    for (auto as : {replication::duty::standby, replication::duty::voter}) {
-      bool joined = run(60000, [&] {
-        auto lead = leader();
-        if (lead == 0) return false;
-        auto all = at(lead).members();
-        bool votes = std::find(all.begin(), all.end(), replication::server{one, replication::duty::voter}) != all.end();
-        if (votes) return true;
-        auto done = at(lead).set_member(now, {one, as});
-        if (!done) why = done.error().message;
-        return done.has_value();
-      });
-      INFO("member " << one << ": " << why);
-      REQUIRE(joined);
-    }
+    bool joined = run(120000, [&] {
+      auto lead = leader();
+      if (lead == 0) return false;
+      auto has = [&](replication::duty as) {
+        return std::ranges::count(at(lead).members(), replication::server{one, as}) > 0;
+      };
+      if (has(replication::duty::voter)) return true;
+      // A new leader may not have the first of the two changes.
+      auto next = has(replication::duty::standby) ? replication::duty::voter : replication::duty::standby;
+      if (auto done = at(lead).set_member(now, {one, next}); !done) why = done.error().message;
+      return false;
+    });
+    INFO("member " << one << ": " << why);
+    REQUIRE(joined);
   }
 
   // --- changes ---
@@ -234,11 +248,12 @@ public:
   uint64_t now = 1000;
   faults net;
   std::map<std::string, fate> fates;
-  std::map<id, int> full; // members whose disks take nothing from the n-th write of a round on
+  std::map<id, int> overwritten; // how often a member's tables were replaced because they differed or had lost entries
+  std::map<id, int> full;        // members whose disks take nothing from the n-th write of a round on
 
 private:
   struct member {
-    std::unique_ptr<scratch_folder> folder;
+    std::unique_ptr<scratch_folder> folder, copy;
     std::unique_ptr<store> db;
     std::unique_ptr<replication::replica> it;
     std::map<uint64_t, std::string> heard; // events by number; what came just before a kill is in the log only
@@ -266,6 +281,11 @@ private:
         {[this, one](id to, const message<schema::MemberMessage>& text) { post(one, to, text); },
          [this, one](const committed& done) {
            for (auto& event : done.events) hear(one, event);
+         },
+         {},
+         {},
+         [this, one](replication::resync_reason why) {
+           overwritten[one] += why != replication::resync_reason::STALLED;
          }});
     REQUIRE(made);
     members_[one].it = std::move(*made);

@@ -24,6 +24,13 @@ void settle_all(cluster_world& world) {
   REQUIRE(quiet);
 }
 
+void change_at_random(cluster_world& world) {
+  for (unsigned count = 1 + world.dice() % 20; count > 0; --count) {
+    if (auto one = 1 + world.dice() % world.count(); world.is_up(one)) world.propose(one, false);
+    world.run(world.dice() % 300);
+  }
+}
+
 } // namespace
 
 TEST_CASE("a server alone becomes the first member of a cluster with its data", "[replication]") {
@@ -129,5 +136,72 @@ TEST_CASE("no acknowledged change is lost and none is made twice, whatever happe
     }
     settle_all(world);
     world.check();
+    for (uint64_t one = 1; one <= count; ++one) {
+      CHECK(world.overwritten[one] == 0);
+      CHECK(!world.at(one).was_outdated());
+    }
+  }
+}
+
+TEST_CASE("a member that starts from an old copy catches up, and its changes are its own", "[replication]") {
+  unsigned first = from_environment("TROUPE_SEED", std::random_device{}() % 1000000);
+  for (unsigned seed = first; seed < first + from_environment("TROUPE_ROUNDS", 12); ++seed) {
+    INFO("TROUPE_SEED=" << seed);
+    cluster_world world{seed, 3, {.trim_after = 5 + seed % 40, .trailing = seed % 60}};
+    for (uint64_t one : {2, 3}) world.join(one);
+    uint64_t restored = 1 + world.dice() % 3;
+    change_at_random(world);
+    world.back_up(restored);
+    for (unsigned restarts = world.dice() % 4; change_at_random(world), restarts > 0; --restarts) {
+      world.kill(restored);
+      world.start(restored);
+    }
+    settle_all(world);
+    auto before = contents(world.db(1), table::instances);
+    world.restore(restored);
+    world.start(restored);
+    auto name = world.propose(restored, false);
+    REQUIRE(world.run(20000, [&] { return world.fates[name].accepted == true; }));
+    settle_all(world);
+    before.emplace(name, name);
+    for (uint64_t one : {1, 2, 3}) REQUIRE(contents(world.db(one), table::instances) == before);
+  }
+}
+
+TEST_CASE("members that all start from copies of different ages come to the same tables", "[replication]") {
+  unsigned first = from_environment("TROUPE_SEED", std::random_device{}() % 1000000);
+  for (unsigned seed = first; seed < first + from_environment("TROUPE_ROUNDS", 12); ++seed) {
+    INFO("TROUPE_SEED=" << seed);
+    cluster_world world{seed, 3, {.trim_after = 5 + seed % 40, .trailing = seed % 60}};
+    for (uint64_t one : {2, 3}) world.join(one);
+    for (uint64_t one : {1, 2, 3}) change_at_random(world), world.back_up(one);
+    for (uint64_t one : {1, 2, 3}) world.restore(one);
+    for (uint64_t one : {1, 2}) world.start(one);
+    for (unsigned rounds = world.dice() % 4; rounds > 0; --rounds) change_at_random(world);
+    world.start(3);
+    world.run(30000);
+    for (uint64_t one : {1, 2, 3}) {
+      auto name = world.propose(one, false);
+      REQUIRE(world.run(20000, [&] { return world.fates[name].accepted == true; }));
+    }
+    settle_all(world);
+    for (uint64_t one : {2, 3}) REQUIRE(world.replicated(one) == world.replicated(1));
+  }
+}
+
+TEST_CASE("a member with damaged tables gets those of the majority, also if it is the leader", "[replication]") {
+  for (uint64_t damaged : {1, 2}) {
+    cluster_world world{4, 3, {.compare_ms = 5000}};
+    for (uint64_t one : {2, 3}) world.join(one);
+    change_at_random(world);
+    settle_all(world);
+    REQUIRE(world.leader() == 1);
+    auto sound = contents(world.db(3), table::instances);
+    REQUIRE(world.db(damaged).commit(std::vector{batch{{}, {{table::instances, "stray", "x"}}, {}}}).front());
+    world.run(20000);
+    for (uint64_t one : {1, 2, 3}) {
+      CHECK(contents(world.db(one), table::instances) == sound);
+      CHECK(world.overwritten[one] == (one == damaged ? 1 : 0));
+    }
   }
 }

@@ -1,0 +1,121 @@
+#include "actors/cluster/departure.hpp"
+
+#include "actors/cluster/volume_journey.hpp"
+#include "actors/instances/instance_relocation.hpp"
+#include "actors/operations/helper_steps.hpp"
+#include "actors/records/leases.hpp"
+#include "actors/records/location.hpp"
+#include "actors/storage/volume_transfer.hpp"
+#include "runtime/base/text.hpp"
+
+#include <caf/event_based_actor.hpp>
+
+namespace troupe {
+namespace {
+
+struct departure_site {
+  caf::event_based_actor* self;
+  services& with;
+};
+
+std::string departing_key(const saga_step& step) {
+  return is_custom_transfer(step) ? transferred_volume(step).key()
+                                  : in_project(get(step.args, "project"), get(step.args, "name"));
+}
+
+/// Blocks. `arrives` gets the operation of the other member.
+outcome<void> send_to_member(const services& with, const step_act& departure,
+                             const std::function<void(member_id, const std::string&)>& arrives) {
+  auto job = member_job{with, departure.head}.trusted();
+  std::string name{departure.arg("name")}, key = in_project(job.head->project, name);
+  bool live = is_true(departure.arg("live"));
+  auto to = find_member(with.db.read(), member_at(departure.arg("to")));
+  if (!to) return fail(fault::not_found, "The other member has left the cluster");
+  if (auto marked = job.commit({{}, {{table::counters, departure_mark(key), departure.operation()}}}); !marked)
+    return marked;
+  auto last_used =
+      load<schema::InstanceStatus>(with.db.read(), table::statuses, key).value_or(status_record{}).read([](auto s) {
+        return s.getLastUsedAt();
+      });
+  auto arrival =
+      job.ask(to->id, "POST", "/internal/cluster/arrivals",
+              {{"name", name}, {"mark", departure.operation()}, {"live", live}, {"last_used_at", last_used}});
+  if (!arrival) return tl::unexpected{arrival.error()};
+  arrives(to->id, arrival->value("id", ""));
+  return push_to_member(job, job.self(), "/1.0/instances/" + name, {{"live", live}}, to->id, *arrival);
+}
+
+void clear_after_departure(const departure_site& me, const saga_step& step, const std::string& key,
+                           const std::function<void(outcome<void>)>& then) {
+  auto records = me.with.db.read();
+  if (is_custom_transfer(step))
+    return perform_steps(me.self, me.with, steps_after_volume_departure(records, step), then);
+  auto steps = steps_after_departure(step);
+  // The other member was removed by force, and the record with it: this may be the last copy.
+  bool may_be_last = !records.get(table::instances, key) && !find_member(records, member_at(get(step.args, "to")));
+  if (may_be_last || records.get(table::counters, takeover_note(key))) // or a member is about to take these volumes
+    std::erase_if(steps, [](auto& one) { return one.kind == "volume.destroy"; });
+  perform_steps(me.self, me.with, std::move(steps), [me, key, then](const outcome<void>& done) {
+    done ? commit(me.self, me.with, {{}, {erase(table::statuses, key)}}, then) : then(done);
+  });
+}
+
+// A machine that was sent whole has stood still since. It may have ended meanwhile.
+void go_on_here(const departure_site& me, const saga_step& step, const std::function<void()>& then) {
+  if (!is_true(get(step.args, "wakes"))) return then();
+  perform_steps(me.self, me.with, {{"instance.wake", step.args}}, [then](const outcome<void>&) { then(); });
+}
+
+/// `then` hears whether the instance has gone. Until a majority can say that, nobody may use it here.
+void settle_departure(const departure_site& me, const std::string& operation, const saga_step& step,
+                      const std::function<void(outcome<bool>)>& then) {
+  bool is_custom = is_custom_transfer(step);
+  auto key = departing_key(step);
+  batch unmark{{{table::counters, departure_mark(key), operation}}, {erase(table::counters, departure_mark(key))}};
+  commit(me.self, me.with, unmark, [=](const outcome<void>& done) {
+    if (!done && done.error().code == fault::unavailable) return settle_departure(me, operation, step, then);
+    if (!done && done.error().code != fault::precondition) return then(tl::unexpected{done.error()});
+    bool is_here =
+        is_custom ? own_volume(me.with.db.read(), key).has_value() : own_instance(me.with.db.read(), key).has_value();
+    if (is_here) return go_on_here(me, step, [then] { then(false); });
+    clear_after_departure(me, step, key,
+                          [then](const outcome<void>& cleared) { then(cleared.map([] { return true; })); });
+  });
+}
+
+} // namespace
+
+void perform_departure(caf::event_based_actor* self, services& with, const step_act& act, const job_ptr& job,
+                       const step_promise& promise) {
+  auto sent = [me = departure_site{self, with}, act, promise](const outcome<void>& arrived) {
+    settle_departure(me, act.operation(), act.step(), [promise, arrived](const outcome<bool>& has_gone) {
+      if (!has_gone) return promise.deliver(has_gone.error());
+      if (!*has_gone)
+        return promise.deliver(arrived ? error{fault::internal, "The instance or volume is still on this member"}
+                                       : arrived.error());
+      promise.deliver(step_done{});
+    });
+  };
+  auto arrives = [back = handle_of(self), weak = std::weak_ptr{job}](member_id at, const std::string& operation) {
+    post(back, resume{[weak, at, operation] {
+           if (auto running = weak.lock()) running->add_cancellable(at, operation);
+         }});
+  };
+  auto send = [&with, act, arrives] {
+    return is_custom_transfer(act.step()) ? send_volume_to_member(with, act) : send_to_member(with, act, arrives);
+  };
+  on_blocking_thread(self, with, send, sent);
+}
+
+void undo_departure(caf::event_based_actor* self, services& with, const step_undo& undo, const undo_promise& promise) {
+  settle_departure({self, with}, undo.operation(), undo.step(), [&with, step = undo.step(), promise](auto has_gone) {
+    if (!has_gone) return promise.deliver(has_gone.error());
+    // Otherwise it is still here, or a failover has taken it.
+    auto where = is_custom_transfer(step) ? table::custom_volumes : table::instances;
+    auto record = unchanged(with.db.read(), where, departing_key(step)).value;
+    bool has_arrived = *has_gone && (!record || location_in(where, *record) == get(step.args, "to"));
+    has_arrived ? promise.deliver(has_taken_effect()) : promise.deliver();
+  });
+}
+
+} // namespace troupe

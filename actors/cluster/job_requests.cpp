@@ -1,0 +1,275 @@
+#include "actors/cluster/job_requests.hpp"
+
+#include "actors/cluster/evacuation.hpp"
+#include "actors/cluster/healing.hpp"
+#include "actors/cluster/instance_move.hpp"
+#include "actors/cluster/member_change.hpp"
+#include "actors/cluster/placement.hpp"
+#include "actors/config/instance_kinds.hpp"
+#include "actors/instances/instance_relocation.hpp"
+#include "actors/operations/helper_steps.hpp"
+#include "actors/operations/operation_record.hpp"
+#include "actors/records/leases.hpp"
+#include "actors/records/location.hpp"
+#include "actors/records/names.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/text.hpp"
+
+namespace troupe {
+namespace {
+
+begin_live instance_job(const std::shared_ptr<const header>& head, const std::string& name, schema::InstanceType type,
+                        std::string kind, std::string description) {
+  return {.kind = std::move(kind),
+          .description = std::move(description),
+          .entity = "instance/" + in_project(head->project, name),
+          .head = head,
+          .resources = resources_of(type, head->project, name)};
+}
+
+/// What is asked beside another member; empty: nothing.
+nlohmann::json other_changes(schema::InstanceSpec::Reader is, schema::RenameInstance::Reader post) {
+  auto out = nlohmann::json::object();
+  auto note = [&](const char* field, capnp::Text::Reader wanted, capnp::Text::Reader now) {
+    if (wanted.size() > 0 && wanted != now) out[field] = text(wanted);
+  };
+  note("pool", post.getPool(), is.getPool());
+  note("project", post.getProject(), is.getProject());
+  if (!out.empty()) out.update({{"migration", true}, {"name", text(is.getName())}});
+  note("name", post.getName(), is.getName());
+  return out;
+}
+
+outcome<member_facts> judge_move(const snapshot& records, const move_to_member& request,
+                                 schema::InstanceSpec::Reader is, schema::RenameInstance::Reader post) {
+  if (post.getInstanceOnly() || post.getContainerOnly())
+    return fail(fault::unsupported,
+                "An instance cannot move to another member without its snapshots; omit --instance-only");
+  if (is_running_here(records, in_project(view(is.getProject()), request.name))) {
+    if (!other_changes(is, post).empty())
+      return fail(fault::wrong_state, "Cannot change the name, pool or project of a running instance; stop it first");
+    if (auto good = post.getLive() ? check_live_move(is.getType(), expand(records, is)) : outcome<void>{}; !good)
+      return tl::unexpected{good.error()};
+    if (!post.getLive() && is.getEphemeral())
+      return fail(fault::wrong_state,
+                  "Cannot move a running ephemeral instance: the move stops it, which would delete it");
+  }
+  auto wish = wish_of(records, is);
+  wish.target = request.target;
+  if (post.getProject().size() > 0)
+    if (auto good = check_may_target(records, request.request.head->who, text(post.getProject())); !good)
+      return tl::unexpected{good.error()};
+  return check_may_depart(records, is)
+      .and_then([&] { return place_instance(records, request.request.head->who, wish); })
+      .and_then(&placement_result::chosen);
+}
+
+// ---- copies
+
+/// The copy has been created, or never will be.
+void move_copy(const job_ptr& job, const move_record& move, const outcome<void>& created, const job_then& then) {
+  auto key = move_key(move);
+  auto copy = created ? own_instance(job->with.db.read(), key.substr(move_prefix.size())) : std::nullopt;
+  auto next = changed(move, [&](schema::InstanceMove::Builder m) {
+    m.setInstance(copy ? copy->read([](auto s) { return s.getId(); }) : 0);
+    m.setPhase(move_phase::TRANSFERRING);
+  });
+  batch change{{{table::counters, key, std::string{move.bytes()}}}, {put(table::counters, key, next)}};
+  commit(job->self, job->with, change, [job, next, created, then](const outcome<void>& done) {
+    if (!done) return then(done);
+    advance_move(job, next, [created, then](const outcome<void>& moved) { then(created ? moved : created); });
+  });
+}
+
+// Another request may have created an instance of that name meanwhile.
+outcome<void> check_copy_created(const snapshot& records, const std::string& job) {
+  auto prefix = entity_prefix(children_of(job));
+  for (auto& key : keys_of(records, table::operation_entities, prefix))
+    if (auto child = load<schema::Operation>(records, table::operations, key.substr(prefix.size())))
+      return outcome_of(*child);
+  return fail(fault::cancelled, "The daemon was restarted before the copy began");
+}
+
+// ---- after a restart
+
+/// Without a record: it has ended, or had not begun.
+outcome<void> check_arrived(const snapshot& records, const std::string& key, const nlohmann::json& metadata) {
+  auto spec = metadata.contains("instance_id")
+                  ? instance_with_id(records, std::stoull(metadata.value("instance_id", "0")), key)
+                  : load<schema::InstanceSpec>(records, table::instances, key);
+  if (!spec) return fail(fault::cancelled, "The daemon was restarted, and the instance does not exist");
+  auto location = shown_location(records, location_in(table::instances, spec->bytes()));
+  if (location == metadata.value("target", "")) return {};
+  return fail(fault::cancelled, "The daemon was restarted, and the instance is on cluster member \"" + location + '"');
+}
+
+void resume_one_move(const job_ptr& job, const move_record& move, const job_then& then) {
+  if (move.read([](auto m) { return m.getPhase(); }) != move_phase::COPYING) return resume_move(job, move, true, then);
+  move_copy(job, move, check_copy_created(job->with.db.read(), job->id()), then);
+}
+
+// Its failed moves are tried again by the new plan.
+void resume_evacuation(const job_ptr& job, const std::vector<move_record>& moves, const std::string& mode,
+                       const job_then& then) {
+  std::vector<job_task> tasks;
+  tasks.reserve(moves.size());
+  for (auto& move : moves)
+    tasks.push_back({move_key(move).substr(move_prefix.size()),
+                     [job, move](const job_then& done) { resume_move(job, move, true, done); }, true});
+  run_tasks(job, std::move(tasks), 1, "Some instances could not be migrated or started",
+            [job, mode, then](const outcome<void>& resumed) {
+              evacuate_member(job, mode, [job, resumed, then](const outcome<void>& done) {
+                auto self = find_member(job->with.db.read(), own_member(job->with.db.read()));
+                bool is_complete = self && self->state == member_state::EVACUATED;
+                then(is_complete ? resumed : done);
+              });
+            });
+}
+
+} // namespace
+
+outcome<job_request> plan_job(services& with, caf::event_based_actor* self, const move_to_member& request) {
+  auto records = with.db.read();
+  auto& head = request.request.head;
+  auto key = in_project(head->project, request.name);
+  auto spec = own_instance(records, key);
+  if (!spec) return fail(fault::not_found, "Instance not found");
+  if (find_move(records, key)) return fail(fault::busy, "The instance is already being moved");
+  return spec->read([&](schema::InstanceSpec::Reader is) {
+    return request.request.body.read([&](schema::RenameInstance::Reader post) -> outcome<job_request> {
+      auto to = TRY(judge_move(records, request, is, post));
+      auto rest = other_changes(is, post);
+      auto it = std::make_unique<instance_data>(instance_data{with, self, head->project, request.name, is.getType()});
+      if (!rest.empty()) TRY(check_rename(*it, request.request, to.id));
+      auto move = changed(new_move(records, is, to.id, post.getLive()), [&](schema::InstanceMove::Builder m) {
+        if (rest.empty()) return;
+        m.setChanges(rest.dump());
+        fill(m.initCaller(), head->who);
+      });
+      auto [live, restarts] = move.read([](auto m) { return std::pair{m.getLive(), m.getStarts()}; });
+      auto action = live ? planned_move::action::live_migrate : planned_move::action::migrate;
+      job_request out{instance_job(head, request.name, is.getType(), "instance.relocate", "Migrating instance"),
+                      {{*spec, key, action, "", {to}, restarts}},
+                      [move](const job_ptr& job, const job_then& then) { run_move(job, move, then); }};
+      out.operation.metadata = nlohmann::json{{"target", to.name}, {"instance_id", std::to_string(is.getId())}}.dump();
+      return out;
+    });
+  });
+}
+
+outcome<job_request> plan_job(services& with, const copy_to_member& request) {
+  auto records = with.db.read();
+  auto& head = request.request.head;
+  if (head->plan) return fail(fault::unsupported, "A copy to another cluster member cannot be planned");
+  auto [given, starts, type] = request.request.body.read([](auto post) {
+    return std::tuple{text(post.getName()), post.getStart(), post.getType()};
+  });
+  auto name = given.empty() ? random_instance_name() : given;
+  TRY(check_instance_name(name));
+  auto body = changed(request.request.body, [&](schema::CreateInstance::Builder post) {
+    post.setName(name);
+    post.setStart(false);
+    post.getSource().setRefresh(false); // it is a new one, which may be deleted again
+  });
+  auto move = move_record::make([&, starts = starts](schema::InstanceMove::Builder m) {
+    m.setProject(head->project);
+    m.setName(name);
+    m.setFrom(own_member(records));
+    m.setTo(request.to);
+    m.setStarts(starts);
+    m.setIsCopy(true);
+  });
+  auto run = [body, move, head](const job_ptr& job, const job_then& then) {
+    record_move(job, move, [=](const outcome<move_record>& recorded) {
+      if (!recorded) return then(tl::unexpected{recorded.error()});
+      auto as_caller = std::make_shared<header>(*head);
+      as_caller->parent = job->id();
+      run_operation(job->self, job->with, role::instances, envelope<schema::CreateInstance>{body, as_caller},
+                    [job, recorded, then](const outcome<void>& created) { move_copy(job, *recorded, created, then); });
+    });
+  };
+  job_request out{instance_job(head, name, type, "instance.copy", "Creating instance"), {}, run};
+  out.operation.metadata = nlohmann::json{{"target", shown_location(records, location_of_member(request.to))}}.dump();
+  return out;
+}
+
+outcome<job_request> plan_job(services& with, const envelope<schema::ClusterMemberStatePost>& request) {
+  auto [action, mode] = request.body.read([](auto post) {
+    return std::pair{text(post.getAction()), text(post.getMode())};
+  });
+  bool restores = action == "restore";
+  if (!restores && action != "evacuate") return fail(fault::invalid, "The action must be evacuate or restore");
+  if (!mode.empty() && !has_word(restores ? "skip" : "auto stop migrate live-migrate", mode))
+    return fail(fault::invalid, restores ? "The mode of a restore must be skip, or empty"
+                                         : "The mode must be auto, stop, migrate or live-migrate");
+  auto records = with.db.read();
+  TRY(plan_own_state(records, {}, restores ? member_state::RESTORING : member_state::EVACUATING));
+  job_request out{{.kind = "cluster." + action,
+                   .description = restores ? "Restoring cluster member" : "Evacuating cluster member",
+                   .entity = "cluster-member/" + own_name(records, {}),
+                   .head = request.head,
+                   .metadata = nlohmann::json{{"mode", mode}}.dump()},
+                  {},
+                  [restores, mode = mode](const job_ptr& job, const job_then& then) {
+                    (restores ? restore_member : evacuate_member)(job, mode, then);
+                  }};
+  if (request.head->plan && mode != "skip") out.plan = restores ? plan_return(records) : plan_evacuation(records, mode);
+  return out;
+}
+
+outcome<job_request> plan_job(services& with, const heal_member& request) {
+  auto records = with.db.read();
+  bool rescue = request.why == heal_member::cause::removal, is_asked = request.why != heal_member::cause::lease_expired;
+  if (is_asked) TRY(plan_revocation(records, *request.head, request.lost));
+  if (request.why == heal_member::cause::operator_asks && !request.head->plan)
+    TRY(check_lease_has_ended(records, request.lost));
+  auto name = shown_location(records, location_of_member(request.lost));
+  auto plan = plan_failover(records, request.lost, rescue);
+  if (plan.empty())
+    return fail(fault::precondition,
+                "Cluster member \"" + name + "\" has no instance on a shared pool that can fail over");
+  auto run = [request, rescue, is_asked](const job_ptr& job, const job_then& then) {
+    auto heal = [=](const outcome<void>& revoked) {
+      revoked ? heal_instances(job, request.lost, rescue, then) : then(revoked);
+    };
+    if (!is_asked) return heal({});
+    auto revoke = [request](const snapshot& now) { return plan_revocation(now, *request.head, request.lost); };
+    commit_planned(job->self, job->with, revoke, heal);
+  };
+  return job_request{{.kind = "cluster.heal",
+                      .description = "Healing cluster member",
+                      .entity = "cluster-member/" + name,
+                      .head = request.head,
+                      .metadata = nlohmann::json{{"member_id", request.lost}, {"stopped", rescue}}.dump()},
+                     std::move(plan),
+                     run};
+}
+
+void resume_job(const job_ptr& job, const operation_record& record, const job_then& then) {
+  auto [kind, entity, stored] = record.read([](schema::Operation::Reader op) {
+    return std::tuple{text(op.getKind()), text(op.getEntity()), text(op.getMetadata())};
+  });
+  auto metadata = nlohmann::json::parse(stored, nullptr, false);
+  if (!metadata.is_object() ||
+      !(metadata.contains("target") || metadata.contains("mode") || metadata.contains("member_id")))
+    return then(fail(fault::cancelled, "The daemon was upgraded during the operation; repeat it"));
+  auto moves = all_moves(job->with.db.read());
+  std::erase_if(moves,
+                [&](auto& move) { return move.read([&](auto m) { return view(m.getOperation()) != job->id(); }); });
+  if (kind == "cluster.evacuate") return resume_evacuation(job, moves, metadata.value("mode", ""), then);
+  if (kind == "cluster.restore") {
+    auto self = find_member(job->with.db.read(), own_member(job->with.db.read()));
+    return self && self->state == member_state::ACTIVE ? then({})
+                                                       : restore_member(job, metadata.value("mode", ""), then);
+  }
+  if (kind == "cluster.heal") {
+    auto lost = metadata.value("member_id", member_id{});
+    if (!is_revoked(find_lease(job->with.db.read(), lost)))
+      return then(fail(fault::cancelled, "The daemon was restarted, and the member's lease is not revoked"));
+    return heal_instances(job, lost, metadata.value("stopped", false), then);
+  }
+  if (!moves.empty()) return resume_one_move(job, moves.front(), then);
+  then(check_arrived(job->with.db.read(), entity.substr(entity.find('/') + 1), metadata));
+}
+
+} // namespace troupe

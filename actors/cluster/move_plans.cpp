@@ -1,0 +1,172 @@
+#include "actors/cluster/move_plans.hpp"
+
+#include "actors/cluster/instance_move.hpp"
+#include "actors/cluster/placement.hpp"
+#include "actors/config/device_options.hpp"
+#include "actors/config/instance_kinds.hpp"
+#include "actors/instances/instance_relocation.hpp"
+#include "actors/records/leases.hpp"
+#include "actors/records/location.hpp"
+
+namespace troupe {
+namespace {
+
+using move_action = planned_move::action;
+using arrivals_by_member = std::map<member_id, size_t>;
+
+constexpr size_t failover_targets_max = 3; // that are tried in one round
+constexpr uint32_t stopped_takeover_format = 10;
+constexpr const char* host_bound = "The instance uses a host device or a custom volume";
+
+bool is_bound_to_host(const device_map& devices) {
+  return std::any_of(devices.begin(), devices.end(),
+                     [](auto& entry) { return !device_type_of(entry.second).can_migrate(entry.second); });
+}
+
+planned_move plan_for(const snapshot& records, const spec_record& spec) {
+  return spec.read([&](schema::InstanceSpec::Reader s) {
+    return planned_move{.spec = spec,
+                        .key = in_project(view(s.getProject()), view(s.getName())),
+                        .needs_own_id_range = is_true(get(expand(records, s).config, "security.idmap.isolated"))};
+  });
+}
+
+bool is_shown_running(const snapshot& records, schema::InstanceSpec::Reader instance) {
+  auto state = shown_status_of(records, instance).read([](auto s) { return s.getState(); });
+  return state == instance_state::RUNNING || state == instance_state::FROZEN;
+}
+
+std::pair<move_action, std::string> evacuation_action(const snapshot& records, schema::InstanceSpec::Reader instance,
+                                                      const std::string& asked) {
+  auto effective = expand(records, instance);
+  std::string mode{asked.empty() ? get(effective.config, "cluster.evacuate", "auto") : asked};
+  auto reason = (asked.empty() ? "cluster.evacuate is " : "The requested action is ") + mode;
+  if (mode == "stop") return {move_action::stop, reason};
+  if (mode == "auto" && is_bound_to_host(effective.devices)) return {move_action::stop, host_bound};
+  if (auto may = check_may_depart(records, instance); mode == "auto" && !may)
+    return {move_action::stop, may.error().message};
+  if (mode != "migrate" && check_live_move(instance.getType(), effective)) return {move_action::live_migrate, reason};
+  if (instance.getEphemeral() && is_shown_running(records, instance))
+    return {move_action::stop, "The stop that a move needs deletes an ephemeral instance"};
+  return {move_action::migrate, reason};
+}
+
+/// The eligible members, those with the fewest instances first.
+void choose_targets(planned_move& one, const snapshot& records, arrivals_by_member& coming, size_t most) {
+  auto all = place_instance(records, {}, one.spec.read([&](auto s) { return wish_of(records, s); }), coming);
+  if (auto any = all.and_then(&placement_result::chosen); !any) return void(one.refusal = any.error());
+  std::ranges::stable_sort(all->members, {}, &placement_result::candidate::instances);
+  for (auto& candidate : all->members)
+    if (candidate.refusal.empty() && one.to.size() < most) one.to.push_back(candidate.member);
+  ++coming[one.to.front().id];
+}
+
+// A member of an older release would start the instance that it takes over.
+void drop_older_targets(planned_move& one) {
+  std::erase_if(
+      one.to, [](auto& to) { return to.record.read([](auto m) { return m.getFormat(); }) < stopped_takeover_format; });
+  if (one.to.empty()) one.refusal = {fault::unsupported, "The members that could take it over need a newer release"};
+}
+
+int64_t priority_of(const snapshot& records, const spec_record& spec) {
+  auto config = spec.read([&](auto s) { return expand(records, s).config; });
+  return std::strtoll(std::string{get(config, "boot.autostart.priority")}.c_str(), nullptr, 10);
+}
+
+} // namespace
+
+std::string evacuation_note(const spec_record& spec) {
+  return std::string{evacuated_prefix} + std::to_string(spec.read([](auto s) { return s.getId(); }));
+}
+
+move_plan plan_evacuation(const snapshot& records, const std::string& mode) {
+  move_plan out;
+  arrivals_by_member coming;
+  auto here = own_location(records);
+  for (auto& spec : load_by_age<schema::InstanceSpec>(records, table::instances, "")) {
+    if (location_in(table::instances, spec.bytes()) != here) continue;
+    auto& one = out.emplace_back(plan_for(records, spec));
+    std::tie(one.what, one.reason) = spec.read([&](auto s) { return evacuation_action(records, s, mode); });
+    bool runs = is_running_here(records, one.key);
+    one.restarts = runs && one.what == move_action::migrate;
+    if (one.what != move_action::stop)
+      choose_targets(one, records, coming, 1);
+    else if (!runs)
+      one.what = move_action::stay;
+  }
+  return out;
+}
+
+move_plan plan_return(const snapshot& records) {
+  move_plan out;
+  auto self = find_member(records, own_member(records)).value_or(member_facts{});
+  for (auto& spec : load_by_age<schema::InstanceSpec>(records, table::instances, "")) {
+    auto note = records.get(table::meta, evacuation_note(spec));
+    if (!note) continue;
+    auto& one = out.emplace_back(plan_for(records, spec));
+    if (other_owner(records, one.key) != 0) {
+      spec.read([&](schema::InstanceSpec::Reader s) {
+        bool live = evacuation_action(records, s, {}).first == move_action::live_migrate;
+        one.what = live ? move_action::live_migrate : move_action::migrate;
+        one.restarts = !live && is_shown_running(records, s);
+      });
+      one.to = {self};
+      one.reason = "The evacuation has moved it";
+    } else if (note == "true" && !is_running_here(records, one.key)) {
+      one.what = move_action::start;
+      one.reason = "The evacuation has stopped it";
+    }
+  }
+  return out;
+}
+
+move_plan plan_failover(const snapshot& records, member_id lost, bool all) {
+  std::multimap<int64_t, spec_record, std::greater<>> by_priority;
+  for (auto& [where, key] : things_at(records, location_of_member(lost))) {
+    auto spec = where == table::instances ? load<schema::InstanceSpec>(records, where, key) : std::nullopt;
+    if (spec && !holder_of(records, lost, spec->read([](auto s) { return text(s.getPool()); })).empty())
+      by_priority.emplace(priority_of(records, *spec), *spec);
+  }
+  move_plan out;
+  arrivals_by_member coming;
+  for (auto& [priority, spec] : by_priority) {
+    auto effective = spec.read([&](auto s) { return expand(records, s); });
+    auto mode = get(effective.config, "cluster.evacuate", "auto");
+    if (mode == "stop" && !all) continue;
+    auto& one = out.emplace_back(plan_for(records, spec));
+    one.what = move_action::take_over;
+    one.reason = "It is on a shared pool, and its priority is " + std::to_string(priority);
+    if (!all && mode == "auto" && is_bound_to_host(effective.devices))
+      one.refusal = {fault::wrong_state, host_bound};
+    else
+      choose_targets(one, records, coming, failover_targets_max);
+    if (all && !one.refusal) drop_older_targets(one);
+  }
+  return out;
+}
+
+std::vector<saga_step> steps_of_plan(const move_plan& plan) {
+  std::vector<saga_step> out;
+  for (auto& one : plan) {
+    if (one.refusal) continue;
+    config_map args{{"project", one.key.substr(0, one.key.find('/'))}, {"name", one.key.substr(one.key.find('/') + 1)}};
+    if (!one.reason.empty()) args.emplace("reason", one.reason);
+    if (one.what == move_action::stop || one.restarts) out.push_back({"instance.halt", args});
+    if (!one.to.empty()) {
+      out.push_back({one.what == move_action::take_over ? "instance.take" : "instance.depart", args});
+      out.back().args.emplace("to", one.to.front().name);
+      if (one.what == move_action::live_migrate) out.back().args.emplace("live", "true");
+    }
+    if (one.what == move_action::start || one.restarts) out.push_back({"instance.boot", args});
+  }
+  return out;
+}
+
+std::vector<error> refusals_of_plan(const move_plan& plan) {
+  std::vector<error> out;
+  for (auto& one : plan)
+    if (one.refusal) out.push_back({one.refusal->code, one.key + ": " + one.refusal->message, "instance/" + one.key});
+  return out;
+}
+
+} // namespace troupe

@@ -1,0 +1,41 @@
+#pragma once
+
+#include "actors/operations/saga.hpp"
+#include "actors/records/instance_records.hpp"
+#include "actors/records/members.hpp"
+
+namespace troupe {
+
+// What an evacuation, a restore or a failover does: pure functions of the records, so a client can see it first.
+
+struct planned_move {
+  enum class action : uint8_t { stay, stop, start, migrate, live_migrate, take_over };
+
+  spec_record spec;
+  std::string key; // PROJECT/NAME
+  action what = action::stay;
+  std::string reason = {};           // why this action
+  std::vector<member_facts> to = {}; // the target; in a failover also those to try next
+  bool restarts = false;             // it is stopped for the move, and started again
+  std::optional<error> refusal = {}; // why it cannot be done
+  bool needs_own_id_range = false;   // two such instances that arrive together could choose the same range
+};
+using move_plan = std::vector<planned_move>;
+
+/// In table::meta, before the id of an instance that this member has evacuated. The value says whether it was running.
+inline constexpr std::string_view evacuated_prefix = "cluster/evacuated/";
+std::string evacuation_note(const spec_record& spec);
+
+/// For this member's instances. `mode`: a value of cluster.evacuate for all; empty: each one's own.
+move_plan plan_evacuation(const snapshot& records, const std::string& mode);
+/// For the instances that this member's evacuation has moved or stopped.
+move_plan plan_return(const snapshot& records);
+/// For the instances of that member on shared pools, by boot.autostart.priority. `all`: also those that are meant to
+/// stay with their member.
+move_plan plan_failover(const snapshot& records, member_id lost, bool all);
+
+/// As the steps of a forecast, and its refusals.
+std::vector<saga_step> steps_of_plan(const move_plan& plan);
+std::vector<error> refusals_of_plan(const move_plan& plan);
+
+} // namespace troupe

@@ -1,0 +1,65 @@
+#include "actors/operations/operation_data.hpp"
+#include "actors/operations/operation_record.hpp"
+
+#include <caf/event_based_actor.hpp>
+
+namespace troupe {
+namespace {
+
+using live_state = schema::Operation::State;
+using live_ptr = running_operation::operation_ptr;
+
+void finish_live_operation(const live_ptr& op, const finish_live& last) {
+  if (op->now == running_operation::phase::ending) return;
+  op->record = with_metadata(op->record, to_map(last->getMetadata()));
+  bool is_cancelled = op->cancel_asked && last.why().code == fault::cancelled;
+  auto how = last->getSucceeded() ? live_state::SUCCEEDED : is_cancelled ? live_state::CANCELLED : live_state::FAILED;
+  running_operation::end(op, how, {}, last.why());
+}
+
+// The job ends the operation, because it may have succeeded by now.
+void ask_job_to_stop(const live_ptr& op, const reply_promise<void>& promise) {
+  op->record = with_cancel(op->record, schema::CancelEffect::NO, true);
+  batch change{{}, {put(table::operations, id_of(op->record), op->record)}, {operation_event(op->record)}};
+  commit(op->self, op->with, change, [promise](const outcome<void>& done) { answer(promise, done); });
+  send(op->self, op->with.find(role::moves), step_interrupt{id_of(op->record), {}});
+}
+
+answers<void> cancel_live_operation(const live_ptr& op) {
+  bool is_job = is_cluster_job(op->record);
+  if ((!op->owner && !is_job) || op->now == running_operation::phase::ending || std::exchange(op->cancel_asked, true))
+    return error{fault::invalid, "This operation can't be cancelled"};
+  op->revoked = promise_of(op->self); // lists read the database, and must not show it as running afterwards
+  if (is_job)
+    ask_job_to_stop(op, op->revoked);
+  else
+    running_operation::end(op, live_state::CANCELLED, {}, {fault::cancelled, "The operation was cancelled"});
+  return op->revoked;
+}
+
+} // namespace
+
+caf::behavior live_operation(caf::event_based_actor* self, services& with, operation_record record, caf::actor owner,
+                             bool known) {
+  auto op = running_operation::make_data(self, with, std::move(record));
+  op->owner = std::move(owner);
+  op->cancel_asked = state_of(op->record) == live_state::CANCELLING;
+  if (!known) {
+    batch begin;
+    add_writes(begin, op->record, journal_running);
+    add_index(begin, op->record, {});
+    begin.events.push_back(operation_event(op->record));
+    // Nobody waits for this commit: it only has to be there after a crash, and the end comes behind it.
+    propose_quietly(self, with, begin);
+  }
+  return envelope_handlers([op](const finish_live& last) { finish_live_operation(op, last); },
+                           [op](const cancel_operation&) { return cancel_live_operation(op); },
+                           [op](const operation_progress& progress) {
+                             if (op->cancel_asked || progress->getKey().size() == 0) return;
+                             op->record = with_progress_text(op->record, progress);
+                             running_operation::show_now_and_then(op);
+                           },
+                           [op](const find_operation&) { return op->record; }, [](const resume& back) { back.run(); });
+}
+
+} // namespace troupe
