@@ -141,3 +141,123 @@ tests:
           - exp_labels: {severity: warning, job: troupe, instance: "a:9100", name: c1, project: default, type: container}
             exp_annotations:
               summary: default/c1 has 2% of its memory left
+
+  - name: an offline member, across a change of the leader; the old view of a member that is cut off does not count
+    interval: 1m
+    input_series:
+      - series: troupe_cluster_is_leader{job="troupe", instance="a:9100"}
+        values: 1x3 0x6
+      - series: troupe_cluster_is_leader{job="troupe", instance="b:9100"}
+        values: 0x3 1x6
+      - series: troupe_cluster_is_leader{job="troupe", instance="c:9100"}
+        values: 0x10
+      - series: troupe_cluster_member_online{job="troupe", instance="a:9100", member="m3"}
+        values: 1 1 0x8
+      - series: troupe_cluster_member_online{job="troupe", instance="b:9100", member="m3"}
+        values: 1 1 0x8
+      - series: troupe_cluster_member_online{job="troupe", instance="c:9100", member="m3"}
+        values: 1x10
+      - series: troupe_cluster_member_online{job="troupe", instance="a:9100", member="m2"}
+        values: 1x10
+      - series: troupe_cluster_member_online{job="troupe", instance="b:9100", member="m2"}
+        values: 1x10
+      - series: troupe_cluster_member_online{job="troupe", instance="c:9100", member="m2"}
+        values: 0x10
+    alert_rule_test:
+      - {alertname: TroupeClusterMemberOffline, eval_time: 3m}
+      - alertname: TroupeClusterMemberOffline
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: troupe, member: m3}
+            exp_annotations:
+              summary: "Cluster member m3 is offline"
+
+  - name: a member without a quorum, and one that was scraped during an election
+    interval: 1m
+    input_series:
+      - series: troupe_cluster_has_quorum{job="troupe", instance="a:9100"}
+        values: 1 1 0x5
+      - series: troupe_cluster_has_quorum{job="troupe", instance="b:9100"}
+        values: 1 1 0 1x4
+    alert_rule_test:
+      - {alertname: TroupeClusterNoQuorum, eval_time: 2m}
+      - alertname: TroupeClusterNoQuorum
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: troupe, instance: "a:9100"}
+            exp_annotations:
+              summary: "a:9100 has no quorum, and refuses changes and network clients"
+
+  - name: three voters without a margin, and a cluster with one voter
+    interval: 1m
+    input_series:
+      - series: troupe_cluster_is_leader{job="troupe", instance="a:9100"}
+        values: 1x10
+      - series: troupe_cluster_voters{job="troupe", instance="a:9100"}
+        values: 3x10
+      - series: troupe_cluster_quorum_margin{job="troupe", instance="a:9100"}
+        values: 1 1 0x8
+      - series: troupe_cluster_is_leader{job="pair", instance="x:9100"}
+        values: 1x10
+      - series: troupe_cluster_voters{job="pair", instance="x:9100"}
+        values: 1x10
+      - series: troupe_cluster_quorum_margin{job="pair", instance="x:9100"}
+        values: 0x10
+    alert_rule_test:
+      - {alertname: TroupeClusterNoQuorumMargin, eval_time: 6m}
+      - alertname: TroupeClusterNoQuorumMargin
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: troupe}
+            exp_annotations:
+              summary: "The cluster of job troupe loses its quorum if another voter fails"
+
+  - name: a member that lags, and one that catches up
+    interval: 1m
+    input_series:
+      - series: troupe_cluster_member_lag_entries{job="troupe", instance="a:9100", member="m2"}
+        values: 1500x10
+      - series: troupe_cluster_member_lag_entries{job="troupe", instance="a:9100", member="m3"}
+        values: 5000 3000 0x8
+    alert_rule_test:
+      - {alertname: TroupeClusterMemberLags, eval_time: 4m}
+      - alertname: TroupeClusterMemberLags
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: troupe, member: m2}
+            exp_annotations:
+              summary: "Cluster member m2 is 1500 log entries behind the leader"
+
+  - name: a clock that is behind, and one that is within the tolerance
+    interval: 1m
+    input_series:
+      - series: troupe_cluster_member_clock_skew_seconds{job="troupe", instance="a:9100", member="m2"}
+        values: -60x10
+      - series: troupe_cluster_member_clock_skew_seconds{job="troupe", instance="a:9100", member="m3"}
+        values: 1.5x10
+    alert_rule_test:
+      - {alertname: TroupeClusterClockSkew, eval_time: 4m}
+      - alertname: TroupeClusterClockSkew
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: troupe, member: m2}
+            exp_annotations:
+              summary: "The clock of cluster member m2 differs from the leader's by 60 seconds"
+
+  - name: one alert for a certificate that expires in 30 days and 5 minutes; none for a member that is still joining
+    interval: 1m
+    input_series:
+      - series: troupe_cluster_certificate_expiry_timestamp_seconds{job="troupe", instance="a:9100"}
+        values: 2592300x10
+      - series: troupe_cluster_certificate_expiry_timestamp_seconds{job="troupe", instance="b:9100"}
+        values: 2592300x10
+      - series: troupe_cluster_certificate_expiry_timestamp_seconds{job="new", instance="x:9100"}
+        values: 0x10
+    alert_rule_test:
+      - {alertname: TroupeClusterCertificateExpires, eval_time: 4m}
+      - alertname: TroupeClusterCertificateExpires
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: troupe}
+            exp_annotations:
+              summary: "The cluster certificate of job troupe expires within 30 days, or has expired: run troupe cluster update-certificate"

@@ -71,3 +71,51 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A process in {{ $labels.project }}/{{ $labels.name }} was killed by the OOM killer"
+
+  # Scrape all members of a cluster in one job. `member` is the member that the alert is about.
+  # The rules drop `instance` where they can, so that a change of the leader does not restart an alert.
+  - name: troupe-cluster
+    rules:
+      - alert: TroupeClusterMemberOffline
+        # Only the leader's view counts: a member that is cut off has an old database.
+        expr: max by (job, member) (troupe_cluster_member_online and on (job, instance) troupe_cluster_is_leader == 1) == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Cluster member {{ $labels.member }} is offline"
+
+      - alert: TroupeClusterNoQuorum
+        expr: troupe_cluster_has_quorum == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no quorum, and refuses changes and network clients"
+
+      - alert: TroupeClusterNoQuorumMargin
+        # A cluster with one voter never has a margin.
+        expr: max by (job) (troupe_cluster_quorum_margin and troupe_cluster_is_leader == 1 and troupe_cluster_voters >= 3) == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The cluster of job {{ $labels.job }} loses its quorum if another voter fails"
+
+      - alert: TroupeClusterMemberLags
+        expr: max by (job, member) (troupe_cluster_member_lag_entries) > 1000
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Cluster member {{ $labels.member }} is {{ $value }} log entries behind the leader"
+
+      - alert: TroupeClusterClockSkew
+        expr: max by (job, member) (abs(troupe_cluster_member_clock_skew_seconds)) > 2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of cluster member {{ $labels.member }} differs from the leader's by {{ $value }} seconds"
+
+      - alert: TroupeClusterCertificateExpires
+        # 0: the member has not received the certificate yet.
+        expr: max by (job) (troupe_cluster_certificate_expiry_timestamp_seconds > 0) - time() < 30 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster certificate of job {{ $labels.job }} expires within 30 days, or has expired: run troupe cluster update-certificate"
