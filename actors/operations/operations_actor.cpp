@@ -177,6 +177,19 @@ operation_record begin(const operations_ptr& all, const begin_live& request) {
   return record;
 }
 
+// Lists read the database, and a client may list or revoke a token as soon as it has it.
+answers<operation_record> begin_listed(const operations_ptr& all, const begin_live& request) {
+  auto record = begin(all, request);
+  if (request.type != schema::Operation::Class::TOKEN) return record;
+  auto promise = promise_of(all->self);
+  auto proposed = [all, promise, record](const outcome<operation_record>&) {
+    ask<void>(all->self, all->with.find(role::store), settle_store{},
+              [promise, record](const outcome<void>&) { promise.deliver(record); });
+  };
+  ask<operation_record>(all->self, all->running.find(id_of(record)), find_operation{id_of(record)}, proposed);
+  return promise;
+}
+
 // ---- while it runs
 
 answers<operation_record> await(const operations_ptr& all, const std::string& id) {
@@ -286,7 +299,7 @@ caf::behavior operations(caf::event_based_actor* self, services& with) {
   send(self, self, trim_tick{});
   return handlers{
       [all](const begin_saga& request) { return begin_or_refuse(all, request); },
-      [all](const begin_live& request) { return begin(all, request); },
+      [all](const begin_live& request) { return begin_listed(all, request); },
       [self, all](const finish_live& last) {
         if (auto child = all->running.find(last->getId())) send(self, child, last);
       },

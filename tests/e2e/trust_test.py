@@ -218,6 +218,12 @@ class TrustTest(HttpsTest):
         eventually(lambda: "short" not in self.daemon.lxc("config", "trust", "list-tokens").stdout, "the token's end")
         self.assertNotEqual(Client(self.folder).lxc("remote", "add", "far", token, check=False).returncode, 0)
 
+    def test_a_token_is_listed_as_soon_as_it_is_issued(self):
+        for _ in range(50):
+            url = self.daemon.request("POST", "/1.0/certificates", {"token": True, "type": "client", "name": "prompt"})[1]["operation"]
+            self.assertIn(url, self.daemon.get("/1.0/operations").get("running", []))
+            self.daemon.request("DELETE", url)
+
     # --- who is restricted
 
     def test_a_restricted_client_sees_its_project_only(self):
