@@ -178,7 +178,7 @@ std::deque<member_store::held_change> member_store::end() {
 
 // The only voter elects itself, also if the others have gone on without it. They get a moment to say so.
 bool member_store::awaits_other_members() const {
-  if (cluster_view::clock::now() - started_ >= greeting_time || replica_->peers().size() > 0) return false;
+  if (cluster_view::clock::now() - started_ >= greeting_time || !replica_->peers().empty()) return false;
   return replica_->members().size() > 1;
 }
 

@@ -121,7 +121,7 @@ constexpr command table[] = {
      "    troupe cluster restore m2\n"
      "    troupe cluster restore --file cluster.backup\n"},
     {"cluster backup", "Save the cluster's database to a file", backup_arguments, run_cluster_backup,
-     "The file contains the cluster's private key. It does not contain the data of instances, volumes and images.\n"},
+     "The file contains the cluster's private key.\nIt does not contain the data of instances, volumes and images.\n"},
     {"cluster health", "Show the quorum, each member's lag and clock, and all problems", list_arguments,
      run_cluster_health, "The exit code is 1 if there is a problem.\n"},
     {"cluster failover", "Start the instances of a member that is switched off on other members", failover_arguments,

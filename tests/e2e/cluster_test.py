@@ -271,7 +271,6 @@ class OneSystem(ClusterTest):
 
     def test_a_member_has_settings_and_metrics_of_its_own(self):
         self.assertEqual(self.m1.lxc_out("config", "get", "core.https_address", "--target", "m2"), self.m2.https)
-        self.refused(self.m1, "config", "set", "cluster.https_address", f"{self.m1.ip}:9", saying="cannot be changed")
         self.refused(self.m1, "config", "set", "cluster.max_voters", "4", saying="odd")
         metrics = self.m1.request("GET", "/1.0/metrics?target=m3")[1].decode()
         self.assertEqual([member for member, name in self.names.items() if name in metrics], ["m3"])

@@ -225,10 +225,9 @@ public:
       uint64_t seq = m.db->first_seq();
       for (auto& [key, value] : contents(*m.db, table::events)) {
         REQUIRE(key == event_key(seq++));
-        message<schema::Event>::from_bytes(value).read([&](schema::Event::Reader e) {
-          ++told[one][e.getEntity()];
-          if (auto heard = m.heard.find(e.getSeq()); heard != m.heard.end())
-            REQUIRE(heard->second == e.getEntity().cStr());
+        message<schema::Event>::from_bytes(value).read([&counts = told[one], &seen = m.heard](schema::Event::Reader e) {
+          ++counts[e.getEntity()];
+          if (auto heard = seen.find(e.getSeq()); heard != seen.end()) REQUIRE(heard->second == e.getEntity().cStr());
         });
       }
     }
