@@ -1,21 +1,15 @@
 #include "backends/storage/zfs/zfs_calls.hpp"
 
-#include "backends/image/helper_call.hpp"
-#include "backends/instance/frame.hpp"
-#include "backends/program_start.hpp"
 #include "backends/storage/run_program.hpp"
 #include "messages/try.hpp"
-#include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
-#include <poll.h>
 
 namespace troupe {
 namespace {
 
 constexpr std::chrono::seconds change_deadline{300}, question_deadline{30};
-constexpr size_t idle_workers_max = 4;
 
 constexpr const char* properties_program = R"(
 local arguments, out = ..., {}
@@ -69,34 +63,6 @@ bool is_read_only(const outcome<nlohmann::json>& answer) {
 
 } // namespace
 
-outcome<std::unique_ptr<zfs_worker>> zfs_worker::start() {
-  auto program = TRY(helper_program("troupe-zfs"));
-  auto ends = TRY(make_socket_pair());
-  program_start child;
-  child.give(ends.theirs.get(), 3);
-  auto pid = TRY(child.start({program}));
-  return std::make_unique<zfs_worker>(pid, std::move(ends.ours));
-}
-
-zfs_worker::~zfs_worker() { abandon_program(pid_); }
-
-outcome<void> zfs_worker::send(const nlohmann::json& request, int lock, int stream) {
-  std::vector<int> descriptors{lock, stream};
-  std::erase(descriptors, -1);
-  return send_frame(socket_.get(), request.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace), descriptors);
-}
-
-outcome<nlohmann::json> zfs_worker::receive(std::chrono::milliseconds deadline) {
-  pollfd answer{socket_.get(), POLLIN, 0};
-  int ready = 0;
-  do ready = poll(&answer, 1, static_cast<int>(deadline.count()));
-  while (ready < 0 && errno == EINTR);
-  if (ready == 0) return fail(fault::timed_out, "ZFS does not answer; see zpool status");
-  auto frame = receive_frame(socket_.get());
-  if (!frame) return fail(fault::backend_failed, "The program troupe-zfs has ended");
-  return nlohmann::json::parse(frame->bytes, nullptr, false);
-}
-
 outcome<nlohmann::json> value_of_answer(const nlohmann::json& answer, const std::string& what) {
   if (!answer.is_object()) return fail(fault::backend_failed, what + ": the answer cannot be parsed");
   auto value = answer.value("value", nlohmann::json::object());
@@ -113,18 +79,7 @@ outcome<nlohmann::json> value_of_answer(const nlohmann::json& answer, const std:
 
 outcome<nlohmann::json> zfs_calls::call(const nlohmann::json& request, const std::string& what, int lock,
                                         std::chrono::seconds deadline) {
-  std::unique_ptr<zfs_worker> worker;
-  if (std::lock_guard guard{mutex_}; !idle_.empty()) {
-    worker = std::move(idle_.back());
-    idle_.pop_back();
-  }
-  if (!worker || !worker->send(request, lock)) { // an idle one may have been killed
-    worker = TRY(zfs_worker::start());
-    TRY(worker->send(request, lock));
-  }
-  auto answer = TRY(worker->receive(deadline));
-  if (std::lock_guard guard{mutex_}; idle_.size() < idle_workers_max) idle_.push_back(std::move(worker));
-  return value_of_answer(answer, what);
+  return value_of_answer(TRY(workers_.call(request, lock, deadline)), what);
 }
 
 outcome<void> zfs_calls::change(const nlohmann::json& request, const std::string& what) {

@@ -1,32 +1,15 @@
 #pragma once
 
 #include "backends/storage/managed/part_store.hpp"
+#include "backends/storage/managed/storage_worker.hpp"
 
 #include <atomic>
 #include <chrono>
-#include <mutex>
 #include <nlohmann/json.hpp>
-#include <sys/types.h>
 
 namespace troupe {
 
-/// A process `troupe-zfs`. It is killed when this object ends.
-class zfs_worker {
-public:
-  static outcome<std::unique_ptr<zfs_worker>> start();
-  zfs_worker(pid_t pid, unique_fd socket) : pid_{pid}, socket_{std::move(socket)} {}
-  zfs_worker(const zfs_worker&) = delete;
-  ~zfs_worker();
-
-  outcome<void> send(const nlohmann::json& request, int lock, int stream = -1);
-  /// {"errno": N, "value": …}
-  outcome<nlohmann::json> receive(std::chrono::milliseconds deadline);
-  int socket() const { return socket_.get(); }
-
-private:
-  pid_t pid_;
-  unique_fd socket_;
-};
+inline constexpr worker_program zfs_program{"troupe-zfs", "ZFS does not answer; see zpool status"};
 
 /// The value of an answer, or its errno as an error that starts with `what`. EBUSY is `in_use`, EEXIST
 /// `already_exists`, and EROFS `wrong_state`.
@@ -66,8 +49,7 @@ private:
 
   const pool_place place_;
   std::atomic<bool> has_timed_out_ = false;
-  std::mutex mutex_;
-  std::vector<std::unique_ptr<zfs_worker>> idle_;
+  worker_pool workers_{zfs_program};
 };
 
 /// "tank" of "tank/lxd/c1@one".

@@ -34,7 +34,7 @@ outcome<void> await_ready(int descriptor, short event, const cancel_token* stop,
 
 class zfs_send final : public outgoing_stream {
 public:
-  zfs_send(std::unique_ptr<zfs_worker> worker, unique_fd from, unique_fd into, std::string name)
+  zfs_send(std::unique_ptr<storage_worker> worker, unique_fd from, unique_fd into, std::string name)
       : worker_{std::move(worker)}, relayed_{std::async(std::launch::async, &zfs_send::relay, this, std::move(from),
                                                         std::move(into), std::move(name))} {}
   zfs_send(const zfs_send&) = delete;
@@ -74,7 +74,7 @@ private:
     return relay_zfs_stream(name, read_exactly, write_fully);
   }
 
-  std::unique_ptr<zfs_worker> worker_;
+  std::unique_ptr<storage_worker> worker_;
   cancel_token stop_;
   std::future<outcome<void>> relayed_; // last: its end waits for the thread
 };
@@ -149,7 +149,7 @@ private:
     if (origin.empty()) naming.unlock();
     if (is_first) store_.remember(dataset, {name, is_disk});
     store_.remember(snapshot, {name + '@' + snapshot, is_disk});
-    auto worker = TRY(zfs_worker::start());
+    auto worker = TRY(storage_worker::start(zfs_program));
     auto lock = TRY(lock_for_change(pool_->place));
     TRY(worker->send({{"call", "receive"}, {"name", name + '@' + snapshot}, {"other", origin}}, lock.get(),
                      stream.file.get()));
@@ -243,7 +243,7 @@ public:
     unique_fd target{fcntl(into, F_DUPFD_CLOEXEC, 0)};
     if (!target || fcntl(target.get(), F_SETFL, O_NONBLOCK) != 0 || fcntl(ends.read.get(), F_SETFL, O_NONBLOCK) != 0)
       return fail_errno(errno, "Cannot send the volume");
-    auto worker = TRY(zfs_worker::start());
+    auto worker = TRY(storage_worker::start(zfs_program));
     TRY(worker->send(
         {{"call", "send"}, {"name", name}, {"other", base}, {"flags", what.compressed ? large_blocks | compressed : 0}},
         ends.write.get(), ends.write.get()));
