@@ -56,8 +56,7 @@ std::optional<pool_post> pool_in_state_folder(const services& with, const std::s
       return post_of(name, text(p.getDriver()), {{"source", std::string{get(to_map(p.getConfig()), "source")}}});
     });
   bool has_loop_file = access((with.dir.disks + '/' + name + ".img").c_str(), F_OK) == 0;
-  if (auto was = managed_pool_in(directory); was && !has_loop_file)
-    return post_of(name, was->first, {{"source", was->second}});
+  if (auto was = managed_pool_in(directory); was && !has_loop_file) return post_of(name, was->first, was->second);
   for (auto* driver : {"btrfs", "zfs", "lvm", "dir"})
     if (has_loop_file && make_driver(with, name, driver, {})->recognise({})) return post_of(name, driver, {});
   if (has_loop_file) return post_of(name, "btrfs", {}); // whose error says that the file holds no pool

@@ -27,6 +27,7 @@ struct storage_traits {
   bool mounts = false;                // volumes are brought up when they are used: `use` may take its time
   std::string_view streams = {};      // whose streams its pools send and receive, "btrfs"; empty: it has no `streams`
   bool kernel_parses_streams = false; // a hostile stream could crash the host
+  bool is_remote = false;             // its pools are not stored on the host, and all cluster members reach them
 };
 
 /// `containers/c1`, `virtual-machines/v1`, `snapshots/UUID`, `images/FINGERPRINT`, `custom/default_v1`,
@@ -141,6 +142,9 @@ public:
   virtual outcome<root_mount> use(const volume_id& id) = 0;
   /// Lends a read-only copy of the volume as it is at this moment. Only where there are `snapshots`.
   virtual outcome<root_mount> use_copy(const volume_id& id);
+  /// Before another member takes the volume over: writes what this host has cached of it, and detaches it. It stays
+  /// this member's, and can be used again. Only where the pool is `shared`.
+  virtual outcome<void> release_volume(const volume_id&) { return {}; }
   /// What the volume may hold, in bytes; 0: no limit. fault::unsupported where the driver cannot. Of what is a
   /// disk: how large it is, which every driver can, and which only grows (fault::invalid); 0: it stays.
   virtual outcome<void> limit_volume(const volume_id& id, uint64_t bytes);

@@ -28,7 +28,7 @@ public:
   }
 
   outcome<config_map> recognise(config_map config) override {
-    auto uuid = catalog{catalog_}.pool_uuid();
+    auto uuid = link_catalog{catalog_}.pool_uuid();
     if (uuid.empty()) return fail(fault::not_found, "There is no storage pool in " + files_);
     config.insert_or_assign("volatile.fs_uuid", uuid);
     return complete(std::move(config));

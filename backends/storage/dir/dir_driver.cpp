@@ -456,6 +456,12 @@ pool_health dir_driver::check() {
   return check_directory_pool(layout_);
 }
 
+// A network file system shows other hosts only what was written back.
+outcome<void> dir_driver::release_volume(const volume_id& id) {
+  auto root = TRY(open_directory(layout_.path(id)));
+  return syncfs(root.get()) == 0 ? outcome<void>{} : fail_errno(errno, "Cannot sync " + layout_.path(id));
+}
+
 volume_labels dir_driver::labels() const { return volume_labels{layout_.labels()}; }
 
 } // namespace troupe

@@ -49,6 +49,7 @@ public:
   pool_health check() override;
   const shared_volumes* shared() const override { return shared_ ? &*shared_ : nullptr; }
   volume_labels labels() const override;
+  outcome<void> release_volume(const volume_id& id) override;
   outcome<config_map> judge_change(const config_map& now, config_map wanted) const override;
   outcome<void> grow(const config_map& config) override;
   outcome<root_mount> flatten(const volume_id& id) override;

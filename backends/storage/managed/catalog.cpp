@@ -30,6 +30,14 @@ constexpr std::pair<const char*, bool volume_entry::*> entry_flags[] = {
     {"needs_uuid", &volume_entry::needs_uuid},
 };
 
+std::string link_text(const std::string& path) {
+  char text[PATH_MAX];
+  auto size = readlink(path.c_str(), text, sizeof text);
+  return {text, size > 0 ? static_cast<size_t>(size) : 0};
+}
+
+} // namespace
+
 std::string entry_text(const volume_entry& entry) {
   nlohmann::json out{{"size", entry.size}};
   for (auto& [name, field] : entry_texts)
@@ -56,14 +64,6 @@ std::optional<volume_entry> parse_entry(const std::string& text) try {
   return std::nullopt;
 }
 
-std::string link_text(const std::string& path) {
-  char text[PATH_MAX];
-  auto size = readlink(path.c_str(), text, sizeof text);
-  return {text, size > 0 ? static_cast<size_t>(size) : 0};
-}
-
-} // namespace
-
 std::vector<std::string> volume_entry::parts() const {
   std::vector<std::string> out{files, disk};
   out.insert(out.end(), others.begin(), others.end());
@@ -71,18 +71,18 @@ std::vector<std::string> volume_entry::parts() const {
   return out;
 }
 
-outcome<void> catalog::create(std::string_view pool_uuid) const {
+outcome<void> link_catalog::create(std::string_view pool_uuid) {
   if (chmod(directory_.c_str(), 0700) != 0) return fail_errno(errno, "Cannot set the mode of " + directory_);
-  TRY(open_own_folder(labels()));
+  TRY(open_own_folder(directory_ + "/labels"));
   for (auto* kind : catalog_kinds) TRY(open_own_folder(directory_ + '/' + kind));
   if (symlink(std::string{pool_uuid}.c_str(), (directory_ + "/uuid").c_str()) != 0 && errno != EEXIST)
     return fail_errno(errno, "Cannot write to " + directory_);
   return sync_folder(directory_);
 }
 
-std::string catalog::pool_uuid() const { return link_text(directory_ + "/uuid"); }
+std::string link_catalog::pool_uuid() const { return link_text(directory_ + "/uuid"); }
 
-outcome<std::vector<std::pair<volume_id, volume_entry>>> catalog::read() const {
+outcome<std::vector<std::pair<volume_id, volume_entry>>> link_catalog::read() {
   std::vector<std::pair<volume_id, volume_entry>> out;
   for (auto* kind : catalog_kinds) {
     auto names = TRY(read_names(directory_ + '/' + kind));
@@ -97,7 +97,7 @@ outcome<std::vector<std::pair<volume_id, volume_entry>>> catalog::read() const {
   return out;
 }
 
-outcome<void> catalog::write(const volume_id& id, const volume_entry& entry) const {
+outcome<void> link_catalog::write(const volume_id& id, const volume_entry& entry) {
   auto fresh = path_of({id.kind, ".new"});
   auto text = entry_text(entry);
   int made = symlink(text.c_str(), fresh.c_str());
@@ -106,16 +106,16 @@ outcome<void> catalog::write(const volume_id& id, const volume_entry& entry) con
   return fail(fault::backend_failed, fail_errno(errno, "Cannot write " + path_of(id)).value().message);
 }
 
-outcome<void> catalog::move(const volume_id& from, const volume_id& to) const {
+outcome<void> link_catalog::move(const volume_id& from, const volume_id& to) {
   if (rename(path_of(from).c_str(), path_of(to).c_str()) == 0) return {};
   return fail(fault::backend_failed, fail_errno(errno, "Cannot rename " + path_of(from)).value().message);
 }
 
-outcome<void> catalog::remove(const volume_id& id) const {
+outcome<void> link_catalog::remove(const volume_id& id) {
   if (unlink(path_of(id).c_str()) == 0 || errno == ENOENT) return {};
   return fail_errno(errno, "Cannot remove " + path_of(id));
 }
 
-outcome<void> catalog::sync(const std::string& kind) const { return sync_folder(directory_ + '/' + kind); }
+outcome<void> link_catalog::sync(const std::string& kind) { return sync_folder(directory_ + '/' + kind); }
 
 } // namespace troupe

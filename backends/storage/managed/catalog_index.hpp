@@ -40,22 +40,27 @@ using held_volume = std::shared_ptr<managed_volume>;
 /// otherwise. Thread-safe.
 class catalog_index {
 public:
-  catalog_index(std::string pool, std::string directory) : pool_{std::move(pool)}, catalog_{std::move(directory)} {}
+  catalog_index(std::string pool, std::shared_ptr<catalog> stored)
+      : pool_{std::move(pool)}, catalog_{std::move(stored)} {}
 
-  const catalog& stored() const { return catalog_; }
-  /// Reads the catalog, unless that was done. Pending entries whose parts `exist` not become hidden.
+  catalog& stored() const { return *catalog_; }
+  /// Reads the catalog. Pending entries whose parts `exist` not become hidden. Later calls only catch up with a shared
+  /// one.
   outcome<void> load(const std::function<bool(const std::string& handle)>& exist);
   void unload();
   /// `wrong_state` unless the catalog is loaded and mounted.
   outcome<void> require_loaded() const;
 
-  outcome<std::vector<volume_id>> list() const;
+  /// These four read a shared catalog again.
+  outcome<std::vector<volume_id>> list();
   /// Null: there is no such volume.
-  outcome<held_volume> find(const volume_id& id) const;
+  outcome<held_volume> find(const volume_id& id);
   /// The same with `not_found`.
-  outcome<held_volume> require(const volume_id& id) const;
+  outcome<held_volume> require(const volume_id& id);
   /// Whether it exists; `already_exists` if it is another maker's.
-  outcome<bool> is_made(const volume_id& id) const;
+  outcome<bool> is_made(const volume_id& id);
+  /// As `find`, but from memory: it waits for no storage.
+  held_volume peek(const volume_id& id) const;
   volume_entry entry_of(const held_volume& volume) const;
   volume_id id_of(const held_volume& volume) const;
 
@@ -78,6 +83,8 @@ public:
   std::vector<std::shared_ptr<managed_volume>> trash() const;
   /// How many volumes have this part, those in the trash included.
   int references_to(const std::string& handle) const;
+  /// Whether a part of this hidden volume may be removed, because no other volume has it.
+  outcome<bool> give_up_part(const volume_entry& entry, const std::string& handle);
   /// Drops a hidden volume. Not durable: its parts are found missing again.
   outcome<void> forget(const std::shared_ptr<managed_volume>& volume);
   /// Whether volumes were hidden or renamed since the last `take_misnamed`, or a hidden one was held then.
@@ -91,13 +98,21 @@ private:
   static held_volume hold(const volume_ptr& volume);
   volume_ptr lookup(const volume_id& id) const;
   void count_parts(const volume_entry& entry, int by);
-  volume_ptr insert(const volume_id& id, volume_entry entry);
+  held_volume insert(const volume_id& id, volume_entry entry);
   outcome<void> move(const volume_ptr& volume, const volume_id& to);
+  void set_entry(const volume_ptr& volume, volume_entry entry);
+  void drop(const volume_ptr& volume);
+  void adopt(const volume_id& id, std::optional<volume_entry> stored);
+  outcome<void> catch_up();
+  outcome<void> catch_up(const volume_id& id);
 
   const std::string pool_;
-  const catalog catalog_;
+  const std::shared_ptr<catalog> catalog_;
+  // `writing_` is held while the catalog is accessed, and `mutex_` only for memory, so a catalog that hangs blocks no
+  // reader. Volumes, their names and their entries change under both, and may be read under either.
+  std::mutex writing_;
   mutable std::mutex mutex_;
-  bool is_loaded_ = false;
+  std::atomic<bool> is_loaded_ = false;
   mutable bool has_work_ = false;
   std::map<key, volume_ptr> volumes_;
   std::map<std::string, int> references_; // by handle: how many entries name the part

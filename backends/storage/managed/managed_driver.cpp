@@ -8,6 +8,7 @@
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/size.hpp"
+#include "runtime/base/text.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <filesystem>
@@ -19,6 +20,7 @@ namespace troupe {
 namespace {
 
 constexpr const char* source_link = "/.source"; // "DRIVER SOURCE", for a daemon that has lost its database
+constexpr const char* site_link = "/.site";     // "KEY=VALUE …", of the store's `site_keys`
 
 outcome<unique_fd> lock_pool_directory(const pool_place& place, int how) {
   auto directory = TRY(open_directory(place.directory));
@@ -43,14 +45,22 @@ outcome<void> mount_catalog(const std::string& source, const std::string& type, 
   return mounted || !mount_device(source, type, catalog, options + ",ro") ? mounted : outcome<void>{};
 }
 
+std::shared_ptr<catalog> part_store::make_catalog(const std::string& directory) {
+  return std::make_shared<link_catalog>(directory);
+}
+
 std::unique_ptr<volume_streams> part_store::make_streams(const std::shared_ptr<managed_pool>&) { return nullptr; }
 
-std::optional<std::pair<std::string, std::string>> managed_pool_in(const std::string& directory) {
+std::optional<std::pair<std::string, config_map>> managed_pool_in(const std::string& directory) {
   std::error_code none;
   auto text = std::filesystem::read_symlink(directory + source_link, none).string();
   auto space = text.find(' ');
   if (space == text.npos) return std::nullopt;
-  return std::pair{text.substr(0, space), text.substr(space + 1)};
+  config_map config{{"source", text.substr(space + 1)}};
+  auto site = std::filesystem::read_symlink(directory + site_link, none).string();
+  for (auto word : split_nonempty(site, ' '))
+    config.emplace(word.substr(0, word.find('=')), word.substr(word.find('=') + 1));
+  return std::pair{text.substr(0, space), std::move(config)};
 }
 
 managed_driver::managed_driver(storage_traits traits, pool_place place, config_map config,
@@ -76,7 +86,7 @@ outcome<config_map> managed_driver::judge_change(const config_map& now, config_m
 }
 
 outcome<void> managed_driver::adapt(const config_map& config) {
-  pool_->set_config(config);
+  pool_->store->adapt(pool_->set_config(config));
   return {};
 }
 
@@ -103,7 +113,7 @@ outcome<void> managed_driver::load_catalog() {
   auto config = pool_->config();
   auto& stored = pool_->index.stored();
   if (stored.pool_uuid() != get(config, "volatile.fs_uuid")) {
-    if (is_mount_point(stored.directory())) static_cast<void>(unmount(stored.directory()));
+    if (is_mount_point(pool_->catalog_directory())) static_cast<void>(unmount(pool_->catalog_directory()));
     return fail(fault::wrong_state, "The source " + std::string{get(config, "source")} +
                                         " holds another storage pool than " + pool_->place.name);
   }
@@ -111,6 +121,11 @@ outcome<void> managed_driver::load_catalog() {
   std::error_code exists;
   std::filesystem::create_symlink(std::string{traits_.name} + ' ' + std::string{get(config, "source")},
                                   pool_->place.directory + source_link, exists);
+  std::string site;
+  for (auto key : split_nonempty(pool_->store->site_keys(), ' '))
+    site.append(key).append("=").append(get(config, key)).append(" ");
+  unlink((pool_->place.directory + site_link).c_str());
+  if (!site.empty()) std::filesystem::create_symlink(site, pool_->place.directory + site_link, exists);
   return pool_->index.load([this](const std::string& handle) { return pool_->store->has(handle); });
 }
 
@@ -121,7 +136,7 @@ outcome<void> managed_driver::create() {
   if (!config.contains("volatile.fs_uuid"))
     return fail(fault::internal, "The config of storage pool " + pool_->place.name + " was not completed");
   TRY(prepare_directory());
-  TRY(pool_->store->create(config, stored.directory()));
+  TRY(pool_->store->create(config, pool_->catalog_directory()));
   TRY(stored.create(get(config, "volatile.fs_uuid")));
   return load_catalog();
 }
@@ -132,7 +147,7 @@ outcome<void> managed_driver::open() {
   if (has_settled_ && !troubles.contains(pool_trouble::unavailable) && !troubles.contains(pool_trouble::read_only))
     return {};
   TRY(prepare_directory());
-  TRY(pool_->store->open(pool_->config(), pool_->index.stored().directory()));
+  TRY(pool_->store->open(pool_->config(), pool_->catalog_directory()));
   return load_catalog();
 }
 
@@ -142,7 +157,7 @@ outcome<void> managed_driver::take_down() {
     detach_volume(*pool_, *volume);
   }
   remove_stale_mounts(*pool_);
-  auto& catalog = pool_->index.stored().directory();
+  auto catalog = pool_->catalog_directory();
   pool_->index.unload();
   return is_mount_point(catalog) ? end_file_system(catalog) : outcome<void>{};
 }
@@ -168,7 +183,7 @@ outcome<void> managed_driver::destroy() {
   std::scoped_lock lock{changing_, pool_->tidying};
   TRY(take_down());
   TRY(pool_->store->destroy(pool_->config()));
-  unlink((directory + source_link).c_str());
+  for (auto* link : {source_link, site_link}) unlink((directory + link).c_str());
   for (auto* name : {"/.catalog", "/.mounts"}) TRY(remove_pool_directory(directory + name));
   return remove_pool_directory(directory);
 }
@@ -187,14 +202,14 @@ pool_health managed_driver::check() {
   struct statvfs facts {};
   if (auto loaded = pool_->index.require_loaded(); !loaded)
     health.troubles.emplace(pool_trouble::unavailable, "The catalog of the pool is not mounted");
-  else if (statvfs(pool_->index.stored().directory().c_str(), &facts) == 0 && (facts.f_flag & ST_RDONLY) != 0)
+  else if (statvfs(pool_->catalog_directory().c_str(), &facts) == 0 && (facts.f_flag & ST_RDONLY) != 0)
     health.troubles.emplace(pool_trouble::read_only, "The pool is read-only");
   else
     health.needs_tidying |= has_busy_trash_ || pool_->index.has_work();
   return health;
 }
 
-volume_labels managed_driver::labels() const { return volume_labels{pool_->index.stored().labels()}; }
+volume_labels managed_driver::labels() const { return pool_->index.stored().labels(); }
 
 outcome<void> managed_driver::purge_trash() {
   TRY(tidy_pool(*pool_, false));

@@ -5,9 +5,9 @@
 
 namespace troupe {
 
-/// The driver of pools whose volumes are datasets or logical volumes. A catalog in the pool says which parts make up
-/// which volume, so a rename or a deletion is one change of the catalog, and the slow work follows in `empty_trash`.
-/// Only parts that the catalog names are ever destroyed. See docs/internals/storage.md.
+/// The driver of pools whose volumes are datasets, logical volumes or RBD images. A catalog in the pool says which
+/// parts make up which volume, so a rename or a deletion is one change of the catalog, and the slow work follows in
+/// `empty_trash`. Only parts that the catalog names are ever destroyed. See docs/internals/storage.md.
 class managed_driver final : public storage_driver {
 public:
   managed_driver(storage_traits traits, pool_place place, config_map config, std::unique_ptr<part_store> store);
@@ -25,6 +25,7 @@ public:
   pool_health check() override;
   volume_labels labels() const override;
   volume_streams* streams() override { return streams_.get(); }
+  const shared_volumes* shared() const override { return pool_->store->shared(); }
   bool has_quotas() const override { return true; }
 
   outcome<std::vector<volume_id>> list() override { return pool_->index.list(); }
@@ -40,6 +41,7 @@ public:
   std::string maker_of(const volume_id& id) const override;
   outcome<root_mount> use(const volume_id& id) override;
   outcome<root_mount> use_copy(const volume_id& id) override;
+  outcome<void> release_volume(const volume_id& id) override;
   outcome<void> limit_volume(const volume_id& id, uint64_t bytes) override;
   outcome<void> configure_volume(const volume_id& id, const config_map& options) override;
   outcome<std::string> delegate_volume(const volume_id& id) override;
@@ -62,7 +64,7 @@ private:
   std::atomic<bool> has_busy_trash_ = false;
 };
 
-/// The driver and the source of the managed pool that was last opened in that directory, if there was one.
-std::optional<std::pair<std::string, std::string>> managed_pool_in(const std::string& directory);
+/// The driver of the managed pool that was last opened in that directory, and the config that finds it again.
+std::optional<std::pair<std::string, config_map>> managed_pool_in(const std::string& directory);
 
 } // namespace troupe

@@ -7,8 +7,11 @@ namespace troupe {
 /// What a managed driver shares with the volumes that are in use, which may outlive it.
 struct managed_pool {
   managed_pool(pool_place at, config_map settings, std::unique_ptr<part_store> parts)
-      : place{std::move(at)}, store{std::move(parts)}, index{place.name, place.directory + "/.catalog"},
+      : place{std::move(at)}, store{std::move(parts)}, index{place.name, store->make_catalog(catalog_directory())},
         config_{std::move(settings)} {}
+
+  /// Where a store that keeps its catalog in a file system mounts that.
+  std::string catalog_directory() const { return place.directory + "/.catalog"; }
 
   config_map config() const {
     std::lock_guard lock{mutex_};

@@ -152,6 +152,15 @@ outcome<root_mount> managed_driver::use_copy(const volume_id& id) {
   return use_volume(pool_, pool_->index.entry_of(volume).is_frozen ? volume : TRY(temporary_snapshot(pool_, volume)));
 }
 
+outcome<void> managed_driver::release_volume(const volume_id& id) {
+  auto volume = TRY(pool_->index.require(id));
+  std::lock_guard lock{volume->attaching};
+  if (volume->users > 0) return fail(fault::busy, "The storage volume " + id.name + " is still in use; try again");
+  TRY(flush_volume(*volume));
+  detach_volume(*pool_, *volume);
+  return {};
+}
+
 outcome<void> managed_driver::limit_volume(const volume_id& id, uint64_t bytes) {
   auto volume = TRY(pool_->index.require(id));
   auto entry = pool_->index.entry_of(volume);
@@ -224,7 +233,7 @@ outcome<uint64_t> managed_driver::usage(const volume_id& id) {
 
 std::optional<uint64_t> managed_driver::quick_usage(const volume_id& id) {
   if (!pool_->store->is_responsive()) return std::nullopt;
-  auto volume = pool_->index.find(id).value_or(nullptr);
+  auto volume = pool_->index.peek(id);
   if (!volume) return std::nullopt;
   auto entry = pool_->index.entry_of(volume);
   std::unique_lock lock{volume->attaching, std::try_to_lock};

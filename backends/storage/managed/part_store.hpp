@@ -1,6 +1,7 @@
 #pragma once
 
-#include "backends/storage/storage_driver.hpp"
+#include "backends/storage/managed/catalog.hpp"
+#include "backends/storage/shared_volumes.hpp"
 
 #include <span>
 
@@ -55,7 +56,7 @@ struct store_abilities {
 
 using handle_test = std::function<bool(const std::string& handle)>;
 
-/// The backend of a managed pool: LVM or ZFS. It keeps no record of volumes. Calls block, and come from several
+/// The backend of a managed pool: LVM, ZFS or Ceph. It keeps no record of volumes. Calls block, and come from several
 /// threads. The calls that concern the pool are those of `storage_driver`; `catalog` is the directory on which the
 /// store mounts a small file system of the pool.
 class part_store {
@@ -63,6 +64,8 @@ public:
   virtual ~part_store() = default;
   virtual store_abilities abilities() const = 0;
 
+  /// By default, the links in that directory.
+  virtual std::shared_ptr<catalog> make_catalog(const std::string& directory);
   virtual outcome<config_map> complete(config_map config) = 0;
   virtual outcome<config_map> recognise(config_map config) = 0;
   virtual outcome<void> create(const config_map& config, const std::string& catalog) = 0;
@@ -71,6 +74,10 @@ public:
   /// The catalog is unmounted before these two.
   virtual outcome<void> close(const config_map& config) = 0;
   virtual outcome<void> destroy(const config_map& config) = 0;
+  /// The keys of the pool's config that `recognise` needs beside `source`.
+  virtual std::string_view site_keys() const { return {}; }
+  /// The pool's config has changed.
+  virtual void adapt(const config_map&) {}
   /// Takes all of the loop file, which has grown.
   virtual outcome<void> grow(const config_map& config) = 0;
   virtual outcome<pool_space> space() = 0;
@@ -104,6 +111,8 @@ public:
   virtual outcome<bool> has_children(const std::string&) { return false; }
   /// Removes what `detach` could not.
   virtual void tidy() {}
+  /// How a volume of another member gets into this one's catalog. Null: no other member reaches the pool.
+  virtual const shared_volumes* shared() const { return nullptr; }
   virtual std::unique_ptr<volume_streams> make_streams(const std::shared_ptr<managed_pool>& pool);
 };
 

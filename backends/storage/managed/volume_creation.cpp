@@ -318,7 +318,8 @@ outcome<void> clone_managed(const managed_pool_ptr& pool, const held_volume& sou
     request.options = options_with_defaults(*pool, wanted.options);
   else
     request.options.insert(from.options.begin(), from.options.end());
-  auto clone_copy = std::string{get(pool->config(), "zfs.clone_copy", "true")};
+  auto config = pool->config();
+  auto clone_copy = get(config, "zfs.clone_copy", get(config, "ceph.rbd.clone_copy", "true"));
   bool must_copy = !is_image && !request.replaces && !is_true(clone_copy) && check_childless(*pool, from);
   if (is_snapshot_volume(target) && (!from.is_frozen || (pool->store->abilities().clones && !must_copy)))
     return take_snapshot(pool, source, target, request);

@@ -17,8 +17,9 @@ outcome<bool> remove_volume(managed_pool& pool, const std::shared_ptr<managed_vo
   }
   bool is_gone = true;
   auto is_in_catalog = [&](const std::string& handle) { return pool.index.references_to(handle) > 0; };
-  for (auto& handle : pool.index.entry_of(volume).parts())
-    if (pool.index.references_to(handle) <= 1) is_gone &= TRY(pool.store->remove(handle, is_in_catalog));
+  auto entry = pool.index.entry_of(volume);
+  for (auto& handle : entry.parts())
+    if (TRY(pool.index.give_up_part(entry, handle))) is_gone &= TRY(pool.store->remove(handle, is_in_catalog));
   if (is_gone) TRY(pool.index.forget(volume));
   return is_gone;
 }
