@@ -169,7 +169,13 @@ struct JoinRequest {
 struct JoinAnswer { id @0 :UInt32; peers @1 :Peers; events @2 :List(EventCount); }
 
 struct LogPosition { term @0 :UInt64; last @1 :UInt64; hasLeader @2 :Bool; }
-struct InstanceArrival { name @0 :Text; mark @1 :Text; live @2 :Bool; lastUsedAt @3 :Int64; }
+struct InstanceArrival {
+  name @0 :Text;
+  mark @1 :Text;
+  live @2 :Bool;
+  lastUsedAt @3 :Int64;
+  shared @4 :Bool;   # the volumes are on a shared pool, and are taken instead of received
+}
 struct InstanceTakeover { name @0 :Text; stopped @1 :Bool; }   # stopped: it is not started, even if it was running
 
 struct EventCount { origin @0 :UInt32; number @1 :UInt64; }

@@ -37,10 +37,12 @@ outcome<void> send_to_member(const services& with, const step_act& departure,
       load<schema::InstanceStatus>(with.db.read(), table::statuses, key).value_or(status_record{}).read([](auto s) {
         return s.getLastUsedAt();
       });
-  auto arrival =
-      job.ask(to->id, "POST", "/internal/cluster/arrivals",
-              {{"name", name}, {"mark", departure.operation()}, {"live", live}, {"last_used_at", last_used}});
+  nlohmann::json request{{"name", name}, {"mark", departure.operation()}, {"live", live}, {"last_used_at", last_used}};
+  bool is_shared = is_true(departure.arg("shared"));
+  if (is_shared) request["shared"] = true;
+  auto arrival = job.ask(to->id, "POST", "/internal/cluster/arrivals", request);
   if (!arrival) return tl::unexpected{arrival.error()};
+  if (is_shared) return job.await(to->id, *arrival);
   arrives(to->id, arrival->value("id", ""));
   return push_to_member(job, job.self(), "/1.0/instances/" + name, {{"live", live}}, to->id, *arrival);
 }
@@ -53,8 +55,8 @@ void clear_after_departure(const departure_site& me, const saga_step& step, cons
   auto steps = steps_after_departure(step);
   // The other member was removed by force, and the record with it: this may be the last copy.
   bool may_be_last = !records.get(table::instances, key) && !find_member(records, member_at(get(step.args, "to")));
-  if (may_be_last || records.get(table::counters, takeover_note(key))) // or a member is about to take these volumes
-    std::erase_if(steps, [](auto& one) { return one.kind == "volume.destroy"; });
+  bool is_taken = is_true(get(step.args, "shared")) || records.get(table::counters, takeover_note(key));
+  if (may_be_last || is_taken) std::erase_if(steps, [](auto& one) { return one.kind == "volume.destroy"; });
   perform_steps(me.self, me.with, std::move(steps), [me, key, then](const outcome<void>& done) {
     done ? commit(me.self, me.with, {{}, {erase(table::statuses, key)}}, then) : then(done);
   });

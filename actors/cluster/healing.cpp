@@ -5,6 +5,7 @@
 #include "actors/messaging/warnings.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
+#include "messages/percent.hpp"
 
 namespace troupe {
 namespace {
@@ -26,6 +27,27 @@ void heal_instance(const job_ptr& job, member_id lost, const planned_move& one, 
     bool has_moved = done || other_owner(job->with.db.read(), one.key) != lost; // also if its start has failed
     has_moved || tried + 1 == one.to.size() ? then(done) : heal_instance(job, lost, one, rescue, tried + 1, then);
   });
+}
+
+void heal_volume(const job_ptr& job, const volume_failover& one, size_t tried, const job_then& then) {
+  if (one.to.empty()) return then(fail(fault::wrong_state, "No other member has its storage pool"));
+  auto request = request_of(job->head_in(one.volume.project), "POST",
+                            "/internal/cluster/arrivals?pool=" + percent_encoded(one.volume.pool),
+                            {{"name", one.volume.name}, {"shared", true}});
+  run_at(job, one.to[tried], request, [=](const outcome<void>& done) {
+    done || tried + 1 == one.to.size() ? then(done) : heal_volume(job, one, tried + 1, then);
+  });
+}
+
+// After the instances, which have taken their own volumes along.
+void heal_volumes(const job_ptr& job, member_id lost, bool rescue, const job_then& then) {
+  if (!is_revoked(find_lease(job->with.db.read(), lost))) return then({}); // its member is back
+  auto plan = plan_volume_failover(job->with.db.read(), lost, rescue);
+  std::vector<job_task> tasks;
+  tasks.reserve(plan.size());
+  for (auto& one : plan)
+    tasks.push_back({one.volume.key(), [job, one](const job_then& healed) { heal_volume(job, one, 0, healed); }});
+  run_tasks(job, std::move(tasks), healing_width, "Some storage volumes did not fail over", then);
 }
 
 void note_healing(const services& with, const std::string& key, const outcome<void>& done) {
@@ -101,7 +123,10 @@ void heal_instances(const job_ptr& job, member_id lost, bool rescue, const job_t
     };
     tasks.push_back({one.key, heal, one.needs_own_id_range});
   }
-  run_tasks(job, std::move(tasks), healing_width, "Some instances did not fail over", then);
+  run_tasks(
+      job, std::move(tasks), healing_width, "Some instances did not fail over", [=](const outcome<void>& instances) {
+        heal_volumes(job, lost, rescue, [=](const outcome<void>& volumes) { then(instances ? volumes : instances); });
+      });
 }
 
 } // namespace troupe

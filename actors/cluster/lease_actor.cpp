@@ -12,6 +12,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "actors/storage/pools.hpp"
+#include "actors/storage/volume_taking.hpp"
 #include "backends/storage/shared_volumes.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/process.hpp"
@@ -42,7 +43,7 @@ struct lease_data {
   bool renewing = false, look_again = false, finding_guard = false, guard_is_due = false;
   bool was_revoked = false; // since the last round that succeeded
   std::set<std::string> restarting = {};
-  std::vector<std::function<void()>> want_lease = {};
+  std::vector<std::function<void()>> want_lease = {}, want_records = {};
   std::string trouble = {}; // as it was logged last
 };
 using lease_ptr = std::shared_ptr<lease_data>;
@@ -246,6 +247,15 @@ void keep_lease(const lease_ptr& me) {
 
 // ---- the steps of a takeover
 
+bool is_custom_step(const saga_step& step) { return is_true(get(step.args, "custom")); }
+
+/// Of the instance or custom volume.
+std::string taken_key(const saga_step& step) {
+  std::string project{get(step.args, "project")}, name{get(step.args, "name")};
+  return is_custom_step(step) ? volume_place{project, std::string{get(step.args, "pool")}, name}.key()
+                              : in_project(project, name);
+}
+
 outcome<void> on_shared_volumes(const services& with, const saga_step& step) {
   auto driver = driver_of_pool(with, get(step.args, "pool"));
   if (!driver) return tl::unexpected{driver.error()};
@@ -253,6 +263,8 @@ outcome<void> on_shared_volumes(const services& with, const saga_step& step) {
   if (!shared) return fail(fault::unsupported, "The instance's storage pool is not shared");
   auto holders = words_of(get(step.args, "holders")), volumes = words_of(get(step.args, "volumes"));
   if (step.kind == "instance.reach") return shared->check_takeover(holders, volume_named(volumes.at(0)));
+  if (auto custom = is_custom_step(step) ? own_volume(with.db.read(), taken_key(step)) : std::nullopt)
+    volumes = volume_with_snapshots(with.db.read(), *custom);
   for (auto& volume : volumes)
     if (auto taken = shared->take_over(holders, volume_named(volume)); !taken) return taken;
   return {};
@@ -268,17 +280,23 @@ step_done end_replacement(const snapshot& records, const saga_step& step) {
   return step_done{result};
 }
 
-// A daemon that completes this after a crash may have records of long ago. It has the lease when they are new again.
+// A daemon that completes this after a crash may have records of long ago, and must not take what has gone back since.
+// A server that has been removed from its cluster never learns that.
 void perform_takeover(const lease_ptr& me, const saga_step& step, const step_promise& promise) {
   if (step.kind == "instance.replaced") return promise.deliver(end_replacement(me->with.db.read(), step));
   bool takes = step.kind == "instance.take";
+  if (!is_clustered(me->with.db.read())) return promise.deliver(step_done{});
+  if (takes && !me->with.cluster->now().current)
+    return me->want_records.push_back([=] { perform_takeover(me, step, promise); });
   if (me->around.is_closed()) {
     if (takes) return me->want_lease.push_back([=] { perform_takeover(me, step, promise); });
     return promise.deliver(error{fault::unavailable, "This member has no lease either"});
   }
-  auto key = in_project(get(step.args, "project"), get(step.args, "name"));
+  auto key = taken_key(step);
   step_result result;
-  if (takes && !own_instance(me->with.db.read(), key)) return promise.deliver(step_done{result});
+  bool is_own = is_custom_step(step) ? own_volume(me->with.db.read(), key).has_value()
+                                     : own_instance(me->with.db.read(), key).has_value();
+  if (takes && !is_own) return promise.deliver(step_done{result});
   if (takes) result.more.writes.push_back(erase(table::counters, takeover_note(key)));
   on_blocking_thread(
       me->self, me->with, [&with = me->with, step] { return on_shared_volumes(with, step); },
@@ -294,10 +312,14 @@ caf::behavior lease(caf::event_based_actor* self, services& with, blocking_pool&
   self->attach_functor([me] { // they refer to the actor's state
     me->guard.reset();
     me->want_lease.clear();
+    me->want_records.clear();
   });
   keep_guard(me, [me](const outcome<void>&) { keep_lease(me); });
   return handlers{
-      [me](standing_changed) { keep_lease(me); },
+      [me](standing_changed) {
+        keep_lease(me);
+        for (auto& go_on : std::exchange(me->want_records, {})) go_on();
+      },
       [me](const records_changed&) { keep_lease(me); },
       [me](lease_tick tick) {
         if (tick.round == me->round) keep_lease(me);

@@ -16,11 +16,16 @@ using arrivals_by_member = std::map<member_id, size_t>;
 
 constexpr size_t failover_targets_max = 3; // that are tried in one round
 constexpr uint32_t stopped_takeover_format = 10;
-constexpr const char* host_bound = "The instance uses a host device or a custom volume";
+constexpr const char* host_bound =
+    "The instance uses a host device, or a custom volume that is on a local pool or has another instance";
 
-bool is_bound_to_host(const device_map& devices) {
-  return std::any_of(devices.begin(), devices.end(),
-                     [](auto& entry) { return !device_type_of(entry.second).can_migrate(entry.second); });
+bool is_bound_to_host(const snapshot& records, schema::InstanceSpec::Reader instance) {
+  auto following = following_volumes(records, instance);
+  return std::ranges::any_of(expand(records, instance).devices, [&](auto& entry) {
+    auto& device = entry.second;
+    return !device_type_of(device).can_migrate(device) &&
+           !(is_custom_disk(device) && following.contains(volume_key_of(records, view(instance.getProject()), device)));
+  });
 }
 
 planned_move plan_for(const snapshot& records, const spec_record& spec) {
@@ -42,7 +47,7 @@ std::pair<move_action, std::string> evacuation_action(const snapshot& records, s
   std::string mode{asked.empty() ? get(effective.config, "cluster.evacuate", "auto") : asked};
   auto reason = (asked.empty() ? "cluster.evacuate is " : "The requested action is ") + mode;
   if (mode == "stop") return {move_action::stop, reason};
-  if (mode == "auto" && is_bound_to_host(effective.devices)) return {move_action::stop, host_bound};
+  if (mode == "auto" && is_bound_to_host(records, instance)) return {move_action::stop, host_bound};
   if (auto may = check_may_depart(records, instance); mode == "auto" && !may)
     return {move_action::stop, may.error().message};
   if (mode != "migrate" && check_live_move(instance.getType(), effective)) return {move_action::live_migrate, reason};
@@ -136,11 +141,28 @@ move_plan plan_failover(const snapshot& records, member_id lost, bool all) {
     auto& one = out.emplace_back(plan_for(records, spec));
     one.what = move_action::take_over;
     one.reason = "It is on a shared pool, and its priority is " + std::to_string(priority);
-    if (!all && mode == "auto" && is_bound_to_host(effective.devices))
+    if (!all && mode == "auto" && spec.read([&](auto s) { return is_bound_to_host(records, s); }))
       one.refusal = {fault::wrong_state, host_bound};
     else
       choose_targets(one, records, coming, failover_targets_max);
     if (all && !one.refusal) drop_older_targets(one);
+  }
+  return out;
+}
+
+std::vector<volume_failover> plan_volume_failover(const snapshot& records, member_id lost, bool all) {
+  std::vector<volume_failover> out;
+  for (auto& [where, key] : things_at(records, location_of_member(lost))) {
+    auto record = where == table::custom_volumes ? load<schema::VolumeSpec>(records, where, key) : std::nullopt;
+    if (!record || !check_not_server_volume(*record)) continue;
+    auto place = place_of(*record);
+    if (!can_take_volumes(records, lost, lost, place.pool) || (!all && !instances_with_volume(records, place).empty()))
+      continue;
+    auto& one = out.emplace_back(volume_failover{place});
+    for (auto& member : all_members(records))
+      if (member.id != lost && member.online && member.state == member_state::ACTIVE &&
+          one.to.size() < failover_targets_max && !holder_of(records, member.id, place.pool).empty())
+        one.to.push_back(member.id);
   }
   return out;
 }

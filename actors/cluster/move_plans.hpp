@@ -3,6 +3,7 @@
 #include "actors/operations/saga.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/members.hpp"
+#include "actors/records/volume_records.hpp"
 
 namespace troupe {
 
@@ -33,6 +34,13 @@ move_plan plan_return(const snapshot& records);
 /// For the instances of that member on shared pools, by boot.autostart.priority. `all`: also those that are meant to
 /// stay with their member.
 move_plan plan_failover(const snapshot& records, member_id lost, bool all);
+
+struct volume_failover {
+  volume_place volume;
+  std::vector<member_id> to = {}; // those to try, in this order
+};
+/// For that member's custom volumes on shared pools that no instance has. `all`: also the others.
+std::vector<volume_failover> plan_volume_failover(const snapshot& records, member_id lost, bool all);
 
 /// As the steps of a forecast, and its refusals.
 std::vector<saga_step> steps_of_plan(const move_plan& plan);

@@ -7,6 +7,7 @@
 #include "actors/projects/allowed_members.hpp"
 #include "actors/records/architecture.hpp"
 #include "actors/records/image_records.hpp"
+#include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/names.hpp"
@@ -63,7 +64,10 @@ std::string refusal_by_needs(const snapshot& records, const member_facts& member
   auto architecture = member.record.read([](auto m) { return text(m.getArchitecture()); });
   if (!wish.architecture.empty() && !runs_containers_of(architecture, wish.architecture))
     return "is " + architecture + ", not " + std::string{canonical_architecture(wish.architecture)};
-  if (auto good = check_volumes_at(records, wish.project, wish.devices, member.location()); !good)
+  std::set<std::string> coming;
+  for (auto& [key, volume] : wish.following)
+    if (!holder_of(records, member.id, place_of(volume).pool).empty()) coming.insert(key);
+  if (auto good = check_volumes_at(records, wish.project, wish.devices, member.location(), coming); !good)
     return "lacks a volume (" + good.error().message + ')';
   if (names_member(wish)) return {}; // it knows best what it has
   for (auto& [name, device] : wish.devices) {
@@ -103,6 +107,7 @@ placement_wish wish_of(const snapshot& records, const std::string& project, sche
   out.devices = expand(records, project, post.hasProfiles() ? to_vector(post.getProfiles()) : profiles, {},
                        to_map(post.getDevices()))
                     .devices;
+  out.following = following_volumes(records, project, "", out.devices);
   return out;
 }
 
@@ -111,7 +116,8 @@ placement_wish wish_of(const snapshot& records, schema::InstanceSpec::Reader ins
           {},
           text(instance.getArchitecture()),
           expand(records, instance).devices,
-          member_at(view(instance.getLocation()))};
+          member_at(view(instance.getLocation())),
+          following_volumes(records, instance)};
 }
 
 outcome<member_facts> placement_result::chosen() const {

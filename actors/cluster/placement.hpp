@@ -2,6 +2,7 @@
 
 #include "actors/projects/allowed_members.hpp"
 #include "actors/records/members.hpp"
+#include "actors/records/shared_pools.hpp"
 
 namespace troupe {
 
@@ -12,6 +13,7 @@ struct placement_wish {
   std::string architecture = {}; // empty: any
   device_map devices = {};       // with its profiles applied
   member_id not_on = 0;
+  volumes_by_key following = {}; // the custom volumes among the devices that can go with it
 };
 placement_wish wish_of(const snapshot& records, const std::string& project, schema::CreateInstance::Reader post);
 /// Anywhere but where it is.

@@ -41,7 +41,10 @@ outcome<void> send_volume_to_member(const services& with, const step_act& depart
   auto to = member_at(departure.arg("to"));
   TRY(job.commit({{}, {{table::counters, departure_mark(where.key()), departure.operation()}}}));
   nlohmann::json body{{"name", where.name}, {"mark", departure.operation()}};
+  bool is_shared = is_true(departure.arg("shared"));
+  if (is_shared) body["shared"] = true;
   auto arrival = TRY(job.ask(to, "POST", "/internal/cluster/arrivals?pool=" + percent_encoded(where.pool), body));
+  if (is_shared) return job.await(to, arrival);
   return push_to_member(job, job.self(), volume_path(where), {}, to, arrival);
 }
 

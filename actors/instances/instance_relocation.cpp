@@ -8,6 +8,8 @@
 #include "actors/records/names.hpp"
 #include "actors/records/root_volumes.hpp"
 #include "actors/storage/volume_options.hpp"
+#include "actors/storage/volume_taking.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
 namespace troupe {
@@ -65,6 +67,34 @@ saga_step replaced_step(const to_instance& whom, const std::string& by) {
   });
 }
 
+void add_following_volumes(saga& plan, const snapshot& records, const spec_record& spec) {
+  for (auto& [key, volume] : spec.read([&](auto s) { return following_volumes(records, s); }))
+    add_volume_taking(plan, records, volume);
+}
+
+// The volumes become this member's after the commit. Until then a note names the members that may have them, in case
+// this one is lost too.
+void add_volume_takeover(saga& plan, const snapshot& records, const to_instance& whom, const spec_record& spec) {
+  auto key = in_project(whom.project, whom.name);
+  auto [pool, type] = spec.read([](auto s) { return std::pair{text(s.getPool()), s.getType()}; });
+  auto holders = possible_holders(records, other_owner(records, key), pool, key);
+  config_map args{{"project", whom.project},
+                  {"name", whom.name},
+                  {"pool", pool},
+                  {"holders", holders},
+                  {"volumes", all_volumes(records, whom, type)}};
+  std::string replacement{records.get(table::counters, replacement_note(key)).value_or("")};
+  if (!replacement.empty()) args["volumes"] += ',' + replacement;
+  plan.resources = resources_of(type, whom.project, whom.name);
+  plan.before.push_back({"instance.reach", args});
+  plan.commit.writes.push_back({table::counters, takeover_note(key), holders});
+  plan.after.push_back({"instance.take", args});
+  if (replacement.empty()) return;
+  auto volume = volume_word(type, instance_key(whom.project, whom.name));
+  plan.after.push_back({"volume.replace", {{"pool", pool}, {"volume", volume}, {"by", replacement}}});
+  plan.after.push_back(replaced_step(whom, replacement));
+}
+
 bool was_running(const snapshot& records, member_id on, const std::string& key, const status_record& reported) {
   if (auto move = find_move(records, key); move && move->read([](auto m) { return m.getStarts(); })) return true;
   auto down_with_host = words_of(records.get(table::counters, shutdown_note(on)).value_or(""));
@@ -76,6 +106,7 @@ bool was_running(const snapshot& records, member_id on, const std::string& key, 
 } // namespace
 
 outcome<void> check_may_depart(const snapshot& records, schema::InstanceSpec::Reader instance) {
+  for (auto& [key, volume] : following_volumes(records, instance)) TRY(check_no_backups(records, volume));
   if (backups_of(records, view(instance.getProject()), view(instance.getName())).empty()) return {};
   return fail(fault::in_use, "The instance has backups, which cannot move to another member; delete them first");
 }
@@ -88,14 +119,21 @@ outcome<std::shared_ptr<saga>> plan_departure(const instance_data& me, const dep
     return tl::unexpected{good.error()};
   if (!is_down(me) && !me.is_machine()) return fail(fault::wrong_state, "Instance is running");
   auto plan = instance_saga(me, request.head, "instance.depart", "Sending instance to another member");
+  auto pool = spec->read([](auto s) { return text(s.getPool()); });
+  auto volumes = all_volumes(records, {me.project, me.name}, me.type);
+  bool is_shared = is_down(me) && can_take_volumes(records, own_member(records), request->getTo(), pool);
   if (is_down(me)) plan->before.push_back(step_of(me, "instance.close"));
+  if (is_shared) plan->before.push_back(release_step(pool, me.volume()));
+  for (auto& [key, volume] : spec->read([&](auto s) { return following_volumes(records, s); }))
+    plan->before.push_back(release_step(volume));
   plan->before.push_back(step_of(me, "instance.depart",
                                  {{"to", location_of_member(request->getTo())},
                                   {"live", is_down(me) ? "" : "true"},
                                   {"wakes", me.now == instance_state::RUNNING ? "true" : ""},
                                   {"type", std::string{word_of(me.type)}},
-                                  {"pool", spec->read([](auto s) { return text(s.getPool()); })},
-                                  {"volumes", all_volumes(records, {me.project, me.name}, me.type)}}));
+                                  {"pool", pool},
+                                  {"volumes", volumes}}));
+  if (is_shared) plan->before.back().args.emplace("shared", "true");
   return plan;
 }
 
@@ -129,10 +167,12 @@ outcome<std::shared_ptr<saga>> plan_arrival(const services& with, const envelope
     auto spec = as_arrived(with, records, before, effective.config, key);
     if (!spec) return tl::unexpected{spec.error()};
     auto plan = std::make_shared<saga>(saga{"instance.arrive", "Receiving instance from another member", request.head});
-    plan->may_cancel = true;
-    add_arrival_steps(*plan, whom, *spec, effective, arrival.getLive());
+    plan->may_cancel = !arrival.getShared();
     auto status = status_record::make([&](auto s) { s.setLastUsedAt(arrival.getLastUsedAt()); });
     commit_arrival(*plan, records, whom, *spec, status, "instance-migrated");
+    add_following_volumes(*plan, records, before);
+    arrival.getShared() ? add_volume_takeover(*plan, records, whom, *spec)
+                        : add_arrival_steps(*plan, whom, *spec, effective, arrival.getLive());
     plan->commit.conditions.push_back({table::counters, departure_mark(key), text(arrival.getMark())});
     plan->admit = [before](const snapshot& now) {
       return before.read([&](auto s) { return check_may_depart(now, s); }).map([] { return batch{}; });
@@ -149,26 +189,14 @@ outcome<std::shared_ptr<saga>> plan_takeover(const services& with, const envelop
   if (!is_revoked(find_lease(records, from)))
     return fail(fault::wrong_state, "The instance's member has not lost its lease");
   auto before = *load<schema::InstanceSpec>(records, table::instances, key);
-  auto [pool, type] = before.read([](auto s) { return std::pair{text(s.getPool()), s.getType()}; });
   auto spec = as_arrived(with, records, before, before.read([&](auto s) { return expand(records, s).config; }), key);
   if (!spec) return tl::unexpected{spec.error()};
-  auto holders = holder_of(records, from, pool);
-  if (auto earlier = records.get(table::counters, takeover_note(key))) holders += ',' + std::string{*earlier};
   auto reported =
       load<schema::InstanceStatus>(records, table::reports, report_key(location_of_member(from), table::statuses, key))
           .value_or(status_record{});
-  config_map args{{"project", whom.project},
-                  {"name", whom.name},
-                  {"pool", pool},
-                  {"holders", holders},
-                  {"volumes", all_volumes(records, whom, type)}};
-  std::string replacement{records.get(table::counters, replacement_note(key)).value_or("")};
-  if (!replacement.empty()) args["volumes"] += ',' + replacement;
   bool may_start = !request.body.read([](auto takeover) { return takeover.getStopped(); });
   auto plan =
       std::make_shared<saga>(saga{"instance.takeover", "Taking over instance of an offline member", request.head});
-  plan->resources = resources_of(type, whom.project, whom.name);
-  plan->before.push_back({"instance.reach", args});
   auto status = status_record::make([&](auto s) {
     s.setLastUsedAt(reported.read([](auto was) { return was.getLastUsedAt(); }));
     s.setGoneDown(may_start && was_running(records, from, key, reported));
@@ -177,14 +205,9 @@ outcome<std::shared_ptr<saga>> plan_takeover(const services& with, const envelop
   // This member may be lost as well before it has reported anything.
   plan->commit.writes.push_back(put(table::reports, report_key(own_location(records), table::statuses, key), status));
   plan->commit.conditions.push_back(unchanged(records, table::leases, location_of_member(from)));
-  plan->commit.writes.push_back({table::counters, takeover_note(key), holders});
   if (find_move(records, key)) plan->commit.writes.push_back(erase(table::counters, move_key(key)));
-  plan->after.push_back({"instance.take", args});
-  if (!replacement.empty()) {
-    auto volume = volume_word(type, instance_key(whom.project, whom.name));
-    plan->after.push_back({"volume.replace", {{"pool", pool}, {"volume", volume}, {"by", replacement}}});
-    plan->after.push_back(replaced_step(whom, replacement));
-  }
+  add_following_volumes(*plan, records, before); // first: the instance may start as soon as it has its root volume
+  add_volume_takeover(*plan, records, whom, *spec);
   if (has_gone_down(status)) plan->after.push_back(start_step(whom));
   return plan;
 }

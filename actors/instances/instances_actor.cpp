@@ -11,6 +11,7 @@
 #include "actors/instances/instance_waves.hpp"
 #include "actors/instances/lxcfs.hpp"
 #include "actors/instances/retention.hpp"
+#include "actors/instances/volume_fetch.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/child_set.hpp"
 #include "actors/messaging/commit.hpp"
@@ -206,7 +207,27 @@ answers<operation_record> create(const instances_ptr& all, const envelope<schema
   });
 }
 
+// The request then begins again, as if it had just come.
+template <class Request>
+sure_promise after_fetching(const instances_ptr& all, const header& head, volumes_by_key volumes, Request request) {
+  auto promise = promise_of(all->self);
+  fetch_volumes(all->self, all->with, head, std::move(volumes), [all, promise, request](const outcome<void>& done) {
+    done ? ask_for(promise, all->self, handle_of(all->self), request) : promise.deliver(done.error());
+  });
+  return promise;
+}
+
+answers<operation_record> create_with_volumes(const instances_ptr& all,
+                                              const envelope<schema::CreateInstance>& request) {
+  auto volumes = volumes_to_fetch(all->with.db.read(), request);
+  if (volumes.empty()) return create(all, request);
+  return after_fetching(all, *request.head, std::move(volumes), request);
+}
+
 reply to_instance_actor(const instances_ptr& all, const instance_request& what) {
+  if (auto update = what.request.get<envelope<schema::UpdateInstance>>())
+    if (auto volumes = volumes_to_fetch(all->with.db.read(), *update, what.to.name); !volumes.empty())
+      return answers<operation_record>{after_fetching(all, *update->head, std::move(volumes), what)};
   auto rebuild = what.request.get<envelope<schema::RebuildInstance>>();
   auto records = all->with.db.read();
   auto ask_first = [&](schema::RebuildInstance::Reader post) {
@@ -319,7 +340,7 @@ caf::behavior instances(caf::event_based_actor* self, services& with) {
     if (failed) adopt_running(all);
   });
   return handlers{
-      [all](const envelope<schema::CreateInstance>& request) { return create(all, request); },
+      [all](const envelope<schema::CreateInstance>& request) { return create_with_volumes(all, request); },
       [all](const import_backup& request) { return create(all, plan_import(all->with, request, new_id())); },
       [all](const envelope<schema::InstanceArrival>& request) { return create(all, plan_arrival(all->with, request)); },
       [all](const envelope<schema::InstanceTakeover>& request) {

@@ -49,6 +49,7 @@ public:
     if (step.kind == "instance.boot") add(instance_of(step), pin_kind::write, saga_end);
     if (step.kind == "volume.replace") add_change(step, "volume", pin_kind::write);
     if (step.kind == "volume.rename") add_change(step, "from", pin_kind::freeze); // writers are known by the old name
+    if (step.kind == "volume.release") add_release(step);
     if (step.kind.starts_with("files.")) add_file_move(step);
     for (auto [kind, key] : file_steps)
       if (step.kind == kind) add(key, pin_kind::write, saga_end);
@@ -103,6 +104,14 @@ private:
     auto volume = volume_pin(get(step.args, "pool"), get(step.args, argument));
     if (auto instance = pinned_instance(volume); !instance.empty()) without_sessions_.push_back(std::move(instance));
     add(volume, kind, saga_end);
+  }
+
+  // Nothing may read or write the volume until the other member has it.
+  void add_release(const saga_step& step) {
+    auto args = arguments_of<mail::AcquireVolume>(step);
+    auto volume = volume_pin(view(args->getPool()), text(args->getKind()) + '/' + text(args->getName()));
+    add_removal(volume);
+    add(volume, pin_kind::freeze, saga_end);
   }
 
   // It excludes the writers of the files and other moves, and nobody can attach, read or remove the two volumes.

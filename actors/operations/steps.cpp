@@ -28,7 +28,9 @@ constexpr step_kind rows[] = {
     {"volume.limit", role::pools, "restore the previous limit"},
     {"volume.replace", role::pools}, // another volume takes its place (after the commit)
     {"volume.check", role::pools},   // one that was there before is what it should be; nothing to undo
-    {"volume.destroy", role::pools}, // (after the commit)
+    {"volume.release", role::pools, "", false,
+     capnp::typeId<mail::AcquireVolume>()}, // another member is about to take it; nothing to undo
+    {"volume.destroy", role::pools},        // (after the commit)
     {"volume.rename", role::pools, "rename the volume back"},
     {"image.unload", role::pools}, // unpacked volumes of an image (after the commit)
     {"instance.expect", role::instances, "stop expecting the instance"}, // one that runs comes from another server

@@ -22,7 +22,13 @@ std::string holder_of(const snapshot& records, member_id member, const std::stri
   return record ? std::string{get(config_in(*record), holder_key)} : std::string{};
 }
 
-std::string takeover_note(std::string_view instance) { return "taken from/" + std::string{instance}; }
+std::string takeover_note(std::string_view key) { return "taken from/" + std::string{key}; }
+
+std::string possible_holders(const snapshot& records, member_id member, const std::string& pool, std::string_view key) {
+  auto earlier = records.get(table::counters, takeover_note(key));
+  return holder_of(records, member, pool) + (earlier ? ',' + std::string{*earlier} : "");
+}
+
 std::string replacement_note(std::string_view instance) { return "replaced by/" + std::string{instance}; }
 std::string shutdown_note(member_id of) { return "down with host/" + location_of_member(of); }
 

@@ -17,8 +17,11 @@ bool is_revoked(const std::optional<lease_record>& lease);
 /// The name of that member's part of a shared pool. Empty: the pool is not shared, or the member does not have it.
 std::string holder_of(const snapshot& records, member_id member, const std::string& pool);
 
-/// Keys of table::counters. The holders that may still have volumes of an instance which was taken over, newest first.
-std::string takeover_note(std::string_view instance);
+/// Keys of table::counters. The holders that may still have the volumes of an instance, or a custom volume, that has
+/// changed its member; newest first.
+std::string takeover_note(std::string_view key);
+/// The value of that note when the instance or volume leaves `member`.
+std::string possible_holders(const snapshot& records, member_id member, const std::string& pool, std::string_view key);
 /// The volume that is to replace the instance's own, from the commit of a restore, rebuild or refresh until it has.
 std::string replacement_note(std::string_view instance);
 /// The instances that were stopped because the member's host went down, and so count as running.

@@ -107,11 +107,12 @@ bool is_report_of(std::string_view report, table where) {
 }
 
 outcome<void> check_volumes_at(const snapshot& records, std::string_view project, const device_map& devices,
-                               std::string_view location) {
+                               std::string_view location, const std::set<std::string>& coming) {
   for (auto& [name, device] : devices) {
     if (get(device, "type") != "disk" || get(device, "pool").empty() || is_root(device)) continue;
     volume_place place{home_of(records, project, feature::volumes), std::string{get(device, "pool")},
                        std::string{get(device, "source")}};
+    if (coming.contains(place.key())) continue;
     auto volume = records.get(table::custom_volumes, place.key());
     if (auto there = volume ? location_in(table::custom_volumes, *volume) : std::string{location}; there != location)
       return fail(fault::invalid, "Storage volume \"" + place.name + "\" is on cluster member \"" +

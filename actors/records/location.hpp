@@ -4,6 +4,8 @@
 #include "actors/records/members.hpp"
 #include "actors/records/volume_records.hpp"
 
+#include <set>
+
 namespace troupe {
 
 // Which server has an instance or a custom volume. Whatever a server does without being asked (snapshots, expiry,
@@ -47,9 +49,10 @@ inline status_record shown_status_of(const snapshot& records, schema::InstanceSp
 std::string report_key(std::string_view location, table where, std::string_view key);
 bool is_report_of(std::string_view report, table where);
 
-/// fault::invalid: one of the devices is a custom volume of another member.
+/// fault::invalid: one of the devices is a custom volume of another member. `coming`: the keys of volumes that go there
+/// too.
 outcome<void> check_volumes_at(const snapshot& records, std::string_view project, const device_map& devices,
-                               std::string_view location);
+                               std::string_view location, const std::set<std::string>& coming = {});
 
 /// In a cluster the leader counts each member's instances, so that placing one reads none of the others.
 size_t instances_on(const snapshot& records, std::string_view location);

@@ -70,6 +70,11 @@ outcome<void> limit_volume_in(const volume_work& at, const saga_step& step) {
                                                : at.driver.limit_volume(volume_in(step), bytes_in(step, "size"));
 }
 
+outcome<void> release_volume_in(const volume_work& at, const saga_step& step) {
+  auto volume = arguments_of<mail::AcquireVolume>(step);
+  return at.driver.release_volume({text(volume->getKind()), text(volume->getName())});
+}
+
 struct volume_act {
   std::string_view kind;
   outcome<void> (*act)(const volume_work& at, const saga_step& step);
@@ -84,6 +89,7 @@ constexpr volume_act volume_acts[] = {
     {"volume.create", create_volume_in},
     {"volume.destroy", [](auto& at, auto& step) { return destroy_forgotten(at, volume_in(step)); }},
     {"volume.limit", limit_volume_in},
+    {"volume.release", release_volume_in},
     {"volume.rename",
      [](auto& at, auto& step) {
        auto rename = [&](auto& to) { return at.driver.rename_volume(volume_in(step, "from"), to); };

@@ -2,12 +2,13 @@
 
 #include "actors/projects/allowed_members.hpp"
 #include "actors/projects/policy.hpp"
+#include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
-#include "actors/storage/volume_backup.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "actors/storage/volume_plans.hpp"
+#include "actors/storage/volume_taking.hpp"
 #include "messages/json_read.hpp"
 #include "messages/time.hpp"
 #include "messages/try.hpp"
@@ -180,9 +181,32 @@ member_id member_of_source(const snapshot& records, const create_volume& request
 outcome<void> check_volume_may_depart(const snapshot& records, const volume_record& record) {
   TRY(check_not_server_volume(record));
   TRY(check_volume_unused(records, place_of(record)));
-  if (backups_of(records, place_of(record)).empty()) return {};
-  return fail(fault::in_use, "The storage volume has backups, which cannot move to another member; delete them first");
+  return check_no_backups(records, record);
 }
+
+namespace {
+
+// A profile may have it: that matters only to the profile's instances.
+outcome<void> check_may_be_taken(const snapshot& records, const volume_record& record) {
+  TRY(check_not_server_volume(record));
+  if (!instances_with_volume(records, place_of(record)).empty()) TRY(check_volume_unused(records, place_of(record)));
+  return check_no_backups(records, record);
+}
+
+// Without a departure, it is the failover of a member whose lease is revoked.
+outcome<void> add_shared_arrival(saga& plan, const snapshot& records, const volume_record& record,
+                                 const std::string& departure) {
+  add_volume_taking(plan, records, record);
+  auto from = member_of(record);
+  if (departure.empty() && !is_revoked(find_lease(records, from)))
+    return fail(fault::wrong_state, "The member of the storage volume has not lost its lease");
+  plan.commit.conditions.push_back(departure.empty()
+                                       ? unchanged(records, table::leases, location_of_member(from))
+                                       : condition{table::counters, departure_mark(place_of(record).key()), departure});
+  return {};
+}
+
+} // namespace
 
 outcome<std::shared_ptr<saga>> plan_volume_departure(const snapshot& records, const move_volume& request) {
   auto& head = request.request.head;
@@ -198,12 +222,15 @@ outcome<std::shared_ptr<saga>> plan_volume_departure(const snapshot& records, co
   auto to = TRY(member_named(records, request.member));
   if (to.id == own_member(records)) return fail(fault::invalid, "The storage volume is already on that member");
   if (!to.online) return fail(fault::unavailable, "Cluster member \"" + to.name + "\" is offline");
-  TRY(check_volume_may_depart(records, record));
+  bool is_shared = can_take_volumes(records, own_member(records), to.id, where.pool);
+  TRY(is_shared ? check_may_be_taken(records, record) : check_volume_may_depart(records, record));
   auto plan = volume_saga(where, head, "volume.move", "Sending storage volume to another member");
+  if (is_shared) plan->before.push_back(release_step(record));
   auto snapshots = snapshot_volumes(records, where);
   auto volumes = where.volume(content_of(record)) + (snapshots.empty() ? "" : "," + snapshots);
   plan->before.push_back(
       transfer_step("instance.depart", where, {{"volumes", volumes}, {"to", location_of_member(to.id)}}));
+  if (is_shared) plan->before.back().args.emplace("shared", "true");
   return plan;
 }
 
@@ -214,6 +241,7 @@ outcome<std::shared_ptr<saga>> plan_volume_arrival(const snapshot& records, cons
   auto record = TRY(find_volume(records, where));
   if (own_volume(records, where.key())) return fail(fault::wrong_state, "No other member has the storage volume");
   auto plan = volume_saga(where, head, "volume.move", "Receiving storage volume from another member");
+  if (request.is_shared) return add_shared_arrival(*plan, records, record, request.departure).map([&] { return plan; });
   auto config = record.read([](auto v) { return to_map(v.getConfig()); });
   plan->before.push_back(receive_into(where, content_of(record), config, true));
   plan->before.back().args.emplace("same", "true");
@@ -235,6 +263,7 @@ outcome<std::shared_ptr<saga>> plan_volume_arrival(const snapshot& records, cons
 std::vector<saga_step> steps_after_volume_departure(const snapshot& records, const saga_step& departure) {
   auto where = transferred_volume(departure);
   std::vector<saga_step> out;
+  if (is_true(get(departure.args, "shared")) || records.get(table::counters, takeover_note(where.key()))) return out;
   // The other member was removed by force, and the record with it: this may be the last copy.
   if (!records.get(table::custom_volumes, where.key()) && !find_member(records, member_at(get(departure.args, "to"))))
     return out;

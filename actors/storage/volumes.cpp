@@ -94,7 +94,7 @@ bool is_download(const create_volume& request) {
 }
 
 outcome<plan_ptr> plan_of(const snapshot& records, const create_volume& request) {
-  if (!request.departure.empty()) return plan_volume_arrival(records, request);
+  if (!request.departure.empty() || request.is_shared) return plan_volume_arrival(records, request);
   return request.request.body.read([&](schema::VolumesPost::Reader post) -> outcome<plan_ptr> {
     auto& head = *request.request.head;
     auto where = place_of(records, head, request.pool, text(post.getName()));

@@ -30,6 +30,7 @@ struct create_volume {
   std::shared_ptr<const volume_upload> upload = nullptr;
   bool restores = false;      // a backup brings what it holds, an ISO image perhaps
   std::string departure = {}; // the volume moves here from another member: the id of that member's operation
+  bool is_shared = false;     // it is on a shared pool, and is taken from the other member instead of received
 };
 /// Whether its source is a URL: see volume_download.hpp.
 bool is_download(const create_volume& request);

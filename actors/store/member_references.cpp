@@ -1,23 +1,47 @@
 #include "actors/store/member_references.hpp"
 
-#include "actors/records/location.hpp"
+#include "actors/records/leases.hpp"
+#include "actors/records/shared_pools.hpp"
 
 #include <set>
 
 namespace troupe {
 namespace {
 
-outcome<void> check_arrival(const snapshot& records, const write& one) {
+std::set<std::string> written_at(const batch& what, table where, const std::string& location) {
+  std::set<std::string> out;
+  for (auto& one : what.writes)
+    if (one.where == where && one.value && location_in(where, *one.value) == location) out.insert(one.key);
+  return out;
+}
+
+// The instances of a member whose lease is revoked do not count: they cannot run.
+outcome<void> check_users_follow(const snapshot& records, const batch& what, const write& volume,
+                                 const std::string& location) {
+  auto before = records.get(volume.where, volume.key);
+  if (!before || location_in(volume.where, *before) == location) return {};
+  auto following = written_at(what, table::instances, location);
+  for (auto& user : instances_with_volume(records, place_of(volume_record::from_bytes(*before)))) {
+    auto key = user.read([](auto s) { return in_project(view(s.getProject()), view(s.getName())); });
+    auto there = location_in(table::instances, user.bytes());
+    if (there != location && !following.contains(key) && !is_revoked(find_lease(records, member_at(there))))
+      return fail(fault::in_use, "The storage volume " + volume.key + " is in use by the instance " + key);
+  }
+  return {};
+}
+
+outcome<void> check_arrival(const snapshot& records, const batch& what, const write& one) {
   auto member = find_member(records, member_at(location_in(one.where, *one.value)));
   if (!member || member->state == member_state::LEAVING)
     return fail(fault::wrong_state, "The server is being removed from the cluster");
-  if (one.where != table::instances) return {};
+  if (one.where != table::instances) return check_users_follow(records, what, one, member->location());
   auto before = records.get(one.where, one.key);
   bool comes = !before || location_in(one.where, *before) != member->location();
   if (comes && is_evacuated(*member))
     return fail(fault::wrong_state, "Cluster member \"" + member->name + "\" is evacuated");
   return spec_record::from_bytes(*one.value).read([&](schema::InstanceSpec::Reader s) {
-    return check_volumes_at(records, view(s.getProject()), expand(records, s).devices, member->location());
+    return check_volumes_at(records, view(s.getProject()), expand(records, s).devices, member->location(),
+                            written_at(what, table::custom_volumes, member->location()));
   });
 }
 
@@ -41,7 +65,7 @@ outcome<void> check_locations(const snapshot& records, const batch& what) {
   for (auto& one : what.writes) {
     if (!good || !one.value) continue;
     if (one.where == table::members) good = check_departure(records, what, one);
-    if (one.where == table::instances || one.where == table::custom_volumes) good = check_arrival(records, one);
+    if (one.where == table::instances || one.where == table::custom_volumes) good = check_arrival(records, what, one);
   }
   return good;
 }

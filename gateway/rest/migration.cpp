@@ -75,10 +75,17 @@ void post_arrival(const rest_request& from) {
   if (!body) return reply_error(from, body.error());
   body->read([&](schema::InstanceArrival::Reader arrival) {
     std::string pool{from.http->parameter("pool")};
-    if (pool.empty()) return begin_receiving(from, {arrival.getLive()}, role::instances, envelope{*body, from.head});
+    auto begin = [&](const coming& sender, role whom, letter request) {
+      arrival.getShared() ? ask_async(from, whom, std::move(request))
+                          : begin_receiving(from, sender, whom, std::move(request));
+    };
+    if (pool.empty()) return begin({arrival.getLive()}, role::instances, envelope{*body, from.head});
     auto post = message<schema::VolumesPost>::make([&](auto volume) { volume.setName(arrival.getName()); });
-    create_volume request{.pool = pool, .request = {post, from.head}, .departure = text(arrival.getMark())};
-    begin_receiving(from, {}, role::pools, std::move(request));
+    begin({}, role::pools,
+          create_volume{.pool = pool,
+                        .request = {post, from.head},
+                        .departure = text(arrival.getMark()),
+                        .is_shared = arrival.getShared()});
   });
 }
 

@@ -45,6 +45,7 @@ const words: Record<string, string> = {
   "volume.import": "Import the volume",
   "volume.limit": "Set the volume's size",
   "volume.pack": "Pack the backup",
+  "volume.release": "Release the volume for the target member",
   "volume.rename": "Rename the volume",
   "volume.replace": "Replace the old volume with the new one",
   "volume.unpack": "Unpack the backup",

@@ -1,0 +1,52 @@
+#include "actors/storage/volume_taking.hpp"
+
+#include "actors/records/leases.hpp"
+#include "actors/storage/pools.hpp"
+#include "actors/storage/volume_backup.hpp"
+#include "actors/storage/volume_plans.hpp"
+#include "actors/storage/volume_snapshots.hpp"
+
+namespace troupe {
+
+saga_step release_step(const std::string& pool, const std::string& volume) {
+  return typed_step<mail::AcquireVolume>("volume.release", [&](mail::AcquireVolume::Builder step) {
+    step.setPool(pool);
+    step.setKind(volume_named(volume).kind);
+    step.setName(volume_named(volume).name);
+  });
+}
+
+saga_step release_step(const volume_record& record) {
+  auto where = place_of(record);
+  return release_step(where.pool, where.volume(content_of(record)));
+}
+
+void add_volume_taking(saga& plan, const snapshot& records, const volume_record& record) {
+  auto where = place_of(record);
+  auto holders = possible_holders(records, member_of(record), where.pool, where.key());
+  config_map args{{"project", where.project}, {"name", where.name}, {"pool", where.pool},
+                  {"custom", "true"},         {"holders", holders}, {"volumes", where.volume(content_of(record))}};
+  plan.before.push_back({"instance.reach", args});
+  plan.commit.conditions.push_back(unchanged(records, table::custom_volumes, where.key()));
+  plan.commit.writes.push_back(
+      put(table::custom_volumes, where.key(), changed(record, [&](auto v) { v.setLocation(own_location(records)); })));
+  plan.commit.writes.push_back({table::counters, takeover_note(where.key()), holders});
+  auto from = shown_location(records, location_of_member(member_of(record)));
+  add_volume_event(plan, where, "storage-volume-updated", {{"from", from}, {"to", own_name(records, {})}});
+  plan.after.push_back({"instance.take", args});
+}
+
+std::vector<std::string> volume_with_snapshots(const snapshot& records, const volume_record& record) {
+  std::vector out{place_of(record).volume(content_of(record))};
+  for (auto& each : snapshots_of(records, place_of(record))) out.push_back(volume_of(each));
+  return out;
+}
+
+outcome<void> check_no_backups(const snapshot& records, const volume_record& record) {
+  auto where = place_of(record);
+  if (backups_of(records, where).empty()) return {};
+  return fail(fault::in_use, "The storage volume \"" + where.name +
+                                 "\" has backups, which cannot move to another member; delete them first");
+}
+
+} // namespace troupe
