@@ -98,3 +98,8 @@ target_link_libraries(troupe-rsync PRIVATE troupe_flags)
 # Makes the daemon's calls of libzfs_core, which it loads at run time.
 add_executable(troupe-zfs storage/zfs/main_troupe_zfs.cpp instance/frame.cpp)
 target_link_libraries(troupe-zfs PRIVATE troupe_messages ${CMAKE_DL_LIBS})
+
+# Makes the daemon's calls of librados and librbd, which it loads at run time.
+file(GLOB ceph_helper CONFIGURE_DEPENDS storage/ceph/helper/*.cpp)
+add_executable(troupe-ceph storage/ceph/main_troupe_ceph.cpp instance/frame.cpp ${ceph_helper})
+target_link_libraries(troupe-ceph PRIVATE troupe_messages ${CMAKE_DL_LIBS})

@@ -33,7 +33,7 @@ set_source_files_properties(gateway/openapi_test.cpp gateway/option_pages_test.c
 target_link_libraries(test_messages PRIVATE CapnProto::capnp-rpc) # calls servers
 target_link_libraries(test_net PRIVATE PkgConfig::nftables) # asks the kernel what the product has told it
 # Archives are read and written by the programs, and the tests pack some.
-add_dependencies(test_backends troupe-zfs troupe-unpack troupe-pack troupe-convert troupe-receive troupe-lxc troupe-qemu
+add_dependencies(test_backends troupe-zfs troupe-ceph troupe-unpack troupe-pack troupe-convert troupe-receive troupe-lxc troupe-qemu
   troupe-sinks troupe-web troupe-agent)
 # Before all: the tests use more of it than the one format in troupe_backends, whose static library lacks the rest.
 target_link_options(test_backends PRIVATE -Wl,--no-as-needed ${archive_LINK_LIBRARIES} -Wl,--as-needed)
@@ -44,7 +44,7 @@ troupe_test(lint_tidy 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/tidy_t
 troupe_test(deadline 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/deadline_test.py)
 
 # A storage driver for tests, whose volumes are mounted while somebody uses them, and a daemon that has it.
-add_library(loop_volumes OBJECT loops/loop_store.cpp loops/storage_drivers.cpp)
+add_library(loop_volumes OBJECT loops/fuse_rbd.cpp loops/loop_store.cpp loops/storage_drivers.cpp)
 target_link_libraries(loop_volumes PUBLIC troupe_backends)
 target_link_libraries(test_backends PRIVATE loop_volumes)
 add_executable(trouped_with_loops ${CMAKE_SOURCE_DIR}/gateway/main_trouped.cpp)
@@ -67,8 +67,10 @@ troupe_script(host_kvm_test 5400 ${CMAKE_CURRENT_SOURCE_DIR}/host/kvm_test.py)
 troupe_script(host_kernel_features_test 5400 ${CMAKE_CURRENT_SOURCE_DIR}/host/kernel_features_test.py)
 troupe_script(host_network_test 5400 ${CMAKE_CURRENT_SOURCE_DIR}/host/network_test.py)
 troupe_script(host_storage_test 21600 ${CMAKE_CURRENT_SOURCE_DIR}/host/storage_test.py)
+troupe_script(host_ceph_test 14400 ${CMAKE_CURRENT_SOURCE_DIR}/host/ceph_test.py)
 set_tests_properties(e2e_host_smoke_test PROPERTIES RUN_SERIAL TRUE)
-set_tests_properties(e2e_host_kvm_test e2e_host_kernel_features_test e2e_host_network_test e2e_host_storage_test PROPERTIES RUN_SERIAL TRUE LABELS long)
+set_tests_properties(e2e_host_ceph_test e2e_host_kvm_test e2e_host_kernel_features_test e2e_host_network_test e2e_host_storage_test PROPERTIES RUN_SERIAL TRUE LABELS long)
+set_tests_properties(e2e_ceph_test e2e_ceph_cluster_test PROPERTIES LABELS long)
 troupe_test(acl_rule_sets 3600 $<TARGET_FILE:test_net> "nftables agrees with the ACL evaluator")
 set_tests_properties(acl_rule_sets PROPERTIES ENVIRONMENT TROUPE_ROUNDS=10000 LABELS long)
 # Hundreds of kills, in parts.
@@ -79,7 +81,7 @@ endforeach()
 # (cloud_init, package, backends, snapshots), and stand beside others that need the processor.
 set(cost 1000)
 foreach(name e2e_host_smoke_test e2e_cloud_init_test e2e_saga_kill_test_1 e2e_ui_test e2e_package_test e2e_machine_devices_test backends e2e_saga_kill_test_2
-    e2e_cluster_members_test e2e_cluster_healing_test e2e_cluster_moves_test e2e_cluster_upkeep_test e2e_cluster_backup_test e2e_cluster_client_test
+    e2e_cluster_members_test e2e_cluster_healing_test e2e_cluster_moves_test e2e_cluster_upkeep_test e2e_cluster_shared_test e2e_cluster_backup_test e2e_cluster_client_test
     e2e_saga_kill_test_3 e2e_ui_machine_test e2e_ui_access_test e2e_machines_test e2e_machine_migration_test e2e_snapshots_test e2e_saga_kill_test_4 e2e_ansible_test
     e2e_migration_test e2e_volume_migration_test e2e_machine_images_test e2e_warm_test e2e_volumes_test e2e_machine_state_test e2e_micro_test e2e_oidc_test
     e2e_migration_streams_test e2e_misbehaving_test gateway e2e_install_test e2e_backups_test persist e2e_trust_test e2e_power_cut_test

@@ -31,6 +31,12 @@ constexpr cluster_feature cluster_features[] = {
      [](auto& one) { return config_in(message<schema::PoolSpec>::from_bytes(*one.value)).contains("dir.shared"); }},
     {8, "A lease", table::leases, [](auto&) { return true; }},
     {9, "This network configuration", table::networks, has_network_keys_of_9},
+    {10, "The storage driver ceph", table::pools,
+     [](auto& one) {
+       return message<schema::PoolSpec>::from_bytes(*one.value).read([](auto p) {
+         return view(p.getDriver()) == "ceph";
+       });
+     }},
     {9, "core.bgp_asn", table::config, [](auto& one) { return one.key == "core.bgp_asn"; }},
 };
 

@@ -6,7 +6,7 @@ namespace troupe {
 
 // clang-format off
 inline constexpr config_key volume_key_rows[] = {
-    {"block.*", forms::text, "", "", {.refused = "only lvm and zfs pools put file systems on block devices"}},
+    {"block.*", forms::text, "", "", {.refused = "only ceph, lvm and zfs pools put file systems on block devices"}},
     {"security.shared", forms::boolean, "false", "Whether several running VMs may use the volume (block volumes only)"},
     {"security.shifted", forms::boolean, "false",
      "Whether to require idmapped mounts, so that instances with different ID maps can always share the volume"},

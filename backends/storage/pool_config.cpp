@@ -37,7 +37,9 @@ constexpr config_key common_keys[] = {
 // clang-format on
 
 bool is_fixed(std::string_view key) {
-  return matches_key("source volatile.* zfs.pool_name lvm.vg_name lvm.use_thinpool lvm.thinpool_*", key);
+  return matches_key("source volatile.* zfs.pool_name lvm.vg_name lvm.use_thinpool lvm.thinpool_* ceph.cluster_name "
+                     "ceph.osd.pg_num ceph.osd.pool_name ceph.osd.pool_size",
+                     key);
 }
 
 } // namespace

@@ -9,7 +9,7 @@ outcome<void> check_quotas(schema::PoolSpec::Reader pool) {
   if (driver && driver->has_quotas()) return {};
   return fail(fault::unsupported,
               "The storage pool \"" + text(pool.getName()) +
-                  "\" cannot limit the size of a volume: btrfs, lvm and zfs can, and dir where ext4 or XFS is "
+                  "\" cannot limit the size of a volume: btrfs, ceph, lvm and zfs can, and dir where ext4 or XFS is "
                   "mounted with the option prjquota");
 }
 

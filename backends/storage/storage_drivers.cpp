@@ -3,6 +3,7 @@
 #include "backends/storage/btrfs/btrfs_config.hpp"
 #include "backends/storage/btrfs/btrfs_driver.hpp"
 #include "backends/storage/btrfs/btrfs_format.hpp"
+#include "backends/storage/ceph/ceph_driver.hpp"
 #include "backends/storage/dir/dir_driver.hpp"
 #include "backends/storage/lvm/lvm_driver.hpp"
 #include "backends/storage/zfs/zfs_driver.hpp"
@@ -15,6 +16,7 @@ constexpr storage_driver_row rows[] = {
     {btrfs_traits, btrfs_keys, make_driver_of<btrfs_driver>, btrfs_version},
     {lvm_traits, lvm_keys, make_lvm_driver, lvm_version, lvm_volume_keys},
     {zfs_traits, zfs_keys, make_zfs_driver, zfs_version, zfs_volume_keys},
+    {ceph_traits, ceph_keys, make_ceph_driver, ceph_version, ceph_volume_keys},
 };
 
 } // namespace

@@ -257,6 +257,13 @@ constexpr std::string_view extensions[] = {
     "oidc_groups_claim",
     "vm_disk_io_limits",
     "storage_volumes_all",
+    "storage_driver_ceph",
+    "storage_ceph_user_name",
+    "storage_ceph_force_osd_reuse",
+    "storage_ceph_features",
+    "storage_ceph_osd_pool_size",
+    "ceph_data_pool_name",
+    "ceph_rbd_du",
     "disk_io_bus_virtio_blk",
     "devlxd_images_vm",
     "vm_limits_cpu_pin_strategy",
@@ -383,6 +390,7 @@ void fill_environment(schema::Server::Environment::Builder env, const services& 
   for (unsigned i = 0; i < drivers.size(); ++i) {
     list[i].setName(drivers[i].first);
     list[i].setVersion(drivers[i].second);
+    list[i].setRemote(traits_of(drivers[i].first).is_remote);
     names += (i ? " | " : "") + drivers[i].first;
     versions += (i ? " | " : "") + drivers[i].second;
   }

@@ -11,7 +11,7 @@ import sys
 import unittest
 
 from event_stream import EventStream
-from troupe_e2e import Daemon, eventually, has_failed, require_root, run
+from troupe_e2e import BIN, Daemon, eventually, has_failed, require_root, run
 
 SUBNET = "10.77.0"  # seen by these hosts only
 ONLINE = {"Online", "Evacuating", "Evacuated", "Restoring"}
@@ -64,6 +64,7 @@ class Member(Daemon):
 
     def __init__(self, cluster, number):
         super().__init__(cluster.driver)
+        self.program = BIN / cluster.program
         self.member = f"m{number}"
         self.ip = f"{SUBNET}.{number}"
         self.https = f"{self.ip}:8443"
@@ -128,8 +129,8 @@ class Member(Daemon):
 class Cluster:
     """Hosts with a daemon each; `form` makes a cluster of them."""
 
-    def __init__(self, count, driver="dir"):
-        self.driver = driver
+    def __init__(self, count, driver="dir", program="trouped"):
+        self.driver, self.program = driver, program
         self.switch = Host("switch")
         self.switch.ip(*(f"link add {part} up type bridge mcast_snooping 0" for part in ("whole", "apart")))
         self.members = []
@@ -222,13 +223,14 @@ class ClusterTest(unittest.TestCase):
 
     count = 3
     driver = "dir"
+    program = "trouped"
     bare = False  # True: neither pool nor network nor image
     formed = True
 
     @classmethod
     def setUpClass(cls):
         require_root()
-        cls.cluster = Cluster(cls.count, cls.driver)
+        cls.cluster = Cluster(cls.count, cls.driver, cls.program)
         try:
             if not cls.bare:
                 cls.cluster[0].set_up().add_busybox()

@@ -307,8 +307,7 @@ class DriverCases(Api):
 
     def test_a_lost_database_is_recovered(self):
         name, volume = self.history("one", "now"), self.volume("block", size="8MiB")
-        label = self.daemon.get(f"{INSTANCES}/{name}/snapshots/one")["created_at"]
-        eventually(lambda: any(label[:19] in each.read_text() for each in self.daemon.dir.glob("storage-pools/default/.*/**/snapshots/*") if each.is_file()), "its labels")
+        self.await_labels(self.daemon.get(f"{INSTANCES}/{name}/snapshots/one"))
         self.daemon.stop()
         database = self.daemon.dir / "database"
         database.rename(database.with_name("kept"))
@@ -323,6 +322,10 @@ class DriverCases(Api):
             database.with_name("kept").rename(database)
             self.daemon.start()
         self.assert_history(name, "one", "now")
+
+    def await_labels(self, snapshot):
+        files = lambda: self.daemon.dir.glob("storage-pools/default/.*/**/snapshots/*")
+        eventually(lambda: any(snapshot["created_at"][:19] in each.read_text() for each in files() if each.is_file()), "its labels")
 
     def await_tidy(self):
         """Until the pool has removed what was deleted."""

@@ -16,7 +16,7 @@ SYSTEM = "linux-image-amd64 initramfs-tools zstd systemd-sysv udev dbus kmod ipr
 FOR_TESTS = ("python3 openssl lxd-client qemu-system-x86 qemu-utils ovmf swtpm nftables busybox-static squashfs-tools e2fsprogs xfsprogs quota "
              "iputils-ping uidmap rsync ca-certificates").split()
 FOR_STORAGE = "lvm2 thin-provisioning-tools btrfs-progs lxd acl attr libcap2-bin openssh-client strace".split()
-FOR_FIREWALLS = "ufw firewalld systemd-resolved libnss-resolve".split()
+FOR_VARIANTS = {"firewalls": "ufw firewalld systemd-resolved libnss-resolve".split(), "ceph": "ceph-common ceph-mon ceph-mgr ceph-osd".split()}
 # The suite that ZFS comes from, after the release's code name. Debian 12 has ZFS 2.1, and 2.3 in its backports.
 ZFS_SUITES = {"zfs": "", "zfs-backports": "-backports"}
 # Written before the packages are installed.
@@ -93,9 +93,9 @@ def _build(packages, variant, into):
 def host_image(dependencies, variant="plain"):
     """A directory with root.img, vmlinuz and initrd.img. It is built once for each recipe, which replaces the variant's one before.
 
-    The variants of ZFS_SUITES also have LVM and LXD. The variant "firewalls" has FOR_FIREWALLS, with both firewalls off."""
+    The variants of ZFS_SUITES also have LVM and LXD. Those of FOR_VARIANTS have their packages; both firewalls are off."""
     has_zfs = variant in ZFS_SUITES
-    packages = sorted({*SYSTEM, *FOR_TESTS, *dependencies, *(FOR_STORAGE if has_zfs else FOR_FIREWALLS if variant == "firewalls" else ())})
+    packages = sorted({*SYSTEM, *FOR_TESTS, *dependencies, *(FOR_STORAGE if has_zfs else FOR_VARIANTS.get(variant, ()))})
     recipe = repr((packages, FILES, FINISH, has_zfs and ADD_ZFS, platform.freedesktop_os_release()["VERSION_ID"]))
     image = CACHE / f"{variant}.{hashlib.sha256(recipe.encode()).hexdigest()[:16]}"
     CACHE.mkdir(parents=True, exist_ok=True)

@@ -83,7 +83,7 @@ TEST_CASE("sizes are written with the largest unit that leaves a whole number", 
 }
 
 TEST_CASE("an unknown storage driver is none", "[storage]") {
-  CHECK(make_storage_driver("ceph", {"p", "/nowhere/p", "/nowhere"}, {}) == nullptr);
+  CHECK(make_storage_driver("linstor", {"p", "/nowhere/p", "/nowhere"}, {}) == nullptr);
   auto supported = supported_storage_drivers();
   REQUIRE(supported.size() >= 3); // "loops" of the tests, and lvm and zfs if the host has them
   CHECK(supported[0].first == "dir");

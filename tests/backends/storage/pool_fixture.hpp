@@ -107,11 +107,11 @@ inline lent_place in(storage_driver& driver, const volume_id& id, std::string_vi
 }
 
 /// Those that this host can use, and "loops" (tests/loops). Volume groups and zpools have host-wide names, so those
-/// drivers are tested in tests/host.
+/// drivers are tested in tests/host. Ceph needs a cluster: tests/e2e/ceph_test.py.
 inline std::vector<std::string> driver_names() {
   std::vector<std::string> names;
   for (auto& [name, version] : supported_storage_drivers())
-    if (name != "lvm" && name != "zfs") names.push_back(name);
+    if (name != "ceph" && name != "lvm" && name != "zfs") names.push_back(name);
   return names;
 }
 /// For what every driver must pass.

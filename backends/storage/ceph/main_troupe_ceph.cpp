@@ -1,0 +1,44 @@
+// troupe-ceph: makes calls of librados and librbd for the daemon (ceph_calls.cpp), one at a time, until its socket is
+// closed. The libraries are loaded at run time, so that Troupe runs without them.
+// Descriptors: 3 the socket. Each frame is a JSON request {"call", "site", …}, with a lock that is kept for the call.
+// The answer is {"errno": N, "value": …}, or {"errno": N, "detail": TEXT}.
+#include "backends/instance/frame.hpp"
+#include "backends/storage/ceph/helper/ceph_library.hpp"
+
+#include <cerrno>
+#include <optional>
+#include <unistd.h>
+
+namespace {
+
+using namespace troupe::ceph;
+
+constexpr int socket_fd = 3;
+
+json answer_to(std::optional<connection>& to, const std::string& bytes) try {
+  auto request = json::parse(bytes);
+  if (!to) to.emplace(request.at("site"));
+  std::string name = request.at("call");
+  auto* row = find_rados_call(name);
+  if (!row) row = find_rbd_call(name);
+  if (!row) return {{"errno", ENOSYS}};
+  return {{"errno", 0}, {"value", row->perform(*to, request)}};
+} catch (const failure& why) {
+  return {{"errno", why.number}, {"detail", why.detail}};
+} catch (const std::exception& why) {
+  return {{"errno", EINVAL}, {"detail", why.what()}};
+}
+
+} // namespace
+
+// librados crashes if static destructors run while it is connected.
+int main() {
+  std::optional<connection> to;
+  for (;;) {
+    auto request = troupe::receive_frame(socket_fd);
+    if (!request) _exit(0);
+    auto answer = answer_to(to, request->bytes).dump(-1, ' ', false, json::error_handler_t::replace);
+    request->fds.clear();
+    if (!troupe::send_frame(socket_fd, answer)) _exit(0);
+  }
+}

@@ -1,0 +1,67 @@
+#pragma once
+
+#include "backends/storage/ceph/rados_catalog.hpp"
+
+#include <array>
+
+namespace troupe {
+
+/// The block devices that this member has of the pool's parts. The catalog names the Ceph client of each device
+/// before anything is written through it. The next member that attaches the part blocklists a client that is still
+/// named there, so an image never has two writers. Thread-safe.
+class rbd_attachments {
+public:
+  /// Creates the image of that name and returns its id.
+  using image_maker = std::function<outcome<std::string>(const std::string& name)>;
+
+  rbd_attachments(pool_place place, std::shared_ptr<ceph_calls> calls, std::shared_ptr<rados_catalog> entries,
+                  const rbd_mapper& mapper)
+      : place_{std::move(place)}, calls_{std::move(calls)}, catalog_{std::move(entries)}, mapper_{mapper} {}
+
+  /// Finds the devices that an earlier daemon has left. `tidy` ends those that nothing has open.
+  outcome<void> load();
+  outcome<attached_part> attach_image(const std::string& handle, const std::string& name, const std::string& id);
+  /// A snapshot is attached through a view, a temporary clone: its file system may have to replay a journal.
+  outcome<attached_part> attach_view(const std::string& handle, const image_maker& make);
+  void detach(attached_part part);
+  /// Blocklists the other member that has the part's image attached, if one has.
+  outcome<void> fence_others(const std::string& handle);
+  /// Before the part is removed: ends all its attachments, of any member. `in_use` if this host has one open.
+  outcome<void> end_all(const std::string& handle);
+  void tidy();
+  bool needs_tidying() const;
+
+private:
+  /// The value of a key `map/HANDLE/image` or `map/HANDLE/VIEW`.
+  struct record {
+    std::string holder;
+    std::string image = {};  // its id; empty while a view is being created
+    std::string client = {}; // empty while it is being mapped
+    std::string text() const;
+    static record parse(const std::string& text);
+  };
+
+  std::mutex& lock_of(const std::string& key);
+  outcome<attached_part> map(const std::string& handle, const std::string& key, const std::string& name, record now,
+                             const std::string& before);
+  outcome<attached_part> open_device(const std::string& handle, const std::string& key, const record& now,
+                                     const std::string& node);
+  outcome<void> unmap_here(const record& was);
+  outcome<void> end(const std::string& key, const std::string& text);
+  outcome<void> end_own(const std::string& key);
+
+  struct own_attachment {
+    record as;
+    bool is_used = false;
+  };
+
+  const pool_place place_;
+  const std::shared_ptr<ceph_calls> calls_;
+  const std::shared_ptr<rados_catalog> catalog_;
+  const rbd_mapper& mapper_;
+  std::array<std::mutex, 64> locks_; // by the hash of a key: one thread at a time maps or unmaps it
+  mutable std::mutex mutex_;
+  std::map<std::string, own_attachment> own_; // by key
+};
+
+} // namespace troupe

@@ -1,0 +1,144 @@
+"""Support for tests of the driver ceph: a private Ceph cluster with one monitor and one OSD."""
+
+import atexit
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import tempfile
+import uuid
+
+from identities import free_port
+from troupe_e2e import eventually, run
+
+HAS_KERNEL_RBD = run("modprobe", "--dry-run", "rbd", check=False).returncode == 0
+# Without the kernel's driver, tests/loops/fuse_rbd.cpp makes the block devices.
+PROGRAM = "trouped" if HAS_KERNEL_RBD else "trouped_with_loops"
+START_SECONDS = 600  # in an emulated host
+
+SETTINGS = """[global]
+fsid = {fsid}
+mon_host = [v2:{address}:{ports[0]},v1:{address}:{ports[1]}]
+public_addr = {address}
+keyring = {home}/keyring
+run_dir = {home}
+admin_socket =
+log_file = {home}/$name.log
+mon_cluster_log_file = {home}/cluster.log
+crash_dir = {home}/crash
+mon_data = {home}/mon
+mgr_data = {home}/mgr
+osd_data = {home}/osd
+mgr_initial_modules =
+mon_allow_pool_delete = true
+mon_allow_pool_size_one = true
+mon_max_pg_per_osd = 1000
+mon_data_avail_crit = 1
+osd_pool_default_size = 1
+osd_pool_default_pg_autoscale_mode = off
+osd_crush_chooseleaf_type = 0
+bluestore_block_size = {size}
+osd_mclock_skip_benchmark = true
+paxos_propose_interval = {commit_seconds}
+[client]
+log_file =
+"""
+
+
+class Ceph:
+    """`enter`: the command that enters the network namespace with that address. `commit_seconds`: Ceph's default is 1."""
+
+    def __init__(self, address="127.0.0.1", enter=(), size=8 << 30, commit_seconds=0.02):
+        self.name = f"test{uuid.uuid4().hex[:12]}"
+        self.home = pathlib.Path(tempfile.mkdtemp(prefix=f"ceph-{self.name}-", dir="/var/tmp"))
+        self.conf = pathlib.Path(f"/etc/ceph/{self.name}.conf")
+        self.enter, self.daemons = list(enter), {}
+        atexit.register(self.close)
+        fsid, ports = uuid.uuid4(), (free_port(), free_port())
+        self.conf.write_text(SETTINGS.format(fsid=fsid, address=address, ports=ports, home=self.home, size=size, commit_seconds=commit_seconds))
+        self._create_keys()
+        run("monmaptool", "--create", "--fsid", fsid, "--addv", "a", f"[v2:{address}:{ports[0]},v1:{address}:{ports[1]}]", self.home / "monmap")
+        self.tool("ceph-mon", "--mkfs", "--id", "a", "--monmap", self.home / "monmap")
+        self._start("mon", "a")
+        osd = uuid.uuid4()
+        self.command("osd", "new", osd, "0")
+        for directory in ("osd", "mgr"):
+            (self.home / directory).mkdir()
+        self.tool("ceph-osd", "--mkfs", "--id", "0", "--osd-uuid", osd)
+        self._start("osd", "0")
+        eventually(lambda: self.command("osd", "stat")["num_up_osds"] == 1, "the OSD", START_SECONDS)
+
+    def start_manager(self):
+        """Only statistics need it, and it takes more CPU time than the rest."""
+        self._start("mgr", "a")
+
+    def _create_keys(self):
+        everything = {kind: "allow *" for kind in ("mon", "osd", "mgr", "mds")}
+        users = {"mon.": {"mon": "allow *"}, "client.admin": everything, "mgr.a": everything, "osd.0": {**everything, "mon": "allow profile osd"},
+                 "client.volumes": {"mon": "profile rbd", "osd": "profile rbd"}}
+        (self.home / "keyring").write_text("".join(
+            f"[{user}]\nkey = {run('ceph-authtool', '--gen-print-key').stdout}" + "".join(f'caps {kind} = "{cap}"\n' for kind, cap in caps.items())
+            for user, caps in users.items()))
+
+    def _start(self, kind, name):
+        self.daemons[kind] = subprocess.Popen([*self.enter, f"ceph-{kind}", "--conf", self.conf, "--id", name, "--foreground"],
+                                              stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+
+    def tool(self, program, *args):
+        return run(*self.enter, program, "--conf", self.conf, *args, timeout=START_SECONDS).stdout
+
+    def command(self, *args):
+        return json.loads(self.tool("ceph", "--format", "json", *args).strip() or "null")
+
+    def images(self, pool):
+        """The names of the RBD images, and of their snapshots as IMAGE@NAME."""
+        def complete_list():  # it fails if an image is renamed or removed meanwhile
+            done = run(*self.enter, "rbd", "--conf", self.conf, "list", "--long", "--format", "json", pool, check=False)
+            return done.returncode == 0 and done.stdout
+        listed = json.loads(eventually(complete_list, f"the images of {pool}", 120))
+        return {each["image"] + (f"@{each['snapshot']}" if "snapshot" in each else "") for each in listed}
+
+    def catalog(self, pool, prefix="", name="troupe.catalog"):
+        return [key for key in self.tool("rados", "--pool", pool, "listomapkeys", name).split() if key.startswith(prefix)]
+
+    def value(self, pool, name, key):
+        file = self.home / "value"
+        file.write_text("")
+        run(*self.enter, "rados", "--conf", self.conf, "--pool", pool, "getomapval", name, key, file, check=False)  # the key may have gone
+        return file.read_text()
+
+    def blocklist(self):
+        """{address: until when}"""
+        return self.command("osd", "dump")["blocklist"]
+
+    @contextlib.contextmanager
+    def frozen(self):
+        for daemon in self.daemons.values():
+            daemon.send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            for daemon in self.daemons.values():
+                daemon.send_signal(signal.SIGCONT)
+
+    def close(self):
+        atexit.unregister(self.close)
+        exports = self.conf.with_suffix(".exports")
+        for pid in exports.glob("*/*/pid"):
+            with contextlib.suppress(OSError):
+                os.kill(int(pid.read_text()), signal.SIGKILL)
+            disk = str(pid.with_name("disk"))
+            for backing in pathlib.Path("/sys/block").glob("loop*/loop/backing_file"):
+                with contextlib.suppress(OSError):
+                    if backing.read_text().strip() == disk:
+                        run("losetup", "--detach", f"/dev/{backing.parts[3]}", check=False)
+            run("umount", "--lazy", disk, check=False)
+        for daemon in self.daemons.values():
+            daemon.kill()
+            daemon.wait()
+        self.conf.unlink(missing_ok=True)
+        for directory in (self.home, exports):
+            shutil.rmtree(directory, ignore_errors=True)

@@ -1,0 +1,194 @@
+"""The driver ceph on one server, against a real Ceph."""
+
+import json
+import signal
+import time
+import unittest
+
+from ceph_e2e import HAS_KERNEL_RBD, PROGRAM, Ceph
+from driver_cases import INSTANCES, POOL, VOLUMES, Api, DriverCases, QuotaCases
+from troupe_e2e import DaemonTest, eventually
+
+POOLS = "/1.0/storage-pools"
+ceph = None
+
+
+def setUpModule():
+    global ceph
+    ceph = Ceph()
+    unittest.addModuleCleanup(ceph.close)
+
+
+class CephTest(DaemonTest):
+    driver = "ceph"
+    program = PROGRAM
+    volume_size = "256MiB"
+
+    @classmethod
+    def prepare(cls):
+        cls.osd_pool = cls.__name__
+        cls.pool_config = json.dumps({"source": cls.osd_pool, "ceph.cluster_name": ceph.name, "ceph.osd.pg_num": "4", "volume.size": cls.volume_size})
+
+    @classmethod
+    def tearDownClass(cls):
+        super().tearDownClass()
+        assert cls.osd_pool not in ceph.command("osd", "pool", "ls"), f"the OSD pool was left with {ceph.images(cls.osd_pool)} {ceph.catalog(cls.osd_pool)}"
+
+    def await_tidy(self):
+        eventually(lambda: not [key for key in ceph.catalog(self.osd_pool, "volume/") if "/trash/" in key], "an empty trash")
+
+    def await_labels(self, snapshot):
+        eventually(lambda: any(snapshot["created_at"][:19] in ceph.value(self.osd_pool, "troupe.labels", key)
+                               for key in ceph.catalog(self.osd_pool, name="troupe.labels") if "/snapshots/" in key), "its labels")
+
+
+class Conformance(CephTest, DriverCases):
+    test_a_root_disk_shrinks = QuotaCases.test_a_root_disk_shrinks
+
+
+@unittest.skipUnless(HAS_KERNEL_RBD, "only the kernel's devices grow while they are mapped")
+class Quotas(CephTest, QuotaCases):
+    pass
+
+
+class Images(CephTest, Api):
+    def volume_images(self):
+        return {name for name in ceph.images(self.osd_pool) if not name.startswith(("image_", "lxd_"))}
+
+    def await_images(self, *names):
+        try:
+            eventually(lambda: self.volume_images() == set(names), "the names", 120)
+        finally:
+            self.assertEqual(self.volume_images(), set(names))
+
+    def setUp(self):
+        super().setUp()
+        self.addCleanup(self.await_images)  # after all deletions: nothing leaks
+
+    def test_images_have_the_names_of_lxd(self):
+        name, files, disk = self.history("one", "now"), self.volume(), self.volume("block", size="8MiB")
+        vm = self.create({"type": "none"}, {"size": "8MiB"}, type="virtual-machine")
+        others = (f"custom_default_{files}", f"custom_default_{disk}.block", f"virtual-machine_{vm}", f"virtual-machine_{vm}.block")
+        self.await_images(f"container_{name}", f"container_{name}@snapshot_one", *others)
+        renamed = self.fresh("renamed")
+        self.must("POST", f"{INSTANCES}/{name}", {"name": renamed})
+        self.must("POST", f"{INSTANCES}/{renamed}/snapshots/one", {"name": "first"})
+        self.await_images(f"container_{renamed}", f"container_{renamed}@snapshot_first", *others)
+        fingerprint = self.daemon.get("/1.0/images/aliases/busybox")["target"]
+        self.assertLessEqual({f"image_{fingerprint}@readonly", f"lxd_{self.osd_pool}"}, ceph.images(self.osd_pool))
+
+    def test_more_restores_than_the_kernel_maps_parents(self):
+        name = self.create()
+        for number in range(18):
+            self.write(name, f"text {number}")
+            self.snapshot(name, f"s{number}")
+            self.restore(name, f"s{number}")
+        self.assertEqual(self.read(name), "text 17")
+        self.restore(name, "s3")
+        self.assertEqual(self.read(name), "text 3")
+
+    def test_an_administrators_snapshot_is_kept(self):
+        volume = self.volume("block", size="8MiB")
+        self.await_images(f"custom_default_{volume}.block")
+        ceph.tool("rbd", "snap", "create", f"{self.osd_pool}/custom_default_{volume}.block@mine")
+        self.must("DELETE", f"{VOLUMES}/{volume}")
+        self.await_tidy()
+        kept, = [name for name in self.volume_images() if "@" in name]
+        self.assertRegex(kept, "^zombie_.*@mine$")
+        ceph.tool("rbd", "snap", "remove", f"{self.osd_pool}/{kept}")
+        self.daemon.stop()
+        self.daemon.start()
+
+    def test_a_device_of_a_killed_daemon_is_unmapped_without_a_blocklist_entry(self):
+        name, before = self.create(start=True), ceph.blocklist()
+        self.daemon.stop(signal.SIGKILL)
+        self.daemon.start().turn("stop", name, force=True)
+        eventually(lambda: not ceph.catalog(self.osd_pool, "map/"), "the end of its mapping")
+        self.assertEqual(ceph.blocklist(), before)
+
+    def test_a_dead_ceph_holds_up_no_list_and_no_other_pool(self):
+        name = self.history("kept")
+        self.must("POST", POOLS, {"name": "plain", "driver": "dir"})
+        self.addCleanup(self.must, "DELETE", f"{POOLS}/plain")
+        with ceph.frozen():
+            self.assertEqual(self.daemon.request("POST", f"{INSTANCES}/{name}/snapshots", {"name": "hangs"})[0], 202)
+            self.daemon.get(f"{INSTANCES}?recursion=2")
+            self.daemon.get(f"{POOL}/volumes?recursion=1")
+            self.create(root={"pool": "plain"}, start=True)
+            self.assertIn("running", self.daemon.get("/1.0/operations"), "the lists have waited for the snapshot")
+            eventually(lambda: self.daemon.get(POOL)["status"] == "Unavailable", "the pool's state", 120)
+            self.assertIn("unavailable", self.refusal("POST", VOLUMES, {"name": "refused"}))
+        eventually(lambda: self.daemon.get(POOL)["status"] == "Created", "the pool's return", 120)
+        eventually(lambda: "running" not in self.daemon.get("/1.0/operations"), "the end of the snapshot", 120)
+        self.assertEqual(self.read(name), "kept")
+
+    def test_killed_at_any_moment_nothing_is_lost_or_leaks(self):
+        name = self.history("one", "now")
+        requests = [("POST", f"{INSTANCES}/{name}/snapshots", {}), ("POST", INSTANCES, {"source": {"type": "copy", "source": name}}),
+                    ("POST", INSTANCES, {"source": {"type": "image", "alias": "busybox"}})]
+        for round in range(24):
+            method, url, body = requests[round % len(requests)]
+            self.daemon.request(method, url, {"name": self.fresh("k"), **body})
+            time.sleep(0.015 * round)
+            self.daemon.stop(signal.SIGKILL)
+            self.daemon.start()
+            eventually(lambda: "running" not in self.daemon.get("/1.0/operations"), "the recovery")
+        self.assertEqual(self.read(name), "now")
+        self.restore(name, "one")
+        self.assertEqual(self.read(name), "one")
+
+
+class Pools(CephTest, Api):
+    def pool(self, name, **config):
+        return {"name": name, "driver": "ceph", "config": {"ceph.cluster_name": ceph.name, "ceph.osd.pg_num": "4", **config}}
+
+    def existing(self, name):
+        ceph.command("osd", "pool", "create", name, "4")
+        ceph.tool("rbd", "pool", "init", name)
+
+    def test_the_config_is_completed_and_validated(self):
+        config = self.daemon.get(POOL)["config"]
+        self.assertEqual([config[key] for key in ("source", "ceph.osd.pool_name", "ceph.user.name")], ["Pools", "Pools", "admin"])
+        self.assertIn("cannot be changed", self.refusal("PATCH", POOL, {"config": {"ceph.osd.pool_name": "other"}}))
+        for saying, config in {"different OSD pools": {"source": "a", "ceph.osd.pool_name": "b"}, "/etc/ceph/absent.conf": {"ceph.cluster_name": "absent"},
+                               "client.nobody": {"ceph.user.name": "nobody"}, "ceph.rbd.features": {"ceph.rbd.features": "object-map"},
+                               "in use by the storage pool default": {"source": "Pools"}}.items():
+            error = self.refusal("POST", POOLS, self.pool("refused", **config))
+            self.assertIn(saying, error)
+        self.assertEqual(self.daemon.get(POOLS), [POOL])
+
+    def test_the_space_is_that_of_the_osd_pool(self):
+        ceph.start_manager()
+        total = lambda: (self.daemon.request("GET", f"{POOL}/resources")[1]["metadata"] or {}).get("space", {}).get("total", 0)
+        eventually(lambda: 6 << 30 < total() <= 8 << 30, "the statistics", 600)
+
+    def test_an_existing_osd_pool_keeps_what_others_have_in_it(self):
+        self.existing("theirs")
+        ceph.tool("rbd", "create", "--size", "1", "theirs/custom_default_data")
+        self.must("POST", POOLS, self.pool("theirs", **{"ceph.user.name": "volumes", "ceph.rbd.features": "layering"}))
+        self.must("POST", f"{POOLS}/theirs/volumes/custom", {"name": "data", "config": {"size": "32MiB"}})
+        self.must("POST", f"{POOLS}/theirs/volumes/custom/data/snapshots", {"name": "one"})
+        self.must("DELETE", f"{POOLS}/theirs/volumes/custom/data")
+        self.must("DELETE", f"{POOLS}/theirs")
+        self.assertEqual(ceph.images("theirs"), {"custom_default_data"})
+        self.assertNotIn("troupe", ceph.tool("rados", "--pool", "theirs", "ls"))
+
+    def test_a_pool_of_lxd_needs_force_reuse(self):
+        self.existing("lxds")
+        ceph.tool("rbd", "create", "--size", "0", "lxds/lxd_lxds")
+        self.assertIn("in use by LXD", self.refusal("POST", POOLS, self.pool("lxds")))
+        self.must("POST", POOLS, self.pool("lxds", **{"ceph.osd.force_reuse": "true"}))
+        self.must("DELETE", f"{POOLS}/lxds")
+        self.assertEqual(ceph.images("lxds"), {"lxd_lxds"})
+
+    def test_the_data_goes_to_the_data_pool(self):
+        self.existing("data")
+        self.must("POST", POOLS, self.pool("split", **{"ceph.osd.data_pool_name": "data"}))
+        self.addCleanup(self.must, "DELETE", f"{POOLS}/split")
+        self.must("POST", f"{POOLS}/split/volumes/custom", {"name": "v", "config": {"size": "32MiB"}})
+        self.addCleanup(self.must, "DELETE", f"{POOLS}/split/volumes/custom/v")
+        self.assertEqual(["rbd_data." in ceph.tool("rados", "--pool", pool, "ls") for pool in ("split", "data")], [False, True])
+
+
+if __name__ == "__main__":
+    unittest.main()

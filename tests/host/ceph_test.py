@@ -1,0 +1,26 @@
+"""Runs the tests of the driver ceph in an emulated host, whose kernel has RBD."""
+
+import os
+import unittest
+
+from real_host import RealHostTest
+
+HOUR = 3600
+
+
+class KernelRbd(RealHostTest):
+    variant = "ceph"
+
+    @classmethod
+    def prepare(cls, daemon, work, payload):
+        daemon.add_busybox()
+
+    def test_one_server(self):
+        self.run_inside("e2e/ceph_test.py", *os.environ.get("TROUPE_CASES", "").split(), seconds=2 * HOUR)
+
+    def test_a_cluster(self):
+        self.run_inside("e2e/ceph_cluster_test.py", *os.environ.get("TROUPE_CLUSTER_CASES", "").split(), seconds=HOUR)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
