@@ -25,6 +25,7 @@ inline constexpr driver_description driver_descriptions[] = {
     {"dir", "plain directories on any file system; snapshots and copies are slower", nullptr, "directory"},
     {"lvm", "a logical volume for each instance, with strict size limits; good for VMs",
      "lvm2 and thin-provisioning-tools", "block device or volume group", true},
+    {"ceph", "volumes in an existing Ceph cluster, so that instances can fail over", "ceph-common", "OSD pool", true},
 };
 
 /// Returns null for a driver that this client does not know.

@@ -82,8 +82,16 @@ outcome<void> ask_source(questions& ask, const server& daemon, const driver_desc
   return {};
 }
 
+outcome<void> ask_ceph_site(questions& ask, pool_wish& pool) {
+  auto not_empty = [](const std::string& typed) { return std::string{typed.empty() ? "this cannot be empty" : ""}; };
+  pool.options["ceph.cluster_name"] = TRY(ask.text("Name of the existing Ceph cluster", "ceph", not_empty));
+  pool.source = TRY(ask.text("Name of the OSD pool, which is created if it is missing", pool.name, not_empty));
+  return {};
+}
+
 outcome<void> ask_location(questions& ask, const server& daemon, const driver_description& driver,
                            const std::string& dir, pool_wish& pool) {
+  if (pool.driver == "ceph") return ask_ceph_site(ask, pool);
   bool plain = pool.driver == "dir"; // needs neither a source nor a loop file
   if (plain && !on_terminal()) return {};
   if (TRY(ask.yes_no(std::string{"Would you like to use an existing "} + driver.existing + '?', false)))

@@ -91,7 +91,7 @@ template <const argument& Name>
 constexpr argument table_arguments[] = {Name, list_format, list_columns};
 
 constexpr argument pool_create_arguments[] = {arg::pool,
-                                              {"DRIVER", kind::required_positional, "btrfs, dir, lvm or zfs"},
+                                              {"DRIVER", kind::required_positional, "btrfs, ceph, dir, lvm or zfs"},
                                               arg::settings,
                                               arg::description,
                                               arg::member};

@@ -35,7 +35,7 @@ constexpr argument init_arguments[] = {
     {"--preseed", flag, "read the configuration as YAML from stdin"},
     {"--dump", flag, "print the current configuration as a preseed"},
     {"--cluster", flag, "start with the questions about clustering"},
-    {"--storage-backend", text, "with --auto: storage driver (btrfs, dir, lvm or zfs)"},
+    {"--storage-backend", text, "with --auto: storage driver (btrfs, ceph, dir, lvm or zfs)"},
     {"--storage-pool", text,
      "with --auto: existing ZFS pool or dataset, volume group or directory to use; otherwise the pool's name"},
     {"--storage-create-device", text, "with --auto: create the pool on this block device"},

@@ -57,9 +57,9 @@ const all = ["btrfs", "dir", "lvm", "zfs"];
 
 scene("the default is zfs, btrfs or dir, and missing packages are named", async () => {
   for (const [drivers, preferred, missing] of [
-    [all, "zfs", 0],
-    [["btrfs", "dir", "lvm"], "btrfs", 1],
-    [["lvm", "dir"], "dir", 2],
+    [[...all, "ceph"], "zfs", 0],
+    [["btrfs", "dir", "lvm"], "btrfs", 2],
+    [["lvm", "dir"], "dir", 3],
   ]) {
     const [page] = await visitHost(drivers);
     await button(page, "Set up storage and network").click();

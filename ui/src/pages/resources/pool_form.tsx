@@ -36,6 +36,11 @@ const drivers: Record<string, Driver> = {
     packages: "lvm2 and thin-provisioning-tools",
     existing: ["Volume group", "vg0"],
   },
+  ceph: {
+    summary: "Volumes in an existing Ceph cluster, so that instances can fail over.",
+    packages: "ceph-common",
+    existing: ["OSD pool", "troupe"],
+  },
 };
 
 export type NewPool = Partial<Pick<Pool, "driver" | "config">>;
@@ -57,7 +62,8 @@ export function missingInput({ config }: NewPool): string | undefined {
 const blank = { location: "", size: "", source: "", wipe: false, reuse: false, thin: true, others: {} as Config };
 type Inputs = typeof blank;
 
-const inputsFor = (driver: string): Inputs => ({ ...blank, location: driver === "dir" ? "state" : "loop" });
+const firstLocations: Record<string, string> = { dir: "state", ceph: "existing" };
+const inputsFor = (driver: string): Inputs => ({ ...blank, location: firstLocations[driver] ?? "loop" });
 const isListedDisk = (location: string) => location.startsWith("/");
 const keysWithInputs = ["source", "size", "source.wipe", "lvm.vg.force_reuse", "lvm.use_thinpool"];
 
@@ -95,6 +101,7 @@ function useFreeDisks(): Option[] {
 function locationsOf(driver: string, disks: Option[]): Option[] {
   const loop: Option = ["loop", "A new loop file"];
   const existing: Option = ["existing", `${drivers[driver]?.existing[0] ?? "Other source"}…`];
+  if (driver === "ceph") return [existing];
   if (driver === "dir") return [["state", "The server's state directory"], loop, existing];
   return [loop, ...disks, ["device", "Disk or partition, by path…"], existing];
 }
