@@ -106,6 +106,22 @@ class Images(CephTest, Api):
         eventually(lambda: not ceph.catalog(self.osd_pool, "map/"), "the end of its mapping")
         self.assertEqual(ceph.blocklist(), before)
 
+    def test_a_device_on_another_host_is_blocklisted_only_when_the_volume_is_used(self):
+        name, before = self.create(start=True), ceph.blocklist()
+        key, = ceph.catalog(self.osd_pool, "map/")
+        record = {**json.loads(ceph.value(self.osd_pool, "troupe.catalog", key)), "client": "127.0.0.9:0/4711"}
+        self.daemon.turn("stop", name, force=True)
+        eventually(lambda: not ceph.catalog(self.osd_pool, "map/"), "the end of its mapping")
+        self.daemon.stop()
+        ceph.tool("rados", "--pool", self.osd_pool, "setomapval", "troupe.catalog", key, json.dumps(record))
+        self.daemon.start()
+        self.must("DELETE", f"{VOLUMES}/{self.volume('block', size='8MiB')}")
+        self.await_tidy()
+        self.daemon.stop()  # which tidies up too
+        self.assertEqual(ceph.blocklist(), before)
+        self.daemon.start().turn("start", name)
+        self.assertEqual(set(ceph.blocklist()) - set(before), {record["client"]})
+
     def test_a_dead_ceph_holds_up_no_list_and_no_other_pool(self):
         name = self.history("kept")
         self.must("POST", POOLS, {"name": "plain", "driver": "dir"})

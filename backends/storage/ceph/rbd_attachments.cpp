@@ -114,16 +114,25 @@ outcome<void> rbd_attachments::unmap_here(const record& was) {
   return {};
 }
 
-// A client that this host cannot unmap may still have writes to send: its host is another one, or has restarted.
+// Such a client may still have writes to send: its host is another one, or has restarted.
+bool rbd_attachments::has_client_elsewhere(const record& was) const {
+  if (was.client.empty()) return false;
+  if (was.holder != calls_->holder()) return true;
+  return std::ranges::count(mapper_.mappings(calls_->site(), was.image), was.client, &rbd_mapping::client) == 0;
+}
+
 outcome<void> rbd_attachments::end(const std::string& key, const std::string& text) {
-  auto was = record::parse(text);
-  auto mapped = mapper_.mappings(calls_->site(), was.image);
-  bool is_own = was.holder == calls_->holder();
-  bool is_here = is_own && std::ranges::count(mapped, was.client, &rbd_mapping::client) > 0;
-  if (is_own) TRY(unmap_here(was));
-  if (!is_here && !was.client.empty())
+  if (auto was = record::parse(text); has_client_elsewhere(was))
     TRY(calls_->change("fence", {{"client", was.client}, {"id", was.image}},
                        "Cannot blocklist the Ceph client " + was.client + ", which had the storage volume"));
+  return release(key, text);
+}
+
+// Ceph refuses to remove a view that another host has mapped.
+outcome<void> rbd_attachments::release(const std::string& key, const std::string& text) {
+  auto was = record::parse(text);
+  bool is_own = was.holder == calls_->holder();
+  if (is_own) TRY(unmap_here(was));
   if (auto view = view_in(key); !view.empty())
     TRY(unless_missing(calls_->change("remove", {{"name", view_image(view)}}, "Cannot remove the view of a snapshot")));
   config_map change{{key, ""}};
@@ -135,6 +144,8 @@ outcome<void> rbd_attachments::end(const std::string& key, const std::string& te
 }
 
 // Needs the key's lock. After a takeover the record is gone or another member's, and only the device is left.
+// This blocklists no client, because a copy of this server may be running on another host. The record of such a
+// client stays until the image is attached or removed.
 outcome<void> rbd_attachments::end_own(const std::string& key) {
   std::unique_lock lock{mutex_};
   auto at = own_.find(key);
@@ -144,8 +155,8 @@ outcome<void> rbd_attachments::end_own(const std::string& key) {
   auto text = TRY(calls_->value_of(key));
   if (auto fenced = fenced_key(was.holder, was.client); key == fenced || record::parse(text).holder != was.holder)
     TRY(unmap_here(was).and_then([&] { return calls_->set({{fenced, ""}}); }));
-  else
-    TRY(end(key, text));
+  else if (!view_in(key).empty() || !has_client_elsewhere(record::parse(text)))
+    TRY(release(key, text));
   lock.lock();
   own_.erase(key);
   return {};

@@ -47,6 +47,8 @@ private:
   outcome<attached_part> open_device(const std::string& handle, const std::string& key, const record& now,
                                      const std::string& node);
   outcome<void> unmap_here(const record& was);
+  bool has_client_elsewhere(const record& was) const;
+  outcome<void> release(const std::string& key, const std::string& text);
   outcome<void> end(const std::string& key, const std::string& text);
   outcome<void> end_own(const std::string& key);
 
