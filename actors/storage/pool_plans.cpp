@@ -182,9 +182,13 @@ pool_plan plan_pool(const services& with, const follow_record_of& request) {
   bool is_new = difference == own_difference::missing;
   auto driver = shared.read([](auto p) { return text(p.getDriver()); });
   auto wanted = config_to_follow(records, thing);
-  bool is_found = is_new && is_restored_here(records, thing) && complete_pool(with, name, driver, wanted, true);
+  bool is_found = is_new && is_restored_here(records, thing);
   auto config = is_new ? complete_pool(with, name, driver, wanted, is_found)
                        : adapt_pool_here(*plan, with, records, name, wanted);
+  if (is_found && !config && config.error().code == fault::not_found) { // after other errors its data may still exist
+    is_found = false;
+    config = complete_pool(with, name, driver, wanted, false);
+  }
   if (!config) return tl::unexpected{config.error()};
   auto own = with_own_keys(table::pools, shared, *config);
   if (is_new) plan->before.push_back(whole_pool_step(is_found ? "pool.take" : "pool.create", own));
