@@ -18,6 +18,10 @@ void cancel_at(const cluster_job& job, member_id whom, const std::string& operat
   call_member(job.with, whom, {"DELETE", "/1.0/operations/" + operation}, [](const outcome<std::string>&) {});
 }
 
+bool has_record(const snapshot& records, const std::string& key) {
+  return records.get(table::instances, key) || records.get(table::custom_volumes, key);
+}
+
 struct task_queue {
   job_ptr job;
   std::list<job_task> waiting;
@@ -39,12 +43,12 @@ void run_next_tasks(const std::shared_ptr<task_queue>& all) {
     at = all->waiting.erase(at);
     --all->free_slots, ++all->running;
     // By a message, because a task may end before it returns.
-    task.run([all, instance = task.instance, alone = task.alone](const outcome<void>& done) {
-      send(all->job->self, all->job->self, resume{[all, instance, alone, done] {
+    task.run([all, key = task.key, alone = task.alone](const outcome<void>& done) {
+      send(all->job->self, all->job->self, resume{[all, key, alone, done] {
              ++all->free_slots, --all->running;
              if (alone) all->has_lone_task = false;
-             if (!done && all->job->with.db.read().get(table::instances, instance))
-               all->failed += (all->failed.empty() ? "" : "; ") + instance + ": " + done.error().message;
+             if (!done && has_record(all->job->with.db.read(), key))
+               all->failed += (all->failed.empty() ? "" : "; ") + key + ": " + done.error().message;
              run_next_tasks(all);
            }});
     });

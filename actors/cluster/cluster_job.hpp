@@ -39,9 +39,9 @@ void await_at(const job_ptr& job, member_id whom, const std::string& operation, 
 /// Has that member begin an operation, and waits for its end.
 void run_at(const job_ptr& job, member_id whom, member_request request, const job_then& then, bool cancellable = false);
 
-/// The work of a job for one instance.
+/// The work of a job for one instance or custom volume.
 struct job_task {
-  std::string instance; // PROJECT/NAME
+  std::string key; // of its record; a failure does not count if the record has been deleted
   std::function<void(const job_then&)> run;
   bool alone = false; // no other such task runs at the same time
 };

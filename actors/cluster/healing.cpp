@@ -29,6 +29,11 @@ void heal_instance(const job_ptr& job, member_id lost, const planned_move& one, 
   });
 }
 
+void note_healing(const services& with, const warning_kind& kind, const std::string& project, const std::string& url,
+                  const outcome<void>& done) {
+  done ? resolve_warning(with, kind, project, url) : raise_warning(with, kind, project, url, done.error().message);
+}
+
 void heal_volume(const job_ptr& job, const volume_failover& one, size_t tried, const job_then& then) {
   if (one.to.empty()) return then(fail(fault::wrong_state, "No other member has its storage pool"));
   auto request = request_of(job->head_in(one.volume.project), "POST",
@@ -45,15 +50,16 @@ void heal_volumes(const job_ptr& job, member_id lost, bool rescue, const job_the
   auto plan = plan_volume_failover(job->with.db.read(), lost, rescue);
   std::vector<job_task> tasks;
   tasks.reserve(plan.size());
-  for (auto& one : plan)
-    tasks.push_back({one.volume.key(), [job, one](const job_then& healed) { heal_volume(job, one, 0, healed); }});
+  for (auto& one : plan) {
+    auto heal = [job, one](const job_then& healed) {
+      heal_volume(job, one, 0, [job, volume = one.volume, healed](const outcome<void>& done) {
+        note_healing(job->with, warnings::volume_not_healed, volume.project, volume.url(), done);
+        healed(done);
+      });
+    };
+    tasks.push_back({one.volume.key(), heal});
+  }
   run_tasks(job, std::move(tasks), healing_width, "Some storage volumes did not fail over", then);
-}
-
-void note_healing(const services& with, const std::string& key, const outcome<void>& done) {
-  auto project = key.substr(0, key.find('/')), url = url_of_in("instances", project, key.substr(key.find('/') + 1));
-  done ? resolve_warning(with, warnings::not_healed, project, url)
-       : raise_warning(with, warnings::not_healed, project, url, done.error().message);
 }
 
 } // namespace
@@ -117,7 +123,8 @@ void heal_instances(const job_ptr& job, member_id lost, bool rescue, const job_t
   for (auto& one : plan) {
     auto heal = [job, lost, one, rescue](const job_then& healed) {
       heal_instance(job, lost, one, rescue, 0, [job, key = one.key, healed](const outcome<void>& done) {
-        note_healing(job->with, key, done);
+        auto project = key.substr(0, key.find('/')), name = key.substr(project.size() + 1);
+        note_healing(job->with, warnings::not_healed, project, url_of_in("instances", project, name), done);
         healed(done);
       });
     };

@@ -35,6 +35,8 @@ inline constexpr warning_kind unknown_instance{"Something runs that no record kn
 inline constexpr warning_kind not_followed{"Member lacks what the cluster has", schema::Warning::Severity::HIGH};
 inline constexpr warning_kind not_healed{"Instance of a lost member is not started elsewhere",
                                          schema::Warning::Severity::HIGH};
+inline constexpr warning_kind volume_not_healed{"Storage volume of a lost member did not fail over",
+                                                schema::Warning::Severity::HIGH};
 inline constexpr warning_kind left_cluster{"Server was removed from its cluster", schema::Warning::Severity::MODERATE};
 inline constexpr warning_kind resynchronized{"Database was replaced by the cluster's", schema::Warning::Severity::HIGH};
 inline constexpr warning_kind member_offline{"Offline cluster member", schema::Warning::Severity::HIGH};

@@ -16,12 +16,13 @@ namespace troupe {
 namespace {
 
 constexpr const char* about_force =
-    "A member that is removed by force is excluded permanently. Other members take over its instances on shared\n"
-    "pools, unless they use a custom volume, and do not start them. The cluster forgets its other instances and\n"
-    "volumes, and does not stop those that still run there.\n";
+    "A member that is removed by force is excluded permanently. Other members take over its instances and\n"
+    "custom volumes on shared pools, and do not start the instances. The cluster forgets what they cannot take over,\n"
+    "and does not stop the instances that still run on that member.\n";
 
 constexpr const char* about_failover =
-    "The member must be switched off. If it is only cut off, its instances will run twice and damage their data.\n";
+    "The member must be switched off. If it is only cut off, its instances will run twice. On a dir pool, that\n"
+    "damages their data.\n";
 
 std::string action_of_step(const nlohmann::json& step) {
   auto kind = text_of(step, "kind"), to = text_of(step["args"], "to");
