@@ -68,7 +68,7 @@ void go_on_here(const departure_site& me, const saga_step& step, const std::func
   perform_steps(me.self, me.with, {{"instance.wake", step.args}}, [then](const outcome<void>&) { then(); });
 }
 
-/// `then` hears whether the instance has gone. Until a majority can say that, nobody may use it here.
+/// `then` hears whether the instance has gone. Until a majority can say that, it must not be used here.
 void settle_departure(const departure_site& me, const std::string& operation, const saga_step& step,
                       const std::function<void(outcome<bool>)>& then) {
   bool is_custom = is_custom_transfer(step);

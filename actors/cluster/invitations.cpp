@@ -30,7 +30,7 @@ outcome<std::string> invited_name(const snapshot& records, const std::string& se
     bool fits = load<schema::Invitation>(records, table::invitations, name)->read([&](schema::Invitation::Reader it) {
       if (it.getExpiresAt() != 0 && it.getExpiresAt() < now_ns()) return false;
       auto issuer = find_member(records, member_in_id(view(it.getOperation())));
-      if (it.getOperation().size() > 0 && (!issuer || !issuer->online)) return false; // nobody could revoke it now
+      if (it.getOperation().size() > 0 && (!issuer || !issuer->online)) return false; // it could not be revoked now
       auto token = issuer ? load<schema::Operation>(records, table::operations, view(it.getOperation())) : std::nullopt;
       if (token && is_over(state_of(*token))) return false; // it was revoked, and the invitation is about to go
       return it.getShownBy().size() > 0 ? view(it.getShownBy()) == fingerprint

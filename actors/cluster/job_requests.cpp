@@ -40,7 +40,7 @@ nlohmann::json other_changes(schema::InstanceSpec::Reader is, schema::RenameInst
   return out;
 }
 
-outcome<member_facts> judge_move(const snapshot& records, const move_to_member& request,
+outcome<member_facts> check_move(const snapshot& records, const move_to_member& request,
                                  schema::InstanceSpec::Reader is, schema::RenameInstance::Reader post) {
   if (post.getInstanceOnly() || post.getContainerOnly())
     return fail(fault::unsupported,
@@ -137,7 +137,7 @@ outcome<job_request> plan_job(services& with, caf::event_based_actor* self, cons
   if (find_move(records, key)) return fail(fault::busy, "The instance is already being moved");
   return spec->read([&](schema::InstanceSpec::Reader is) {
     return request.request.body.read([&](schema::RenameInstance::Reader post) -> outcome<job_request> {
-      auto to = TRY(judge_move(records, request, is, post));
+      auto to = TRY(check_move(records, request, is, post));
       auto rest = other_changes(is, post);
       auto it = std::make_unique<instance_data>(instance_data{with, self, head->project, request.name, is.getType()});
       if (!rest.empty()) TRY(check_rename(*it, request.request, to.id));

@@ -49,7 +49,7 @@ caf::behavior live_operation(caf::event_based_actor* self, services& with, opera
     add_writes(begin, op->record, journal_running);
     add_index(begin, op->record, {});
     begin.events.push_back(operation_event(op->record));
-    // Nobody waits for this commit: it only has to be there after a crash, and the end comes behind it.
+    // This commit is not awaited: it matters only after a crash, and the operation's end is committed after it.
     propose_quietly(self, with, begin);
   }
   return envelope_handlers([op](const finish_live& last) { finish_live_operation(op, last); },

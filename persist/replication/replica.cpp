@@ -194,7 +194,7 @@ void replica::ask(uint64_t now) {
   bool again = whom != asked_ || (mine_.open() > 0 && now >= asked_at_ + options_.repeat_ms);
   auto proposals = mine_.to_send(again);
   if (again || (!proposals.empty() && proposals.size() == mine_.open()))
-    asked_at_ = now; // all that wait for an answer are on their way anew
+    asked_at_ = now; // all unanswered proposals have just been sent again
   for (auto& proposal : proposals) {
     auto text = write_message(
         [&](schema::MemberMessage::Builder m) { proposal.read([&](schema::Proposal::Reader p) { m.setPropose(p); }); });
