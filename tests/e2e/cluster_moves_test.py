@@ -2,6 +2,7 @@
 
 import contextlib
 import http.client
+import itertools
 import signal
 import socket
 import unittest
@@ -12,13 +13,14 @@ from machine_e2e import await_agent
 from troupe_e2e import eventually
 
 QUICK_STOP = {"boot.host_shutdown_timeout": "0"}
+numbers = itertools.count()
 
 
 class Moves(ClusterTest):
     def setUp(self):
         super().setUp()
         self.m1, self.m2, self.m3 = self.cluster
-        self.name = self.m1.name("c")
+        self.name = self.m1.name(f"c{next(numbers)}")  # operations are listed by name, and outlive their instance
 
     def tearDown(self):
         for name in self.m1.locations():
@@ -54,7 +56,7 @@ class Moves(ClusterTest):
 
     def results(self, at, entity, kind):
         """The states of that member's operations, the oldest first."""
-        found = [at.get(f"/1.0/operations/{one['id']}?recursion=1") for some in at.get(f"/1.0/operations?recursion=1&entity={entity}").values() for one in some]
+        found = [at.get(f"/1.0/operations/{one['id']}?recursion=1") for some in at.get(f"/1.0/operations?all=1&recursion=1&entity={entity}").values() for one in some]
         return [one["state"] for one in sorted(found, key=lambda one: one["id"]) if one["kind"] == kind and one["location"] == at.member]
 
     def shown(self):
