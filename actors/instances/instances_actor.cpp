@@ -366,10 +366,7 @@ caf::behavior instances(caf::event_based_actor* self, services& with) {
       },
       [all](const operation_ended& over) {
         auto at = all->creating.find(over.id());
-        if (at == all->creating.end()) { // recovered: one of the instances may have waited for it
-          for (auto& [name, child] : all->active.all()) send(all->self, child, over);
-          return;
-        }
+        if (at == all->creating.end()) return;
         release(all, at->second);
         if (over->getSucceeded()) watch_if_running(all, at->second);
         all->creating.erase(at);

@@ -57,6 +57,8 @@ class cluster_view;
 std::shared_ptr<cluster_view> make_cluster_view();
 struct pin_table;
 std::shared_ptr<pin_table> make_pin_table();
+class saga_owners;
+std::shared_ptr<saga_owners> make_saga_owners();
 
 /// What the actors share: the outside world behind narrow interfaces. Built by main, outlives every actor.
 /// All members are thread-safe.
@@ -77,6 +79,7 @@ struct services {
   std::shared_ptr<pool_drivers> pools = std::make_shared<pool_drivers>();
   std::shared_ptr<cluster_view> cluster = make_cluster_view();
   std::shared_ptr<pin_table> pins = make_pin_table();
+  std::shared_ptr<saga_owners> owners = make_saga_owners();
   driver_lookup network_drivers = nullptr;
   host_watch* kernel = nullptr;   // reports changes of the host's network; null in tests without a host
   fault_points* faults = nullptr; // only for fault tests

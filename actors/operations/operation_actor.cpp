@@ -2,6 +2,7 @@
 #include "actors/operations/operation_data.hpp"
 #include "actors/operations/operation_log.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "actors/operations/saga_owners.hpp"
 #include "actors/operations/unstored_results.hpp"
 #include "actors/records/event_cause.hpp"
 #include "actors/records/records.hpp"
@@ -73,6 +74,7 @@ void quit(const operation_ptr& op, bool succeeded) {
   count_end(*op->with.counted, op->record, succeeded);
   send(op->self, op->with.find(role::operations), operation_over{op->record, op->head});
   auto why = op->record.read([](auto record) { return text(record.getErr()); });
+  if (auto owner = op->with.owners->take(id_of(op->record))) op->owner = std::move(owner);
   if (op->owner) send(op->self, op->owner, operation_ended{id_of(op->record), succeeded, why});
   op->self->quit();
 }
@@ -436,7 +438,6 @@ caf::behavior operation_recovery(caf::event_based_actor* self, services& with, s
   op->after = steps_of(*record, true);
   op->now = *found == journal_committed ? phase::after : phase::undoing;
   op->recovered = true;
-  op->owner = with.find(role::instances); // whose actors may wait for an operation of before
   for (auto& step : *found == journal_committed ? op->after : op->before)
     if (!find_step_kind(step.kind)) { // written by a newer daemon, which will finish it
       log().error("Operation {} has a step \"{}\" that this daemon does not know; it is left as it is", id, step.kind);

@@ -4,9 +4,11 @@
 #include "actors/messaging/child_set.hpp"
 #include "actors/messaging/commit.hpp"
 #include "actors/messaging/settle_store.hpp"
+#include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operation_claims.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/operations/pins.hpp"
+#include "actors/operations/saga_owners.hpp"
 #include "actors/operations/unstored_results.hpp"
 #include "actors/records/members.hpp"
 #include "actors/records/records.hpp"
@@ -97,9 +99,22 @@ void recover_all(const operations_ptr& all) {
     if (!all->running.find(id) && !all->unstored.find(id)) take_up(all, id);
 }
 
-// An operation of the actor before this one may have been on its way into the journal when that failed.
+// For an operation whose actor has failed after its last commit, or before its first.
+void notify_owner(const operations_ptr& all, const std::string& id) {
+  auto owner = all->with.owners->take(id);
+  if (!owner) return;
+  auto record = stored(all, id);
+  auto result = record ? outcome_of(*record) : fail(fault::busy, "The operation did not begin");
+  send(all->self, owner, operation_ended{id, result.has_value(), result ? "" : result.error().message});
+}
+
+// An operation of the actor before this one may have been on its way into the journal, or out of it, when that failed.
 void recover_late_ones(const operations_ptr& all) {
-  ask<void>(all->self, all->with.find(role::store), settle_store{}, [all](const outcome<void>&) { recover_all(all); });
+  ask<void>(all->self, all->with.find(role::store), settle_store{}, [all](const outcome<void>&) {
+    recover_all(all);
+    for (auto& id : all->with.owners->operations())
+      if (!all->running.find(id)) notify_owner(all, id);
+  });
 }
 
 // ---- beginning
@@ -113,6 +128,7 @@ std::pair<std::string, std::string> new_operation_id(const services& with) {
 caf::actor begin(const operations_ptr& all, const std::shared_ptr<const saga>& what) {
   auto [id, location] = new_operation_id(all->with);
   auto record = make_record(*what, id, location);
+  if (what->owner) all->with.owners->add(id, what->owner);
   return all->running.start(
       id,
       [&with = all->with, record, what](caf::event_based_actor* actor) { return operation(actor, with, record, what); },
@@ -260,6 +276,7 @@ void child_down(const operations_ptr& all, const std::string& id) {
   if (!all->recovering.count(id) && all->with.db.read().get(table::journal, id)) return take_up(all, id);
   all->recovering.erase(id);
   all->running.forget(id);
+  notify_owner(all, id);
   if (auto record = stored(all, id)) over(all, id, *record);
 }
 

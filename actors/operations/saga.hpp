@@ -154,7 +154,7 @@ struct moment_row {
 };
 std::span<const moment_row> moments(); // by number
 
-/// From an operation to its owner, after its end was committed.
+/// To the owner of an operation, after its end was committed. If an actor has failed, it may arrive twice.
 struct operation_ended : command<mail::OperationEnded> {
   explicit operation_ended(const std::string& id, bool succeeded = false, const std::string& why = {})
       : command{[&](auto m) {

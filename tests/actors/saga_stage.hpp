@@ -118,6 +118,7 @@ struct stage {
     hanging.clear();
     d.run();
     history.push_back("crash");
+    with.owners = make_saga_owners();
     open_operations();
   }
 

@@ -32,7 +32,7 @@ class Client(threading.Thread):
     def __init__(self, daemon, number):
         super().__init__(daemon=True)
         self.server, self.name, self.stop = daemon, daemon.name(f"w{number}"), threading.Event()
-        self.accepted, self.ends, self.problems = [], {}, []
+        self.accepted, self.ends, self.problems, self.request = [], {}, [], ""
 
     def run(self):
         rounds = 0
@@ -48,6 +48,7 @@ class Client(threading.Thread):
 
     def submit(self, method, path, body):
         """One request; it may fail, but it must be answered, and an operation must end."""
+        self.request = f"{method} {path}"
         try:
             status, envelope = self.server.request(method, path, body)
             if status != 202:
@@ -94,7 +95,7 @@ class ActorKillTest(DaemonTest):
             client.stop.set()
         for client in self.clients:
             client.join(120)
-            self.assertFalse(client.is_alive(), "a request or an operation never ended")
+            self.assertFalse(client.is_alive(), f"{client.request} or its operation never ended")
             self.assertEqual(client.problems, [])
             self.ended.update(client.ends)
             self.assertEqual(set(client.accepted), set(client.ends))

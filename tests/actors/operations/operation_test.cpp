@@ -98,6 +98,29 @@ TEST_CASE("An operation's actor that fails is replaced by one that finishes what
   CHECK(s.rows(table::journal).empty());
 }
 
+TEST_CASE("The owner hears of the end once, whichever actor fails") {
+  bool parent_fails = GENERATE(false, true), has_committed = GENERATE(false, true);
+  CAPTURE(parent_fails, has_committed);
+  stage s;
+  s.hanging = "do pool.create";
+  auto accepted = s.begin(s.make({"pool.create"}));
+  REQUIRE(accepted);
+  if (has_committed) {
+    s.around.points_left = 1; // the store makes the commit, and does not answer
+    s.let_hung_succeed(role::pools);
+    REQUIRE(s.end_of(*accepted) == state::SUCCEEDED);
+    s.around = {};
+  }
+  s.history.clear();
+  auto failing = parent_fails ? s.with.find(role::operations) : caf::actor_cast<caf::actor>(s.last_asker);
+  caf::anon_send_exit(failing, caf::exit_reason::kill);
+  s.d.run();
+  if (parent_fails) s.open_operations();
+  CHECK(s.history ==
+        (has_committed ? names{"succeeded"}
+                       : names{"undo pool.create", "failed: The daemon was restarted; the operation was rolled back"}));
+}
+
 // ---- cancel
 
 TEST_CASE("A cancel says beforehand what it will do, and does it") {
