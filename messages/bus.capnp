@@ -305,6 +305,7 @@ interface EventStream extends(Handle(EventStream)) {
     owner          @5 :Text;
     connected      @6 :Bool;
     lag            @7 :UInt64;
+    location       @8 :Text;  # the cluster member that serves it
   }
   struct Filter {
     # An empty member: all. Subjects are "project.kind.name.verb"; * is one part, > the rest.
@@ -321,9 +322,15 @@ interface EventStream extends(Handle(EventStream)) {
       cursor    @2 :Cursor;
     }
     snapshot @3 :Bool;        # first the things as they are, then a marker, then what happens
+    portable @4 :Bool;        # in a cluster, the cursors of the deliveries have a position
   }
 }
-struct Cursor { epoch @0 :UInt32; member @1 :Text; seq @2 :UInt64; }
+struct Cursor {
+  epoch    @0 :UInt32;
+  member   @1 :Text;
+  seq      @2 :UInt64;
+  position @3 :Text;          # opaque; a cursor that has one is valid on all members of its cluster
+}
 struct Delivery {
   at @0 :Cursor;
   union {

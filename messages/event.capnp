@@ -28,4 +28,5 @@ struct Event {
   origin   @15 :UInt32;          # id of the member on which it happened; 0: on a server without a cluster
   number   @16 :UInt64;          # among the events of that member: starts at 1, no holes, the same in every log
   location @17 :Text;            # that member's name at the time
+  originCursor @18 :Text;        # its cursor in that member's log; empty in that log itself
 }

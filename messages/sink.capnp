@@ -46,6 +46,11 @@ struct SinkStatus {                                    # this member's; written 
   waitsUntil      @11 :Int64 $Json.time;               # the receiver has asked to be left alone until then; 0: it has not
 }
 
+struct SinkProgress {                                  # replicated, for each sink and member
+  number    @0 :UInt64;                                # the member's events up to this one are dealt with
+  takenOver @1 :Int64;                                 # the time of the last one that another member has delivered
+}
+
 struct DeadLetter {                                    # an event that the receiver refused every time
   cursor   @0 :Text;
   subject  @1 :Text;

@@ -18,4 +18,9 @@ struct DurableSubscription {
   createdAt      @9 :Int64;
   acknowledgedAt @10 :Int64;
   owner          @11 :Text;           # user name of who made it
+  # In a cluster: see actors/events/shared_subscriptions.hpp.
+  position       @12 :Text;           # at least these events are acknowledged
+  shared         @13 :Bool;           # of a member's own record: the cluster has had a copy
+  holder         @14 :UInt32;         # of the cluster's copy: the member that serves the subscription
+  connected      @15 :Bool;           # of the cluster's copy: it has a reader
 }

@@ -7,6 +7,10 @@ namespace {
 
 constexpr std::string_view origin_prefix = "cluster/origin/";
 
+std::pair<uint32_t, uint64_t> origin_and_number(std::string_view event) {
+  return message<schema::Event>::from_bytes(event).read([](auto e) { return std::pair{e.getOrigin(), e.getNumber()}; });
+}
+
 } // namespace
 
 std::string origin_key(uint32_t origin) { return std::string{origin_prefix} + encode_number(origin); }
@@ -33,13 +37,23 @@ log_place position_after(const snapshot& records, const event_counts& has) {
   for (; !sought.empty(); --seq) {
     auto bytes = records.get(table::events, event_key(seq));
     if (!bytes) break; // retention has taken the rest
-    auto [origin, number] = message<schema::Event>::from_bytes(*bytes).read([](auto e) {
-      return std::pair{e.getOrigin(), e.getNumber()};
-    });
+    auto [origin, number] = origin_and_number(*bytes);
     if (origin == 0) break; // of before this server joined
     if (auto at = sought.find(origin); at != sought.end() && number <= at->second) sought.erase(at);
   }
   return {seq, sought.empty()};
+}
+
+log_position position_at(const snapshot& records, uint64_t seq) {
+  log_position out{counted_events(records)};
+  for (auto at = records.last_seq(); at > seq; --at) {
+    auto bytes = records.get(table::events, event_key(at));
+    if (!bytes) break;
+    auto [origin, number] = origin_and_number(*bytes);
+    if (origin == 0) return {std::move(out.counts), at};
+    out.counts[origin] = number - 1;
+  }
+  return out;
 }
 
 } // namespace troupe

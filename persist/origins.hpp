@@ -26,4 +26,11 @@ struct log_place {
 /// them. Reads the log from its end back to there.
 log_place position_after(const snapshot& records, const event_counts& has);
 
+struct log_position {
+  event_counts counts;
+  uint64_t since = 0; // the events up to this sequence number are older than the membership, and `counts` is for it
+};
+/// What a reader has who has read this log up to `seq`. Reads the log from its end back to there.
+log_position position_at(const snapshot& records, uint64_t seq);
+
 } // namespace troupe

@@ -171,7 +171,8 @@ batch leaving_batch(const snapshot& records) {
   }
   for (auto where : {table::pools, table::networks}) erase_all(out, records, where);
   erase_all(out, records, table::meta, "cluster/");
-  erase_all(out, records, table::counters, move_prefix);
+  for (std::string_view prefix : {std::string_view{move_prefix}, {shared_subscription_prefix}, {sink_progress_prefix}})
+    erase_all(out, records, table::counters, prefix);
   out.writes.push_back({table::meta, former_certificate_key, cluster_certificate(records)});
   out.writes.push_back(erase(table::member_config, "cluster.https_address"));
   for (auto where : {table::pools, table::networks})

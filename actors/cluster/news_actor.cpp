@@ -5,6 +5,7 @@
 #include "actors/messaging/commit.hpp"
 #include "actors/records/location.hpp"
 #include "persist/keys.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <caf/event_based_actor.hpp>
 
@@ -160,7 +161,7 @@ void append_news(const news_ptr& me, member_id from, const std::shared_ptr<news_
                  const news_message& what) {
   if (me->now.self == 0) return;
   auto [change, up_to] = what.read([&](auto m) {
-    return std::pair{take_news(me->with.db.read(), m.getNews()), m.getNews().getUpTo()};
+    return std::pair{take_news(me->with.db.read(), from, m.getNews()), m.getNews().getUpTo()};
   });
   event_counts counts;
   for (auto& event : change.events) event.read([&](auto e) { counts[e.getOrigin()] = e.getNumber(); });
@@ -192,6 +193,15 @@ bool is_source(const cluster_view::standing& now, member_id who) {
   return who != now.self && (now.leads() ? now.votes.contains(who) : who == now.leader);
 }
 
+// Not at the founding, because the clusters of earlier releases need one too.
+void assign_cluster_id(const news_ptr& me) {
+  if (me->now.leader == 0 || !me->now.current || me->with.db.read().get(table::cluster_facts, cluster_id_key)) return;
+  batch change{
+      {absent(table::cluster_facts, cluster_id_key), {table::meta, own_member_key, std::to_string(me->now.self)}},
+      {{table::cluster_facts, cluster_id_key, make_uuid_v4().substr(0, 8)}}};
+  commit(me->self, me->with, change, [](const outcome<void>&) {}); // the next tick tries again
+}
+
 void take_standing(const news_ptr& me) {
   auto before = std::exchange(me->now, me->with.cluster->now());
   if (me->now.current && !before.current) {
@@ -208,6 +218,7 @@ void take_standing(const news_ptr& me) {
   for (auto [id, votes] : me->now.votes)
     if (is_source(me->now, id) && me->sources.try_emplace(id, std::make_shared<news_source>()).second) wish(me, id);
   if (!std::exchange(me->ticking, true)) send_later(me->self, wish_period, news_tick{});
+  assign_cluster_id(me);
   report(me);
 }
 

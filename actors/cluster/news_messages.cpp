@@ -1,5 +1,6 @@
 #include "actors/cluster/news_messages.hpp"
 
+#include "actors/events/subscription.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "persist/log_record.hpp"
 #include "persist/replication/log.hpp"
@@ -17,6 +18,12 @@ void fill_data(capnp::List<capnp::Data>::Builder into, const std::vector<std::st
 bool is_newer(const snapshot& records, const operation_record& record) {
   auto known = load<schema::Operation>(records, table::operations, id_of(record));
   return !known || !is_over(state_of(*known)) || is_over(state_of(record));
+}
+
+message<schema::Event> with_origin_cursor(const message<schema::Event>& event) {
+  return changed(event, [](schema::Event::Builder e) {
+    e.setOriginCursor(to_string(event_cursor{e.getEpoch(), text(e.asReader().getMember()), e.getSeq()}));
+  });
 }
 
 } // namespace
@@ -75,7 +82,7 @@ std::optional<news_message> read_news(const snapshot& records, const event_count
   });
 }
 
-batch take_news(const snapshot& records, schema::NewsMessage::News::Reader news) {
+batch take_news(const snapshot& records, member_id sender, schema::NewsMessage::News::Reader news) {
   batch out{{unchanged(records, table::meta, own_member_key)}};
   event_counts counts;
   for (auto bytes : news.getEvents()) {
@@ -89,7 +96,7 @@ batch take_news(const snapshot& records, schema::NewsMessage::News::Reader news)
             member_event({}, view(e.getLocation()), "cluster-member-events-missed",
                          {{"first", std::to_string(last + 1)}, {"last", std::to_string(e.getNumber() - 1)}}));
       last = e.getNumber();
-      out.events.push_back(event);
+      out.events.push_back(e.getOrigin() == sender ? with_origin_cursor(event) : event);
     });
   }
   for (auto bytes : news.getOperations())

@@ -19,6 +19,6 @@ news_message wish_for_news(const snapshot& records, uint64_t after, uint64_t use
 std::optional<news_message> read_news(const snapshot& records, const event_counts& has, uint64_t& after, uint64_t end);
 
 /// Appends the events, and keeps the operations. Where events are missing that no log has any more, an event says so.
-batch take_news(const snapshot& records, schema::NewsMessage::News::Reader news);
+batch take_news(const snapshot& records, member_id sender, schema::NewsMessage::News::Reader news);
 
 } // namespace troupe

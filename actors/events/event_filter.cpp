@@ -55,6 +55,8 @@ event_facts facts_of(schema::Event::Reader event) {
   event_facts facts;
   facts.type = event.getType();
   facts.level = event.getLevel();
+  facts.origin = event.getOrigin();
+  facts.number = event.getNumber();
   facts.project = as_part(view(event.getProject()));
   if (facts.type == schema::Event::Type::LOGGING) {
     facts.kind = "log";

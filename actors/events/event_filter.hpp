@@ -29,6 +29,8 @@ struct event_facts {
   schema::Event::Level level = schema::Event::Level::INFO;
   std::string project, kind, name, verb; // as the parts of a subject
   std::string operation, principal;
+  uint32_t origin = 0;
+  uint64_t number = 0;
 };
 event_facts facts_of(schema::Event::Reader event);
 /// "default.instance.c1.started"

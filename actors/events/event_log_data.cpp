@@ -1,5 +1,6 @@
 #include "actors/events/event_log_data.hpp"
 
+#include "actors/events/shared_subscriptions.hpp"
 #include "actors/records/records.hpp"
 #include "messages/json.hpp"
 
@@ -41,10 +42,10 @@ void serve_disk(event_log_data& log) {
     ++log.disk_jobs;
     on_blocking_thread(
         log.self, log.with,
-        [&with = log.with, wanted = reader.wanted(), next = reader.next(),
+        [&with = log.with, wanted = reader.wanted(), next = reader.next(), position = reader.position(),
          count = std::min<size_t>(reader.credits(), portion_max)]() -> portion_result {
           return reading([&]() -> portion_result {
-            return std::make_shared<replay_portion>(replay(with.db.read(), next, *wanted, count));
+            return std::make_shared<replay_portion>(replay(with.db.read(), next, *wanted, count, position));
           });
         },
         [all = log.shared_from_this(), id](portion_result got) { take_portion(*all, id, std::move(got)); });
@@ -85,6 +86,27 @@ void account_rows(event_log_data& log, client& one) {
 
 } // namespace
 
+subscription_ptr admit(event_log_data& log, const open_subscription& request, event_reader reader) {
+  auto id = ++log.last_id;
+  client one{std::move(reader), request.ended, request.durable};
+  log.rows_bytes += one.rows_bytes = one.reader.rows_bytes();
+  log.clients.emplace(id, std::move(one));
+  start_ticking(log);
+  return std::make_shared<subscription>(log.self->address(), id);
+}
+
+void with_start(const log_ptr& log, bool has_position, std::function<outcome<reader_start>()> find,
+                std::function<void(outcome<reader_start>)> then) {
+  auto search = [find = std::move(find)] { return reading(find); };
+  log->origin.in_cluster = own_cluster_position(log->with.db.read());
+  if (!has_position || log->origin.in_cluster.issuer == 0) return then(search());
+  on_blocking_thread(log->self, log->with, search, std::move(then));
+}
+
+bool has_reader(const event_log_data& log, const std::string& durable) {
+  return std::ranges::any_of(log.clients, [&](auto& entry) { return entry.second.durable == durable; });
+}
+
 void schedule_fan_out(event_log_data& log) {
   if (!std::exchange(log.fanning_out, true)) send(log.self, log.self, fan_out{});
 }
@@ -121,6 +143,7 @@ void forget(event_log_data& log, uint64_t id) {
   auto at = log.clients.find(id);
   if (at == log.clients.end()) return;
   log.rows_bytes -= at->second.rows_bytes;
+  if (!at->second.durable.empty()) publish_soon(log, at->second.durable);
   log.clients.erase(at);
 }
 
@@ -136,6 +159,11 @@ void end_reader_of(event_log_data& log, const std::string& durable, const error&
   auto at = std::find_if(log.clients.begin(), log.clients.end(),
                          [&](auto& entry) { return entry.second.durable == durable; });
   if (at != log.clients.end()) end(log, at->first, why);
+}
+
+write erase_durable(event_log_data& log, const std::string& name) {
+  log.position_seqs.erase(name);
+  return log.durables.erase(name);
 }
 
 void start_ticking(event_log_data& log) {
@@ -159,13 +187,14 @@ void tick(event_log_data& log) {
 }
 
 void save_soon(event_log_data& log) {
-  if (!log.durables.unsaved() || std::exchange(log.saving, true)) return;
+  if ((!log.durables.unsaved() && log.unpublished.empty()) || std::exchange(log.saving, true)) return;
   send_later(log.self, save_period, save_acknowledged{});
 }
 
 void save_now(event_log_data& log) {
   log.saving = false;
   if (log.durables.unsaved()) propose_quietly(log.self, log.with, log.durables.take_unsaved());
+  publish_now(log.shared_from_this());
 }
 
 } // namespace troupe

@@ -32,6 +32,11 @@ struct event_log_data : std::enable_shared_from_this<event_log_data> {
   event_ring ring;
   durable_subscriptions durables;
   std::map<uint64_t, client> clients;
+  // For shared_subscriptions.hpp.
+  std::set<std::string> unpublished;
+  std::map<std::string, uint64_t> position_seqs; // the number that the position of a durable subscription is for
+  bool publishing = false;
+
   uint64_t last_id = 0;
   std::deque<uint64_t> wants_disk;
   size_t disk_jobs = 0;
@@ -40,9 +45,17 @@ struct event_log_data : std::enable_shared_from_this<event_log_data> {
   bool fanning_out = false, ticking = false, saving = false;
 
   event_log_data(caf::event_based_actor* me, services& all)
-      : self{me}, with{all}, origin{all.db.epoch(), all.db.member()}, ring{all.db.last_seq()}, durables{all.db.read()} {
-  }
+      : self{me}, with{all}, origin{all.db.epoch(), all.db.member(), own_cluster_position(all.db.read())},
+        ring{all.db.last_seq()}, durables{all.db.read()} {}
 };
+
+using log_ptr = std::shared_ptr<event_log_data>;
+
+subscription_ptr admit(event_log_data& log, const open_subscription& request, event_reader reader);
+/// Runs `find` and then `then`. `find` runs on a blocking thread if it may have to read the log.
+void with_start(const log_ptr& log, bool has_position, std::function<outcome<reader_start>()> find,
+                std::function<void(outcome<reader_start>)> then);
+bool has_reader(const event_log_data& log, const std::string& durable);
 
 void schedule_fan_out(event_log_data& log);
 void bring_on(event_log_data& log, uint64_t id);
@@ -53,6 +66,11 @@ void tell_line(event_log_data& log, const log_line& line);
 void forget(event_log_data& log, uint64_t id);
 void end(event_log_data& log, uint64_t id, const error& why);
 void end_reader_of(event_log_data& log, const std::string& durable, const error& why);
+
+inline error taken_by_another_reader() { return {fault::cancelled, "Another reader took the subscription over"}; }
+inline error subscription_deleted() { return {fault::cancelled, "The subscription was deleted"}; }
+/// Forgets a durable subscription. The write has to be committed.
+write erase_durable(event_log_data& log, const std::string& name);
 
 void start_ticking(event_log_data& log);
 void tick(event_log_data& log);

@@ -6,13 +6,14 @@ namespace {
 constexpr size_t turn_max = 512; // events of one turn, so that one reader does not keep the others waiting
 } // namespace
 
-event_reader::event_reader(event_matcher wanted, std::function<void(const delivery&)> deliver, uint64_t next, bool lost)
-    : wanted_{std::make_shared<const event_matcher>(std::move(wanted))}, deliver_{std::move(deliver)}, next_{next},
-      lost_{lost} {}
+event_reader::event_reader(event_matcher wanted, const open_subscription& request, reader_start start)
+    : wanted_{std::make_shared<const event_matcher>(std::move(wanted))}, deliver_{request.deliver}, next_{start.next},
+      position_{std::move(start.position)}, portable_{request.portable}, lost_{start.lost} {}
 
 void event_reader::begin_with(snapshot_rows rows) {
   rows_ = std::move(rows);
   next_ = rows_.last_seq + 1;
+  if (portable_) position_ = position_tracker{rows_.counts};
   has_rows_ = greeted_ = true;
 }
 
@@ -21,8 +22,13 @@ void event_reader::grant(uint32_t credits) {
 }
 
 void event_reader::tell(delivery what, const origin& log, uint64_t seq) {
-  what.at = {log.epoch, log.member, seq};
-  if (what.what != delivery::kind::snapshot) told_ = std::max(told_, seq);
+  what.at = {0, "", seq, portable_ ? position_.counts_text(seq) : ""};
+  send(std::move(what), log);
+}
+
+void event_reader::send(delivery what, const origin& log) {
+  what.at = {log.epoch, log.member, what.at.seq, portable_ ? position_text(log.in_cluster, what.at.position) : ""};
+  if (what.what != delivery::kind::snapshot) told_ = std::max(told_, what.at.seq);
   --credits_;
   idle_ = false;
   deliver_(what);
@@ -57,7 +63,8 @@ event_reader::need event_reader::advance(const event_ring& ring, const origin& l
     if (!entry) return need::disk;
     if (turn == turn_max) return need::turn;
     auto seq = next_++;
-    if (wanted_->matches(entry->facts)) tell({delivery::kind::event, entry->event, {}}, log, seq);
+    if (position_.pass(seq, entry->facts.origin, entry->facts.number) && wanted_->matches(entry->facts))
+      tell({delivery::kind::event, entry->event, {}}, log, seq);
   }
   if (credits_ > 0 && !greeted_) tell_position(log);
   return need::nothing;
@@ -65,10 +72,8 @@ event_reader::need event_reader::advance(const event_ring& ring, const origin& l
 
 void event_reader::take(replay_portion portion, const origin& log) {
   next_ = portion.next;
-  for (auto& one : portion.found) {
-    auto seq = one.at.seq;
-    tell(std::move(one), log, seq);
-  }
+  position_ = std::move(portion.position);
+  for (auto& one : portion.found) send(std::move(one), log);
 }
 
 void event_reader::tell_line(const message<schema::Event>& line, const event_facts& facts, const event_ring& ring,

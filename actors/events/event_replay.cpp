@@ -15,27 +15,17 @@ namespace {
 constexpr size_t portion_bytes_max = 1 << 20;
 constexpr size_t looked_at_max = 20'000; // so that a filter that matches little does not hold a thread, or its view
 
-delivery gap(uint64_t from, uint64_t to) {
-  delivery out;
-  out.what = delivery::kind::gap;
-  out.gap_from = from;
-  out.gap_to = to;
-  out.at.seq = to;
-  return out;
-}
-
-delivery event_at(uint64_t seq, message<schema::Event> event) {
-  delivery out;
-  out.event = std::move(event);
-  out.at.seq = seq;
-  return out;
+void add_gap(replay_portion& into, const snapshot& records, uint64_t to) {
+  into.position.skip_to(records, to);
+  into.found.push_back({delivery::kind::gap, {}, {0, "", to, into.position.counts_text(to)}, into.next, to});
+  into.next = to + 1;
 }
 
 } // namespace
 
-replay_portion replay(const snapshot& from, uint64_t next, const event_matcher& wanted, size_t count_max) {
-  replay_portion out;
-  out.next = next;
+replay_portion replay(const snapshot& from, uint64_t next, const event_matcher& wanted, size_t count_max,
+                      position_tracker position) {
+  replay_portion out{{}, next, std::move(position)};
   size_t bytes = 0, looked_at = 0;
   bool all = true, all_match = wanted.everything();
   from.scan_from(table::events, event_key(next), [&](std::string_view key, std::string_view value) {
@@ -43,21 +33,21 @@ replay_portion replay(const snapshot& from, uint64_t next, const event_matcher& 
     if (!all) return false;
     auto seq = event_seq(key);
     if (seq != out.next) { // the event itself is for the next round, which has room for it
-      out.found.push_back(gap(out.next, seq - 1));
-      out.next = seq;
+      add_gap(out, from, seq - 1);
       if (out.found.size() == count_max) return all = false;
     }
     out.next = seq + 1;
     auto event = message<schema::Event>::from_bytes(value);
-    if (!all_match && !wanted.matches(event.read(facts_of))) return true;
+    if (!event.read([&](schema::Event::Reader e) {
+          return out.position.pass(seq, e.getOrigin(), e.getNumber()) && (all_match || wanted.matches(facts_of(e)));
+        }))
+      return true;
     bytes += value.size();
-    out.found.push_back(event_at(seq, std::move(event)));
+    out.found.push_back({delivery::kind::event, std::move(event), {0, "", seq, out.position.counts_text(seq)}});
     return true;
   });
-  if (auto last = from.last_seq(); all && out.next <= last && out.found.size() < count_max) {
-    out.found.push_back(gap(out.next, last)); // all of it was removed
-    out.next = last + 1;
-  }
+  if (auto last = from.last_seq(); all && out.next <= last && out.found.size() < count_max)
+    add_gap(out, from, last); // all of it was removed
   return out;
 }
 
@@ -121,6 +111,7 @@ public:
     add_running_operations();
     if (out_.bytes > bytes_max_) return fail(fault::too_large, "The snapshot is too large; ask for less by a filter");
     out_.last_seq = from_.last_seq();
+    out_.counts = counted_events(from_);
     return std::move(out_);
   }
 

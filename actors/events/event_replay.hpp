@@ -1,7 +1,6 @@
 #pragma once
 
-#include "actors/events/subscription.hpp"
-#include "persist/store.hpp"
+#include "actors/events/event_position.hpp"
 
 namespace troupe {
 
@@ -9,11 +8,13 @@ namespace troupe {
 
 /// One portion of the log.
 struct replay_portion {
-  std::vector<delivery> found; // events that match, and gaps; `at` has only its seq
+  std::vector<delivery> found; // events that match, and gaps; `at` has only its seq, and the counts of its position
   uint64_t next = 0;           // first number that was not looked at
+  position_tracker position;
 };
 /// From number `next` on: at most `count_max` deliveries, some 1 MiB, and a bounded number of events looked at.
-replay_portion replay(const snapshot& from, uint64_t next, const event_matcher& wanted, size_t count_max);
+replay_portion replay(const snapshot& from, uint64_t next, const event_matcher& wanted, size_t count_max,
+                      position_tracker position);
 
 /// The objects a filter covers (of operations: those that run), from one view, each as an event whose metadata is the
 /// object's JSON.
@@ -21,6 +22,7 @@ struct snapshot_rows {
   std::vector<message<schema::Event>> rows;
   size_t bytes = 0;
   uint64_t last_seq = 0; // what the view has seen
+  event_counts counts;   // the same, by member
 };
 /// fault::too_large beyond `bytes_max`.
 outcome<snapshot_rows> read_rows(const snapshot& from, const event_matcher& wanted, size_t bytes_max);

@@ -1,6 +1,8 @@
 #include "actors/events/sink.hpp"
 
+#include "actors/events/sink_failover.hpp"
 #include "actors/events/sinks.hpp"
+#include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/commit.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/records/members.hpp"
@@ -35,8 +37,13 @@ constexpr unsigned failures_max = 3; // then one event may be to blame, and is l
 constexpr size_t dead_letters_max = 1000;
 constexpr std::chrono::milliseconds first_delay{200}, longest_delay{30'000};
 constexpr std::chrono::seconds sink_save_period{1};
+constexpr std::chrono::seconds cluster_wait{5}; // at the start, to learn what the leader has delivered meanwhile
 
 using sink_status_record = message<schema::SinkStatus>;
+
+struct queued_delivery : delivery {
+  bool is_backlog = false; // of another member
+};
 
 struct sink_data {
   services& with;
@@ -50,7 +57,12 @@ struct sink_data {
   uint64_t reader = 0; // which subscription is listened to
   subscription_ptr subscription;
   event_cursor read, done; // received, and finished with
-  std::deque<delivery> waiting;
+  std::deque<queued_delivery> waiting;
+
+  sink_failover failover{name};
+  uint64_t last_reader = 0, backlog_reader = 0;
+  subscription_ptr backlog;
+  bool recording = false, needs_backlog_check = true;
 
   bool writing = false, resting = false; // resting: until the next attempt
   unsigned failures = 0;                 // one after the other
@@ -85,8 +97,25 @@ void commit(const sink_ptr& me, batch change, std::function<void(outcome<void>)>
   commit(me->self, me->with, change, std::move(then));
 }
 
+// Apart from the status, because it needs a quorum.
+void record_progress(const sink_ptr& me) {
+  auto standing = me->with.cluster->now();
+  if (me->recording || !standing.current || standing.leader == 0) return;
+  me->failover.note_own(me->done);
+  auto change = me->failover.unrecorded(me->with.db.read(), standing.leads());
+  if (change.writes.empty()) return;
+  me->recording = true;
+  commit(me->self, me->with, change, [me](const outcome<void>&) {
+    send_later(me->self, sink_save_period, resume{[me] {
+                 me->recording = false;
+                 record_progress(me);
+               }});
+  });
+}
+
 // At once if the last time is a while ago, else when it is.
 void save_soon(const sink_ptr& me) {
+  record_progress(me);
   if (std::exchange(me->saving, true)) {
     me->unsaved = true;
     return;
@@ -99,6 +128,8 @@ void save_soon(const sink_ptr& me) {
 }
 
 void end(const sink_ptr& me) {
+  me->recording = false;
+  record_progress(me);
   commit(me, {}, [me](const outcome<void>&) { // not kept: some events are sent once more
     for (auto& promise : me->stopping) promise.deliver();
     me->self->quit();
@@ -107,28 +138,62 @@ void end(const sink_ptr& me) {
 
 // ---- the way in
 
-void move_on(const sink_ptr& me, const event_cursor& at, size_t finished) {
-  me->done = at;
-  me->waiting.erase(me->waiting.begin(), me->waiting.begin() + static_cast<long>(finished));
-  if (me->waiting.empty()) me->done = me->read; // bookmarks came behind
+size_t own_waiting(const sink_ptr& me) {
+  return static_cast<size_t>(std::ranges::count(me->waiting, false, &queued_delivery::is_backlog));
+}
+
+// A bookmark in the queue marks the end of the backlog.
+bool is_backlog_end(const delivery& one) { return one.what == delivery::kind::bookmark; }
+
+void end_backlog(const sink_ptr& me) {
+  me->backlog_reader = 0;
+  me->backlog = nullptr;
+  me->failover.end_backlog();
+}
+
+void move_on(const sink_ptr& me, size_t finished) {
+  uint32_t own = 0, backlog = 0;
+  for (size_t i = 0; i < finished; ++i, me->waiting.pop_front()) {
+    auto& one = me->waiting.front();
+    one.is_backlog ? me->failover.note_backlog(one) : void(me->done = one.at);
+    ++(one.is_backlog ? backlog : own);
+  }
+  if (own_waiting(me) == 0) me->done = me->read; // bookmarks came behind
   me->refusals = 0;
   me->alone -= std::min(me->alone, finished);
-  if (me->subscription) me->subscription->grant(static_cast<uint32_t>(finished));
+  if (me->subscription) me->subscription->grant(own);
+  if (me->backlog) me->backlog->grant(backlog);
+}
+
+void receive_backlog(const sink_ptr& me, const delivery& one) {
+  auto origin = one.event.read([](auto event) { return event.getOrigin(); });
+  if (one.what == delivery::kind::event && !me->failover.is_in_backlog(origin)) return me->backlog->grant(1);
+  if (is_backlog_end(one)) {
+    me->backlog_reader = 0;
+    me->backlog = nullptr;
+  }
+  me->waiting.push_back({one, true});
+  write_next(me);
+}
+
+bool is_for_this_member(const sink_ptr& me, schema::Event::Reader event) {
+  if (event.getOrigin() == 0) return true;
+  auto records = me->with.db.read();
+  return event.getOrigin() == own_member(records) && !me->failover.was_taken_over(records, event);
 }
 
 void receive(const sink_ptr& me, const sink_delivery& one) {
+  if (one.reader == me->backlog_reader) return receive_backlog(me, one.what);
   if (one.reader != me->reader) return;
   me->read = one.what.at;
-  // In a cluster each member delivers what has happened on it.
-  auto origin = one.what.event.read([](auto event) { return event.getOrigin(); });
-  bool is_own = origin == 0 || origin == own_member(me->with.db.read());
-  bool wanted = (one.what.what == delivery::kind::event && is_own) || one.what.what == delivery::kind::gap;
-  if (wanted) {
-    me->waiting.push_back(one.what);
+  bool is_own = one.what.what == delivery::kind::event &&
+                one.what.event.read([&](auto event) { return is_for_this_member(me, event); });
+  if (is_own || one.what.what == delivery::kind::gap) {
+    me->waiting.push_back({one.what});
     return write_next(me);
   }
   me->subscription->grant(1);
-  if (!me->waiting.empty()) return;
+  if (own_waiting(me) > 0) return;
   me->done = me->read;
   note(me, [](auto) {});
   save_soon(me);
@@ -157,12 +222,13 @@ void rest(const sink_ptr& me, const error& why, std::chrono::seconds pause = {},
   send_later(me->self, std::max<std::chrono::milliseconds>(delay, pause), sink_retry{});
 }
 
-void subscribe(const sink_ptr& me) {
-  auto reader = ++me->reader;
+void open_reader(const sink_ptr& me, uint64_t reader, const event_cursor& from,
+                 const std::function<void(const outcome<subscription_ptr>&)>& then) {
   open_subscription wanted;
   wanted.filter = me->filter;
   wanted.start = start_at::cursor;
-  wanted.from = me->read;
+  wanted.from = from;
+  wanted.portable = true;
   auto to = me->self->address(); // not a handle: a subscription keeps no sink alive
   wanted.deliver = [to, reader](const delivery& what) {
     if (auto sink = caf::actor_cast<caf::actor>(to)) post(sink, sink_delivery{reader, what});
@@ -170,17 +236,62 @@ void subscribe(const sink_ptr& me) {
   wanted.ended = [to, reader](const error& why) {
     if (auto sink = caf::actor_cast<caf::actor>(to)) post(sink, sink_reader_ended{reader, why});
   };
-  auto again = [me](const error& why) {
-    log().warn("Sink {} cannot read the event log: {}", me->name, why.message);
-    send_later(me->self, delay_after(me->failures), sink_subscribe{});
-  };
   auto events = me->with.find(role::events);
-  if (!events) return again({fault::busy, "The event log is restarting"});
-  ask<subscription_ptr>(me->self, events, std::move(wanted), [me, again](const outcome<subscription_ptr>& made) {
-    if (!made) return again(made.error());
-    me->subscription = *made;
-    me->subscription->grant(deliveries_max - static_cast<uint32_t>(me->waiting.size()));
+  if (!events) return then(fail(fault::busy, "The event log is restarting"));
+  ask<subscription_ptr>(me->self, events, std::move(wanted), then);
+}
+
+void subscribe(const sink_ptr& me) {
+  me->reader = ++me->last_reader;
+  open_reader(me, me->reader, {me->read.epoch, me->read.member, me->read.seq},
+              [me](const outcome<subscription_ptr>& made) {
+                if (!made) {
+                  log().warn("Sink {} cannot read the event log: {}", me->name, made.error().message);
+                  return send_later(me->self, delay_after(me->failures), sink_subscribe{});
+                }
+                me->subscription = *made;
+                me->subscription->grant(deliveries_max - static_cast<uint32_t>(own_waiting(me)));
+              });
+}
+
+void retry_backlog(const sink_ptr& me) {
+  end_backlog(me);
+  send_later(me->self, sink_save_period, standing_changed{});
+}
+
+void begin_backlog(const sink_ptr& me) {
+  auto from = me->failover.begin_backlog(me->with.db.read());
+  if (!from) return;
+  auto reader = me->backlog_reader = ++me->last_reader;
+  open_reader(me, reader, *from, [me, reader](const outcome<subscription_ptr>& made) {
+    if (reader != me->backlog_reader) return;
+    if (!made) return retry_backlog(me);
+    me->backlog = *made;
+    me->backlog->grant(deliveries_max);
   });
+}
+
+/// Between two writes: ends a backlog that is delivered or no longer this member's job, and begins the next.
+void update_backlog(const sink_ptr& me) {
+  if (me->failover.has_backlog() && !me->waiting.empty() && is_backlog_end(me->waiting.front())) {
+    move_on(me, 1);
+    end_backlog(me);
+    record_progress(me);
+  }
+  if (me->failover.has_backlog()) return;
+  if (!me->waiting.empty() && me->waiting.front().is_backlog) me->refusals = 0;
+  std::erase_if(me->waiting, [](auto& one) { return one.is_backlog; });
+  if (std::exchange(me->needs_backlog_check, false) && me->with.cluster->now().leads()) begin_backlog(me);
+}
+
+void follow_standing(const sink_ptr& me) {
+  if (!me->stopping.empty()) return;
+  auto standing = me->with.cluster->now();
+  if (me->reader == 0 && standing.current) subscribe(me);
+  if (!standing.leads() || me->failover.has_member_returned(me->with.db.read())) end_backlog(me);
+  me->needs_backlog_check = true;
+  record_progress(me);
+  write_next(me);
 }
 
 // ---- the way out
@@ -208,7 +319,7 @@ void bury_first(const sink_ptr& me, const error& why) {
                               })));
   // In one commit: an event that is neither delivered nor a dead letter is never behind the cursor.
   auto before = me->done;
-  me->done = at;
+  if (!me->waiting.front().is_backlog) me->done = at;
   note(me, [&](schema::SinkStatus::Builder status) {
     status.setFailed(status.getFailed() + 1);
     status.setFailing(false);
@@ -216,14 +327,15 @@ void bury_first(const sink_ptr& me, const error& why) {
     status.setLastErrorAt(now_ns());
   });
   me->writing = true;
-  commit(me, std::move(change), [me, at, before](const outcome<void>& kept) {
+  commit(me, std::move(change), [me, before](const outcome<void>& kept) {
     me->writing = false;
     if (!kept) {
       me->done = before;
       return rest(me, kept.error());
     }
     me->failures = 0;
-    move_on(me, at, 1);
+    move_on(me, 1);
+    record_progress(me);
     me->stopping.empty() ? write_next(me) : end(me);
   });
 }
@@ -232,8 +344,7 @@ void note_accepted(const sink_ptr& me, size_t count) {
   if (me->failures > 0 && count > 0) log().info("Sink {} delivers again", me->name);
   auto gaps = static_cast<uint64_t>(std::count_if(me->waiting.begin(), me->waiting.begin() + static_cast<long>(count),
                                                   [](auto& one) { return one.what == delivery::kind::gap; }));
-  auto at = me->waiting[count - 1].at;
-  move_on(me, at, count);
+  move_on(me, count);
   me->failures = 0;
   note(me, [&](schema::SinkStatus::Builder status) {
     status.setDelivered(status.getDelivered() + count);
@@ -279,10 +390,13 @@ sink_progress compare(sink_writer& writer, const std::vector<delivery>& two) {
 }
 
 void write_next(const sink_ptr& me) {
-  if (me->writing || me->resting || me->waiting.empty() || !me->stopping.empty()) return;
-  bool compares = me->doubtful && me->failures >= failures_max && me->sent == 1 && me->waiting.size() > 1;
+  if (me->writing || !me->stopping.empty()) return;
+  update_backlog(me);
+  if (me->resting || me->waiting.empty()) return;
+  auto ready = static_cast<size_t>(std::ranges::find_if(me->waiting, is_backlog_end) - me->waiting.begin());
+  bool compares = me->doubtful && me->failures >= failures_max && me->sent == 1 && ready > 1;
   // What was refused goes alone, so that a batch in front of it is not sent five times.
-  auto count = compares ? 2 : me->refusals > 0 || me->alone > 0 ? 1 : std::min(batch_max, me->waiting.size());
+  auto count = compares ? 2 : me->refusals > 0 || me->alone > 0 ? 1 : std::min(batch_max, ready);
   me->sent = compares ? 1 : count;
   std::vector<delivery> batch{me->waiting.begin(), me->waiting.begin() + static_cast<long>(count)};
   me->writing = true;
@@ -298,7 +412,8 @@ answers<void> stop(const sink_ptr& me) {
   auto promise = promise_of(me->self);
   me->stopping.push_back(promise);
   if (me->stopping.size() > 1) return promise;
-  ++me->reader; // hears nothing more
+  me->reader = ++me->last_reader; // hears nothing more
+  end_backlog(me);
   me->subscription = nullptr;
   me->writer->stop();
   if (me->status.read([](auto status) { return status.getStopped(); }))
@@ -352,13 +467,21 @@ caf::behavior sink(caf::event_based_actor* self, services& with, blocking_pool& 
                    std::shared_ptr<sink_writer> writer) {
   auto me = std::make_shared<sink_data>(sink_data{with, self, threads, name, std::move(writer)});
   restore(me);
-  subscribe(me);
+  if (with.cluster->now().current || !is_clustered(with.db.read()))
+    subscribe(me);
+  else
+    send_later(self, cluster_wait, resume{[me] {
+                 if (me->reader == 0) subscribe(me);
+               }});
+  write_next(me); // which looks for a backlog
   self->attach_functor([writer = me->writer] { writer->stop(); });
   return handlers{
       [me](const sink_delivery& one) { receive(me, one); },
       [me](const sink_reader_ended& which) {
         if (which.reader == me->reader && me->stopping.empty()) subscribe(me);
+        if (which.reader == me->backlog_reader) retry_backlog(me);
       },
+      [me](standing_changed) { follow_standing(me); },
       [me](sink_subscribe) {
         if (me->stopping.empty()) subscribe(me);
       },

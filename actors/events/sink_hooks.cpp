@@ -1,4 +1,5 @@
 #include "actors/events/event_filter.hpp"
+#include "actors/events/sink_failover.hpp"
 #include "actors/events/sinks.hpp"
 #include "actors/events/subscription.hpp"
 #include "actors/resources/hooks.hpp"
@@ -88,6 +89,8 @@ outcome<void> apply_sink(resource_change& change) {
   change.plan.entity = "sink/" + change.name();
   change.plan.after.push_back(
       typed_step<mail::SinkStep>("sink.apply", [&](auto args) { args.setSink(change.name()); }));
+  if (change.creates() || change.is(change_verb::REMOVE))
+    erase_all(change.plan.commit, change.records, table::counters, progress_of_sink(change.name()));
   return change.creates() ? add_first_status(change) : outcome<void>{};
 }
 

@@ -24,12 +24,15 @@ sink_record gap_record(const delivery& from, const std::string& cursor) {
 } // namespace
 
 sink_record to_record(const delivery& from) {
-  auto cursor = to_string(from.at);
-  if (from.what == delivery::kind::gap) return gap_record(from, cursor);
+  event_cursor here{from.at.epoch, from.at.member, from.at.seq};
+  if (from.what == delivery::kind::gap) return gap_record(from, to_string(here));
   return from.event.read([&](schema::Event::Reader event) -> sink_record {
     auto facts = facts_of(event);
+    // An event of another member has the ID that it would get there, so that a receiver can drop duplicates.
+    auto at_origin = event.hasOriginCursor() ? parse_event_cursor(view(event.getOriginCursor())) : here;
+    auto cursor = to_string(at_origin.value_or(here));
     return {cursor,
-            text(event.getMember()),
+            event.hasOriginCursor() ? at_origin.value_or(here).member : text(event.getMember()),
             std::string{type_name(event.getType())} + "." + facts.kind + "." + facts.verb,
             subject_of(facts),
             to_rfc3339(event.getTime()),

@@ -2,6 +2,7 @@
 
 #include "actors/events/sink.hpp"
 #include "actors/messaging/child_set.hpp"
+#include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/commit.hpp"
 
 #include <caf/event_based_actor.hpp>
@@ -92,6 +93,9 @@ caf::behavior sinks(caf::event_based_actor* self, services& with, blocking_pool&
       [me](const step_act& act) {
         return in_turn(me->self, me->with, act,
                        [me, step = act.step()](const auto& promise) { apply(me, step, promise); });
+      },
+      [me](standing_changed) {
+        for (auto& [name, each] : me->all.all()) send(me->self, each, standing_changed{});
       },
       [](const step_undo&) {},
       [](const resume& back) { back.run(); },

@@ -1,5 +1,6 @@
 #include "actors/events/subscription.hpp"
 
+#include "actors/events/event_position.hpp"
 #include "runtime/base/text.hpp"
 
 #include <caf/actor_cast.hpp>
@@ -16,7 +17,8 @@ void send_to(const caf::actor_addr& events, Message what) {
 } // namespace
 
 std::string to_string(const event_cursor& cursor) {
-  return std::to_string(cursor.epoch) + ':' + cursor.member + ':' + std::to_string(cursor.seq);
+  return std::to_string(cursor.epoch) + ':' + cursor.member + (cursor.position.empty() ? "" : "@") + cursor.position +
+         ':' + std::to_string(cursor.seq);
 }
 
 outcome<event_cursor> parse_event_cursor(std::string_view text) {
@@ -27,6 +29,10 @@ outcome<event_cursor> parse_event_cursor(std::string_view text) {
     return fail(fault::invalid,
                 "\"" + std::string{text.substr(0, 100)} + "\" is not a cursor of the form EPOCH:MEMBER:SEQ");
   out.member = text.substr(first + 1, last - first - 1);
+  if (auto at = out.member.rfind('@'); at != text.npos && parse_cluster_position(out.member.substr(at + 1))) {
+    out.position = out.member.substr(at + 1);
+    out.member.resize(at);
+  }
   return out;
 }
 

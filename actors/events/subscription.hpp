@@ -20,10 +20,11 @@ struct event_cursor {
   uint32_t epoch = 0;
   std::string member;
   uint64_t seq = 0;
+  std::string position = {}; // makes the cursor valid on all members of a cluster: see event_position.hpp
 
   bool operator==(const event_cursor&) const = default;
 };
-std::string to_string(const event_cursor& cursor);               // "epoch:member:seq"
+std::string to_string(const event_cursor& cursor);               // "epoch:member:seq" or "epoch:member@position:seq"
 outcome<event_cursor> parse_event_cursor(std::string_view text); // fault::invalid
 
 enum class start_at : uint8_t { now, cursor, beginning };
@@ -52,6 +53,7 @@ struct open_subscription {
   event_cursor from;              // with start_at::cursor
   bool snapshot = false;          // rows and a marker first, then everything behind it; excludes `start` and `durable`
   std::string durable;            // name, kept over restarts; the newest reader takes over. Empty: ephemeral
+  bool portable = false;          // in a cluster, the cursors of the deliveries have a position
   std::function<void(const delivery&)> deliver; // any thread, must not block; in order; never more than granted
   std::function<void(const error&)> ended;      // any thread, at most once: taken over, deleted, the log restarts.
                                                 // Subscribe again from the last cursor. Not called after close()
@@ -85,7 +87,9 @@ struct durable_facts {
   int64_t created_at = 0, acknowledged_at = 0; // ns
   std::string owner;                           // user name
   bool connected = false;
-  uint64_t lag = 0; // events of the log behind `acknowledged`, also those that do not match
+  uint64_t lag = 0;          // events of the log behind `acknowledged`, also those that do not match
+  std::string location = {}; // the name of the member that serves it
+  bool is_shared = false;    // the cluster has had a copy of it
 };
 using durable_list = std::vector<durable_facts>;
 

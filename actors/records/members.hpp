@@ -24,6 +24,11 @@ inline constexpr const char* witness_key = "cluster/witness";   // present: this
 inline constexpr const char* former_certificate_key = "certificate of the former cluster"; // PEM
 /// Key of table::cluster_facts. KeyPair: who all members are towards clients.
 inline constexpr const char* cluster_pair_key = "certificate";
+/// Key of table::cluster_facts. A random word that tells the event numbers of this cluster from those of others.
+inline constexpr const char* cluster_id_key = "id";
+/// Prefixes of keys of table::counters.
+inline constexpr const char* shared_subscription_prefix = "subscription/"; // NAME -> DurableSubscription
+inline constexpr const char* sink_progress_prefix = "sink progress/";      // SINK/MEMBER -> SinkProgress
 
 /// 0: this server is in no cluster.
 member_id own_member(const snapshot& records);

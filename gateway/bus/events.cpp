@@ -24,6 +24,7 @@ void fill_cursor(bus::Cursor::Builder out, const event_cursor& from) {
   out.setEpoch(from.epoch);
   out.setMember(from.member);
   out.setSeq(from.seq);
+  if (!from.position.empty()) out.setPosition(from.position);
 }
 
 void fill_delivery(bus::Delivery::Builder out, const delivery& from) {
@@ -58,6 +59,7 @@ void fill_durable(bus::EventStream::Durable::Builder out, const durable_facts& f
   out.setOwner(from.owner);
   out.setConnected(from.connected);
   out.setLag(from.lag);
+  out.setLocation(from.location);
 }
 
 // The client's end; with it the subscription goes.
@@ -158,9 +160,10 @@ open_subscription request_of(const call_ptr& c, bus::EventStream::SubscribeParam
   if (start.which() == which::CURSOR) {
     auto cursor = start.getCursor();
     out.start = start_at::cursor;
-    out.from = {cursor.getEpoch(), text(cursor.getMember()), cursor.getSeq()};
+    out.from = {cursor.getEpoch(), text(cursor.getMember()), cursor.getSeq(), text(cursor.getPosition())};
   }
   out.snapshot = start.getSnapshot();
+  out.portable = start.getPortable();
   out.durable = text(params.getDurable());
   return out;
 }

@@ -19,8 +19,10 @@ public:
   std::shared_ptr<const std::string> of(const delivery& what, bool cursor) {
     std::lock_guard guard{lock_};
     auto& place = slots_[what.at.seq % slots_.size()];
-    if (place.event.bytes().data() != what.event.bytes().data()) place = {what.event, {}, {}};
-    auto& text = cursor ? place.with_cursor : place.plain;
+    if (place.event.bytes().data() != what.event.bytes().data()) place = {what.event};
+    bool is_portable = cursor && !what.at.position.empty();
+    if (is_portable && place.position != what.at.position) place.portable = nullptr, place.position = what.at.position;
+    auto& text = is_portable ? place.portable : cursor ? place.with_cursor : place.plain;
     if (!text)
       text = what.event.read([&](schema::Event::Reader e) {
         return std::make_shared<const std::string>(event_json(e, cursor && e.getSeq() > 0 ? to_string(what.at) : ""));
@@ -31,7 +33,8 @@ public:
 private:
   struct slot {
     message<schema::Event> event; // kept, so that its address stays its own
-    std::shared_ptr<const std::string> plain, with_cursor;
+    std::shared_ptr<const std::string> plain = {}, with_cursor = {}, portable = {};
+    std::string position = {}; // that of `portable`
   };
   std::mutex lock_;
   std::array<slot, 256> slots_;
@@ -94,7 +97,7 @@ void event_session::begin(std::shared_ptr<websocket> socket, const subscription_
   socket->on_message([self](const std::string& text, bool) { self->hear(text); });
   socket->on_drain([self] { self->top_up(1); });
   socket->on_close([events] { events->close(); });
-  if (had_) send(nlohmann::json{{"type", "position"}, {"position", position_text(*had_)}}.dump());
+  if (position_) send(nlohmann::json{{"type", "position"}, {"position", *position_}}.dump());
   events->grant(window);
 }
 
@@ -102,9 +105,9 @@ void event_session::deliver(const delivery& what) {
   using kind = delivery::kind;
   ++owed_; // first: the queue may have run dry by the time `send` returns
   bool cursors = speaks_ == dialect::cursors;
-  if (what.what == kind::event) {
-    if (!has_had(what)) send(texts().of(what, cursors));
-  } else if (what.what == kind::gap)
+  if (what.what == kind::event)
+    send(texts().of(what, cursors));
+  else if (what.what == kind::gap)
     send(cursors ? gap_frame(what) : gap_warning(what));
   else if (cursors && what.what == kind::snapshot)
     send(what.event.read(row_frame));
@@ -112,13 +115,6 @@ void event_session::deliver(const delivery& what) {
     send(with_cursor(frame(what.what == kind::marker ? "marker" : "bookmark"), what.at));
   auto socket = socket_.lock();
   if (socket && socket->queued_bytes() < websocket::low_water_bytes) top_up(window / 2);
-}
-
-// Each log has the events of different members in an order of its own.
-bool event_session::has_had(const delivery& what) const {
-  return had_ && what.event.read([&](schema::Event::Reader e) {
-    return had_->contains(e.getOrigin()) && had_->at(e.getOrigin()) >= e.getNumber();
-  });
 }
 
 void event_session::top_up(uint32_t least) {

@@ -2,7 +2,6 @@
 
 #include "actors/events/subscription.hpp"
 #include "gateway/http/http_server.hpp"
-#include "gateway/rest/cluster/event_position.hpp"
 
 #include <atomic>
 #include <memory>
@@ -17,9 +16,9 @@ public:
     lxd,    // what stock clients know: events only
     cursors // also snapshot, marker, bookmark, gap and error frames; every frame that moves the cursor carries it
   };
-  /// `had`: the position in a cluster at which the reader begins.
-  explicit event_session(dialect speaks, std::optional<event_counts> had = {})
-      : speaks_{speaks}, had_{std::move(had)} {}
+  /// `position`: the text of a first frame of that type.
+  explicit event_session(dialect speaks, std::optional<std::string> position = {})
+      : speaks_{speaks}, position_{std::move(position)} {}
 
   /// For open_subscription. Any thread; one call at a time.
   void deliver(const delivery& what);
@@ -31,12 +30,11 @@ public:
 private:
   void send(std::string text);
   void send(std::shared_ptr<const std::string> text);
-  bool has_had(const delivery& what) const;
   void top_up(uint32_t least);
   void hear(const std::string& text);
 
   dialect speaks_;
-  const std::optional<event_counts> had_;
+  const std::optional<std::string> position_;
   std::weak_ptr<websocket> socket_;
   std::weak_ptr<subscription> events_;
   std::atomic<uint32_t> owed_{0}; // credits used and not granted again

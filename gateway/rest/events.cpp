@@ -1,5 +1,6 @@
 #include "actors/events/event_history.hpp"
 #include "actors/records/lifecycle_event.hpp"
+#include "gateway/rest/cluster/position_parameter.hpp"
 #include "gateway/rest/event_session.hpp"
 #include "gateway/rest/request.hpp"
 #include "gateway/rest/routes.hpp"
@@ -77,6 +78,7 @@ outcome<open_subscription> subscription_of(const rest_request& from) {
   out.filter = std::move(*filter);
   out.snapshot = is_true(from.http->parameter("snapshot"));
   out.durable = parameter(from, "durable");
+  out.portable = from.http->parameter("cursors") == "portable";
   auto since = parameter(from, "since");
   if (since == "beginning") out.start = start_at::beginning;
   if (since.empty() || since == "beginning") return out;
@@ -101,6 +103,7 @@ std::string durable_json(const durable_facts& facts) {
                         {"acknowledged_at", to_rfc3339(facts.acknowledged_at)},
                         {"owner", facts.owner},
                         {"connected", facts.connected},
+                        {"location", facts.location},
                         {"lag", facts.lag}}
       .dump();
 }
@@ -173,11 +176,11 @@ void search_history(const rest_request& from, const std::shared_ptr<history_sear
     reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
-void open_events(const rest_request& from, open_subscription request, std::optional<event_counts> had = {}) {
+void open_events(const rest_request& from, open_subscription request, std::optional<std::string> position = {}) {
   bool own = std::any_of(std::begin(own_parameters), std::end(own_parameters),
                          [&](auto name) { return from.http->query.count(name) > 0; });
   auto session = std::make_shared<event_session>(own ? event_session::dialect::cursors : event_session::dialect::lxd,
-                                                 std::move(had));
+                                                 std::move(position));
   request.deliver = [session](const delivery& what) { session->deliver(what); };
   request.ended = [session](const error& why) { session->ended(why); };
   ask<subscription_ptr>(
@@ -194,11 +197,11 @@ void open_events(const rest_request& from, open_subscription request, std::optio
 }
 
 void open_at_position(const rest_request& from, open_subscription request) {
-  auto start = start_at_position(from.with().db, parameter(from, "position"));
-  if (!start) return reply_error(from, start.error());
+  auto counts = read_position_parameter(from.with().db.read(), parameter(from, "position"));
+  if (!counts) return reply_error(from, counts.error());
   request.start = start_at::cursor;
-  request.from = start->from;
-  open_events(from, std::move(request), std::move(start->had));
+  request.from.position = to_string(cluster_position{"", 0, *counts});
+  open_events(from, std::move(request), position_parameter(*counts));
 }
 
 } // namespace
@@ -211,8 +214,7 @@ void events_websocket(const rest_request& from) {
   if (parameter(from, "position").empty()) return open_events(from, std::move(*request));
   if (request->start != start_at::now || request->snapshot || !request->durable.empty())
     return reply_error(from, {fault::invalid, R"("position" excludes "since", "snapshot" and "durable")"});
-  if (!from.with().blocking.submit([from, wanted = *request] { open_at_position(from, wanted); }))
-    reply_error(from, {fault::busy, "The server is overloaded; try again"});
+  open_at_position(from, std::move(*request));
 }
 
 void get_event_history(const rest_request& from) {

@@ -311,6 +311,7 @@ constexpr std::string_view extensions[] = {
     "troupe_exec_attach",                 // ours: see docs/how-to/instances.md
     "troupe_figures",                     // ours: see docs/reference/metrics.md
     "troupe_image_catalog",               // ours: see docs/how-to/images.md
+    "troupe_portable_cursor",             // ours: see docs/reference/events.md
     "troupe_event_history",               // ours: see docs/reference/events.md
     "troupe_volume_url",                  // ours: see docs/how-to/volumes.md
     "troupe_actors",                      // ours: see docs/reference/actors.md

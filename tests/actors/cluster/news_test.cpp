@@ -25,8 +25,8 @@ struct member_log {
     auto after = position_after(db->read(), has).seq;
     return read_news(db->read(), has, after, db->last_seq());
   }
-  batch taking(const news_message& what) const {
-    return what.read([&](auto m) { return take_news(db->read(), m.getNews()); });
+  batch taking(const member_log& sender, const news_message& what) const {
+    return what.read([&](auto m) { return take_news(db->read(), own_member(sender.db->read()), m.getNews()); });
   }
 
   std::map<member_id, std::vector<std::string>> actions() const {
@@ -59,16 +59,17 @@ TEST_CASE("every log has each event once and in order, by whichever ways and how
     if (auto what = dice() % 3; what == 0) {
       all[who].happen(happened[who + 1].emplace_back(std::to_string(step)));
     } else if (what == 1) {
-      if (auto news = all[dice() % 4].news_for(all[who])) on_the_way.emplace_back(&all[who], all[who].taking(*news));
+      auto& sender = all[dice() % 4];
+      if (auto news = sender.news_for(all[who])) on_the_way.emplace_back(&all[who], all[who].taking(sender, *news));
     } else if (!on_the_way.empty()) {
       auto& [to, change] = on_the_way[on_the_way.size() - 1 - dice() % std::min<size_t>(on_the_way.size(), 10)];
       to->commit(change);
     }
   }
   for (auto& one : all)
-    while (auto news = one.news_for(all[0])) all[0].commit(all[0].taking(*news));
+    while (auto news = one.news_for(all[0])) all[0].commit(all[0].taking(one, *news));
   for (auto& one : all) {
-    while (auto news = all[0].news_for(one)) one.commit(one.taking(*news));
+    while (auto news = all[0].news_for(one)) one.commit(one.taking(all[0], *news));
     CHECK(one.actions() == happened);
   }
 }
@@ -78,7 +79,7 @@ TEST_CASE("events that no log has any more are said to be missed") {
   for (auto action : {"a", "b", "c"}) one.happen(action);
   REQUIRE(one.db->sync());
   REQUIRE(one.db->trim_events(0, 1));
-  two.commit(two.taking(*one.news_for(two)));
+  two.commit(two.taking(one, *one.news_for(two)));
   CHECK(two.actions()[1] == std::vector<std::string>{"c"});
   CHECK(two.actions()[2] == std::vector<std::string>{"cluster-member-events-missed"});
 }
