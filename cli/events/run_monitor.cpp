@@ -1,3 +1,4 @@
+#include "cli/base/fields.hpp"
 #include "cli/events/event_line.hpp"
 #include "cli/events/runs.hpp"
 #include "cli/http/event_stream.hpp"
@@ -7,11 +8,16 @@
 
 #include <iostream>
 #include <nlohmann/json.hpp>
+#include <sstream>
+#include <thread>
 
 namespace troupe {
 namespace {
 
-std::string target_of(const invocation& call, const std::string& project) {
+constexpr std::chrono::seconds round_pause{1}; // after all members have failed in turn
+
+/// `cursor`: the last that was printed; empty: none.
+std::string target_of(const invocation& call, const std::string& project, const std::string& cursor) {
   std::string target = "/1.0/events";
   auto add = [&](const char* name, const std::string& value) {
     if (value.empty()) return;
@@ -21,24 +27,49 @@ std::string target_of(const invocation& call, const std::string& project) {
   add("type", call.text("--type"));
   add("filter", call.text("--filter"));
   if (call.text("--filter").empty() && project != "default") add("project", project); // a filter names its own
-  add("since", call.text("--since"));
-  add("snapshot", call.flag("--snapshot") ? "1" : "");
+  add("since", cursor.empty() ? call.text("--since") : cursor);
+  add("snapshot", cursor.empty() && call.flag("--snapshot") ? "1" : "");
+  if (call.flag("--filter") || call.flag("--since") || call.flag("--snapshot") || call.flag("--failover"))
+    add("cursors", "portable");
   return target;
+}
+
+outcome<std::vector<remote>> monitored_servers(const invocation& call) {
+  std::vector<remote> out{TRY(chosen_server(call))};
+  std::istringstream names{call.text("--failover")};
+  for (std::string name; std::getline(names >> std::ws, name, ',');) {
+    name.erase(name.find_last_not_of(" :") + 1);
+    if (!name.empty()) out.push_back(TRY(find_remote(call, name + ':')).on);
+  }
+  return out;
 }
 
 } // namespace
 
 outcome<void> run_monitor(const invocation& call) {
-  auto& format = call.text("--format");
-  auto there = TRY(chosen_server(call));
-  auto& daemon = there.at;
-  return read_messages(daemon.http(), target_of(call, there.project),
-                       [pretty = format == "pretty"](const std::string& event) {
-                         auto parsed = pretty ? nlohmann::json::parse(event, nullptr, false) : nlohmann::json{};
-                         // Each at once: somebody may wait at the other end of a pipe.
-                         std::cout << (parsed.is_object() ? event_line(parsed) : event) << std::endl;
-                         return static_cast<bool>(std::cout);
-                       });
+  auto servers = TRY(monitored_servers(call));
+  bool is_pretty = call.text("--format") == "pretty", was_served = false;
+  std::string cursor;
+  size_t failures = 0; // since the last frame
+  auto print = [&](const std::string& frame) {
+    auto parsed = is_pretty || servers.size() > 1 ? nlohmann::json::parse(frame, nullptr, false) : nlohmann::json{};
+    if (parsed.is_object() && parsed.contains("cursor")) cursor = text_of(parsed, "cursor");
+    was_served = true;
+    failures = 0;
+    // Flushed, because a program may wait at the other end of a pipe.
+    std::cout << (is_pretty && parsed.is_object() ? event_line(parsed) : frame) << std::endl;
+    return static_cast<bool>(std::cout);
+  };
+  for (size_t at = 0;; at = (at + 1) % servers.size()) {
+    auto ended = read_messages(servers[at].at.http(), target_of(call, servers.front().project, cursor), print);
+    if (ended || servers.size() == 1) return ended;
+    bool has_tried_all = ++failures % servers.size() == 0;
+    auto code = ended.error().code;
+    if (code == fault::invalid || code == fault::forbidden || (has_tried_all && !was_served)) return ended;
+    if (failures <= servers.size())
+      std::cerr << "Warning: " << servers[at].at.http().where().text() << ": " << ended.error().message << '\n';
+    if (has_tried_all) std::this_thread::sleep_for(round_pause);
+  }
 }
 
 } // namespace troupe

@@ -6,6 +6,7 @@
 #include <netinet/tcp.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
+#include <sstream>
 #include <string_view>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -93,14 +94,15 @@ kj::Promise<kj::Own<kj::AsyncIoStream>> connected(kj::Own<kj::NetworkAddress> at
   return stream.attach(kj::mv(at));
 }
 
-// Who waits for events notices within a minute that the network is gone.
-kj::Own<kj::AsyncIoStream> kept_alive(kj::Own<kj::AsyncIoStream> stream) {
-  constexpr struct {
+// A subscriber notices a lost network within a minute, or within 11 seconds if it has another member to go to.
+kj::Own<kj::AsyncIoStream> kept_alive(kj::Own<kj::AsyncIoStream> stream, bool has_others) {
+  const struct {
     int level, name, value;
   } options[] = {{SOL_SOCKET, SO_KEEPALIVE, 1},
-                 {IPPROTO_TCP, TCP_KEEPIDLE, 30},
-                 {IPPROTO_TCP, TCP_KEEPINTVL, 10},
-                 {IPPROTO_TCP, TCP_KEEPCNT, 3}};
+                 {IPPROTO_TCP, TCP_KEEPIDLE, has_others ? 5 : 30},
+                 {IPPROTO_TCP, TCP_KEEPINTVL, has_others ? 2 : 10},
+                 {IPPROTO_TCP, TCP_KEEPCNT, 3},
+                 {IPPROTO_TCP, TCP_USER_TIMEOUT, has_others ? 11'000 : 0}}; // while sent data is unacknowledged
   for (auto& each : options) stream->setsockopt(each.level, each.name, &each.value, sizeof each.value);
   return stream;
 }
@@ -113,6 +115,49 @@ kj::Own<kj::AsyncIoStream> nobody_there(const std::string& where, const kj::Exce
       KJ_EXCEPTION(DISCONNECTED, "backend_failed: No daemon answers at " + where + ": " +
                                      std::string{text.substr(reason == text.npos ? 0 : reason + 2)}));
 }
+
+/// The addresses of a daemon, each connection beginning with the one after that of the last.
+class tls_addresses {
+public:
+  explicit tls_addresses(const tls_daemon& daemon) : daemon_{daemon}, name_{name_in(daemon.server_certificate)} {
+    std::istringstream list{daemon.address};
+    for (std::string one; std::getline(list >> std::ws, one, ',');)
+      if (!one.empty()) all_.push_back(one.substr(0, one.find_last_not_of(' ') + 1));
+    if (all_.empty()) all_.push_back(daemon.address);
+  }
+  size_t size() const { return all_.size(); }
+
+  kj::Promise<kj::Own<kj::AsyncIoStream>> connect(kj::AsyncIoProvider& io, size_t tried = 0) {
+    auto& address = all_[next_++ % all_.size()];
+    auto stream = connect_to(io, address);
+    if (all_.size() > 1)
+      stream = stream.exclusiveJoin(io.getTimer().afterDelay(member_patience).then([&address] {
+        return nobody_there(address, KJ_EXCEPTION(DISCONNECTED, "Connection timed out"));
+      }));
+    if (tried + 1 == all_.size()) return stream;
+    return stream.then(
+        [](kj::Own<kj::AsyncIoStream>&& made) { return kj::Promise<kj::Own<kj::AsyncIoStream>>{kj::mv(made)}; },
+        [this, &io, tried](kj::Exception&&) { return connect(io, tried + 1); });
+  }
+
+private:
+  static constexpr kj::Duration member_patience = 5 * kj::SECONDS;
+
+  kj::Promise<kj::Own<kj::AsyncIoStream>> connect_to(kj::AsyncIoProvider& io, const std::string& address) {
+    return io.getNetwork()
+        .parseAddress(address.c_str())
+        .then([](kj::Own<kj::NetworkAddress>&& at) { return connected(kj::mv(at)); })
+        .catch_([&address](kj::Exception&& why) { return nobody_there(address, why); })
+        .then([this](auto&& stream) {
+          return context_of(daemon_).wrapClient(kept_alive(kj::mv(stream), all_.size() > 1), name_.c_str());
+        });
+  }
+
+  tls_daemon daemon_;
+  std::string name_;
+  std::vector<std::string> all_;
+  size_t next_ = 0;
+};
 
 } // namespace
 
@@ -157,15 +202,9 @@ bus_client::bus_client(const std::string& socket) {
 }
 
 bus_client::bus_client(const tls_daemon& daemon) {
-  data_ = std::make_unique<data>([daemon, name = name_in(daemon.server_certificate)](kj::AsyncIoProvider& io) {
-    return io.getNetwork()
-        .parseAddress(daemon.address.c_str())
-        .then([](kj::Own<kj::NetworkAddress>&& at) { return connected(kj::mv(at)); })
-        .catch_([daemon](kj::Exception&& why) { return nobody_there(daemon.address, why); })
-        .then([daemon, name](auto&& stream) {
-          return context_of(daemon).wrapClient(kept_alive(kj::mv(stream)), name.c_str());
-        });
-  });
+  auto addresses = std::make_shared<tls_addresses>(daemon);
+  data_ = std::make_unique<data>([addresses](kj::AsyncIoProvider& io) { return addresses->connect(io); });
+  data_->address_count = addresses->size();
 }
 
 bus_client::~bus_client() = default;

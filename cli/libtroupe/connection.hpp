@@ -30,6 +30,7 @@ struct bus_client::data {
   bool connecting = false;
   std::optional<kj::ForkedPromise<void>> coming;
   kj::Promise<void> retired = kj::READY_NOW;
+  size_t address_count = 1;
   bool was_served = false; // a daemon that answered once will do so again; one that never did may not trust us
 };
 

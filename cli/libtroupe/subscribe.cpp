@@ -7,13 +7,14 @@ namespace {
 
 constexpr std::string_view from_the_beginning = "beginning";
 
-std::string to_text(uint32_t epoch, capnp::Text::Reader member, uint64_t seq) {
-  return std::to_string(epoch) + ':' + member.cStr() + ':' + std::to_string(seq);
+std::string to_text(uint32_t epoch, capnp::Text::Reader member, uint64_t seq, const std::string& position = {}) {
+  return std::to_string(epoch) + ':' + member.cStr() + (position.empty() ? "" : '@' + position) + ':' +
+         std::to_string(seq);
 }
 
 std::string cursor_at(bus::Delivery::Reader one) {
   auto at = one.getAt();
-  return to_text(at.getEpoch(), at.getMember(), at.getSeq());
+  return to_text(at.getEpoch(), at.getMember(), at.getSeq(), at.getPosition().cStr());
 }
 
 template <class Number>
@@ -23,6 +24,7 @@ bool read_number(std::string_view text, Number& into) {
 }
 
 void set_start(bus::EventStream::Start::Builder start, const std::string& cursor) {
+  start.setPortable(true);
   if (cursor.empty()) return start.setNow();
   if (cursor == from_the_beginning) return start.setBeginning();
   auto first = cursor.find(':'), last = cursor.rfind(':');
@@ -34,7 +36,10 @@ void set_start(bus::EventStream::Start::Builder start, const std::string& cursor
         KJ_EXCEPTION(FAILED, "invalid: \"" + cursor + "\" is neither a cursor EPOCH:MEMBER:SEQ nor \"beginning\""));
   auto at = start.initCursor();
   at.setEpoch(epoch);
-  at.setMember(cursor.substr(first + 1, last - first - 1).c_str());
+  auto member = cursor.substr(first + 1, last - first - 1);
+  auto position = member.rfind('@');
+  at.setMember(member.substr(0, position).c_str());
+  if (position != member.npos) at.setPosition(member.substr(position + 1).c_str());
   at.setSeq(seq);
 }
 
@@ -45,8 +50,9 @@ void set_list(capnp::List<capnp::Text>::Builder out, const std::vector<std::stri
 /// Brings deliveries from the cursor on, over as many connections as it takes.
 class event_feed {
 public:
-  event_feed(bus_client& client, bool& was_served, const subscription_filter& filter, const std::string& cursor)
-      : client_{client}, was_served_{was_served}, filter_{filter}, cursor_{cursor} {}
+  event_feed(bus_client& client, bool& was_served, size_t address_count, const subscription_filter& filter,
+             const std::string& cursor)
+      : client_{client}, was_served_{was_served}, untried_{address_count}, filter_{filter}, cursor_{cursor} {}
 
   event_inbox::batch next() {
     for (patience trying{client_};; trying.pause()) try {
@@ -54,7 +60,7 @@ public:
         return inbox_->next(client_.scope());
       } catch (const kj::Exception& why) {
         inbox_.reset();
-        if (!is_passing(why) || !was_served_) throw;
+        if (!is_passing(why) || (!was_served_ && --untried_ == 0)) throw;
       }
   }
 
@@ -81,6 +87,7 @@ private:
 
   bus_client& client_;
   bool& was_served_;
+  size_t untried_; // a member without a quorum closes the connection, like one that does not trust the client
   const subscription_filter& filter_;
   const std::string& cursor_; // of what was dealt with
   std::shared_ptr<event_inbox> inbox_;
@@ -100,7 +107,7 @@ void tell_gap(const subscription_filter& filter, bus::Delivery::Gap::Reader gap)
 
 void bus_client::subscribe(const subscription_filter& filter, std::string& cursor,
                            const std::function<bool(schema::Event::Reader)>& take) {
-  event_feed feed{*this, data_->was_served, filter, cursor};
+  event_feed feed{*this, data_->was_served, data_->address_count, filter, cursor};
   for (;;) {
     auto batch = feed.next();
     auto deliveries = batch->getRoot<event_inbox::contents>().asReader().getDeliveries();
@@ -117,7 +124,7 @@ void bus_client::subscribe(const subscription_filter& filter, std::string& curso
 std::string bus_client::now(const std::string& project) {
   std::string cursor;
   subscription_filter filter{.project = project};
-  event_feed feed{*this, data_->was_served, filter, cursor};
+  event_feed feed{*this, data_->was_served, data_->address_count, filter, cursor};
   auto first = feed.next(); // how far the log is, if it is not an event already
   return cursor_at(first->getRoot<event_inbox::contents>().asReader().getDeliveries()[0]);
 }

@@ -125,6 +125,7 @@ constexpr argument monitor_arguments[] = {
     {"--filter", text, "only these subjects: PROJECT.KIND.NAME.VERB, with * and > (comma-separated)"},
     {"--since", text, "first replay the events after this cursor, or from the \"beginning\""},
     {"--snapshot", flag, "first print the existing resources"},
+    {"--failover", text, "remotes of other cluster members, at which to continue if one is lost (comma-separated)"},
     {"-f,--format", text, "json (one object per line) or pretty", "json", "json pretty"},
 };
 

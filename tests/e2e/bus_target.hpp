@@ -10,12 +10,13 @@
 
 namespace troupe {
 
-/// A connection to what a test names: a socket's path, or "HOST:PORT,SERVER.crt,CLIENT.crt,CLIENT.key".
+/// A connection to what a test names: a socket's path, or "HOST:PORT,…,SERVER.crt,CLIENT.crt,CLIENT.key".
 inline std::unique_ptr<bus_client> connect_to(const std::string& target) {
   std::vector<std::string> parts;
   std::istringstream in{target};
   for (std::string part; std::getline(in, part, ',');) parts.push_back(part);
-  if (parts.size() != 4) return std::make_unique<bus_client>(target);
+  if (parts.size() < 4) return std::make_unique<bus_client>(target);
+  for (; parts.size() > 4; parts.erase(parts.begin() + 1)) parts[0] += ',' + parts[1];
   auto read = [](const std::string& path) {
     std::ifstream file{path};
     return std::string{std::istreambuf_iterator<char>{file}, {}};

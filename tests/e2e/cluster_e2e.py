@@ -169,10 +169,11 @@ class Cluster:
         if len(self.members) >= count:
             eventually(lambda: all(sum("database" in one["roles"] for one in each.members().values()) == count for each in self[:count]), f"{count} voters")
 
-    def add_shared_pool(self):
-        """The pool "shared", and a profile of that name which puts instances there. Its folder goes with the first host."""
-        share = self[0].home / "share"
-        share.mkdir()
+    def add_shared_pool(self, share=None):
+        """The pool "shared", and a profile of that name which puts instances there. The default directory goes with the first host."""
+        if not share:
+            share = self[0].home / "share"
+            share.mkdir()
         for one in self.members:
             self[0].must("POST", f"/1.0/storage-pools?target={one.member}", {"name": "shared", "driver": "dir", "config": {"source": str(share)}})
         self[0].must("POST", "/1.0/storage-pools", {"name": "shared", "driver": "dir", "config": {"dir.shared": "true"}})

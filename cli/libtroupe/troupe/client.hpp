@@ -14,7 +14,8 @@
 
 namespace troupe {
 
-/// A daemon that is reached by network. The texts are PEM.
+/// A daemon that is reached by network. The texts are PEM. `address` may list several members of one cluster, separated
+/// by commas: the client uses the first that answers, and the next one when it loses that.
 struct tls_daemon {
   std::string address;            // HOST:PORT, of core.bus_address
   std::string server_certificate; // the one it must show, and no other
@@ -49,7 +50,7 @@ public:
   /// Calls `take` with each event after the cursor, once and in order, until it answers false. Waits where there is
   /// none, and for a daemon that is being started anew. `take` may make calls and wait for them. `cursor` is
   /// EPOCH:MEMBER:SEQ as in REST, "beginning", or empty: from now on. It moves on after each `take`: kept somewhere, it
-  /// is where the next `subscribe` begins. An event at which `take` throws comes again.
+  /// is where the next `subscribe` begins, in a cluster on any member. An event at which `take` throws comes again.
   void subscribe(const subscription_filter& filter, std::string& cursor,
                  const std::function<bool(schema::Event::Reader)>& take);
   /// The cursor of this moment: what is looked up after it and what `subscribe` tells from it on leave nothing out.
@@ -72,7 +73,7 @@ private:
 /// backend_failed.
 error error_of(const kj::Exception& why);
 
-/// The cursor with which `subscribe` goes on after this event.
+/// The cursor with which `subscribe` goes on after this event. It is valid only on the member that has sent the event.
 std::string cursor_of(schema::Event::Reader event);
 
 /// The word that REST has for a state, a type or a level: "succeeded". A number for what this library does not know

@@ -6,7 +6,8 @@ import asyncio
 import os
 import socket
 import ssl
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -22,6 +23,14 @@ KEPT_ALIVE = (
     (socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, 10),
     (socket.IPPROTO_TCP, socket.TCP_KEEPCNT, 3),
 )
+# With another member to go to: within 11 seconds, also while sent data is unacknowledged.
+KEPT_ALIVE_WITH_OTHERS = (
+    *KEPT_ALIVE,
+    (socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, 5),
+    (socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, 2),
+    (socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, 11_000),
+)
+MEMBER_CONNECT_SECONDS = 5
 
 Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 File = str | os.PathLike[str]
@@ -37,8 +46,31 @@ class Address:
     tls: ssl.SSLContext | None = None
     server_certificate: bytes | None = None
     answered: bool = False  # a daemon that did once is waited for when it has gone
+    others: list[Address] = field(default_factory=list)  # more members of the same cluster
+    turn: int = 0  # which of them is tried first; 0: this one
+
+    def skip(self) -> None:
+        """The next connection begins with another member."""
+        self.turn = (self.turn + 1) % (1 + len(self.others))
 
     async def connect(self) -> Streams:
+        """To the first member that answers."""
+        if not self.others:
+            return await self._connect(KEPT_ALIVE)
+        members, first, problems = [self, *self.others], self.turn, []
+        for turn in (*range(first, len(members)), *range(first)):
+            try:
+                streams = await asyncio.wait_for(members[turn]._connect(KEPT_ALIVE_WITH_OTHERS), MEMBER_CONNECT_SECONDS)
+            except Gone as why:
+                problems.append(str(why))
+            except asyncio.TimeoutError:
+                problems.append(f"No daemon answers at {members[turn].where}: Connection timed out")
+            else:
+                self.turn = turn
+                return streams
+        raise Gone("; ".join(problems))
+
+    async def _connect(self, options: Sequence[tuple[int, int, int]]) -> Streams:
         try:
             if self.tls is None:
                 return await asyncio.open_unix_connection(self.where, limit=LINE_BYTES_MAX)
@@ -47,7 +79,7 @@ class Address:
             raise Error(f"{self.where}: {why.reason or why}") from why
         except OSError as why:
             raise Gone(f"No daemon answers at {self.where}: {why.strerror or why}") from why
-        for option in KEPT_ALIVE:
+        for option in options:
             writer.get_extra_info("socket").setsockopt(*option)
         shown = writer.get_extra_info("ssl_object").getpeercert(binary_form=True)
         if self.server_certificate not in (None, shown):
@@ -60,7 +92,18 @@ def default_socket() -> str:
     return os.path.join(os.environ.get("TROUPE_DIR", "/var/lib/troupe"), "unix.socket")
 
 
-def address_of(url: str | None, certificate: File | None, key: File | None, server_certificate: File | None) -> Address:
+def address_of(urls: str | Sequence[str] | None, certificate: File | None, key: File | None, server_certificate: File | None) -> Address:
+    """Of one daemon, or of several members of a cluster."""
+    if urls is None or isinstance(urls, str):
+        return _address_of(urls, certificate, key, server_certificate)
+    if not urls:
+        raise ValueError("The list of addresses is empty")
+    first, *others = (_address_of(url, certificate, key, server_certificate) for url in urls)
+    first.others = others
+    return first
+
+
+def _address_of(url: str | None, certificate: File | None, key: File | None, server_certificate: File | None) -> Address:
     """`url`: https://HOST:PORT, or a socket's path, also as unix:PATH; None: the daemon's usual socket."""
     if url is None or not url.startswith("https://"):
         if certificate or key or server_certificate:

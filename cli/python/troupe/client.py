@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
-from collections.abc import AsyncGenerator, Iterable, Mapping
+from collections.abc import AsyncGenerator, Iterable, Mapping, Sequence
 from typing import Any
 
 from . import http
@@ -19,9 +19,10 @@ class Client:
     """A daemon. It keeps no connection: any number of tasks may share it, and a restart of the daemon does not harm it.
 
     `address` is a socket's path or https://HOST:PORT; None: /var/lib/troupe/unix.socket, or that of $TROUPE_DIR. Files are PEM.
+    With a list of members of one cluster, the client uses the first that answers, and another one when it loses that.
     With `server_certificate` only that very certificate is taken, without it whatever the system trusts."""
 
-    def __init__(self, address: str | None = None, *, certificate: File | None = None, key: File | None = None,
+    def __init__(self, address: str | Sequence[str] | None = None, *, certificate: File | None = None, key: File | None = None,
                  server_certificate: File | None = None, project: str = "default") -> None:
         self.address = address_of(address, certificate, key, server_certificate)
         self.project = project

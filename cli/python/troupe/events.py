@@ -20,7 +20,7 @@ NO_EVENTS = {"snapshot", "marker", "bookmark"}
 class Event:
     """`metadata` is what LXD's clients get; of a lifecycle event it has the members that are properties here."""
 
-    cursor: str  # give it as `since` to go on after this event
+    cursor: str  # give it as `since` to go on after this event; in a cluster at any member
     type: str  # lifecycle, operation, security, logging
     time: datetime
     project: str
@@ -52,19 +52,37 @@ def event_of(frame: Frame, cursor: str) -> Event:
                  frame.get("project", ""), frame.get("location", ""), frame.get("metadata") or {})
 
 
-def _had(frame: Frame, cursor: str) -> bool:
-    """Whether it is not after the cursor. Of two logs nobody knows."""
-    log, _, number = frame.get("cursor", "").rpartition(":")
-    last_log, _, last = cursor.rpartition(":")
-    return bool(log) and log == last_log and int(number) <= int(last)
+class _Seen:
+    """How far a reader has come in each log, and in the events of each cluster member."""
+
+    def __init__(self, cursor: str) -> None:
+        self._numbers: dict[str, int] = {}
+        self.add(cursor)
+
+    def add(self, cursor: str) -> None:
+        for key, number in self._numbers_in(cursor).items():
+            self._numbers[key] = max(number, self._numbers.get(key, 0))
+
+    def has(self, event: Frame) -> bool:
+        numbers = self._numbers_in(event.get("cursor", ""))
+        origin = "/" + event.get("origin", "").partition(":")[0]
+        own = [key for key in numbers if key.endswith(origin)] or list(numbers)
+        return bool(own) and all(numbers[key] <= self._numbers.get(key, 0) for key in own)
+
+    @staticmethod
+    def _numbers_in(cursor: str) -> dict[str, int]:
+        log, _, seq = cursor.rpartition(":")
+        cluster, *counts = log.partition("@")[2].split(",")
+        pairs = [(f"{cluster.partition('.')[0]}/{member}", number) for member, _, number in (count.partition(".") for count in counts)]
+        return {key: int(number) for key, number in pairs or [(log, seq)] if number.isdigit()}
 
 
 async def frames(address: Address, query: Mapping[str, str], since: str, durable: str = "") -> AsyncGenerator[Frame, None]:
     """Every frame once, in order: events, and bookmarks. Who takes the next is done with the one before: a durable subscription
     is told so."""
-    pauses, cursor = Pauses(address), since
+    pauses, cursor, seen = Pauses(address), since, _Seen(since)
     while True:
-        asked = {"cursors": "1", **query, **({"since": cursor} if cursor else {}), **({"durable": durable} if durable else {})}
+        asked = {"cursors": "portable", **query, **({"since": cursor} if cursor else {}), **({"durable": durable} if durable else {})}
         ended = None
         try:
             async with websocket(address, target_of("/1.0/events", asked)) as stream:
@@ -74,10 +92,11 @@ async def frames(address: Address, query: Mapping[str, str], since: str, durable
                         ended = Error(frame["error"], frame["error_code"])
                     elif frame["type"] == "gap":
                         raise Gap(frame["from"], frame["to"], frame["cursor"])
-                    elif not durable or frame["type"] in NO_EVENTS or not _had(frame, cursor):  # an acknowledgement may have been lost
+                    elif not durable or frame["type"] in NO_EVENTS or not seen.has(frame):  # an acknowledgement may have been lost
                         yield frame
                     cursor = frame.get("cursor", cursor)
                     if durable and "cursor" in frame:
+                        seen.add(cursor)
                         await stream.send({"ack": cursor})
                 if ended and stream.closed != TRY_AGAIN:
                     raise ended

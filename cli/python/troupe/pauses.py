@@ -25,5 +25,7 @@ class Pauses:
         """Raises what no new try would change."""
         if why is not None and not (self._address.answered and (isinstance(why, Gone) or why.code == STARTING)):
             raise why
+        if why is not None and why.code == STARTING:  # or it has no quorum
+            self._address.skip()
         await asyncio.sleep(self._next)
         self._next = min(self._next * 2, LONGEST)
