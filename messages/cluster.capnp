@@ -44,6 +44,7 @@ struct Lease {
   renewal @0 :UInt64;                     # grows with each
   seconds @1 :UInt32;                     # for which it holds after each
   revoked @2 :Bool;                       # it has run out: other members may take those instances over
+  unfencedPools @3 :List(Text);           # the member could still write to these after the lease has run out
 }
 
 struct InstanceMove {

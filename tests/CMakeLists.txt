@@ -68,8 +68,9 @@ troupe_script(host_kernel_features_test 5400 ${CMAKE_CURRENT_SOURCE_DIR}/host/ke
 troupe_script(host_network_test 5400 ${CMAKE_CURRENT_SOURCE_DIR}/host/network_test.py)
 troupe_script(host_storage_test 21600 ${CMAKE_CURRENT_SOURCE_DIR}/host/storage_test.py)
 troupe_script(host_ceph_test 14400 ${CMAKE_CURRENT_SOURCE_DIR}/host/ceph_test.py)
+troupe_script(host_nfs_test 5400 ${CMAKE_CURRENT_SOURCE_DIR}/host/nfs_test.py)
 set_tests_properties(e2e_host_smoke_test PROPERTIES RUN_SERIAL TRUE)
-set_tests_properties(e2e_host_ceph_test e2e_host_kvm_test e2e_host_kernel_features_test e2e_host_network_test e2e_host_storage_test PROPERTIES RUN_SERIAL TRUE LABELS long)
+set_tests_properties(e2e_host_ceph_test e2e_host_kvm_test e2e_host_kernel_features_test e2e_host_network_test e2e_host_nfs_test e2e_host_storage_test PROPERTIES RUN_SERIAL TRUE LABELS long)
 set_tests_properties(e2e_ceph_test e2e_ceph_cluster_test PROPERTIES LABELS long)
 troupe_test(acl_rule_sets 3600 $<TARGET_FILE:test_net> "nftables agrees with the ACL evaluator")
 set_tests_properties(acl_rule_sets PROPERTIES ENVIRONMENT TROUPE_ROUNDS=10000 LABELS long)
@@ -81,7 +82,7 @@ endforeach()
 # (cloud_init, package, backends, snapshots), and stand beside others that need the processor.
 set(cost 1000)
 foreach(name e2e_host_smoke_test e2e_cloud_init_test e2e_saga_kill_test_1 e2e_ui_test e2e_package_test e2e_machine_devices_test backends e2e_saga_kill_test_2
-    e2e_cluster_members_test e2e_cluster_healing_test e2e_cluster_moves_test e2e_cluster_upkeep_test e2e_cluster_shared_test e2e_cluster_backup_test e2e_cluster_client_test
+    e2e_cluster_members_test e2e_cluster_healing_test e2e_cluster_moves_test e2e_cluster_upkeep_test e2e_cluster_shared_test e2e_cluster_backup_test e2e_cluster_client_test e2e_cluster_events_test
     e2e_saga_kill_test_3 e2e_ui_machine_test e2e_ui_access_test e2e_machines_test e2e_machine_migration_test e2e_snapshots_test e2e_saga_kill_test_4 e2e_ansible_test
     e2e_migration_test e2e_volume_migration_test e2e_machine_images_test e2e_warm_test e2e_volumes_test e2e_machine_state_test e2e_micro_test e2e_oidc_test
     e2e_migration_streams_test e2e_misbehaving_test gateway e2e_install_test e2e_backups_test persist e2e_trust_test e2e_power_cut_test

@@ -100,12 +100,15 @@ outcome<batch> plan_revocation(const snapshot& records, const header& head, memb
   if (member->online)
     return fail(fault::wrong_state, "Cluster member \"" + member->name + "\" is online; evacuate it instead");
   auto lease = find_lease(records, lost);
-  if (is_revoked(lease)) return batch{};
-  return batch{
+  if (is_revoked(lease) && lease->read([](auto l) { return l.getUnfencedPools().size() == 0; })) return batch{};
+  batch out{
       {unchanged(records, table::leases, member->location()), unchanged(records, table::members, member->location())},
-      {put(table::leases, member->location(),
-           changed(lease.value_or(lease_record{}), [](auto l) { l.setRevoked(true); }))},
-      {member_event(head, member->name, "cluster-member-lease-revoked")}};
+      {put(table::leases, member->location(), changed(lease.value_or(lease_record{}), [](auto l) {
+             l.setRevoked(true);
+             l.initUnfencedPools(0);
+           }))}};
+  if (!is_revoked(lease)) out.events.push_back(member_event(head, member->name, "cluster-member-lease-revoked"));
+  return out;
 }
 
 outcome<void> check_lease_has_ended(const snapshot& records, member_id lost) {

@@ -1,5 +1,6 @@
 #include "actors/cluster/lease.hpp"
 
+#include "actors/cluster/lease_fencing.hpp"
 #include "actors/config/server_keys.hpp"
 #include "actors/instances/host_power.hpp"
 #include "actors/instances/instance.hpp"
@@ -7,6 +8,7 @@
 #include "actors/instances/instance_status.hpp"
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/commit.hpp"
+#include "actors/messaging/warnings.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
@@ -45,6 +47,9 @@ struct lease_data {
   std::set<std::string> restarting = {};
   std::vector<std::function<void()>> want_lease = {}, want_records = {};
   std::string trouble = {}; // as it was logged last
+  lease_fencing fencing = {};
+  std::optional<std::string> fencing_problem = {}; // of the warning
+  int arming_rounds = 0;
 };
 using lease_ptr = std::shared_ptr<lease_data>;
 using lease_then = std::function<void(const outcome<void>&)>;
@@ -163,7 +168,7 @@ bool start_those_gone_down(const lease_ptr& me) {
 // ---- renewing
 
 /// `seconds` 0: it is given up.
-batch renewal(const snapshot& records, int64_t seconds) {
+batch renewal(const snapshot& records, int64_t seconds, const std::vector<std::string>& unfenced_pools) {
   auto self = own_member(records);
   auto before = find_lease(records, self);
   if (seconds == 0 && !before) return {};
@@ -172,6 +177,7 @@ batch renewal(const snapshot& records, int64_t seconds) {
     l.setRenewal(before ? before->read([](auto was) { return was.getRenewal(); }) + 1
                         : static_cast<uint64_t>(now_ns()));
     l.setSeconds(static_cast<uint32_t>(seconds));
+    fill(l.initUnfencedPools(static_cast<unsigned>(unfenced_pools.size())), unfenced_pools);
   });
   auto here = location_of_member(self);
   batch out{{unchanged(records, table::leases, here)},
@@ -181,6 +187,16 @@ batch renewal(const snapshot& records, int64_t seconds) {
   if (is_revoked(before))
     out.events.push_back(member_event({}, own_name(records, {}), "cluster-member-lease-regained"));
   return out;
+}
+
+void take_fencing(const lease_ptr& me, lease_fencing now) {
+  me->arming_rounds = now.is_arming ? me->arming_rounds + 1 : 0;
+  if (me->arming_rounds > renewals_per_lease && !me->around.is_closed())
+    now.problem = "troupe-fence has not armed the watchdog; if it is of an earlier release, restart the host";
+  if (std::exchange(me->fencing_problem, now.problem) != now.problem)
+    now.problem.empty() ? resolve_warning(me->with, warnings::no_watchdog, "", "")
+                        : raise_warning(me->with, warnings::no_watchdog, "", "", now.problem);
+  me->fencing = std::move(now);
 }
 
 void end_round(const lease_ptr& me, fence::time next_at, const outcome<void>& done) {
@@ -216,13 +232,25 @@ void renew(const lease_ptr& me, int64_t seconds) {
     auto now = around.deadline();
     return seconds > 0 && (!now || *now > until) ? around.set_deadline(until) : outcome<void>{};
   };
-  auto move_on = [around = me->around, seconds, until] {
-    return seconds > 0 ? around.set_deadline(until) : around.lift();
+  auto look_at_fencing = [me, seconds](const lease_then& then) {
+    auto look = [&with = me->with, seconds]() -> outcome<lease_fencing> {
+      return check_fencing(with.db, with.dir, seconds);
+    };
+    on_thread_of(me->threads, me->self, look, [me, then](const outcome<lease_fencing>& found) {
+      then(found.map([&](const lease_fencing& now) { take_fencing(me, now); }));
+    });
+  };
+  // The watchdog changes only after the cluster has stopped relying on its former setting.
+  auto move_on = [me, on_disk, seconds, until](const lease_then& then) {
+    on_disk([around = me->around, wanted = me->fencing.wanted, seconds, until] {
+      auto moved = seconds > 0 ? around.set_deadline(until) : around.lift();
+      return moved.and_then([&] { return around.want_watchdog(wanted); });
+    })(then);
   };
   auto ask_cluster = [me, seconds](const lease_then& then) {
     auto plan = [me, seconds](const snapshot& records) {
       me->was_revoked = me->was_revoked || is_revoked(find_lease(records, own_member(records)));
-      return renewal(records, seconds);
+      return renewal(records, seconds, me->fencing.unfenced_pools);
     };
     commit_planned(me->self, me->with, plan, then);
   };
@@ -231,7 +259,7 @@ void renew(const lease_ptr& me, int64_t seconds) {
   };
   auto pause = fence::time{std::max(seconds, lease_seconds_min) * 1000 / renewals_per_lease};
   me->renewing = true;
-  in_order({on_disk(draw_in), std::bind_front(keep_guard, me), ask_cluster, catch_up, on_disk(move_on)},
+  in_order({on_disk(draw_in), std::bind_front(keep_guard, me), look_at_fencing, ask_cluster, catch_up, move_on},
            std::bind_front(end_round, me, begun + pause));
 }
 

@@ -207,6 +207,10 @@ outcome<std::shared_ptr<saga>> plan_takeover(const services& with, const envelop
   plan->commit.conditions.push_back(unchanged(records, table::leases, location_of_member(from)));
   if (find_move(records, key)) plan->commit.writes.push_back(erase(table::counters, move_key(key)));
   add_following_volumes(*plan, records, before); // first: the instance may start as soon as it has its root volume
+  TRY(check_is_fenced(records, from, before.read([](auto s) { return text(s.getPool()); })));
+  for (auto& one : plan->commit.writes)
+    if (one.where == table::custom_volumes && one.value)
+      TRY(check_is_fenced(records, from, place_of(volume_record::from_bytes(*one.value)).pool));
   add_volume_takeover(*plan, records, whom, *spec);
   if (has_gone_down(status)) plan->after.push_back(start_step(whom));
   return plan;

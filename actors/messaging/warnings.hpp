@@ -37,6 +37,7 @@ inline constexpr warning_kind not_healed{"Instance of a lost member is not start
                                          schema::Warning::Severity::HIGH};
 inline constexpr warning_kind volume_not_healed{"Storage volume of a lost member did not fail over",
                                                 schema::Warning::Severity::HIGH};
+inline constexpr warning_kind no_watchdog{"Watchdog device is not usable", schema::Warning::Severity::HIGH};
 inline constexpr warning_kind left_cluster{"Server was removed from its cluster", schema::Warning::Severity::MODERATE};
 inline constexpr warning_kind resynchronized{"Database was replaced by the cluster's", schema::Warning::Severity::HIGH};
 inline constexpr warning_kind member_offline{"Offline cluster member", schema::Warning::Severity::HIGH};

@@ -14,6 +14,19 @@ bool is_revoked(const std::optional<lease_record>& lease) {
   return lease && lease->read([](auto l) { return l.getRevoked(); });
 }
 
+std::vector<std::string> unfenced_pools_of(const snapshot& records, member_id member) {
+  return find_lease(records, member).value_or(lease_record{}).read([](auto l) {
+    return to_vector(l.getUnfencedPools());
+  });
+}
+
+outcome<void> check_is_fenced(const snapshot& records, member_id lost, const std::string& pool) {
+  if (std::ranges::count(unfenced_pools_of(records, lost), pool) == 0) return {};
+  return fail(fault::wrong_state, "Its member has no watchdog, and may still write to the storage pool; switch the "
+                                  "member off, and run: troupe cluster failover " +
+                                      shown_location(records, location_of_member(lost)));
+}
+
 std::string holder_of(const snapshot& records, member_id member, const std::string& pool) {
   auto record = member == own_member(records)
                     ? load<schema::PoolSpec>(records, table_here(records, table::pools), pool)

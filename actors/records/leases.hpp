@@ -14,6 +14,9 @@ using lease_record = message<schema::Lease>;
 
 std::optional<lease_record> find_lease(const snapshot& records, member_id of);
 bool is_revoked(const std::optional<lease_record>& lease);
+std::vector<std::string> unfenced_pools_of(const snapshot& records, member_id member);
+/// Fails if the lost member may still write to that pool, so that only an operator can allow a failover.
+outcome<void> check_is_fenced(const snapshot& records, member_id lost, const std::string& pool);
 /// The name of that member's part of a shared pool. Empty: the pool is not shared, or the member does not have it.
 std::string holder_of(const snapshot& records, member_id member, const std::string& pool);
 

@@ -200,6 +200,7 @@ outcome<void> add_shared_arrival(saga& plan, const snapshot& records, const volu
   auto from = member_of(record);
   if (departure.empty() && !is_revoked(find_lease(records, from)))
     return fail(fault::wrong_state, "The member of the storage volume has not lost its lease");
+  if (departure.empty()) TRY(check_is_fenced(records, from, place_of(record).pool));
   plan.commit.conditions.push_back(departure.empty()
                                        ? unchanged(records, table::leases, location_of_member(from))
                                        : condition{table::counters, departure_mark(place_of(record).key()), departure});

@@ -95,6 +95,16 @@ class Healing(ClusterTest):
         eventually(lambda: "cluster-member-lease-regained" in self.actions(), "its return")
         self.assertEqual(self.cluster.runners(self.name), {heir})
 
+    def test_a_watchdog_that_cannot_be_armed_raises_a_warning(self):
+        def warnings():
+            return [one["last_message"] for one in self.near.get("/1.0/warnings?recursion=1") if "Watchdog" in one["type"] and one["status"] != "resolved"]
+        self.turn_healing_on()
+        self.assertEqual(warnings(), [])
+        self.lost.must("PATCH", "/1.0", {"config": {"cluster.watchdog": "/dev/null"}})
+        self.assertEqual(eventually(warnings, "the warning"), ["/dev/null is not a watchdog device"])
+        self.lost.must("PATCH", "/1.0", {"config": {"cluster.watchdog": ""}})
+        eventually(lambda: not warnings(), "its end")
+
     def test_an_operator_cannot_cut_a_lease_short(self):
         self.turn_healing_on(60)
         self.cluster.cut(self.lost)

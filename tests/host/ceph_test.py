@@ -9,7 +9,7 @@ HOUR = 3600
 
 
 class KernelRbd(RealHostTest):
-    variant = "ceph"
+    variant = "shared-storage"
 
     @classmethod
     def prepare(cls, daemon, work, payload):

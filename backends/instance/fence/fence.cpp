@@ -8,6 +8,7 @@
 #include <ctime>
 #include <fcntl.h>
 #include <filesystem>
+#include <sstream>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -59,13 +60,34 @@ outcome<void> fence::make_folders() const {
 }
 
 // A link's text is written with its name, so a reader never sees a part of it.
+bool fence::write_link(const char* name, const std::string& text) const {
+  auto path = folder_ + '/' + name, fresh = path + ".new";
+  ::unlink(fresh.c_str());
+  return ::symlink((this_boot() + text).c_str(), fresh.c_str()) == 0 && ::rename(fresh.c_str(), path.c_str()) == 0;
+}
+
+fence::watchdog_setting fence::read_setting(const char* name) const {
+  std::error_code missing;
+  auto text = std::filesystem::read_symlink(folder_ + '/' + name, missing).string();
+  watchdog_setting out;
+  if (!text.starts_with(this_boot())) return out;
+  std::istringstream lines{text.substr(this_boot().size())};
+  (lines >> out.seconds).ignore();
+  for (auto* field : {&out.device, &out.pools, &out.problem}) std::getline(lines, *field);
+  return out;
+}
+
+outcome<void> fence::write_setting(const char* name, const watchdog_setting& setting) const {
+  if (setting == read_setting(name) || write_link(name, std::to_string(setting.seconds) + '\n' + setting.device + '\n' +
+                                                            setting.pools + '\n' + setting.problem))
+    return {};
+  return fail_errno(errno, "Cannot write the watchdog's setting in " + folder_);
+}
+
 outcome<void> fence::set_deadline(time until) const {
   bool is_first = !deadline();
   if (auto made = is_first ? make_folders() : outcome<void>{}; !made) return made;
-  auto fresh = folder_ + "/until.new";
-  ::unlink(fresh.c_str());
-  if (::symlink((this_boot() + std::to_string(until.count())).c_str(), fresh.c_str()) != 0 ||
-      ::rename(fresh.c_str(), (folder_ + "/until").c_str()) != 0)
+  if (!write_link("until", std::to_string(until.count())))
     return fail_errno(errno, "Cannot write the expiry of the member lease in " + folder_);
   return is_first ? sync_folder(folder_) : outcome<void>{};
 }
@@ -88,13 +110,13 @@ outcome<void> fence::admit(const std::string& key) const {
 void fence::release(const std::string& key) const { ::unlink((inside_folder() + '/' + key).c_str()); }
 
 // All are killed before the disk is written to, which may be slow. A length needs no free block.
-bool fence::kill_inside(const lxc::cgroup_tree& groups) const {
+fence::occupancy fence::kill_inside(const lxc::cgroup_tree& groups) const {
   auto keys = marks_in(inside_folder());
   std::vector<std::string> killed;
   for (auto& key : keys)
     if (!lxc::send_kills(groups, key, lxc::group_part::payload).empty()) killed.push_back(key);
   for (auto& key : killed) static_cast<void>(!::truncate((inside_folder() + '/' + key).c_str(), 1));
-  return !keys.empty();
+  return !killed.empty() ? occupancy::running : !keys.empty() ? occupancy::stopped : occupancy::empty;
 }
 
 bool fence::has_ended(const std::string& key) const {

@@ -1,10 +1,10 @@
 // troupe-fence: kills the instances on shared storage when their member's lease is over (fence.hpp). It is a process of
 // its own because the daemon may be what has died or hangs. It ends when the fence is lifted. Told to end before that,
-// it kills the instances first: nobody would do it afterwards.
+// it kills the instances first: nobody would do it afterwards. It also keeps the watchdog (watchdog_keeper.hpp).
 //
 //   troupe-fence FOLDER CGROUP_PREFIX
 
-#include "backends/instance/fence/fence.hpp"
+#include "backends/instance/fence/watchdog_keeper.hpp"
 #include "messages/unique_fd.hpp"
 
 #include <array>
@@ -57,20 +57,28 @@ int main(int argc, char** argv) {
   bool is_told = changes && ::inotify_add_watch(changes.get(), argv[1], IN_MOVED_TO | IN_DELETE) >= 0 &&
                  ::inotify_add_watch(changes.get(), at.inside_folder().c_str(), IN_CREATE) >= 0;
   stay_in_memory();
+  watchdog_keeper keeper{at};
+  bool is_ending = false;
   while (auto until = at.deadline()) {
-    if (*until > fence::now())
-      set_alarm(timer, *until);
-    else
-      set_alarm(timer, at.kill_inside(groups) ? fence::now() + look_again : fence::time{});
-    std::array<pollfd, 3> all{{{ends.get(), POLLIN, 0}, {timer.get(), POLLIN, 0}, {changes.get(), POLLIN, 0}}};
-    ::poll(all.data(), all.size(), is_told ? -1 : static_cast<int>(look_again.count()));
-    if (all[0].revents != 0) {
-      if (at.deadline()) at.kill_inside(groups);
-      break;
+    auto alarm = *until;
+    if (*until > fence::now() && !is_ending) {
+      keeper.follow_setting();
+      keeper.feed_within_lease();
+    } else {
+      auto found = at.kill_inside(groups);
+      if (keeper.feed_after_lease(found) && is_ending) break;
+      alarm = found == fence::occupancy::empty ? fence::time::max() : fence::now() + look_again;
     }
+    if (auto period = keeper.feeding_period()) alarm = std::min(alarm, fence::now() + *period);
+    set_alarm(timer, alarm == fence::time::max() ? fence::time{} : alarm);
+    std::array<pollfd, 3> all{
+        {{is_ending ? -1 : ends.get(), POLLIN, 0}, {timer.get(), POLLIN, 0}, {changes.get(), POLLIN, 0}}};
+    ::poll(all.data(), all.size(), is_told ? -1 : static_cast<int>(look_again.count()));
+    is_ending |= all[0].revents != 0;
     std::array<char, 4096> told{};
     while (::read(changes.get(), told.data(), told.size()) > 0) {
     }
   }
+  keeper.disarm();
   return 0;
 }
