@@ -350,11 +350,12 @@ void recover(operation_ptr op, std::string_view phase) {
   batch mark;
   mark.conditions.push_back(journal_says(op, journal_running));
   mark.writes.push_back({table::journal, id_of(op->record), std::string{journal_undoing}});
-  auto look_again = [op](const error& refused) {
+  auto look_again = [op, why, how](const error& refused) {
     auto records = op->with.db.read();
     auto now = records.get(table::journal, id_of(op->record));
     if (auto stored = load<schema::Operation>(records, table::operations, id_of(op->record))) op->record = *stored;
     if (now && *now == journal_committed) return run_after(op, 0);
+    if (now && *now == journal_undoing) return undo(op, op->before.size(), why, how); // the failed actor's own mark
     if (!now) return leave(op, state_of(op->record) == state::SUCCEEDED); // its commit came through
     log().error("Operation {} is left unchanged: {}", id_of(op->record), refused.message);
     leave(op, false);

@@ -86,6 +86,21 @@ TEST_CASE("A commit that reaches the store behind the recovery's mark is refused
   CHECK(s.rows(table::journal).empty());
 }
 
+TEST_CASE("A rollback whose mark reaches the store before the recovery's is completed") {
+  stage s;
+  s.hanging = "do pool.create";
+  auto accepted = s.begin(s.make({"pool.create"}));
+  REQUIRE(accepted);
+  s.store_held = true;
+  s.let_hung_fail(role::pools);
+  s.crash();
+  REQUIRE(s.proposals.size() == 2);
+  s.let_the_store_go();
+  CHECK(s.end_of(*accepted) == state::ROLLED_BACK);
+  CHECK(s.around.made.empty());
+  CHECK(s.rows(table::journal).empty());
+}
+
 TEST_CASE("An operation's actor that fails is replaced by one that finishes what it had begun") {
   stage s;
   s.hanging = "do volume.clone";
