@@ -10,6 +10,7 @@
 #include <grp.h>
 #include <linux/capability.h>
 #include <sched.h>
+#include <sys/fsuid.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -29,6 +30,26 @@ outcome<void> lower_limit(__rlimit_resource_t resource, rlim_t wanted) {
   TRY(check(getrlimit(resource, &limits) == 0, "getrlimit"));
   limits.rlim_cur = limits.rlim_max = std::min(limits.rlim_max, wanted); // we may lack the right to raise it
   return check(setrlimit(resource, &limits) == 0, "setrlimit");
+}
+
+outcome<void> set_capabilities(const std::vector<int>& wanted, bool inheritable) {
+  __user_cap_header_struct header{_LINUX_CAPABILITY_VERSION_3, 0};
+  __user_cap_data_struct sets[2]{};
+  for (int c : wanted) {
+    auto& set = sets[CAP_TO_INDEX(c)];
+    set.effective = set.permitted |= CAP_TO_MASK(c);
+    if (inheritable) set.inheritable = set.permitted;
+  }
+  return check(syscall(SYS_capset, &header, sets) == 0, "capabilities");
+}
+
+// These calls report no error: they return the previous ID.
+outcome<void> access_files_as_root(std::vector<int> capabilities) {
+  capabilities.insert(capabilities.end(), {CAP_SETUID, CAP_SETGID});
+  TRY(set_capabilities(capabilities, false));
+  setfsgid(0);
+  setfsuid(0);
+  return check(setfsgid(0) == 0 && setfsuid(0) == 0, "file system identity");
 }
 
 } // namespace
@@ -118,21 +139,16 @@ outcome<void> limit(const resource_limits& most) {
   return lower_limit(RLIMIT_NPROC, sanitized ? RLIM_INFINITY : most.processes);
 }
 
-outcome<void> drop_rights(uid_t user, gid_t group, std::initializer_list<int> kept, after_exec then) {
+outcome<void> drop_rights(uid_t user, gid_t group, std::initializer_list<int> kept, after_exec then,
+                          file_identity files) {
   const bool ambient = then == after_exec::keep_capabilities;
   for (int c = 0; prctl(PR_CAPBSET_READ, c) >= 0; ++c)
     if (!ambient || std::ranges::count(kept, c) == 0) TRY(check(prctl(PR_CAPBSET_DROP, c) == 0, "capability bounds"));
   TRY(check(prctl(PR_SET_KEEPCAPS, 1) == 0 && setgroups(0, nullptr) == 0 && setresgid(group, group, group) == 0 &&
                 setresuid(user, user, user) == 0,
             "identity"));
-  __user_cap_header_struct header{_LINUX_CAPABILITY_VERSION_3, 0};
-  __user_cap_data_struct sets[2]{};
-  for (int c : kept) {
-    auto& set = sets[CAP_TO_INDEX(c)];
-    set.effective = set.permitted |= CAP_TO_MASK(c);
-    if (ambient) set.inheritable = set.permitted;
-  }
-  TRY(check(syscall(SYS_capset, &header, sets) == 0, "capabilities"));
+  if (files == file_identity::root) TRY(access_files_as_root(kept));
+  TRY(set_capabilities(kept, ambient));
   for (int c : kept)
     if (ambient) TRY(check(prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, c, 0, 0) == 0, "ambient capabilities"));
   return check(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0, "no new privileges");

@@ -65,9 +65,10 @@ struct resource_limits {
 outcome<void> limit(const resource_limits& most);
 
 enum class after_exec : uint8_t { lose_capabilities, keep_capabilities };
+enum class file_identity : uint8_t { own, root }; // an exec makes it `own` again
 /// Changes the identity, and gives up every capability but `kept` and every way to gain more.
 outcome<void> drop_rights(uid_t user, gid_t group, std::initializer_list<int> kept,
-                          after_exec then = after_exec::lose_capabilities);
+                          after_exec then = after_exec::lose_capabilities, file_identity files = file_identity::own);
 
 /// Dies with `parent`, also if that is gone already. A change of identity undoes this.
 outcome<void> die_with(pid_t parent);

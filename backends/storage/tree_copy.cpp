@@ -1,3 +1,4 @@
+#include "backends/host/nfs.hpp"
 #include "backends/storage/btrfs/btrfs_subvolumes.hpp"
 #include "backends/storage/root_disk.hpp"
 #include "backends/storage/tree.hpp"
@@ -44,13 +45,14 @@ int copy_by_hand(int in, int out, off_t at, off_t end) {
 
 int copy_range(int in, int out, off_t at, off_t end, const cancel_token* stop) {
   constexpr off_t step = 64 << 20; // between two looks at `stop`
+  const bool on_nfs = is_on_nfs(out);
   while (at < end) {
     if (stop && stop->cancelled()) return ECANCELED;
     off_t from = at, to = at;
     auto size = std::min(end - at, step);
-    auto done = copy_file_range(in, &from, out, &to, static_cast<size_t>(size), 0);
+    auto done = on_nfs ? -1 : copy_file_range(in, &from, out, &to, static_cast<size_t>(size), 0);
     if (done == 0) return 0; // the file became shorter meanwhile
-    if (done < 0 && (errno == EXDEV || errno == EINVAL || errno == EOPNOTSUPP || errno == ENOSYS)) {
+    if (done < 0 && (on_nfs || errno == EXDEV || errno == EINVAL || errno == EOPNOTSUPP || errno == ENOSYS)) {
       if (int error = copy_by_hand(in, out, at, at + size); error != 0) return error;
       done = size;
     }

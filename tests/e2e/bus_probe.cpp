@@ -459,16 +459,6 @@ json flood(bus_client& client, const arguments& args) {
   return {{"calls", done}};
 }
 
-// SUBJECT CURSOR: prints each event's source at once, and runs until it is killed.
-json follow_events(bus_client& client, const arguments& args) {
-  auto cursor = args.at(1);
-  client.subscribe({.subjects = {args.at(0)}}, cursor, [](schema::Event::Reader event) {
-    std::cout << event.getSource().cStr() << std::endl;
-    return true;
-  });
-  return {};
-}
-
 const std::map<std::string, json (*)(bus_client&, const arguments&)> commands = {
     {"pipelined", pipelined},
     {"broken_pipeline", broken_pipeline},
@@ -484,8 +474,6 @@ const std::map<std::string, json (*)(bus_client&, const arguments&)> commands = 
     {"projects", projects},
     {"files", files},
     {"events", events},
-    {"follow_events", follow_events},
-    {"now", [](bus_client& client, const arguments&) -> json { return client.now(); }},
     {"calls", calls},
     {"flood", flood},
 };

@@ -12,7 +12,6 @@ from troupe_e2e import eventually, run
 
 SERVER, EXPORT, MOUNT = f"{SUBNET}.254", "/srv/share", "/srv/mounted"
 LEASE_SECONDS = 60
-WATCHDOG = "/dev/watchdog0"
 NO_WATCHDOG = "Watchdog device is not usable"
 
 
@@ -20,14 +19,18 @@ def resets():
     return run("dmesg").stdout.count("Triggered - Reboot ignored")
 
 
+def softdog():
+    """Its directory in sysfs. The emulated chipset has a watchdog too, which would reset the host."""
+    return next(one for one in pathlib.Path("/sys/class/watchdog").iterdir() if (one / "identity").read_text() == "Software Watchdog\n")
+
+
 def is_armed():
-    return pathlib.Path("/sys/class/watchdog/watchdog0/state").read_text().strip() == "active"
+    return (softdog() / "state").read_text().strip() == "active"
 
 
 class Failover(ClusterTest):
     @classmethod
     def furnish(cls):
-        assert not os.path.exists(WATCHDOG), "the host has a watchdog that would reset it"
         run("modprobe", "softdog", "soft_noboot=1")
         run("mkdir", "-p", EXPORT, MOUNT)
         run("sh", "-ec", "nfsconf --set nfsd lease-time 10; nfsconf --set nfsd grace-time 10; systemctl restart nfs-server")
@@ -64,7 +67,7 @@ class Failover(ClusterTest):
                 if one["type"] == kind and one["status"] != "resolved" and (kind != NO_WATCHDOG or one["location"] == self.lost.member)]
 
     def arm(self):
-        self.lost.must("PATCH", "/1.0", {"config": {"cluster.watchdog": WATCHDOG}})
+        self.lost.must("PATCH", "/1.0", {"config": {"cluster.watchdog": f"/dev/{softdog().name}"}})
         eventually(is_armed, "the armed watchdog")
         for _ in range(2):  # the second renewal has told the cluster
             until = os.readlink(self.lost.dir / "fence/until")
@@ -91,6 +94,29 @@ class Failover(ClusterTest):
         self.lost.kill()
         self.await_heir()
         self.assertEqual((resets(), is_armed()), (self.resets, True))
+
+    def test_files_that_only_their_owner_can_read_are_copied_and_backed_up(self):
+        self.near.exec(self.name, "sh", "-c", "chmod 600 /note")
+        copy, imported, local = map(self.cluster[0].name, ("copy", "imported", "local"))
+        file = self.near.home / "backup.tar"
+        self.near.lxc("copy", self.name, copy)
+        self.near.lxc("export", self.name, file, "--compression", "none")
+        self.near.lxc("import", file, imported, "--storage", "shared")
+        self.near.lxc("copy", self.name, local, "--storage", "default", "--target", self.far.member)
+        for name in (copy, imported, local):
+            self.assertEqual(self.near.request("GET", f"/1.0/instances/{name}/files?path=/note")[1], b"kept\n")
+            self.near.delete(name)
+
+    def test_a_transfer_by_rsync_is_refused_with_its_reason(self):
+        for one in self.cluster:
+            one.host.run("mkdir", f"{MOUNT}/{one.member}")
+            self.near.must("POST", f"/1.0/storage-pools?target={one.member}", {"name": "own", "driver": "dir", "config": {"source": f"{MOUNT}/{one.member}"}})
+        self.near.must("POST", "/1.0/storage-pools", {"name": "own", "driver": "dir"})
+        self.addCleanup(self.near.must, "DELETE", "/1.0/storage-pools/own")
+        self.near.lxc("copy", self.name, "moved", "--storage", "own")
+        self.addCleanup(self.near.delete, "moved")
+        self.refused(self.near, "move", "moved", "--target", self.far.member, saying="The NFS server refuses")
+        self.assertEqual(self.near.locations()["moved"], self.lost.member)
 
     def test_without_a_watchdog_only_an_operator_fails_it_over(self):
         self.assertIn("network file system: shared", eventually(lambda: self.warnings(NO_WATCHDOG), "the warning")[0])

@@ -1,8 +1,10 @@
 #include "backends/image/helper/confine.hpp"
 
+#include "backends/host/nfs.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
+#include <algorithm>
 #include <fcntl.h>
 #include <linux/capability.h>
 #include <sys/stat.h>
@@ -55,19 +57,20 @@ outcome<std::vector<unique_fd>> enter_trees(std::vector<visible_tree> trees, tre
 }
 
 // trusted.* attributes need CAP_SYS_ADMIN. The seccomp filter allows none of the other calls that it would unlock.
-outcome<void> drop_rights_for(tree_access how) {
+outcome<void> drop_rights_for(tree_access how, file_identity files) {
+  auto keep = [files](std::initializer_list<int> capabilities) {
+    return drop_rights(nobody_else, nobody_else, capabilities, after_exec::lose_capabilities, files);
+  };
   switch (how) {
     case tree_access::read:
-      return drop_rights(nobody_else, nobody_else, {CAP_DAC_READ_SEARCH, CAP_SYS_ADMIN});
+      return keep({CAP_DAC_READ_SEARCH, CAP_SYS_ADMIN});
     case tree_access::write:
-      return drop_rights(nobody_else, nobody_else,
-                         {CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER, CAP_FSETID, CAP_SETFCAP, CAP_SYS_ADMIN});
+      return keep({CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER, CAP_FSETID, CAP_SETFCAP, CAP_SYS_ADMIN});
     case tree_access::restore:
     case tree_access::receive:
       break;
   }
-  return drop_rights(nobody_else, nobody_else,
-                     {CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER, CAP_FSETID, CAP_SETFCAP, CAP_MKNOD, CAP_SYS_ADMIN});
+  return keep({CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER, CAP_FSETID, CAP_SETFCAP, CAP_MKNOD, CAP_SYS_ADMIN});
 }
 
 } // namespace
@@ -77,7 +80,10 @@ outcome<std::vector<unique_fd>> confine(std::vector<visible_tree> trees, tree_ac
   const pid_t parent = getppid();
   auto roots = TRY(enter_trees(std::move(trees), how));
   TRY(limit({.file_size = bytes_max, .files = files_max + files_of_a_tree * roots.size()}));
-  TRY(drop_rights_for(how));
+  // Root's file system ID adds nothing to these capabilities: a reader's trees are read-only, and nothing else is
+  // visible.
+  bool on_nfs = std::ranges::any_of(roots, [](auto& root) { return is_on_nfs(root.get()); });
+  TRY(drop_rights_for(how, on_nfs ? file_identity::root : file_identity::own));
   TRY(die_with(parent));
   if (!sanitized) TRY(allow_file_calls_only(how));
   return roots;

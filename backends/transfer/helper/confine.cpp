@@ -1,6 +1,7 @@
 #include "backends/transfer/helper/confine.hpp"
 
 #include "backends/helper/call_filter.hpp"
+#include "backends/host/nfs.hpp"
 #include "messages/try.hpp"
 
 #include <cerrno>
@@ -47,15 +48,25 @@ outcome<void> keep_only(std::initializer_list<int> capabilities) {
   return drop_rights(rsync_user, rsync_user, capabilities, after_exec::keep_capabilities);
 }
 
-} // namespace
-
-outcome<void> confine(unique_fd tree, tree_use how) {
-  umask(0);
-  TRY(enter_rsync_root(std::move(tree), how == tree_use::write || how == tree_use::write_attributes));
-  TRY(limit(rsync_limits));
+outcome<void> drop_rights_for(tree_use how) {
   if (how == tree_use::read) return keep_only({CAP_DAC_READ_SEARCH});
   if (how != tree_use::write) return keep_only({CAP_DAC_READ_SEARCH, CAP_SYS_ADMIN});
   return keep_only({CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER, CAP_FSETID, CAP_SETFCAP, CAP_MKNOD});
+}
+
+} // namespace
+
+// On NFS, rsync would need root's effective user ID, with which it could signal the host's processes.
+outcome<void> confine(unique_fd tree, tree_use how) {
+  umask(0);
+  const bool writes = how == tree_use::write || how == tree_use::write_attributes, on_nfs = is_on_nfs(tree.get());
+  TRY(enter_rsync_root(std::move(tree), writes));
+  TRY(limit(rsync_limits));
+  TRY(drop_rights_for(how));
+  if (on_nfs && access(".", writes ? W_OK : R_OK) != 0)
+    return fail(fault::unsupported, "The NFS server refuses the unprivileged user that transfers files to and from "
+                                    "other servers; use a local storage pool for the transfer, or a backup file");
+  return {};
 }
 
 outcome<void> allow_manifest_calls_only() {
