@@ -1,6 +1,7 @@
 #include "actors/events/sink.hpp"
 
 #include "actors/events/sink_failover.hpp"
+#include "actors/events/sink_writes.hpp"
 #include "actors/events/sinks.hpp"
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/commit.hpp"
@@ -367,28 +368,6 @@ void after_write(const sink_ptr& me, const sink_progress& how) {
   rest(me, *how.failure, how.pause, how.gone);
 }
 
-sink_progress write_all(sink_writer& writer, const std::vector<delivery>& batch) {
-  try {
-    std::vector<sink_record> records;
-    records.reserve(batch.size());
-    for (auto& one : batch) records.push_back(to_record(one));
-    return writer.write(records);
-  } catch (const std::exception& e) {
-    return {0, error{fault::internal, std::string{"Events could not be written: "} + e.what()}};
-  }
-}
-
-// The first event fails again and again. If the receiver takes the one after it, the first is to blame; the other comes
-// once more then, in its order.
-sink_progress compare(sink_writer& writer, const std::vector<delivery>& two) {
-  auto first = write_all(writer, {two[0]});
-  if (first.accepted > 0 || first.refused || !first.doubtful) return first;
-  if (write_all(writer, {two[1]}).accepted == 0) return first;
-  auto again = write_all(writer, {two[0]});
-  again.refused = again.doubtful;
-  return again;
-}
-
 void write_next(const sink_ptr& me) {
   if (me->writing || !me->stopping.empty()) return;
   update_backlog(me);
@@ -402,7 +381,7 @@ void write_next(const sink_ptr& me) {
   me->writing = true;
   auto back = handle_of(me->self);
   bool taken = me->threads.submit([me, back, writer = me->writer, batch = std::move(batch), compares] {
-    auto how = compares ? compare(*writer, batch) : write_all(*writer, batch);
+    auto how = compares ? write_and_compare(*writer, batch) : write_all(*writer, batch);
     post(back, resume{[me, how] { after_write(me, how); }});
   });
   if (!taken) after_write(me, {0, error{fault::busy, "The server is overloaded"}});

@@ -356,7 +356,7 @@ void recover(operation_ptr op, std::string_view phase) {
     if (auto stored = load<schema::Operation>(records, table::operations, id_of(op->record))) op->record = *stored;
     if (now && *now == journal_committed) return run_after(op, 0);
     if (now && *now == journal_undoing) return undo(op, op->before.size(), why, how); // the failed actor's own mark
-    if (!now) return leave(op, state_of(op->record) == state::SUCCEEDED); // its commit came through
+    if (!now) return leave(op, state_of(op->record) == state::SUCCEEDED);             // its commit came through
     log().error("Operation {} is left unchanged: {}", id_of(op->record), refused.message);
     leave(op, false);
   };

@@ -8,13 +8,14 @@
 
 #include <iostream>
 #include <nlohmann/json.hpp>
+#include <poll.h>
 #include <sstream>
-#include <thread>
+#include <unistd.h>
 
 namespace troupe {
 namespace {
 
-constexpr std::chrono::seconds round_pause{1}; // after all members have failed in turn
+constexpr int round_pause_ms = 1000; // after all members have failed in turn
 
 /// `cursor`: the last that was printed; empty: none.
 std::string target_of(const invocation& call, const std::string& project, const std::string& cursor) {
@@ -44,6 +45,12 @@ outcome<std::vector<remote>> monitored_servers(const invocation& call) {
   return out;
 }
 
+// Without events to print, only this shows that the reader of a pipe has gone.
+bool output_closes_within(int milliseconds) {
+  pollfd output{STDOUT_FILENO, 0, 0};
+  return poll(&output, 1, milliseconds) > 0;
+}
+
 } // namespace
 
 outcome<void> run_monitor(const invocation& call) {
@@ -68,7 +75,7 @@ outcome<void> run_monitor(const invocation& call) {
     if (code == fault::invalid || code == fault::forbidden || (has_tried_all && !was_served)) return ended;
     if (failures <= servers.size())
       std::cerr << "Warning: " << servers[at].at.http().where().text() << ": " << ended.error().message << '\n';
-    if (has_tried_all) std::this_thread::sleep_for(round_pause);
+    if (has_tried_all && output_closes_within(round_pause_ms)) return ended;
   }
 }
 

@@ -119,7 +119,7 @@ class Cursors(EventsTest):
         name = f"reader{next(numbers)}"
         self.addCleanup(self.far.must, "DELETE", f"{SUBSCRIPTIONS}/{name}")
         commands = {
-            "libtroupe": [BIN / "bus_probe", bus, "follow_events", CREATED, json.loads(self.cluster.switch.run(BIN / "bus_probe", bus, "now").stdout)],
+            "libtroupe": [BIN / "bus_follower", bus, CREATED, self.cluster.switch.run(BIN / "bus_follower", bus).stdout.strip()],
             "python": [*python, cursor],
             "durable": [*python, cursor, name],
             "monitor": [BIN / "troupe", "monitor", f"{first.member}:", "--failover", ",".join(one.member for one in others), "--filter", CREATED, "--since", cursor]}

@@ -15,6 +15,7 @@ from .errors import Error, Gone
 
 HTTPS_PORT = 8443
 LINE_BYTES_MAX = 1 << 16
+TCP_USER_TIMEOUT = 18  # the type stubs of older mypy releases lack it
 
 # Who only listens notices within a minute that the network is gone.
 KEPT_ALIVE = (
@@ -28,7 +29,7 @@ KEPT_ALIVE_WITH_OTHERS = (
     *KEPT_ALIVE,
     (socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, 5),
     (socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, 2),
-    (socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, 11_000),
+    (socket.IPPROTO_TCP, TCP_USER_TIMEOUT, 11_000),
 )
 MEMBER_CONNECT_SECONDS = 5
 
@@ -60,7 +61,7 @@ class Address:
         members, first, problems = [self, *self.others], self.turn, []
         for turn in (*range(first, len(members)), *range(first)):
             try:
-                streams = await asyncio.wait_for(members[turn]._connect(KEPT_ALIVE_WITH_OTHERS), MEMBER_CONNECT_SECONDS)
+                streams: Streams = await asyncio.wait_for(members[turn]._connect(KEPT_ALIVE_WITH_OTHERS), MEMBER_CONNECT_SECONDS)
             except Gone as why:
                 problems.append(str(why))
             except asyncio.TimeoutError:
