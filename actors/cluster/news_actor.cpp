@@ -170,6 +170,7 @@ void append_news(const news_ptr& me, member_id from, const std::shared_ptr<news_
     for (auto [origin, number] : counts) reader->second.has[origin] = std::max(reader->second.has[origin], number);
   commit(me->self, me->with, change, [me, from, source, up_to = up_to, counts](const outcome<void>& done) {
     source->taking = false;
+    if (!done && done.error().code == fault::precondition) wish(me, from);
     if (!done) return;
     source->after = std::max(source->after, up_to);
     for (auto [origin, number] : counts) me->with.cluster->reach(origin, number);

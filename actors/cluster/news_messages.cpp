@@ -99,8 +99,13 @@ batch take_news(const snapshot& records, member_id sender, schema::NewsMessage::
       out.events.push_back(e.getOrigin() == sender ? with_origin_cursor(event) : event);
     });
   }
-  for (auto bytes : news.getOperations())
-    if (auto record = operation_record::from_bytes(to_string(bytes)); is_newer(records, record)) add_copy(out, record);
+  for (auto bytes : news.getOperations()) {
+    auto record = operation_record::from_bytes(to_string(bytes));
+    if (!is_newer(records, record)) continue;
+    // Its end may be on the way to the store, from another sender.
+    if (!is_over(state_of(record))) out.conditions.push_back(unchanged(records, table::operations, id_of(record)));
+    add_copy(out, record);
+  }
   return out;
 }
 

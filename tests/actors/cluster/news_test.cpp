@@ -1,5 +1,8 @@
 #include "actors/cluster/news_messages.hpp"
 
+#include "actors/operations/operation_record.hpp"
+#include "actors/operations/operation_view.hpp"
+#include "actors/records/records.hpp"
 #include "tests/support/catch.hpp"
 #include "tests/support/scratch.hpp"
 
@@ -82,4 +85,22 @@ TEST_CASE("events that no log has any more are said to be missed") {
   two.commit(two.taking(one, *one.news_for(two)));
   CHECK(two.actions()[1] == std::vector<std::string>{"c"});
   CHECK(two.actions()[2] == std::vector<std::string>{"cluster-member-events-missed"});
+}
+
+TEST_CASE("an older copy of an operation does not replace its end, which another member has sent at the same time") {
+  using state = schema::Operation::State;
+  member_log one{1}, two{2}, leader{3};
+  auto record = make_record(saga{.kind = "profile.update", .head = internal_header()}, make_operation_id(1), "m1");
+  auto report = [&](state now) {
+    batch change{.events = {operation_event(in_state(record, now))}};
+    add_writes(change, in_state(record, now), {});
+    one.commit(change);
+  };
+  report(state::RUNNING);
+  two.commit(two.taking(one, *one.news_for(two)));
+  report(state::SUCCEEDED);
+  auto older = leader.taking(two, *two.news_for(leader));
+  leader.commit(leader.taking(one, *one.news_for(leader)));
+  CHECK_FALSE(leader.db->commit_later({&older, 1}).front());
+  CHECK(state_of(*load<schema::Operation>(leader.db->read(), table::operations, id_of(record))) == state::SUCCEEDED);
 }
