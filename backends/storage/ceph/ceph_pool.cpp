@@ -15,6 +15,7 @@ constexpr std::chrono::seconds check_deadline{15};
 constexpr std::string_view holder_prefix = "holder/";
 // Keys of the catalog: what goes with the last member.
 constexpr const char *created_key = "created", *marked_key = "marked";
+constexpr const char* last_key = "last"; // the holder that removes those
 
 // In the pool's directory. Without it, nothing in Ceph was changed, and the pool can be destroyed while Ceph is down.
 constexpr const char* trace_file = "/.ceph";
@@ -48,6 +49,16 @@ bool is_bookkeeping(const std::string& object) {
 
 outcome<nlohmann::json> run_ceph_command(ceph_calls& calls, nlohmann::json command, const std::string& what) {
   return calls.change("command", {{"command", std::move(command)}}, what);
+}
+
+// `catalog`: all its keys. False: another member cleans up, or has done so.
+outcome<bool> claim_last(ceph_calls& calls, config_map catalog) {
+  if (catalog.contains(last_key)) return catalog[last_key] == calls.holder();
+  catalog.emplace(last_key, "");
+  auto claimed = calls.set({{last_key, calls.holder()}}, catalog);
+  if (claimed || claimed.error().code == fault::precondition || claimed.error().code == fault::not_found)
+    return claimed.has_value();
+  return tl::unexpected{claimed.error()};
 }
 
 outcome<void> write_trace(const pool_place& place, const char* text) {
@@ -194,7 +205,7 @@ outcome<void> ceph_store::create(const config_map& config, const std::string& di
   if (!is_missing) TRY(check_unused(TRY(std::move(holders))));
   TRY(write_trace(place_, is_missing ? trace_of_creation : trace_of_use));
   if (read_trace(place_) == trace_of_creation) TRY(create_osd_pool());
-  TRY(calls_->set({{std::string{holder_prefix} + calls_->holder(), place_.name}}));
+  TRY(calls_->set({{std::string{holder_prefix} + calls_->holder(), place_.name}, {last_key, ""}}));
   TRY(mark_for_lxd());
   return open(config, directory);
 }
@@ -221,7 +232,7 @@ outcome<void> ceph_store::close(const config_map&) {
   return {};
 }
 
-// Every member erases its key before it looks for the others, so the last one finds none.
+// Every member erases its key before it looks for the others, so the last one finds none. Several may find none.
 outcome<void> ceph_store::leave_osd_pool(bool has_created) {
   auto name = calls_->site().pool;
   TRY(collect_all());
@@ -232,6 +243,8 @@ outcome<void> ceph_store::leave_osd_pool(bool has_created) {
   if (!TRY(calls_->value_of(own)).empty()) TRY(calls_->set({{own, ""}}));
   if (!TRY(calls_->scan(std::string{holder_prefix})).empty()) return {};
   auto left = TRY(calls_->scan(""));
+  if (!left.empty() && !TRY(claim_last(*calls_, left))) return {};
+  left.erase(last_key);
   has_created |= left.erase(created_key) > 0;
   if (left.erase(marked_key) > 0)
     TRY(unless_missing(calls_->change("remove", {{"name", "lxd_" + name}}, "Cannot remove the RBD image lxd_" + name)));
