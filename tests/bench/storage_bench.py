@@ -1,12 +1,13 @@
 """Storage operations beside a real LXD (Debian's package `lxd`) on the same driver, in turns in one run, and a snapshot beside the bare tool.
 
-    storage_bench.py [btrfs] [dir] [zfs] [lvm]
+    storage_bench.py [btrfs] [dir] [zfs] [lvm] [ceph]
 
-On btrfs and dir, Incus takes part if it is installed, and so does another build whose programs are in TROUPE_OLDER.
+On btrfs and dir, Incus takes part if it is installed, and so does another build whose programs are in TROUPE_OLDER. On ceph, LXD needs a kernel with RBD.
 `faster` is the median of the faster peer over ours. Each timed call starts when the clean-up of the one before has ended."""
 
 import contextlib
 import fcntl
+import json
 import os
 import pathlib
 import shutil
@@ -17,11 +18,12 @@ import tempfile
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 
 from bench_client import BenchDaemon, Client, Timings, report, say  # noqa: E402
+from ceph_e2e import Ceph  # noqa: E402
 from real_lxd import Incus, Lxd  # noqa: E402
 from troupe_e2e import BIN, eventually, run  # noqa: E402
 
 ROUNDS = int(os.environ.get("BENCH_ROUNDS", "10"))
-SNAPSHOTS = 20
+SNAPSHOTS = int(os.environ.get("BENCH_SNAPSHOTS", "20"))
 INSTANCES = "/1.0/instances"
 IMAGE = {"type": "image", "alias": "busybox"}
 # How the driver's own tool takes a snapshot of our container "old", and removes it.
@@ -69,8 +71,12 @@ def time_btrfs_floors(daemon, timings):
             os.pwrite(log, bytes(4096), 0)
 
 
-def start_troupe(stack, driver, programs, problems):
-    daemon = BenchDaemon(driver)
+def ceph_pool(ceph, name):
+    return ceph and json.dumps({"source": name, "ceph.cluster_name": ceph.name, "ceph.osd.pg_num": "4", "volume.size": "256MiB"})
+
+
+def start_troupe(stack, driver, programs, problems, ceph=None):
+    daemon = BenchDaemon(driver, ceph_pool(ceph, "troupe"))
     stack.callback(lambda: problems.extend(daemon.finish()))
     daemon.program = programs / "trouped"
     if driver == "lvm":
@@ -80,10 +86,10 @@ def start_troupe(stack, driver, programs, problems):
     return daemon
 
 
-def start_peer(stack, kind, driver, ours):
+def start_peer(stack, kind, driver, ours, ceph):
     home = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="troupe-peer-", dir="/var/tmp")))
     home.chmod(0o711)
-    peer = kind(home, driver)
+    peer = kind(home, driver, pool_config=ceph_pool(ceph, "peer"))
     stack.callback(peer.close)
     assert peer.is_ready(), f"{kind.__name__} does not start on this host"
     ours.lxc("image", "export", "busybox", home / "busybox")
@@ -91,10 +97,12 @@ def start_peer(stack, kind, driver, ours):
     return peer
 
 
-def run_rounds(driver, servers):
+def run_rounds(driver, servers, ceph):
     def settle(needed=0):
         pools = [server.dir / "storage-pools/default" for server in servers.values()]
         eventually(lambda: all(len([*pool.glob(".trash/*"), *pool.glob(".catalog/trash/[!.]*")]) <= needed for pool in pools), "an empty trash", 600)
+        if ceph:
+            eventually(lambda: sum("/trash/" in key for key in ceph.catalog("troupe", "volume/")) <= needed, "an empty trash in Ceph", 600)
         os.sync()
 
     def connect(name):  # for each round, because an idle connection is closed
@@ -123,14 +131,15 @@ def run_rounds(driver, servers):
 
 def measure(driver, problems):
     say(f"storage: {driver}")
-    is_directory = driver not in BARE_TOOLS  # the names of zpools and volume groups are global
+    is_directory = driver in ("btrfs", "dir")  # the names of zpools, volume groups and OSD pools are global
     peers = {"lxd": Lxd, **({"incus": Incus} if is_directory and shutil.which(Incus.program) else {})}
     with contextlib.ExitStack() as stack:
-        servers = {"troupe": start_troupe(stack, driver, BIN, problems)}
-        servers.update({name: start_peer(stack, kind, driver, servers["troupe"]) for name, kind in peers.items()})
+        ceph = stack.enter_context(contextlib.closing(Ceph(commit_seconds=1))) if driver == "ceph" else None
+        servers = {"troupe": start_troupe(stack, driver, BIN, problems, ceph)}
+        servers.update({name: start_peer(stack, kind, driver, servers["troupe"], ceph) for name, kind in peers.items()})
         if is_directory and "TROUPE_OLDER" in os.environ:
             servers["older"] = start_troupe(stack, driver, pathlib.Path(os.environ["TROUPE_OLDER"]), problems)
-        found = run_rounds(driver, servers)
+        found = run_rounds(driver, servers, ceph)
     faster = {what: round(min(found[name][what]["median_ms"] for name in peers) / found["troupe"][what]["median_ms"], 1) for what in found["lxd"]}
     return {**found, "faster": faster}
 

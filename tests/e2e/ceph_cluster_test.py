@@ -24,13 +24,8 @@ class OnCeph(SharedPoolCases, ClusterTest):
         cls.cluster.switch.ip(f"address add {SUBNET}.250/24 dev whole")
         cls.ceph = Ceph(f"{SUBNET}.250", cls.cluster.switch.enter)
         cls.addClassCleanup(cls.ceph.close)
-        first = cls.cluster[0]
-        for one in cls.cluster:
-            first.must("POST", f"/1.0/storage-pools?target={one.member}", {"name": "shared", "driver": "ceph", "config": {"source": OSD_POOL}})
-        config = {"ceph.cluster_name": cls.ceph.name, "ceph.osd.pg_num": "4", "volume.size": "128MiB"}
-        first.must("POST", "/1.0/storage-pools", {"name": "shared", "driver": "ceph", "config": config})
-        first.must("POST", "/1.0/profiles", {"name": "shared", "devices": {"root": {"type": "disk", "path": "/", "pool": "shared"}}})
-        first.lxc("config", "set", "cluster.offline_threshold", "3")
+        cls.cluster.add_ceph_pool(cls.ceph, OSD_POOL)
+        cls.cluster[0].lxc("config", "set", "cluster.offline_threshold", "3")
 
     @classmethod
     def tearDownClass(cls):

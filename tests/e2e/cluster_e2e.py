@@ -174,9 +174,16 @@ class Cluster:
         if not share:
             share = self[0].home / "share"
             share.mkdir()
+        self._add_pool("dir", str(share), {"dir.shared": "true"})
+
+    def add_ceph_pool(self, ceph, osd_pool):
+        """The same on Ceph."""
+        self._add_pool("ceph", osd_pool, {"ceph.cluster_name": ceph.name, "ceph.osd.pg_num": "4", "volume.size": "128MiB"})
+
+    def _add_pool(self, driver, source, config):
         for one in self.members:
-            self[0].must("POST", f"/1.0/storage-pools?target={one.member}", {"name": "shared", "driver": "dir", "config": {"source": str(share)}})
-        self[0].must("POST", "/1.0/storage-pools", {"name": "shared", "driver": "dir", "config": {"dir.shared": "true"}})
+            self[0].must("POST", f"/1.0/storage-pools?target={one.member}", {"name": "shared", "driver": driver, "config": {"source": source}})
+        self[0].must("POST", "/1.0/storage-pools", {"name": "shared", "driver": driver, "config": config})
         self[0].must("POST", "/1.0/profiles", {"name": "shared", "devices": {"root": {"type": "disk", "path": "/", "pool": "shared"}}})
 
     def runners(self, name):

@@ -18,8 +18,9 @@ class Lxd:
 
     program, client, init = "lxd", "lxc", ("lxd", "init")
 
-    def __init__(self, home, driver="dir", bridge=None, subnet=None, launcher=()):
+    def __init__(self, home, driver="dir", bridge=None, subnet=None, launcher=(), pool_config=None):
         self.driver, self.bridge, self.subnet, self.launcher = driver, bridge, subnet, launcher
+        self.pool_config = pool_config or POOL_CONFIGS[driver]
         self.dir, self.conf, self.log = home / "lxd", home / "lxd-client", home / "lxd.log"
         for folder in (self.dir, self.conf):
             folder.mkdir(mode=0o711)
@@ -48,7 +49,7 @@ class Lxd:
         return True
 
     def preseed(self):
-        text = f"storage_pools:\n- {{name: default, driver: {self.driver}, config: {POOL_CONFIGS[self.driver]}}}\n"
+        text = f"storage_pools:\n- {{name: default, driver: {self.driver}, config: {self.pool_config}}}\n"
         card = ""
         if self.bridge:
             text += (f"networks:\n- name: {self.bridge}\n  type: bridge\n"
@@ -72,7 +73,7 @@ class Lxd:
         if self.bridge:
             self.lxc("profile", "device", "remove", "default", "eth0", check=False)
             self.lxc("network", "delete", self.bridge, check=False)
-        if self.driver in ("zfs", "lvm"):
+        if self.driver in ("zfs", "lvm", "ceph"):
             self.delete_pool()
         self.process.terminate()
         try:
