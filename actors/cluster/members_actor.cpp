@@ -46,7 +46,7 @@ struct members_data {
   cluster_view::clock::time_point health_checked_at = {};
   lease_watch leases = {};
   size_t next_asked = 0;
-  bool ticking = false, writing = false, changing_duty = false, is_access_stale = false;
+  bool ticking = false, writing = false, changing_duty = false, rechecking = false, is_access_stale = false;
 };
 using members_ptr = std::shared_ptr<members_data>;
 
@@ -87,6 +87,14 @@ void answer_handovers(members_data& me, const cluster_view::standing& now, bool 
   });
 }
 
+void recheck_handovers(const members_ptr& me) {
+  if (std::exchange(me->rechecking, true)) return;
+  send_later(me->self, handover_pause, resume{[me] {
+               me->rechecking = false;
+               look_after_members(me);
+             }});
+}
+
 // A change that is refused is tried again at the next look.
 void give_duties(const members_ptr& me, const snapshot& records, const cluster_view::standing& now) {
   if (me->changing_duty) return;
@@ -94,17 +102,21 @@ void give_duties(const members_ptr& me, const snapshot& records, const cluster_v
     return cluster_view::clock::now() - one.second.since > shutdown_time || boot_of(*me, one.first) != one.second.boot;
   });
   auto all = duty_facts_of(records, now);
-  for (auto& one : all) {
-    one.answers = one.id == now.self || has_just_answered(*me, one.id);
+  for (auto& one : all) { // only the previous leader knows who has shut down in its last moments
+    one.answers = one.id == now.self ||
+                  (has_just_answered(*me, one.id) && me->with.cluster->heard_from(one.id) >= *me->leads_since);
     one.online = one.online && !me->shutting_down.contains(one.id);
   }
   auto next = next_duty(all, now.self, static_cast<size_t>(server_number(records, "cluster.max_voters")));
-  answer_handovers(*me, now, !next);
+  bool awaits_answers = cluster_view::clock::now() - *me->leads_since < answer_time &&
+                        std::ranges::any_of(all, [](auto& one) { return one.online && !one.answers; });
+  answer_handovers(*me, now, !next && !awaits_answers);
+  if (!next && !me->handovers.empty()) recheck_handovers(me);
   if (!next) return;
   me->changing_duty = true;
   ask<void>(me->self, me->with.find(role::store), *next, [me](const outcome<void>&) {
     me->changing_duty = false;
-    if (!me->handovers.empty()) send_later(me->self, handover_pause, standing_changed{});
+    if (!me->handovers.empty()) recheck_handovers(me);
   });
 }
 
