@@ -10,6 +10,10 @@ namespace {
 
 constexpr size_t durables_max = 1'000;
 
+outcome<void> check_durable_name(std::string_view name) {
+  return check_plain_name("Subscription", name.substr(is_cluster_subscription(name) ? 1 : 0));
+}
+
 std::set<std::string> durable_names(const event_log_data& log) {
   auto shared = shared_subscription_names(log.with.db.read());
   std::set<std::string> out{shared.begin(), shared.end()};
@@ -72,7 +76,7 @@ void add_durable(const log_ptr& log, const open_subscription& request, durable_f
 }
 
 void create_durable(const log_ptr& log, const open_subscription& request, const sure_promise& promise) {
-  if (auto good = check_plain_name("Subscription", request.durable); !good) return promise.deliver(good.error());
+  if (auto good = check_durable_name(request.durable); !good) return promise.deliver(good.error());
   if (durable_names(*log).size() >= durables_max)
     return promise.deliver(error{fault::too_large, "There are too many durable subscriptions"});
   durable_facts made{request.durable, request.filter, {}};
@@ -101,7 +105,7 @@ void take_durable(const log_ptr& log, const open_subscription& request, const sh
 void open_durable(const log_ptr& log, const open_subscription& request, const sure_promise& promise) {
   follow_shared_subscription(*log, request.durable);
   auto* own = log->durables.find(request.durable);
-  bool may_exist = !own && check_plain_name("Subscription", request.durable);
+  bool may_exist = !own && check_durable_name(request.durable);
   auto shared = may_exist ? find_shared_subscription(log->with.db.read(), request.durable) : std::nullopt;
   if (!own && !shared) return create_durable(log, request, promise);
   if (request.filter != event_filter{} && request.filter != (own ? *own : shared->facts).filter)
@@ -131,7 +135,8 @@ void remove_durable(const log_ptr& log, const std::string& name, const sure_prom
   auto shared = find_shared_subscription(records, name);
   batch change;
   // Also if the cluster has no copy yet: its publication may be on its way.
-  if (is_clustered(records) && (!own || own->is_shared || !shared || shared->holder == own_member(records)))
+  if (is_cluster_subscription(name) && is_clustered(records) &&
+      (!own || own->is_shared || !shared || shared->holder == own_member(records)))
     change.writes.push_back(erase(table::counters, shared_subscription_key(name)));
   end_reader_of(*log, name, subscription_deleted());
   change.writes.push_back(erase_durable(*log, name));
@@ -145,7 +150,7 @@ std::optional<durable_facts> show_durable(const event_log_data& log, const std::
   auto records = log.with.db.read();
   auto* own = log.durables.find(name);
   if (!own) {
-    auto shared = check_plain_name("Subscription", name) ? find_shared_subscription(records, name) : std::nullopt;
+    auto shared = check_durable_name(name) ? find_shared_subscription(records, name) : std::nullopt;
     return shared ? std::optional{std::move(shared->facts)} : std::nullopt;
   }
   auto out = *own;

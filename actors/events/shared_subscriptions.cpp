@@ -117,7 +117,7 @@ batch plan_claim(const snapshot& records, const std::string& name) {
 }
 
 void publish_soon(event_log_data& log, const std::string& name) {
-  if (log.origin.in_cluster.issuer != 0) log.unpublished.insert(name);
+  if (log.origin.in_cluster.issuer != 0 && is_cluster_subscription(name)) log.unpublished.insert(name);
   save_soon(log);
 }
 

@@ -5,12 +5,15 @@
 
 namespace troupe {
 
-// Durable subscriptions in a cluster. The member that serves one, its holder, keeps it in its own table, so that it
-// works without a quorum. It publishes a copy with a position in the cluster's database. Another member makes itself
-// the holder by changing that copy, and the former holder drops its own record when it sees the change.
+// Durable subscriptions named @NAME belong to the cluster; all others to their member. The member that serves one, its
+// holder, keeps it in its own table, so that it works without a quorum. It publishes a copy with a position in the
+// cluster's database. Another member makes itself the holder by changing that copy, and the former holder drops its own
+// record when it sees the change.
 //
-// A subscription is not published while the cluster has another one of its name. Earlier releases allowed one name on
-// several members.
+// A subscription is not published while the cluster has another one of its name. Two members can create
+// one at the same time.
+
+inline bool is_cluster_subscription(std::string_view name) { return name.starts_with('@'); }
 
 struct shared_subscription {
   durable_facts facts; // as other members show it

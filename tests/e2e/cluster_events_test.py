@@ -116,7 +116,7 @@ class Cursors(EventsTest):
         cursor, first, *others = self.now(self.far), *members
         bus = ",".join([*(f"{one.ip}:8444" for one in members), *self.files])
         python = ["/usr/bin/python3", HERE / "event_follower.py", ",".join(f"https://{one.https}" for one in members), *self.files, CREATED]
-        name = f"reader{next(numbers)}"
+        name = f"@reader{next(numbers)}"
         self.addCleanup(self.far.must, "DELETE", f"{SUBSCRIPTIONS}/{name}")
         commands = {
             "libtroupe": [BIN / "bus_follower", bus, CREATED, self.cluster.switch.run(BIN / "bus_follower", bus).stdout.strip()],
@@ -155,7 +155,7 @@ class Cursors(EventsTest):
 class Subscriptions(EventsTest):
     def setUp(self):
         super().setUp()
-        self.name = f"reader{next(numbers)}"
+        self.name = f"@reader{next(numbers)}"
         self.url = f"{SUBSCRIPTIONS}/{self.name}"
         self.now(self.near)
 
@@ -197,6 +197,14 @@ class Subscriptions(EventsTest):
                 self.assertEqual(ending(first), ["Another reader took the subscription over"])
                 self.leader.must("DELETE", self.url)
                 self.assertEqual(ending(second), ["The subscription was deleted"])
+
+    def test_a_plain_name_is_a_separate_subscription_on_each_member(self):
+        with self.stream(self.near, durable="plain") as first, self.stream(self.far, durable="plain") as second:
+            made = self.happen(3, self.leader)
+            self.assertEqual([self.take(first, 3)[0], self.take(second, 3)[0], self.leader.get(SUBSCRIPTIONS)], [made, made, []])
+        self.cluster.cut(self.near)
+        for one in (self.near, self.far):
+            one.must("DELETE", f"{SUBSCRIPTIONS}/plain")
 
     def test_its_member_serves_it_without_a_quorum(self):
         with self.stream(self.near, durable=self.name) as stream:

@@ -80,6 +80,8 @@ class _Seen:
 async def frames(address: Address, query: Mapping[str, str], since: str, durable: str = "") -> AsyncGenerator[Frame, None]:
     """Every frame once, in order: events, and bookmarks. Who takes the next is done with the one before: a durable subscription
     is told so."""
+    if durable and address.others and not durable.startswith("@"):
+        raise Error(f'The subscription "{durable}" would belong to one member; with several addresses, name it "@{durable}"')
     pauses, cursor, seen = Pauses(address), since, _Seen(since)
     while True:
         asked = {"cursors": "portable", **query, **({"since": cursor} if cursor else {}), **({"durable": durable} if durable else {})}
