@@ -30,6 +30,7 @@ class EventsTest(ClusterTest):
     def setUp(self):
         super().setUp()
         self.cluster.await_online()
+        self.await_relay(*self.cluster)  # or the last test's events could follow this one's cursors
         self.addCleanup(self.mend)
         self.leader = self.cluster.leader()
         self.near, self.far = (one for one in self.cluster if one is not self.leader)
@@ -70,10 +71,12 @@ class EventsTest(ClusterTest):
 
     def await_relay(self, *members):
         """All members have the events that those have."""
+        def last(at, of):
+            return max((number for number, _ in at.events().get(int(of.member[1:]), [])), default=0)
         for one in members:
-            last = max(number for number, _ in one.events()[int(one.member[1:])])
+            own = last(one, one)
             for other in self.cluster:
-                eventually(lambda: max(number for number, _ in other.events()[int(one.member[1:])]) >= last, f"the events of {one.member}")
+                eventually(lambda: last(other, one) >= own, f"the events of {one.member}")
 
 
 class Cursors(EventsTest):
@@ -200,8 +203,10 @@ class Subscriptions(EventsTest):
 
     def test_a_plain_name_is_a_separate_subscription_on_each_member(self):
         with self.stream(self.near, durable="plain") as first, self.stream(self.far, durable="plain") as second:
-            made = self.happen(3, self.leader)
-            self.assertEqual([self.take(first, 3)[0], self.take(second, 3)[0], self.leader.get(SUBSCRIPTIONS)], [made, made, []])
+            made = self.happen(3)
+            for stream in (first, second):
+                self.assertCountEqual(self.take(stream, 3)[0], made)
+            self.assertEqual(self.leader.get(SUBSCRIPTIONS), [])
         self.cluster.cut(self.near)
         for one in (self.near, self.far):
             one.must("DELETE", f"{SUBSCRIPTIONS}/plain")
