@@ -51,7 +51,7 @@ target_include_directories(troupe-syscalls PRIVATE ${CMAKE_SOURCE_DIR})
 
 # Ends instances on shared storage when the member's lease is over, whatever has become of the daemon.
 add_executable(troupe-fence instance/fence/main_troupe_fence.cpp instance/fence/fence.cpp instance/fence/pool_mounts.cpp
-  instance/fence/watchdog.cpp instance/fence/watchdog_keeper.cpp instance/lxc/leftovers.cpp
+  instance/fence/watchdog.cpp instance/fence/watchdog_keeper.cpp instance/lxc/leftovers.cpp instance/lxc/lxcfs_mounts.cpp
   instance/lxc/cgroup_tree.cpp instance/lxc/proc_facts.cpp host/replace_file.cpp ${CMAKE_SOURCE_DIR}/messages/error.cpp)
 target_link_libraries(troupe-fence PRIVATE troupe_flags)
 
