@@ -5,11 +5,11 @@
 #include "cli/http/server.hpp"
 #include "cli/remote/chosen_server.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/text.hpp"
 
 #include <iostream>
 #include <nlohmann/json.hpp>
 #include <poll.h>
-#include <sstream>
 #include <unistd.h>
 
 namespace troupe {
@@ -37,11 +37,9 @@ std::string target_of(const invocation& call, const std::string& project, const 
 
 outcome<std::vector<remote>> monitored_servers(const invocation& call) {
   std::vector<remote> out{TRY(chosen_server(call))};
-  std::istringstream names{call.text("--failover")};
-  for (std::string name; std::getline(names >> std::ws, name, ',');) {
-    name.erase(name.find_last_not_of(" :") + 1);
-    if (!name.empty()) out.push_back(TRY(find_remote(call, name + ':')).on);
-  }
+  for (auto& word : words_of(call.text("--failover")))
+    if (auto name = trimmed(word, ":"); !name.empty())
+      out.push_back(TRY(find_remote(call, std::string{name} + ':')).on);
   return out;
 }
 
