@@ -64,7 +64,7 @@ constexpr parameter parameters[] = {
     {"position", "string", "Resume at this position in the events of all members, or at \"now\""},
     {"send-snapshot", "bool", "First send the current state of the matching resources", "snapshot"},
     {"durable", "string", "The name of a durable subscription"},
-    {"cursors", "bool", "Send cursors and control frames"},
+    {"cursors", "string", "1: send cursors and control frames. portable: cursors that are valid on all members"},
     {"keep-hourly", "integer", "Use this number instead of the instance's setting"},
     {"keep-daily", "integer", "Use this number instead of the instance's setting"},
     {"keep-weekly", "integer", "Use this number instead of the instance's setting"},
