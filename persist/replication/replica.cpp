@@ -388,8 +388,11 @@ void replica::add_decision(decision one, round& to) {
     // Of an earlier run: what this one has written since is newer.
     if (!is_asked) std::erase_if(own.writes, [&](auto& w) { return touched_.contains(name_of(w)); });
     what.writes.insert(what.writes.end(), own.writes.begin(), own.writes.end());
-    what.events = std::move(own.events);
-    what.events.insert(what.events.end(), one.events.begin(), one.events.end());
+    // The member has emitted them before it was restored from a copy, and the others have them under other numbers.
+    if (is_asked || (!was_outdated_ && forgotten_run_ == 0)) {
+      what.events = std::move(own.events);
+      what.events.insert(what.events.end(), one.events.begin(), one.events.end());
+    }
   }
   to.add(std::move(what), [this, is_asked, number = one.number, refused = one.refused](outcome<committed> done) {
     auto then = is_asked ? mine_.settle(number) : nullptr;

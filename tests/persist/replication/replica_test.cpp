@@ -160,9 +160,12 @@ TEST_CASE("a member that starts from an old copy catches up, and its changes are
     auto before = contents(world.db(1), table::instances);
     world.restore(restored);
     world.start(restored);
+    auto events_in_copy = world.db(restored).read().last_seq();
     auto name = world.propose(restored, false);
     REQUIRE(world.run(20000, [&] { return world.fates[name].accepted == true; }));
     settle_all(world);
+    if (world.at(restored).was_outdated()) // it has emitted the events of its older changes before
+      REQUIRE(world.db(restored).read().last_seq() <= events_in_copy + 2);
     before.emplace(name, name);
     for (uint64_t one : {1, 2, 3}) REQUIRE(contents(world.db(one), table::instances) == before);
   }
