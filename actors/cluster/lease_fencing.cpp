@@ -11,7 +11,7 @@ namespace {
 // A pool that is not mounted now counts as it did before.
 std::vector<std::string> shared_pools_on_network(const snapshot& records, const std::string& directory) {
   std::vector<std::string> out, before = unfenced_pools_of(records, own_member(records));
-  auto mounts = pool_mounts(directory);
+  auto mounts = pool_mounts(directory).value_or(std::map<std::string, bool>{});
   for (auto& pool : keys_of(records, table::own_pools))
     if (!holder_of(records, own_member(records), pool).empty() &&
         (mounts.contains(pool) ? mounts[pool] : std::ranges::count(before, pool) > 0))

@@ -24,9 +24,10 @@ std::map<std::string, bool> pool_mounts_in(std::string_view mountinfo, const std
   return out;
 }
 
-std::map<std::string, bool> pool_mounts(const std::string& pools) {
+std::optional<std::map<std::string, bool>> pool_mounts(const std::string& pools) {
   std::ostringstream mountinfo;
   mountinfo << std::ifstream{"/proc/self/mountinfo"}.rdbuf();
+  if (!mountinfo) return std::nullopt;
   std::error_code missing;
   return pool_mounts_in(mountinfo.str(), std::filesystem::weakly_canonical(pools, missing));
 }

@@ -43,7 +43,9 @@ void watchdog_keeper::feed_within_lease() {
 }
 
 bool watchdog_keeper::flush_pools() const {
-  for (auto& [name, is_on_network] : pool_mounts(armed_.pools)) {
+  auto mounts = pool_mounts(armed_.pools);
+  if (!mounts) return false;
+  for (auto& [name, is_on_network] : *mounts) {
     if (!is_on_network) continue;
     unique_fd pool{::open((armed_.pools + '/' + name).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
     if (!pool || ::syncfs(pool.get()) != 0) return false;
