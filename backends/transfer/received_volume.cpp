@@ -34,7 +34,9 @@ outcome<void> check_container(const unique_fd& volume) {
 
 // LXD gives a container without an image no rootfs.
 outcome<void> complete_empty_container(const std::string& directory) {
-  if (TRY(read_names(directory)) != std::vector<std::string>{"backup.yaml"}) return {};
+  auto names = TRY(read_names(directory));
+  std::erase(names, "lost+found");
+  if (names != std::vector<std::string>{"backup.yaml"}) return {};
   return make_root(directory, {"containers", ""});
 }
 
