@@ -99,7 +99,8 @@ json remove_object(connection& to, const json& request) {
   return checked(CEPH(rados_remove)(to.pool(), text_of(request.at("object")).c_str()));
 }
 
-// The names of the first {"most"} objects of the pool, in all namespaces.
+// The names of the first {"most"} objects of the pool, in all namespaces. Ceph also lists a removed object until
+// it has trimmed its deleted snapshots; those are left out.
 json list_objects(connection& to, const json& request) {
   rados_list_ctx_t listing = nullptr;
   CEPH(rados_ioctx_set_namespace)(to.pool(), LIBRADOS_ALL_NSPACES);
@@ -108,10 +109,12 @@ json list_objects(connection& to, const json& request) {
   checked(result);
   operation_ptr owned{listing, CEPH(rados_nobjects_list_close)};
   auto out = json::array();
-  for (const char* name = nullptr; out.size() < request.at("most").get<size_t>(); out.push_back(name)) {
-    result = CEPH(rados_nobjects_list_next)(listing, &name, nullptr, nullptr);
+  while (out.size() < request.at("most").get<size_t>()) {
+    const char *name = nullptr, *space = nullptr;
+    result = CEPH(rados_nobjects_list_next)(listing, &name, nullptr, &space);
     if (result == -ENOENT) break;
     checked(result);
+    if (*space != '\0' || CEPH(rados_stat)(to.pool(), name, nullptr, nullptr) != -ENOENT) out.push_back(name);
   }
   return out;
 }
