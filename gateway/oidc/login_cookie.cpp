@@ -7,25 +7,18 @@
 
 #include <charconv>
 #include <openssl/crypto.h>
-#include <openssl/hmac.h>
 
 namespace troupe {
 namespace {
 
 constexpr size_t cookie_secret_bytes = 32;
 
-const unsigned char* unsigned_bytes(std::string_view of) { return reinterpret_cast<const unsigned char*>(of.data()); }
-
 } // namespace
 
 login_cookie::login_cookie() : key_{random_hex(cookie_secret_bytes)} {}
 
 std::string login_cookie::derive(std::string_view value, std::string_view purpose) const {
-  auto input = std::string{purpose} + ' ' + std::string{value};
-  unsigned char out[EVP_MAX_MD_SIZE];
-  unsigned size = 0;
-  HMAC(EVP_sha256(), key_.data(), static_cast<int>(key_.size()), unsigned_bytes(input), input.size(), out, &size);
-  return to_base64url({reinterpret_cast<const char*>(out), size});
+  return to_base64url(hmac_sha256(key_, std::string{purpose} + ' ' + std::string{value}));
 }
 
 std::string login_cookie::make(int64_t now) const {

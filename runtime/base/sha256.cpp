@@ -4,6 +4,7 @@
 
 #include <cerrno>
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
 #include <stdexcept>
 #include <unistd.h>
 
@@ -41,5 +42,13 @@ std::string sha256_sum::digest() {
 }
 
 std::string sha256_sum::hex() { return to_hex(digest()); }
+
+std::string hmac_sha256(std::string_view key, std::string_view bytes) {
+  std::string out(32, '\0');
+  require_digest(HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()),
+                      reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size(),
+                      reinterpret_cast<unsigned char*>(out.data()), nullptr) != nullptr);
+  return out;
+}
 
 } // namespace troupe

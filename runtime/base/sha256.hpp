@@ -28,4 +28,7 @@ private:
 /// SHA-256 of the bytes, lower-case hexadecimal.
 inline std::string sha256_hex(std::string_view bytes) { return sha256_sum{}.add(bytes).hex(); }
 
+/// The 32 bytes of HMAC-SHA-256.
+std::string hmac_sha256(std::string_view key, std::string_view bytes);
+
 } // namespace troupe
