@@ -37,7 +37,8 @@ struct news_data {
   std::map<member_id, news_reader> readers = {};
   std::map<member_id, std::shared_ptr<news_source>> sources = {};
   std::set<member_id> seeking = {};
-  event_counts used = {}; // the highest numbers that other members have said they have
+  std::map<member_id, uint64_t> served = {}; // where the last answer to each member has ended
+  event_counts used = {};                    // the highest numbers that other members have said they have
   std::set<record_key> unreported = {};
   uint64_t on_disk = 0, may_leave = 0; // in the event log
   bool reporting = false, ticking = false;
@@ -57,7 +58,10 @@ void serve_readers(const news_ptr& me) {
     auto& [has, after] = at->second;
     auto found = after && *after < me->may_leave ? read_news(records, has, *after, me->may_leave) : std::nullopt;
     has_more |= !found && after && *after < me->may_leave;
-    if (found) send_news(me, at->first, *found);
+    if (found) {
+      me->served[at->first] = *after;
+      send_news(me, at->first, *found);
+    }
     at = found ? me->readers.erase(at) : std::next(at);
   }
   if (has_more) send(me->self, me->self, resume{[me] { serve_readers(me); }});
@@ -75,12 +79,14 @@ void seek_for(const news_ptr& me, member_id who, const event_counts& has) {
   });
 }
 
-// After a restore of its database, a member would number new events as old ones, which the others then drop.
+// After a restore of its database, a member would number new events as old ones, which the others then drop. Its own
+// readers may have got events that no other member has, so it skips far beyond what those report.
 void skip_used_numbers(const news_ptr& me, uint64_t used) {
+  constexpr uint64_t unreported_events_max = 1'000'000'000;
   auto plan = [used, self = me->now.self](const snapshot& records) -> outcome<batch> {
     if (own_member(records) != self || counted_events(records, self) >= used) return batch{};
     return batch{{unchanged(records, table::meta, origin_key(self))},
-                 {{table::meta, origin_key(self), encode_number(used)}}};
+                 {{table::meta, origin_key(self), encode_number(used + unreported_events_max)}}};
   };
   if (me->now.self != 0 && counted_events(me->with.db.read(), me->now.self) < used)
     commit_planned(me->self, me->with, plan, [](const outcome<void>&) {});
@@ -92,7 +98,9 @@ void take_wish(const news_ptr& me, member_id from, schema::NewsMessage::Want::Re
   for (auto [origin, number] : reader.has)
     if (origin != from) me->used[origin] = std::max(me->used[origin], number);
   skip_used_numbers(me, std::max(want.getUsed(), me->used[me->now.self]));
-  if (want.getAfter() != 0) reader.after = std::max(want.getAfter(), reader.after.value_or(0));
+  // Any other position may be in the log that this member had before it was restored from a copy.
+  if (want.getAfter() != 0 && want.getAfter() == me->served[from])
+    reader.after = std::max(want.getAfter(), reader.after.value_or(0));
   reader.after ? serve_readers(me) : seek_for(me, from, reader.has);
 }
 
@@ -172,7 +180,7 @@ void append_news(const news_ptr& me, member_id from, const std::shared_ptr<news_
     source->taking = false;
     if (!done && done.error().code == fault::precondition) wish(me, from);
     if (!done) return;
-    source->after = std::max(source->after, up_to);
+    source->after = up_to;
     for (auto [origin, number] : counts) me->with.cluster->reach(origin, number);
     wish(me, from);
   });

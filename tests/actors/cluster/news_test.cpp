@@ -1,12 +1,16 @@
 #include "actors/cluster/news_messages.hpp"
 
+#include "actors/cluster/news.hpp"
+#include "actors/messaging/cluster_view.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/operations/operation_view.hpp"
 #include "actors/records/records.hpp"
 #include "tests/support/catch.hpp"
+#include "tests/support/event_stage.hpp"
 #include "tests/support/scratch.hpp"
 
 #include <deque>
+#include <future>
 #include <random>
 
 using namespace troupe;
@@ -46,7 +50,36 @@ struct member_log {
   std::unique_ptr<store> db;
 };
 
+/// Tells how many events the first answer has.
+struct news_listener final : member_network {
+  void send(member_id, link_channel, std::string bytes) override {
+    news_message::from_bytes(bytes).read([&](schema::NewsMessage::Reader m) {
+      if (m.isNews()) std::call_once(once, [&] { events.set_value(m.getNews().getEvents().size()); });
+    });
+  }
+  void call(member_id, member_request, std::function<void(outcome<std::string>)>) override {}
+  void download(member_id, std::string, std::function<void(outcome<unique_fd>)>) override {}
+  void members_changed() override {}
+
+  std::once_flag once;
+  std::promise<unsigned> events;
+};
+
 } // namespace
+
+TEST_CASE("a position in the log that a member had before its restore skips none of its events") {
+  test::stage restored;
+  restored.db->set_origin(1, "m1");
+  restored.commit(5);
+  auto listener = std::make_shared<news_listener>();
+  restored.with->cluster->use(listener);
+  restored.with->cluster->set({.self = 1, .leader = 2, .current = true});
+  auto actor = restored.system.spawn([&](caf::event_based_actor* self) { return news(self, *restored.with); });
+  post(actor, from_member{2, std::string{wish_for_news(member_log{2}.db->read(), 3, 0).bytes()}});
+  auto events = listener->events.get_future().get();
+  caf::anon_send_exit(actor, caf::exit_reason::user_shutdown);
+  CHECK(events == 5);
+}
 
 TEST_CASE("every log has each event once and in order, by whichever ways and however late and often news come") {
   auto* given = std::getenv("TROUPE_SEED");
