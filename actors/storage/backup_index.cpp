@@ -349,7 +349,7 @@ outcome<volume_index> parse_volume_index(std::string_view yaml) {
 
 outcome<void> check_optimized_export(const snapshot& records, std::string_view pool, bool optimized) {
   auto driver = driver_name_of(records, pool);
-  if (!optimized || !traits_of(driver).streams.empty()) return {};
+  if (!optimized || traits_of(driver).backs_up_streams) return {};
   return fail(fault::unsupported,
               "The storage driver \"" + driver + "\" does not support optimized backups; only btrfs and zfs do");
 }
@@ -358,7 +358,7 @@ outcome<void> check_optimized_import(const snapshot& records, const principal& w
                                      const std::string& backend) {
   auto driver = driver_name_of(records, pool);
   auto traits = traits_of(driver);
-  if (traits.streams.empty() || backend != traits.streams)
+  if (!traits.backs_up_streams || backend != traits.streams)
     return fail(fault::unsupported, "An optimized backup of the storage driver \"" + backend.substr(0, 60) +
                                         "\" cannot be imported into the pool \"" + pool + "\" of driver \"" + driver +
                                         "\": both must be btrfs, or both zfs; export it without --optimized-storage");

@@ -23,7 +23,7 @@ using description_text = std::optional<std::string>;
 constexpr uint64_t stream_bytes_max = uint64_t{64} << 30, machine_bytes_max = uint64_t{1} << 40;
 
 outcome<volume_streams*> streams_of(storage_driver& driver) {
-  if (auto* streams = driver.streams()) return streams;
+  if (driver.traits().backs_up_streams) return driver.streams();
   return fail(fault::unsupported,
               "The storage driver \"" + std::string{driver.traits().name} + "\" does not support optimized backups");
 }

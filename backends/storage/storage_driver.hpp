@@ -16,9 +16,17 @@
 
 namespace troupe {
 
+class bucket_store;
+class concurrent_volumes;
 class shared_volumes;
 class volume_labels;
 class volume_streams;
+
+enum class pool_content : uint8_t {
+  volumes,      // of instances, images and users
+  file_systems, // custom volumes of that content type only
+  buckets,
+};
 
 /// What a driver can do, whichever pool it is for.
 struct storage_traits {
@@ -27,7 +35,10 @@ struct storage_traits {
   bool mounts = false;                // volumes are brought up when they are used: `use` may take its time
   std::string_view streams = {};      // whose streams its pools send and receive, "btrfs"; empty: it has no `streams`
   bool kernel_parses_streams = false; // a hostile stream could crash the host
+  bool backs_up_streams = false;      // an optimized backup holds them
   bool is_remote = false;             // its pools are not stored on the host, and all cluster members reach them
+  bool is_concurrent = false;         // several cluster members can mount a volume at once: see `concurrent`
+  pool_content holds = pool_content::volumes;
 };
 
 /// `containers/c1`, `virtual-machines/v1`, `snapshots/UUID`, `images/FINGERPRINT`, `custom/default_v1`,
@@ -172,6 +183,10 @@ public:
   virtual volume_streams* streams() { return nullptr; }
   /// nullptr: no other server reaches this pool's volumes.
   virtual const shared_volumes* shared() const { return nullptr; }
+  /// nullptr: only the member that holds a volume can mount it.
+  virtual concurrent_volumes* concurrent() { return nullptr; }
+  /// nullptr: the pool holds no buckets.
+  virtual bucket_store* buckets() { return nullptr; }
   virtual volume_labels labels() const;
   /// Completes and checks a new config of the pool, which has the config `now`; changes nothing on the host.
   virtual outcome<config_map> judge_change(const config_map& now, config_map wanted) const;

@@ -21,8 +21,8 @@ struct stream_input {
   std::optional<helper_call::feed> feed = {}; // who fills it meanwhile
 };
 
-/// A btrfs stream holds the whole volume, and counts as its files. ZFS has one stream for a VM's files and one for its
-/// disk.
+/// A btrfs stream holds the whole volume, and counts as its files. ZFS and RBD have one stream for a VM's files and
+/// one for its disk.
 enum class stream_part : uint8_t { files, disk };
 
 /// Streams that belong together. They arrive part by part, and within a part oldest first: each holds what its volume
@@ -41,8 +41,9 @@ struct stream_request {
   const root_mount& volume;
   const root_mount* base = nullptr; // the stream holds only what the volume has besides this one
   stream_part part = stream_part::files;
-  std::string snapshot = {}; // its name; empty: the present state of an instance or volume
-  bool compressed = false;   // the receiver accepts blocks as they are stored
+  std::string snapshot = {};      // its name; empty: the present state of an instance or volume
+  bool compressed = false;        // the receiver accepts blocks as they are stored
+  std::string base_snapshot = {}; // the name of `base`
 };
 
 struct series_request {

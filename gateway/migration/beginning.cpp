@@ -70,7 +70,7 @@ outcome<outgoing> gather_custom(const services& with, const sending& what) {
   auto content = content_of(record);
   TRY(check_of_one_moment(records, where, content, where.pool));
   out.volume = volume_named(where.volume(content));
-  out.runs = !running_users(records, where).empty();
+  out.runs = is_concurrent_pool(records, where.pool) || !running_users(records, where).empty();
   out.departs = records.get(table::counters, departure_mark(where.key())).has_value();
   if (out.departs) TRY(check_volume_may_depart(records, record));
   if (what.with_snapshots) out.custom_snapshots = snapshots_of(records, where);

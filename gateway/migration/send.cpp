@@ -217,17 +217,19 @@ outcome<void> send_streams(const outgoing& what, const transfer_header& answer, 
                            message_channel& data, const transfer_progress& progress) {
   auto& streams = *what.driver->streams();
   std::vector<bool> is_there(volumes.size());
-  if (answer.streams == "zfs")
-    is_there = TRY(exchange_guids(data, streams, volumes, answer.refresh));
-  else
-    TRY(send_subvolume_list(data, streams, volumes));
+  if (answer.streams == "zfs") is_there = TRY(exchange_guids(data, streams, volumes, answer.refresh));
+  if (answer.streams == "btrfs") TRY(send_subvolume_list(data, streams, volumes));
   for (auto part : streams.parts_of(what.kind()))
     for (size_t i = 0; i < volumes.size(); ++i) {
       if (is_there[i]) continue;
       auto& [snapshot, volume] = volumes[i];
       auto name = snapshot.empty() ? what.name : what.name + "/" + snapshot;
-      stream_request stream{volume, i > 0 ? &volumes[i - 1].volume : nullptr, part, snapshot,
-                            answer.compressed_streams};
+      stream_request stream{volume,
+                            i > 0 ? &volumes[i - 1].volume : nullptr,
+                            part,
+                            snapshot,
+                            answer.compressed_streams,
+                            i > 0 ? volumes[i - 1].snapshot : ""};
       TRY(send_part(data, streams, stream, [&](uint64_t bytes) { progress(name, bytes); }));
     }
   return {};

@@ -11,7 +11,7 @@ namespace troupe {
 namespace {
 
 constexpr size_t peer_message_max = 500;
-constexpr std::string_view btrfs = "btrfs", zfs = "zfs";
+constexpr std::string_view btrfs = "btrfs", zfs = "zfs", rbd = "rbd";
 constexpr int no_processes = 2, machine_state = 3; // what comes along of what runs
 
 int64_t ns_of(int64_t seconds) { return seconds <= 0 || seconds > last_second ? 0 : time_of_seconds(seconds); }
@@ -112,6 +112,7 @@ std::string encode(const transfer_header& header) {
   wire::Header out;
   out.set_transport(header.streams == btrfs ? wire::BTRFS
                     : header.streams == zfs ? wire::ZFS
+                    : header.streams == rbd ? wire::RBD
                     : header.by_disk        ? wire::BLOCK_AND_RSYNC
                                             : wire::RSYNC);
   if (header.disk_size > 0) out.set_disk_size(static_cast<int64_t>(header.disk_size));
@@ -166,6 +167,7 @@ outcome<transfer_header> decode_header(std::string_view bytes) {
   out.by_rsync = in.transport() == wire::RSYNC || in.has_rsync();
   if (in.transport() == wire::BTRFS && in.btrfs().header() && in.btrfs().subvolumes()) out.streams = btrfs;
   if (in.transport() == wire::ZFS && in.zfs().header()) out.streams = zfs;
+  if (in.transport() == wire::RBD) out.streams = rbd;
   out.compressed_streams = in.zfs().compress();
   out.features_named = in.has_rsync() && in.rsync().bidirectional();
   out.features = {in.rsync().xattrs(), in.rsync().delete_(), in.rsync().compress(), in.rsync().links_and_acls(),

@@ -1,4 +1,4 @@
-"""Support for tests of the driver ceph: a private Ceph cluster with one monitor and one OSD."""
+"""Support for tests of the Ceph drivers: a private Ceph cluster with one monitor and one OSD."""
 
 import atexit
 import contextlib
@@ -15,7 +15,7 @@ from identities import free_port
 from troupe_e2e import eventually, run
 
 HAS_KERNEL_RBD = run("modprobe", "--dry-run", "rbd", check=False).returncode == 0
-# Without the kernel's driver, tests/loops/fuse_rbd.cpp makes the block devices.
+# Without the kernel's drivers, FUSE makes the block devices and the CephFS mounts: see tests/loops/.
 PROGRAM = "trouped" if HAS_KERNEL_RBD else "trouped_with_loops"
 START_SECONDS = 600  # in an emulated host
 
@@ -32,17 +32,27 @@ crash_dir = {home}/crash
 mon_data = {home}/mon
 mgr_data = {home}/mgr
 osd_data = {home}/osd
+mds_data = {home}/mds
 mgr_initial_modules =
 mon_allow_pool_delete = true
 mon_allow_pool_size_one = true
 mon_max_pg_per_osd = 1000
 mon_data_avail_crit = 1
 osd_pool_default_size = 1
+osd_pool_default_pg_num = 4
 osd_pool_default_pg_autoscale_mode = off
+# A lone OSD that was frozen for longer than its read lease delays some requests forever.
+osd_pool_default_read_lease_ratio = 100
 osd_crush_chooseleaf_type = 0
 bluestore_block_size = {size}
 osd_mclock_skip_benchmark = true
 paxos_propose_interval = {commit_seconds}
+mds_tick_interval = 1
+rbd_default_map_options = noudev
+rgw_bucket_quota_ttl = 0
+[mds]
+# It answers `ceph tell` only if it has this socket.
+admin_socket = {home}/$name.asok
 [client]
 log_file =
 """
@@ -55,7 +65,7 @@ class Ceph:
         self.name = f"test{uuid.uuid4().hex[:12]}"
         self.home = pathlib.Path(tempfile.mkdtemp(prefix=f"ceph-{self.name}-", dir="/var/tmp"))
         self.conf = pathlib.Path(f"/etc/ceph/{self.name}.conf")
-        self.enter, self.daemons = list(enter), {}
+        self.address, self.enter, self.daemons = address, list(enter), {}
         atexit.register(self.close)
         fsid, ports = uuid.uuid4(), (free_port(), free_port())
         self.conf.write_text(SETTINGS.format(fsid=fsid, address=address, ports=ports, home=self.home, size=size, commit_seconds=commit_seconds))
@@ -65,7 +75,7 @@ class Ceph:
         self._start("mon", "a")
         osd = uuid.uuid4()
         self.command("osd", "new", osd, "0")
-        for directory in ("osd", "mgr"):
+        for directory in ("osd", "mgr", "mds"):
             (self.home / directory).mkdir()
         self.tool("ceph-osd", "--mkfs", "--id", "0", "--osd-uuid", osd)
         self._start("osd", "0")
@@ -75,16 +85,36 @@ class Ceph:
         """Only statistics need it, and it takes more CPU time than the rest."""
         self._start("mgr", "a")
 
+    def start_file_system(self, name="files"):
+        self._start("mds", "a")
+        for pool in (f"{name}-meta", f"{name}-data"):
+            self.command("osd", "pool", "create", pool, "4")
+        self.tool("ceph", "fs", "new", name, f"{name}-meta", f"{name}-data")
+        eventually(lambda: "up:active" in self.tool("ceph", "mds", "stat"), "the metadata server", START_SECONDS)
+
+    def start_standby(self):
+        """A metadata server for a second file system."""
+        self._start("mds", "b")
+
+    def start_gateway(self):
+        """Returns the URL of its S3 API."""
+        port = free_port()
+        self.daemons["gateway"] = subprocess.Popen([*self.enter, "radosgw", "--conf", self.conf, "--name", "client.admin", "--foreground",
+                                                    f"--rgw-frontends=beast endpoint={self.address}:{port}", "--rgw-thread-pool-size=8"],
+                                                   stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        eventually(lambda: f":{port} " in run(*self.enter, "ss", "-Hltn").stdout, "the gateway", START_SECONDS)
+        return f"http://{self.address}:{port}"
+
     def _create_keys(self):
         everything = {kind: "allow *" for kind in ("mon", "osd", "mgr", "mds")}
-        users = {"mon.": {"mon": "allow *"}, "client.admin": everything, "mgr.a": everything, "osd.0": {**everything, "mon": "allow profile osd"},
+        users = {"mon.": {"mon": "allow *"}, "client.admin": everything, "mgr.a": everything, "mds.a": everything, "mds.b": everything, "osd.0": {**everything, "mon": "allow profile osd"},
                  "client.volumes": {"mon": "profile rbd", "osd": "profile rbd"}}
         (self.home / "keyring").write_text("".join(
             f"[{user}]\nkey = {run('ceph-authtool', '--gen-print-key').stdout}" + "".join(f'caps {kind} = "{cap}"\n' for kind, cap in caps.items())
             for user, caps in users.items()))
 
     def _start(self, kind, name):
-        self.daemons[kind] = subprocess.Popen([*self.enter, f"ceph-{kind}", "--conf", self.conf, "--id", name, "--foreground"],
+        self.daemons[kind, name] = subprocess.Popen([*self.enter, f"ceph-{kind}", "--conf", self.conf, "--id", name, "--foreground"],
                                               stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
     def tool(self, program, *args):

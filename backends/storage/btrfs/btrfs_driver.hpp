@@ -9,7 +9,8 @@
 
 namespace troupe {
 
-inline constexpr storage_traits btrfs_traits{.name = "btrfs", .snapshots = true, .streams = "btrfs"};
+inline constexpr storage_traits btrfs_traits{
+    .name = "btrfs", .snapshots = true, .streams = "btrfs", .backs_up_streams = true};
 
 /// Subvolumes in a btrfs: of a loop file that we make, of a block device that we format, or in an existing directory on
 /// a btrfs. A sealed image is a read-only subvolume, a clone is a snapshot. A file system that we made is known again

@@ -2,6 +2,7 @@
 
 #include "backends/storage/ceph/ceph_driver.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/text.hpp"
 
 #include <cerrno>
 #include <cstring>
@@ -47,12 +48,23 @@ ceph_site ceph_calls::site() const {
   return {setting("ceph.cluster_name"), setting("ceph.user.name"), setting("ceph.osd.pool_name")};
 }
 
-outcome<nlohmann::json> ceph_calls::call_worker(const char* call, nlohmann::json request, const std::string& what,
-                                                int lock, std::chrono::seconds deadline) {
+config_map ceph_calls::config_for(const ceph_site& site) {
+  return {{"ceph.cluster_name", site.cluster}, {"ceph.user.name", site.user}, {"ceph.osd.pool_name", site.pool}};
+}
+
+nlohmann::json ceph_calls::addressed(const char* call, nlohmann::json request) const {
   auto [cluster, user, pool] = site();
   request["call"] = call;
   request["site"] = {{"cluster", cluster}, {"user", user}, {"pool", pool}};
-  auto answer = workers_.call(request, lock, deadline);
+  return request;
+}
+
+outcome<nlohmann::json> ceph_calls::call_worker(const char* call, nlohmann::json request, const std::string& what,
+                                                int lock, std::chrono::seconds deadline) {
+  return value_in(workers_.call(addressed(call, std::move(request)), lock, deadline), what);
+}
+
+outcome<nlohmann::json> ceph_calls::value_in(outcome<nlohmann::json> answer, const std::string& what) {
   if (!answer || has_lost_connection(*answer)) was_interrupted_ = true;
   if (!answer) return fail(fault::backend_failed, what + ": " + answer.error().message);
   int number = errno_in(*answer);
@@ -72,6 +84,51 @@ outcome<nlohmann::json> ceph_calls::change(const char* call, nlohmann::json requ
                                            std::chrono::seconds deadline) {
   auto lock = TRY(lock_for_change(place_));
   return call_worker(call, std::move(request), what, lock.get(), deadline);
+}
+
+outcome<std::unique_ptr<storage_worker>> ceph_calls::start(const char* call, nlohmann::json request, int stream) {
+  auto worker = TRY(storage_worker::start(ceph_program));
+  auto lock = TRY(lock_for_change(place_));
+  TRY(worker->send(addressed(call, std::move(request)), lock.get(), stream));
+  return worker;
+}
+
+outcome<nlohmann::json> ceph_calls::finish(storage_worker& worker, const std::string& what) {
+  return value_in(worker.receive(std::chrono::minutes{30}), what);
+}
+
+outcome<nlohmann::json> ceph_calls::command(nlohmann::json words, const std::string& what) {
+  return change("command", {{"command", std::move(words)}}, what);
+}
+
+outcome<nlohmann::json> ceph_calls::query(nlohmann::json words, const std::string& what) {
+  return ask("command", {{"command", std::move(words)}}, what, ceph_check_deadline);
+}
+
+outcome<void> ceph_calls::create_osd_pool(const std::string& name, std::string_view groups,
+                                          const std::string& replicas) {
+  auto what = "Cannot create the OSD pool " + name;
+  TRY(command({{"prefix", "osd pool create"}, {"pool", name}, {"pg_num", parse_number<int>(groups).value_or(0)}},
+              what));
+  if (replicas.empty()) return {};
+  return command({{"prefix", "osd pool set"},
+                  {"pool", name},
+                  {"var", "size"},
+                  {"val", replicas},
+                  {"yes_i_really_mean_it", true}},
+                 what)
+      .map([](auto&&) {});
+}
+
+outcome<pool_space> ceph_calls::space_of(const std::string& osd_pool) {
+  auto report = TRY(query({{"prefix", "df"}}, "Cannot get the usage of Ceph"));
+  for (auto& pool : report.value("pools", nlohmann::json::array()))
+    if (pool.value("name", "") == osd_pool) {
+      auto stats = pool.value("stats", nlohmann::json::object());
+      auto used = stats.value("stored", uint64_t{0});
+      return pool_space{used, used + stats.value("max_avail", uint64_t{0})};
+    }
+  return fail(fault::backend_failed, "Ceph has no statistics of the OSD pool " + osd_pool + " yet; see ceph df");
 }
 
 outcome<config_map> ceph_calls::values_of(const std::vector<std::string>& keys, const char* object) {

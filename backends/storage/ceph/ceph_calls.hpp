@@ -11,12 +11,17 @@ namespace troupe {
 /// RADOS objects of the OSD pool. docs/internals/storage.md lists their keys.
 inline constexpr const char *catalog_object = "troupe.catalog", *labels_object = "troupe.labels";
 
+/// For calls that a user or the pool's check waits for.
+inline constexpr std::chrono::seconds ceph_check_deadline{15};
+
 /// The calls of one pool to `troupe-ceph`; backends/storage/ceph/helper/ describes the requests. An error starts with
 /// `what`. ENOENT is `not_found`, EEXIST `already_exists`, EBUSY `in_use`, a missing OSD pool `wrong_state`, and a
 /// refused permission `forbidden`. Thread-safe.
 class ceph_calls {
 public:
   ceph_calls(pool_place place, const config_map& config);
+  /// The config that leads to that site.
+  static config_map config_for(const ceph_site& site);
 
   void configure(const config_map& config);
   /// The value of one of `ceph_keys`, or its default.
@@ -31,6 +36,17 @@ public:
   outcome<nlohmann::json> change(const char* call, nlohmann::json request, const std::string& what,
                                  std::chrono::seconds deadline = std::chrono::minutes{5});
 
+  /// Starts a call that reads or writes `stream`, in a worker of its own. `finish` returns its answer.
+  outcome<std::unique_ptr<storage_worker>> start(const char* call, nlohmann::json request, int stream);
+  outcome<nlohmann::json> finish(storage_worker& worker, const std::string& what);
+
+  /// A command of the monitors that changes something, and one that only reads.
+  outcome<nlohmann::json> command(nlohmann::json words, const std::string& what);
+  outcome<nlohmann::json> query(nlohmann::json words, const std::string& what);
+  /// One that exists stays. An empty `replicas` is the cluster's default.
+  outcome<void> create_osd_pool(const std::string& name, std::string_view groups, const std::string& replicas);
+  outcome<pool_space> space_of(const std::string& osd_pool);
+
   /// Empty: there is no such key.
   outcome<std::string> value_of(const std::string& key, const char* object = catalog_object);
   outcome<config_map> values_of(const std::vector<std::string>& keys, const char* object = catalog_object);
@@ -43,6 +59,8 @@ public:
   void disconnect() { workers_.end_idle(); }
 
 private:
+  nlohmann::json addressed(const char* call, nlohmann::json request) const;
+  outcome<nlohmann::json> value_in(outcome<nlohmann::json> answer, const std::string& what);
   outcome<nlohmann::json> call_worker(const char* call, nlohmann::json request, const std::string& what, int lock,
                                       std::chrono::seconds deadline);
 

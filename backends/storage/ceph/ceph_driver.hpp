@@ -7,7 +7,13 @@
 
 namespace troupe {
 
-inline constexpr storage_traits ceph_traits{.name = "ceph", .snapshots = true, .mounts = true, .is_remote = true};
+// The kernel mounts the file system that a stream holds.
+inline constexpr storage_traits ceph_traits{.name = "ceph",
+                                            .snapshots = true,
+                                            .mounts = true,
+                                            .streams = "rbd",
+                                            .kernel_parses_streams = true,
+                                            .is_remote = true};
 
 extern const value_form ceph_name, rbd_features;
 
@@ -36,8 +42,9 @@ inline constexpr config_key ceph_keys[] = {
 inline constexpr config_key ceph_volume_keys[] = {block_filesystem_key, block_mount_options_key};
 
 std::unique_ptr<storage_driver> make_ceph_driver(pool_place place, config_map config);
-std::unique_ptr<storage_driver> make_ceph_driver_with(const rbd_mapper& mapper, pool_place place, config_map config);
 /// Empty if Ceph's client is not installed, or the kernel has no RBD.
 std::string ceph_version();
+/// The release of a program of Ceph; empty if it is not installed.
+std::string ceph_release_of(const std::string& program);
 
 } // namespace troupe

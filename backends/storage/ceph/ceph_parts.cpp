@@ -55,6 +55,10 @@ outcome<ceph_store::rbd_part> ceph_store::require_part(const std::string& handle
   return fail(fault::backend_failed, "The RBD image of the part " + handle + " is missing");
 }
 
+outcome<nlohmann::json> ceph_store::address_of(const std::string& handle) const {
+  return TRY(require_part(handle)).address();
+}
+
 outcome<void> ceph_store::store_part(const std::string& handle, const rbd_part& part) {
   auto value = part.address();
   value["depth"] = part.depth;

@@ -11,7 +11,6 @@
 namespace troupe {
 namespace {
 
-constexpr std::chrono::seconds check_deadline{15};
 constexpr std::string_view holder_prefix = "holder/";
 // Keys of the catalog: what goes with the last member.
 constexpr const char *created_key = "created", *marked_key = "marked";
@@ -45,10 +44,6 @@ bool is_bookkeeping(const std::string& object) {
                   "rbd_trash_purge_schedule rbd_mirror_snapshot_schedule",
                   object) ||
          object == catalog_object || object == labels_object;
-}
-
-outcome<nlohmann::json> run_ceph_command(ceph_calls& calls, nlohmann::json command, const std::string& what) {
-  return calls.change("command", {{"command", std::move(command)}}, what);
 }
 
 // `catalog`: all its keys. False: another member cleans up, or has done so.
@@ -94,28 +89,26 @@ std::optional<uint64_t> rbd_feature_bits(std::string_view list) {
   return (bits & needed) == needed ? std::optional{bits} : std::nullopt;
 }
 
-std::unique_ptr<storage_driver> make_ceph_driver_with(const rbd_mapper& mapper, pool_place place, config_map config) {
-  auto store = std::make_unique<ceph_store>(place, config, mapper);
+std::unique_ptr<storage_driver> make_ceph_driver(pool_place place, config_map config) {
+  auto store = std::make_unique<ceph_store>(place, config, host_rbd_mapper());
   return std::make_unique<managed_driver>(ceph_traits, std::move(place), std::move(config), std::move(store));
 }
 
-std::unique_ptr<storage_driver> make_ceph_driver(pool_place place, config_map config) {
-  return make_ceph_driver_with(kernel_rbd(), std::move(place), std::move(config));
-}
-
-std::string ceph_version() {
-  if (!kernel_rbd().is_supported()) return {};
-  auto printed = run_program({"rbd", "--version"}).value_or(""); // "ceph version 16.2.15 (618f…) pacific (stable)"
+std::string ceph_release_of(const std::string& program) {
+  auto printed = run_program({program, "--version"}).value_or(""); // "ceph version 16.2.15 (618f…) pacific (stable)"
   auto words = split_nonempty(printed, ' ');
   return words.size() > 2 ? std::string{words[2]} : "";
 }
+
+std::string ceph_version() { return kernel_rbd().is_supported() ? ceph_release_of("rbd") : ""; }
 
 ceph_store::ceph_store(pool_place place, const config_map& config, const rbd_mapper& mapper)
     : place_{std::move(place)}, mapper_{mapper}, calls_{std::make_shared<ceph_calls>(place_, config)},
       catalog_{std::make_shared<rados_catalog>(calls_)}, attachments_{std::make_unique<rbd_attachments>(
                                                              place_, calls_, catalog_, mapper)} {}
 
-store_abilities ceph_store::abilities() const { return {.shares_snapshots = true, .size_step = 512}; }
+// LXD rounds sizes up to 8 KiB, and its streams bring them along.
+store_abilities ceph_store::abilities() const { return {.shares_snapshots = true, .size_step = 8192}; }
 
 outcome<config_map> ceph_store::with_site(config_map config) const {
   if (!mapper_.is_supported())
@@ -158,15 +151,8 @@ outcome<config_map> ceph_store::recognise(config_map given) {
 
 outcome<void> ceph_store::create_osd_pool() {
   auto name = calls_->site().pool;
-  auto what = "Cannot create the OSD pool " + name;
-  auto groups = parse_number<int>(calls_->setting("ceph.osd.pg_num")).value_or(0);
-  TRY(run_ceph_command(*calls_, {{"prefix", "osd pool create"}, {"pool", name}, {"pg_num", groups}}, what));
-  if (auto size = calls_->setting("ceph.osd.pool_size"); !size.empty())
-    TRY(run_ceph_command(
-        *calls_,
-        {{"prefix", "osd pool set"}, {"pool", name}, {"var", "size"}, {"val", size}, {"yes_i_really_mean_it", true}},
-        what));
-  TRY(calls_->change("init_pool", nlohmann::json::object(), what));
+  TRY(calls_->create_osd_pool(name, calls_->setting("ceph.osd.pg_num"), calls_->setting("ceph.osd.pool_size")));
+  TRY(calls_->change("init_pool", nlohmann::json::object(), "Cannot initialize the OSD pool " + name));
   return calls_->set({{created_key, "true"}});
 }
 
@@ -251,8 +237,7 @@ outcome<void> ceph_store::leave_osd_pool(bool has_created) {
   if (!left.empty()) return {}; // images that have an administrator's snapshots or clones
   auto objects = TRY(calls_->ask("list_objects", {{"most", 32}}, "Cannot list the OSD pool " + name));
   if (has_created && std::ranges::all_of(objects, [](auto& each) { return is_bookkeeping(each); })) {
-    auto deleted = run_ceph_command(
-        *calls_,
+    auto deleted = calls_->command(
         {{"prefix", "osd pool delete"}, {"pool", name}, {"pool2", name}, {"yes_i_really_really_mean_it", true}},
         "Cannot delete the OSD pool " + name);
     // Ceph forbids it unless mon_allow_pool_delete is set. The empty OSD pool then stays.
@@ -280,23 +265,15 @@ outcome<void> ceph_store::destroy(const config_map& config) {
 }
 
 outcome<pool_space> ceph_store::space() {
-  auto name = calls_->site().pool, data = calls_->setting("ceph.osd.data_pool_name");
-  auto report =
-      TRY(calls_->ask("command", {{"command", {{"prefix", "df"}}}}, "Cannot get the usage of Ceph", check_deadline));
-  for (auto& pool : report.value("pools", nlohmann::json::array()))
-    if (pool.value("name", "") == (data.empty() ? name : data)) {
-      auto stats = pool.value("stats", nlohmann::json::object());
-      auto used = stats.value("stored", uint64_t{0});
-      return pool_space{used, used + stats.value("max_avail", uint64_t{0})};
-    }
-  return fail(fault::backend_failed, "Ceph has no statistics of the OSD pool " + name + " yet; see ceph df");
+  auto data = calls_->setting("ceph.osd.data_pool_name");
+  return calls_->space_of(data.empty() ? calls_->site().pool : data);
 }
 
 // After a call was interrupted, the catalog may differ from its copy in memory. Opening the pool reads it again.
 pool_health ceph_store::check() {
   auto key = std::string{holder_prefix} + calls_->holder();
   auto found = calls_->ask("get_keys", {{"object", catalog_object}, {"keys", {key}}}, "Cannot read the pool's catalog",
-                           check_deadline);
+                           ceph_check_deadline);
   if (calls_->take_interruption()) needs_opening_ = true;
   auto trouble = !found                  ? found.error().message
                  : !found->contains(key) ? "The OSD pool " + calls_->site().pool + " has lost the pool's catalog"

@@ -39,6 +39,11 @@ public:
   outcome<bool> rename(const std::string& handle, const part_name& name) override;
   outcome<bool> remove(const std::string& handle, const handle_test&) override;
   void tidy() override;
+  std::unique_ptr<volume_streams> make_streams(const std::shared_ptr<managed_pool>& pool) override;
+
+  ceph_calls& calls() { return *calls_; }
+  /// How a request of the worker names the part.
+  outcome<nlohmann::json> address_of(const std::string& handle) const;
 
 private:
   /// The value of a key `part/HANDLE`.

@@ -1,6 +1,7 @@
 // troupe-ceph: makes calls of librados and librbd for the daemon (ceph_calls.cpp), one at a time, until its socket is
 // closed. The libraries are loaded at run time, so that Troupe runs without them.
-// Descriptors: 3 the socket. Each frame is a JSON request {"call", "site", …}, with a lock that is kept for the call.
+// Descriptors: 3 the socket. Each frame is a JSON request {"call", "site", …}, with a lock that is kept for the call,
+// and for some calls a stream.
 // The answer is {"errno": N, "value": …}, or {"errno": N, "detail": TEXT}.
 #include "backends/instance/frame.hpp"
 #include "backends/storage/ceph/helper/ceph_library.hpp"
@@ -15,8 +16,9 @@ using namespace troupe::ceph;
 
 constexpr int socket_fd = 3;
 
-json answer_to(std::optional<connection>& to, const std::string& bytes) try {
-  auto request = json::parse(bytes);
+json answer_to(std::optional<connection>& to, const troupe::frame& sent) try {
+  auto request = json::parse(sent.bytes);
+  request["stream"] = sent.fds.size() > 1 ? sent.fds[1].get() : -1;
   if (!to) to.emplace(request.at("site"));
   std::string name = request.at("call");
   auto* row = find_rados_call(name);
@@ -37,7 +39,7 @@ int main() {
   for (;;) {
     auto request = troupe::receive_frame(socket_fd);
     if (!request) _exit(0);
-    auto answer = answer_to(to, request->bytes).dump(-1, ' ', false, json::error_handler_t::replace);
+    auto answer = answer_to(to, *request).dump(-1, ' ', false, json::error_handler_t::replace);
     request->fds.clear();
     if (!troupe::send_frame(socket_fd, answer)) _exit(0);
   }

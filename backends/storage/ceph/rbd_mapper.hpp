@@ -36,5 +36,7 @@ protected:
 
 /// The kernel's RBD driver.
 const rbd_mapper& kernel_rbd();
+/// What this program uses: the kernel's driver, unless it is a program for tests.
+const rbd_mapper& host_rbd_mapper();
 
 } // namespace troupe

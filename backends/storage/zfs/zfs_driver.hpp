@@ -5,8 +5,12 @@
 
 namespace troupe {
 
-inline constexpr storage_traits zfs_traits{
-    .name = "zfs", .snapshots = true, .mounts = true, .streams = "zfs", .kernel_parses_streams = true};
+inline constexpr storage_traits zfs_traits{.name = "zfs",
+                                           .snapshots = true,
+                                           .mounts = true,
+                                           .streams = "zfs",
+                                           .kernel_parses_streams = true,
+                                           .backs_up_streams = true};
 
 extern const value_form zfs_dataset_name, zfs_source, zfs_block_size;
 

@@ -1,36 +1,15 @@
-#include "backends/storage/ids/disk_ids.hpp"
-#include "backends/storage/managed/managed_pool.hpp"
-#include "backends/storage/pool_volumes.hpp"
-#include "backends/storage/volume_streams.hpp"
+#include "backends/storage/managed/managed_streams.hpp"
 #include "backends/storage/zfs/stream_relay.hpp"
 #include "backends/storage/zfs/zfs_store.hpp"
-#include "backends/transfer/received_volume.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <future>
 #include <poll.h>
-#include <sys/socket.h>
 
 namespace troupe {
 namespace {
-
-constexpr std::chrono::minutes stream_end_time{30}; // from a stream's last byte to the kernel's answer
-
-const std::string& handle_in(const root_mount& volume, stream_part part) {
-  return part == stream_part::disk ? volume.disk_part : volume.files_part;
-}
-
-// Returns when `descriptor` is ready, or `timed_out`, or `cancelled`.
-outcome<void> await_ready(int descriptor, short event, const cancel_token* stop, std::chrono::milliseconds patience) {
-  pollfd all[] = {{descriptor, event, 0}, {stop ? stop->fd() : -1, POLLIN, 0}};
-  int ready = 0;
-  do ready = poll(all, 2, static_cast<int>(patience.count()));
-  while (ready < 0 && errno == EINTR);
-  if (all[1].revents != 0) return fail(fault::cancelled, "The transfer was cancelled");
-  return ready > 0 ? outcome<void>{} : fail(fault::timed_out, "The stream of the volume hangs");
-}
 
 class zfs_send final : public outgoing_stream {
 public:
@@ -79,57 +58,15 @@ private:
   std::future<outcome<void>> relayed_; // last: its end waits for the thread
 };
 
-// Writes the stream to the worker's socket. A worker that has stopped reading says why in its answer.
-outcome<void> feed_worker(helper_call::feed& feed, const cancel_token* stop) {
-  for (;;) {
-    auto next = TRY(feed.next());
-    if (!next) TRY(await_ready(feed.changed, POLLIN, stop, feed.patience));
-    if (next && next->empty()) return {};
-    for (std::string_view rest = next ? *next : std::string_view{}; !rest.empty();) {
-      TRY(await_ready(feed.into.get(), POLLOUT, stop, stream_end_time));
-      auto put = send(feed.into.get(), rest.data(), rest.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
-      if (put < 0 && errno != EAGAIN && errno != EINTR) return {};
-      rest.remove_prefix(put < 0 ? 0 : static_cast<size_t>(put));
-    }
-  }
-}
-
-/// All streams go into one dataset for each part, as LXD has them. Until the last one, these belong to a hidden volume.
-class zfs_series final : public stream_series {
+/// All streams go into one dataset for each part, as LXD has them.
+class zfs_series final : public managed_series {
 public:
   zfs_series(managed_pool_ptr pool, zfs_store& store, series_request what)
-      : pool_{std::move(pool)}, store_{store}, what_{std::move(what)} {}
-
-  outcome<std::optional<std::string>> receive(stream_input stream, stream_part part, const volume_id& into,
-                                              const std::string& idmap, const progress_sink&,
-                                              const cancel_token* stop) override {
-    if (TRY(pool_->index.is_made(into)))
-      return fail(fault::already_exists, "The volume " + into.name + " already exists");
-    if (!head_) TRY(begin());
-    auto head = pool_->index.entry_of(head_);
-    auto& snapshot = snapshots_[into.name];
-    if (!snapshot) {
-      auto entry = entry_like(head);
-      entry.is_frozen = true;
-      snapshot = TRY(pool_->index.add_hidden(entry));
-    }
-    auto entry = pool_->index.entry_of(snapshot);
-    bool is_disk = part == stream_part::disk;
-    TRY(receive_snapshot(std::move(stream), is_disk ? head.disk : head.files, is_disk ? entry.disk : entry.files,
-                         stop));
-    if (!is_disk && !head.disk.empty()) return std::nullopt;
-    return is_snapshot_volume(into) ? publish_snapshot(snapshot, into, idmap) : publish_head(into, idmap);
-  }
+      : managed_series{std::move(pool), std::move(what)}, store_{store} {}
 
 private:
-  outcome<void> begin() {
-    volume_entry like{.options = options_with_defaults(*pool_, what_.options)};
-    like.options.erase("zfs.block_mode");
-    like.files = what_.kind == backup_kind::disk ? "" : "files";
-    like.disk = layout_of(what_.kind).has_disk ? "disk" : "";
-    if (what_.base) base_ = TRY(pool_->index.require(*what_.base));
-    head_ = TRY(pool_->index.add_hidden(entry_like(like)));
-    return {};
+  outcome<block_facts> receive_part(stream_input stream, const part_target& target, const cancel_token* stop) override {
+    return receive_snapshot(std::move(stream), target.head, target.snapshot, stop).map([] { return block_facts{}; });
   }
 
   // Only the first stream of a part names an origin, whose name must not change meanwhile.
@@ -153,65 +90,19 @@ private:
     auto lock = TRY(lock_for_change(pool_->place));
     TRY(worker->send({{"call", "receive"}, {"name", name + '@' + snapshot}, {"other", origin}}, lock.get(),
                      stream.file.get()));
-    stream.file.reset();
-    if (stream.feed) TRY(feed_worker(*stream.feed, stop));
-    stream.feed.reset();
-    TRY(await_ready(worker->socket(), POLLIN, stop, std::chrono::hours{24}));
+    TRY(feed_worker(*worker, std::move(stream), stop));
     TRY(value_of_answer(TRY(worker->receive({})), "ZFS cannot receive the stream"));
     if (get(TRY(store_.calls().properties(name, "type")), "type") == (is_disk ? "volume" : "filesystem")) return {};
     return fail(fault::invalid, is_disk ? "The stream of a disk is not of a zvol"
                                         : "The stream is of a zvol (zfs.block_mode), which cannot be received");
   }
 
-  outcome<std::optional<std::string>> publish_snapshot(const held_volume& snapshot, const volume_id& into,
-                                                       const std::string& idmap) {
-    auto entry = pool_->index.entry_of(snapshot);
-    if (!entry.files.empty()) {
-      auto files = entry;
-      files.disk.clear();
-      files.key = make_uuid_v4();
-      auto view = TRY(pool_->index.add_hidden(files)); // without the disk, which would take a clone to attach
-      auto root = TRY(use_volume(pool_, view));
-      TRY(check_received(root.path, what_.kind));
-      entry.idmap = idmap_json(TRY(parse_idmap_json(idmap)));
-    }
-    entry.key = make_uuid_v4();
-    TRY(pool_->index.add(into, std::move(entry)));
-    return std::nullopt;
-  }
-
-  outcome<std::optional<std::string>> publish_head(const volume_id& into, const std::string& idmap) {
-    std::optional<std::string> description;
-    auto entry = pool_->index.entry_of(head_);
-    if (!entry.files.empty()) {
-      std::lock_guard lock{head_->attaching};
-      auto settled = attach_volume(*pool_, head_).and_then([&](const root_mount& root) -> outcome<void> {
-        description = TRY(settle_received(root.path, what_.kind, idmap));
-        return sync_volume(root.path, into);
-      });
-      detach_volume(*pool_, *head_);
-      TRY(settled);
-    }
-    entry.key = make_uuid_v4();
-    TRY(pool_->index.add(into, std::move(entry)));
-    return description;
-  }
-
-  const managed_pool_ptr pool_;
   zfs_store& store_;
-  const series_request what_;
-  held_volume head_, base_;
-  std::map<std::string, held_volume> snapshots_; // hidden, by the name of their volume
 };
 
-class zfs_streams final : public volume_streams {
+class zfs_streams final : public managed_streams {
 public:
   zfs_streams(managed_pool_ptr pool, zfs_store& store) : pool_{std::move(pool)}, store_{store} {}
-
-  std::vector<stream_part> parts_of(backup_kind kind) const override {
-    if (kind == backup_kind::machine) return {stream_part::files, stream_part::disk};
-    return {kind == backup_kind::disk ? stream_part::disk : stream_part::files};
-  }
 
   outcome<void> check(const root_mount& volume, const root_mount* base) override {
     auto naming = store_.lock_names();

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <memory>
 #include <nlohmann/json.hpp>
 #include <rbd/librbd.h>
 #include <string>
@@ -37,6 +38,15 @@ private:
 
 /// Runs a command of the monitors, waits for the map that results, and returns the parsed output.
 json run_command(connection& to, json command);
+
+using image_ptr = std::unique_ptr<void, int (*)(rbd_image_t)>;
+/// The image that a request names by {"id"} or {"name"}, and the name of its snapshot with the number {"snapshot"}.
+image_ptr open_image(connection& to, const json& request, bool writes);
+std::string snapshot_name(const image_ptr& image, const json& request);
+
+/// The calls in rbd_diffs.cpp.
+json export_diff(connection& to, const json& request);
+json import_diff(connection& to, const json& request);
 
 struct call_row {
   std::string_view name;

@@ -11,18 +11,7 @@ namespace {
 constexpr size_t name_max = 4096;
 constexpr double blocklist_seconds = 157'680'000; // five years: a suspended host may wake up at any time
 
-using image_ptr = std::unique_ptr<void, int (*)(rbd_image_t)>;
 using options_ptr = std::unique_ptr<void, void (*)(rbd_image_options_t)>;
-
-// An image that is open for writing has a watcher, which keeps it from being removed.
-image_ptr open_image(connection& to, const json& request, bool writes) {
-  bool by_id = request.contains("id");
-  auto* open = by_id ? (writes ? CEPH(rbd_open_by_id) : CEPH(rbd_open_by_id_read_only))
-                     : (writes ? CEPH(rbd_open) : CEPH(rbd_open_read_only));
-  rbd_image_t image = nullptr;
-  checked(open(to.pool(), request.at(by_id ? "id" : "name").get<std::string>().c_str(), &image, nullptr));
-  return {image, CEPH(rbd_close)};
-}
 
 std::string name_of(const image_ptr& image) {
   char name[name_max];
@@ -35,13 +24,6 @@ std::string id_of(const image_ptr& image) {
   char id[name_max];
   checked(CEPH(rbd_get_id)(image.get(), id, sizeof id));
   return id;
-}
-
-std::string snapshot_name(const image_ptr& image, const json& request) {
-  char name[name_max];
-  size_t size = sizeof name;
-  checked(CEPH(rbd_snap_get_name)(image.get(), request.at("snapshot"), name, &size));
-  return name;
 }
 
 // Includes the deleted snapshots that clones still need.
@@ -210,9 +192,28 @@ constexpr call_row rbd_calls[] = {
     {"usage", usage},
     {"init_pool", init_pool},
     {"fence", fence},
+    {"export_diff", export_diff},
+    {"import_diff", import_diff},
 };
 
 } // namespace
+
+// An image that is open for writing has a watcher, which keeps it from being removed.
+image_ptr open_image(connection& to, const json& request, bool writes) {
+  bool by_id = request.contains("id");
+  auto* open = by_id ? (writes ? CEPH(rbd_open_by_id) : CEPH(rbd_open_by_id_read_only))
+                     : (writes ? CEPH(rbd_open) : CEPH(rbd_open_read_only));
+  rbd_image_t image = nullptr;
+  checked(open(to.pool(), request.at(by_id ? "id" : "name").get<std::string>().c_str(), &image, nullptr));
+  return {image, CEPH(rbd_close)};
+}
+
+std::string snapshot_name(const image_ptr& image, const json& request) {
+  char name[name_max];
+  size_t size = sizeof name;
+  checked(CEPH(rbd_snap_get_name)(image.get(), request.at("snapshot"), name, &size));
+  return name;
+}
 
 const call_row* find_rbd_call(std::string_view name) {
   auto* row = std::ranges::find(rbd_calls, name, &call_row::name);
