@@ -44,7 +44,7 @@ troupe_test(lint_tidy 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/tidy_t
 troupe_test(deadline 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/deadline_test.py)
 
 # A storage driver for tests, whose volumes are mounted while somebody uses them, and a daemon that has it.
-add_library(loop_volumes OBJECT loops/fuse_rbd.cpp loops/loop_store.cpp loops/storage_drivers.cpp)
+add_library(loop_volumes OBJECT loops/fuse_cephfs.cpp loops/fuse_rbd.cpp loops/loop_store.cpp loops/storage_drivers.cpp)
 target_link_libraries(loop_volumes PUBLIC troupe_backends)
 target_link_libraries(test_backends PRIVATE loop_volumes)
 add_executable(trouped_with_loops ${CMAKE_SOURCE_DIR}/gateway/main_trouped.cpp)
@@ -71,7 +71,9 @@ troupe_script(host_ceph_test 14400 ${CMAKE_CURRENT_SOURCE_DIR}/host/ceph_test.py
 troupe_script(host_nfs_test 5400 ${CMAKE_CURRENT_SOURCE_DIR}/host/nfs_test.py)
 set_tests_properties(e2e_host_smoke_test PROPERTIES RUN_SERIAL TRUE)
 set_tests_properties(e2e_host_ceph_test e2e_host_kvm_test e2e_host_kernel_features_test e2e_host_network_test e2e_host_nfs_test e2e_host_storage_test PROPERTIES RUN_SERIAL TRUE LABELS long)
-set_tests_properties(e2e_ceph_test e2e_ceph_cluster_test PROPERTIES LABELS long)
+# These cut or freeze Ceph. Meanwhile the sync() of any container on the machine would hang, so they run alone.
+set_tests_properties(e2e_ceph_test e2e_ceph_cluster_test e2e_ceph_faults_test e2e_cephfs_test e2e_cephfs_cluster_test PROPERTIES RUN_SERIAL TRUE LABELS long)
+set_tests_properties(e2e_ceph_buckets_test e2e_ceph_transfer_test PROPERTIES LABELS long)
 troupe_test(acl_rule_sets 3600 $<TARGET_FILE:test_net> "nftables agrees with the ACL evaluator")
 set_tests_properties(acl_rule_sets PROPERTIES ENVIRONMENT TROUPE_ROUNDS=10000 LABELS long)
 # Hundreds of kills, in parts.

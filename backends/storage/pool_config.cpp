@@ -38,7 +38,8 @@ constexpr config_key common_keys[] = {
 
 bool is_fixed(std::string_view key) {
   return matches_key("source volatile.* zfs.pool_name lvm.vg_name lvm.use_thinpool lvm.thinpool_* ceph.cluster_name "
-                     "ceph.osd.pg_num ceph.osd.pool_name ceph.osd.pool_size",
+                     "ceph.osd.pg_num ceph.osd.pool_name ceph.osd.pool_size cephfs.cluster_name cephfs.path "
+                     "cephobject.cluster_name",
                      key);
 }
 

@@ -34,10 +34,10 @@ struct web_part {
 
 /// One request to a web server and its answer, of any size.
 struct web_transfer {
-  std::string method = "GET"; // HEAD, POST
+  std::string method = "GET"; // HEAD, POST, PUT
   std::string url;
   std::vector<std::string> headers = {}; // "Name: value"
-  std::vector<web_part> body = {};       // of a POST, piece by piece
+  std::vector<web_part> body = {};       // of a POST or PUT, piece by piece
   std::string user = {}, password = {};  // basic authentication; without a user: none
   web_route by = {};
   bool plain_http = false;                            // also without TLS: whoever asks knows the hash of what must come

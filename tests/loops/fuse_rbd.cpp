@@ -1,7 +1,6 @@
-#include "tests/loops/fuse_rbd.hpp"
-
+// RBD block devices for a kernel without that driver: loop devices on FUSE exports of qemu-storage-daemon.
 #include "backends/host/replace_file.hpp"
-#include "backends/storage/ceph/ceph_driver.hpp"
+#include "backends/storage/ceph/rbd_mapper.hpp"
 #include "backends/storage/mounts.hpp"
 #include "backends/storage/pool_layout.hpp"
 #include "backends/storage/run_program.hpp"
@@ -95,9 +94,9 @@ public:
 
 } // namespace
 
-std::unique_ptr<storage_driver> make_fuse_ceph_driver(pool_place place, config_map config) {
+const rbd_mapper& host_rbd_mapper() {
   static const fuse_mapper mapper;
-  return make_ceph_driver_with(mapper, std::move(place), std::move(config));
+  return mapper;
 }
 
 } // namespace troupe

@@ -1,7 +1,6 @@
 #include "backends/storage/storage_drivers.hpp"
 #include "backends/storage/managed/file_systems.hpp"
 #include "backends/storage/pool_disks.hpp"
-#include "tests/loops/fuse_rbd.hpp"
 #include "tests/loops/loop_store.hpp"
 
 namespace troupe {
@@ -12,7 +11,6 @@ std::span<const storage_driver_row> storage_drivers() {
   static const auto all = [] {
     auto product = product_storage_drivers();
     std::vector<storage_driver_row> rows{product.begin(), product.end()};
-    std::ranges::find(rows, "ceph", [](auto& row) { return row.traits.name; })->make = make_fuse_ceph_driver;
     rows.push_back({loop_traits, pool_keys, make_loop_driver, [] { return std::string{"1"}; }, volume_keys});
     return rows;
   }();

@@ -34,7 +34,7 @@ config_map dir_driver::take_config(config_map config) {
   loop_.reset();
   if (auto uuid = get(config, pool_uuid_key.key); !uuid.empty()) loop_.emplace(place_, std::string{uuid});
   if (is_true(get(config, shared_key)))
-    shared_.emplace(place_.name, config);
+    shared_.emplace(place_.name, std::string{get(config, "source")}, get(config, holder_key));
   else
     config.erase(std::string{holder_key});
   return config_ = std::move(config);

@@ -22,9 +22,8 @@ bool is_holder(std::string_view value) {
 
 constexpr value_form holder_form{"string", "a UUID", is_holder};
 
-shared_folder::shared_folder(std::string pool, const config_map& config)
-    : pool_{std::move(pool)}, source_{get(config, "source")}, own_{pool_, source_ + '/' +
-                                                                              std::string{get(config, holder_key)}} {}
+shared_folder::shared_folder(std::string pool, std::string source, std::string_view holder)
+    : pool_{std::move(pool)}, source_{std::move(source)}, own_{pool_, source_ + '/' + std::string{holder}} {}
 
 outcome<std::optional<pool_layout>> shared_folder::find(const std::vector<std::string>& holders,
                                                         const volume_id& id) const {

@@ -27,8 +27,9 @@ inline constexpr config_key dir_keys[] = {
 /// one folder, and a volume changes hands by one rename.
 class shared_folder final : public shared_volumes {
 public:
-  shared_folder(std::string pool, const config_map& config);
+  shared_folder(std::string pool, std::string source, std::string_view holder);
 
+  const pool_layout& own_layout() const { return own_; }
   const std::string& own_directory() const { return own_.directory(); }
   outcome<void> check_takeover(const std::vector<std::string>& holders, const volume_id& id) const override;
   outcome<void> take_over(const std::vector<std::string>& holders, const volume_id& id) const override;

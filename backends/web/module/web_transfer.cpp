@@ -202,7 +202,8 @@ void set_route(CURL* to, const web_route& by, const std::string& url) {
 void set_request(CURL* to, exchange& of) {
   auto& what = of.what;
   if (what.method == "HEAD") curl_easy_setopt(to, CURLOPT_NOBODY, 1L);
-  if (what.method == "POST") {
+  if (what.method == "POST" || what.method == "PUT") {
+    curl_easy_setopt(to, CURLOPT_CUSTOMREQUEST, what.method.c_str());
     curl_easy_setopt(to, CURLOPT_POST, 1L);
     curl_easy_setopt(to, CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(size_of(what.body)));
     curl_easy_setopt(to, CURLOPT_READFUNCTION, on_wanted);

@@ -111,7 +111,7 @@ inline lent_place in(storage_driver& driver, const volume_id& id, std::string_vi
 inline std::vector<std::string> driver_names() {
   std::vector<std::string> names;
   for (auto& [name, version] : supported_storage_drivers())
-    if (name != "ceph" && name != "lvm" && name != "zfs") names.push_back(name);
+    if (!traits_of(name).is_remote && name != "lvm" && name != "zfs") names.push_back(name);
   return names;
 }
 /// For what every driver must pass.
