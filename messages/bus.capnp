@@ -15,6 +15,7 @@ using Node = import "/capnp/schema.capnp".Node;
 using Acl = import "network_acl.capnp";
 using Act = import "actors.capnp";
 using Bak = import "backup.capnp";
+using Bkt = import "storage_bucket.capnp";
 using Cert = import "certificate.capnp";
 using Clu = import "cluster.capnp";
 using Event = import "event.capnp".Event;
@@ -664,7 +665,34 @@ interface Pool extends(Handle(Pool)) {
   createVolume @6 Stor.VolumesPost -> (volume :Volume, operation :Operation, secrets :List(Json.KeyValue));
   importVolume @7 (name :Text) -> (backup :ByteStream, upload :VolumeUpload);   # `name` empty: as the backup says
   abandon   @8 () -> ();   # one that was only prepared
+  buckets   @9 () -> (buckets :Buckets) $reads;
 }
+
+struct BucketView { spec @0 :Bkt.StorageBucket; etag @1 :Text; s3Url @2 :Text; }
+interface Buckets extends(Handle(Buckets)) $resource("storage_bucket") {
+  list   @0 Page -> (items :List(BucketView), next :Text) $reads;
+  get    @1 (name :Text) -> (bucket :Bucket) $reads;
+  create @2 Bkt.StorageBucketsPost -> (bucket :Bucket, operation :Operation);   # with the key "admin"
+}
+interface Bucket extends(Handle(Bucket)) $resource("storage_bucket") {
+  view   @0 () -> BucketView $reads;
+  update @1 (body :Bkt.StorageBucketPut, guard :Guard) -> (operation :Operation);
+  delete @2 () -> (operation :Operation);
+  keys   @3 () -> (keys :BucketKeys);   # not for read-only handles: a key can write
+}
+
+struct BucketKeyView { spec @0 :Bkt.StorageBucketKey; etag @1 :Text; }
+interface BucketKeys extends(Handle(BucketKeys)) $resource("storage_bucket_key") {
+  list   @0 Page -> (items :List(BucketKeyView), next :Text) $reads;
+  get    @1 (name :Text) -> (key :BucketKey) $reads;
+  create @2 Bkt.StorageBucketKey -> (key :BucketKey, operation :Operation);
+}
+interface BucketKey extends(Handle(BucketKey)) $resource("storage_bucket_key") {
+  view   @0 () -> BucketKeyView $reads;
+  update @1 (body :Bkt.StorageBucketKeyPut, guard :Guard) -> (operation :Operation);
+  delete @2 () -> (operation :Operation);
+}
+
 interface VolumeUpload {
   finish @0 () -> (volume :Volume, operation :Operation) $implied;   # once what was sent has been ended
 }

@@ -66,6 +66,9 @@ struct SinkStep { sink @0 :Text; }
 struct ReplacedStep { project @0 :Text; name @1 :Text; by @2 :Text; }   # an instance, and the volume that has replaced its own
 struct FilesStep { key @0 :Text; from @1 :Text; to @2 :Text; }   # a server key, with its old and its new value
 struct NetworkStep { network @0 :Text; type @1 :Text = "bridge"; project @2 :Text = "default"; }
+struct EvictStep { pool @0 :Text; holder @1 :Text; }   # of a lost member
+# The key of a bucket's record, and its bucket_id.
+struct BucketStep { pool @0 :Text; record @1 :Text; name @2 :Text; uuid @3 :Text; }
 struct NetworkRefreshStep { table @0 :Text; key @1 :Text; }   # the record that has changed
 
 # ---- instances

@@ -51,7 +51,18 @@ constexpr resource_kind kind_rows[] = {
      .url = "/1.0/auth/identity-provider-groups/{name}", .table = "identity_provider_groups",
      .manager = "permission_manager", .renamable = true, .fields = "groups", .columns = "name groups",
      .saga = "auth.mapping"},
+    {.type = "storage_bucket", .title = "Storage bucket", .url = "/1.0/storage-pools/{name}/buckets/{bucket}",
+     .table = "storage_buckets", .parent = "storage_pool", .feature = "features.storage.buckets",
+     .tenants_may_change = true, .since_format = 11, .command = "storage bucket", .columns = "name description s3_url"},
+    {.type = "storage_bucket_key", .title = "Storage bucket key",
+     .url = "/1.0/storage-pools/{name}/buckets/{bucket}/keys/{key}", .table = "storage_bucket_keys",
+     .parent = "storage_bucket", .feature = "features.storage.buckets", .access = permissions::of_parent,
+     .tenants_may_change = true, .since_format = 11, .command = "storage bucket key",
+     .fields = "access-key description role secret-key", .columns = "name description role"},
 };
+
+constexpr resource_kind pool_row{.type = "storage_pool", .title = "Storage pool", .url = "/1.0/storage-pools/{name}",
+                                 .table = "pools", .command = "storage"};
 // clang-format on
 
 } // namespace
@@ -87,6 +98,10 @@ std::vector<const resource_kind*> resource_kind::lineage() const {
   return out;
 }
 
+bool resource_kind::is_outermost_in_project() const {
+  return in_project() && (parent.empty() || !find_resource_kind(parent)->in_project());
+}
+
 std::string resource_kind::url_for(std::span<const std::string> names) const {
   std::string out;
   auto rest = url;
@@ -100,6 +115,7 @@ std::string resource_kind::url_for(std::span<const std::string> names) const {
 std::span<const resource_kind> resource_kinds() { return kind_rows; }
 
 const resource_kind* find_resource_kind(std::string_view type) {
+  if (type == pool_row.type) return &pool_row;
   auto at = std::ranges::find(kind_rows, type, &resource_kind::type);
   return at == std::end(kind_rows) ? nullptr : at;
 }

@@ -41,6 +41,8 @@ struct resource_kind {
   std::string_view saga = {};                     // one saga kind for all changes; empty: TYPE.create and so on
 
   bool in_project() const { return !feature.empty(); }
+  /// It is in a project, and has no parent that is. A bucket's parent belongs to the server.
+  bool is_outermost_in_project() const;
   /// "/1.0/networks/{name}/forwards"
   std::string_view collection() const { return url.substr(0, url.rfind('/')); }
   /// The title within a sentence: "network forward".
@@ -56,7 +58,8 @@ struct resource_kind {
 
 /// Parents come before their children.
 std::span<const resource_kind> resource_kinds();
-/// nullptr if there is no such kind.
+/// nullptr if there is no such kind. It also knows "storage_pool", which can be a parent, but whose routes and changes
+/// are written by hand.
 const resource_kind* find_resource_kind(std::string_view type);
 
 } // namespace troupe

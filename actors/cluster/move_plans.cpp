@@ -23,8 +23,9 @@ bool is_bound_to_host(const snapshot& records, schema::InstanceSpec::Reader inst
   auto following = following_volumes(records, instance);
   return std::ranges::any_of(expand(records, instance).devices, [&](auto& entry) {
     auto& device = entry.second;
-    return !device_type_of(device).can_migrate(device) &&
-           !(is_custom_disk(device) && following.contains(volume_key_of(records, view(instance.getProject()), device)));
+    if (!is_custom_disk(device)) return !device_type_of(device).can_migrate(device);
+    return !is_concurrent_pool(records, get(device, "pool")) &&
+           !following.contains(volume_key_of(records, view(instance.getProject()), device));
   });
 }
 
@@ -156,8 +157,8 @@ std::vector<volume_failover> plan_volume_failover(const snapshot& records, membe
     auto record = where == table::custom_volumes ? load<schema::VolumeSpec>(records, where, key) : std::nullopt;
     if (!record || !check_not_server_volume(*record)) continue;
     auto place = place_of(*record);
-    if (!can_take_volumes(records, lost, lost, place.pool) || (!all && !instances_with_volume(records, place).empty()))
-      continue;
+    if (!can_take_volumes(records, lost, lost, place.pool)) continue;
+    if (!all && !is_concurrent_pool(records, place.pool) && !instances_with_volume(records, place).empty()) continue;
     auto& one = out.emplace_back(volume_failover{place});
     for (auto& member : all_members(records))
       if (member.id != lost && member.online && member.state == member_state::ACTIVE &&

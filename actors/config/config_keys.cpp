@@ -154,6 +154,7 @@ outcome<void> check_expanded(const snapshot& from, const project_facts& in, sche
   auto on = get(*root, "pool");
   auto pool = load<schema::PoolSpec>(from, table::pools, on);
   if (!pool) return fail(fault::invalid, "Storage pool \"" + std::string{on} + "\" does not exist");
+  TRY(check_pool_holds(from, on, pool_content::volumes));
   bool block = type == schema::InstanceType::VIRTUAL_MACHINE;
   if (!get(*root, "size").empty() && !block) TRY(pool->read(check_quotas));
   if (!get(effective.config, "raw.seccomp").empty())

@@ -33,6 +33,7 @@ constexpr config_key project_rows[] = {
      "Whether the project has its own networks. Only project default can have bridges"},
     {"features.networks.zones", forms::boolean, "false", "Whether the project has its own network zones"},
     {"features.profiles", forms::boolean, "false", "Whether the project has its own profiles"},
+    {"features.storage.buckets", forms::boolean, "false", "Whether the project has its own storage buckets"},
     {"features.storage.volumes", forms::boolean, "false", "Whether the project has its own custom volumes"},
     {"images.auto_update_cached", forms::boolean, "",
      "Whether cached remote images are updated automatically; empty: the server's setting"},

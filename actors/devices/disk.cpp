@@ -3,6 +3,7 @@
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
 #include "backends/instance/file_systems.hpp"
+#include "backends/storage/ceph/ceph_driver.hpp"
 #include "net/names.hpp"
 #include "runtime/base/size.hpp"
 #include "runtime/base/text.hpp"
@@ -25,8 +26,8 @@ constexpr device_kind_spec disk_kinds[] = {
 // clang-format off
 constexpr config_key disk_options[] = {
     {"boot.priority", forms::whole, "", "VMs: the disk with the highest priority boots first"},
-    {"ceph.cluster_name", forms::text, "", "Ceph cluster", {.refused = "Ceph is not supported"}},
-    {"ceph.user_name", forms::text, "", "Ceph user", {.refused = "Ceph is not supported"}},
+    {"ceph.cluster_name", ceph_name, "ceph", "The cluster of a Ceph source, whose settings are in /etc/ceph/NAME.conf"},
+    {"ceph.user_name", ceph_name, "admin", "The user for a Ceph source, without \"client.\""},
     {"initial.*", forms::text, "", "Root disk only: settings of the root volume, applied when it is created",
      {.when = applies::in_place}},
     {"io.bus", forms::text, "virtio-scsi", "VMs: the disk controller", {.choices = "virtio-scsi virtio-blk nvme"}},
@@ -49,8 +50,9 @@ constexpr config_key disk_options[] = {
     {"size", forms::size, "", "Size of a tmpfs, or of the root disk, which is resized immediately"},
     {"size.state", forms::size, "", "Quota of the state volume", {.refused = vm_option}},
     {"source", forms::text, "",
-     "Absolute path on the host (a directory, a file, or a block device whose file system is mounted), tmpfs:, or "
-     "with a pool the name of a custom volume; for VMs also cloud-init:config or agent:config"},
+     "Absolute path on the host (a directory, a file, or a block device whose file system is mounted), tmpfs:, "
+     "ceph:POOL/IMAGE, cephfs:FILE_SYSTEM/PATH, or with a pool the name of a custom volume; for VMs also "
+     "cloud-init:config or agent:config"},
     {"source.snapshot", forms::text, "", "Snapshot to attach", {.refused = vm_option}},
     {"source.type", forms::text, "", "Kind of volume", {.refused = "custom volumes are the only kind"}},
     {"attached", forms::boolean, "", "Whether the device is attached", {.refused = incus_option}},
@@ -74,6 +76,14 @@ outcome<void> check_root_disk(const device_ref& it) {
   return {};
 }
 
+outcome<void> check_ceph_disk(const device_ref& it) {
+  TRY(it.named(check_ceph_source(it.get("source"))));
+  TRY(it.forbid({"size", "recursive"}, "cannot be set for a Ceph source"));
+  if (is_rbd_source(it.get("source"))) return {};
+  if (!it.has("path")) return it.bad("\"path\" is required for a CephFS source");
+  return it.forbid({"limits.read", "limits.write", "limits.max"}, "cannot be set for a CephFS source");
+}
+
 // The directory that a tenant's source must stay in, if the project lists any.
 std::string allowed_directory(std::string_view source, const config_map& rules) {
   if (!is_true(project_value_of(rules, "restricted"))) return {};
@@ -94,7 +104,7 @@ std::string missing_path(const device_ref& it) {
 
 std::string source_of(const host_device& it) {
   if (auto volume = it.change.places.volumes.find(it.config)) return volume->where.path;
-  if (it.has("pool")) return missing_path(it);
+  if (is_attached_by_daemon(it.config)) return missing_path(it);
   return std::string{it.get("source") == "tmpfs:" ? "" : it.get("source")};
 }
 
@@ -112,7 +122,7 @@ mount_plan mount_of(const host_device& it) {
   plan.readonly = it.is("readonly");
   plan.recursive = it.is("recursive");
   auto* mounted = it.change.places.volumes.find(it.config);
-  plan.shift = mounted ? mounted->idmapped : volume || it.is("shift");
+  plan.shift = volume ? !mounted || mounted->idmapped : it.is("shift");
   plan.required = is_required(it.config);
   plan.threads = it.number("io.threads");
   return plan;
@@ -141,7 +151,7 @@ drive_plan drive_of(const host_device& it) {
   drive_plan plan{.device = it.name};
   if (is_root(it.config)) {
     plan.file = places.volumes.root.disk;
-  } else if (it.has("pool")) {
+  } else if (is_attached_by_daemon(it.config)) {
     auto volume = places.volumes.find(it.config);
     plan.file = volume ? volume->where.disk : missing_path(it);
     if (volume && volume->content == "iso") plan.kind = drive_kind::cdrom;
@@ -169,8 +179,10 @@ public:
 
   outcome<void> validate(const device_ref& it) const override {
     auto path = it.get("path"), source = it.get("source");
-    if (it.has("pool") || !source.starts_with('/'))
+    if (it.has("pool") || !(source.starts_with('/') || is_rbd_source(source)))
       TRY(it.forbid({"raw.mount.options"}, "is for a source that is a block device"));
+    if (!is_ceph_disk(it.config))
+      TRY(it.forbid({"ceph.cluster_name", "ceph.user_name"}, "is for a source ceph: or cephfs:"));
     if (path == "/") return check_root_disk(it);
     for (auto& [option, value] : it.config)
       if (option.starts_with("initial.")) TRY(it.forbid({option}, "is for the root disk only"));
@@ -184,7 +196,7 @@ public:
     }
     if (source.empty()) return it.bad("a disk needs a \"source\"");
     if (is_built_in_drive(it.config)) return it.forbid({"path"}, "cannot be set with source " + std::string{source});
-    if (matches_key("ceph:* cephfs:*", source)) return it.unsupported("a Ceph source is not supported");
+    if (is_ceph_source(source)) return check_ceph_disk(it);
     if (source == "tmpfs:")
       return it.forbid({"shift", "recursive", "limits.read", "limits.write", "limits.max"},
                        "cannot be set for a tmpfs");
@@ -200,9 +212,11 @@ public:
       return it.bad("source " + std::string{it.get("source")} + " is for virtual machines only");
     if (!vm) return it.has("path") ? outcome<void>{} : it.bad("\"path\" is required");
     TRY(it.forbid({"raw.mount.options"}, "is for containers only"));
-    if (!it.has("pool") && !it.get("source").starts_with('/'))
-      return it.unsupported(
-          "the source of a VM's disk must be a custom volume, or a directory, file or block device of the host");
+    if (is_rbd_source(it.get("source")))
+      TRY(it.forbid({"path"}, "cannot be set for an RBD image, which a VM gets as a disk"));
+    if (!is_attached_by_daemon(it.config) && !it.get("source").starts_with('/'))
+      return it.unsupported("the source of a VM's disk must be a custom volume, in Ceph, or a directory, file or block "
+                            "device of the host");
     if (!it.has("path")) return it.forbid({"io.threads", "recursive", "shift"}, "is for disks with a \"path\"");
     return it.forbid({"boot.priority", "io.bus", "io.cache", "limits.max", "limits.read", "limits.write"},
                      "is for disks without a \"path\"");

@@ -1,11 +1,23 @@
 #pragma once
 
 #include "backends/instance/root_mount.hpp"
+#include "backends/storage/ceph/ceph_disks.hpp"
 #include "messages/config_map.hpp"
 
 namespace troupe {
 
-/// A custom volume that an instance has as a disk.
+/// A disk whose source is an RBD image or a CephFS directory outside of any pool.
+inline bool is_ceph_disk(const config_map& device) {
+  return get(device, "type") == "disk" && get(device, "pool").empty() && is_ceph_source(get(device, "source"));
+}
+
+/// A disk whose source the daemon must map or mount first: a custom volume, or a Ceph disk.
+inline bool is_attached_by_daemon(const config_map& device) {
+  return is_ceph_disk(device) ||
+         (get(device, "type") == "disk" && get(device, "path") != "/" && !get(device, "pool").empty());
+}
+
+/// The source of such a disk.
 struct disk_volume {
   root_mount where;
   std::string content;                    // see volume_content.hpp
@@ -17,11 +29,16 @@ struct disk_volume {
 /// The volumes of an instance. They stay mounted as long as this object is kept.
 struct instance_volumes {
   root_mount root;
-  std::map<std::string, disk_volume, std::less<>> disks; // by POOL/NAME
+  std::map<std::string, disk_volume, std::less<>> disks; // by `key_of`
 
-  /// Null if the disk is not a custom volume, or the volume could not be mounted.
+  static std::string key_of(const config_map& disk) {
+    std::string out;
+    for (auto* option : {"pool", "ceph.cluster_name", "ceph.user_name", "source"}) out.append(get(disk, option)) += '/';
+    return out;
+  }
+  /// Null if the daemon does not attach the disk's source, or could not.
   const disk_volume* find(const config_map& disk) const {
-    auto at = disks.find(std::string{get(disk, "pool")} + '/' + std::string{get(disk, "source")});
+    auto at = disks.find(key_of(disk));
     return at == disks.end() ? nullptr : &at->second;
   }
 };

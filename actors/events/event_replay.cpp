@@ -99,7 +99,7 @@ public:
 
   outcome<snapshot_rows> run() {
     for (auto& kind : resource_kinds())
-      if (kind.in_project()) add_resources(kind);
+      if (kind.in_project() && !hooks_of(kind).secret_field) add_resources(kind);
     for (auto& source : row_sources)
       from_.scan(source.where, "", [&](std::string_view key, std::string_view bytes) {
         auto slash = source.in_project ? key.find('/') : key.npos;

@@ -3,6 +3,7 @@
 #include "actors/instances/instance_fence.hpp"
 #include "actors/instances/instance_guest.hpp"
 #include "actors/instances/instance_status.hpp"
+#include "actors/instances/instance_volumes.hpp"
 #include "actors/instances/lxcfs.hpp"
 #include "actors/instances/nic_upkeep.hpp"
 #include "actors/messaging/ask.hpp"
@@ -44,6 +45,7 @@ void clear_host(const instance_ptr& me) {
         clear_host_of(live, table);
         auto hanging = driver.sweep(key);
         fence_of(with.dir).release(key);
+        check_ceph_disks(with); // a container keeps a device open that was removed from it after its boot
         return hanging;
       },
       [me](const outcome<std::vector<pid_t>>& hanging) {

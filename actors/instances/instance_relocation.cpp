@@ -72,6 +72,13 @@ void add_following_volumes(saga& plan, const snapshot& records, const spec_recor
     add_volume_taking(plan, records, volume);
 }
 
+void add_evictions(saga& plan, const snapshot& records, member_id lost, const spec_record& spec) {
+  std::set<std::string> pools;
+  for (auto& [name, device] : spec.read([&](auto s) { return expand(records, s); }).devices)
+    if (is_custom_disk(device) && is_concurrent_pool(records, get(device, "pool"))) pools.emplace(get(device, "pool"));
+  for (auto& pool : pools) plan.before.push_back(evict_step(records, lost, pool));
+}
+
 // The volumes become this member's after the commit. Until then a note names the members that may have them, in case
 // this one is lost too.
 void add_volume_takeover(saga& plan, const snapshot& records, const to_instance& whom, const spec_record& spec) {
@@ -212,6 +219,7 @@ outcome<std::shared_ptr<saga>> plan_takeover(const services& with, const envelop
     if (one.where == table::custom_volumes && one.value)
       TRY(check_is_fenced(records, from, place_of(volume_record::from_bytes(*one.value)).pool));
   add_volume_takeover(*plan, records, whom, *spec);
+  add_evictions(*plan, records, from, before);
   if (has_gone_down(status)) plan->after.push_back(start_step(whom));
   return plan;
 }

@@ -4,24 +4,43 @@
 #include "actors/instances/instance.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/operations/pins.hpp"
+#include "actors/records/leases.hpp"
+#include "actors/records/member_parts.hpp"
 #include "actors/records/project_homes.hpp"
-#include "actors/records/volume_records.hpp"
+#include "actors/records/shared_pools.hpp"
 #include "actors/storage/pools.hpp"
+#include "backends/storage/concurrent_volumes.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/text.hpp"
 
 namespace troupe {
 namespace {
 
-std::string key_of(const config_map& device) {
-  return std::string{get(device, "pool")} + '/' + std::string{get(device, "source")};
+std::string ceph_disks_directory(const services& with) { return with.dir.path + "/ceph-disks"; }
+
+outcome<disk_volume> lend_ceph_disk(const services& with, const config_map& device) {
+  ceph_disk disk{std::string{get(device, "source")}, std::string{option_of(device, "ceph.cluster_name")},
+                 std::string{option_of(device, "ceph.user_name")}};
+  auto unused = [&with] { check_ceph_disks(with); };
+  return disk_volume{TRY(use_ceph_disk(ceph_disks_directory(with), disk, unused)), {}};
 }
 
-bool is_volume(const config_map& device) {
-  return get(device, "type") == "disk" && !is_root(device) && !get(device, "pool").empty();
+// No other member shifts the IDs of the volume or replaces it from the lock until the claim, which then prevents both.
+outcome<void> lend_concurrent(const services& with, concurrent_volumes& pool, const volume_record& record,
+                              const volume_user* user, disk_volume& into) {
+  auto place = place_of(record);
+  auto holders = possible_holders(with.db.read(), member_of(record), place.pool, place.key());
+  into.where = TRY(pool.use_from(words_of(holders), volume_named(place.volume(into.content))));
+  auto locked = TRY(pool.lock(into.where));
+  auto is_used_elsewhere = [&] { return pool.is_claimed_elsewhere(into.where).value_or(true); };
+  if (user) TRY(prepare_volume_ids(with, place, config_in(record), *user, into, is_used_elsewhere));
+  into.where.loan = TRY(pool.claim(into.where));
+  return {};
 }
 
 outcome<disk_volume> lend(const services& with, const volume_place& place, const config_map& device,
                           const volume_user* user) {
+  if (is_ceph_disk(device)) return lend_ceph_disk(with, device);
   auto record = find_volume(with.db.read(), place);
   auto config = record ? record->read([](auto v) { return to_map(v.getConfig()); }) : config_map{};
   if (record) TRY(check_not_server_volume(*record));
@@ -32,6 +51,8 @@ outcome<disk_volume> lend(const services& with, const volume_place& place, const
   // A volume that is being moved to another pool would lose what the instance writes.
   pin writes{volume_pin(place.pool, place.volume(out.content)), pin_kind::write};
   auto pinned = TRY(take_pins_and_wait(with, {{writes}, "Attaching storage volume", {}}));
+  if (record && driver->concurrent() && is_clustered(with.db.read()))
+    return lend_concurrent(with, *driver->concurrent(), *record, user, out).map([&] { return std::move(out); });
   out.where = TRY(driver->use(volume_named(place.volume(out.content))));
   if (user && out.content == "filesystem") TRY(prepare_volume_ids(with, place, config, *user, out));
   return out;
@@ -58,7 +79,8 @@ void keep_reacquired(const instance_ptr& me, const reacquired& result) {
   constexpr std::chrono::seconds pool_pause{1};
   if (me->volumes.root.path.empty()) me->volumes.root = result.volumes.root;
   for (auto& [name, device] : me->live.devices)
-    if (auto* volume = result.volumes.find(device)) me->volumes.disks.emplace(key_of(device), *volume);
+    if (auto* volume = result.volumes.find(device))
+      me->volumes.disks.emplace(instance_volumes::key_of(device), *volume);
   if (!result.awaits_pool) return;
   send_later(me->self, pool_pause, resume{[me, life = me->life] {
                if (life == me->life) borrow_again(me);
@@ -71,15 +93,32 @@ outcome<void> lend_disks(const services& with, const std::string& home, const de
                          instance_volumes& into, const volume_user* user) {
   outcome<void> first;
   for (auto& [name, device] : devices) {
-    if (!is_volume(device) || into.find(device)) continue;
+    if (!is_attached_by_daemon(device) || into.find(device)) continue;
     auto lent = lend(with, place_of(home, device), device, user);
     if (lent)
-      into.disks.emplace(key_of(device), std::move(*lent));
+      into.disks.emplace(instance_volumes::key_of(device), std::move(*lent));
     else if (first && is_required(device)) // what is not found is not what the request was about
       first = fail(lent.error().code == fault::not_found ? fault::invalid : lent.error().code,
                    "Device \"" + name + "\": " + lent.error().message);
   }
   return first;
+}
+
+void check_ceph_disks(const services& with) {
+  if (access(ceph_disks_directory(with).c_str(), F_OK) == 0) post(with.find(role::instances), ceph_disk_unused{});
+}
+
+// A container's mount ends a moment after its stop, so an RBD device may still be open.
+void release_unused_ceph_disks(caf::event_based_actor* self, services& with, std::chrono::milliseconds pause) {
+  constexpr std::chrono::milliseconds pause_max = std::chrono::minutes{1};
+  on_blocking_thread(
+      self, with, [directory = ceph_disks_directory(with)] { return release_ceph_disks(directory); },
+      [self, &with, pause, pause_max](const outcome<void>& done) {
+        if (done) return;
+        if (pause > pause_max)
+          return log().warn("A Ceph disk that no instance has is unmapped later: {}", done.error().message);
+        send_later(self, pause, resume{[self, &with, pause] { release_unused_ceph_disks(self, with, pause * 2); }});
+      });
 }
 
 void borrow_again(const instance_ptr& me) {
@@ -90,7 +129,8 @@ void borrow_again(const instance_ptr& me) {
     if (life == me->life && me->now != instance_state::STOPPED) keep_reacquired(me, *result);
   };
   auto disks = me->live.devices;
-  std::erase_if(disks, [&](auto& entry) { return !is_volume(entry.second) || me->volumes.find(entry.second); });
+  std::erase_if(disks,
+                [&](auto& entry) { return !is_attached_by_daemon(entry.second) || me->volumes.find(entry.second); });
   auto located = [me, keep, disks](const outcome<root_mount_ptr>& root) {
     reacquired result;
     if (root)
@@ -104,7 +144,7 @@ void borrow_again(const instance_ptr& me) {
           auto home = home_of(with.db.read(), project, feature::volumes);
           for (auto& [name, device] : disks) {
             if (auto volume = lend(with, place_of(home, device), device, nullptr))
-              result.volumes.disks.emplace(key_of(device), std::move(*volume));
+              result.volumes.disks.emplace(instance_volumes::key_of(device), std::move(*volume));
             else
               note_missing(result, id, volume.error());
           }

@@ -6,9 +6,18 @@
 
 namespace troupe {
 
-/// Borrows the custom volumes that the devices name, of the project `home`. Blocks. The error is of the first without
-/// which the instance cannot be; the others are lent all the same. With a `user`, their IDs are prepared for it.
+/// Attaches the Ceph disks that the devices name, and their custom volumes of the project `home`. Blocks. The error is
+/// that of the first required one; the others are attached all the same. With a `user`, the IDs of the volumes are
+/// prepared for it.
 outcome<void> lend_disks(const services& with, const std::string& home, const device_map& devices,
                          instance_volumes& into, const volume_user* user = nullptr);
+
+/// To the instances actor, which then calls the function below.
+struct ceph_disk_unused {};
+/// Sends it, if this server has ever had a Ceph disk. Any thread.
+void check_ceph_disks(const services& with);
+/// Unmaps and unmounts the Ceph disks that no instance has. After a failure, it tries again with growing pauses.
+void release_unused_ceph_disks(caf::event_based_actor* self, services& with,
+                               std::chrono::milliseconds pause = std::chrono::milliseconds{100});
 
 } // namespace troupe

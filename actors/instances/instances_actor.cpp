@@ -8,6 +8,7 @@
 #include "actors/instances/instance_import.hpp"
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/instances/instance_snapshot.hpp"
+#include "actors/instances/instance_volumes.hpp"
 #include "actors/instances/instance_waves.hpp"
 #include "actors/instances/lxcfs.hpp"
 #include "actors/instances/retention.hpp"
@@ -330,6 +331,7 @@ caf::behavior instances(caf::event_based_actor* self, services& with) {
   all->cut_off = cut_off(with.db.read());
   adopt_running(all);
   reserve_unfinished(all);
+  release_unused_ceph_disks(self, with);
   auto heard = [&with] { post(with.find(role::instances), host_changed{}); };
   if (auto events = host_events::listen(with.io, heard))
     all->host = std::move(*events);
@@ -346,6 +348,7 @@ caf::behavior instances(caf::event_based_actor* self, services& with) {
       [all](const envelope<schema::InstanceTakeover>& request) {
         return create(all, plan_takeover(all->with, request));
       },
+      [all](ceph_disk_unused) { release_unused_ceph_disks(all->self, all->with); },
       [all](const instance_request& what) { return to_instance_actor(all, what); },
       [all](const step_act& step) -> answers<step_done> {
         if (step.kind() == "instance.expect") return step_done{};

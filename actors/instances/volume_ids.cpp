@@ -53,7 +53,7 @@ private:
   std::multiset<std::string> users_;
 };
 
-// Covers instances that were started before this process or on another member. One that has the disk only in its
+// Covers instances that were started before this process. One that has the disk only in its
 // configuration is still waiting to attach it.
 bool has_other_recorded_user(const snapshot& records, const volume_place& place, const std::string& user) {
   return std::ranges::any_of(running_users(records, place), [&](auto& other) {
@@ -87,11 +87,13 @@ outcome<void> prepare_root_ids(services& with, const volume_user& user, const co
 }
 
 outcome<void> prepare_volume_ids(const services& with, const volume_place& place, const config_map& config,
-                                 const volume_user& user, disk_volume& volume) {
+                                 const volume_user& user, disk_volume& volume,
+                                 const std::function<bool()>& is_used_elsewhere) {
   auto& directory = volume.where.path;
   auto claims = TRY(volume_claims::of(directory));
   auto check_exclusive = [&]() -> outcome<void> {
-    if (!has_other_recorded_user(with.db.read(), place, user.key) && claims->is_only(user.key)) return {};
+    bool is_shared = is_used_elsewhere && is_used_elsewhere();
+    if (!is_shared && !has_other_recorded_user(with.db.read(), place, user.key) && claims->is_only(user.key)) return {};
     return fail(fault::in_use, "Storage volume \"" + place.name +
                                    "\" is in use by an instance with a different ID map, and its IDs on disk can match "
                                    "only one; stop that instance, or give both the same ID map");

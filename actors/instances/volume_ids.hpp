@@ -21,8 +21,9 @@ outcome<volume_user> volume_user_of(const services& with, const std::string& key
 outcome<void> prepare_root_ids(services& with, const volume_user& user, const config_map& config, root_mount& root);
 
 /// The same for a mounted custom volume with the config `config`; sets `volume.idmapped` and `volume.claim`.
-/// fault::in_use: the volume would have to be shifted, but another instance uses it. Blocks.
+/// fault::in_use: the volume would have to be shifted, but another instance uses it, here or on another member. Blocks.
 outcome<void> prepare_volume_ids(const services& with, const volume_place& place, const config_map& config,
-                                 const volume_user& user, disk_volume& volume);
+                                 const volume_user& user, disk_volume& volume,
+                                 const std::function<bool()>& is_used_elsewhere = {});
 
 } // namespace troupe

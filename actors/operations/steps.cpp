@@ -30,7 +30,16 @@ constexpr step_kind rows[] = {
     {"volume.check", role::pools},   // one that was there before is what it should be; nothing to undo
     {"volume.release", role::pools, "", false,
      capnp::typeId<mail::AcquireVolume>()}, // another member is about to take it; nothing to undo
-    {"volume.destroy", role::pools},        // (after the commit)
+    {"volume.retire", role::pools, "let other members mount the volume again", false,
+     capnp::typeId<mail::AcquireVolume>()},
+    {"pool.evict", role::pools, "", false, capnp::typeId<mail::EvictStep>()}, // a lost member's client; nothing to undo
+    {"bucket.create", role::pools, "destroy the bucket", false, capnp::typeId<mail::BucketStep>()},
+    {"bucket.change", role::pools, "restore the bucket's previous keys and quota", false,
+     capnp::typeId<mail::BucketStep>()},
+    // These two come after the commit. A concurrent change may have overwritten what "bucket.change" has set.
+    {"bucket.verify", role::pools, "", false, capnp::typeId<mail::BucketStep>()},
+    {"bucket.destroy", role::pools, "", false, capnp::typeId<mail::BucketStep>()},
+    {"volume.destroy", role::pools}, // (after the commit)
     {"volume.rename", role::pools, "rename the volume back"},
     {"image.unload", role::pools}, // unpacked volumes of an image (after the commit)
     {"instance.expect", role::instances, "stop expecting the instance"}, // one that runs comes from another server

@@ -4,6 +4,7 @@
 #include "actors/config/project_keys.hpp"
 #include "actors/records/names.hpp"
 #include "backends/instance/id_maps.hpp"
+#include "backends/storage/ceph/ceph_disks.hpp"
 #include "net/cidr.hpp"
 #include "runtime/base/text.hpp"
 
@@ -117,7 +118,10 @@ outcome<void> judge_disk(const judged& what, const std::string& name, const conf
   if (!is_volume && (source == "cloud-init:config" || source == "agent:config")) return {}; // every VM has these drives
   if (is_volume && may == "managed") return {};
   if (may != "allow") return refuse(what, "Device \"" + name + '"', rule);
-  if (!get(device, "source").starts_with('/')) return {};
+  if (!source.starts_with('/') && (is_volume || !is_ceph_source(source))) return {};
+  // The host's kernel would parse its file system.
+  if (is_rbd_source(source) && !get(device, "path").empty())
+    return refuse(what, "The RBD source of device \"" + name + '"', {});
   auto list = what.rule(paths);
   // With its ids shifted it is written by the tenant's root as by the host's: a file with setuid is then anybody's way
   // to be root. Who may have privileged containers can do that anyway.

@@ -2,6 +2,8 @@
 #include "actors/projects/network_limit.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/projects/project_limits.hpp"
+#include "actors/records/bucket_records.hpp"
+#include "actors/records/cluster_features.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/image_records.hpp"
 #include "actors/records/names.hpp"
@@ -43,7 +45,7 @@ std::vector<std::string> users_of_project(const snapshot& records, std::string_v
     for (auto& key : keys_of(records, where, prefix))
       out.push_back(url_of_in(collection, project, key.substr(prefix.size())));
   for (auto& kind : resource_kinds())
-    if (kind.in_project() && kind.parent.empty())
+    if (kind.is_outermost_in_project())
       for (auto& key : keys_of(records, table_of(kind), prefix))
         out.push_back(resource_id::of_key(kind, key).full_url());
   records.scan(table::custom_volumes, prefix, [&](std::string_view, std::string_view bytes) {
@@ -81,6 +83,9 @@ outcome<void> check_features(const snapshot& records, const std::string& name, c
     if (!row.key.starts_with("features.")) continue;
     if (is_true(project_value_of(before, row.key)) == is_true(project_value_of(after, row.key))) continue;
     if (name == "default" && row.key == "features.networks.zones") continue; // it has them in either case
+    // Projects that are older than this key must be able to get it.
+    if (row.key == buckets_feature && (name == "default" || keys_of(records, buckets_table(), name + '/').empty()))
+      continue;
     if (name == "default") return fail(fault::invalid, "The default project's features cannot be changed");
     if (!is_empty(records, name))
       return fail(fault::in_use, "Features can only be changed on empty projects (\"" + std::string{row.key} + "\")");
@@ -123,6 +128,7 @@ outcome<void> validate_project(resource_change& change) {
   if (!change.creates()) return {};
   auto config = config_of_project(change.after.asReader());
   for (auto key : {"features.images", "features.profiles", "features.storage.volumes"}) config.emplace(key, "true");
+  if (all_members_have_format(change.records, buckets_format)) config.emplace(buckets_feature, "true");
   fill(change.after.as<schema::ProjectSpec>().initConfig(count(config)), config);
   return check_network_limit(change.records, change.name(), config);
 }

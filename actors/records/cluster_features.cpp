@@ -25,17 +25,21 @@ bool has_network_keys_of_9(const write& one) {
          std::ranges::any_of(config, [&](auto& entry) { return matches_key(keys, entry.first); });
 }
 
+std::string driver_in(const write& pool) {
+  return message<schema::PoolSpec>::from_bytes(*pool.value).read([](auto p) { return text(p.getDriver()); });
+}
+
 constexpr cluster_feature cluster_features[] = {
     {8, "cluster.healing_threshold", table::config, [](auto& one) { return one.key == "cluster.healing_threshold"; }},
     {8, "dir.shared", table::pools,
      [](auto& one) { return config_in(message<schema::PoolSpec>::from_bytes(*one.value)).contains("dir.shared"); }},
     {8, "A lease", table::leases, [](auto&) { return true; }},
     {9, "This network configuration", table::networks, has_network_keys_of_9},
-    {10, "The storage driver ceph", table::pools,
+    {10, "The storage driver ceph", table::pools, [](auto& one) { return driver_in(one) == "ceph"; }},
+    {11, "This storage driver", table::pools, [](auto& one) { return has_word("cephfs cephobject", driver_in(one)); }},
+    {11, "features.storage.buckets", table::projects,
      [](auto& one) {
-       return message<schema::PoolSpec>::from_bytes(*one.value).read([](auto p) {
-         return view(p.getDriver()) == "ceph";
-       });
+       return is_true(get(config_in(message<schema::ProjectSpec>::from_bytes(*one.value)), "features.storage.buckets"));
      }},
     {9, "core.bgp_asn", table::config, [](auto& one) { return one.key == "core.bgp_asn"; }},
 };
@@ -51,6 +55,12 @@ outcome<void> check_feature(const snapshot& records, const cluster_feature& feat
 }
 
 } // namespace
+
+bool all_members_have_format(const snapshot& records, uint32_t format) {
+  return std::ranges::all_of(all_members(records), [&](auto& member) {
+    return member.record.read([](auto m) { return m.getFormat(); }) >= format;
+  });
+}
 
 outcome<void> check_known_to_all(const snapshot& records, const batch& what) {
   static const auto features = [] {

@@ -9,4 +9,7 @@ namespace troupe {
 /// what is allowed once stays so.
 outcome<void> check_known_to_all(const snapshot& records, const batch& what);
 
+/// True for a server without a cluster.
+bool all_members_have_format(const snapshot& records, uint32_t format);
+
 } // namespace troupe

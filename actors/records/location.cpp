@@ -112,7 +112,7 @@ outcome<void> check_volumes_at(const snapshot& records, std::string_view project
     if (get(device, "type") != "disk" || get(device, "pool").empty() || is_root(device)) continue;
     volume_place place{home_of(records, project, feature::volumes), std::string{get(device, "pool")},
                        std::string{get(device, "source")}};
-    if (coming.contains(place.key())) continue;
+    if (coming.contains(place.key()) || is_concurrent_pool(records, place.pool)) continue;
     auto volume = records.get(table::custom_volumes, place.key());
     if (auto there = volume ? location_in(table::custom_volumes, *volume) : std::string{location}; there != location)
       return fail(fault::invalid, "Storage volume \"" + place.name + "\" is on cluster member \"" +

@@ -49,8 +49,8 @@ inline status_record shown_status_of(const snapshot& records, schema::InstanceSp
 std::string report_key(std::string_view location, table where, std::string_view key);
 bool is_report_of(std::string_view report, table where);
 
-/// fault::invalid: one of the devices is a custom volume of another member. `coming`: the keys of volumes that go there
-/// too.
+/// fault::invalid: one of the devices is a custom volume that only another member can mount. `coming`: the keys of
+/// volumes that go there too.
 outcome<void> check_volumes_at(const snapshot& records, std::string_view project, const device_map& devices,
                                std::string_view location, const std::set<std::string>& coming = {});
 

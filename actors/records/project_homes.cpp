@@ -8,8 +8,9 @@
 namespace troupe {
 namespace {
 
-constexpr std::array<std::string_view, 5> feature_keys = {"features.images", "features.profiles", "features.networks",
-                                                          "features.storage.volumes", "features.networks.zones"};
+constexpr std::array<std::string_view, 6> feature_keys = {"features.images",         "features.profiles",
+                                                          "features.networks",       "features.storage.volumes",
+                                                          "features.networks.zones", "features.storage.buckets"};
 
 } // namespace
 

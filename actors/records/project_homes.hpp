@@ -9,7 +9,7 @@
 namespace troupe {
 
 /// What a project can have for itself. `networks`: bridges are the server's, so only the default project has them.
-enum class feature : uint8_t { images, profiles, networks, volumes, zones };
+enum class feature : uint8_t { images, profiles, networks, volumes, zones, buckets };
 /// By its config key, such as "features.images".
 feature feature_named(std::string_view key);
 

@@ -1,9 +1,11 @@
 #include "actors/records/records.hpp"
 
+#include "actors/records/bucket_records.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/records/project_homes.hpp"
 #include "runtime/base/sha256.hpp"
+#include "runtime/base/text.hpp"
 
 #include <chrono>
 
@@ -158,6 +160,9 @@ std::vector<std::string> users_of_pool(const snapshot& from, std::string_view na
     });
     return true;
   });
+  for (auto& key : keys_of(from, buckets_table()))
+    if (auto parts = split(key, '/'); parts[1] == name)
+      out.push_back(url_of_in("storage-pools/" + std::string{name} + "/buckets", parts[0], parts[2]));
   return out;
 }
 

@@ -1,5 +1,6 @@
 #include "actors/records/shared_pools.hpp"
 
+#include "actors/records/cluster_features.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/project_homes.hpp"
@@ -9,18 +10,12 @@ namespace {
 
 constexpr uint32_t volume_taking_format = 10;
 
-// Any of them may be the leader, which validates the commit.
-bool all_take_volumes(const snapshot& records) {
-  return std::ranges::all_of(all_members(records), [](auto& member) {
-    return member.record.read([](auto m) { return m.getFormat(); }) >= volume_taking_format;
-  });
-}
-
 } // namespace
 
 bool can_take_volumes(const snapshot& records, member_id from, member_id to, const std::string& pool) {
   return is_clustered(records) && !holder_of(records, from, pool).empty() && !holder_of(records, to, pool).empty() &&
-         all_take_volumes(records);
+         all_members_have_format(records,
+                                 volume_taking_format); // any of them may be the leader, which validates the commit
 }
 
 std::vector<spec_record> instances_with_volume(const snapshot& records, const volume_place& where) {
@@ -39,6 +34,20 @@ std::vector<spec_record> instances_with_volume(const snapshot& records, const vo
   return out;
 }
 
+outcome<void> check_no_user_elsewhere(const snapshot& records, const volume_place& where) {
+  if (!is_clustered(records) || !is_concurrent_pool(records, where.pool)) return {};
+  member_lookup members{records};
+  for (auto& user : instances_with_volume(records, where)) {
+    auto location = location_in(table::instances, user.bytes());
+    auto state = user.read([&](auto s) { return members.status_of(s); }).read([](auto s) { return s.getState(); });
+    if (!members.is_here(location) && state != schema::InstanceStatus::State::STOPPED)
+      return fail(fault::in_use, "The storage volume is in use by the instance \"" +
+                                     user.read([](auto s) { return text(s.getName()); }) + "\" on cluster member \"" +
+                                     members.name_at(location) + '"');
+  }
+  return {};
+}
+
 std::string volume_key_of(const snapshot& records, std::string_view project, const config_map& device) {
   return volume_place{home_of(records, project, feature::volumes), std::string{get(device, "pool")},
                       std::string{get(device, "source")}}
@@ -52,7 +61,7 @@ volumes_by_key following_volumes(const snapshot& records, std::string_view proje
   };
   volumes_by_key out;
   for (auto& [name, device] : devices) {
-    if (!is_custom_disk(device) || !is_clustered(records)) continue;
+    if (!is_custom_disk(device) || !is_clustered(records) || is_concurrent_pool(records, get(device, "pool"))) continue;
     auto key = volume_key_of(records, project, device);
     auto record = load<schema::VolumeSpec>(records, table::custom_volumes, key);
     if (!record || !check_not_server_volume(*record)) continue;

@@ -13,9 +13,13 @@ bool can_take_volumes(const snapshot& records, member_id from, member_id to, con
 /// The instances that have the custom volume as a disk. Looks at all instances.
 std::vector<spec_record> instances_with_volume(const snapshot& records, const volume_place& where);
 
+/// fault::in_use: the volume is on a concurrent pool, and an instance of another member that has it is not stopped.
+outcome<void> check_no_user_elsewhere(const snapshot& records, const volume_place& where);
+
 using volumes_by_key = std::map<std::string, volume_record>;
-/// The custom volumes among these devices that can follow their instance to another member: they are on shared pools,
-/// and no other instance has them. `instance`: its name in `project`; empty for one that does not exist yet.
+/// The custom volumes among these devices that can follow their instance to another member: they are on shared pools
+/// that are not concurrent, and no other instance has them. `instance`: its name in `project`; empty for one that does
+/// not exist yet.
 volumes_by_key following_volumes(const snapshot& records, std::string_view project, std::string_view instance,
                                  const device_map& devices);
 volumes_by_key following_volumes(const snapshot& records, schema::InstanceSpec::Reader instance);

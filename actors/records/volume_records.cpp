@@ -19,6 +19,25 @@ void note_disks(volume_users& out, const snapshot& from, std::string_view pool, 
 
 } // namespace
 
+std::string driver_name_of(const snapshot& records, std::string_view pool) {
+  auto record = load<schema::PoolSpec>(records, table::pools, pool);
+  return record ? record->read([](auto p) { return text(p.getDriver()); }) : "";
+}
+
+bool is_concurrent_pool(const snapshot& records, std::string_view pool) {
+  return traits_of(driver_name_of(records, pool)).is_concurrent;
+}
+
+outcome<void> check_pool_holds(const snapshot& records, std::string_view pool, pool_content wanted) {
+  auto driver = driver_name_of(records, pool);
+  auto holds = traits_of(driver).holds;
+  if (holds == wanted || (holds == pool_content::volumes && wanted == pool_content::file_systems)) return {};
+  auto* what = holds == pool_content::buckets        ? "holds only buckets"
+               : holds == pool_content::file_systems ? "holds only custom file system volumes"
+                                                     : "holds no buckets; use a cephobject pool";
+  return fail(fault::unsupported, "The storage pool \"" + std::string{pool} + "\" of driver " + driver + ' ' + what);
+}
+
 std::string content_of(const volume_record& record) {
   return record.read([](schema::VolumeSpec::Reader v) { return text(v.getContentType()); });
 }

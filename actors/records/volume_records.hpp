@@ -1,6 +1,7 @@
 #pragma once
 
 #include "actors/records/records.hpp"
+#include "backends/storage/storage_driver.hpp"
 #include "messages/rights.hpp"
 
 #include <map>
@@ -13,6 +14,13 @@ namespace troupe {
 // the caller's project uses (feature::volumes).
 
 using volume_record = message<schema::VolumeSpec>;
+
+/// Empty: there is no such pool.
+std::string driver_name_of(const snapshot& records, std::string_view pool);
+/// Whether instances on all cluster members can mount a volume of the pool at once.
+bool is_concurrent_pool(const snapshot& records, std::string_view pool);
+/// fault::unsupported: the pool's driver cannot store that.
+outcome<void> check_pool_holds(const snapshot& records, std::string_view pool, pool_content wanted);
 
 std::string content_of(const volume_record& record);
 /// Whether that content type is a disk for virtual machines, not a file system.

@@ -66,6 +66,7 @@ struct resource_hooks {
   capnp::StructSchema spec, post, put;   // fields of the same name are copied from a Post or Put to the Spec
   std::string_view example;              // a valid Post in JSON, for the manual, the web UI and the contract test
   std::span<const config_key> keys = {}; // of its config, unless `validate` checks that
+  const char* secret_field = nullptr;    // of the Spec. It is shown only to clients that may edit the resource
   /// Of a create or rename, instead of check_plain_name.
   outcome<void> (*validate_name)(const resource_change&) = nullptr;
   /// Of a create or update. It may complete `after`.
@@ -79,6 +80,8 @@ struct resource_hooks {
   /// Add fields to the JSON object, and to the kind's view on the bus.
   void (*show)(const resource_view&, std::string& json) = nullptr;
   void (*show_on_bus)(const resource_view&, capnp::DynamicStruct::Builder view) = nullptr;
+  /// The resource that REST shows in its answer to a create.
+  resource_id (*answers_with)(const resource_id& created) = nullptr;
   bool on_all_members = false; // every cluster member applies a change, and the reply waits for them
   bool blocks = false;         // the hooks read from the host
   bool per_member = false;     // each member has its own record too, and `apply` stores it (records/member_parts.hpp)

@@ -51,9 +51,14 @@ bool resource_id::is_visible(const principal& who, std::string_view through) con
   auto& guard = guarding_kind(*kind);
   if (guard.access == permissions::administrators) return who.may("admin", the_server());
   if (guard.type == "project") return who.may("can_view", the_project(names[0]));
+  return who.may("can_view", guard_in(through));
+}
+
+entity resource_id::guard_in(std::string_view through) const {
+  auto& guard = guarding_kind(*kind);
   entity as{std::string{guard.type}, guard.in_project() ? std::string{through} : "", names[0]};
   for (size_t i = 1; i < guard.lineage().size(); ++i) as.name += '/' + names[i];
-  return who.may("can_view", as);
+  return as;
 }
 
 outcome<void> resource_id::check_ancestors(const snapshot& records) const {

@@ -27,6 +27,8 @@ struct resource_id {
   resource_id below(std::string name) const;
   /// Whether the principal may see it, when it asks through project `through`.
   bool is_visible(const principal& who, std::string_view through) const;
+  /// What permissions on it are checked on, in that project.
+  entity guard_in(std::string_view through) const;
   /// not_found if an ancestor does not exist.
   outcome<void> check_ancestors(const snapshot& records) const;
   /// Its record; not_found if it or an ancestor does not exist.

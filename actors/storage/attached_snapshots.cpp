@@ -31,9 +31,10 @@ bool is_exclusive(const snapshot& records, const instance_and_snapshot& of, cons
                              [&](auto& user) { return user == own || user.starts_with("/1.0/profiles/"); });
 }
 
-outcome<void> check_may(const saga& plan, const std::string& entitlement, const std::string& device,
-                        const instance_and_snapshot& of, const volume_place& where) {
-  if (plan.head->who.may(entitlement, volume_entity(of.project, where))) return {};
+outcome<void> check_may(const saga& plan, const snapshot& records, const std::string& entitlement,
+                        const std::string& device, const instance_and_snapshot& of, const volume_place& where) {
+  if (plan.head->who.may(entitlement, volume_entity(of.project, where)))
+    return check_not_on_other_member(records, where);
   return fail(fault::forbidden,
               "Device \"" + device + "\": its storage volume requires the entitlement " + entitlement);
 }
@@ -73,7 +74,7 @@ outcome<std::vector<std::string>> snapshot_attached(saga& plan, const snapshot& 
   for (auto& [device, volume] : attached_volumes(records, of)) {
     auto where = place_of(volume);
     if (content_of(volume) == "iso" || !seen.insert(where.key()).second || !is_exclusive(records, of, where)) continue;
-    TRY(check_may(plan, "can_manage_snapshots", device, of, where));
+    TRY(check_may(plan, records, "can_manage_snapshots", device, of, where));
     TRY(add_volume_snapshot(plan, records, volume, wanted));
     devices.push_back(device);
   }
@@ -87,7 +88,7 @@ outcome<void> restore_attached(saga& plan, const snapshot& records, const instan
     auto whose = "Device \"" + name + "\": ";
     if (!found) return fail(fault::invalid, whose + "the snapshot of its storage volume no longer exists");
     auto where = place_of(found->volume);
-    TRY(check_may(plan, "can_edit", name, of, where));
+    TRY(check_may(plan, records, "can_edit", name, of, where));
     auto exclusive = [of, where, whose](const snapshot& now) -> outcome<batch> {
       if (is_exclusive(now, of, where)) return batch{};
       return fail(fault::in_use, whose + "its storage volume is shared with another instance, and cannot be restored");
@@ -103,7 +104,7 @@ outcome<void> remove_attached(saga& plan, const snapshot& records, const instanc
   for (auto& [device, found] : attached_snapshots(records, of)) {
     if (!found) continue;
     auto where = place_of(found->volume);
-    TRY(check_may(plan, "can_manage_snapshots", device, of, where));
+    TRY(check_may(plan, records, "can_manage_snapshots", device, of, where));
     add_snapshot_removal(plan, records, where, found->taken);
   }
   return {};

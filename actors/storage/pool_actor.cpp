@@ -1,4 +1,7 @@
 #include "actors/messaging/ask.hpp"
+#include "actors/messaging/cluster_view.hpp"
+#include "actors/records/members.hpp"
+#include "actors/storage/bucket_steps.hpp"
 #include "actors/storage/pool_data.hpp"
 #include "actors/storage/volume_download.hpp"
 #include "actors/storage/volume_options.hpp"
@@ -67,10 +70,25 @@ void import_upload(const pool_ptr& me, const step_act& act, const step_promise& 
   });
 }
 
+// A daemon that has just started may have old records, and would bring back a key that was deleted since.
+void with_current_records(const pool_ptr& me, const std::function<void()>& then) {
+  constexpr std::chrono::milliseconds catch_up_pause{200};
+  if (!is_clustered(me->with.db.read()) || me->with.cluster->now().current) return then();
+  send_later(me->self, catch_up_pause, resume{[me, then] { with_current_records(me, then); }});
+}
+
+void perform_on_bucket(const pool_ptr& me, const step_act& act, const step_promise& promise) {
+  auto run = [=] {
+    run_step(me, act, promise, [act](const volume_work& at, const saga_step&) { return act_on_bucket(at, act); });
+  };
+  act.input.has_value() ? run() : with_current_records(me, run);
+}
+
 void perform(const pool_ptr& me, const step_act& act, const step_promise& promise) {
   if (auto refusal = refusal_of(me)) return promise.deliver(*refusal);
   auto from = act.arg("from_pool");
   std::string image{act.arg("image")};
+  if (is_bucket_step(act.kind())) return perform_on_bucket(me, act, promise);
   if (act.kind() == "volume.import") return import_upload(me, act, promise);
   if (act.kind() == "volume.copy" && !from.empty() && from != me->name) return copy_from_pool(me, act, promise);
   if (act.kind() == "image.unload") return unload_image(me, image, promise);
@@ -85,7 +103,8 @@ void roll_back(const pool_ptr& me, const step_undo& what, const undo_promise& pr
   on_pool_thread(
       me,
       [driver = me->driver, &db = me->with.db, pool = me->name, what] {
-        return undo_in_pool({db, pool, *driver, what.operation(), what->getRecovered()}, what.step());
+        auto* undo = is_bucket_step(what.kind()) ? undo_on_bucket : undo_in_pool;
+        return undo({db, pool, *driver, what.operation(), what->getRecovered()}, what.step());
       },
       [me, promise](const outcome<void>& done) {
         answer(promise, done);
@@ -127,7 +146,10 @@ caf::behavior serving(const pool_ptr& me) {
         return in_turn(me->self, me->with, act, [me, act](const auto& promise) { perform(me, act, promise); });
       },
       [me](const step_undo& undo) {
-        return in_turn(me->self, me->with, undo, [me, undo](const auto& promise) { roll_back(me, undo, promise); });
+        return in_turn(me->self, me->with, undo, [me, undo](const auto& promise) {
+          auto run = [=] { roll_back(me, undo, promise); };
+          is_bucket_step(undo.kind()) && undo->getRecovered() ? with_current_records(me, run) : run();
+        });
       },
       [me](const step_interrupt& stop) { interrupt(me, stop.operation()); }, [](const resume& back) { back.run(); });
 }

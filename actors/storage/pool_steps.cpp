@@ -2,6 +2,7 @@
 #include "actors/storage/found_volume.hpp"
 #include "actors/storage/pool_data.hpp"
 #include "actors/storage/volume_options.hpp"
+#include "backends/storage/concurrent_volumes.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/size.hpp"
 
@@ -75,12 +76,30 @@ outcome<void> release_volume_in(const volume_work& at, const saga_step& step) {
   return at.driver.release_volume({text(volume->getKind()), text(volume->getName())});
 }
 
+outcome<void> retire_volume_in(const volume_work& at, const saga_step& step, bool retired) {
+  auto volume = arguments_of<mail::AcquireVolume>(step);
+  auto* concurrent = at.driver.concurrent();
+  return concurrent ? concurrent->retire({text(volume->getKind()), text(volume->getName())}, retired) : outcome<void>{};
+}
+
+// The failover goes on without it: Ceph ends the session by itself, only later.
+outcome<void> evict_member(const volume_work& at, const saga_step& step) {
+  auto* concurrent = at.driver.concurrent();
+  auto holder = text(arguments_of<mail::EvictStep>(step)->getHolder());
+  if (auto evicted = concurrent ? concurrent->evict(holder) : outcome<void>{}; !evicted)
+    log().warn(
+        "Pool {}: the lost member was not evicted, so its open files stay locked until Ceph times its session out: {}",
+        at.pool, evicted.error().message);
+  return {};
+}
+
 struct volume_act {
   std::string_view kind;
   outcome<void> (*act)(const volume_work& at, const saga_step& step);
 };
 constexpr volume_act volume_acts[] = {
     {"pool.adapt", adapt_pool},
+    {"pool.evict", evict_member},
     {"pool.grow", [](auto& at, auto&) { return at.driver.grow(pool_config(at)); }},
     {"pool.vacate", [](auto& at, auto&) { return vacate_pool(at, false); }},
     {"volume.check", [](auto& at, auto& step) { return check_found(at.driver, volume_in(step)); }},
@@ -95,6 +114,7 @@ constexpr volume_act volume_acts[] = {
        auto rename = [&](auto& to) { return at.driver.rename_volume(volume_in(step, "from"), to); };
        return take_name(at, volume_in(step, "to"), rename);
      }},
+    {"volume.retire", [](auto& at, auto& step) { return retire_volume_in(at, step, true); }},
     {"volume.replace", [](auto& at, auto& step) { return replace_volume(at, volume_in(step), volume_in(step, "by")); }},
 };
 
@@ -136,6 +156,7 @@ outcome<void> undo_in_pool(const volume_work& at, const saga_step& step) {
     return undo_making(at, volume_in(step));
   if (step.kind == "pool.adapt") return at.driver.adapt(pool_config(at));
   if (step.kind == "volume.limit") return undo_limit(at, step);
+  if (step.kind == "volume.retire") return retire_volume_in(at, step, false);
   if (step.kind == "volume.rename") return undo_renaming(at, volume_in(step, "from"), volume_in(step, "to"));
   return {};
 }

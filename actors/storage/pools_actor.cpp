@@ -249,7 +249,7 @@ bool went_with_pool(const pools_ptr& me, const saga_step& step) {
 }
 
 answers<step_done> do_in_pool(const pools_ptr& me, const step_act& act) {
-  bool removes = act.kind() == "volume.destroy" || act.kind() == "image.unload";
+  bool removes = has_word("volume.destroy image.unload bucket.verify", act.kind());
   if (removes && went_with_pool(me, act.step())) return step_done{};
   return to_pool(me, std::string{act.arg("pool")}, act);
 }

@@ -100,6 +100,7 @@ outcome<std::shared_ptr<saga>> plan_volume_refresh(const snapshot& records,
   auto config = target.read([](auto v) { return to_map(v.getConfig()); });
   TRY(fit_size(*plan, records, target, from, config));
   TRY(require_no_running_user(*plan, records, where));
+  retire_content(*plan, records, where);
   auto volume = where.volume(from.content), copy = volume + '.' + make_uuid_v4();
   plan->after.push_back({"volume.replace", {{"pool", where.pool}, {"volume", volume}, {"by", copy}}});
   plan->commit.conditions.push_back(unchanged(records, table::custom_volumes, where.key()));

@@ -4,6 +4,7 @@
 #include "actors/operations/operation_record.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/records/expander.hpp"
+#include "actors/records/shared_pools.hpp"
 #include "actors/storage/volume_backup.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "actors/storage/volume_plans.hpp"
@@ -105,7 +106,8 @@ outcome<batch> rewrite_users(const snapshot& records, const volume_move& move) {
   TRY(rewrite_devices<schema::ProfileSpec>(out, records, move, table::profiles, "profile"));
   TRY(rewrite_devices<schema::SnapshotSpec>(out, records, move, table::snapshots, ""));
   TRY(check_profile_users(records, move, out));
-  if (move.from.pool != move.to.pool) TRY(check_no_running_user(records, move.from));
+  TRY(move.from.pool == move.to.pool ? check_no_user_elsewhere(records, move.from)
+                                     : check_no_running_user(records, move.from));
   return out;
 }
 
@@ -178,6 +180,7 @@ outcome<std::shared_ptr<saga>> plan_of(const snapshot& records, const move_volum
     plan->before.push_back(
         {"volume.rename", {{"pool", to.pool}, {"from", from.volume(content)}, {"to", to.volume(content)}}});
   } else {
+    retire_content(*plan, records, from);
     plan->before.push_back(with_options(
         copy_step(to.pool, to.volume(content), from.pool, from.volume(content), std::string{get(config, "size")}),
         driver_options(config)));

@@ -32,11 +32,6 @@ outcome<void> check_keys_for(std::string_view driver, const config_map& config) 
 
 } // namespace
 
-std::string driver_name_of(const snapshot& records, std::string_view pool) {
-  auto record = load<schema::PoolSpec>(records, table::pools, pool);
-  return record ? record->read([](auto p) { return text(p.getDriver()); }) : "";
-}
-
 bool may_supply_streams(const principal& who, const storage_traits& traits) {
   return !traits.kernel_parses_streams || who.may("admin", the_server());
 }

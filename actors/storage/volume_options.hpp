@@ -1,7 +1,7 @@
 #pragma once
 
 #include "actors/operations/saga.hpp"
-#include "actors/records/records.hpp"
+#include "actors/records/volume_records.hpp"
 #include "backends/storage/storage_driver.hpp"
 #include "messages/config_key.hpp"
 
@@ -10,8 +10,6 @@ namespace troupe {
 // The config keys of a volume that depend on its pool: those of the driver (block.*, lvm.*, zfs.*), and the pool's
 // defaults (volume.*). Steps carry the driver's keys as arguments "option.KEY".
 
-/// Empty: there is no such pool.
-std::string driver_name_of(const snapshot& records, std::string_view pool);
 /// Whether a pool of that driver accepts streams from this client.
 bool may_supply_streams(const principal& who, const storage_traits& traits);
 

@@ -4,6 +4,8 @@
 #include "actors/projects/project_limits.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
+#include "actors/records/shared_pools.hpp"
+#include "actors/storage/pools.hpp"
 #include "messages/try.hpp"
 
 namespace troupe {
@@ -88,13 +90,22 @@ outcome<void> check_volume_unused(const snapshot& records, const volume_place& w
 
 outcome<void> check_no_running_user(const snapshot& records, const volume_place& of) {
   auto users = running_users(records, of);
-  if (users.empty()) return {};
+  if (users.empty()) return check_no_user_elsewhere(records, of);
   return fail(fault::in_use, "The storage volume is in use by the running instance \"" + users.front().second + '"');
 }
 
 outcome<void> require_no_running_user(saga& plan, const snapshot& records, const volume_place& of) {
   also_admit(plan, [of](const snapshot& now) { return check_no_running_user(now, of).map([] { return batch{}; }); });
   return check_no_running_user(records, of);
+}
+
+void retire_content(saga& plan, const snapshot& records, const volume_place& of) {
+  if (!is_concurrent_pool(records, of.pool)) return;
+  plan.before.push_back(typed_step<mail::AcquireVolume>("volume.retire", [&](mail::AcquireVolume::Builder step) {
+    step.setPool(of.pool);
+    step.setKind("custom");
+    step.setName(volume_named(of.volume("filesystem")).name);
+  }));
 }
 
 } // namespace troupe

@@ -30,4 +30,8 @@ outcome<void> check_no_running_user(const snapshot& records, const volume_place&
 /// The same, now and again at the commit of a plan that replaces the content: running processes would keep the old one.
 outcome<void> require_no_running_user(saga& plan, const snapshot& records, const volume_place& of);
 
+/// For a plan that replaces or moves the content: on a concurrent pool, adds the step that keeps other members from it.
+/// Their starts are not ordered with this member's commits.
+void retire_content(saga& plan, const snapshot& records, const volume_place& of);
+
 } // namespace troupe

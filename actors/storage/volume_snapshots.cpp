@@ -211,6 +211,7 @@ void add_volume_restore(saga& plan, const snapshot& records, const volume_record
   auto volume = where.volume(content_of(record));
   auto copy = volume + '.' + make_uuid_v4();
   auto size = record.read([](auto v) { return std::string{get(to_map(v.getConfig()), "size")}; });
+  retire_content(plan, records, where);
   plan.before.push_back(
       {"volume.copy",
        {{"pool", where.pool}, {"from", volume_of(taken)}, {"volume", copy}, {"size", size}, {"replaces", "true"}}});

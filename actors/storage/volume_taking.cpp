@@ -21,6 +21,13 @@ saga_step release_step(const volume_record& record) {
   return release_step(where.pool, where.volume(content_of(record)));
 }
 
+saga_step evict_step(const snapshot& records, member_id lost, const std::string& pool) {
+  return typed_step<mail::EvictStep>("pool.evict", [&](mail::EvictStep::Builder step) {
+    step.setPool(pool);
+    step.setHolder(holder_of(records, lost, pool));
+  });
+}
+
 void add_volume_taking(saga& plan, const snapshot& records, const volume_record& record) {
   auto where = place_of(record);
   auto holders = possible_holders(records, member_of(record), where.pool, where.key());

@@ -189,15 +189,18 @@ namespace {
 // A profile may have it: that matters only to the profile's instances.
 outcome<void> check_may_be_taken(const snapshot& records, const volume_record& record) {
   TRY(check_not_server_volume(record));
-  if (!instances_with_volume(records, place_of(record)).empty()) TRY(check_volume_unused(records, place_of(record)));
+  if (!is_concurrent_pool(records, place_of(record).pool) && !instances_with_volume(records, place_of(record)).empty())
+    TRY(check_volume_unused(records, place_of(record)));
   return check_no_backups(records, record);
 }
 
 // Without a departure, it is the failover of a member whose lease is revoked.
 outcome<void> add_shared_arrival(saga& plan, const snapshot& records, const volume_record& record,
                                  const std::string& departure) {
-  add_volume_taking(plan, records, record);
   auto from = member_of(record);
+  if (departure.empty() && is_concurrent_pool(records, place_of(record).pool))
+    plan.before.push_back(evict_step(records, from, place_of(record).pool));
+  add_volume_taking(plan, records, record);
   if (departure.empty() && !is_revoked(find_lease(records, from)))
     return fail(fault::wrong_state, "The member of the storage volume has not lost its lease");
   if (departure.empty()) TRY(check_is_fenced(records, from, place_of(record).pool));

@@ -80,6 +80,7 @@ saga_step limit_step(const volume_place& where, const std::string& content, cons
 
 outcome<void> check_volume_config(const snapshot& records, const std::string& pool, std::string_view content,
                                   const config_map& config) {
+  TRY(check_pool_holds(records, pool, is_disk(content) ? pool_content::volumes : pool_content::file_systems));
   TRY(check_volume_keys(records, pool, config));
   if (is_true(get(config, "security.shifted")) && is_true(get(config, "security.unmapped")))
     return fail(fault::invalid, "security.unmapped and security.shifted are mutually exclusive");
@@ -158,7 +159,7 @@ outcome<plan_ptr> plan_of(const snapshot& records, const update_volume& request)
     TRY(check_volume_config(records, where.pool, content, config));
     auto plan = volume_saga(where, request.request.head, "volume.update", "Updating storage volume");
     for (std::string key : {"security.shifted", "security.unmapped"})
-      if (is_true(get(before, key)) != is_true(get(config, key)) && !running_users(records, where).empty())
+      if (is_true(get(before, key)) != is_true(get(config, key)) && !check_no_running_user(records, where))
         return fail(fault::in_use, "Cannot change " + key + " while running instances use the volume");
     auto had = get(before, "size"), size = get(config, "size");
     bool grows = size.empty() || parse_size(size).value_or(0) > parse_size(had).value_or(0);

@@ -20,6 +20,7 @@ outcome<void> check_users_follow(const snapshot& records, const batch& what, con
                                  const std::string& location) {
   auto before = records.get(volume.where, volume.key);
   if (!before || location_in(volume.where, *before) == location) return {};
+  if (is_concurrent_pool(records, place_of(volume_record::from_bytes(*before)).pool)) return {};
   auto following = written_at(what, table::instances, location);
   for (auto& user : instances_with_volume(records, place_of(volume_record::from_bytes(*before)))) {
     auto key = user.read([](auto s) { return in_project(view(s.getProject()), view(s.getName())); });

@@ -36,11 +36,11 @@ const std::vector<inside_row>& inside() {
   static const auto all = [] {
     std::vector<inside_row> out{std::begin(built_in_inside), std::end(built_in_inside)};
     for (auto& kind : resource_kinds())
-      if (!kind.parent.empty())
+      if (kind.is_outermost_in_project())
+        out.push_back({table_of(kind), table::projects, 1});
+      else if (!kind.parent.empty())
         out.push_back({table_of(kind), table_of(*find_resource_kind(kind.parent)),
                        kind.lineage().size() - 1 + kind.in_project()});
-      else if (kind.in_project())
-        out.push_back({table_of(kind), table::projects, 1});
     return out;
   }();
   return all;

@@ -24,7 +24,8 @@ const std::vector<restored_table>& restored_tables() {
     std::vector<restored_table> out{{table::config, "server key"},          {table::pools, "storage pool", false},
                                     {table::aliases, "image alias", false}, {table::certificates, "certificate"},
                                     {table::identities, "identity"},        {table::member_groups, "cluster group"}};
-    for (auto& kind : resource_kinds()) out.push_back({table_of(kind), kind.type});
+    for (auto& kind : resource_kinds()) // what a pool stores would stay without its record
+      out.push_back({table_of(kind), kind.type, kind.lineage().front()->type != "storage_pool"});
     return out;
   }();
   return all;

@@ -296,7 +296,7 @@ void bind_to_kind(method_facts& facts, capnp::InterfaceSchema type, capnp::Inter
   if (results.size() != 1 || !results[0].getType().isInterface()) return;
   if (auto* below = annotated_kind(results[0].getType().asInterface())) {
     facts.same_as = find_route("GET " + std::string{below->collection()});
-    facts.run = below->in_project() && below->parent.empty() ? navigate_home : navigate;
+    facts.run = below->is_outermost_in_project() ? navigate_home : navigate;
   }
 }
 

@@ -34,11 +34,6 @@ constexpr source sources[] = {
     {"storage_volume", "/1.0/storage-volumes/{type}", "", "pool type name"},
 };
 
-// LXD's, for things that cannot be made here. Nobody has them, but lxd-ui asks for them with every project.
-bool is_held_by_nobody(std::string_view type, std::string_view entitlement) {
-  return type == "project" && entitlement == "can_create_storage_buckets";
-}
-
 std::optional<source> find_source(const route& of) {
   if (auto* kind = of.kind; kind && kind->access == permissions::own)
     return source{kind->type, kind->collection(), kind->url, kind->name_field};
@@ -51,7 +46,6 @@ outcome<std::vector<std::string>> wanted_of(const rest_request& from, std::strin
   std::istringstream words{std::string{from.http->parameter(entitlements_parameter)}};
   std::vector<std::string> out;
   for (std::string word; std::getline(words, word, ',');) {
-    if (is_held_by_nobody(type, word)) continue;
     if (!find_entitlement(type, word))
       return fail(fault::invalid,
                   "There is no entitlement \"" + word + "\" on the entity type \"" + std::string{type} + '"');
@@ -80,7 +74,7 @@ public:
 
 private:
   std::string name_of(const json& item) const {
-    std::string out = row_.list.starts_with("/1.0/storage-pools/") ? from_.parameter(0) : std::string{};
+    std::string out = row_.list.starts_with("/1.0/storage-pools/{name}/volumes") ? from_.parameter(0) : std::string{};
     if (auto* kind = find_resource_kind(row_.type))
       for (size_t i = 0; i + 1 < kind->lineage().size(); ++i) out += (i ? "/" : "") + from_.parameter(i);
     std::istringstream fields{std::string{row_.name}};

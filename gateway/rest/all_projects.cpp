@@ -20,7 +20,7 @@ constexpr std::string_view lists[] = {"/1.0/events",
 
 bool is_of_all_projects(const http_request& request, const route& row) {
   if (row.method != "GET" || !is_true(request.parameter("all-projects"))) return false;
-  if (row.kind) return row.kind->in_project() && row.kind->parent.empty() && row.pattern == row.kind->collection();
+  if (row.kind) return row.kind->is_outermost_in_project() && row.pattern == row.kind->collection();
   return std::ranges::find(lists, row.pattern) != std::end(lists);
 }
 

@@ -67,8 +67,8 @@ void reply_sync(const rest_request& to, std::string_view metadata, const std::st
   to.answer.send(std::move(response));
 }
 
-void reply_created(const rest_request& to, const std::string& location) {
-  auto response = json_response(201, sync_envelope("{}"));
+void reply_created(const rest_request& to, const std::string& location, std::string_view metadata) {
+  auto response = json_response(201, sync_envelope(metadata));
   response.headers.emplace_back("Location", shown_url(location));
   to.answer.send(std::move(response));
 }
@@ -114,11 +114,12 @@ void reply_begun(const rest_request& to, const outcome<operation_record>& record
   record ? reply_operation(to, *record) : reply_error(to, record.error());
 }
 
-void reply_at_end(const rest_request& to, const outcome<operation_record>& record, const std::string& location) {
+void reply_at_end(const rest_request& to, const outcome<operation_record>& record, const std::string& location,
+                  const std::function<std::string()>& created) {
   if (!record) return reply_error(to, record.error());
   ask<operation_record>(
       to, role::operations,
-      [to, location](const outcome<operation_record>& ended) {
+      [to, location, created](const outcome<operation_record>& ended) {
         if (!ended) return reply_error(to, ended.error());
         ended->read([&](schema::Operation::Reader op) {
           if (op.getState() != schema::Operation::State::SUCCEEDED)
@@ -126,7 +127,7 @@ void reply_at_end(const rest_request& to, const outcome<operation_record>& recor
           else if (location.empty())
             reply_sync(to, "{}");
           else
-            reply_created(to, location);
+            reply_created(to, location, created ? created() : "{}");
         });
       },
       await_operation{id_of(*record)});

@@ -39,7 +39,7 @@ using rest_handler = void (*)(const rest_request& request);
 void reply_error(const rest_request& to, const error& why);
 /// `metadata` is JSON.
 void reply_sync(const rest_request& to, std::string_view metadata, const std::string& etag = {});
-void reply_created(const rest_request& to, const std::string& location);
+void reply_created(const rest_request& to, const std::string& location, std::string_view metadata = "{}");
 /// 202 with the operation; `secrets`: JSON members put into its metadata for this reader only.
 void reply_operation(const rest_request& to, const operation_record& record, const std::string& secrets = {});
 /// What the request would do, or why it would be refused.
@@ -60,8 +60,10 @@ void ask_operation(const rest_request& from, role whom, question<operation_recor
 
 /// Answers 202 with the operation, or its refusal.
 void reply_begun(const rest_request& to, const outcome<operation_record>& record);
-/// Answers when the operation has ended: 200 or, with a location, 201; its error as the answer's.
-void reply_at_end(const rest_request& to, const outcome<operation_record>& record, const std::string& location);
+/// Answers when the operation has ended: 200 or, with a location, 201; its error as the answer's. `created` returns the
+/// metadata of a 201.
+void reply_at_end(const rest_request& to, const outcome<operation_record>& record, const std::string& location,
+                  const std::function<std::string()>& created = {});
 
 /// Asks for an operation, which is the answer.
 void ask_async(const rest_request& from, role whom, question<operation_record> request);

@@ -18,11 +18,12 @@ outcome<std::string> list_as_json(const rest_request& from) {
   auto filter = TRY(list_filter::parse(from.http->parameter("filter")));
   auto records = from.with().db.read();
   TRY(collection.check_ancestors(records));
-  bool all = kind.in_project() && kind.parent.empty() && is_true(from.http->parameter("all-projects"));
+  bool all = kind.is_outermost_in_project() && is_true(from.http->parameter("all-projects"));
   resource_printer printer{from.with(), records, from.head->who, kind};
   json_list list;
   records.scan(table_of(kind), all ? "" : collection.key(), [&](std::string_view key, std::string_view record) {
     auto id = resource_id::of_key(kind, key);
+    if (all && !std::equal(collection.names.begin(), collection.names.end(), id.names.begin())) return true;
     if (!id.is_visible(from.head->who, all ? id.project : from.project)) return true;
     auto json = from.recursion() > 0 || !filter.empty() ? printer.json(id, record, from.recursion() == 2) : "";
     if (!filter.matches(json)) return true;
@@ -67,6 +68,19 @@ void change_per_member(const rest_request& from, const resource_id& id, const ch
                    to_map(post.get("config").as<capnp::List<schema::KeyValue>>()));
 }
 
+// A client that may create a resource need not be allowed to see it.
+void create_and_show(const rest_request& from, const resource_id& id, const change_resource& request) {
+  auto shown = [from, about = hooks_of(*id.kind).answers_with(id)]() -> std::string {
+    auto records = from.with().db.read();
+    auto record = about.load(records);
+    if (!record || !about.is_visible(from.head->who, from.project)) return "{}";
+    return resource_printer{from.with(), records, from.head->who, *about.kind}.json(about, *record);
+  };
+  ask_operation(from, role::resources, request, [from, url = id.url(), shown](const outcome<operation_record>& record) {
+    reply_at_end(from, record, url, shown);
+  });
+}
+
 outcome<void> send_change(const rest_request& from, change_verb verb) {
   auto id = requested_resource(from);
   auto& hooks = hooks_of(*id.kind);
@@ -87,6 +101,8 @@ outcome<void> send_change(const rest_request& from, change_verb verb) {
     ask_async(from, role::resources, request);
   else if (hooks.per_member && verb != change_verb::RENAME)
     change_per_member(from, id, request);
+  else if (hooks.answers_with && verb == change_verb::CREATE)
+    create_and_show(from, id, request);
   else if (hooks.on_all_members)
     change_on_all(from, role::resources, resource_id::of_key(*id.kind, id.key()).url(), request);
   else

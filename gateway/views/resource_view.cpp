@@ -29,16 +29,18 @@ nlohmann::json fields_json(capnp::StructSchema schema) {
 // Only a client that may change the resource sees its secrets.
 template <class Use>
 void read_shown_spec(const principal& who, const resource_id& id, std::string_view record, const Use& use) {
-  auto keys = hooks_of(*id.kind).keys;
+  auto& hooks = hooks_of(*id.kind);
+  bool has_secret_keys = std::ranges::any_of(hooks.keys, &config_key::secret);
   read_spec(*id.kind, record, [&](capnp::DynamicStruct::Reader spec) {
-    if (std::ranges::none_of(keys, &config_key::secret) ||
-        who.may("can_edit", {std::string{id.kind->type}, id.project, id.names[0]}))
-      return use(spec);
+    if ((!has_secret_keys && !hooks.secret_field) || who.may("can_edit", id.guard_in(id.project))) return use(spec);
     capnp::MallocMessageBuilder copy;
     copy.setRoot(spec);
     auto shown = copy.getRoot<capnp::DynamicStruct>(spec.getSchema());
-    auto config = without_secrets(keys, to_map(spec.get("config").as<capnp::List<schema::KeyValue>>()));
-    fill(shown.init("config", count(config)).as<capnp::List<schema::KeyValue>>(), config);
+    if (hooks.secret_field) shown.clear(hooks.secret_field);
+    if (has_secret_keys) {
+      auto config = without_secrets(hooks.keys, to_map(spec.get("config").as<capnp::List<schema::KeyValue>>()));
+      fill(shown.init("config", count(config)).as<capnp::List<schema::KeyValue>>(), config);
+    }
     use(shown.asReader());
   });
 }

@@ -180,10 +180,13 @@ class Cluster:
         """The same on Ceph."""
         self._add_pool("ceph", osd_pool, {"ceph.cluster_name": ceph.name, "ceph.osd.pg_num": "4", "volume.size": "128MiB"})
 
-    def _add_pool(self, driver, source, config):
+    def add_pool(self, name, driver, source, config):
         for one in self.members:
-            self[0].must("POST", f"/1.0/storage-pools?target={one.member}", {"name": "shared", "driver": driver, "config": {"source": source}})
-        self[0].must("POST", "/1.0/storage-pools", {"name": "shared", "driver": driver, "config": config})
+            self[0].must("POST", f"/1.0/storage-pools?target={one.member}", {"name": name, "driver": driver, "config": {"source": source}})
+        self[0].must("POST", "/1.0/storage-pools", {"name": name, "driver": driver, "config": config})
+
+    def _add_pool(self, driver, source, config):
+        self.add_pool("shared", driver, source, config)
         self[0].must("POST", "/1.0/profiles", {"name": "shared", "devices": {"root": {"type": "disk", "path": "/", "pool": "shared"}}})
 
     def runners(self, name):

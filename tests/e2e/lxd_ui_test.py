@@ -33,11 +33,11 @@ class LxdUiTest(RolesTest):
         self.assertEqual(self.daemon.outcome("GET", "/1.0/networks/nowhere/forwards"), (404, "Network not found"))
         self.assertNotIn("instance_placement_groups", self.daemon.get("/1.0")["api_extensions"])
 
-    def test_nobody_is_entitled_to_create_what_we_have_not(self):
+    def test_a_project_shows_the_entitlements_that_are_asked_for(self):
         operator = self.member(("project", "/1.0/projects/default", "operator"))
         asked = "with-access-entitlements=can_create_instances,can_create_storage_buckets"
         project, = self.shown(operator, f"/1.0/projects?recursion=1&{asked}")
-        self.assertEqual(project["access_entitlements"], ["can_create_instances"])
+        self.assertEqual(project["access_entitlements"], ["can_create_instances", "can_create_storage_buckets"])
         self.assertEqual(self.call("GET", "/1.0/projects/default?with-access-entitlements=can_create_nonsense", identity=operator)[0], 400)
 
     def test_the_volumes_of_all_pools_tell_what_one_may_do_with_them(self):

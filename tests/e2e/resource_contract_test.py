@@ -12,6 +12,7 @@ from troupe_e2e import DaemonTest, eventually
 
 # Bus paths that do not follow from the URL: (list, create, handle).
 BUS_PATHS = {
+    "storage_pool": (None, None, "project(default).pools.get({})"),
     "project": ("projects", "createProject", "project({})"),
     "sink": ("sinks", "createSink", "sink({})"),
     "group": ("auth.groups.list", "auth.groups.create", "auth.groups.get({})"),
@@ -19,12 +20,17 @@ BUS_PATHS = {
 }
 
 
+# A parent that is no kind. The tests of buckets create this pool, because it needs a Ceph.
+POOL = {"type": "storage_pool", "title": "Storage pool", "url": "/1.0/storage-pools/{name}", "parent": "", "name_field": "name",
+        "example": {"name": "objects"}, "update_fields": []}
+
+
 class Sample:
     """The example of one kind, below the examples of its ancestors."""
 
     def __init__(self, kinds, kind):
         self.kind, self.type, self.body = kind, kind["type"], kind["example"]
-        self.parent = Sample(kinds, kinds[kind["parent"]]) if kind["parent"] else None
+        self.parent = Sample(kinds, kinds.get(kind["parent"], POOL)) if kind["parent"] else None
         self.name = self.body[kind["name_field"]]
         segments = kind["url"].split("/")
         self.collection = f"{self.parent.url}/{segments[-2]}" if self.parent else "/".join(segments[:-1])
@@ -37,7 +43,7 @@ class Sample:
         self.change = {"description": "changed"} if "description" in self.writable else {}
 
     def lineage(self):
-        return [*(self.parent.lineage() if self.parent else []), self]
+        return [] if self.kind is POOL else [*(self.parent.lineage() if self.parent else []), self]
 
 
 def for_each_kind(check):
@@ -46,6 +52,8 @@ def for_each_kind(check):
         kinds = {kind["type"]: kind for kind in self.server.get("/1.0/metadata/resources")}
         self.assertLessEqual({"project", "profile", "network", "sink", "group"}, kinds.keys())
         for sample in (Sample(kinds, kind) for kind in kinds.values()):
+            if sample.url.startswith("/1.0/storage-pools/") != self.in_pool:
+                continue
             with self.subTest(sample.type):
                 try:
                     for ancestor in sample.lineage()[:-1]:
@@ -59,6 +67,8 @@ def for_each_kind(check):
 
 
 class Requests:
+    in_pool = False  # which kinds are tested: those below a storage pool, or the others
+
     @property
     def server(self):
         return self.daemon
@@ -182,7 +192,7 @@ class ContractTest(Requests, RolesTest):
 
     @for_each_kind
     def test_a_nested_resource_follows_its_parent(self, it):
-        if not it.parent:
+        if len(it.lineage()) == 1:
             return
         self.expect(201, "POST", it.collection, it.body)
         if it.parent.kind["renamable"]:
@@ -192,7 +202,7 @@ class ContractTest(Requests, RolesTest):
         self.expect(200, "DELETE", it.parent.url)
         self.assertEqual(self.expect(404, "POST", it.collection, it.body), f"{it.parent.kind['title']} not found")
         self.expect(201, "POST", it.parent.collection, it.parent.body)
-        self.assertEqual(self.daemon.get(it.collection), [])
+        self.assertNotIn(it.url, self.daemon.get(it.collection))
 
     @for_each_kind
     def test_it_cannot_be_deleted_while_an_instance_uses_it(self, it):

@@ -111,6 +111,7 @@ inline const std::map<std::string_view, std::string> added_fields = {
     {"network", "managed:bool status:string locations:[string]?"},
     {"network_forward", "location:string"},
     {"network_load_balancer", "location:string"},
+    {"storage_bucket", "s3_url:string location:string"},
     {"sink", "secrets:[string] state:SinkState"},
     {"group", "identities:{[string]} identity_provider_groups:[string]"},
 };

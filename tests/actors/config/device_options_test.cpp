@@ -103,7 +103,14 @@ TEST_CASE("Disks: the root disk, folders of the host, a tmpfs") {
   CHECK(device(disk({{"path", "/mnt"}, {"source", "srv"}})) == fault::invalid);
   CHECK(device(disk({{"path", "/mnt"}, {"source", "/srv"}, {"size", "1MiB"}})) == fault::invalid);
   CHECK(device(disk({{"path", "/mnt"}, {"source", "/srv"}, {"propagation", "sometimes"}})) == fault::invalid);
-  CHECK(device(disk({{"path", "/mnt"}, {"source", "ceph:a/b"}})) == fault::unsupported);
+  for (auto source : {"ceph:pool/image", "cephfs:files", "cephfs:files/", "cephfs:files/a b/c"})
+    CHECK(device(disk({{"path", "/mnt"}, {"source", source}, {"ceph.user_name", "guests"}})) == fine);
+  for (auto source : {"ceph:", "ceph:pool", "ceph:pool/", "ceph:/image", "ceph:pool/image@snapshot", "ceph:pool/-x",
+                      "cephfs:", "cephfs:/a", "cephfs:files/../a", "cephfs:a,b/c"})
+    CHECK(device(disk({{"path", "/mnt"}, {"source", source}})) == fault::invalid);
+  CHECK(device(disk({{"path", "/mnt"}, {"source", "/srv"}, {"ceph.user_name", "guests"}})) == fault::invalid);
+  CHECK(device(disk({{"path", "/mnt"}, {"source", "cephfs:files"}, {"ceph.user_name", "a,secret=b"}})) ==
+        fault::invalid);
 }
 
 TEST_CASE("A disk's path has one spelling, and one that need not be there says so in two ways") {
