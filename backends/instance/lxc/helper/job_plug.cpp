@@ -92,7 +92,9 @@ struct look {
     if (is_tmpfs) return system.f_type == TMPFS_MAGIC;
     // Of a disk its file system is there; that of btrfs has a number of its own.
     if (is_disk()) return there.st_dev == source.st_rdev || system.f_type == BTRFS_SUPER_MAGIC;
-    return !known || (there.st_dev == source.st_dev && there.st_ino == source.st_ino);
+    // Each mount of a CephFS has its own device number, and the host mounts a source anew after a restart.
+    return !known ||
+           (there.st_ino == source.st_ino && (there.st_dev == source.st_dev || system.f_type == CEPH_SUPER_MAGIC));
   }
 };
 
