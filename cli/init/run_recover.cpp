@@ -54,7 +54,7 @@ outcome<json> ask_pool(questions& ask, const json& known) {
     return not_empty(typed);
   });
   if (!name) return tl::unexpected{name.error()};
-  auto driver = TRY(ask.text("Name of the storage backend (btrfs, ceph, dir, lvm, zfs)", "", not_empty));
+  auto driver = TRY(ask.text("Name of the storage backend (btrfs, ceph, cephfs, dir, lvm, zfs)", "", not_empty));
   auto source = TRY(ask.text(
       "Source of the storage pool (block device, volume group, dataset, path, ... as applicable)", "", not_empty));
   json pool{{"name", *name}, {"driver", driver}, {"config", {{"source", source}}}};

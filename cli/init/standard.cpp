@@ -36,6 +36,8 @@ std::string free_bridge_name() {
 outcome<surroundings> look_around(const server& daemon) {
   surroundings out;
   out.drivers = supported_drivers(TRY(daemon.get("/1.0")));
+  std::erase_if(out.drivers,
+                [](auto& name) { return name == "cephfs" || name == "cephobject"; }); // they hold no instances
   auto pools = daemon.get("/1.0/storage-pools?recursion=1");
   if (!pools) return tl::unexpected{pools.error()};
   out.pool = pick(*pools, "default");

@@ -90,11 +90,12 @@ constexpr argument network_detach_profile_arguments[] = {arg::network, arg::prof
 template <const argument& Name>
 constexpr argument table_arguments[] = {Name, list_format, list_columns};
 
-constexpr argument pool_create_arguments[] = {arg::pool,
-                                              {"DRIVER", kind::required_positional, "btrfs, ceph, dir, lvm or zfs"},
-                                              arg::settings,
-                                              arg::description,
-                                              arg::member};
+constexpr argument pool_create_arguments[] = {
+    arg::pool,
+    {"DRIVER", kind::required_positional, "btrfs, ceph, cephfs, cephobject, dir, lvm or zfs"},
+    arg::settings,
+    arg::description,
+    arg::member};
 constexpr argument pool_info_arguments[] = {arg::pool, {"--bytes", kind::flag, "show sizes in bytes"}, arg::member};
 
 constexpr argument volume_list_arguments[] = {

@@ -13,12 +13,6 @@ namespace {
 
 using shape = yaml_shape;
 
-constexpr resource_kind pool_row{.type = "storage_pool",
-                                 .title = "Storage pool",
-                                 .url = "/1.0/storage-pools/{name}",
-                                 .table = {},
-                                 .command = "storage"};
-
 constexpr yaml_field instance_fields[] = {{"architecture", shape::text}, {"config", shape::map},
                                           {"description", shape::text},  {"devices", shape::map_of_maps},
                                           {"ephemeral", shape::flag},    {"profiles", shape::list},
@@ -85,7 +79,7 @@ std::vector<column> columns_of(const resource_kind& row) {
     std::ranges::replace(title, '_', ' ');
     out.push_back(field_column(taken.back(), retained(title).c_str(), retained(std::string{name}).c_str()));
   }
-  if (row.lineage().front()->in_project()) out.push_back(field_column('e', "PROJECT", "project", false));
+  if (row.in_project()) out.push_back(field_column('e', "PROJECT", "project", false));
   return out;
 }
 
@@ -95,7 +89,7 @@ std::vector<const resource_kind*> command_kinds() {
   std::vector<const resource_kind*> out;
   for (auto& row : resource_kinds())
     if (!row.command.empty()) out.push_back(&row);
-  out.push_back(&pool_row);
+  out.push_back(find_resource_kind("storage_pool"));
   return out;
 }
 
@@ -109,7 +103,7 @@ client_kind client_kind_of(const resource_kind& row, std::span<const column> col
 const client_kind instance_kind{"instance", "INSTANCE", "/1.0/instances", instance_fields, {}};
 const client_kind profile_kind = client_kind_of(*find_resource_kind("profile"));
 const client_kind network_kind = client_kind_of(*find_resource_kind("network"), network_columns);
-const client_kind pool_kind = client_kind_of(pool_row, pool_columns);
+const client_kind pool_kind = client_kind_of(*find_resource_kind("storage_pool"), pool_columns);
 const client_kind project_kind = client_kind_of(*find_resource_kind("project"), project_columns);
 
 resource make_resource(const client_kind& of, remote on, const std::string& name) {

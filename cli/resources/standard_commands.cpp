@@ -92,7 +92,7 @@ command command_of(const resource_kind& kind, const standard_verb& verb) {
   }
   if (verb.names == naming::several) arguments.back() = arg::several(arguments.back());
   arguments.insert(arguments.end(), verb.more.begin(), verb.more.end());
-  if (verb.per_member && (lineage[0]->type == "network" || lineage[0]->type == "storage_pool"))
+  if (verb.per_member && (lineage[0]->type == "network" || kind.type == "storage_pool"))
     arguments.push_back(arg::member);
   return {.name = retained(std::string{kind.command} + " " + verb.name).c_str(),
           .summary = retained(verb.summary).c_str(),

@@ -2,6 +2,7 @@
 
 #include "cli/cluster/runs.hpp"
 #include "cli/remote/runs.hpp"
+#include "cli/resources/bucket_commands.hpp"
 #include "cli/resources/standard_commands.hpp"
 #include "cli/usage/runs.hpp"
 
@@ -94,6 +95,7 @@ std::span<const section> sections() {
   static const auto resources = [] {
     std::vector<command> written{resource_commands().begin(), resource_commands().end()};
     std::ranges::copy(network_commands(), std::back_inserter(written));
+    std::ranges::copy(bucket_commands(), std::back_inserter(written));
     auto rows = with_standard_commands(written, command_kinds());
     for (auto other : {server_commands(), cluster_commands()})
       std::erase_if(rows,
