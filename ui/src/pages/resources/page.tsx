@@ -129,8 +129,9 @@ function Details({ at, parents = [] }: Props) {
       () => <ResourceList at={{ ...at, kind: child }} parents={[...parents, one]} />,
     ];
     const own: Tab[] = tabs?.(one, editor, names) ?? [["Configuration", () => editor()]];
+    const children = childrenOf(kind.type).filter((child) => viewOf(child).fitsInto?.(one) ?? true);
     return [
-      ...(isManaged(one) ? [...own, ...childrenOf(kind.type).map(nested)] : []),
+      ...(isManaged(one) ? [...own, ...children.map(nested)] : []),
       "used_by" in one && ["Used by", () => <UsedBy urls={one.used_by as string[] | null} />],
     ];
   };

@@ -13,6 +13,7 @@ interface Driver {
   packages?: string;
   /** What `source` can be besides a disk, and an example. */
   existing: [noun: string, example: string];
+  holdsNoInstances?: boolean;
 }
 
 /** In order of preference. `troupe init` has the same texts in storage_drivers.hpp. */
@@ -41,6 +42,16 @@ const drivers: Record<string, Driver> = {
     packages: "ceph-common",
     existing: ["OSD pool", "troupe"],
   },
+  cephfs: {
+    summary: "Custom volumes in an existing CephFS, which instances on all cluster members can mount at once.",
+    existing: ["File system and directory", "cephfs/troupe"],
+    holdsNoInstances: true,
+  },
+  cephobject: {
+    summary: "S3 buckets in an existing radosgw of Ceph.",
+    existing: ["S3 endpoint", "https://s3.example.com"],
+    holdsNoInstances: true,
+  },
 };
 
 export type NewPool = Partial<Pick<Pool, "driver" | "config">>;
@@ -52,9 +63,11 @@ export const defaultPool = (): NewPool => ({
   config: {},
 });
 
+const endpointKey = "cephobject.radosgw.endpoint";
+
 /** What the user must still enter. An empty `source` or `size` marks a required input. */
 export function missingInput({ config }: NewPool): string | undefined {
-  if (config?.source === "") return "Enter where the pool is stored.";
+  if (config?.source === "" || config?.[endpointKey] === "") return "Enter where the pool is stored.";
   return config?.size === "" ? "Enter the size." : undefined;
 }
 
@@ -62,10 +75,15 @@ export function missingInput({ config }: NewPool): string | undefined {
 const blank = { location: "", size: "", source: "", wipe: false, reuse: false, thin: true, others: {} as Config };
 type Inputs = typeof blank;
 
-const firstLocations: Record<string, string> = { dir: "state", ceph: "existing" };
+const firstLocations: Record<string, string> = {
+  dir: "state",
+  ceph: "existing",
+  cephfs: "existing",
+  cephobject: "existing",
+};
 const inputsFor = (driver: string): Inputs => ({ ...blank, location: firstLocations[driver] ?? "loop" });
 const isListedDisk = (location: string) => location.startsWith("/");
-const keysWithInputs = ["source", "size", "source.wipe", "lvm.vg.force_reuse", "lvm.use_thinpool"];
+const keysWithInputs = ["source", "size", "source.wipe", "lvm.vg.force_reuse", "lvm.use_thinpool", endpointKey];
 
 function configOf(driver: string, inputs: Inputs): Config {
   const { location, wipe, reuse, thin, others } = inputs;
@@ -74,7 +92,9 @@ function configOf(driver: string, inputs: Inputs): Config {
     ...others,
     // Without a size, a dir pool has no loop file.
     ...(location === "loop" && (loopSize || driver === "dir") && { size: loopSize }),
-    ...(["device", "existing"].includes(location) && { source: inputs.source.trim() }),
+    ...(["device", "existing"].includes(location) && {
+      [driver === "cephobject" ? endpointKey : "source"]: inputs.source.trim(),
+    }),
     ...(isListedDisk(location) && { source: location }),
     ...(wipe && { "source.wipe": "true" }),
     ...(reuse && { "lvm.vg.force_reuse": "true" }),
@@ -101,12 +121,13 @@ function useFreeDisks(): Option[] {
 function locationsOf(driver: string, disks: Option[]): Option[] {
   const loop: Option = ["loop", "A new loop file"];
   const existing: Option = ["existing", `${drivers[driver]?.existing[0] ?? "Other source"}…`];
-  if (driver === "ceph") return [existing];
+  if (firstLocations[driver] === "existing") return [existing];
   if (driver === "dir") return [["state", "The server's state directory"], loop, existing];
   return [loop, ...disks, ["device", "Disk or partition, by path…"], existing];
 }
 
-function DriverField({ label, of }: { label: string; of: Value<string> }) {
+function DriverField({ label, of, forInstances }: { label: string; of: Value<string>; forInstances: boolean }) {
+  const offered = supported().filter((name) => !forInstances || !drivers[name]?.holdsNoInstances);
   const lacking = Object.entries(drivers).filter(([name, { packages }]) => packages && !supported().includes(name));
   const help = (
     <>
@@ -116,10 +137,10 @@ function DriverField({ label, of }: { label: string; of: Value<string> }) {
       ))}
     </>
   );
-  return <SelectField label={label} of={of} options={supported()} help={help} />;
+  return <SelectField label={label} of={of} options={offered} help={help} />;
 }
 
-/** The driver and the location of a new pool. `allKeys` adds an editor for its other keys. */
+/** The driver and the location of a new pool. `allKeys` adds an editor for its other keys, and the drivers that hold no instances. */
 export function PoolFields({ label, of, allKeys }: { label: string; of: Value<NewPool>; allKeys?: boolean }) {
   const driver = of.value.driver ?? "";
   const inputs = useSignal(inputsFor(driver));
@@ -137,7 +158,7 @@ export function PoolFields({ label, of, allKeys }: { label: string; of: Value<Ne
   const keys = keysOf(`storage-${driver}`, "pool-conf").filter(({ name }) => !keysWithInputs.includes(name));
   return (
     <>
-      <DriverField label={label} of={bound(driver, (name) => write(name, inputsFor(name)))} />
+      <DriverField label={label} forInstances={!allKeys} of={bound(driver, (name) => write(name, inputsFor(name)))} />
       <SelectField
         label="Location"
         of={input("location", { ...consent, source: "" })}

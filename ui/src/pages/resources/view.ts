@@ -28,6 +28,8 @@ export interface View<T = Resource> {
   tabs?: (one: T, editor: (...fields: string[]) => ComponentChildren, names: string[]) => Tab[];
   badge?: (one: T) => ComponentChildren;
   actions?: (one: T) => Offered[];
+  /** Whether this parent can contain such resources. The default is that every parent can. */
+  fitsInto?: (parent: Resource) => boolean;
   /** The name of the resource that cannot be renamed or deleted. */
   builtIn?: string;
   /** Prefixes of further events after which the resources are read again. */

@@ -1,4 +1,5 @@
 import type { ResourceKind } from "../../api/types";
+import { bucketKeyView, bucketView } from "./buckets";
 import { groupView, providerGroupView } from "./groups";
 import { aclView } from "./network_acls";
 import { balancerView, forwardView, recordView } from "./network_lists";
@@ -21,6 +22,8 @@ const views: Record<string, View> = {
   network_zone: { inherited: true },
   network_zone_record: recordView,
   storage_pool: poolView,
+  storage_bucket: bucketView,
+  storage_bucket_key: bucketKeyView,
   sink: sinkView,
   group: groupView,
   identity_provider_group: providerGroupView,
