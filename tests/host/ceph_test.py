@@ -1,4 +1,4 @@
-"""Runs the tests of the driver ceph in an emulated host, whose kernel has RBD."""
+"""Runs the tests of the drivers ceph and cephfs in an emulated host, whose kernel has RBD and CephFS."""
 
 import os
 import unittest
@@ -20,6 +20,15 @@ class KernelRbd(RealHostTest):
 
     def test_a_cluster(self):
         self.run_inside("e2e/ceph_cluster_test.py", *os.environ.get("TROUPE_CLUSTER_CASES", "").split(), seconds=HOUR)
+
+    def test_transfers(self):
+        self.run_inside("e2e/ceph_transfer_test.py", "WithLxd", seconds=HOUR)
+
+    def test_cephfs_and_disk_sources(self):
+        self.run_inside("e2e/cephfs_test.py", seconds=HOUR)
+
+    def test_cephfs_in_a_cluster(self):
+        self.run_inside("e2e/cephfs_cluster_test.py", seconds=HOUR)
 
 
 if __name__ == "__main__":
