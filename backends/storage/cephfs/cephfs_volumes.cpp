@@ -200,7 +200,12 @@ std::string cephfs_driver::maker_of(const volume_id& id) const {
   return is_up_ ? layout().maker_of(id) : std::string{anybody};
 }
 
-outcome<root_mount> cephfs_driver::use(const volume_id& id) { return mounted(TRY(content_of(id))); }
+// A guest sees a snapshot under another path. After it has used that one, the kernel fails the next lookup of ours.
+outcome<root_mount> cephfs_driver::use(const volume_id& id) {
+  auto out = mounted(TRY(content_of(id)));
+  if (is_snapshot_volume(id)) static_cast<void>(open_directory(out.path));
+  return out;
+}
 
 outcome<root_mount> cephfs_driver::use_copy(const volume_id& id) {
   if (is_snapshot_volume(id)) return use(id);
