@@ -40,10 +40,10 @@ void try_start(const job_ptr& job, const std::string& key, unsigned tries, const
   auto failed = [=, owner = owner_in(*spec)](const error& why) {
     auto member = find_member(job->with.db.read(), owner);
     if (!member || !member->online) return then(fail(fault::unavailable, why.message));
-    if (why.code != fault::unavailable && (why.code != fault::busy || tries == busy_tries_max))
-      return then(tl::unexpected{why});
-    send_later(job->self, move_retry_pause,
-               resume{[=] { try_start(job, key, tries + (why.code == fault::busy), then); }});
+    // A member that has just started may not have applied the move yet. Its answer has no code of its own.
+    bool is_early = why.code == fault::busy || why.message.starts_with("The instance is on cluster member");
+    if (why.code != fault::unavailable && (!is_early || tries == busy_tries_max)) return then(tl::unexpected{why});
+    send_later(job->self, move_retry_pause, resume{[=] { try_start(job, key, tries + is_early, then); }});
   };
   // The start fails if an earlier attempt, or somebody else, has started it.
   auto started = [=, owner = owner_in(*spec)](const outcome<void>& done) {
