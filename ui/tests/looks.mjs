@@ -13,7 +13,15 @@ export async function isLoaded(page) {
 
 /** By axe, WCAG 2.2 AA. `only`: some of its rules. */
 export async function isAccessible(page, where, only) {
-  if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(axe);
+  if (!(await page.evaluate(() => "axe" in window))) {
+    await page.evaluate(axe);
+    // Text that is fading in has too little contrast.
+    await page.evaluate(() => {
+      const still = new CSSStyleSheet();
+      still.replaceSync(".late, .waiting { animation: none }");
+      document.adoptedStyleSheets.push(still);
+    });
+  }
   const runOnly = only ? { type: "rule", values: only } : { type: "tag", values: standards };
   // What a guest draws in its terminal has the colours that the guest chooses.
   const judge = (options) => window.axe.run({ exclude: [".xterm-rows"] }, options);
