@@ -84,6 +84,7 @@ class JoiningLxd(Lxd):
 def lxd_cluster(stack, cluster, ceph):
     """Members m1 and m2, with the pools "default" and "shared" and the image that Troupe has. Returns m1."""
     first, second = (kind(one.home, launcher=one.host.enter) for kind, one in zip((Lxd, JoiningLxd), cluster))
+    second.init = (*second.launcher, *second.init)  # it calls the first member
     stack.callback(second.close)
     stack.callback(first.close)
     assert first.is_ready(), "LXD does not start"
