@@ -88,9 +88,10 @@ json change_keys(connection& to, const json& request) {
   }
   auto* erase = CEPH(rados_write_op_omap_rm_keys2);
   auto* set = CEPH(rados_write_op_omap_set2);
-  if (!erased.texts.empty()) erase(write.get(), erased.texts.data(), erased.sizes.data(), erased.texts.size());
+  // In this order: setting creates the object, and erasing fails without it.
   if (!keys.texts.empty())
     set(write.get(), keys.texts.data(), values.texts.data(), keys.sizes.data(), values.sizes.data(), keys.texts.size());
+  if (!erased.texts.empty()) erase(write.get(), erased.texts.data(), erased.sizes.data(), erased.texts.size());
   return checked(
       CEPH(rados_write_op_operate)(write.get(), to.pool(), text_of(request.at("object")).c_str(), nullptr, 0));
 }
