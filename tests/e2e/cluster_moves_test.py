@@ -236,7 +236,8 @@ class RemovedTarget(ClusterTest):
         m3.kill()
         eventually(lambda: m1.members()["m3"]["status"] == "Offline" and not m2.volumes(), "the deletion of the source's copy")
         m1.lxc("cluster", "remove", "--force", "--yes", "m3")
-        m3.host.run("nft", "delete table ip deaf")
+        # It can call the others again. For a moment the leader might still call it, and send it the deletion of its records.
+        m3.host.run("nft", "insert rule ip deaf in_ tcp dport != 8443 accept; insert rule ip deaf in_ meta l4proto != tcp accept")
         m3.start()
         eventually(lambda: not m3.get("/1.0/cluster")["enabled"] and "running" not in m3.get("/1.0/operations"), "a standalone server")
         m3.lxc("restore", "c", "one")
