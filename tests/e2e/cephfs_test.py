@@ -285,6 +285,13 @@ class DiskSources(CephfsTest):
             self.daemon.turn("start", name)
             self.daemon.turn("stop", name, force=True)
 
+    def test_a_disk_is_opened_as_its_ceph_user(self):
+        name = self.create()
+        self.add(name, self.disk("cephfs:files", path="/data", **{"ceph.user_name": "stranger"}))
+        self.assertIn('Device "extra"', self.refusal("PUT", f"{INSTANCES}/{name}/state", {"action": "start"}))
+        self.add(name, self.disk("cephfs:files", path="/data", **{"ceph.user_name": "admin"}))
+        self.daemon.turn("start", name)
+
     def test_a_restricted_project_does_not_get_the_hosts_ceph_user(self):
         self.must("POST", "/1.0/projects", {"name": "tenant", "config": {"restricted": "true"}})
         self.addCleanup(self.must, "DELETE", "/1.0/projects/tenant")

@@ -28,6 +28,7 @@ PROVED |= {("nic-physical", "mtu"), ("nic-physical", "hwaddr"), *(("nic-bridged"
 PROVED |= {("nic-bridged", f"security.acls.default.{way}.{what}") for way in ("ingress", "egress") for what in ("action", "logged")}  # network_rules_test.py
 PROVED |= {("nic-bridged", "security.acls")}  # the same
 PROVED |= {("disk", "initial.*")}  # driver_cases.py, host/pool_cases.py
+PROVED |= {("disk", "ceph.cluster_name"), ("disk", "ceph.user_name")}  # cephfs_test.py
 
 
 def proves(kind, *options):

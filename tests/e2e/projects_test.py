@@ -76,7 +76,7 @@ class ProjectsTest(DaemonTest):
         self.assertEqual(status("GET", "/1.0/instances?project=nowhere"), 404)
         self.assertEqual(self.daemon.request("PUT", "/1.0/projects/p3", {"config": {}}, {"If-Match": '"old"'})[0], 412)
         self.assertEqual(set(self.daemon.get("/1.0/projects/p3")["config"]),
-                         {"features.images", "features.profiles", "features.storage.volumes"})
+                         {"features.images", "features.profiles", "features.storage.buckets", "features.storage.volumes"})
 
     # --- own things and shared ones
 
