@@ -9,6 +9,7 @@
 #include "runtime/base/uuid.hpp"
 
 #include <climits>
+#include <fcntl.h>
 #include <filesystem>
 #include <sys/stat.h>
 #include <sys/xattr.h>
