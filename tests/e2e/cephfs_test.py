@@ -287,7 +287,7 @@ class DiskSources(CephfsTest):
 
     def test_a_disk_is_opened_as_its_ceph_user(self):
         name = self.create()
-        self.add(name, self.disk("cephfs:files", path="/data", **{"ceph.user_name": "stranger"}))
+        self.add(name, self.disk("cephfs:files", path="/data", **{"ceph.user_name": "unknown"}))
         self.assertIn('Device "extra"', self.refusal("PUT", f"{INSTANCES}/{name}/state", {"action": "start"}))
         self.add(name, self.disk("cephfs:files", path="/data", **{"ceph.user_name": "admin"}))
         self.daemon.turn("start", name)
