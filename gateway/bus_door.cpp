@@ -1,8 +1,10 @@
 #include "gateway/bus_door.hpp"
 
 #include "actors/cluster/health.hpp"
+#include "actors/cluster/membership.hpp"
 #include "gateway/bus/forwarding.hpp"
 #include "gateway/bus/mailbox.hpp"
+#include "gateway/bus/member_caller.hpp"
 #include "gateway/bus/place.hpp"
 #include "gateway/bus/throttled_stream.hpp"
 #include "gateway/cluster/cluster_door.hpp"
@@ -68,8 +70,10 @@ struct arrival {
   unique_fd socket;
   std::shared_ptr<activity> doings = std::make_shared<activity>();
   std::optional<principal> forwarded = {}; // in whose name another member of the cluster comes
+  member_id member = 0;                    // that one
 };
 using arrivals = on_bus::mailbox<arrival>;
+using outgoing_calls = on_bus::mailbox<bus_call_ptr>;
 
 // On the loop of the TLS streams. Between that and the bus thread a socket pair carries the plain bytes: each side
 // waits for the other in the way it does anyway.
@@ -103,6 +107,7 @@ struct bus_door::data {
   door_context& shared;
   trusted trusts;
   arrivals guests;
+  outgoing_calls calls;
   std::unique_ptr<unix_listener> listener;
   std::thread thread;
   kj::Own<kj::CrossThreadPromiseFulfiller<void>> close, end; // of the socket, of the thread
@@ -124,11 +129,12 @@ public:
     io_.waitScope.setBusyPollInterval(events_between_polls);
   }
 
-  void run(unique_fd socket, arrivals& guests, kj::Promise<void> close, kj::Promise<void> end) {
+  void run(unique_fd socket, arrivals& guests, outgoing_calls& calls, kj::Promise<void> close, kj::Promise<void> end) {
     auto receiver = io_.lowLevelProvider->wrapListenSocketFd(socket.release(), socket_flags);
     auto& from = *receiver;
     connections_.add(accept_all(from).exclusiveJoin(kj::mv(close)).attach(kj::mv(receiver)));
     connections_.add(welcome_all(guests));
+    connections_.add(send_all(calls));
     end.wait(io_.waitScope);
     ending_ = true;
   }
@@ -186,6 +192,24 @@ private:
     });
   }
 
+  kj::Promise<void> send_all(outgoing_calls& calls) {
+    return calls.filled().then([this, &calls] {
+      for (auto& one : calls.take()) connections_.add(members_.send(one));
+      return send_all(calls);
+    });
+  }
+
+  // The member ends the session when its caller is not trusted any more. The session of a removed member is refused.
+  void welcome_member(arrival one) {
+    auto stream = io_.lowLevelProvider->wrapSocketFd(one.socket.release(), socket_flags);
+    auto& made = begin(kj::mv(stream), *one.forwarded, nullptr, true);
+    made.of->member = one.member;
+    made.of->trusted = [&with = with_, id = one.member, fingerprint = one.peer.shown->fingerprint] {
+      auto peer = known_peer(with, id);
+      return peer && peer->fingerprint == fingerprint;
+    };
+  }
+
   caller fresh_caller(const http_peer& peer) const {
     auto records = with_.db.read();
     auto out = caller_of(peer, records);
@@ -198,10 +222,7 @@ private:
 
   // Who is not known goes again: his end of the socket pair closes with ours.
   void welcome(arrival one) {
-    // That member ends the session when its caller is not trusted any more.
-    if (one.forwarded)
-      return void(
-          begin(io_.lowLevelProvider->wrapSocketFd(one.socket.release(), socket_flags), *one.forwarded, nullptr, true));
+    if (one.forwarded) return welcome_member(std::move(one));
     auto caller = fresh_caller(one.peer);
     if (!is_known(caller.who)) return turn_away(one.peer, std::move(caller));
     log_.came_in(*head_of(caller.who));
@@ -262,13 +283,15 @@ private:
   kj::AsyncIoContext io_ = kj::setupAsyncIo();
   kj::TaskSet background_{errors_};
   on_bus::fair_share share_{kj::systemPreciseMonotonicClock()};
+  on_bus::member_caller members_{
+      std::make_shared<on_bus::session>(on_bus::session{shared_, open_, io_, background_, share_, {}})};
   kj::TaskSet connections_{errors_};
 };
 
 } // namespace
 
 bus_door::bus_door(door_context& shared, trusted trusts)
-    : data_{new data{shared, std::move(trusts), {}, nullptr, {}, {}, {}}} {}
+    : data_{new data{shared, std::move(trusts), {}, {}, nullptr, {}, {}, {}}} {}
 
 bus_door::~bus_door() {
   data_->shared.listeners.close(tls_door::bus);
@@ -289,14 +312,17 @@ outcome<void> bus_door::listen(const std::string& unix_socket) {
     data_->close = kj::mv(close.fulfiller);
     data_->end = kj::mv(end.fulfiller);
     ready.set_value();
-    loop.run(data_->listener->take_socket(), data_->guests, kj::mv(close.promise), kj::mv(end.promise));
+    loop.run(data_->listener->take_socket(), data_->guests, data_->calls, kj::mv(close.promise), kj::mv(end.promise));
   }};
   ready.get_future().wait();
-  if (auto cluster =
-          cluster_door::of(data_->shared.with)) // nobody can come from another member before the listeners are there
-    cluster->serve_bus = [&guests = data_->guests](principal who, unique_fd socket) {
-      guests.put({.socket = std::move(socket), .forwarded = std::move(who)});
+  if (auto cluster = cluster_door::of(data_->shared.with)) {
+    // Nobody can come from another member before the listeners are there.
+    cluster->serve_bus = [&guests = data_->guests](member_id via, const http_peer& peer, principal who,
+                                                   unique_fd socket) {
+      guests.put({.peer = peer, .socket = std::move(socket), .forwarded = std::move(who), .member = via});
     };
+    cluster->use_bus([&calls = data_->calls](bus_call_ptr call) { calls.put(std::move(call)); });
+  }
   data_->shared.listeners.open(tls_door::bus, [d = data_.get()] { return d->make_server(); });
   return {};
 }

@@ -2,8 +2,6 @@
 
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/cluster_view.hpp"
-#include "messages/json_read.hpp"
-#include "messages/percent.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <list>
@@ -15,7 +13,7 @@ constexpr std::chrono::milliseconds member_restart_pause{500};
 
 // An operation that has ended refuses, which changes nothing.
 void cancel_at(const cluster_job& job, member_id whom, const std::string& operation) {
-  call_member(job.with, whom, {"DELETE", "/1.0/operations/" + operation}, [](const outcome<std::string>&) {});
+  call_member(job.with, whom, cancel_request(operation), [](const outcome<member_reply>&) {});
 }
 
 bool has_record(const snapshot& records, const std::string& key) {
@@ -77,30 +75,21 @@ void cluster_job::add_cancellable(member_id at, const std::string& operation) {
   is_cancelled ? cancel_at(*this, at, operation) : void(cancellable.emplace(at, operation));
 }
 
-member_request request_of(std::shared_ptr<const header> head, std::string method, const std::string& path,
-                          const nlohmann::json& body) {
-  auto target = path + (path.find('?') == path.npos ? '?' : '&') + "project=" + percent_encoded(head->project);
-  return {std::move(method), std::move(target), body.is_null() ? "" : body.dump(), std::move(head)};
-}
-
 void await_at(const job_ptr& job, member_id whom, const std::string& operation, const job_then& then) {
-  auto ended = [job, whom, operation, then](const outcome<std::string>& answer) {
+  auto ended = [job, whom, operation, then](const outcome<member_reply>& answer) {
     auto member = find_member(job->with.db.read(), whom);
     if (!answer && answer.error().code == fault::unavailable && member && member->online)
       return send_later(job->self, member_restart_pause, resume{[=] { await_at(job, whom, operation, then); }});
     job->cancellable.erase({whom, operation});
-    then(answer.and_then(parse_json_text).and_then([](const nlohmann::json& over) {
-      return over.value("status_code", 0) == 200 ? outcome<void>{} : fail(fault::backend_failed, over.value("err", ""));
-    }));
+    then(answer.map([](auto&&) {}));
   };
-  call_member(job->self, job->with, whom, {"GET", "/1.0/operations/" + operation + "/wait"}, ended);
+  call_member(job->self, job->with, whom, await_request(operation), ended);
 }
 
 void run_at(const job_ptr& job, member_id whom, member_request request, const job_then& then, bool cancellable) {
-  call_member(job->self, job->with, whom, std::move(request), [=](const outcome<std::string>& answer) {
-    auto begun = answer.and_then(parse_json_text);
+  call_member(job->self, job->with, whom, std::move(request), [=](const outcome<member_reply>& begun) {
     if (!begun) return then(tl::unexpected{begun.error()});
-    std::string operation = begun->value("id", "");
+    auto operation = operation_in(*begun);
     if (cancellable) job->add_cancellable(whom, operation);
     await_at(job, whom, operation, then);
   });

@@ -31,9 +31,6 @@ using job_ptr = std::shared_ptr<cluster_job>;
 
 inline tl::unexpected<error> job_cancelled() { return fail(fault::cancelled, "The operation was cancelled"); }
 
-/// A request of the REST API. `path` may have a query; the project of `head` is added.
-member_request request_of(std::shared_ptr<const header> head, std::string method, const std::string& path,
-                          const nlohmann::json& body = {});
 /// Waits for the end of an operation of that member, also across a restart of its daemon.
 void await_at(const job_ptr& job, member_id whom, const std::string& operation, const job_then& then);
 /// Has that member begin an operation, and waits for its end.

@@ -37,14 +37,19 @@ outcome<void> send_to_member(const services& with, const step_act& departure,
       load<schema::InstanceStatus>(with.db.read(), table::statuses, key).value_or(status_record{}).read([](auto s) {
         return s.getLastUsedAt();
       });
-  nlohmann::json request{{"name", name}, {"mark", departure.operation()}, {"live", live}, {"last_used_at", last_used}};
   bool is_shared = is_true(departure.arg("shared"));
-  if (is_shared) request["shared"] = true;
-  auto arrival = job.ask(to->id, "POST", "/internal/cluster/arrivals", request);
+  auto arrival = job.ask(to->id, name, [&](request_builder ask) {
+    auto arrive = ask.initArrive();
+    arrive.setName(name);
+    arrive.setMark(departure.operation());
+    arrive.setLive(live);
+    arrive.setLastUsedAt(last_used);
+    arrive.setShared(is_shared);
+  });
   if (!arrival) return tl::unexpected{arrival.error()};
   if (is_shared) return job.await(to->id, *arrival);
-  arrives(to->id, arrival->value("id", ""));
-  return push_to_member(job, job.self(), "/1.0/instances/" + name, {{"live", live}}, to->id, *arrival);
+  arrives(to->id, operation_in(*arrival));
+  return push_to_member(job, job.self(), {.name = name, .live = live}, to->id, *arrival);
 }
 
 void clear_after_departure(const departure_site& me, const saga_step& step, const std::string& key,

@@ -38,9 +38,13 @@ void bring_back(const job_ptr& job, const planned_move& one, const job_then& the
         to == one.to.front().id)
       return await_at(job, member_in_id(operation), operation, then);
   auto slash = one.key.find('/');
-  auto path = "/1.0/instances/" + one.key.substr(slash + 1) + "?target=" + one.to.front().name;
-  nlohmann::json body{{"migration", true}, {"live", one.what == planned_move::action::live_migrate}};
-  run_at(job, owner, request_of(job->head_in(one.key.substr(0, slash)), "POST", path, body), then, true);
+  auto request =
+      request_about(job->head_in(one.key.substr(0, slash)), one.key.substr(slash + 1), [&](request_builder ask) {
+        auto back = ask.initMoveInstance();
+        back.setTo(one.to.front().name);
+        back.setLive(one.what == planned_move::action::live_migrate);
+      });
+  run_at(job, owner, request, then, true);
 }
 
 void restore_instance(const job_ptr& job, const planned_move& one, const job_then& then) {

@@ -1,11 +1,11 @@
 #include "actors/cluster/healing.hpp"
 
 #include "actors/cluster/move_plans.hpp"
+#include "actors/cluster/volume_journey.hpp"
 #include "actors/config/server_keys.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
-#include "messages/percent.hpp"
 
 namespace troupe {
 namespace {
@@ -19,9 +19,13 @@ void heal_instance(const job_ptr& job, member_id lost, const planned_move& one, 
                    const job_then& then) {
   if (one.refusal) return then(tl::unexpected{*one.refusal});
   auto slash = one.key.find('/');
+  auto name = one.key.substr(slash + 1);
   job->tell("healing_progress", "Moving \"" + one.key + "\" to \"" + one.to[tried].name + '"');
-  auto request = request_of(job->head_in(one.key.substr(0, slash)), "POST", "/internal/cluster/takeovers",
-                            {{"name", one.key.substr(slash + 1)}, {"stopped", rescue}});
+  auto request = request_about(job->head_in(one.key.substr(0, slash)), name, [&](request_builder ask) {
+    auto takeover = ask.initTakeOver();
+    takeover.setName(name);
+    takeover.setStopped(rescue);
+  });
   run_at(job, one.to[tried].id, request, [=](const outcome<void>& done) {
     if (!is_revoked(find_lease(job->with.db.read(), lost))) return then({});    // its member is back
     bool has_moved = done || other_owner(job->with.db.read(), one.key) != lost; // also if its start has failed
@@ -36,9 +40,7 @@ void note_healing(const services& with, const warning_kind& kind, const std::str
 
 void heal_volume(const job_ptr& job, const volume_failover& one, size_t tried, const job_then& then) {
   if (one.to.empty()) return then(fail(fault::wrong_state, "No other member has its storage pool"));
-  auto request = request_of(job->head_in(one.volume.project), "POST",
-                            "/internal/cluster/arrivals?pool=" + percent_encoded(one.volume.pool),
-                            {{"name", one.volume.name}, {"shared", true}});
+  auto request = volume_arrival_request(job->head_in(one.volume.project), one.volume, "", true);
   run_at(job, one.to[tried], request, [=](const outcome<void>& done) {
     done || tried + 1 == one.to.size() ? then(done) : heal_volume(job, one, tried + 1, then);
   });

@@ -3,9 +3,9 @@
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/records/location.hpp"
-#include "messages/json_read.hpp"
 
 #include <caf/event_based_actor.hpp>
+#include <nlohmann/json.hpp>
 
 namespace troupe {
 namespace {
@@ -13,8 +13,6 @@ namespace {
 constexpr std::chrono::milliseconds move_retry_pause{500};
 constexpr unsigned busy_tries_max = 60; // for an instance whose interrupted operations are being cleaned up
 constexpr unsigned resumptions_max = 3; // a transfer that ends the daemon each time is given up
-constexpr std::pair<trust, std::string_view> level_names[] = {
-    {trust::full, "full"}, {trust::restricted, "restricted"}, {trust::granted, "granted"}};
 
 to_instance instance_named(const std::string& key) {
   return {key.substr(0, key.find('/')), key.substr(key.find('/') + 1)};
@@ -22,21 +20,11 @@ to_instance instance_named(const std::string& key) {
 
 member_id owner_in(const spec_record& spec) { return member_at(location_in(table::instances, spec.bytes())); }
 
-principal principal_of(schema::InstanceMove::Caller::Reader caller) {
-  auto level = std::ranges::find(level_names, view(caller.getLevel()), &std::pair<trust, std::string_view>::second);
-  return {.username = text(caller.getUsername()),
-          .protocol = text(caller.getProtocol()),
-          .address = text(caller.getAddress()),
-          .level = level == std::end(level_names) ? trust::none : level->first,
-          .projects = to_vector(caller.getProjects()),
-          .groups = to_vector(caller.getGroups())};
-}
-
 void try_start(const job_ptr& job, const std::string& key, unsigned tries, const job_then& then) {
   auto spec = load<schema::InstanceSpec>(job->with.db.read(), table::instances, key);
   if (!spec) return then(fail(fault::not_found, "Instance not found"));
   auto whom = instance_named(key);
-  auto path = "/1.0/instances/" + whom.name + "/state";
+  auto head = job->head_in(whom.project);
   auto failed = [=, owner = owner_in(*spec)](const error& why) {
     auto member = find_member(job->with.db.read(), owner);
     if (!member || !member->online) return then(fail(fault::unavailable, why.message));
@@ -48,14 +36,15 @@ void try_start(const job_ptr& job, const std::string& key, unsigned tries, const
   // The start fails if an earlier attempt, or somebody else, has started it.
   auto started = [=, owner = owner_in(*spec)](const outcome<void>& done) {
     if (done) return then({});
-    call_member(job->self, job->with, owner, request_of(job->head_in(whom.project), "GET", path),
-                [=](const outcome<std::string>& answer) {
-                  auto state = answer.and_then(parse_json_text);
-                  if (state && state->value("pid", int64_t{0}) > 0) return then({});
+    call_member(job->self, job->with, owner,
+                request_about(head, whom.name, [](request_builder to) { to.setIsRunning(); }),
+                [=](const outcome<member_reply>& state) {
+                  if (state && state->read([](auto got) { return got.getIsRunning(); })) return then({});
                   failed(state ? done.error() : state.error());
                 });
   };
-  run_at(job, owner_in(*spec), request_of(job->head_in(whom.project), "PUT", path, {{"action", "start"}}), started);
+  auto start = request_about(head, whom.name, [](request_builder to) { to.initChangeState().setAction("start"); });
+  run_at(job, owner_in(*spec), start, started);
 }
 
 struct running_move : std::enable_shared_from_this<running_move> {
@@ -156,16 +145,16 @@ struct running_move : std::enable_shared_from_this<running_move> {
   void discard_copy(const spec_record& spec) {
     auto whom = instance_named(key_of(spec));
     auto head = job->head_in(whom.project);
-    auto path = "/1.0/instances/" + whom.name;
     auto deleted = [me = shared_from_this(), why = result()](const outcome<void>& done) {
       me->end(
           done ? why
                : fail(why.error().code, why.error().message + "; the copy was not deleted: " + done.error().message));
     };
-    auto unprotect = request_of(head, "PATCH", path, {{"config", {{"security.protection.delete", "false"}}}});
+    auto unprotect = request_about(head, whom.name, [](request_builder to) { to.setAllowDeletion(); });
+    auto remove = request_about(head, whom.name, [](request_builder to) { to.setDeleteInstance(); });
     call_member(job->self, job->with, owner_in(spec), unprotect,
-                [of = job, at = owner_in(spec), head, path, deleted](const outcome<std::string>&) {
-                  run_at(of, at, request_of(head, "DELETE", path), deleted);
+                [of = job, at = owner_in(spec), remove, deleted](const outcome<member_reply>&) {
+                  run_at(of, at, remove, deleted);
                 });
   }
 
@@ -198,12 +187,18 @@ struct running_move : std::enable_shared_from_this<running_move> {
       return end({});
     auto head = std::make_shared<header>(*job->head_in(whom.project));
     head->who = std::move(caller);
-    run_at(job, owner_in(spec), request_of(head, "POST", "/1.0/instances/" + whom.name, wanted),
-           [me = shared_from_this()](const outcome<void>& done) {
-             me->end(done.map_error([](const error& why) {
-               return error{why.code, "The instance has moved, but keeps its name, pool and project: " + why.message};
-             }));
-           });
+    auto rename = request_about(head, whom.name, [&](request_builder to) {
+      auto post = to.initRenameInstance();
+      post.setName(wanted.value("name", ""));
+      post.setPool(wanted.value("pool", ""));
+      post.setProject(wanted.value("project", ""));
+      post.setMigration(wanted.value("migration", false));
+    });
+    run_at(job, owner_in(spec), rename, [me = shared_from_this()](const outcome<void>& done) {
+      me->end(done.map_error([](const error& why) {
+        return error{why.code, "The instance has moved, but keeps its name, pool and project: " + why.message};
+      }));
+    });
   }
 
   void advance() {
@@ -291,16 +286,6 @@ void run_move(const job_ptr& job, const move_record& move, const job_then& then)
   record_move(job, move, [job, then](const outcome<move_record>& recorded) {
     recorded ? advance_move(job, *recorded, then) : then(tl::unexpected{recorded.error()});
   });
-}
-
-void fill(schema::InstanceMove::Caller::Builder into, const principal& who) {
-  into.setUsername(who.username);
-  into.setProtocol(who.protocol);
-  into.setAddress(who.address);
-  for (auto [level, name] : level_names)
-    if (level == who.level) into.setLevel(std::string{name});
-  fill(into.initProjects(static_cast<unsigned>(who.projects.size())), who.projects);
-  fill(into.initGroups(static_cast<unsigned>(who.groups.size())), who.groups);
 }
 
 } // namespace troupe

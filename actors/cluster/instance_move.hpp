@@ -25,6 +25,4 @@ void resume_move(const job_ptr& job, const move_record& move, bool transfers, co
 /// `record_move`, then `advance_move`.
 void run_move(const job_ptr& job, const move_record& move, const job_then& then);
 
-void fill(schema::InstanceMove::Caller::Builder into, const principal& who);
-
 } // namespace troupe

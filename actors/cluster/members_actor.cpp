@@ -7,6 +7,7 @@
 #include "actors/cluster/membership.hpp"
 #include "actors/cluster/moves.hpp"
 #include "actors/config/server_keys.hpp"
+#include "actors/messaging/member_requests.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "messages/json_read.hpp"
@@ -150,8 +151,9 @@ void ask_to_be_relieved(const members_ptr& me, const sure_promise& promise, bool
   };
   if (leader == me->with.cluster->now().self)
     return ask<void>(me->self, handle_of(me->self), relieve_member{leader}, answered);
-  call_member(me->self, me->with, leader, {"POST", "/internal/cluster/handover"},
-              [answered](const outcome<std::string>& json) { answered(json.map([](auto&&) {})); });
+  call_member(me->self, me->with, leader,
+              member_wide_request(internal_header(), [](request_builder ask) { ask.setHandOverVote(); }),
+              [answered](const outcome<member_reply>& got) { answered(got.map([](auto&&) {})); });
 }
 
 answers<void> hand_over_vote(const members_ptr& me) {
@@ -255,12 +257,16 @@ void ask_peer(const members_ptr& me, member_id whom, const std::function<void()>
   me->asked.insert(whom);
   auto identity = unchanged(me->with.db.read(), table::meta, own_pair_key).value;
   auto target = "/internal/cluster/peers?address=" + percent_encoded(own_address(me->with.db.read()));
-  call_member(me->self, me->with, whom, {"GET", target}, [me, whom, then, identity](const outcome<std::string>& json) {
+  auto answered = [me, whom, then, identity](const outcome<std::string>& json) {
     me->asked.erase(whom);
     auto peers = json.and_then(parse_json_text).and_then(message_from<schema::Peers>);
     bool is_same_membership = me->with.db.read().get(table::meta, own_pair_key) == identity;
     peers&& is_same_membership ? take_peers(me, *peers, then) : then();
-  });
+  };
+  call_member_by_rest(me->with, whom, {"GET", target},
+                      [back = handle_of(me->self), answered](outcome<std::string> json) {
+                        post(back, resume{[answered, json = std::move(json)] { answered(json); }});
+                      });
 }
 
 // A leader asks too: the only voter of a cluster leads it also after the others have gone on without it.

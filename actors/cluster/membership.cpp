@@ -93,6 +93,12 @@ void keep_own_images(batch& into, const snapshot& records) {
   }
 }
 
+std::optional<message<schema::Peers>> peers_ahead_of_tables(const snapshot& records) {
+  auto told = load<schema::Peers>(records, table::meta, peers_key);
+  bool is_newer = told && told->read([](auto p) { return p.getApplied(); }) > replication::read_applied(records);
+  return is_newer ? told : std::nullopt;
+}
+
 } // namespace
 
 uint32_t own_format(const services& with) {
@@ -200,9 +206,7 @@ bool is_shut_out(const snapshot& records, const std::string& fingerprint) {
 
 message<schema::Peers> known_peers(const services& with) {
   auto records = with.db.read();
-  auto applied = replication::read_applied(records);
-  auto told = load<schema::Peers>(records, table::meta, peers_key);
-  if (told && told->read([](auto p) { return p.getApplied(); }) > applied)
+  if (auto told = peers_ahead_of_tables(records))
     return changed(*told, [&](schema::Peers::Builder peers) {
       for (auto one : peers.getMembers())
         one.setAddress(address_of(records, one.getId(), text(one.asReader().getAddress())));
@@ -210,7 +214,7 @@ message<schema::Peers> known_peers(const services& with) {
   auto all = all_members(records);
   std::erase_if(all, [&](auto& one) { return is_shut_out(records, one.fingerprint); });
   return message<schema::Peers>::make([&](schema::Peers::Builder peers) {
-    peers.setApplied(applied);
+    peers.setApplied(replication::read_applied(records));
     auto list = peers.initMembers(static_cast<unsigned>(all.size()));
     for (unsigned i = 0; i < list.size(); ++i) {
       list[i].setId(all[i].id);
@@ -219,6 +223,20 @@ message<schema::Peers> known_peers(const services& with) {
       list[i].setFingerprint(all[i].fingerprint);
     }
   });
+}
+
+std::optional<peer_facts> known_peer(const services& with, member_id id) {
+  auto records = with.db.read();
+  std::optional<peer_facts> out;
+  if (auto told = peers_ahead_of_tables(records))
+    told->read([&](schema::Peers::Reader peers) {
+      for (auto one : peers.getMembers())
+        if (one.getId() == id) out = {text(one.getName()), text(one.getAddress()), text(one.getFingerprint())};
+    });
+  else if (auto member = find_member(records, id); member && !is_shut_out(records, member->fingerprint))
+    out = {member->name, member->address, member->fingerprint};
+  if (out) out->address = address_of(records, id, out->address);
+  return out;
 }
 
 outcome<void> check_own_place(const snapshot& records) {

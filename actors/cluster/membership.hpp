@@ -34,6 +34,14 @@ bool is_shut_out(const snapshot& records, const std::string& fingerprint);
 /// The members as the tables say them, or as another member has, if that is newer.
 message<schema::Peers> known_peers(const services& with);
 
+struct peer_facts {
+  std::string name, address, fingerprint;
+
+  bool operator==(const peer_facts&) const = default;
+};
+/// One of `known_peers`.
+std::optional<peer_facts> known_peer(const services& with, member_id id);
+
 /// fault::corrupt: the cluster's records are there, and this server's own, which say who it is, are not.
 outcome<void> check_own_place(const snapshot& records);
 

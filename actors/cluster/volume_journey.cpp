@@ -2,20 +2,10 @@
 
 #include "actors/storage/volume_copy.hpp"
 #include "actors/storage/volume_transfer.hpp"
-#include "messages/json.hpp"
-#include "messages/percent.hpp"
 #include "messages/try.hpp"
 
 namespace troupe {
 namespace {
-
-std::string volumes_path(const std::string& pool) {
-  return "/1.0/storage-pools/" + percent_encoded(pool) + "/volumes/custom";
-}
-
-std::string volume_path(const volume_place& where) {
-  return volumes_path(where.pool) + '/' + percent_encoded(where.name);
-}
 
 // The request that this member receives the copy with.
 message<schema::VolumesPost> as_migration(const message<schema::VolumesPost>& copy, const volume_source& from) {
@@ -35,17 +25,27 @@ message<schema::VolumesPost> as_migration(const message<schema::VolumesPost>& co
 
 } // namespace
 
+member_request volume_arrival_request(std::shared_ptr<const header> head, const volume_place& volume,
+                                      const std::string& mark, bool is_shared) {
+  return request_about(std::move(head), volume.name, [&](request_builder ask) {
+    ask.setPool(volume.pool);
+    auto arrive = ask.initArrive();
+    arrive.setName(volume.name);
+    arrive.setMark(mark);
+    arrive.setShared(is_shared);
+  });
+}
+
 outcome<void> send_volume_to_member(const services& with, const step_act& departure) {
   auto where = transferred_volume(departure.step());
   auto job = member_job{with, departure.head}.trusted();
   auto to = member_at(departure.arg("to"));
   TRY(job.commit({{}, {{table::counters, departure_mark(where.key()), departure.operation()}}}));
-  nlohmann::json body{{"name", where.name}, {"mark", departure.operation()}};
   bool is_shared = is_true(departure.arg("shared"));
-  if (is_shared) body["shared"] = true;
-  auto arrival = TRY(job.ask(to, "POST", "/internal/cluster/arrivals?pool=" + percent_encoded(where.pool), body));
+  auto request = volume_arrival_request(job.head, where, departure.operation(), is_shared);
+  auto arrival = TRY(call_member_and_wait(with, to, request));
   if (is_shared) return job.await(to, arrival);
-  return push_to_member(job, job.self(), volume_path(where), {}, to, arrival);
+  return push_to_member(job, job.self(), {where.name, where.pool}, to, arrival);
 }
 
 outcome<copy_from_member> plan_copy_from_member(const snapshot& records, const create_volume& request) {
@@ -59,13 +59,15 @@ outcome<copy_from_member> plan_copy_from_member(const snapshot& records, const c
     auto migration = as_migration(request.request.body, from);
     TRY(plan_of(records, create_volume{request.pool, {migration, head}})); // so that a refusal is the response
     auto name = view(post.getSource().getName());
-    auto path = volume_path(from.place);
-    if (auto slash = name.find('/'); slash != name.npos)
-      path += "/snapshots/" + percent_encoded(name.substr(slash + 1));
+    pushed_data source{.name = from.place.name, .pool = from.place.pool, .volume_only = !from.with_snapshots};
+    if (auto slash = name.find('/'); slash != name.npos) source.snapshot = name.substr(slash + 1);
     auto work = [=, owner = member_of_source(records, request)](const member_job& job) -> outcome<void> {
-      auto arrival = TRY(job.ask(job.self(), "POST", volumes_path(to.pool), nlohmann::json::parse(to_json(migration))));
-      return push_to_member(job.trusted().in(from.place.project), owner, path, {{"volume_only", !from.with_snapshots}},
-                            job.self(), arrival);
+      auto receive = [&](request_builder ask) {
+        ask.setPool(to.pool);
+        migration.read([&](auto wanted) { ask.setReceiveCopy(wanted); });
+      };
+      auto arrival = TRY(job.ask(job.self(), to.name, receive));
+      return push_to_member(job.trusted().in(from.place.project), owner, source, job.self(), arrival);
     };
     begin_live operation{.kind = "volume.copy",
                          .description = "Copying storage volume",

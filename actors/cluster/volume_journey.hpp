@@ -1,11 +1,16 @@
 #pragma once
 
 #include "actors/cluster/member_jobs.hpp"
+#include "actors/records/volume_records.hpp"
 #include "actors/storage/volumes.hpp"
 
 namespace troupe {
 
 // Custom volumes between the members of a cluster.
+
+/// Asks a member to receive the volume, or to take it on a shared pool. An empty `mark` is for a failover.
+member_request volume_arrival_request(std::shared_ptr<const header> head, const volume_place& volume,
+                                      const std::string& mark, bool is_shared);
 
 /// The first half of the step "instance.depart" for a custom volume. Blocks.
 outcome<void> send_volume_to_member(const services& with, const step_act& departure);

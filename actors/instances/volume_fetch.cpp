@@ -1,11 +1,7 @@
 #include "actors/instances/volume_fetch.hpp"
 
 #include "actors/config/volume_content.hpp"
-#include "actors/messaging/member_calls.hpp"
-#include "messages/json_read.hpp"
-#include "messages/percent.hpp"
-
-#include <nlohmann/json.hpp>
+#include "actors/messaging/member_requests.hpp"
 
 namespace troupe {
 namespace {
@@ -20,12 +16,6 @@ volumes_by_key elsewhere_for(const snapshot& records, const header& head, const 
            !check_seen_volumes(head.who, head.project, {}, {device});
   });
   return following_volumes(records, head.project, instance, devices);
-}
-
-outcome<void> result_of_move(const outcome<std::string>& answer) {
-  auto ended = answer.and_then(parse_json_text);
-  if (!ended) return tl::unexpected{ended.error()};
-  return ended->value("status_code", 0) == 200 ? outcome<void>{} : fail(fault::backend_failed, ended->value("err", ""));
 }
 
 } // namespace
@@ -54,23 +44,23 @@ void fetch_volumes(caf::event_based_actor* self, services& with, const header& a
   auto from = shown_location(records, location_of_member(member_of(record)));
   auto head = std::make_shared<header>(header{asked.who, where.project});
   head->who.level = trust::full; // the client does not choose the member, so it needs no permission to
-  auto moved = [=, &with](const outcome<std::string>& answer) {
-    if (auto done = result_of_move(answer); !done)
+  auto moved = [=, &with](const outcome<member_reply>& done) {
+    if (!done)
       return then(fail(done.error().code, "Storage volume \"" + where.name +
                                               "\" cannot move here from cluster member \"" + from +
                                               "\": " + done.error().message));
     fetch_volumes(self, with, *head, volumes, then);
   };
-  auto begun = [=, &with](const outcome<std::string>& answer) {
-    auto operation = answer.and_then(parse_json_text);
-    if (!operation) return moved(tl::unexpected{operation.error()});
-    call_member(self, with, member_of(record),
-                {"GET", "/1.0/operations/" + operation->value("id", "") + "/wait", "", head}, moved);
+  auto begun = [=, &with](const outcome<member_reply>& move) {
+    move ? call_member(self, with, member_of(record), await_request(operation_in(*move)), moved) : moved(move);
   };
-  auto path = "/1.0/storage-pools/" + percent_encoded(where.pool) + "/volumes/custom/" + percent_encoded(where.name) +
-              "?project=" + percent_encoded(where.project) + "&target=" + percent_encoded(own_name(records, {}));
-  nlohmann::json body{{"name", where.name}, {"migration", true}, {"source", {{"location", from}}}};
-  call_member(self, with, member_of(record), {"POST", path, body.dump(), head}, begun);
+  auto request = request_about(head, where.name, [&](request_builder ask) {
+    ask.setPool(where.pool);
+    auto move = ask.initMoveVolume();
+    move.setFrom(from);
+    move.setTo(own_name(records, {}));
+  });
+  call_member(self, with, member_of(record), request, begun);
 }
 
 } // namespace troupe

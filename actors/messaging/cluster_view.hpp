@@ -28,7 +28,9 @@ public:
   /// May be lost.
   virtual void send(member_id to, link_channel channel, std::string bytes) = 0;
   /// See call_member.
-  virtual void call(member_id whom, member_request what, std::function<void(outcome<std::string>)> then) = 0;
+  virtual void call(member_id whom, member_request what, member_then then) = 0;
+  virtual void call_by_rest(member_id whom, member_rest_request what,
+                            std::function<void(outcome<std::string>)> then) = 0;
   /// The body of a GET, in a file without a name.
   virtual void download(member_id whom, std::string target, std::function<void(outcome<unique_fd>)> then) = 0;
   /// The members, the leader or a certificate may be others now.

@@ -6,23 +6,29 @@
 
 namespace troupe {
 
-void call_member(const services& with, member_id whom, member_request what,
-                 std::function<void(outcome<std::string>)> then) {
+void call_member(const services& with, member_id whom, member_request what, member_then then) {
   if (auto network = with.cluster->network()) return network->call(whom, std::move(what), std::move(then));
   with.io.post([then = std::move(then)] { then(fail(fault::unavailable, "The server is stopping")); });
 }
 
 void call_member(caf::event_based_actor* self, const services& with, member_id whom, member_request what,
-                 std::function<void(outcome<std::string>)> then) {
-  call_member(with, whom, std::move(what), [back = handle_of(self), then = std::move(then)](outcome<std::string> got) {
-    post(back, resume{[then, got = std::move(got)] { then(got); }});
-  });
+                 member_then then) {
+  call_member(with, whom, std::move(what),
+              [back = handle_of(self), then = std::move(then)](const outcome<member_reply>& got) {
+                post(back, resume{[then, got] { then(got); }});
+              });
 }
 
-outcome<std::string> call_member_and_wait(const services& with, member_id whom, member_request what) {
-  auto result = std::make_shared<std::promise<outcome<std::string>>>();
-  call_member(with, whom, std::move(what), [result](outcome<std::string> got) { result->set_value(std::move(got)); });
+outcome<member_reply> call_member_and_wait(const services& with, member_id whom, member_request what) {
+  auto result = std::make_shared<std::promise<outcome<member_reply>>>();
+  call_member(with, whom, std::move(what), [result](const outcome<member_reply>& got) { result->set_value(got); });
   return result->get_future().get();
+}
+
+void call_member_by_rest(const services& with, member_id whom, member_rest_request what,
+                         std::function<void(outcome<std::string>)> then) {
+  if (auto network = with.cluster->network()) return network->call_by_rest(whom, std::move(what), std::move(then));
+  with.io.post([then = std::move(then)] { then(fail(fault::unavailable, "The server is stopping")); });
 }
 
 } // namespace troupe

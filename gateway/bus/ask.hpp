@@ -4,6 +4,7 @@
 #include "gateway/bus/error.hpp"
 #include "gateway/bus/place.hpp"
 #include "messages/bus.capnp.h"
+#include "messages/message_copy.hpp"
 
 #include <kj/async.h>
 #include <optional>
@@ -59,14 +60,6 @@ auto on_blocking_thread(const place& at, Work work) {
   bool taken = at.with().blocking.submit([back = ticket, work = std::move(work)]() mutable { back->fill(work()); });
   if (!taken) refuse(fault::busy, "The server is overloaded; try again");
   return kj::mv(answer);
-}
-
-/// Parameters as a message that may leave the call.
-template <class Schema>
-message<Schema> copy_of(typename Schema::Reader from) {
-  capnp::MallocMessageBuilder builder;
-  builder.setRoot(from);
-  return message<Schema>::of(builder);
 }
 
 /// Copies a finished message into the results.

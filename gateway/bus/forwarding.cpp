@@ -1,25 +1,13 @@
 #include "gateway/bus/forwarding.hpp"
 
 #include "gateway/bus/ask.hpp"
+#include "gateway/bus/member_handlers.hpp"
+#include "gateway/bus/member_session.hpp"
 #include "gateway/cluster/cluster_door.hpp"
 #include "gateway/cluster/destination.hpp"
-#include "gateway/http/stream_relay.hpp"
-#include "messages/member_bus.capnp.h"
 #include "persist/replication/log.hpp"
 
-#include <capnp/rpc-twoparty.h>
-
 namespace troupe::on_bus {
-
-struct member_session {
-  explicit member_session(kj::Own<kj::AsyncIoStream> on) : stream{kj::mv(on)} {}
-
-  kj::Own<kj::AsyncIoStream> stream;
-  capnp::TwoPartyClient client{*stream};
-  bus::MemberBus::Client root = client.bootstrap().castAs<bus::MemberBus>();
-  bool is_over = false;
-  kj::Promise<void> watch = client.onDisconnect().then([this] { is_over = true; }).eagerlyEvaluate(nullptr);
-};
 
 namespace {
 
@@ -31,11 +19,7 @@ kj::Promise<void> called_back(Begin begin) {
 
 member_session& session_with(const place& at, member_id whom) {
   auto& known = at.of->members[whom];
-  if (known && !known->is_over) return *known;
-  auto ends = value_of(relay_sockets());
-  cluster_door::of(at.with())->join_bus(whom, at.head, std::move(ends.first));
-  known = std::make_shared<member_session>(
-      at.of->io.lowLevelProvider->wrapSocketFd(ends.second.release(), kj::LowLevelAsyncIoProvider::TAKE_OWNERSHIP));
+  if (!known || known->is_over) known = std::make_shared<member_session>(*at.of, whom, at.head);
   return *known;
 }
 
@@ -113,6 +97,21 @@ private:
                 text(asked.getTarget())};
     context.getResults().setHandle(make_handle(*type, where));
     return called_back([&](auto then) { cluster_door::of(where.with())->after_applying(asked.getApplied(), then); });
+  }
+
+  kj::Promise<void> call(CallContext context) override {
+    auto& with = of_->context.with;
+    if (with.faults && with.faults->reach("member/calls") == fault_points::effect::fail)
+      return bus::MemberBus::Server::call(context);
+    return called_back(
+               [&](auto then) { cluster_door::of(with)->after_applying(context.getParams().getApplied(), then); })
+        .then([of = of_, context]() mutable {
+          if (of->trusted && !of->trusted()) throw KJ_EXCEPTION(DISCONNECTED, "The sender is not a member");
+          return serve_member_call(of, context.getParams());
+        })
+        .then([context](message<schema::MemberResult>&& result) mutable {
+          result.read([&](auto whole) { context.setResults(whole); });
+        });
   }
 
   session_ptr of_;

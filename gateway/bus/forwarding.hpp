@@ -10,7 +10,7 @@ namespace troupe::on_bus {
 /// Runs the method where it belongs.
 kj::Promise<void> run_in_cluster(const method_facts& method, const call_ptr& c);
 
-/// What such a session begins with at the other member.
+/// What a session between members begins with at the receiving member.
 capnp::Capability::Client member_root(const session_ptr& of);
 
 } // namespace troupe::on_bus

@@ -16,7 +16,7 @@
 
 namespace troupe::on_bus {
 
-struct member_session; // forwarding.cpp
+struct member_session; // member_session.hpp
 
 /// One connection. Lives as long as any handle it gave out; on the bus thread, as everything in this folder that does
 /// not say otherwise.
@@ -35,6 +35,7 @@ struct session {
   size_t most_at_work = 0;
   std::function<void()> on_answered = {}; // one of them was
   const bool* ending = nullptr;           // whether the daemon ends: what can go on without it goes on
+  uint32_t member = 0;                    // of the cluster, if its peer is one
   std::map<uint32_t, std::shared_ptr<member_session>> members = {}; // of the cluster, to which it has passed calls on
 };
 using session_ptr = std::shared_ptr<session>;

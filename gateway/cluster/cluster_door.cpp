@@ -2,8 +2,11 @@
 
 #include "gateway/cluster/member_answers.hpp"
 #include "gateway/cluster/member_headers.hpp"
+#include "gateway/cluster/rest_equivalents.hpp"
 #include "gateway/http/error_response.hpp"
 #include "gateway/http/http_parser.hpp"
+#include "messages/message_copy.hpp"
+#include "persist/replication/log.hpp"
 
 namespace troupe {
 namespace {
@@ -28,6 +31,22 @@ outgoing_request passed_on(http_request& request) {
   std::erase_if(out.headers, [](auto& one) { return stays_here(one.first); });
   if (has_token(request.header("Connection"), "upgrade")) out.headers.emplace_back("Connection", "Upgrade");
   return out;
+}
+
+message<schema::MemberCall> call_of(const snapshot& records, const member_request& what) {
+  return message<schema::MemberCall>::make([&](schema::MemberCall::Builder call) {
+    what.body.read([&](auto request) { call.setRequest(request); });
+    call.setProject(what.head->project);
+    fill(call.initCaller(), what.head->who);
+    call.setUid(what.head->who.uid);
+    call.setParent(what.head->parent);
+    call.setApplied(replication::read_applied(records));
+  });
+}
+
+outcome<member_reply> reply_in(schema::MemberResult::Reader result) {
+  if (result.isReply()) return copy_of<schema::MemberReply>(result.getReply());
+  return fail(static_cast<fault>(result.getFailure().getCode()), text(result.getFailure().getMessage()));
 }
 
 } // namespace
@@ -68,6 +87,8 @@ void cluster_door::close() {
   with_.io.post([&] {
     closed_ = true;
     serve_bus = nullptr;
+    to_bus_ = nullptr;
+    early_calls_.clear();
     last = std::move(parts_);
     if (last) {
       last->sweeper.reset();
@@ -143,14 +164,50 @@ void cluster_door::ask(member_id whom, const std::shared_ptr<const header>& head
   });
 }
 
-void cluster_door::call(member_id whom, member_request what, std::function<void(outcome<std::string>)> then) {
+void cluster_door::use_bus(std::function<void(bus_call_ptr)> send) {
+  with_.io.post([self = shared_from_this(), send = std::move(send)] {
+    if (self->closed_) return;
+    self->to_bus_ = send;
+    for (auto& call : std::exchange(self->early_calls_, {})) send(std::move(call));
+  });
+}
+
+void cluster_door::call(member_id whom, member_request what, member_then then) {
+  auto ended = [self = shared_from_this(), whom, what, then = std::move(then)](const outcome<bus_call::result>& got) {
+    self->with_.io.post([=] { self->end_call(whom, what, got, then); });
+  };
+  auto made = std::make_shared<bus_call>(whom, call_of(with_.db.read(), what), std::move(ended));
+  on_loop([this, made = std::move(made)](parts* all) {
+    if (all) to_bus_ ? to_bus_(made) : early_calls_.push_back(made);
+  });
+}
+
+void cluster_door::end_call(member_id whom, const member_request& what, const outcome<bus_call::result>& got,
+                            const member_then& then) {
+  // An operation that the shutdown has ended must not count as failed: its job is resumed after the start.
+  if (!running()) return then(tl::unexpected{door_closed});
+  if (!got && got.error().code == fault::unsupported) {
+    auto rest = as_rest_request(what);
+    if (!rest) return then(tl::unexpected{rest.error()});
+    return call_by_rest(whom, std::move(*rest), [what, then](const outcome<std::string>& metadata) {
+      then(metadata.and_then([&](const std::string& json) { return reply_from_rest(what, json); }));
+    });
+  }
+  if (!got) return then(tl::unexpected{got.error()});
+  auto [applied, events] = got->read([](auto result) { return std::pair{result.getApplied(), result.getEvents()}; });
+  parts_->client.after_reaching(whom, applied, events, [then, reply = got->read(reply_in)] { then(reply); });
+}
+
+void cluster_door::call_by_rest(member_id whom, member_rest_request what,
+                                std::function<void(outcome<std::string>)> then) {
   ask(
       whom, what.head, {std::move(what.method), std::move(what.target), {}, std::move(what.body)},
       [whom, then](auto& client, auto& request) { return into_metadata(wait_for(client, whom, request), then); },
       [then](const error& why) { then(tl::unexpected{why}); });
 }
 
-void cluster_door::call(member_way way, member_request what, std::function<void(outcome<std::string>)> then) {
+void cluster_door::call_by_rest(member_way way, member_rest_request what,
+                                std::function<void(outcome<std::string>)> then) {
   on_loop([this, way = std::move(way), what = std::move(what), then = std::move(then)](parts* all) {
     if (!all) return then(tl::unexpected{door_closed});
     keep_sweeping();
@@ -192,7 +249,7 @@ void cluster_door::after_catching_up(std::function<void()> then) {
     auto now = with_.cluster->now();
     if (now.leader == 0 || now.leads()) return then();
     auto end = all->client.at_the_latest(catch_up_patience, then);
-    call(now.leader, {"GET", "/"}, [end](const outcome<std::string>&) { end(); });
+    call_by_rest(now.leader, {"GET", "/"}, [end](const outcome<std::string>&) { end(); });
   });
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "gateway/cluster/bus_call.hpp"
 #include "gateway/cluster/member_links.hpp"
 #include "gateway/cluster/member_measures.hpp"
 #include "gateway/cluster/recent_placements.hpp"
@@ -19,12 +20,13 @@ public:
   void close();
 
   void send(member_id to, link_channel channel, std::string bytes) override;
-  void call(member_id whom, member_request what, std::function<void(outcome<std::string>)> then) override;
+  void call(member_id whom, member_request what, member_then then) override;
+  void call_by_rest(member_id whom, member_rest_request what, std::function<void(outcome<std::string>)> then) override;
   void download(member_id whom, std::string target, std::function<void(outcome<unique_fd>)> then) override;
   void members_changed() override;
 
-  /// As `call`, to a server that is no fellow member.
-  void call(member_way way, member_request what, std::function<void(outcome<std::string>)> then);
+  /// To a server that is no fellow member.
+  void call_by_rest(member_way way, member_rest_request what, std::function<void(outcome<std::string>)> then);
   /// Passes a client's request on, and the answer back.
   void forward(member_id whom, http_request& request, const std::shared_ptr<const header>& head,
                const responder& answer);
@@ -45,8 +47,10 @@ public:
   blocking_pool& threads() { return threads_; }
   member_measures& measures() { return *measures_; }
   recent_placements& placements() { return placements_; }
-  /// The bus door sets it: it serves a session of that caller on that socket. Loop's thread only.
-  std::function<void(principal who, unique_fd socket)> serve_bus;
+  /// The bus door sets it: it serves that member's session, in that caller's name, on that socket. Loop's thread only.
+  std::function<void(member_id via, const http_peer& peer, principal who, unique_fd socket)> serve_bus;
+  /// `send` takes the calls to the bus thread. Earlier calls have waited for it.
+  void use_bus(std::function<void(bus_call_ptr)> send);
 
 private:
   struct parts;
@@ -56,6 +60,8 @@ private:
   void on_loop(std::function<void(parts*)> work);
   void ask(member_id whom, const std::shared_ptr<const header>& head, outgoing_request request, make_answer answer,
            std::function<void(const error&)> refused);
+  void end_call(member_id whom, const member_request& what, const outcome<bus_call::result>& got,
+                const member_then& then);
   void deliver(link_message what);
   void keep_sweeping();
 
@@ -63,8 +69,10 @@ private:
   blocking_pool& threads_;
   std::shared_ptr<member_measures> measures_;
   recent_placements placements_;
-  std::shared_ptr<parts> parts_; // the loop's; made at its first use
-  bool closed_ = false;          // the loop's
+  std::shared_ptr<parts> parts_;             // the loop's; made at its first use
+  std::function<void(bus_call_ptr)> to_bus_; // the loop's
+  std::vector<bus_call_ptr> early_calls_;    // the loop's
+  bool closed_ = false;                      // the loop's
 };
 
 } // namespace troupe

@@ -8,8 +8,19 @@
 #include "messages/json.hpp"
 #include "messages/try.hpp"
 
+#include <nlohmann/json.hpp>
+
 namespace troupe {
 namespace {
+
+void fill_update(schema::UpdateInstance::Builder update, schema::InstanceSpec::Reader spec) {
+  update.setArchitecture(spec.getArchitecture());
+  update.setConfig(spec.getConfig());
+  update.setDevices(spec.getDevices());
+  fill(update.initProfiles(spec.getProfiles().size()), to_vector(spec.getProfiles())); // none is not null
+  update.setDescription(spec.getDescription());
+  update.setEphemeral(spec.getEphemeral());
+}
 
 // A profile may need a volume, and an instance that profile. Deleting a profile may need an instance to change first.
 constexpr int restore_rounds = 3;
@@ -81,12 +92,12 @@ private:
     auto members = all_members(job_.with.db.read());
     for (auto& one : members) {
       if (one.is_witness) continue;
-      auto note = [&](const outcome<nlohmann::json>& done) {
+      auto note = [&](const outcome<member_reply>& done) {
         if (!done) failures_.push_back("member " + one.name + ": " + done.error().message);
         return done || done.error().code != fault::unavailable;
       };
-      if (note(job_.ask(one.id, "POST", "/internal/cluster/catch-up")) && lacks_volumes)
-        note(job_.ask(one.id, "POST", "/internal/recover/import", nlohmann::json::object()));
+      if (note(job_.ask(one.id, "", [](request_builder ask) { ask.setCatchUp(""); })) && lacks_volumes)
+        note(job_.ask(one.id, "", [](request_builder ask) { ask.setRecoverVolumes(); }));
     }
     has_recovered_ = data_missing_from(job_.with.db.read(), backup_) != before;
     if (!lacks_volumes) return;
@@ -105,15 +116,12 @@ private:
   void reconfigure_instances() {
     auto all = instances_to_reconfigure(job_.with.db.read(), backup_);
     for (auto& spec : all) {
-      auto stored = nlohmann::json::parse(to_json(spec)), body = nlohmann::json::object();
-      for (auto field : {"architecture", "config", "devices", "profiles", "description", "ephemeral"})
-        body[field] = stored[field];
       auto [project, name] = spec.read([](auto s) { return std::pair{text(s.getProject()), text(s.getName())}; });
       auto owner = member_at(location_in(table::instances, spec.bytes()));
-      auto done =
-          job_.in(project).ask(owner, "PUT", "/1.0/instances/" + name, body).and_then([&](const nlohmann::json& begun) {
-            return job_.await(owner, begun);
-          });
+      auto update = [&](request_builder ask) { spec.read([&](auto s) { fill_update(ask.initUpdateInstance(), s); }); };
+      auto done = job_.in(project).ask(owner, name, update).and_then([&](const member_reply& begun) {
+        return job_.await(owner, begun);
+      });
       done ? void(lists_["changed"].insert(title_of(spec)))
            : failures_.push_back(title_of(spec) + ": " + done.error().message);
     }

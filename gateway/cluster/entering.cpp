@@ -78,9 +78,9 @@ outcome<message<schema::JoinAnswer>> ask_to_join(const services& with, const clu
   outcome<std::string> got;
   for (auto& address : entry.members) {
     auto result = std::make_shared<std::promise<outcome<std::string>>>();
-    cluster_door::of(with)->call(member_way{{}, address, entry.fingerprint, as},
-                                 {"POST", "/internal/cluster/join", to_json(request)},
-                                 [result](outcome<std::string> json) { result->set_value(std::move(json)); });
+    cluster_door::of(with)->call_by_rest(member_way{{}, address, entry.fingerprint, as},
+                                         {"POST", "/internal/cluster/join", to_json(request)},
+                                         [result](outcome<std::string> json) { result->set_value(std::move(json)); });
     got = result->get_future().get();
     if (got || got.error().code != fault::unavailable) break;
   }

@@ -8,6 +8,7 @@
 #include "actors/cluster/membership.hpp"
 #include "actors/cluster/moves.hpp"
 #include "actors/daemon/server.hpp"
+#include "actors/messaging/member_requests.hpp"
 #include "actors/messaging/settle_store.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operation_record.hpp"
@@ -21,7 +22,7 @@
 #include "gateway/cluster/entering.hpp"
 #include "gateway/trust/door.hpp"
 #include "messages/json_read.hpp"
-#include "messages/percent.hpp"
+#include "messages/message_copy.hpp"
 #include "messages/try.hpp"
 #include "net/network_driver.hpp"
 
@@ -31,9 +32,9 @@ namespace {
 // It would find out by itself within seconds; told so, it can join again at once.
 void bid_farewell(const services& with, const member_facts& gone, const cluster_management::done& then) {
   if (!gone.online || !is_clustered(with.db.read())) return then({});
-  cluster_door::of(with)->call(member_way{gone.name, gone.address, gone.fingerprint},
-                               {"POST", "/internal/cluster/farewell"},
-                               [then](const outcome<std::string>&) { then({}); });
+  cluster_door::of(with)->call_by_rest(member_way{gone.name, gone.address, gone.fingerprint},
+                                       {"POST", "/internal/cluster/farewell"},
+                                       [then](const outcome<std::string>&) { then({}); });
 }
 
 void after_operation(const cluster_management& it, const outcome<operation_record>& begun,
@@ -67,6 +68,20 @@ outcome<void> check_pending(const services& with, const record_key& thing, const
   if (!thing.second.starts_with("default/")) return fail(fault::unsupported, "Only project default has networks");
   if (!find_network_driver(type)) return fail(fault::invalid, "Unknown type of network: \"" + type + '"');
   return check_plain_name("Network", name);
+}
+
+/// Asks each member that is online, this one too. `then` gets the replies by the members' names.
+template <class Reply, class Ask, class Then>
+void ask_all(const services& with, Ask ask, Then then) {
+  auto all = all_members(with.db.read());
+  std::erase_if(all, [](auto& one) { return !one.online || one.state == member_state::JOINING; });
+  auto got = std::make_shared<std::map<std::string, outcome<Reply>>>();
+  if (all.empty()) return then(*got);
+  for (auto& one : all)
+    ask(one.id, [got, name = one.name, count = all.size(), then](const outcome<Reply>& reply) {
+      got->emplace(name, reply);
+      if (got->size() == count) then(*got);
+    });
 }
 
 } // namespace
@@ -142,10 +157,12 @@ void cluster_management::health(const std::function<void(const outcome<message<s
   auto own_view = [&with = with] { return cluster_health(with.db.read(), *with.cluster); };
   auto now = with.cluster->now();
   if (now.leader == 0 || now.leads()) return then(own_view());
-  call_member(with, now.leader, {"GET", "/1.0/cluster/health"}, [own_view, then](const outcome<std::string>& json) {
-    auto of_leader = json.and_then(parse_json_text).and_then(message_from<schema::ClusterHealth>);
-    then(of_leader ? *of_leader : own_view());
-  });
+  call_member(with, now.leader, member_wide_request(internal_header(), [](request_builder ask) { ask.setHealth(); }),
+              [own_view, then](const outcome<member_reply>& of_leader) {
+                then(of_leader
+                         ? of_leader->read([](auto got) { return copy_of<schema::ClusterHealth>(got.getHealth()); })
+                         : own_view());
+              });
 }
 
 void cluster_management::set_addresses(const config_map& addresses, const done& then) const {
@@ -223,23 +240,10 @@ void cluster_management::update_certificate(schema::ClusterCertificatePut::Reade
   });
 }
 
-void cluster_management::ask_all(const std::string& method, const std::string& path,
-                                 const std::function<void(const replies&)>& then) const {
-  auto all = all_members(with.db.read());
-  std::erase_if(all, [](auto& one) { return !one.online || one.state == member_state::JOINING; });
-  if (all.empty()) return then({});
-  auto got = std::make_shared<replies>();
-  for (auto& one : all)
-    call_member(with, one.id, {method, path, {}, head},
-                [got, name = one.name, count = all.size(), then](outcome<std::string> json) {
-                  got->emplace(name, std::move(json));
-                  if (got->size() == count) then(*got);
-                });
-}
-
 void cluster_management::list_all(const std::string& path,
                                   const std::function<void(const outcome<std::string>&)>& then) const {
-  ask_all("GET", path, [then](const replies& all) {
+  auto ask = [&](member_id whom, auto answered) { call_member_by_rest(with, whom, {"GET", path, {}, head}, answered); };
+  ask_all<std::string>(with, ask, [then](const auto& all) {
     std::string items;
     for (auto& [name, got] : all) {
       if (!got && got.error().code != fault::unavailable) return then(got);
@@ -251,7 +255,9 @@ void cluster_management::list_all(const std::string& path,
 
 // A member that does not answer follows when it is back.
 void cluster_management::await_followers(const std::string& url, const done& then) const {
-  ask_all("POST", "/internal/cluster/catch-up?url=" + percent_encoded(url), [only = target, then](const replies& all) {
+  auto request = member_wide_request(head, [&](request_builder to) { to.setCatchUp(url); });
+  auto ask = [&](member_id whom, auto answered) { call_member(with, whom, request, answered); };
+  ask_all<member_reply>(with, ask, [only = target, then](const auto& all) {
     for (auto& [name, got] : all)
       if (!got && got.error().code != fault::unavailable && (only.empty() || only == name))
         return then(fail(got.error().code, "The change is saved, but has failed on cluster member \"" + name +

@@ -11,7 +11,6 @@ class tls_listeners;
 /// Changes of a cluster that take more than one letter, for REST and the bus alike. `then` runs once, on any thread.
 struct cluster_management {
   using done = std::function<void(const outcome<void>&)>;
-  using replies = std::map<std::string, outcome<std::string>>; // by the members' names
 
   role door;
   services& with;
@@ -39,10 +38,7 @@ struct cluster_management {
   /// As the leader sees it, which alone hears from all members. If that does not answer, as this member does.
   void health(const std::function<void(const outcome<message<schema::ClusterHealth>>&)>& then) const;
 
-  /// Asks each member that is online, this one too.
-  void ask_all(const std::string& method, const std::string& path,
-               const std::function<void(const replies&)>& then) const;
-  /// The lists that they answer a GET with, as one, in JSON.
+  /// The lists that the online members answer a GET with, as one, in JSON.
   void list_all(const std::string& path, const std::function<void(const outcome<std::string>&)>& then) const;
   /// Waits until they have done what the records say of that URL; or says why one has not.
   void await_followers(const std::string& url, const done& then) const;

@@ -26,9 +26,7 @@ fault fault_of_status(int status) {
 void after_answer(const answer_wait& wait, const answer_head& head, std::function<void()> then) {
   if (wait.whom == 0) return then();
   auto events = wait.for_events && head.status != 202 ? number_in(head.headers, events_header) : 0;
-  wait.client.after_reaching(
-      cluster_view::log_line, number_in(head.headers, applied_header),
-      [wait, events, then = std::move(then)] { wait.client.after_reaching(wait.whom, events, then); });
+  wait.client.after_reaching(wait.whom, number_in(head.headers, applied_header), events, std::move(then));
 }
 
 class metadata_answer final : public member_answer {

@@ -174,6 +174,11 @@ void member_client::after_reaching(member_id line, uint64_t number, std::functio
   with_.cluster->when_reached(line, number, at_the_latest(reach_patience, std::move(then)));
 }
 
+void member_client::after_reaching(member_id whom, uint64_t applied, uint64_t events, std::function<void()> then) {
+  after_reaching(cluster_view::log_line, applied,
+                 [this, whom, events, then = std::move(then)] { after_reaching(whom, events, then); });
+}
+
 std::function<void()> member_client::at_the_latest(std::chrono::milliseconds patience, std::function<void()> then) {
   auto end = [this, id = ++last_wait_] { end_wait(id); };
   waits_[last_wait_] = {std::move(then), with_.io.after(patience, end)};

@@ -54,6 +54,8 @@ public:
   std::function<void()> at_the_latest(std::chrono::milliseconds patience, std::function<void()> then);
   /// Calls `then` when this member has come so far (cluster_view::reached), or after some seconds.
   void after_reaching(member_id line, uint64_t number, std::function<void()> then);
+  /// The same for an entry of the cluster's log, and then for that many events of the member `whom`.
+  void after_reaching(member_id whom, uint64_t applied, uint64_t events, std::function<void()> then);
 
   /// Once a second: gives up requests and streams to members that are gone. True: there are others.
   bool sweep();

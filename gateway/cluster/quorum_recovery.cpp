@@ -27,8 +27,8 @@ outcome<roll_call> call_the_roll(const services& with) {
   for (auto& one : all) {
     auto result = std::make_shared<std::promise<outcome<std::string>>>();
     answers.push_back(result->get_future());
-    call_member(with, one.id, {"GET", "/internal/cluster/log"},
-                [result](outcome<std::string> json) { result->set_value(std::move(json)); });
+    call_member_by_rest(with, one.id, {"GET", "/internal/cluster/log"},
+                        [result](outcome<std::string> json) { result->set_value(std::move(json)); });
   }
   roll_call out;
   auto own = own_log_position(with);

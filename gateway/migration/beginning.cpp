@@ -12,6 +12,7 @@
 #include "gateway/streams/live_streams.hpp"
 #include "messages/architecture_table.hpp"
 #include "messages/may_read.hpp"
+#include "messages/message_copy.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"
 
@@ -134,6 +135,16 @@ outcome<sending> sending_of(const services& with, const header& head, const std:
                  .with_snapshots = !post.getVolumeOnly(),
                  .to = std::move(to),
                  .pool = pool};
+}
+
+member_arrival arrival_of(const std::shared_ptr<const header>& head, const std::string& pool,
+                          schema::InstanceArrival::Reader arrival) {
+  auto sender = arrival.getShared() ? std::nullopt : std::optional{coming{pool.empty() && arrival.getLive()}};
+  if (pool.empty()) return {role::instances, envelope{copy_of<schema::InstanceArrival>(arrival), head}, sender};
+  auto post = message<schema::VolumesPost>::make([&](auto volume) { volume.setName(arrival.getName()); });
+  create_volume request{
+      .pool = pool, .request = {post, head}, .departure = text(arrival.getMark()), .is_shared = arrival.getShared()};
+  return {role::pools, std::move(request), sender};
 }
 
 outcome<outgoing> gather(const services& with, const sending& what) {

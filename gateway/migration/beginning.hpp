@@ -3,6 +3,7 @@
 #include "actors/operations/operations.hpp"
 #include "gateway/migration/transfers.hpp"
 #include "gateway/trust/door_context.hpp"
+#include "messages/cluster.capnp.h"
 #include "messages/instance.capnp.h"
 
 namespace troupe {
@@ -36,6 +37,15 @@ struct coming {
 };
 outcome<coming> sender_of(schema::CreateInstance::Reader post);
 outcome<coming> sender_of(schema::VolumesPost::Reader post);
+
+/// An instance that another member of the cluster moves here; with a pool, a custom volume.
+struct member_arrival {
+  role whom;
+  letter request;               // begins the operation
+  std::optional<coming> sender; // none: the data is on a shared pool
+};
+member_arrival arrival_of(const std::shared_ptr<const header>& head, const std::string& pool,
+                          schema::InstanceArrival::Reader arrival);
 
 /// The streams' secrets for who connects to us; none if we connect. Only who asked may have them.
 using migration_secrets = std::map<std::string, std::string>;

@@ -71,12 +71,12 @@ public:
 
 private:
   void begin_at(member_id owner, const std::string& name, const change_message& change) {
-    auto over = [self = shared_from_this(), name](const outcome<std::string>& json) {
-      self->ended(name, json ? nlohmann::json::parse(*json).value("err", "") : json.error().message);
+    auto over = [self = shared_from_this(), name](const outcome<member_reply>& done) {
+      self->ended(name, done ? "" : done.error().message);
     };
     change_state_at(from_.with(), owner, name, {change, from_.head},
                     [&with = from_.with(), owner, over](const outcome<std::string>& id) {
-                      id ? call_member(with, owner, {"GET", "/1.0/operations/" + *id + "/wait"}, over) : over(id);
+                      id ? call_member(with, owner, await_request(*id), over) : over(tl::unexpected{id.error()});
                     });
   }
   void follow(const std::string& name, const operation_record& begun) {

@@ -73,20 +73,9 @@ void receive_migration(const rest_request& from, const message<schema::VolumesPo
 void post_arrival(const rest_request& from) {
   auto body = body_of<schema::InstanceArrival>(from);
   if (!body) return reply_error(from, body.error());
-  body->read([&](schema::InstanceArrival::Reader arrival) {
-    std::string pool{from.http->parameter("pool")};
-    auto begin = [&](const coming& sender, role whom, letter request) {
-      arrival.getShared() ? ask_async(from, whom, std::move(request))
-                          : begin_receiving(from, sender, whom, std::move(request));
-    };
-    if (pool.empty()) return begin({arrival.getLive()}, role::instances, envelope{*body, from.head});
-    auto post = message<schema::VolumesPost>::make([&](auto volume) { volume.setName(arrival.getName()); });
-    begin({}, role::pools,
-          create_volume{.pool = pool,
-                        .request = {post, from.head},
-                        .departure = text(arrival.getMark()),
-                        .is_shared = arrival.getShared()});
-  });
+  std::string pool{from.http->parameter("pool")};
+  auto one = body->read([&](auto arrival) { return arrival_of(from.head, pool, arrival); });
+  one.sender ? begin_receiving(from, *one.sender, one.whom, one.request) : ask_async(from, one.whom, one.request);
 }
 
 } // namespace troupe

@@ -32,6 +32,15 @@ class OverTheBus(ClusterTest):
     def assertRefused(self, saying, *call, **more):
         self.assertRaisesRegex(AssertionError, saying, self.call, *call, **more)
 
+    def test_the_calls_of_one_member_to_another_share_a_session(self):
+        m1, m2, _ = self.cluster
+        for number in range(8):
+            m1.create(f"c{number}", "m2")
+        status, error = m1.outcome("PUT", "/1.0/instances", {"state": {"action": "start"}})  # they have no init
+        self.assertEqual((status, [f"c{number}: " in error for number in range(8)]), (400, 8 * [True]), error)
+        of_members = [one for one in self.call("sessions", at=m2)["items"] if not one["user"]]
+        self.assertIn(len(of_members), (1, 2), "at most one of each other member")
+
     def test_members_and_groups(self):
         self.assertEqual(self.call("cluster.view", at=self.cluster[1])["server_name"], "m2")
         self.assertEqual([one["spec"]["server_name"] for one in self.call("cluster.members")["items"]], ["m1", "m2", "m3"])

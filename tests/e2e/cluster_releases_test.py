@@ -16,7 +16,7 @@ def start_as(member, older):
     if older:  # no daemon opens what a later one has written
         member.host.run("rm", "-r", member.dir / "database")
     member.program = (pathlib.Path(OLDER) if older and OLDER else BIN) / "trouped"
-    member.process_env = {"TROUPE_FAULTS": "member/format=fail" if older else ""}
+    member.process_env = {"TROUPE_FAULTS": "member/format=fail,member/calls=fail" if older else ""}
     return member.start()
 
 
@@ -59,6 +59,70 @@ class TwoReleases(ClusterTest):
         eventually(lambda: new_key() == "", "the feature")
         self.works(name, "all")
         self.assertRaisesRegex(AssertionError, "upgrade it first", self.cluster.join, start_as(self.cluster.add_host(), older=True))
+
+
+class CallsOverRest(ClusterTest):
+    """No member serves typed requests, so each gets their REST equivalents."""
+
+    @classmethod
+    def furnish(cls):
+        cls.cluster.add_shared_pool()
+        cls.cluster[0].lxc("config", "set", "cluster.offline_threshold", "3")
+
+    def setUp(self):
+        super().setUp()
+        self.m1, self.m2, self.m3 = self.cluster
+        for one in self.cluster:
+            one.must("POST", "/internal/faults", {"arm": "member/calls=fail"})
+
+    def tearDown(self):
+        for name in self.m1.locations():
+            self.m1.delete(name)
+
+    def shown(self):
+        return {one["name"]: (one["location"], one["status"]) for one in self.m1.get("/1.0/instances?recursion=1")}
+
+    def test_instances_are_started_moved_renamed_and_restored(self):
+        name, renamed = self.m1.name("old"), self.m1.name("new")
+        self.m1.create(name, "m2", source={"type": "image", "alias": "busybox"}, config={"boot.host_shutdown_timeout": "0"})
+        self.m1.must("POST", f"/1.0/instances/{name}?target=m3", {"migration": True, "name": renamed})
+        self.m1.must("PUT", "/1.0/instances", {"state": {"action": "start"}})
+        self.assertEqual(self.shown(), {renamed: ("m3", "Running")})
+        self.m1.lxc("cluster", "evacuate", "--force", "m3")
+        self.assertEqual(self.shown(), {renamed: ("m1", "Running")})
+        self.m1.lxc("cluster", "restore", "--force", "m3")
+        self.assertEqual(self.shown(), {renamed: ("m3", "Running")})
+
+    def test_volumes_are_copied_and_moved(self):
+        volumes = "/1.0/storage-pools/default/volumes/custom"
+        self.m1.must("POST", f"{volumes}?target=m2", {"name": "data"})
+        self.m1.must("POST", f"{volumes}/data/snapshots", {"name": "one"})
+        self.m1.must("POST", f"{volumes}?target=m1", {"name": "copy", "source": {"type": "copy", "pool": "default", "name": "data/one"}})
+        self.m1.must("POST", f"{volumes}/data?target=m3", {"name": "data", "migration": True, "source": {"location": "m2"}})
+        self.assertEqual({one["name"]: one["location"] for one in self.m1.get(f"{volumes}?recursion=1")}, {"data": "m3", "data/one": "m3", "copy": "m1"})
+        for name in ("data", "copy"):
+            self.m1.must("DELETE", f"{volumes}/{name}")
+
+    def test_a_shared_volume_follows_its_instance_and_both_fail_over(self):
+        volumes = "/1.0/storage-pools/shared/volumes/custom"
+        self.m1.must("POST", f"{volumes}?target=m2", {"name": "data"})
+        self.m1.must("POST", f"{volumes}?target=m3", {"name": "unused"})
+        disk = {"type": "disk", "pool": "shared", "source": "data", "path": "/data"}
+        self.m1.create("user", "m3", profiles=["default", "shared"], devices={"data": disk})
+        self.m3.kill()
+        eventually(lambda: self.m1.members()["m3"]["status"] == "Offline", "its being offline")
+        self.m1.troupe("cluster", "failover", "m3", "--yes")
+        self.assertNotEqual(self.m1.locations()["user"], "m3")
+        self.m1.delete("user")
+        for name in ("data", "unused"):  # their member must be online for this
+            self.m1.must("DELETE", f"{volumes}/{name}")
+        self.m3.start()
+        self.cluster.await_online()
+
+    def test_a_follower_shows_the_leaders_view_of_the_health(self):
+        leader = self.cluster.leader()
+        follower = next(one for one in self.cluster if one is not leader)
+        eventually(lambda: follower.get("/1.0/cluster/health") == leader.get("/1.0/cluster/health"), "the same health")
 
 
 if __name__ == "__main__":

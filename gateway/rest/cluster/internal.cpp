@@ -91,7 +91,7 @@ void get_member_bus(const rest_request& from) {
   auto door = cluster_door::of(from.with());
   auto ends = door->serve_bus ? relay_sockets() : fail(fault::unavailable, "The server is stopping");
   if (!ends) return reply_error(from, ends.error());
-  door->serve_bus(from.head->who, std::move(ends->first));
+  door->serve_bus(from.via, from.http->peer, from.head->who, std::move(ends->first));
   from.answer.hand_over("capnp", std::move(ends->second));
 }
 

@@ -57,7 +57,8 @@ struct news_listener final : member_network {
       if (m.isNews()) std::call_once(once, [&] { events.set_value(m.getNews().getEvents().size()); });
     });
   }
-  void call(member_id, member_request, std::function<void(outcome<std::string>)>) override {}
+  void call(member_id, member_request, member_then) override {}
+  void call_by_rest(member_id, member_rest_request, std::function<void(outcome<std::string>)>) override {}
   void download(member_id, std::string, std::function<void(outcome<unique_fd>)>) override {}
   void members_changed() override {}
 

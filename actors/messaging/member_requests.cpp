@@ -1,0 +1,47 @@
+#include "actors/messaging/member_requests.hpp"
+
+#include "messages/config_map.hpp"
+
+#include <algorithm>
+
+namespace troupe {
+namespace {
+
+constexpr std::pair<trust, std::string_view> level_names[] = {
+    {trust::full, "full"}, {trust::restricted, "restricted"}, {trust::granted, "granted"}};
+
+} // namespace
+
+member_request await_request(const std::string& operation) {
+  return request_about(internal_header(), operation, [](request_builder to) { to.setAwaitOperation(); });
+}
+
+member_request cancel_request(const std::string& operation) {
+  return request_about(internal_header(), operation, [](request_builder to) { to.setCancelOperation(); });
+}
+
+std::string operation_in(const member_reply& reply) {
+  return reply.read([](schema::MemberReply::Reader got) { return text(got.getOperation()); });
+}
+
+principal principal_of(schema::InstanceMove::Caller::Reader caller) {
+  auto level = std::ranges::find(level_names, view(caller.getLevel()), &std::pair<trust, std::string_view>::second);
+  return {.username = text(caller.getUsername()),
+          .protocol = text(caller.getProtocol()),
+          .address = text(caller.getAddress()),
+          .level = level == std::end(level_names) ? trust::none : level->first,
+          .projects = to_vector(caller.getProjects()),
+          .groups = to_vector(caller.getGroups())};
+}
+
+void fill(schema::InstanceMove::Caller::Builder into, const principal& who) {
+  into.setUsername(who.username);
+  into.setProtocol(who.protocol);
+  into.setAddress(who.address);
+  for (auto [level, name] : level_names)
+    if (level == who.level) into.setLevel(std::string{name});
+  fill(into.initProjects(static_cast<unsigned>(who.projects.size())), who.projects);
+  fill(into.initGroups(static_cast<unsigned>(who.groups.size())), who.groups);
+}
+
+} // namespace troupe
