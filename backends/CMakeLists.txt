@@ -102,5 +102,5 @@ target_link_libraries(troupe-zfs PRIVATE troupe_messages ${CMAKE_DL_LIBS})
 
 # Makes the daemon's calls of librados and librbd, which it loads at run time.
 file(GLOB ceph_helper CONFIGURE_DEPENDS storage/ceph/helper/*.cpp)
-add_executable(troupe-ceph storage/ceph/main_troupe_ceph.cpp instance/frame.cpp ${ceph_helper})
-target_link_libraries(troupe-ceph PRIVATE troupe_messages ${CMAKE_DL_LIBS})
+add_executable(troupe-ceph storage/ceph/main_troupe_ceph.cpp storage/ceph/krbd_request.cpp instance/frame.cpp ${ceph_helper})
+target_link_libraries(troupe-ceph PRIVATE troupe_messages troupe_base ${CMAKE_DL_LIBS})

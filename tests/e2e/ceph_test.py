@@ -1,6 +1,7 @@
 """The driver ceph on one server, against a real Ceph."""
 
 import json
+import pathlib
 import signal
 import time
 import unittest
@@ -86,6 +87,15 @@ class Images(CephTest, Api):
         self.assertEqual(self.read(name), "text 17")
         self.restore(name, "s3")
         self.assertEqual(self.read(name), "text 3")
+
+    @unittest.skipUnless(HAS_KERNEL_RBD, "they are options of the kernel's driver")
+    def test_cephs_map_options_reach_the_kernel(self):
+        ceph.tool("rbd", "config", "pool", "set", self.osd_pool, "rbd_default_map_options", "ms_mode=secure,noudev")
+        self.addCleanup(ceph.tool, "rbd", "config", "pool", "remove", self.osd_pool, "rbd_default_map_options")
+        self.create(start=True)
+        used = [file.read_text().split() for file in pathlib.Path("/sys/bus/rbd/devices").glob("*/config_info")]
+        self.assertEqual({words[1].split(",")[0] for words in used if words[2] == self.osd_pool}, {"ms_mode=secure"})
+        self.assertNotRegex(pathlib.Path("/proc/keys").read_text(), r" I--Q--- .* troupe-")
 
     def test_an_administrators_snapshot_is_kept(self):
         volume = self.volume("block", size="8MiB")

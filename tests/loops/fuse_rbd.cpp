@@ -1,5 +1,6 @@
 // RBD block devices for a kernel without that driver: loop devices on FUSE exports of qemu-storage-daemon.
 #include "backends/host/replace_file.hpp"
+#include "backends/storage/ceph/ceph_calls.hpp"
 #include "backends/storage/ceph/rbd_mapper.hpp"
 #include "backends/storage/mounts.hpp"
 #include "backends/storage/pool_layout.hpp"
@@ -50,8 +51,9 @@ class fuse_mapper final : public rbd_mapper {
 public:
   bool is_supported() const override { return is_installed("qemu-storage-daemon") && is_installed("rbd"); }
 
-  outcome<rbd_mapping> map(const ceph_site& site, const std::string& name, const std::string& id,
-                           int lock) const override {
+  outcome<rbd_mapping> map(ceph_calls& calls, const std::string& id, int lock) const override {
+    auto site = calls.site();
+    std::string name = TRY(calls.ask("describe", {{"id", id}}, "Cannot map the RBD image")).at("name");
     auto directory = exports_of(site) + '/' + id + '.' + make_uuid_v4();
     std::filesystem::create_directories(directory);
     TRY(open_path(directory + "/disk", O_CREAT | O_WRONLY));

@@ -35,6 +35,9 @@ public:
   /// A daemon that starts after a crash waits for the end of this call.
   outcome<nlohmann::json> change(const char* call, nlohmann::json request, const std::string& what,
                                  std::chrono::seconds deadline = std::chrono::minutes{5});
+  /// The worker keeps `lock` during the call, unless it is -1.
+  outcome<nlohmann::json> call_worker(const char* call, nlohmann::json request, const std::string& what, int lock,
+                                      std::chrono::seconds deadline);
 
   /// Starts a call that reads or writes `stream`, in a worker of its own. `finish` returns its answer.
   outcome<std::unique_ptr<storage_worker>> start(const char* call, nlohmann::json request, int stream);
@@ -61,8 +64,6 @@ public:
 private:
   nlohmann::json addressed(const char* call, nlohmann::json request) const;
   outcome<nlohmann::json> value_in(outcome<nlohmann::json> answer, const std::string& what);
-  outcome<nlohmann::json> call_worker(const char* call, nlohmann::json request, const std::string& what, int lock,
-                                      std::chrono::seconds deadline);
 
   const pool_place place_;
   worker_pool workers_;

@@ -79,7 +79,7 @@ outcome<std::string> map_disk(const std::string& place, const ceph_disk& disk) {
   record.image =
       TRY(calls.ask("describe", {{"name", image}}, "Cannot open the RBD image " + std::string{names})).at("id");
   TRY(record.write(place));
-  auto mapping = TRY(host_rbd_mapper().map(record.site, image, record.image, -1));
+  auto mapping = TRY(host_rbd_mapper().map(calls, record.image, -1));
   record.client = mapping.client;
   TRY(record.write(place));
   return mapping.node;

@@ -124,10 +124,8 @@ outcome<attached_part> ceph_store::attach(const std::string& handle) {
   auto clone_view = [&](const std::string& name) -> outcome<std::string> {
     return TRY(calls_->change("clone", new_image(part.address(), name), "Cannot clone an RBD snapshot"));
   };
-  auto attached = part.is_snapshot ? attachments_->attach_view(handle, clone_view)
-                                   : describe(part.address()).and_then([&](const nlohmann::json& image) {
-                                       return attachments_->attach_image(handle, image.at("name"), part.image);
-                                     });
+  auto attached =
+      part.is_snapshot ? attachments_->attach_view(handle, clone_view) : attachments_->attach_image(handle, part.image);
   // not_found would mean that there is no such volume.
   if (!attached && attached.error().code == fault::not_found)
     return fail(fault::backend_failed, attached.error().message);

@@ -1,3 +1,4 @@
+#include "backends/storage/ceph/ceph_calls.hpp"
 #include "backends/storage/ceph/rbd_mapper.hpp"
 #include "backends/storage/pool_layout.hpp"
 #include "backends/storage/run_program.hpp"
@@ -8,6 +9,7 @@
 namespace troupe {
 namespace {
 
+constexpr std::chrono::minutes rbd_map_deadline{5};
 const std::string rbd_bus = "/sys/bus/rbd", rbd_node_prefix = "/dev/rbd";
 
 std::string rbd_attribute(const std::string& number, const char* name) {
@@ -20,19 +22,15 @@ public:
     return is_installed("rbd") && (access(rbd_bus.c_str(), F_OK) == 0 || run_program({"modprobe", "--dry-run", "rbd"}));
   }
 
-  // With noshare each mapping is a client of its own, so blocklisting it spares the host's other volumes.
-  outcome<rbd_mapping> map(const ceph_site& site, const std::string& name, const std::string& id,
-                           int lock) const override {
-    auto printed = TRY(
-        run_program({"rbd", "--cluster", site.cluster, "--conf", "/etc/ceph/" + site.cluster + ".conf", "--id",
-                     site.user, "device", "map", "--options", "noshare,noudev", "--pool", site.pool, "--image", name},
-                    {lock}));
-    std::string node{trimmed(printed)};
-    for (auto& each : mappings(site, id))
-      if (each.node == node) return each;
-    if (node.starts_with(rbd_node_prefix))
-      static_cast<void>(unmap({node, rbd_attribute(node.substr(rbd_node_prefix.size()), "client_addr")}));
-    return fail(fault::backend_failed, "The RBD image " + name + " was renamed while it was being mapped");
+  // Each mapping is a client of its own, so blocklisting it spares the host's other volumes.
+  outcome<rbd_mapping> map(ceph_calls& calls, const std::string& id, int lock) const override {
+    if (access(rbd_bus.c_str(), F_OK) != 0) TRY(run_program({"modprobe", "rbd"}));
+    std::string number =
+        TRY(calls.call_worker("map", {{"id", id}}, "Cannot map the RBD image", lock, rbd_map_deadline));
+    rbd_mapping made{rbd_node_prefix + number, rbd_attribute(number, "client_addr")};
+    if (rbd_attribute(number, "image_id") == id) return made;
+    static_cast<void>(unmap(made));
+    return fail(fault::backend_failed, "The RBD image was renamed while it was being mapped");
   }
 
   std::vector<rbd_mapping> mappings(const ceph_site& site, const std::string& id) const override {

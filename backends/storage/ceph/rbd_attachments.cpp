@@ -59,8 +59,8 @@ outcome<attached_part> rbd_attachments::open_device(const std::string& handle, c
 }
 
 // Both writes need the part to be this member's, so a takeover either sees the client or makes the second one fail.
-outcome<attached_part> rbd_attachments::map(const std::string& handle, const std::string& key, const std::string& name,
-                                            record now, const std::string& before) {
+outcome<attached_part> rbd_attachments::map(const std::string& handle, const std::string& key, record now,
+                                            const std::string& before) {
   {
     std::lock_guard lock{mutex_};
     own_[key] = {now};
@@ -68,7 +68,7 @@ outcome<attached_part> rbd_attachments::map(const std::string& handle, const std
   auto unmapped = now.text();
   TRY(catalog_->set_while_holding(handle, {{key, unmapped}}, {{key, before}}));
   auto lock = TRY(lock_for_change(place_));
-  auto mapping = TRY(mapper_.map(calls_->site(), name, now.image, lock.get()));
+  auto mapping = TRY(mapper_.map(*calls_, now.image, lock.get()));
   now.client = mapping.client;
   auto recorded = catalog_->set_while_holding(handle, {{key, now.text()}}, {{key, unmapped}});
   if (recorded) return open_device(handle, key, now, mapping.node);
@@ -76,8 +76,7 @@ outcome<attached_part> rbd_attachments::map(const std::string& handle, const std
   return tl::unexpected{recorded.error()};
 }
 
-outcome<attached_part> rbd_attachments::attach_image(const std::string& handle, const std::string& name,
-                                                     const std::string& id) {
+outcome<attached_part> rbd_attachments::attach_image(const std::string& handle, const std::string& id) {
   auto key = map_key(handle);
   std::lock_guard one_at_a_time{lock_of(key)};
   // In this order: the record of a member that has taken the part over must not get it blocklisted.
@@ -89,7 +88,7 @@ outcome<attached_part> rbd_attachments::attach_image(const std::string& handle, 
     static_cast<void>(mapper_.unmap(each)); // it is blocklisted, or nothing was ever written through it
   }
   if (!text.empty()) TRY(end(key, text));
-  return map(handle, key, name, {calls_->holder(), id}, "");
+  return map(handle, key, {calls_->holder(), id}, "");
 }
 
 outcome<attached_part> rbd_attachments::attach_view(const std::string& handle, const image_maker& make) {
@@ -104,7 +103,7 @@ outcome<attached_part> rbd_attachments::attach_view(const std::string& handle, c
   auto before = now.text();
   TRY(calls_->set({{key, before}}));
   now.image = TRY(make(view_image(view)));
-  return map(handle, key, view_image(view), now, before);
+  return map(handle, key, now, before);
 }
 
 outcome<void> rbd_attachments::unmap_here(const record& was) {

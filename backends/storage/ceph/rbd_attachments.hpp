@@ -20,7 +20,7 @@ public:
 
   /// Finds the devices that an earlier daemon has left. `tidy` ends those that nothing has open.
   outcome<void> load();
-  outcome<attached_part> attach_image(const std::string& handle, const std::string& name, const std::string& id);
+  outcome<attached_part> attach_image(const std::string& handle, const std::string& id);
   /// A snapshot is attached through a view, a temporary clone: its file system may have to replay a journal.
   outcome<attached_part> attach_view(const std::string& handle, const image_maker& make);
   void detach(attached_part part);
@@ -42,8 +42,7 @@ private:
   };
 
   std::mutex& lock_of(const std::string& key);
-  outcome<attached_part> map(const std::string& handle, const std::string& key, const std::string& name, record now,
-                             const std::string& before);
+  outcome<attached_part> map(const std::string& handle, const std::string& key, record now, const std::string& before);
   outcome<attached_part> open_device(const std::string& handle, const std::string& key, const record& now,
                                      const std::string& node);
   outcome<void> unmap_here(const record& was);

@@ -7,6 +7,8 @@
 
 namespace troupe {
 
+class ceph_calls;
+
 /// An OSD pool, and how to reach it.
 struct ceph_site {
   std::string cluster, user, pool;
@@ -23,8 +25,7 @@ class rbd_mapper {
 public:
   virtual bool is_supported() const = 0;
   /// `lock`: see program_options.
-  virtual outcome<rbd_mapping> map(const ceph_site& site, const std::string& name, const std::string& id,
-                                   int lock) const = 0;
+  virtual outcome<rbd_mapping> map(ceph_calls& calls, const std::string& id, int lock) const = 0;
   /// Those that this host has of the image.
   virtual std::vector<rbd_mapping> mappings(const ceph_site& site, const std::string& id) const = 0;
   /// `in_use` while the device is open.

@@ -43,7 +43,10 @@ using image_ptr = std::unique_ptr<void, int (*)(rbd_image_t)>;
 /// The image that a request names by {"id"} or {"name"}, and the name of its snapshot with the number {"snapshot"}.
 image_ptr open_image(connection& to, const json& request, bool writes);
 std::string snapshot_name(const image_ptr& image, const json& request);
+std::string image_name(const image_ptr& image);
 
+/// The call in rbd_mapping.cpp.
+json map_image(connection& to, const json& request);
 /// The calls in rbd_diffs.cpp.
 json export_diff(connection& to, const json& request);
 json import_diff(connection& to, const json& request);

@@ -13,13 +13,6 @@ constexpr double blocklist_seconds = 157'680'000; // five years: a suspended hos
 
 using options_ptr = std::unique_ptr<void, void (*)(rbd_image_options_t)>;
 
-std::string name_of(const image_ptr& image) {
-  char name[name_max];
-  size_t size = sizeof name;
-  checked(CEPH(rbd_get_name)(image.get(), name, &size));
-  return name;
-}
-
 std::string id_of(const image_ptr& image) {
   char id[name_max];
   checked(CEPH(rbd_get_id)(image.get(), id, sizeof id));
@@ -56,7 +49,7 @@ json describe(connection& to, const json& request) {
   uint64_t bytes = 0;
   checked(CEPH(rbd_get_size)(image.get(), &bytes));
   return {{"id", id_of(image)},
-          {"name", name_of(image)},
+          {"name", image_name(image)},
           {"bytes", bytes},
           {"parent", parent_of(image)},
           {"snapshots", snapshots_of(image)}};
@@ -86,7 +79,7 @@ json clone_image(connection& to, const json& request) {
   auto options = options_of(request);
   checked(CEPH(rbd_image_options_set_uint64)(options.get(), RBD_IMAGE_OPTION_CLONE_FORMAT, 2));
   std::string name = request.at("to");
-  checked(CEPH(rbd_clone3)(to.pool(), name_of(parent).c_str(), snapshot_name(parent, request).c_str(), to.pool(),
+  checked(CEPH(rbd_clone3)(to.pool(), image_name(parent).c_str(), snapshot_name(parent, request).c_str(), to.pool(),
                            name.c_str(), options.get()));
   bool flattens = request.value("flatten", false);
   auto made = open_image(to, {{"name", name}}, flattens);
@@ -192,6 +185,7 @@ constexpr call_row rbd_calls[] = {
     {"usage", usage},
     {"init_pool", init_pool},
     {"fence", fence},
+    {"map", map_image},
     {"export_diff", export_diff},
     {"import_diff", import_diff},
 };
@@ -206,6 +200,13 @@ image_ptr open_image(connection& to, const json& request, bool writes) {
   rbd_image_t image = nullptr;
   checked(open(to.pool(), request.at(by_id ? "id" : "name").get<std::string>().c_str(), &image, nullptr));
   return {image, CEPH(rbd_close)};
+}
+
+std::string image_name(const image_ptr& image) {
+  char name[name_max];
+  size_t size = sizeof name;
+  checked(CEPH(rbd_get_name)(image.get(), name, &size));
+  return name;
 }
 
 std::string snapshot_name(const image_ptr& image, const json& request) {
