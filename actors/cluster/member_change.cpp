@@ -189,14 +189,16 @@ outcome<batch> plan_member_removal(const snapshot& records, const header& head, 
   mark_roster(out, records);
   change_member(out, *member, [](schema::MemberSpec::Builder m) { m.setState(member_state::LEAVING); });
   if (!force || things_at(records, member->location()).empty()) return out;
-  // It must not hear that the records of what runs there have gone.
+  if (is_shut_out(records, member->fingerprint)) {
+    forget_things_of(out, records, head, *member);
+    return out;
+  }
+  // It must never receive the deletion of its instances' records, so it is shut out by an earlier commit.
   if (member->online)
     return fail(fault::in_use,
                 "Cluster member \"" + name +
                     "\" is online and has instances or volumes; move or delete them, or wait until it is offline");
-  forget_things_of(out, records, head, *member);
-  out.writes.push_back(shut_out(member->fingerprint));
-  return out;
+  return batch{{unchanged(records, table::members, member->location())}, {shut_out(member->fingerprint)}};
 }
 
 outcome<batch> plan_own_state(const snapshot& records, const header& head, member_state to) {

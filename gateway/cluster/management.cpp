@@ -129,10 +129,14 @@ void cluster_management::remove_member(const std::string& name, bool force, cons
     };
     ask_through<void>(it.door, it.with, role::store, settled, settle_store{});
   };
-  auto remove = [it = *this, name, force, marked](const outcome<void>&) {
-    it.change([asked = it.head, name,
-               force](const snapshot& records) { return plan_member_removal(records, *asked, name, force); },
-              marked);
+  auto remove = [it = *this, id = member->id, name, force, marked](const outcome<void>&) {
+    auto plan = [asked = it.head, name, force](const snapshot& records) {
+      return plan_member_removal(records, *asked, name, force);
+    };
+    it.change(plan, [it, id, plan, marked](const outcome<void>& result) {
+      auto now = find_member(it.with.db.read(), id);
+      result&& now && now->state != member_state::LEAVING ? it.change(plan, marked) : marked(result);
+    });
   };
   if (!force || member->online || !plan_member_removal(with.db.read(), *head, name, force)) return remove({});
   // An instance that cannot be taken over gets a warning, and is forgotten like those on local pools.

@@ -30,7 +30,7 @@ std::pair<std::string, std::string> status_of_member(const snapshot& records, co
                                                      const cluster_view::standing& now) {
   if (now.leader == 0 && member.id == now.self) return {"Blocked", "Does not reach a majority of the voters"};
   if (is_shut_out(records, member.fingerprint))
-    return {"Offline", "Excluded by a quorum recovery; remove it with --force"};
+    return {"Offline", "Excluded by a quorum recovery or an interrupted removal; remove it with --force"};
   if (auto since = member.record.read([](auto m) { return m.getOfflineSince(); }))
     return {"Offline", "No heartbeat since " + to_rfc3339(since / second_ns * second_ns)};
   if (now.leader == 0 || static_cast<size_t>(member.state) >= std::size(member_words))
