@@ -65,7 +65,8 @@ json all_configs() {
   for (auto& driver : storage_drivers()) {
     auto& sections = out["storage-" + std::string{driver.traits.name}];
     add_keys(sections["pool-conf"], pool_keys(driver));
-    add_keys(sections["volume-conf"], volume_keys_of(driver.traits.name));
+    if (driver.traits.holds != pool_content::buckets)
+      add_keys(sections["volume-conf"], volume_keys_of(driver.traits.name));
   }
   for (auto& kind : device_kinds())
     if (!kind.options.empty()) add_keys(out[entity_of(kind.kind)]["device-conf"], kind.options);
