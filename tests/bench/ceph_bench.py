@@ -1,8 +1,10 @@
 """Three members on one Ceph: the time until a lost member's containers run elsewhere, and moves and copies by the size of the volume.
 
-The floor of a failover is the lease. BENCH_INSTANCES and BENCH_ROUNDS set the sizes; BENCH_PARTS is some of failover,sizes."""
+The floor of a failover is the lease. Where the kernel has RBD, a cluster of LXD runs on the same hosts and the same Ceph.
+BENCH_INSTANCES and BENCH_ROUNDS set the sizes; BENCH_PARTS is some of failover,sizes,beside_lxd."""
 
 import contextlib
+import json
 import os
 import shutil
 import time
@@ -10,17 +12,18 @@ import time
 from bench_client import Client, Timings, parallel, report, say
 from ceph_e2e import HAS_KERNEL_RBD, PROGRAM, Ceph
 from cluster_e2e import SUBNET, Cluster
+from real_lxd import Lxd
 from troupe_e2e import eventually
 
 INSTANCES = int(os.environ.get("BENCH_INSTANCES", 50))
 ROUNDS = int(os.environ.get("BENCH_ROUNDS", 5))
-PARTS = os.environ.get("BENCH_PARTS", "failover,sizes").split(",")
+PARTS = os.environ.get("BENCH_PARTS", "failover,sizes,beside_lxd").split(",")
 LEASE_SECONDS = 20  # as the manual recommends
 SIZES = {"1GiB": 100, "20GiB": 2000}  # with the MiB that are written
 PROFILES = ["default", "shared"]
 
 
-def failover(cluster):
+def failover(cluster, _ceph):
     """The daemon is killed. Its containers run on until they are fenced, so their devices have to be blocklisted."""
     near = cluster.leader()
     lost = next(one for one in cluster if one is not near)
@@ -45,7 +48,7 @@ def failover(cluster):
     return {"instances": INSTANCES, "lease_s": LEASE_SECONDS, "first_running_s": min(running.values()), "all_running_s": max(running.values())}
 
 
-def sizes(cluster):
+def sizes(cluster, _ceph):
     first, timings = cluster[0], Timings()
     first.create("local", "m1", start=True)  # a copy gets a new file system; a clone of the image would have to grow, which needs CAP_SYS_RESOURCE
     for size, written in SIZES.items():
@@ -71,6 +74,90 @@ def sizes(cluster):
     return timings.report()
 
 
+class JoiningLxd(Lxd):
+    cluster = None  # the part of its preseed
+
+    def preseed(self):
+        return json.dumps({"cluster": self.cluster})
+
+
+def rbd_without_udev(home):
+    """Returns a directory for PATH. udev's events do not reach a network namespace, and Ceph has no default option for `rbd unmap`."""
+    wrapper = home / "programs/rbd"
+    wrapper.parent.mkdir()
+    wrapper.write_text(f'#!/bin/sh\ncase " $* " in *" unmap "*) set -- "$@" --options noudev;; esac\nexec {shutil.which("rbd")} "$@"\n')
+    wrapper.chmod(0o755)
+    return wrapper.parent
+
+
+def lxd_cluster(stack, cluster, ceph):
+    """Members m1 and m2, with the pools "default" and "shared" and the image that Troupe has. Returns m1."""
+    path = f"PATH={rbd_without_udev(cluster[0].home)}:{os.environ['PATH']}"
+    first, second = (kind(one.home, launcher=(*one.host.enter, "env", path)) for kind, one in zip((Lxd, JoiningLxd), cluster))
+    second.init = (*second.launcher, *second.init)  # it calls the first member
+    stack.callback(second.close)
+    stack.callback(first.close)
+    assert first.is_ready(), "LXD does not start"
+    first.lxc("config", "set", f"core.https_address={cluster[0].ip}:8444")
+    first.lxc("cluster", "enable", "m1")
+    second.cluster = {"enabled": True, "server_address": f"{cluster[1].ip}:8444", "cluster_token": first.lxc("cluster", "add", "m2", "--quiet").stdout.split()[-1]}
+    assert second.is_ready(), "LXD does not join"
+    for member in ("m1", "m2"):
+        first.lxc("storage", "create", "shared", "ceph", "source=peer", "--target", member)
+    first.lxc("storage", "create", "shared", "ceph", f"ceph.cluster_name={ceph.name}", "ceph.osd.pg_num=4", "volume.size=128MiB")
+    cluster[0].lxc("image", "export", "busybox", cluster[0].home / "busybox")
+    first.lxc("image", "import", *sorted(cluster[0].home.glob("busybox*")), "--alias", "busybox")
+    return first
+
+
+def round_beside_lxd(client, timings, name, settle):
+    def create(word, pool, source):
+        return "POST", "/1.0/instances?target=m1", {"name": f"{word}-{name}", "profiles": [], "source": source,
+                                                    "devices": {"root": {"type": "disk", "path": "/", "pool": pool}}}
+
+    def turn(word, action):
+        return "PUT", f"/1.0/instances/{word}-{name}/state", {"action": action, "force": True, "timeout": -1}
+
+    def timed(what, *calls):
+        settle()
+        with timings.time(what):
+            for call in calls:
+                client.call(*call)
+
+    image = {"type": "image", "alias": "busybox"}
+    client.call(*create("local", "default", image))
+    timed("launch_without_storage", create("empty", "default", {"type": "none"}), turn("local", "start"))
+    client.call(*turn("local", "stop"))
+    timed("launch", create("new", "shared", image), turn("new", "start"))
+    client.call(*turn("new", "stop"))
+    timed("move", ("POST", f"/1.0/instances/new-{name}?target=m2", {"name": f"new-{name}", "migration": True}))
+    for word in ("local", "empty", "new"):
+        client.call("DELETE", f"/1.0/instances/{word}-{name}")
+
+
+def beside_lxd(cluster, ceph):
+    """The storage time of a launch is what it takes more than creating an empty container and starting another one, both on dir.
+
+    Both are first starts, which compile an AppArmor profile."""
+    if not HAS_KERNEL_RBD:
+        return {"skipped": "LXD needs the kernel's RBD"}
+
+    def settle():
+        eventually(lambda: not [key for key in ceph.catalog("shared") if "/trash/" in key or key.startswith("map/")], "the end of the clean-up", 600)
+
+    with contextlib.ExitStack() as stack:
+        servers = {"troupe": cluster[0], "lxd": lxd_cluster(stack, cluster, ceph)}
+        timings = {name: Timings() for name in servers}
+        for at in range(-1, ROUNDS):  # the first round unpacks the image
+            for name in sorted(servers, reverse=at % 2 == 1):
+                with contextlib.closing(Client(servers[name].dir / "unix.socket")) as client:
+                    round_beside_lxd(client, timings[name] if at >= 0 else Timings(), cluster[0].name(name), settle)
+    medians = {name: {what: row["median_ms"] for what, row in each.report().items()} for name, each in timings.items()}
+    for each in medians.values():
+        each["launch_storage"] = round(each["launch"] - each["launch_without_storage"], 1)
+    return {**medians, "faster": {what: round(medians["lxd"][what] / ours, 1) for what, ours in medians["troupe"].items()}}
+
+
 def main():
     if not shutil.which("ceph-osd"):
         return report({"skipped": "Debian's packages ceph-mon and ceph-osd are not installed"})
@@ -81,9 +168,9 @@ def main():
         cluster.switch.ip(f"address add {SUBNET}.250/24 dev whole")
         with contextlib.closing(Ceph(f"{SUBNET}.250", cluster.switch.enter, commit_seconds=1)) as ceph:
             cluster.add_ceph_pool(ceph, "shared")
-            for part in (failover, sizes):
+            for part in (failover, sizes, beside_lxd):
                 if part.__name__ in PARTS:
-                    figures[part.__name__] = part(cluster)
+                    figures[part.__name__] = part(cluster, ceph)
                     say(figures)
             cluster.close()  # its pools need Ceph
     report(figures)
