@@ -90,12 +90,13 @@ class Images(CephTest, Api):
 
     @unittest.skipUnless(HAS_KERNEL_RBD, "they are options of the kernel's driver")
     def test_cephs_map_options_reach_the_kernel(self):
-        ceph.tool("rbd", "config", "pool", "set", self.osd_pool, "rbd_default_map_options", "ms_mode=secure,noudev")
-        self.addCleanup(ceph.tool, "rbd", "config", "pool", "remove", self.osd_pool, "rbd_default_map_options")
-        self.create(start=True)
+        name = self.create()
+        self.await_images(f"container_{name}")
+        ceph.tool("rbd", "config", "image", "set", f"{self.osd_pool}/container_{name}", "rbd_default_map_options", "ms_mode=secure,noudev")
+        self.daemon.turn("start", name)
         used = [file.read_text().split() for file in pathlib.Path("/sys/bus/rbd/devices").glob("*/config_info")]
         self.assertEqual({words[1].split(",")[0] for words in used if words[2] == self.osd_pool}, {"ms_mode=secure"})
-        self.assertNotRegex(pathlib.Path("/proc/keys").read_text(), r" I--Q--- .* troupe-")
+        eventually(lambda: " troupe-" not in pathlib.Path("/proc/keys").read_text(), "the removal of the key from the kernel's keyring")
 
     def test_an_administrators_snapshot_is_kept(self):
         volume = self.volume("block", size="8MiB")

@@ -13,6 +13,8 @@ inline constexpr const char *catalog_object = "troupe.catalog", *labels_object =
 
 /// For calls that a user or the pool's check waits for.
 inline constexpr std::chrono::seconds ceph_check_deadline{15};
+/// For changes that do not copy or remove data.
+inline constexpr std::chrono::seconds ceph_change_deadline{300};
 
 /// The calls of one pool to `troupe-ceph`; backends/storage/ceph/helper/ describes the requests. An error starts with
 /// `what`. ENOENT is `not_found`, EEXIST `already_exists`, EBUSY `in_use`, a missing OSD pool `wrong_state`, and a
@@ -34,7 +36,7 @@ public:
                               std::chrono::seconds deadline = std::chrono::minutes{1});
   /// A daemon that starts after a crash waits for the end of this call.
   outcome<nlohmann::json> change(const char* call, nlohmann::json request, const std::string& what,
-                                 std::chrono::seconds deadline = std::chrono::minutes{5});
+                                 std::chrono::seconds deadline = ceph_change_deadline);
   /// The worker keeps `lock` during the call, unless it is -1.
   outcome<nlohmann::json> call_worker(const char* call, nlohmann::json request, const std::string& what, int lock,
                                       std::chrono::seconds deadline);

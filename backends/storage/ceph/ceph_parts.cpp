@@ -7,7 +7,7 @@ namespace troupe {
 namespace {
 
 constexpr int clone_depth_max = 14; // the kernel maps an image with up to 16 parents, and a view adds one
-constexpr std::chrono::hours data_deadline{24};
+constexpr std::chrono::seconds data_deadline = std::chrono::hours{24};
 constexpr std::string_view zombie_prefix = "zombie/";
 
 std::string part_key(const std::string& handle) { return "part/" + handle; }
@@ -94,7 +94,8 @@ outcome<void> ceph_store::clone_part(const part_request& part) {
   auto request = new_image(source.address(), rbd_name_by_handle(part.handle));
   request["flatten"] = flattens;
   std::shared_lock naming{naming_};
-  std::string id = TRY(calls_->change("clone", request, "Cannot clone an RBD image", data_deadline));
+  std::string id = TRY(
+      calls_->change("clone", request, "Cannot clone an RBD image", flattens ? data_deadline : ceph_change_deadline));
   naming.unlock();
   return store_part(part.handle, {.image = id, .depth = flattens ? 0 : source.depth + 1});
 }
@@ -188,7 +189,7 @@ outcome<void> ceph_store::remove_snapshot(const std::string& handle, const rbd_p
       part.snapshot != 0 ? snapshot_with(*image, "number", part.snapshot) : snapshot_with(*image, "name", handle);
   if (!found) return {};
   return unless_missing(calls_->change("remove_snapshot", {{"id", part.image}, {"snapshot", found->at("number")}},
-                                       "Cannot remove an RBD snapshot", data_deadline));
+                                       "Cannot remove an RBD snapshot"));
 }
 
 // Removes an image that no volume has any more, and then its parents of that kind. One with snapshots only frees its

@@ -9,7 +9,6 @@
 namespace troupe {
 namespace {
 
-constexpr std::chrono::minutes rbd_map_deadline{5};
 const std::string rbd_bus = "/sys/bus/rbd", rbd_node_prefix = "/dev/rbd";
 
 std::string rbd_attribute(const std::string& number, const char* name) {
@@ -26,7 +25,7 @@ public:
   outcome<rbd_mapping> map(ceph_calls& calls, const std::string& id, int lock) const override {
     if (access(rbd_bus.c_str(), F_OK) != 0) TRY(run_program({"modprobe", "rbd"}));
     std::string number =
-        TRY(calls.call_worker("map", {{"id", id}}, "Cannot map the RBD image", lock, rbd_map_deadline));
+        TRY(calls.call_worker("map", {{"id", id}}, "Cannot map the RBD image", lock, ceph_change_deadline));
     rbd_mapping made{rbd_node_prefix + number, rbd_attribute(number, "client_addr")};
     if (rbd_attribute(number, "image_id") == id) return made;
     static_cast<void>(unmap(made));

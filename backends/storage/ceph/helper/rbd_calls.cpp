@@ -4,11 +4,13 @@
 #include <algorithm>
 #include <cerrno>
 #include <memory>
+#include <unistd.h>
 
 namespace troupe::ceph {
 namespace {
 
 constexpr size_t name_max = 4096;
+constexpr unsigned removal_stall_seconds = 300;
 constexpr double blocklist_seconds = 157'680'000; // five years: a suspended host may wake up at any time
 
 using options_ptr = std::unique_ptr<void, void (*)(rbd_image_options_t)>;
@@ -114,8 +116,17 @@ json rename_image(connection& to, const json& request) {
   return checked(CEPH(rbd_rename)(to.pool(), from.c_str(), name.c_str()));
 }
 
+// A large image takes hours, so the daemon's deadline is long. librbd can deadlock, which would stop the pool's
+// clean-up for that long. SIGALRM therefore ends the worker when the removal makes no progress.
 json remove_image(connection& to, const json& request) {
-  return checked(CEPH(rbd_remove)(to.pool(), request.at("name").get<std::string>().c_str()));
+  auto progress = [](uint64_t, uint64_t, void*) {
+    alarm(removal_stall_seconds);
+    return 0;
+  };
+  std::shared_ptr<void> disarms{nullptr, [](void*) { alarm(0); }};
+  progress(0, 0, nullptr);
+  return checked(
+      CEPH(rbd_remove_with_progress)(to.pool(), request.at("name").get<std::string>().c_str(), progress, nullptr));
 }
 
 json grow(connection& to, const json& request) {
