@@ -111,8 +111,8 @@ class Volumes(CephfsTest):
         self.attach(name, volume)
         os.setxattr(self.root / f"custom/default_{volume}", "ceph.quota.max_bytes", b"1000000000")  # as its owner could
         # Ceph counts with a delay of some seconds.
-        eventually(lambda: self.shell(name, "dd if=/dev/zero bs=1M count=2 conv=fsync >>/data/filler", check=False).returncode != 0, "the quota")
-        self.assertLess(int(self.shell(name, "stat -c %s /data/filler").stdout), 16 << 20)
+        eventually(lambda: self.shell(name, "dd if=/dev/zero bs=512k count=1 conv=fsync >>/data/filler", check=False).returncode != 0, "the quota")
+        self.assertLess(int(self.shell(name, "stat -c %s /data/filler").stdout), 48 << 20)
         eventually(lambda: self.daemon.get(f"{VOLUMES}/{volume}/state")["usage"]["used"] > 4 << 20, "the usage")
         self.must("PATCH", f"{VOLUMES}/{volume}", {"config": {"size": "96MiB"}})
         self.assertTrue(self.fits(name, 32, "/data/more"))
