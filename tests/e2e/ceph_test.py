@@ -58,7 +58,7 @@ class Images(CephTest, Api):
 
     def await_images(self, *names):
         try:
-            eventually(lambda: self.volume_images() == set(names), "the names", 120)
+            eventually(lambda: self.volume_images() == set(names), "the names", 600 if HAS_KERNEL_RBD else 120)  # an emulated host is slow
         finally:
             self.assertEqual(self.volume_images(), set(names))
 
