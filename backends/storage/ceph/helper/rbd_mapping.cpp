@@ -48,8 +48,11 @@ std::string map_options_of(const image_ptr& image) {
 std::optional<std::string> user_key(connection& to, const std::string& user) {
   if (setting_of(to, "auth_client_required") == "none") return std::nullopt;
   if (auto key = setting_of(to, "key"); !key.empty()) return key;
-  if (auto file = setting_of(to, "keyfile"); !file.empty())
-    return std::string{trimmed(read_whole_file(file).value_or(""))};
+  if (auto file = setting_of(to, "keyfile"); !file.empty()) {
+    auto key = read_whole_file(file);
+    if (!key) refuse_mapping(key.error().message);
+    return std::string{trimmed(*key)};
+  }
   auto files = setting_of(to, "keyring");
   std::ranges::replace_if(
       files, [](char c) { return std::strchr(";= \t", c) != nullptr; }, ',');
