@@ -70,7 +70,7 @@ struct arrival {
   unique_fd socket;
   std::shared_ptr<activity> doings = std::make_shared<activity>();
   std::optional<principal> forwarded = {}; // in whose name another member of the cluster comes
-  member_id member = 0;                    // that one
+  member_id member = 0;                    // the ID of that member
 };
 using arrivals = on_bus::mailbox<arrival>;
 using outgoing_calls = on_bus::mailbox<bus_call_ptr>;

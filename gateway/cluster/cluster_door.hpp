@@ -25,7 +25,7 @@ public:
   void download(member_id whom, std::string target, std::function<void(outcome<unique_fd>)> then) override;
   void members_changed() override;
 
-  /// To a server that is no fellow member.
+  /// To a server that is not a member of this cluster.
   void call_by_rest(member_way way, member_rest_request what, std::function<void(outcome<std::string>)> then);
   /// Passes a client's request on, and the answer back.
   void forward(member_id whom, http_request& request, const std::shared_ptr<const header>& head,
@@ -47,7 +47,7 @@ public:
   blocking_pool& threads() { return threads_; }
   member_measures& measures() { return *measures_; }
   recent_placements& placements() { return placements_; }
-  /// The bus door sets it: it serves that member's session, in that caller's name, on that socket. Loop's thread only.
+  /// Serves a bus session of the member `via` on the socket, for the client `who`. Event loop thread only.
   std::function<void(member_id via, const http_peer& peer, principal who, unique_fd socket)> serve_bus;
   /// `send` takes the calls to the bus thread. Earlier calls have waited for it.
   void use_bus(std::function<void(bus_call_ptr)> send);

@@ -17,7 +17,7 @@ void fill_update(schema::UpdateInstance::Builder update, schema::InstanceSpec::R
   update.setArchitecture(spec.getArchitecture());
   update.setConfig(spec.getConfig());
   update.setDevices(spec.getDevices());
-  fill(update.initProfiles(spec.getProfiles().size()), to_vector(spec.getProfiles())); // none is not null
+  fill(update.initProfiles(spec.getProfiles().size()), to_vector(spec.getProfiles())); // an empty list, never null
   update.setDescription(spec.getDescription());
   update.setEphemeral(spec.getEphemeral());
 }
