@@ -283,7 +283,8 @@ class ByLxdInit(ClusterTest):
                                                            "cluster_certificate": m1.get("/1.0")["environment"]["certificate"], "cluster_password": password}})
         self.assertIn("not authorized", m4.there("lxd", "init", "--preseed", stdin=preseed("wrong"), check=False).stderr)
         m4.there("lxd", "init", "--preseed", stdin=preseed("secret"))
-        m5.there("lxd", "init", stdin="\n".join(["yes", m5.ip, "yes", "no", "m5", m2.ip, "yes", "secret", "yes", "", "", "", ""]))
+        # It reads a password only from a terminal.
+        m5.there("script", "--quiet", "--return", "--command=lxd init", "/dev/null", stdin="\n".join(["yes", m5.ip, "yes", "no", "m5", m2.ip, "yes", "secret", "yes", "", "", "", ""]))
         self.assertEqual(list(m1.members()), ["m1", "m2", "m3", "m4", "m5"])
         self.assertEqual(m3.lxc_out("storage", "get", "local", "source", "--target", "m2"), f"{m2.home}/pool")
 
