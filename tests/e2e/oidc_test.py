@@ -253,7 +253,7 @@ class OidcTest(RolesTest):
             status, answer, headers = self.ask(f"/oidc/callback{path}", **({"Cookie": cookie} if cookie else {}))
             self.assertEqual((path, status, answer["error"]), (path, 403, "The login failed"))
             self.assertNotIn("session", headers["Set-Cookie"])
-        self.assertTrue(any("browser" in e["description"] for e in self.refusals()))
+        eventually(lambda: any("browser" in e["description"] for e in self.refusals()), "the refusal as an event")
 
 
 def _json(part):
