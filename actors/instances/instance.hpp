@@ -108,6 +108,7 @@ struct instance_data {
   std::unique_ptr<path_watch> node_watch;  // the host's nodes of devices with required=false
   std::shared_ptr<struct nic_upkeep> nics; // repairs its NICs and firewall rules while it runs
   bool adapting = false;
+  bool live_is_restored = false; // `live` comes from the stored status, and was not compared with the record yet
   std::deque<std::function<void()>> adaptations;
 
   std::vector<message<schema::Event>> untold; // transitions; they go with the next commit of the status

@@ -337,6 +337,8 @@ void settle_record(const instance_ptr& me, std::function<void(outcome<spec_recor
 
 namespace {
 
+// After a crash, the instance may already have a device that its stored status lacks. The attempt then fails, its
+// rollback removes the device, and a second attempt succeeds.
 void follow(const instance_ptr& me, const spec_record& spec, const std::function<void()>& then) {
   auto records = me->with.db.read();
   auto to =
@@ -345,15 +347,16 @@ void follow(const instance_ptr& me, const spec_record& spec, const std::function
     resolve_warning(me->with, warnings::not_applied, me->project, me->url());
     then();
   };
+  bool retries = std::exchange(me->live_is_restored, false);
   if (to.devices == without_nodes(me->live.devices) && to.config == me->live.config) return applied();
   auto had = me->live;
-  adapt(me, to, false, {}, [me, to, had, applied, then](outcome<void> done) {
+  adapt(me, to, false, {}, [me, to, had, retries, applied, then](outcome<void> done) {
     if (done) {
       record_state(me, "");
       return applied();
     }
-    warn_not_applied(me, "Cannot apply its profiles", done.error());
-    adapt(me, had, true, {to}, [then](const outcome<void>&) { then(); });
+    if (!retries) warn_not_applied(me, "Cannot apply its profiles", done.error());
+    adapt(me, had, true, {to}, [me, retries, then](auto&&) { retries ? follow_record(me, then) : then(); });
   });
 }
 

@@ -245,6 +245,7 @@ void restore(const instance_ptr& me, const status_record& recorded) {
     enter(me, state == instance_state::FROZEN ? instance_state::FROZEN : instance_state::RUNNING);
     watch(me, alive);
     borrow_again(me);
+    me->live_is_restored = true;
     recover_life(me, false);
     return;
   }
