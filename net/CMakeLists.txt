@@ -1,5 +1,5 @@
 # libnftables is opened on demand (see firewall/nft.hpp): only its header is used here.
-troupe_library(net USES troupe_base PkgConfig::nl ${CMAKE_DL_LIBS})
+troupe_library(net USES troupe_base PkgConfig::nl OpenSSL::SSL ${CMAKE_DL_LIBS})
 troupe_compile_fast(troupe_net)
 troupe_prelude(troupe_net messages/prelude.hpp)
 target_include_directories(troupe_net SYSTEM PRIVATE ${nftables_INCLUDE_DIRS})
