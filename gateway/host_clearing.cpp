@@ -10,6 +10,7 @@
 #include "backends/instance/lxc/leftovers.hpp"
 #include "backends/storage/mounts.hpp"
 #include "messages/try.hpp"
+#include "net/ovn/vswitch_rows.hpp"
 #include "runtime/process.hpp"
 
 #include <algorithm>
@@ -40,7 +41,8 @@ outcome<void> clear_network(loop& io, const state_dir& dir, const managed_networ
 
 outcome<void> clear_network_services(loop& io, const state_dir& dir) {
   for (auto* service : {&zone_service, &bgp_service}) end_service(io, service->note_in(dir), nullptr);
-  return apply_firewall(former_firewall_name(dir), {}).map([](bool) {});
+  TRY(apply_firewall(former_firewall_name(dir), {}));
+  return clear_vswitch({dir.id, dir.ovn_links()});
 }
 
 std::vector<std::string> folders_in(const std::string& path) {

@@ -22,6 +22,7 @@
 #include "actors/networks/host_watch.hpp"
 #include "actors/networks/networks.hpp"
 #include "actors/operations/operations.hpp"
+#include "actors/ovn/ovn.hpp"
 #include "actors/resources/resources.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/server_files.hpp"
@@ -127,6 +128,7 @@ struct equipment {
   syscall_door syscalls;
   transfers migrations;
   blocking_pool cluster_threads{moves_max}, lease_threads{2};
+  attached_ports ovn_ports;
 };
 
 supervisor_spec parts(services& with, equipment& has) {
@@ -139,6 +141,7 @@ supervisor_spec parts(services& with, equipment& has) {
       part("pools", role::pools, with, pools),
       part("archives", role::archives, with, archives),
       part("networks", role::networks, with, networks),
+      part("ovn", role::ovn, with, [&has](auto* self, services& known) { return ovn(self, known, has.ovn_ports); }),
       part("images", role::images, with,
            [&has](auto* self, services& known) { return images(self, known, has.download_threads); }),
       part("resources", role::resources, with, resources),

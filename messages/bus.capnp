@@ -25,6 +25,7 @@ using Img = import "image.capnp";
 using Inst = import "instance.capnp";
 using Net = import "network.capnp";
 using NetStatus = import "network_status.capnp";
+using Ovn = import "network_ovn.capnp";
 using Op = import "operation.capnp";
 using Prof = import "profile.capnp";
 using Sinks = import "sink.capnp";
@@ -565,6 +566,7 @@ interface Network extends(Handle(Network)) $resource("network") {
   forwards      @7 () -> (forwards :NetworkForwards) $reads;
   loadBalancers @8 () -> (loadBalancers :NetworkLoadBalancers) $reads;
   explain       @9 Acl.NetworkPacket -> Acl.NetworkAclDecision $reads;   # which ACL rule decides the packet
+  peers        @10 () -> (peers :NetworkPeers) $reads;
 }
 
 struct NetworkAclView { spec @0 :Acl.NetworkAcl; etag @1 :Text; usedBy @2 :List(Text); }
@@ -603,6 +605,18 @@ interface NetworkForwards extends(Handle(NetworkForwards)) $resource("network_fo
 interface NetworkForward extends(Handle(NetworkForward)) $resource("network_forward") {
   view   @0 () -> NetworkForwardView $reads;
   update @1 (body :Fwd.NetworkForwardPut, guard :Guard) -> (operation :Operation);
+  delete @2 () -> (operation :Operation);
+}
+
+struct NetworkPeerView { spec @0 :Ovn.NetworkPeer; etag @1 :Text; usedBy @2 :List(Text); status @3 :Text; }
+interface NetworkPeers extends(Handle(NetworkPeers)) $resource("network_peer") {
+  list   @0 Page -> (items :List(NetworkPeerView), next :Text) $reads;
+  get    @1 (name :Text) -> (peer :NetworkPeer) $reads;
+  create @2 Ovn.NetworkPeer -> (peer :NetworkPeer, operation :Operation);
+}
+interface NetworkPeer extends(Handle(NetworkPeer)) $resource("network_peer") {
+  view   @0 () -> NetworkPeerView $reads;
+  update @1 (body :Ovn.NetworkPeerPut, guard :Guard) -> (operation :Operation);
   delete @2 () -> (operation :Operation);
 }
 

@@ -22,6 +22,7 @@ struct MemberSpec {
   version      @12 :Text;                 # of its daemon
   format        @7 :UInt32;               # of cluster.mdb: the newest that its daemon knows
   witness      @13 :Bool;                 # it only votes, and has no instances, pools, networks or images
+  ovnChassis   @14 :Bool;                 # the role ovn-chassis
 }
 
 struct MemberGroup { description @0 :Text; }

@@ -70,6 +70,7 @@ struct EvictStep { pool @0 :Text; holder @1 :Text; }   # of a lost member
 # The key of a bucket's record, and its bucket_id.
 struct BucketStep { pool @0 :Text; record @1 :Text; name @2 :Text; uuid @3 :Text; }
 struct NetworkRefreshStep { table @0 :Text; key @1 :Text; }   # the record that has changed
+struct OvnStep { networks @0 :Text; }   # PROJECT/NAME, separated by commas
 
 # ---- instances
 
@@ -113,8 +114,9 @@ struct AttachNic {
   network @0 :Text; host @1 :Host; allocateIpv4 @2 :Bool; allocateIpv6 @3 :Bool; project @4 :Text;
   hostName @5 :Text;
   options  @6 :List(Json.KeyValue) $Json.map;   # of the device
+  nic      @7 :Text;   # PROJECT/INSTANCE/DEVICE
 }
-struct DetachNic { project @0 :Text; network @1 :Text; key @2 :Text; }
+struct DetachNic { project @0 :Text; network @1 :Text; key @2 :Text; nic @3 :Text; }
 struct HostAddresses { ipv4 @0 :Text; ipv6 @1 :Text; }
 struct ForgetHost { key @0 :Text; }
 

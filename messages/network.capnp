@@ -9,7 +9,7 @@ using Instance = import "instance.capnp";
 struct NetworkSpec {
   name        @0 :Text;
   description @1 :Text;
-  type        @2 :Text;          # bridge
+  type        @2 :Text;          # bridge, macvlan, ovn or physical
   project     @3 :Text $Json.hidden;
   config      @4 :List(Json.KeyValue) $Json.map;
   createdAt   @5 :Int64 $Json.hidden;
@@ -28,6 +28,8 @@ struct NetworkState {
   state     @4 :Text;
   type      @5 :Text;
   bridge    @6 :Bridge $Json.nullable;
+  ovn       @7 :Ovn $Json.nullable;
+  struct Ovn { chassis @0 :Text; }   # the host name of the active gateway
   struct Counters { bytesReceived @0 :UInt64; bytesSent @1 :UInt64; packetsReceived @2 :UInt64; packetsSent @3 :UInt64; }
   struct Bridge {
     id @0 :Text; stp @1 :Bool; forwardDelay @2 :UInt64; vlanDefault @3 :UInt64; vlanFiltering @4 :Bool;

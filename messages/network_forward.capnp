@@ -17,7 +17,7 @@ struct NetworkForward {
   description   @1 :Text;
   config        @2 :List(Json.KeyValue) $Json.map;
   ports         @3 :List(NetworkForwardPort);
-  member        @4 :UInt32 $Json.hidden;   # the cluster member that listens
+  member        @4 :UInt32 $Json.hidden;   # the cluster member that listens; 0: OVN does
 }
 struct NetworkForwardPut {
   description @0 :Text;

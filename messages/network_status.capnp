@@ -22,7 +22,7 @@ struct BackendHealth { targets @0 :List(Json.KeyValue); }   # "tcp 10.0.0.2 80" 
 
 struct NetworkFinding {
   subject @0 :Text;   # the URL of a network or an instance
-  check   @1 :Text;   # nic, bridge, firewall, foreign-firewall, forwarding, nat, dhcp, dns, mtu, overlay or bgp
+  check   @1 :Text;   # nic, bridge, firewall, foreign-firewall, forwarding, nat, dhcp, dns, mtu, overlay, bgp, ovn, chassis, tunnel or gateway
   status  @2 :Text;   # ok, warning or error
   message @3 :Text;
   fix     @4 :List(Text);   # shell commands for the host

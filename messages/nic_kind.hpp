@@ -6,7 +6,7 @@
 
 namespace troupe {
 
-enum class nic_kind : uint8_t { bridged, p2p, routed, macvlan, physical, ipvlan };
+enum class nic_kind : uint8_t { bridged, p2p, routed, macvlan, physical, ipvlan, ovn, nested };
 
 struct nic_traits {
   nic_kind kind;
@@ -17,9 +17,14 @@ struct nic_traits {
 };
 
 inline constexpr nic_traits all_nic_traits[] = {
-    {nic_kind::bridged, "bridged", "veth", true, true},     {nic_kind::p2p, "p2p", "veth", true, true},
-    {nic_kind::routed, "routed", "veth", true, true},       {nic_kind::macvlan, "macvlan", "macvlan", false, true},
-    {nic_kind::physical, "physical", "phys", false, false}, {nic_kind::ipvlan, "ipvlan", "ipvlan", false, false},
+    {nic_kind::bridged, "bridged", "veth", true, true},
+    {nic_kind::p2p, "p2p", "veth", true, true},
+    {nic_kind::routed, "routed", "veth", true, true},
+    {nic_kind::macvlan, "macvlan", "macvlan", false, true},
+    {nic_kind::physical, "physical", "phys", false, false},
+    {nic_kind::ipvlan, "ipvlan", "ipvlan", false, false},
+    {nic_kind::ovn, "ovn", "veth", true, true},
+    {nic_kind::nested, "ovn", "", false, true}, // a VLAN of an OVN NIC, which the guest creates
 };
 
 constexpr const nic_traits& traits_of(nic_kind kind) { return all_nic_traits[static_cast<size_t>(kind)]; }

@@ -63,7 +63,8 @@ void link_monitor::read_link(nlmsghdr* message, std::vector<link_event>& out) {
                  {},
                  number_in<ifinfomsg>(message, IFLA_MASTER),
                  number_in<ifinfomsg>(message, IFLA_MTU),
-                 (header.ifi_flags & IFF_UP) != 0};
+                 (header.ifi_flags & IFF_UP) != 0,
+                 (header.ifi_flags & IFF_RUNNING) != 0};
   if (auto* address = nlmsg_find_attr(message, sizeof header, IFLA_ADDRESS))
     now.hwaddr.assign(static_cast<const char*>(nla_data(address)), static_cast<size_t>(nla_len(address)));
   if (message->nlmsg_type == RTM_DELLINK) {
@@ -71,6 +72,7 @@ void link_monitor::read_link(nlmsghdr* message, std::vector<link_event>& out) {
     return out.push_back({now.name, link_changed});
   }
   auto before = std::exchange(links_[header.ifi_index], now);
+  if (std::exchange(before.carrier, now.carrier) != now.carrier) out.push_back({now.name, carrier_changed});
   if (before == now) return;
   out.push_back({now.name, link_changed});
   if (!before.name.empty() && before.name != now.name) out.push_back({before.name, link_changed});

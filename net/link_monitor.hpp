@@ -11,6 +11,7 @@ enum link_event_kind : uint8_t {
   link_changed = 1,  // it appeared or disappeared, or has another name, bridge, MTU, MAC address or state
   route_removed = 2, // it lost an address, a route, a permanent neighbor or forwarding
   port_added = 4,    // to this bridge
+  carrier_changed = 8,
 };
 
 struct link_event {
@@ -36,7 +37,7 @@ private:
   struct link_state {
     std::string name, hwaddr;
     uint32_t master = 0, mtu = 0;
-    bool up = false;
+    bool up = false, carrier = false;
     bool operator==(const link_state&) const = default;
   };
   outcome<void> read_all_links();

@@ -17,8 +17,11 @@ struct dhcp_host;
 struct network_traits {
   std::string_view type;   // "bridge"
   bool makes_link = false; // the host gets a link of the network's name
-  bool has_rules = false;  // it supports ACLs, forwards and load balancers
+  bool has_rules = false;  // it has nftables tables for ACLs, forwards and load balancers
   bool exclusive = false;  // it has one NIC at a time
+  bool is_logical = false; // it exists in OVN, and not on the host. Any project can have it
+
+  bool supports_acls_and_listeners() const { return has_rules || is_logical; }
 };
 
 /// One kind of managed network. Calls may block, come from any thread and be repeated; nothing is kept between them.

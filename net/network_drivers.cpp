@@ -1,5 +1,6 @@
 #include "net/bridge/bridge_driver.hpp"
 #include "net/macvlan/macvlan_driver.hpp"
+#include "net/ovn/ovn_driver.hpp"
 #include "net/physical/physical_driver.hpp"
 
 #include <array>
@@ -10,6 +11,7 @@ std::span<const network_driver* const> network_drivers() {
   static const std::array rows{
       &bridges(),
       &macvlans(),
+      &ovn_networks(),
       &physicals(),
   };
   return rows;

@@ -2,6 +2,7 @@
 
 #include "messages/config_key.hpp"
 
+#include <algorithm>
 #include <array>
 
 namespace troupe {
@@ -12,13 +13,15 @@ extern const value_form bridge_address_v4, bridge_address_v6, ip, ipv4, ipv6, ra
 extern const value_form hwaddr, interface_name, domain, domains, subnets_v4, subnets_v6, acl_list;
 } // namespace forms
 
-/// The rows of `first`, and then those of `second`.
-template <size_t First, size_t Second>
-constexpr auto joined_keys(const config_key (&first)[First], const config_key (&second)[Second]) {
-  return [&]<size_t... I, size_t... J>(std::index_sequence<I...>, std::index_sequence<J...>) {
-    return std::array{first[I]..., second[J]...};
-  }
-  (std::make_index_sequence<First>{}, std::make_index_sequence<Second>{});
+/// The rows of all tables, sorted by key.
+template <size_t... Sizes>
+constexpr auto joined_keys(const config_key (&... tables)[Sizes]) {
+  std::array<const config_key*, (Sizes + ...)> rows{};
+  auto next = rows.begin();
+  ((next = std::ranges::transform(tables, next, [](auto& row) { return &row; }).out), ...);
+  std::ranges::sort(rows, {}, &config_key::key);
+  return [&]<size_t... I>(std::index_sequence<I...>) { return std::array{*rows[I]...}; }
+  (std::make_index_sequence<rows.size()>{});
 }
 
 config_map without_secrets(std::span<const config_key> keys, config_map config);

@@ -28,6 +28,7 @@ struct managed_network {
   std::string dir; // for its files on this host; the driver creates it if it needs one
   std::string project = "default";
   uint32_t member = 1; // the number of that member; 1 without a cluster
+  int64_t created_at = 0;
 
   network_id id() const { return {project, name}; }
 };

@@ -7,6 +7,7 @@
 #include "net/netlink.hpp"
 #include "net/nic_routes.hpp"
 #include "net/nic_settings.hpp"
+#include "net/ovn/uplink_links.hpp"
 #include "net/routes.hpp"
 #include "net/sysctl.hpp"
 #include "net/vlan.hpp"
@@ -122,6 +123,7 @@ outcome<void> set_route(nl_sock* socket, const std::string& to, const std::strin
 
 outcome<void> set_up_inside(const nic_link& nic, pid_t leader) {
   auto socket = TRY(netlink::open_route_socket_of(leader));
+  TRY(adapt_to_datapath(nic, leader));
   TRY(raise(socket.get(), nic.name));
   auto link = TRY(netlink::need_link(socket.get(), nic.name));
   int index = rtnl_link_get_ifindex(link.get());
@@ -219,7 +221,10 @@ outcome<void> prepare_nic(const nic_link& nic) {
   if (nic.vlan.of.empty() && !moves) return {};
   auto socket = TRY(netlink::open_route_socket());
   if (!nic.vlan.of.empty()) TRY(hold_vlan(socket.get(), nic.parent, nic.vlan, nic.mark, moves));
-  return moves ? override_link_settings(socket.get(), nic) : outcome<void>{};
+  if (!moves) return {};
+  if (auto link = TRY(netlink::find_link(socket.get(), nic.parent)); link && netlink::is_bridge(link.get()))
+    return fail(fault::invalid, "The bridge " + nic.parent + " cannot be moved into an instance");
+  return override_link_settings(socket.get(), nic);
 }
 
 void release_nic(const nic_link& nic) {
@@ -227,6 +232,18 @@ void release_nic(const nic_link& nic) {
   auto socket = netlink::open_route_socket();
   if (socket && nic.what == nic_kind::physical) restore_link_settings(socket->get(), nic.parent);
   if (socket && !nic.vlan.of.empty()) release_vlan(socket->get(), nic.parent, nic.mark);
+}
+
+bool needs_checksums(const nic_link& nic) { return nic.what == nic_kind::ovn && has_userspace_datapath(); }
+
+// The guest may have renamed its end already.
+outcome<void> adapt_to_datapath(const nic_link& nic, pid_t leader) {
+  if (!needs_checksums(nic)) return {};
+  auto inside = TRY(netlink::open_route_socket_of(leader));
+  auto end = TRY(netlink::need_link(TRY(netlink::open_route_socket()).get(), nic.host_name));
+  auto peer = netlink::link_at(inside.get(), rtnl_link_get_link(end.get()));
+  return peer ? disable_checksum_offload(nl_socket_get_fd(inside.get()), rtnl_link_get_name(peer.get()))
+              : outcome<void>{};
 }
 
 outcome<void> claim_nic(const nic_link& nic) {
@@ -241,6 +258,7 @@ outcome<void> settle_nic(const nic_link& nic) {
     TRY(set_queue(socket.get(), end.get(), nic.queue_length));
     TRY(shape(socket.get(), rtnl_link_get_ifindex(end.get()), nic.ingress));
     if (nic.what == nic_kind::bridged) TRY(silence(nic).and_then([&] { return isolate(nic); }));
+    if (nic.what == nic_kind::ovn) TRY(hide_host_from(nic.host_name));
     TRY(set_port_vlans(socket.get(), nic.parent, nic.host_name, nic.vlans));
   }
   TRY(check_nic_routes(socket.get(), nic));

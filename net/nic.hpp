@@ -63,6 +63,10 @@ outcome<uint32_t> mtu_of(const nic_link& nic);
 outcome<uint32_t> host_end_mtu(const nic_link& nic);
 /// Makes the card and puts it, up, into the network namespace of process `leader`.
 outcome<void> plug_nic(const nic_link& nic, pid_t leader);
+/// Whether the instance must compute its checksums itself, because Open vSwitch forwards in user space.
+bool needs_checksums(const nic_link& nic);
+/// Makes a container do that.
+outcome<void> adapt_to_datapath(const nic_link& nic, pid_t leader);
 /// Marks the host's end of a card that the driver has made, so that it can be removed.
 outcome<void> claim_nic(const nic_link& nic);
 /// Takes it out; a physical one is back on the host then, under its own name. A link that is not this card's stays;

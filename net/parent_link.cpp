@@ -65,10 +65,9 @@ outcome<void> check_parent(const managed_network& wanted, const managed_network*
     return fail(fault::invalid, "The name of the VLAN interface, " + on + ", would be too long");
   auto link = get_link(parent);
   if (!link) return bad(fault::invalid, parent, "the host has no such interface");
+  if (before != nullptr && is_same("parent") && link->master == "ovs-system") link->master.clear(); // as an uplink
   if (auto good = check_owner(*link); !good) return good;
-  if (on == parent && moves)
-    return link->kind == "bridge" ? bad(fault::invalid, parent, "a bridge cannot be moved into an instance")
-                                  : outcome<void>{};
+  if (moves && (on == parent || link->kind == "bridge")) return {}; // a bridge can only be an uplink
   if (std::strtol(std::string{get(config, "mtu")}.c_str(), nullptr, 10) > link->mtu)
     return fail(fault::invalid, "\"mtu\" can be at most " + std::to_string(link->mtu) + ", the MTU of " + parent);
   return on == parent ? outcome<void>{} : try_vlan(wanted, moves);

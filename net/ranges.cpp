@@ -54,6 +54,19 @@ address_range range_of(const cidr& subnet) {
   return out;
 }
 
+std::vector<cidr> subnets_of(const address_range& range) {
+  std::vector<cidr> out;
+  for (cidr next{range.first.family, range.first.width(), range.first.bytes};;) {
+    auto fits = [&](const address_range& block) {
+      return block.first.bytes == next.bytes && block.last.bytes <= range.last.bytes;
+    };
+    while (next.prefix > 0 && fits(range_of({next.family, next.prefix - 1, next.bytes}))) --next.prefix;
+    auto last = range_of(out.emplace_back(next)).last;
+    if (last.bytes >= range.last.bytes) return out;
+    next = nth_address(last, 1);
+  }
+}
+
 std::optional<address_range> parse_address_range(std::string_view text) {
   if (auto subnet = text.find('/') == text.npos ? parse_ip(text) : parse_cidr(text)) return range_of(*subnet);
   auto ranges = parse_ranges(text, text.find(':') == text.npos ? AF_INET : AF_INET6);

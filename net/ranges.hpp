@@ -23,6 +23,8 @@ address_list merged(std::vector<address_range> ranges);
 bool contains(const address_list& list, const cidr& address);
 /// All addresses of a subnet.
 address_range range_of(const cidr& subnet);
+/// The fewest subnets that have exactly the addresses of the range.
+std::vector<cidr> subnets_of(const address_range& range);
 /// An address, a subnet or FIRST-LAST, of either family.
 std::optional<address_range> parse_address_range(std::string_view text);
 /// The addresses of those texts that `parse_address_range` accepts.

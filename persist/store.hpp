@@ -47,6 +47,7 @@ enum class table : uint8_t {
   invitations,
   cluster_facts,        // single facts of the cluster
   leases,               // location -> Lease
+  ovn,                  // see actors/records/ovn_records.hpp
   former_image_volumes, // only databases of older formats have records there: see migrations.cpp
   // local.mdb
   statuses,

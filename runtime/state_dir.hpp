@@ -25,6 +25,7 @@ struct state_dir {
   std::string logs;
   std::string sinks; // what file sinks write
   std::string lock;
+  std::string ovn_links() const { return path + "/ovn-links"; } // see net/ovn/uplink_links.hpp
 
   unique_fd held; // the lock; the kernel frees it when the daemon ends, however it ends
 };

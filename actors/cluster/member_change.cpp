@@ -56,9 +56,8 @@ outcome<void> check_roles(const std::vector<std::string>& roles) {
   for (auto& one : roles) {
     if (one == "event-hub")
       return fail(fault::unsupported, "The role \"event-hub\" is not needed: the leader relays all events");
-    if (one == "ovn-chassis")
-      return fail(fault::unsupported, "The role \"ovn-chassis\" is for OVN networks, which are not supported yet");
-    if (one != "database" && one != "database-leader" && one != "database-standby" && one != "witness")
+    if (one != "database" && one != "database-leader" && one != "database-standby" && one != "witness" &&
+        one != "ovn-chassis")
       return fail(fault::invalid, "Unknown role \"" + one + '"');
   }
   return {};
@@ -133,6 +132,7 @@ std::string etag_of_member(const member_facts& member) {
       put.setDescription(m.getDescription());
       put.setConfig(m.getConfig());
       put.setGroups(m.getGroups());
+      if (m.getOvnChassis()) put.setRoles({"ovn-chassis"});
     });
   })));
 }
@@ -149,8 +149,12 @@ outcome<batch> plan_member_update(const snapshot& records, const header& head, c
     if (auto good = check_member_put(put, config, put.hasGroups()); !good) return tl::unexpected{good.error()};
     if (!member->is_witness && std::ranges::count(to_vector(put.getRoles()), "witness") > 0)
       return fail(fault::invalid, "A server becomes a witness only when it joins, with --witness");
+    bool is_chassis = std::ranges::count(to_vector(put.getRoles()), "ovn-chassis") > 0;
+    if (is_chassis && member->is_witness)
+      return fail(fault::invalid, "A witness has no networks, and cannot be an OVN chassis");
     batch out{{}, {}, {member_event(head, member->name, "cluster-member-updated")}};
     change_member(out, *member, [&](schema::MemberSpec::Builder m) {
+      if (!request.patch || put.hasRoles()) m.setOvnChassis(is_chassis);
       if (!request.patch || put.hasDescription()) m.setDescription(put.getDescription());
       if (!request.patch || put.hasFailureDomain())
         m.setFailureDomain(put.getFailureDomain().size() > 0 ? put.getFailureDomain() : default_group);

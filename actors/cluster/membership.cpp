@@ -15,10 +15,11 @@
 namespace troupe {
 namespace {
 
-constexpr table tables_of_membership[] = {table::proposers,     table::members,    table::member_groups,
-                                          table::member_parts,  table::reports,    table::invitations,
-                                          table::cluster_facts, table::raft,       table::own_pools,
-                                          table::own_networks,  table::own_images, table::leases};
+constexpr table tables_of_membership[] = {
+    table::proposers, table::members,      table::member_groups, table::member_parts,
+    table::reports,   table::invitations,  table::cluster_facts, table::raft,
+    table::own_pools, table::own_networks, table::own_images,    table::leases,
+    table::ovn};
 // What belongs to the cluster, and no instance needs.
 constexpr table tables_left_behind[] = {table::config,     table::sinks,       table::certificates,
                                         table::identities, table::auth_groups, table::identity_provider_groups};
@@ -57,6 +58,19 @@ void split_records(batch& into, const snapshot& records, table where, bool found
 void split_pools_and_networks(batch& into, const snapshot& records, bool founds) {
   split_records<schema::PoolSpec>(into, records, table::pools, founds);
   split_records<schema::NetworkSpec>(into, records, table::networks, founds);
+}
+
+// The addresses of an OVN network on its uplink stay the cluster's.
+std::string as_kept(table where, std::string_view bytes) {
+  if (where != table::networks) return std::string{bytes};
+  auto record = message<schema::NetworkSpec>::from_bytes(bytes);
+  if (record.read([](auto it) { return it.getType() != "ovn"; })) return std::string{bytes};
+  auto config = config_in(record);
+  std::erase_if(config, [](auto& entry) {
+    return entry.first.starts_with("volatile.") || entry.first.ends_with(".nat.address");
+  });
+  config["network"] = "none";
+  return std::string{with_config(record, config).bytes()};
 }
 
 template <class Schema>
@@ -183,7 +197,7 @@ batch leaving_batch(const snapshot& records) {
   out.writes.push_back(erase(table::member_config, "cluster.https_address"));
   for (auto where : {table::pools, table::networks})
     for (auto& key : keys_of(records, own_table(where)))
-      out.writes.push_back({where, key, unchanged(records, own_table(where), key).value});
+      out.writes.push_back({where, key, as_kept(where, *records.get(own_table(where), key))});
   keep_own_things<schema::InstanceSpec>(out, records, table::instances);
   keep_own_things<schema::VolumeSpec>(out, records, table::custom_volumes);
   keep_own_listeners<schema::NetworkForward>(out, records, network_tables().forwards);

@@ -50,8 +50,10 @@ outcome<void> device_ref::forbid(std::initializer_list<std::string_view> options
 const device_kind* kind_of(const config_map& device) {
   std::string kind{get(device, "type")};
   auto nictype = get(device, "nictype");
-  if (kind == "nic")
-    kind += "-" + std::string{nictype.empty() && !get(device, "network").empty() ? "bridged" : nictype};
+  // Until its network is known, a NIC has the options of a bridge's, unless it has one that only OVN knows.
+  if (nictype.empty() && !get(device, "network").empty())
+    nictype = get(device, "nested").empty() && get(device, "acceleration").empty() ? "bridged" : "ovn";
+  if (kind == "nic") kind += "-" + std::string{nictype};
   for (auto& row : device_kinds())
     if (row.kind == kind) return &row;
   return nullptr;
@@ -92,8 +94,9 @@ outcome<void> check_devices(const device_map& devices) {
 }
 
 outcome<void> check_on_port(const std::string& name, const config_map& device, const config_map& port) {
-  if (port.empty()) return {};
   device_ref it{name, device};
+  if (port.empty())
+    return it.get("type") == "nic" ? it.forbid({"nested", "acceleration"}, "needs an OVN network") : outcome<void>{};
   for (auto& [option, value] : port)
     TRY(it.forbid({option}, "cannot be set: it comes from network \"" + std::string{it.get("network")} + '"'));
   auto own = device;

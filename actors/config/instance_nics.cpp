@@ -20,6 +20,7 @@ std::string volatile_key(std::string_view device, std::string_view what) {
 
 // A NIC that names a bridge as its network has no nictype.
 nic_kind kind_of_nic(const config_map& device) {
+  if (!get(device, "nested").empty()) return nic_kind::nested;
   return find_nic_kind(get(device, "nictype")).value_or(nic_kind::bridged);
 }
 
@@ -101,7 +102,9 @@ std::vector<std::string> allowed_sources(const nic_facts& nic, const std::string
 // What the card lies on: its parent, or a VLAN of it.
 std::string parent_of(const nic_facts& nic) {
   auto vlan = get(nic.config, "vlan");
-  return nic.kind == nic_kind::bridged || vlan.empty() ? nic.bridge : nic.bridge + "." + std::string{vlan};
+  return nic.kind == nic_kind::bridged || nic.kind == nic_kind::nested || vlan.empty()
+             ? nic.bridge
+             : nic.bridge + "." + std::string{vlan};
 }
 
 } // namespace
@@ -118,7 +121,8 @@ std::vector<std::string> routes_to(const config_map& nic, const std::string& fam
 
 bool needs_allocation(const nic_facts& nic, std::string_view family) {
   std::string name{family};
-  return nic.managed && filters_addresses(nic.config, name) && get(nic.config, name + ".address").empty();
+  return nic.managed && nic.kind == nic_kind::bridged && filters_addresses(nic.config, name) &&
+         get(nic.config, name + ".address").empty();
 }
 
 std::string allocation_key(std::string_view device, std::string_view family) {
@@ -150,6 +154,7 @@ nic_link link_of(const nic_facts& nic, const std::string& table) {
   link.name = nic.name;
   link.hwaddr = nic.hwaddr;
   link.mtu = nic.mtu;
+  if (nic.kind == nic_kind::ovn || nic.kind == nic_kind::nested) return link; // its routes are in OVN
   link.addresses = inner_addresses(nic);
   link.gateways = inner_gateways(nic);
   if (nic.kind == nic_kind::ipvlan) link.mode = option_of(nic.config, "mode");
@@ -174,7 +179,7 @@ nic_link link_of(const nic_facts& nic, const std::string& table) {
 
 nic_rules rules_of(const nic_facts& nic) {
   nic_rules rules{nic.host_name, nic.hwaddr, nic.kind == nic_kind::bridged};
-  if (!traits_of(nic.kind).has_host_end) return rules;
+  if (!traits_of(nic.kind).has_host_end || nic.kind == nic_kind::ovn) return rules;
   rules.mac_filtering = is_true(get(nic.config, "security.mac_filtering"));
   rules.ipv4_filtering = filters_addresses(nic.config, "ipv4");
   rules.ipv6_filtering = filters_addresses(nic.config, "ipv6");

@@ -4,6 +4,8 @@
 #include "actors/records/names.hpp"
 #include "messages/try.hpp"
 #include "net/bgp/bgp.hpp"
+#include "net/ovsdb/server_address.hpp"
+#include "runtime/base/certificate.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/listen_address.hpp"
 
@@ -53,6 +55,18 @@ constexpr value_form session_span{"string", "a duration of at least 1H, like 15d
 constexpr value_form pool_and_volume{"string", "POOL/VOLUME", [](std::string_view v) {
                                        return std::ranges::count(v, '/') == 1 && v.front() != '/' && v.back() != '/';
                                      }};
+constexpr value_form ovsdb_servers{
+    .json_type = "string",
+    .words = "unix:/PATH, tcp:HOST:PORT or ssl:HOST:PORT, separated by commas",
+    .parse = [](std::string_view v) { return parse_ovsdb_addresses(v, 1).map([](auto&&) {}); }};
+constexpr value_form pem_certificate{"string", "a certificate in PEM format",
+                                     [](std::string_view v) {
+                                       return v.find("-----BEGIN") != v.npos &&
+                                              parse_certificate(v.substr(v.find("-----BEGIN"))).has_value();
+                                     },
+                                     true};
+constexpr value_form pem_key{"string", "a private key in PEM format",
+                             [](std::string_view v) { return v.find("PRIVATE KEY-----") != v.npos; }, true};
 constexpr value_form voter_count{
     "integer", "an odd number", [](std::string_view v) { return v.back() % 2 == 1; }, false, 3, 15};
 
@@ -108,6 +122,12 @@ constexpr config_key server_rows[] = {
     {"images.default_architecture", ascii, "", "Architecture of remote images whose alias has none; empty: the host's"},
     {"images.remote_cache_expiry", forms::range<0, 36500>, "10",
      "Days until an unused cached image is deleted; 0: never"},
+    {"network.ovn.ca_cert", pem_certificate, "", "CA of OVN's databases, in PEM. If unset, /etc/ovn/ovn-central.crt"},
+    {"network.ovn.client_cert", pem_certificate, "", "Client certificate for OVN, in PEM. If unset, /etc/ovn/cert_host"},
+    {"network.ovn.client_key", pem_key, "", "Its private key, in PEM. If unset, /etc/ovn/key_host", {.secret = true}},
+    {"network.ovn.integration_bridge", forms::interface_name, "br-int", "The Open vSwitch bridge of OVN's NICs"},
+    {"network.ovn.northbound_connection", ovsdb_servers, "unix:/var/run/ovn/ovnnb_db.sock",
+     "The servers of OVN's northbound database"},
     {"oidc.audience", ascii, "", "Required audience of access tokens; empty: the client ID"},
     {"oidc.client.id", ascii, "", "Client ID of this server at the identity provider"},
     {"oidc.client.secret", secret_text, "", "Client secret; empty for a public client", {.secret = true}},

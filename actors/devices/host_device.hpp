@@ -70,8 +70,8 @@ void end_tpms(services& with, const std::string& key, const device_map& devices)
 
 /// After `prepare_host`: gives routed NICs their parents' MTU and, with `probe`, checks that their addresses are free.
 outcome<void> prepare_routed_nics(boot_plan& plan, const host_change& change, bool probe);
-/// Gives the bridged NICs of a container their own MTUs; liblxc has created them with that of the bridge.
-outcome<void> set_inner_mtus(const host_change& change);
+/// Sets what liblxc cannot on the NICs of a container: a bridged NIC's own MTU, and the offloads of an OVN NIC.
+outcome<void> adjust_inner_ends(const host_change& change);
 /// Creates the tap interfaces of a VM's NICs. They exist as long as the descriptors in the plan are open.
 outcome<void> make_taps(boot_plan& plan, const host_change& change);
 /// Removes the host-side interfaces that belong to the instance, without waiting for its network namespace to end.

@@ -55,7 +55,7 @@ constexpr device_kind_spec nic_kinds[] = {
      "", "a VM's NIC needs its own MAC address; use nictype macvlan or routed"},
     {"nic-sriov", "restricted.devices.nic", "An SR-IOV virtual function",
      "SR-IOV is not supported; use nictype physical with a virtual function that exists on the host"},
-    {"nic-ovn", "restricted.devices.nic", "A port of an OVN network", "OVN networks are not supported yet"},
+    {"nic-ovn", "restricted.devices.nic", "A veth pair with one end in an OVN network"},
 };
 
 constexpr std::string_view veths = "nic-bridged nic-p2p nic-routed",
@@ -64,22 +64,27 @@ constexpr std::string_view veths = "nic-bridged nic-p2p nic-routed",
                            no_vlan = "a veth pair has no VLAN; create one inside the instance",
                            no_maas = "MAAS is not supported, nor by newer LXD";
 constexpr key_traits bridged{.kinds = "nic-bridged"}, routed{.kinds = "nic-routed"}, ipvlan{.kinds = "nic-ipvlan"},
-    bridged_live{.when = applies::in_place, .kinds = "nic-bridged"},
-    acl_default{.when = applies::in_place, .kinds = "nic-bridged", .choices = "allow reject drop"},
+    bridged_live{.when = applies::in_place, .kinds = "nic-bridged"}, ovn{.kinds = "nic-ovn"},
+    ovn_live{.when = applies::in_place, .kinds = "nic-ovn"},
+    acl_live{.when = applies::in_place, .kinds = "nic-bridged nic-ovn"},
+    acl_default{.when = applies::in_place, .kinds = "nic-bridged nic-ovn", .choices = "allow reject drop"},
     veths_live{.when = applies::in_place, .kinds = veths};
 
 // clang-format off
 constexpr config_key nic_options[] = {
+    {"acceleration", forms::text, "none", "Hardware offload, which is not supported", {.kinds = "nic-ovn", .choices = "none"}},
     {"boot.priority", forms::integer, "", "Network boot", {.refused = vm_option}},
     {"gvrp", forms::boolean, "false", "Register the VLAN with the network's switches (GVRP)", {.kinds = on_vlans}},
     {"host_name", forms::interface_name, "", "Name of the host-side interface. If unset, one is generated and kept",
-     {.kinds = veths}},
-    {"hwaddr", forms::hwaddr, "", "MAC address. If unset, one is generated and kept", {.kinds = own_mac}},
+     {.kinds = "nic-bridged nic-ovn nic-p2p nic-routed"}},
+    {"hwaddr", forms::hwaddr, "", "MAC address. If unset, one is generated and kept",
+     {.kinds = "nic-bridged nic-macvlan nic-ovn nic-p2p nic-routed"}},
     {"hwaddr", forms::hwaddr, "", "MAC address",
      {.kinds = "nic-ipvlan", .refused = "the NIC has the MAC address of the host interface"}},
     {"hwaddr", forms::hwaddr, "", "MAC address while the instance has the interface", {.kinds = "nic-physical"}},
     {"ipv4.address", forms::ipv4, "", "Static IP address, assigned by DHCP. With filtering, none blocks IPv4",
      bridged_live},
+    {"ipv4.address", forms::ipv4, "", "Static IP address, assigned by DHCP. If unset, the network allocates one", ovn},
     {"ipv4.address", ipv4_hosts, "", "The NIC's addresses; with mode l2 also in the form 10.0.0.2/24", ipvlan},
     {"ipv4.gateway", forms::text, "",
      "Mode l3s: auto adds a default route, none does not. Mode l2: the gateway's address", ipvlan},
@@ -94,8 +99,11 @@ constexpr config_key nic_options[] = {
      {.when = applies::in_place, .kinds = "nic-routed"}},
     {"ipv4.routes", forms::subnets_v4, "", "Subnets that the host routes to the NIC", veths_live},
     {"ipv4.routes.external", forms::subnets_v4, "", "The same, and announced by BGP while the instance runs", bridged_live},
+    {"ipv4.routes", forms::subnets_v4, "", "Subnets that the network routes to the NIC", ovn_live},
+    {"ipv4.routes.external", forms::subnets_v4, "", "The same for subnets of the uplink's ipv4.routes, without NAT", ovn_live},
     {"ipv6.address", forms::ipv6, "", "Static IP address, assigned by DHCP. With filtering, none blocks IPv6",
      bridged_live},
+    {"ipv6.address", forms::ipv6, "", "Static IP address, assigned by DHCP. If unset, the network allocates one", ovn},
     {"ipv6.address", ipv6_hosts, "", "The NIC's addresses; with mode l2 also in the form fd00::2/64", ipvlan},
     {"ipv6.gateway", forms::text, "",
      "Mode l3s: auto adds a default route, none does not. Mode l2: the gateway's address", ipvlan},
@@ -110,6 +118,8 @@ constexpr config_key nic_options[] = {
      {.when = applies::in_place, .kinds = "nic-routed"}},
     {"ipv6.routes", forms::subnets_v6, "", "Subnets that the host routes to the NIC", veths_live},
     {"ipv6.routes.external", forms::subnets_v6, "", "The same, and announced by BGP while the instance runs", bridged_live},
+    {"ipv6.routes", forms::subnets_v6, "", "Subnets that the network routes to the NIC", ovn_live},
+    {"ipv6.routes.external", forms::subnets_v6, "", "The same for subnets of the uplink's ipv6.routes, without NAT", ovn_live},
     {"limits.egress", bit_rate, "", "Limit of outgoing traffic; the excess is dropped", veths_live},
     {"limits.ingress", bit_rate, "", "Limit of incoming traffic; the excess is queued", veths_live},
     {"limits.max", bit_rate, "", "Sets both limits.egress and limits.ingress", veths_live},
@@ -122,8 +132,9 @@ constexpr config_key nic_options[] = {
     {"mtu", nic_mtu, "", "MTU. If unset, the parent's", ipvlan},
     {"mtu", nic_mtu, "", "MTU while the instance has the interface", {.kinds = "nic-physical"}},
     {"name", forms::interface_name, "", "Interface name in the instance. If unset, eth0, eth1, …"},
+    {"nested", forms::text, "", "Another OVN NIC of the instance, on which this one is a VLAN that the guest creates", ovn},
     {"network", forms::text, "", "A managed network; replaces nictype and parent",
-     {.kinds = "nic-bridged nic-macvlan nic-physical"}},
+     {.kinds = "nic-bridged nic-macvlan nic-ovn nic-physical"}},
     {"nictype", forms::text, "", "Type of the NIC", {.choices = "bridged ipvlan macvlan p2p physical routed"}},
     {"parent", forms::interface_name, "", "The host's bridge or interface", {.kinds = "nic-bridged nic-routed"}},
     {"parent", forms::interface_name, "", "The host interface",
@@ -131,12 +142,13 @@ constexpr config_key nic_options[] = {
     {"queue.tx.length", forms::whole, "", "Transmit queue length of the host-side interface", veths_live},
     {"security.acls", forms::acl_list, "",
      "ACLs in addition to the network's. Any security.acls option turns on IPv4 and IPv6 filtering", bridged_live},
+    {"security.acls", forms::acl_list, "", "ACLs in addition to the network's", ovn_live},
     {"security.acls.default.egress.action", forms::text, "",
      "Action for outgoing packets that no rule matches. If unset, the network's", acl_default},
-    {"security.acls.default.egress.logged", forms::boolean, "", "Whether these packets are logged", bridged_live},
+    {"security.acls.default.egress.logged", forms::boolean, "", "Whether these packets are logged", acl_live},
     {"security.acls.default.ingress.action", forms::text, "",
      "Action for incoming packets that no rule matches. If unset, the network's", acl_default},
-    {"security.acls.default.ingress.logged", forms::boolean, "", "Whether these packets are logged", bridged_live},
+    {"security.acls.default.ingress.logged", forms::boolean, "", "Whether these packets are logged", acl_live},
     {"security.ipv4_filtering", forms::boolean, "false",
      "Allow only ipv4.address and ipv4.routes as source. A managed bridge allocates the address if it is unset",
      bridged_live},
@@ -149,6 +161,7 @@ constexpr config_key nic_options[] = {
     {"vlan", forms::text, "", "Untagged VLAN of the bridge port, or none", bridged},
     {"vlan", forms::text, "", "VLAN", {.kinds = "nic-p2p", .refused = no_vlan}},
     {"vlan", vlan_id, "", "VLAN ID on the parent interface", {.kinds = on_vlans}},
+    {"vlan", vlan_id, "", "VLAN ID of a nested NIC", ovn},
     {"vlan.tagged", vlan_ids, "", "Tagged VLANs of the bridge port", bridged},
     {"attached", forms::boolean, "", "Whether the device is attached", {.refused = incus_option}},
     {"connected", forms::boolean, "", "Whether the NIC has a carrier", {.refused = incus_option}},
@@ -206,6 +219,7 @@ outcome<void> prepare_routed(nic_plan& plan, const nic_link& link, bool probe) {
 
 outcome<void> add_tap(nic_plan& plan, const nic_link& link) {
   auto tap = TRY(open_tap(link));
+  plan.offloads = !needs_checksums(link);
   plan.queues = {std::make_shared<unique_fd>(std::move(tap))};
   return {};
 }
@@ -252,7 +266,7 @@ public:
   bool can_migrate(const config_map& nic) const override { return get(nic, "nictype") != "physical"; }
 
   outcome<void> add_to(const host_device& it, boot_plan& plan) const override {
-    plan.nics.push_back(plan_of(nic_of(it)));
+    if (auto nic = nic_of(it); nic.kind != nic_kind::nested) plan.nics.push_back(plan_of(nic));
     return {};
   }
 
@@ -273,6 +287,7 @@ public:
 
   outcome<void> plug(const host_device& it) const override {
     auto link = link_for(it);
+    if (link.what == nic_kind::nested) return {};
     if (it.change.is_vm()) return plug_tap(it, link);
     auto done = plug_nic(link, it.change.who.leader);
     if (done && !it.change.repair) done = probe_neighbors(link);
@@ -284,6 +299,7 @@ public:
 
   outcome<void> unplug(const host_device& it) const override {
     auto link = link_for(it);
+    if (link.what == nic_kind::nested) return {};
     bool vm = it.change.is_vm();
     unsettle_nic(link);
     TRY(vm ? it.driver().unplug(it.change.who, plan_of(nic_of(it))) : unplug_nic(link, it.change.who.leader));
@@ -309,12 +325,13 @@ outcome<void> prepare_routed_nics(boot_plan& plan, const host_change& change, bo
   return {};
 }
 
-outcome<void> set_inner_mtus(const host_change& change) {
-  for (auto& nic : nics_of(change.to))
-    if (!change.is_vm() && nic.kind == nic_kind::bridged && nic.mtu > 0) {
-      auto link = link_of(nic, change.table);
-      TRY(set_veth_mtus(link, change.who.leader));
-    }
+outcome<void> adjust_inner_ends(const host_change& change) {
+  if (change.is_vm()) return {};
+  for (auto& nic : nics_of(change.to)) {
+    auto link = link_of(nic, change.table);
+    if (nic.kind == nic_kind::bridged && nic.mtu > 0) TRY(set_veth_mtus(link, change.who.leader));
+    TRY(adapt_to_datapath(link, change.who.leader));
+  }
   return {};
 }
 

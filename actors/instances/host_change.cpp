@@ -110,7 +110,7 @@ outcome<void> prepare_host(const expansion& effective, const std::string& table)
 
 outcome<forwarders> complete_host(services& with, host_change what) {
   for (auto& [name, device] : what.to.devices) TRY(device_type_of(device).claim({{name, device}, what.to, what.table}));
-  TRY(set_inner_mtus(what));
+  TRY(adjust_inner_ends(what));
   forwarders out;
   for (auto& [name, device] : what.to.devices) {
     if (!has_forwarder(device)) continue;

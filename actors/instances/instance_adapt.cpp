@@ -239,7 +239,8 @@ void attach_nics(const instance_ptr& me, std::vector<nic_facts> nics, config_map
   nics.erase(nics.begin());
   attach_nic request{network_of_nic(me->with.db.read(), me->project, nic.config),
                      {me->key() + "." + nic.device, nic.hwaddr, dns_name(me->project, me->name), nic.ipv4, nic.ipv6},
-                     {nic.host_name, nic.config, needs_allocation(nic, "ipv4"), needs_allocation(nic, "ipv6")}};
+                     {nic.host_name, nic.config, needs_allocation(nic, "ipv4"), needs_allocation(nic, "ipv6"),
+                      me->id() + '/' + nic.device}};
   auto announced = [me, nics, allocated, then, request,
                     device = nic.device](const outcome<host_addresses_reply>& host) mutable {
     if (!host) return then(tl::unexpected{host.error()});
@@ -253,9 +254,10 @@ void attach_nics(const instance_ptr& me, std::vector<nic_facts> nics, config_map
 void detach_nics(const instance_ptr& me, const std::vector<nic_facts>& nics) {
   std::set<std::pair<network_id, std::string>> ports;
   for (auto& nic : nics)
-    if (nic.managed)
-      ports.emplace(network_of_nic(me->with.db.read(), me->project, nic.config), me->key() + '.' + nic.device);
-  for (auto& [network, key] : ports) tell(me->self, me->with.find(role::networks), detach_nic{network, key});
+    if (nic.managed) ports.emplace(network_of_nic(me->with.db.read(), me->project, nic.config), nic.device);
+  for (auto& [network, device] : ports)
+    tell(me->self, me->with.find(role::networks),
+         detach_nic{network, me->key() + '.' + device, me->id() + '/' + device});
 }
 
 std::vector<nic_facts> possible_nics(const instance_data& me) {

@@ -7,6 +7,7 @@
 #include "actors/records/instance_records.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
+#include "actors/records/ovn_records.hpp"
 #include "actors/records/root_volumes.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_options.hpp"
@@ -144,6 +145,15 @@ void move_records(saga& plan, const planned_move& m, const admitted_instance& it
   commit.writes.push_back(put(table::instances, m.to.id(), moved_record(m, it, spec)));
 }
 
+// At the commit, because the ports change by themselves shortly after a stop.
+void keep_ovn_addresses(saga& plan, const planned_move& m) {
+  plan.admit = [inner = plan.admit, from = m.from.id(), to = m.to.id()](const snapshot& now) {
+    auto out = inner ? inner(now) : batch{};
+    if (out) rename_ovn_ports(*out, now, from, to);
+    return out;
+  };
+}
+
 // Who watches one project sees it come or go; within a project it has another name, or another pool.
 void tell(saga& plan, const planned_move& m, const header& head) {
   auto url = "/1.0/instances/" + m.to.name;
@@ -193,6 +203,7 @@ outcome<std::shared_ptr<saga>> plan_rename(const instance_data& me, const envelo
                       : instance_saga(me, request.head, "instance.rename", "Renaming instance");
     plan->resources = resources_of(me.type, m.to.project, m.to.name);
     it->bind(*plan);
+    if (m.changes_key()) keep_ovn_addresses(*plan, m);
     auto notes = notes_of(*spec);
     auto options = m.changes_pool() ? TRY(adopt_options(records, m.to.pool, notes.config)) : config_map{};
     move_root(*plan, m, it->root("size"), options);

@@ -219,20 +219,22 @@ void boot_settled(const instance_ptr& me, const boot_request& request, const spe
   auto effective = stored.read([&](auto s) { return expand(records, s); });
   if (auto free = check_beside_running(records, me->id(), effective); !free)
     return boot_failed(me, request, free.error());
-  attach_nics(me, nics_of(effective), {}, [me, request, stored, pool](outcome<config_map> allocated) {
-    if (!allocated) return boot_failed(me, request, allocated.error());
-    auto spec = allocated->empty() ? stored : changed(stored, [&](schema::InstanceSpec::Builder s) {
-      allocated->merge(to_map(s.asReader().getConfig()));
-      fill(s.initConfig(static_cast<unsigned>(allocated->size())), *allocated);
-    });
-    auto located = [me, request, spec](const outcome<root_mount_ptr>& root) {
-      if (!root) return boot_failed(me, request, root.error());
-      open_guest_door(me, spec, [me, request, spec, root = *root](std::string folder) {
-        boot_with(me, request, spec, *root, std::move(folder));
-      });
-    };
-    ask<mount_reply>(me->self, me->with.find(role::pools), borrow_volume{pool, volume_named(me->volume())}, located);
-  });
+  attach_nics(me, nics_of(with_ports(records, effective)), {},
+              [me, request, stored, pool](outcome<config_map> allocated) {
+                if (!allocated) return boot_failed(me, request, allocated.error());
+                auto spec = allocated->empty() ? stored : changed(stored, [&](schema::InstanceSpec::Builder s) {
+                  allocated->merge(to_map(s.asReader().getConfig()));
+                  fill(s.initConfig(static_cast<unsigned>(allocated->size())), *allocated);
+                });
+                auto located = [me, request, spec](const outcome<root_mount_ptr>& root) {
+                  if (!root) return boot_failed(me, request, root.error());
+                  open_guest_door(me, spec, [me, request, spec, root = *root](std::string folder) {
+                    boot_with(me, request, spec, *root, std::move(folder));
+                  });
+                };
+                ask<mount_reply>(me->self, me->with.find(role::pools), borrow_volume{pool, volume_named(me->volume())},
+                                 located);
+              });
 }
 
 void begin_boot(const instance_ptr& me, const boot_request& request) {

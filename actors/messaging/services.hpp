@@ -32,6 +32,7 @@ enum class role : uint8_t {
   pools,
   archives,
   networks,
+  ovn,
   resources,
   instances,
   server,
@@ -48,7 +49,7 @@ enum class role : uint8_t {
   rest_door,
   bus_door,
 };
-constexpr size_t role_count = 22;
+constexpr size_t role_count = 23;
 
 class network_driver;
 using driver_lookup = const network_driver* (*)(std::string_view type);

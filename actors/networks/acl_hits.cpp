@@ -8,6 +8,22 @@
 
 namespace troupe {
 
+message<schema::Event> acl_hit_event(const network_id& id, const acl_hit& hit, const packet& it, uint64_t suppressed) {
+  config_map context{{"network", id.name},        {"direction", hit.direction},
+                     {"action", hit.action},      {"proto", protocol_text(it.protocol)},
+                     {"src", ip_text(it.source)}, {"dst", ip_text(it.destination)}};
+  if (!hit.acl.empty()) context["rule"] = hit.index;
+  if (it.has_ports())
+    context.insert({{"src_port", std::to_string(it.source_port)}, {"dst_port", std::to_string(it.destination_port)}});
+  if (it.is_icmp())
+    context.insert({{"icmp_type", std::to_string(it.icmp_type)}, {"icmp_code", std::to_string(it.icmp_code)}});
+  if (suppressed > 0) context["suppressed"] = std::to_string(suppressed);
+  header head;
+  head.project = id.project;
+  if (hit.acl.empty()) return lifecycle_event(head, "network", id.name, "network-acl-hit", id.url(), context);
+  return lifecycle_event(head, "network-acl", hit.acl, "network-acl-hit", "/1.0/network-acls/" + hit.acl, context);
+}
+
 // Used on the loop's thread.
 struct acl_hits::reader {
   static constexpr double hits_per_second = 10, burst = 100;
@@ -20,22 +36,6 @@ struct acl_hits::reader {
   std::chrono::steady_clock::time_point last_read = std::chrono::steady_clock::now();
   uint64_t suppressed = 0;
 
-  message<schema::Event> event_of(const acl_hit& hit, const packet& it) {
-    config_map context{{"network", id.name},        {"direction", hit.direction},
-                       {"action", hit.action},      {"proto", protocol_text(it.protocol)},
-                       {"src", ip_text(it.source)}, {"dst", ip_text(it.destination)}};
-    if (!hit.acl.empty()) context["rule"] = hit.index;
-    if (it.has_ports())
-      context.insert({{"src_port", std::to_string(it.source_port)}, {"dst_port", std::to_string(it.destination_port)}});
-    if (it.is_icmp())
-      context.insert({{"icmp_type", std::to_string(it.icmp_type)}, {"icmp_code", std::to_string(it.icmp_code)}});
-    if (suppressed > 0) context["suppressed"] = std::to_string(std::exchange(suppressed, 0));
-    header head;
-    head.project = id.project;
-    if (hit.acl.empty()) return lifecycle_event(head, "network", id.name, "network-acl-hit", id.url(), context);
-    return lifecycle_event(head, "network-acl", hit.acl, "network-acl-hit", "/1.0/network-acls/" + hit.acl, context);
-  }
-
   void read() {
     auto now = std::chrono::steady_clock::now();
     std::chrono::duration<double> passed = now - std::exchange(last_read, now);
@@ -46,7 +46,7 @@ struct acl_hits::reader {
       if (hit && allowance < 1) ++suppressed;
       if (!hit || allowance < 1) continue;
       --allowance;
-      change.events.push_back(event_of(*hit, matched));
+      change.events.push_back(acl_hit_event(id, *hit, matched, std::exchange(suppressed, 0)));
     }
     if (!change.events.empty()) post(with.find(role::store), propose{change});
   }

@@ -7,6 +7,11 @@
 
 namespace troupe {
 
+struct acl_hit;
+/// `suppressed`: the hits since the last event that have none.
+message<schema::Event> acl_hit_event(const network_id& id, const acl_hit& hit, const packet& it,
+                                     uint64_t suppressed = 0);
+
 /// Turns the packets that a network's ACLs log into events "network-acl-hit". Guests cause them, so their rate is
 /// limited. Thread-safe.
 class acl_hits {

@@ -4,6 +4,7 @@
 #include "actors/networks/host_services.hpp"
 #include "actors/networks/setup_reader.hpp"
 #include "actors/records/network_records.hpp"
+#include "actors/records/ovn_records.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/listen_address.hpp"
@@ -22,8 +23,14 @@ outcome<std::vector<cidr>> prefixes_of(const snapshot& records, const network_dr
     else if (auto address = parse_ip(get(network.config, family + ".nat.address")))
       out.push_back(*address);
   }
+  auto is_internal = [&](const cidr& address) {
+    return is_ovn(network) &&
+           std::ranges::any_of(driver.subnets(network), [&](auto& subnet) { return contains(subnet, address); });
+  };
   for (auto& listener : TRY(own_listeners(records, network.id())))
-    if (listener.has_live_target()) out.push_back(listener.address);
+    if (listener.has_live_target() && !is_internal(listener.address)) out.push_back(listener.address);
+  for (auto& [nic, port] : ports_of(records, network.id()))
+    if (port.active) std::ranges::copy(port.routes(true), std::back_inserter(out));
   each_own_status(records, network.id(), status_kind::port, [&](auto&, std::string_view bytes) {
     auto options =
         message<schema::NetworkPort>::from_bytes(bytes).read([](auto port) { return to_map(port.getOptions()); });
@@ -56,9 +63,12 @@ outcome<std::optional<bgp_server>> read_bgp_server(const snapshot& records) {
     auto* driver = find_network_driver(network.type);
     if (!driver) continue;
     std::ranges::copy(TRY(bgp_peers_of(network.config)), std::back_inserter(out.peers));
-    for (auto& prefix : TRY(prefixes_of(records, *driver, network)))
-      out.prefixes.push_back(
-          {prefix, parse_ip(get(network.config, prefix.family == AF_INET ? "bgp.ipv4.nexthop" : "bgp.ipv6.nexthop"))});
+    for (auto& prefix : TRY(prefixes_of(records, *driver, network))) {
+      auto word = family_word(prefix.family);
+      auto next_hop = parse_ip(
+          get(network.config, is_ovn(network) ? "volatile.network." + word + ".address" : "bgp." + word + ".nexthop"));
+      if (next_hop || !is_ovn(network)) out.prefixes.push_back({prefix, next_hop});
+    }
   }
   return out;
 }

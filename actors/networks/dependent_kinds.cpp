@@ -1,6 +1,8 @@
 #include "actors/networks/dependent_kinds.hpp"
 
 #include "actors/networks/networks.hpp"
+#include "actors/networks/ovn_steps.hpp"
+#include "actors/networks/ovn_validation.hpp"
 #include "actors/records/network_records.hpp"
 #include "messages/json.hpp"
 #include "runtime/base/uuid.hpp"
@@ -30,7 +32,8 @@ outcome<void> check_targets(const address_listener& listener, const network_driv
     if (std::ranges::none_of(subnets, [&](auto& subnet) { return contains(subnet, target); }))
       return refuse(target, " is outside of the subnets of network ");
     if (std::ranges::count(gateways, target.bytes, &cidr::bytes) > 0)
-      return refuse(target, " is the host's own address on network ");
+      return refuse(target, is_ovn(network) ? " is the router's address on network "
+                                            : " is the host's own address on network ");
   }
   return {};
 }
@@ -38,14 +41,19 @@ outcome<void> check_targets(const address_listener& listener, const network_driv
 outcome<void> check_listen_address(const snapshot& records, driver_lookup drivers, const record_key& own,
                                    const cidr& address) {
   for (auto& network : all_networks(records))
-    if (auto* driver = drivers(network.type))
+    if (auto* driver = drivers(network.type); driver && !is_ovn(network))
       for (auto& gateway : driver->gateways(network))
         if (contains(gateway, address) && gateway.bytes != address.bytes)
           return fail(fault::invalid, "The listen address is in the subnet of network " + network.name);
   for (auto where : {network_tables().forwards, network_tables().load_balancers})
     for (auto& key : keys_of(records, where))
-      if (key.ends_with('/' + ip_text(address)) && record_key{where, key} != own)
+      if (key.ends_with('/' + ip_text(address)) && record_key{where, key} != own &&
+          !ovn_network(records, network_id::of_key(key)))
         return fail(fault::already_exists, "The listen address is in use by a " + kind_in(where)->noun());
+  for (auto& network : ovn_networks_in(records))
+    for (auto& claim : claims_of(records, network))
+      if (contains(claim.addresses, address))
+        return fail(fault::already_exists, "The listen address is in use by an OVN network");
   return {};
 }
 
@@ -53,16 +61,23 @@ outcome<batch> admit_listener(const snapshot& now, driver_lookup drivers, const 
                               const address_listener& listener) {
   auto network = TRY(find_network(now, network_id::of_key(own.second)));
   auto* driver = drivers(network.type);
-  if (!driver || !driver->traits().has_rules)
+  if (!driver || !driver->traits().supports_acls_and_listeners())
     return fail(fault::unsupported, "Networks of type \"" + network.type + "\" have no forwards and load balancers");
-  if (!now.get(own.first, own.second)) TRY(check_listen_address(now, drivers, own, listener.address));
+  auto out = in_turn_with_networks(now);
+  if (is_ovn(network)) {
+    TRY(check_ovn_listener(now, network, own, listener));
+    raise_ovn_revision(out, now, network.id()); // a NIC must not get the address meanwhile
+  } else if (!now.get(own.first, own.second)) {
+    TRY(check_listen_address(now, drivers, own, listener.address));
+  }
   TRY(check_targets(listener, *driver, network));
-  return in_turn_with_networks(now);
+  return out;
 }
 
 std::string listener_location(const resource_view& view) {
-  if (!is_clustered(view.records)) return "none";
-  return shown_location(view.records, location_of_member(view.spec.get("member").as<uint32_t>()));
+  auto member = view.spec.get("member").as<uint32_t>();
+  if (member == 0) return {};
+  return is_clustered(view.records) ? shown_location(view.records, location_of_member(member)) : "none";
 }
 
 outcome<void> check_listen_name(const resource_change& change) {
@@ -71,8 +86,17 @@ outcome<void> check_listen_name(const resource_change& change) {
 }
 
 outcome<void> set_listener_member(resource_change& change) {
-  if (change.creates()) change.after.set("member", std::max(own_member(change.records), first_member));
+  if (change.creates() && !ovn_network(change.records, network_id::of_key(change.id.key())))
+    change.after.set("member", own_number(change.records));
   return {};
+}
+
+// On an OVN network, 0.0.0.0 and :: ask for any free address of the uplink.
+outcome<std::string> choose_listen_address(const snapshot& records, const resource_id& id) {
+  auto address = parse_ip(id.names.back());
+  auto network = ovn_network(records, network_id::of_key(id.key()));
+  if (!network || !address || address->bytes != cidr{}.bytes) return id.names.back();
+  return free_listen_address(records, *network, address->family).map(ip_text);
 }
 
 outcome<void> apply_listener_change(resource_change& change) {
@@ -104,6 +128,7 @@ batch in_turn_with_networks(const snapshot& now) {
 
 outcome<void> apply_dependent(resource_change& change) {
   change.plan.after.push_back(refresh_step(change.new_id.place()));
+  add_ovn_steps(change.plan, ovn_dependents(change.records, change.new_id.place()));
   return {};
 }
 
@@ -117,6 +142,7 @@ outcome<void> check_listeners_fit(const snapshot& records, const network_driver&
 
 resource_hooks listener_hooks(resource_hooks hooks) {
   hooks.validate_name = check_listen_name;
+  hooks.choose_name = choose_listen_address;
   hooks.validate = set_listener_member;
   hooks.apply = apply_listener_change;
   hooks.shows_used_by = false;

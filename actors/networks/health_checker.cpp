@@ -5,6 +5,20 @@
 
 namespace troupe {
 
+message<schema::Event> backend_health_event(const network_id& network, const cidr& listen_address,
+                                            const std::string& backend, const probed_port& port,
+                                            const std::string& status) {
+  header head;
+  head.project = network.project;
+  auto address = ip_text(listen_address);
+  return lifecycle_event(head, "network-load-balancer", network.name + '/' + address,
+                         "network-load-balancer-backend-" + status, network.url() + "/load-balancers/" + address,
+                         {{"backend", backend},
+                          {"address", ip_text(port.address)},
+                          {"protocol", protocol_text(port.protocol)},
+                          {"port", std::to_string(port.port)}});
+}
+
 void health_checker::follow(const std::vector<address_listener>& listeners) {
   auto records = with_.db.read();
   auto before = std::exchange(balancers_, {});
@@ -69,16 +83,7 @@ void health_checker::evaluate(const balancer_ptr& it, const std::vector<port_sta
     if (one.streak < needed) continue;
     one.status = status;
     one.streak = 0;
-    header head;
-    head.project = id_.project;
-    auto address = ip_text(it->address);
-    events.push_back(lifecycle_event(head, "network-load-balancer", id_.name + '/' + address,
-                                     "network-load-balancer-backend-" + status,
-                                     id_.url() + "/load-balancers/" + address,
-                                     {{"backend", one.backend},
-                                      {"address", ip_text(one.port.address)},
-                                      {"protocol", protocol_text(one.port.protocol)},
-                                      {"port", std::to_string(one.port.port)}}));
+    events.push_back(backend_health_event(id_, it->address, one.backend, one.port, status));
   }
   store(*it, std::move(events));
 }

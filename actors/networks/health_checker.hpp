@@ -7,6 +7,11 @@
 
 namespace troupe {
 
+/// `status`: online or offline.
+message<schema::Event> backend_health_event(const network_id& network, const cidr& listen_address,
+                                            const std::string& backend, const probed_port& port,
+                                            const std::string& status);
+
 /// Checks the backends of a network's load balancers, and commits each change of their health with an event. Part of
 /// the network's actor.
 class health_checker : public std::enable_shared_from_this<health_checker> {

@@ -74,7 +74,7 @@ std::vector<std::string> resolver_settings(const network_driver& driver, const m
   auto gateways = driver.gateways(network);
   auto domain = lower(value("dns.domain")), chosen = value("dns.host_resolution");
   bool wanted = chosen.empty() ? is_within_domain(domain, "lxd") : is_true(chosen);
-  if (!wanted || gateways.empty() || value("dns.mode") == "none") return {};
+  if (!wanted || driver.traits().is_logical || gateways.empty() || value("dns.mode") == "none") return {};
   return {driver.link(network), std::to_string(link_index), ip_text(gateways.front()), domain};
 }
 

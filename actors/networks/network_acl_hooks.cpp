@@ -17,7 +17,7 @@ void normalize_rule(schema::NetworkAclRule::Builder rule) {
   rule.setDestinationPort(compact(given.getDestinationPort()));
 }
 
-// Of a rule that is valid: the records of its address sets and ACLs.
+// Of a rule that is valid: the records of its address sets, ACLs and peers.
 references subjects_of(const std::string& project, schema::NetworkAcl::Reader acl) {
   references out;
   for (auto rules : {acl.getEgress(), acl.getIngress()})
@@ -26,6 +26,8 @@ references subjects_of(const std::string& project, schema::NetworkAcl::Reader ac
         for (auto& item : words_of(view(list)))
           if (item.starts_with('$'))
             out.both(network_tables().address_sets, in_project(project, item.substr(1)));
+          else if (auto peer = peer_in_subject(item); !peer.empty())
+            out.both(network_tables().peers, in_project(project, peer));
           else if (is_acl_name(item))
             out.both(network_tables().acls, in_project(project, item));
   return out;
@@ -52,6 +54,9 @@ outcome<void> validate_acl(resource_change& change) {
   for (auto rules : {acl.getEgress(), acl.getIngress()})
     for (auto rule : rules) normalize_rule(rule);
   subject_reader names_only{[&](const std::string& name) -> outcome<address_list> {
+    if (auto peer = peer_in_subject(name);
+        !peer.empty() && !change.records.get(network_tables().peers, in_project(change.id.project, peer)))
+      return fail(fault::invalid, "network peer " + peer + " does not exist");
     bool is_set = name.starts_with('$');
     auto key = in_project(change.id.project, name.substr(is_set ? 1 : 0));
     if (name.starts_with('@') || name == change.name() ||
@@ -93,7 +98,7 @@ resource_hooks network_acl_hooks() {
       .validate = validate_acl,
       .apply = apply_acl_change,
       .names = references_of_acl,
-      .held = {network_tables().acls, network_tables().address_sets},
+      .held = {network_tables().acls, network_tables().address_sets, network_tables().peers},
       .on_all_members = true,
       .blocks = true};
 }

@@ -105,6 +105,7 @@ struct apply_result {
 };
 
 outcome<network_setup> setup_for(const apply_job& job) {
+  if (job.on->driver->traits().is_logical) return network_setup{job.on->network};
   auto out = job.repeats ? *job.before : TRY(read_setup(job.with.db.read(), *job.on->driver, job.on->network));
   out.link_index = job.link_index;
   out.prunes = !job.before || job.before->network.config != out.network.config;
@@ -152,7 +153,7 @@ void follow_port(const network_ptr& me, const std::string& port) {
 void watch_host(const network_ptr& me, const driven_network& on) {
   host_watch::interest wanted{on.driver->watched_links(on.network), link_changed | route_removed | port_added,
                               firewall_name(me->with.dir, me->id), on.driver->traits().has_rules};
-  if (!me->with.kernel || (me->watch && wanted == me->watched)) return;
+  if (!me->with.kernel || on.driver->traits().is_logical || (me->watch && wanted == me->watched)) return;
   me->watched = wanted;
   auto react = [weak = std::weak_ptr{me}](const host_watch::notice& it) {
     auto alive = weak.lock();

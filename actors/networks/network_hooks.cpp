@@ -1,8 +1,11 @@
 #include "actors/networks/dependent_kinds.hpp"
 #include "actors/networks/host_setup.hpp"
 #include "actors/networks/networks.hpp"
+#include "actors/networks/ovn_steps.hpp"
+#include "actors/networks/ovn_validation.hpp"
 #include "actors/networks/zone_contents.hpp"
 #include "actors/projects/network_limit.hpp"
+#include "actors/projects/policy.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
@@ -65,20 +68,25 @@ outcome<void> check_no_link(const std::string& name, const services* recovers = 
 
 std::string type_of_network(const resource_change& change) {
   auto type = text((change.creates() ? change.body : change.before).get("type").as<capnp::Text>());
-  return type.empty() ? "bridge" : type;
+  return !type.empty() ? type : change.id.project == "default" ? "bridge" : "ovn";
 }
 
 outcome<void> validate_network_name(const resource_change& change) {
   auto type = type_of_network(change);
   auto* driver = TRY(driver_of(change.with.network_drivers, type));
-  if (change.id.project != "default")
+  bool is_tenants = change.id.project != "default";
+  if (is_tenants && !driver->traits().is_logical)
     return fail(fault::invalid, "Networks of type \"" + type + "\" can only be in project \"default\": project \"" +
-                                    change.id.project + "\" has networks of its own (features.networks)");
+                                    change.id.project + "\" has networks of its own (features.networks), of type ovn");
+  if (is_tenants && !has_network(project_config(change.records, change.id.project), change.new_name(), true))
+    return fail(fault::forbidden, "Project \"" + change.id.project +
+                                      "\" does not allow a network of that name (restricted.networks.access)");
   if (!change.creates() && is_clustered(change.records))
     return fail(fault::unsupported, "The networks of a cluster cannot be renamed");
   TRY(check_plain_name("Network", change.new_name()));
   if (driver->traits().makes_link && !is_interface_name(change.new_name()))
     return fail(fault::invalid, "Network name must be an interface name of 2 to 15 characters");
+  if (is_tenants) return {};
   return check_no_link(change.new_name(), change.request->getRecovers() ? &change.with : nullptr);
 }
 
@@ -138,9 +146,19 @@ outcome<void> check_dnsmasq_change(const principal& who, const config_map& befor
   return check_raw_dnsmasq(std::string{lines});
 }
 
-outcome<void> check_zones_of(const snapshot& records, const config_map& config) {
+// A tenant's network must not add names to the zones of others.
+bool may_use_zone(const snapshot& records, const std::string& project, const std::string& zone) {
+  auto key = zone_key(records, zone);
+  if (key.empty()) return false;
+  auto in = find_project(records, project);
+  return project == "default" ||
+         key == in_project(is_true(get(in.config, "restricted")) ? project : in.home_of(feature::zones), zone);
+}
+
+outcome<void> check_zones_of(const snapshot& records, const std::string& own_project, const config_map& config) {
   for (auto& zone : zones_of_network(config))
-    if (zone_key(records, zone).empty()) return fail(fault::invalid, "Network zone \"" + zone + "\" does not exist");
+    if (!may_use_zone(records, own_project, zone))
+      return fail(fault::invalid, "Network zone \"" + zone + "\" does not exist");
   for (auto [key, suffix] : {std::pair{"dns.zone.reverse.ipv4", "in-addr.arpa"}, {"dns.zone.reverse.ipv6", "ip6.arpa"}})
     if (auto zone = lower(get(config, key)); !zone.empty() && !zone.ends_with(suffix))
       return fail(fault::invalid, '"' + std::string{key} + "\" must name a zone in " + suffix);
@@ -155,7 +173,8 @@ outcome<void> check_dependents(const snapshot& records, const network_driver& dr
   for (auto& acl : acl_names(wanted.config))
     if (!records.get(network_tables().acls, in_project(wanted.project, acl)))
       return fail(fault::invalid, "Network ACL \"" + acl + "\" does not exist");
-  TRY(check_zones_of(records, wanted.config));
+  TRY(check_zones_of(records, wanted.project, wanted.config));
+  TRY(check_uplink_users(records, wanted));
   return check_listeners_fit(records, driver, wanted);
 }
 
@@ -171,6 +190,7 @@ outcome<void> validate_network(resource_change& change) {
   auto before = find_network(records, wanted.id());
   wanted.config =
       TRY(driver->complete(wanted, change.creates() ? nullptr : &*before, all_networks(records, {}, wanted.id())));
+  if (is_ovn(wanted)) TRY(complete_ovn_network(records, change.who(), wanted, change.creates() ? nullptr : &*before));
   TRY(check_dnsmasq_change(change.who(), before ? before->config : config_map{}, wanted.config));
   TRY(check_dependents(records, *driver, wanted));
   auto spec = change.after.as<schema::NetworkSpec>();
@@ -195,9 +215,15 @@ void store_network(resource_change& change) {
   put_shared(change.plan.commit, change.records, change.id.place(), network_record::from_bytes(change.stored()));
   add_host_steps(change.plan, change.with, change.records, change.creates() ? nullptr : &*before, wanted);
   if (change.request->getRecovers()) change.plan.before.clear(); // its undo would disconnect the network's users
+  add_ovn_steps(change.plan,
+                is_ovn(wanted) ? std::vector{wanted.id()} : ovn_dependents(change.records, change.id.place()));
   change.plan.admit = [drivers = change.with.network_drivers, wanted,
+                       record = network_record::from_bytes(change.stored()),
                        adds = change.creates()](const snapshot& now) -> outcome<batch> {
     auto out = TRY(admit_beside(now, drivers, wanted));
+    if (is_ovn(wanted))
+      put_shared(out, now, {table::networks, wanted.id().key()},
+                 with_config(record, TRY(admit_ovn_network(now, wanted))));
     TRY(check_dependents(now, *drivers(wanted.type), wanted));
     if (!adds) return out;
     auto within = TRY(admit_network(now, wanted.project));
@@ -219,6 +245,10 @@ outcome<void> apply_network_change(resource_change& change) {
   // A cluster member may lack the network, because an interface of its host has the name.
   if (auto here = find_network(change.records, id_before(change)))
     plan.after.push_back(step_of("network.remove", *here));
+  if (ovn_network(change.records, id_before(change))) {
+    erase_ovn_records(plan.commit, change.records, id_before(change));
+    plan.after.push_back(ovn_sync_step({id_before(change), network_id::of_key(change.new_id.key())}));
+  }
   if (!change.is(change_verb::RENAME)) {
     erase_shared(plan.commit, change.records, change.id.place());
     return {};
@@ -236,6 +266,8 @@ references references_of_network(expander& expand, std::string_view key, std::st
   references out;
   auto config = config_in(network_record::from_bytes(bytes));
   for (auto& acl : acl_names(config)) out.both(network_tables().acls, in_project(network_id::of_key(key).project, acl));
+  auto network = network_record::from_bytes(bytes).read([&](auto spec) { return to_network(expand.records(), spec); });
+  if (auto uplink = uplink_name(network); !uplink.empty()) out.both(table::networks, in_project("default", uplink));
   for (auto& zone : zones_of_network(config)) {
     auto found = zone_key(expand.records(), zone);
     out.both(network_tables().zones, found.empty() ? in_project("default", zone) : found);
@@ -254,7 +286,7 @@ resource_hooks network_hooks() {
           .validate = validate_network,
           .apply = apply_network_change,
           .names = references_of_network,
-          .held = {network_tables().acls, network_tables().zones},
+          .held = {network_tables().acls, network_tables().zones, table::networks},
           .blocks = true,
           .per_member = true,
           .etag_only_updates = true};
@@ -281,7 +313,8 @@ outcome<std::shared_ptr<saga>> plan_following(const services& with, const follow
   auto shared = *load<schema::NetworkSpec>(records, table::networks, request.key);
   auto wanted = shared.read([&](auto spec) { return to_network(records, spec); });
   wanted.config = config_to_follow(records, place);
-  if (!before) TRY(check_no_link(id.name, is_restored_here(records, place) ? &with : nullptr));
+  if (!before && id.project == "default")
+    TRY(check_no_link(id.name, is_restored_here(records, place) ? &with : nullptr));
   auto* driver = TRY(driver_of(with.network_drivers, wanted.type));
   auto config = TRY(driver->complete(wanted, before ? &*before : nullptr, all_networks(records, {}, id)));
   auto own = with_own_keys(table::networks, shared, config);
@@ -289,7 +322,8 @@ outcome<std::shared_ptr<saga>> plan_following(const services& with, const follow
   TRY(admit_beside(records, with.network_drivers, wanted));
   plan->commit = following_commit(records, place, std::string{own.bytes()});
   add_host_steps(*plan, with, records, before ? &*before : nullptr, wanted);
-  if (!before && get_link(id.name)) plan->before.clear(); // its undo would disconnect the network's users
+  if (!before && id.project == "default" && get_link(id.name))
+    plan->before.clear(); // its undo would disconnect the network's users
   return plan;
 }
 

@@ -10,6 +10,7 @@ attach_nic::attach_nic(const network_id& network, const dhcp_host& host, const d
         m.setNetwork(network.name);
         m.setAllocateIpv4(more.allocate_ipv4);
         m.setAllocateIpv6(more.allocate_ipv6);
+        m.setNic(more.nic);
         m.setHostName(more.host_name);
         fill(m.initOptions(count(more.options)), more.options);
         auto nic = m.initHost();
@@ -20,8 +21,9 @@ attach_nic::attach_nic(const network_id& network, const dhcp_host& host, const d
         nic.setIpv6(host.ipv6);
       }} {}
 
-detach_nic::detach_nic(const network_id& network, const std::string& key)
+detach_nic::detach_nic(const network_id& network, const std::string& key, const std::string& nic)
     : command{[&](mail::DetachNic::Builder m) {
+        m.setNic(nic);
         m.setProject(network.project);
         m.setNetwork(network.name);
         m.setKey(key);

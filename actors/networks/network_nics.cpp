@@ -1,6 +1,7 @@
 #include "actors/config/instance_nics.hpp"
 #include "actors/networks/network_data.hpp"
 #include "actors/records/network_status.hpp"
+#include "actors/records/ovn_records.hpp"
 #include "messages/try.hpp"
 #include "net/eui64.hpp"
 #include "runtime/base/text.hpp"
@@ -151,7 +152,8 @@ bool is_taken(const snapshot& records, const std::string& network, const std::st
     if (nic.starts_with(instance_key(id.substr(0, slash), id.substr(slash + 1)) + ".")) return true; // itself
     message<schema::InstanceStatus>::from_bytes(bytes).read([&](schema::InstanceStatus::Reader status) {
       if (status.getMonitor() <= 0) return;
-      for (auto& [name, device] : to_map(status.getDevices())) taken = taken || get(device, "network") == network;
+      for (auto& [name, device] : to_map(status.getDevices()))
+        taken = taken || (get(device, "network") == network && get(device, "nictype") != "ovn");
     });
     return !taken;
   });
@@ -161,6 +163,9 @@ bool is_taken(const snapshot& records, const std::string& network, const std::st
 // Of a network without DHCP and DNS.
 void attach_without_service(const network_ptr& me, const driven_ptr& on, const dhcp_host& host,
                             const host_promise& promise) {
+  if (on->driver->traits().exclusive && !networks_with_uplink(me->with.db.read(), me->id.name).empty())
+    return promise.deliver(
+        error{fault::in_use, "NIC " + host.key + ": network " + me->id.name + " is the uplink of OVN networks"});
   if (on->driver->traits().exclusive && is_taken(me->with.db.read(), me->id.name, host.key))
     return promise.deliver(error{fault::in_use, "NIC " + host.key + ": network " + me->id.name +
                                                     " supports only one NIC, and another running instance uses it"});

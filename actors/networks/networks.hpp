@@ -22,6 +22,7 @@ struct attach_nic : command<mail::AttachNic, host_addresses_reply> {
     std::string host_name = {};
     config_map options = {}; // of the device
     bool allocate_ipv4 = false, allocate_ipv6 = false;
+    std::string nic = {}; // PROJECT/INSTANCE/DEVICE
   };
   attach_nic(const network_id& network, const dhcp_host& host, const details& more);
   network_id network() const { return {(*this)->getProject(), (*this)->getNetwork()}; }
@@ -29,7 +30,7 @@ struct attach_nic : command<mail::AttachNic, host_addresses_reply> {
 };
 /// A NIC no longer exists on the host. Its name and its addresses stay reserved.
 struct detach_nic : command<mail::DetachNic> {
-  detach_nic(const network_id& network, const std::string& key);
+  detach_nic(const network_id& network, const std::string& key, const std::string& nic = {});
   network_id network() const { return {(*this)->getProject(), (*this)->getNetwork()}; }
 };
 /// An instance is gone: the host entries and leases of its NICs are removed.

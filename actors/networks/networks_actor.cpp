@@ -6,6 +6,7 @@
 #include "actors/networks/setup_reader.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/network_records.hpp"
+#include "actors/records/ovn_records.hpp"
 #include "net/bridge/fan.hpp"
 #include "persist/tables.hpp"
 
@@ -67,7 +68,7 @@ dependents dependents_of(const snapshot& records, table where, const std::string
   if (where == tables.acls || where == tables.address_sets)
     return {networks_where(records, [&](auto& it) { return it.project == id.project && uses_acls(records, it); })};
   if (where == tables.forwards || where == tables.load_balancers)
-    return {.networks = networks_where(records, [&](auto& it) { return it.id() == id; }), .bgp = true};
+    return {.networks = networks_where(records, [&](auto& it) { return it.id() == id && !is_ovn(it); }), .bgp = true};
   if (where == table::members)
     return {.networks = networks_where(records, [](auto& it) { return is_fan(it.config); }), .zones = true};
   if (where == table::reports) return dependents_of_report(records, key);
@@ -152,6 +153,7 @@ void take_back(const networks_ptr& me, const saga_step& step, const undo_promise
 
 // An instance does not say which networks it was on: each network looks for its NICs.
 answers<void> forget_everywhere(const networks_ptr& me, const forget_host& request) {
+  if (!ovn_owner(me->with.db.read()).empty()) tell(me->self, me->with.find(role::ovn), request);
   if (me->all.all().empty()) return {};
   auto promise = promise_of(me->self);
   auto left = std::make_shared<size_t>(me->all.all().size());
@@ -192,10 +194,14 @@ caf::behavior networks(caf::event_based_actor* self, services& with) {
       [me](const follow_record_of& request) { return begin(me, request); },
       // A bridge of the host's own has no actor.
       [me](const attach_nic& request) -> answers<host_addresses_reply> {
+        if (ovn_network(me->with.db.read(), request.network()) && to_map(request->getOptions()).contains("network"))
+          return hand_over(me->self, me->with.find(role::ovn), request);
         if (!is_there(me, request.network())) return host_addresses_reply{request.host()};
         return hand_over(me->self, actor_of(me, request.network()), request);
       },
       [me](const detach_nic& request) -> answers<void> {
+        if (ovn_network(me->with.db.read(), request.network()))
+          return hand_over(me->self, me->with.find(role::ovn), request);
         if (!is_there(me, request.network())) return {};
         return hand_over(me->self, actor_of(me, request.network()), request);
       },

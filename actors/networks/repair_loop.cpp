@@ -15,6 +15,14 @@ void repair_loop::request() {
   pause > clock::duration{} ? start_after(pause) : start();
 }
 
+void repair_loop::request_soon() {
+  if (std::exchange(is_requested_, true)) return;
+  send(self_, handle_of(self_), resume{[me = shared_from_this()] {
+         me->is_requested_ = false;
+         me->request();
+       }});
+}
+
 void repair_loop::start_after(clock::duration pause) {
   auto due = clock::now() + pause;
   if (due_ && *due_ <= due) return;

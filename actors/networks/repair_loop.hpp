@@ -23,6 +23,10 @@ public:
       : with_{with}, self_{self}, about_{std::move(about)}, run_{std::move(run)} {}
 
   void request();
+  /// The same after the messages that are waiting, which may ask for it too.
+  void request_soon();
+  /// The same after a pause, unless a run starts earlier.
+  void start_after(std::chrono::steady_clock::duration pause);
   /// The outcome of a run, or of other work that has applied the same state.
   void note(const std::string& problem);
   /// No more runs, and no warning.
@@ -31,13 +35,12 @@ public:
 private:
   using clock = std::chrono::steady_clock;
   void start();
-  void start_after(clock::duration pause);
 
   services& with_;
   caf::event_based_actor* self_;
   subject about_;
   runner run_;
-  bool running_ = false, again_ = false;
+  bool running_ = false, again_ = false, is_requested_ = false;
   std::optional<clock::time_point> due_; // of the timer that counts
   clock::time_point last_change_;
   clock::duration pace_{};

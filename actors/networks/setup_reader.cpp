@@ -1,5 +1,6 @@
 #include "actors/networks/setup_reader.hpp"
 
+#include "actors/networks/ovn_setup_reader.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/network_records.hpp"
 #include "messages/try.hpp"
@@ -8,15 +9,6 @@
 
 namespace troupe {
 namespace {
-
-address_list addresses_of(const std::vector<cidr>& subnets, bool whole) {
-  std::vector<address_range> out;
-  for (auto subnet : subnets) {
-    if (!whole) subnet.prefix = subnet.width();
-    out.push_back(range_of(subnet));
-  }
-  return merged(std::move(out));
-}
 
 // The gaps between the ranges of the list. Offset -2 of a single address is the one before it.
 address_list complement_of(const address_list& list) {
@@ -34,7 +26,7 @@ address_list complement_of(const address_list& list) {
   return out;
 }
 
-// On a bridge, the name of an ACL stands for the NICs of that network that have the ACL.
+// The name of an ACL stands for the NICs of that network that have the ACL.
 address_list users_of_acl(const acl_setup& setup, const std::string& name) {
   if (std::ranges::count(setup.policy.acls, name) > 0) return setup.inside;
   std::vector<address_range> out;
@@ -47,6 +39,8 @@ outcome<address_list> resolve_subject(const snapshot& records, const std::string
                                       const std::string& name) {
   if (name == "@internal") return setup.inside;
   if (name == "@external") return complement_of(setup.inside);
+  if (auto peer = peer_in_subject(name); !peer.empty())
+    return addresses_of(prefixes_of_peer(records, in_project(project, peer)), true);
   if (!name.starts_with('$')) return users_of_acl(setup, name);
   auto set =
       load<schema::NetworkAddressSet>(records, network_tables().address_sets, in_project(project, name.substr(1)));
@@ -54,34 +48,15 @@ outcome<address_list> resolve_subject(const snapshot& records, const std::string
   return address_list_of(set->read([](auto it) { return to_vector(it.getAddresses()); }));
 }
 
-// A NIC that was stopped while the daemon was down may name an ACL that is gone. Its other ACLs and its default apply.
 void add_acl_port(const snapshot& records, network_setup& to, const std::string& key, std::string_view bytes,
                   bool is_here) {
   message<schema::NetworkPort>::from_bytes(bytes).read([&](schema::NetworkPort::Reader port) {
     auto options = to_map(port.getOptions());
     if (!has_acl_keys(options)) return;
-    auto policy = policy_of(to.network.config, options);
-    std::erase_if(policy.acls, [&](auto& name) {
-      return !records.get(network_tables().acls, in_project(to.network.project, name));
-    });
-    to.acls.ports.push_back(
-        {key, is_here ? text(port.getHostName()) : "", address_list_of(to_vector(port.getAddresses())), policy});
+    to.acls.ports.push_back({key, is_here ? text(port.getHostName()) : "",
+                             address_list_of(to_vector(port.getAddresses())),
+                             policy_of_nic(records, to.network, options)});
   });
-}
-
-outcome<void> read_acls(const snapshot& records, network_setup& to) {
-  auto& project = to.network.project;
-  auto& acls = to.acls;
-  auto names = acls.policy.acls;
-  for (auto& port : acls.ports) std::ranges::copy(port.policy.acls, std::back_inserter(names));
-  subject_reader subjects{[&](auto& name) { return resolve_subject(records, project, acls, name); }};
-  for (auto& name : names) {
-    if (acls.acls.contains(name)) continue;
-    auto acl = load<schema::NetworkAcl>(records, network_tables().acls, in_project(project, name));
-    if (!acl) return fail(fault::invalid, "Network ACL \"" + name + "\" does not exist");
-    acls.acls[name] = TRY(acl->read([&](auto it) { return parse_acl(it, subjects); }));
-  }
-  return {};
 }
 
 void add_fan_peer(const snapshot& records, network_setup& to, const member_facts& member) {
@@ -102,27 +77,57 @@ void add_fan_peer(const snapshot& records, network_setup& to, const member_facts
 }
 
 template <class Schema>
-outcome<void> add_listeners(const snapshot& records, table where, const network_id& id,
+outcome<void> add_listeners(const snapshot& records, table where, const network_id& id, member_id member,
                             outcome<address_listener> (*parse)(typename Schema::Reader),
                             std::vector<address_listener>& to) {
   for (auto& key : keys_of(records, where, id.key() + '/')) {
     auto record = *load<Schema>(records, where, key);
-    if (record.read([](auto it) { return it.getMember(); }) == std::max(own_member(records), first_member))
-      to.push_back(TRY(record.read(parse)));
+    if (record.read([](auto it) { return it.getMember(); }) == member) to.push_back(TRY(record.read(parse)));
   }
   return {};
 }
 
 } // namespace
 
+address_list addresses_of(const std::vector<cidr>& subnets, bool whole) {
+  std::vector<address_range> out;
+  for (auto subnet : subnets) {
+    if (!whole) subnet.prefix = subnet.width();
+    out.push_back(range_of(subnet));
+  }
+  return merged(std::move(out));
+}
+
+// A NIC that was stopped while the daemon was down may name an ACL that is gone. Its other ACLs and its default apply.
+acl_policy policy_of_nic(const snapshot& records, const managed_network& network, const config_map& options) {
+  auto out = policy_of(network.config, options);
+  std::erase_if(out.acls,
+                [&](auto& name) { return !records.get(network_tables().acls, in_project(network.project, name)); });
+  return out;
+}
+
+outcome<void> read_acls(const snapshot& records, const std::string& project, acl_setup& acls) {
+  auto names = acls.policy.acls;
+  for (auto& port : acls.ports) std::ranges::copy(port.policy.acls, std::back_inserter(names));
+  subject_reader subjects{[&](auto& name) { return resolve_subject(records, project, acls, name); }};
+  for (auto& name : names) {
+    if (acls.acls.contains(name)) continue;
+    auto acl = load<schema::NetworkAcl>(records, network_tables().acls, in_project(project, name));
+    if (!acl) return fail(fault::invalid, "Network ACL \"" + name + "\" does not exist");
+    acls.acls[name] = TRY(acl->read([&](auto it) { return parse_acl(it, subjects); }));
+  }
+  return {};
+}
+
 outcome<std::vector<address_listener>> own_listeners(const snapshot& records, const network_id& id) {
   std::vector<address_listener> out;
-  TRY(add_listeners<schema::NetworkForward>(records, network_tables().forwards, id, parse_forward, out));
-  TRY(add_listeners<schema::NetworkLoadBalancer>(records, network_tables().load_balancers, id, parse_load_balancer,
-                                                 out));
+  auto member = ovn_network(records, id) ? 0 : own_number(records);
+  TRY(add_listeners<schema::NetworkForward>(records, network_tables().forwards, id, member, parse_forward, out));
+  TRY(add_listeners<schema::NetworkLoadBalancer>(records, network_tables().load_balancers, id, member,
+                                                 parse_load_balancer, out));
   for (auto& listener : out) {
     if (!listener.check) continue;
-    auto health = backend_health(records, std::max(own_member(records), first_member), id, listener.address);
+    auto health = backend_health(records, member, id, listener.address);
     for (auto& entry : listener.ports)
       for (auto& target : entry.targets) target.offline = get(health, entry.health_key(target)) == "offline";
   }
@@ -130,12 +135,14 @@ outcome<std::vector<address_listener>> own_listeners(const snapshot& records, co
 }
 
 bool uses_acls(const snapshot& records, const managed_network& network) {
+  if (is_ovn(network)) return false;
   return has_acl_keys(network.config) ||
          !keys_of(records, table::network_status, status_key(network.id(), status_kind::port)).empty();
 }
 
 outcome<network_setup> read_setup(const snapshot& records, const network_driver& driver, managed_network network) {
   network_setup out{std::move(network)};
+  if (is_ovn(out.network)) out.acls = TRY(read_ovn_setup(records, out.network)).acls;
   if (!driver.traits().has_rules) return out;
   auto id = out.network.id();
   out.acls.policy = policy_of(out.network.config);
@@ -147,7 +154,7 @@ outcome<network_setup> read_setup(const snapshot& records, const network_driver&
     for (auto& member : all_members(records))
       member.id == own_member(records) ? void(out.address = host_of(member.address))
                                        : add_fan_peer(records, out, member);
-  TRY(read_acls(records, out));
+  TRY(read_acls(records, id.project, out.acls));
   out.listeners = TRY(own_listeners(records, id));
   return out;
 }

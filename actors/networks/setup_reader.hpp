@@ -8,10 +8,16 @@ namespace troupe {
 /// Collects all that depends on the network from one read view.
 outcome<network_setup> read_setup(const snapshot& records, const network_driver& driver, managed_network network);
 
-/// The forwards and load balancers that this member has on the network, with the health of their backends.
+/// `whole`: with their subnets.
+address_list addresses_of(const std::vector<cidr>& subnets, bool whole);
+acl_policy policy_of_nic(const snapshot& records, const managed_network& network, const config_map& options);
+/// Adds the ACLs that the policies of `acls` name.
+outcome<void> read_acls(const snapshot& records, const std::string& project, acl_setup& acls);
+
+/// The forwards and load balancers that this member, or OVN, has on the network, with the health of their backends.
 outcome<std::vector<address_listener>> own_listeners(const snapshot& records, const network_id& id);
 
-/// Whether the network or one of its NICs here has ACL keys.
+/// Whether the host's firewall has ACLs for the network or one of its NICs.
 bool uses_acls(const snapshot& records, const managed_network& network);
 
 } // namespace troupe

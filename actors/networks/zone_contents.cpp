@@ -1,9 +1,12 @@
 #include "actors/networks/zone_contents.hpp"
 
+#include "actors/networks/network_hosts.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/records/network_status.hpp"
+#include "actors/records/ovn_records.hpp"
 #include "actors/records/project_homes.hpp"
 #include "net/bridge/fan.hpp"
+#include "net/names.hpp"
 #include "net/zones/zone.hpp"
 #include "runtime/base/sha256.hpp"
 #include "runtime/base/text.hpp"
@@ -38,11 +41,30 @@ void add_zone_address(zone_drafts& zones, const managed_network& network, const 
   }
 }
 
+void add_ovn_names(const snapshot& records, zone_drafts& zones, const managed_network& network) {
+  for (auto& [nic, port] : ports_of(records, network.id())) {
+    auto [project, name] = network_id::of_key(nic);
+    auto home = home_of(records, project, feature::zones);
+    auto label = home != "default" ? name : settled_name(records, instance_key(project, name), dns_name(project, name));
+    for (auto& address : port.addresses) add_zone_address(zones, network, home, label, address);
+  }
+}
+
+// A project with zones of its own sees only its own routers.
+void add_router_names(const snapshot& records, zone_drafts& zones, const managed_network& uplink) {
+  for (auto& network : networks_with_uplink(records, uplink.name))
+    for (auto& it : ovn_families(network))
+      if (auto label = network.project + '-' + network.name + ".uplink"; it.outer_address && is_domain(label))
+        add_zone_address(zones, uplink, home_of(records, network.project, feature::zones), label, *it.outer_address);
+}
+
 void add_network_names(const snapshot& records, zone_drafts& zones, const managed_network& network) {
   auto* driver = find_network_driver(network.type);
   if (!driver || zones_of_network(network.config).empty()) return;
   if (!is_fan(network.config)) // each member of a fan has its own gateway
     for (auto& gateway : driver->gateways(network)) add_zone_address(zones, network, {}, network.name + ".gw", gateway);
+  if (is_ovn(network)) return add_ovn_names(records, zones, network);
+  add_router_names(records, zones, network);
   auto add = [&](auto&, std::string_view bytes) {
     message<schema::NetworkName>::from_bytes(bytes).read([&](schema::NetworkName::Reader name) {
       auto home = home_of(records, view(name.getProject()), feature::zones);

@@ -75,6 +75,8 @@ constexpr step_kind rows[] = {
     {"network.remove", role::networks, "", false, capnp::typeId<mail::NetworkStep>()}, // (after the commit)
     {"network.refresh", role::networks, "", false,
      capnp::typeId<mail::NetworkRefreshStep>()}, // the networks, zones and announcements that depend on a record
+    {"ovn.reach", role::ovn, "", false, capnp::typeId<mail::OvnStep>()}, // fails the change if OVN is away
+    {"ovn.sync", role::ovn, "", false, capnp::typeId<mail::OvnStep>()},  // waits until OVN has it (after the commit)
     {"files.copy", role::server, "remove the copied files", false, capnp::typeId<mail::FilesStep>()},
     {"files.drop", role::server, "", false, capnp::typeId<mail::FilesStep>()}, // the originals (after the commit)
     {"door.listen", role::doors, "stop listening on the address"},

@@ -2,6 +2,7 @@
 
 #include "actors/config/device_options.hpp"
 #include "actors/config/instance_firewall.hpp"
+#include "actors/projects/ovn_nics.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
@@ -169,8 +170,9 @@ outcome<void> check_nic_acls(const snapshot& records, std::string_view project, 
   if (!has_acl_keys(nic.config)) return {};
   auto id = network_of_nic(records, project, nic.config);
   auto network = find_network(records, id);
-  if (auto* driver = network ? find_network_driver(network->type) : nullptr; !driver || !driver->traits().has_rules)
-    return bad(fault::invalid, nic.device, "ACLs need a managed bridge");
+  if (auto* driver = network ? find_network_driver(network->type) : nullptr;
+      !is_on_ovn(nic) && (!driver || !driver->traits().has_rules))
+    return bad(fault::invalid, nic.device, "ACLs need a managed bridge or an OVN network");
   for (auto& name : acl_names(nic.config))
     if (!records.get(network_tables().acls, in_project(id.project, name)))
       return bad(fault::invalid, nic.device, "network ACL \"" + name + "\" does not exist");
@@ -181,8 +183,9 @@ outcome<void> check_nic_acls(const snapshot& records, std::string_view project, 
 outcome<void> check_nic_routes(const snapshot& records, const nic_facts& nic, const config_map& had, const family& of) {
   auto name = std::string{of.routes}.substr(0, 4);
   auto routes = routes_to(nic.config, name);
-  if (routes.empty() || routes == routes_to(had, name)) return {};
+  if (routes.empty() || routes == routes_to(had, name) || is_on_ovn(nic)) return {};
   auto networks = all_networks(records);
+  std::erase_if(networks, is_ovn);
   for (auto& word : routes) {
     auto route = parse_cidr(word);
     if (!route) continue;
@@ -225,7 +228,11 @@ outcome<void> check_among_others(const snapshot& records, const expansion& it, c
   records.scan(table::instances, "", [&](std::string_view, std::string_view bytes) {
     message<schema::InstanceSpec>::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
       if (!uuid.empty() && uuid_of(spec) == uuid) return;
-      auto theirs = belongings_of(expand(spec));
+      auto other = expand(spec);
+      auto theirs = belongings_of(other);
+      // Without its port, a NIC on another project's OVN network looks like one on a bridge of that name.
+      if (std::ranges::find_first_of(theirs, wanted, std::equal_to{}) != theirs.end())
+        theirs = belongings_of(with_ports(records, other));
       for (auto& one : wanted)
         if (std::find(theirs.begin(), theirs.end(), one) != theirs.end())
           good = bad(fault::in_use, one.device,
@@ -259,6 +266,10 @@ outcome<void> check_together(const snapshot& records, const expansion& wants, co
   if (!carried_over)
     if (auto good = check_filters_and_routes(records, effective, before ? before->devices : device_map{}); !good)
       return good;
+  if (auto good = check_ovn_nics(records, effective, before ? before->devices : device_map{},
+                                 carried_over || stands_by(effective));
+      !good)
+    return good;
   auto wanted = wishes_of(effective);
   if (wanted.empty()) return {};
   auto had = before ? wishes_of(*before) : std::vector<wish>{};

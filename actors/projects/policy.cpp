@@ -95,10 +95,13 @@ outcome<void> judge_nic(const judged& what, const std::string& name, const confi
   // A name on the host may be somebody's: only who may use every link of the host chooses it.
   // The same holds for VLANs, which keep others apart.
   // A NIC's own ACLs could allow what those of its network reject.
+  // The project's own networks are of type ovn: their ACLs, VLANs and routes concern nobody else.
+  bool is_own = managed && what.in.home_of(feature::networks) != "default";
   for (auto& [option, value] : device)
-    if (may != "allow" && !value.empty() && matches_key("host_name vlan vlan.tagged security.acls*", option))
+    if (may != "allow" && !value.empty() &&
+        matches_key(is_own ? "host_name" : "host_name vlan vlan.tagged security.acls*", option))
       return refuse(what, "Option \"" + option + "\" of device \"" + name + '"', nic_rule);
-  if (auto good = judge_routes(what, name, device); !good) return good;
+  if (auto good = is_own ? outcome<void>{} : judge_routes(what, name, device); !good) return good;
   if (has_network(what.in.config, network_of(device), managed)) return {};
   return refuse(what, "Network \"" + std::string{network_of(device)} + "\" of device \"" + name + '"', access_rule);
 }

@@ -10,10 +10,12 @@
 #include "actors/records/location.hpp"
 #include "actors/records/missing_profiles.hpp"
 #include "actors/records/names.hpp"
+#include "actors/records/ovn_records.hpp"
 #include "actors/resources/device_references.hpp"
 #include "actors/resources/hooks.hpp"
 
 #include <algorithm>
+#include <net/if.h>
 #include <set>
 
 namespace troupe {
@@ -31,6 +33,25 @@ outcome<void> check_restrictions(const project_facts& in, expansion wanted, sche
   return check_profile_allowed(in, wanted);
 }
 
+// `lxc network attach-profile` of LXD 5.0 writes a macvlan NIC for every network that is no bridge.
+void correct_ovn_nics(resource_change& change, device_map& given) {
+  auto project = find_project(change.records, change.id.project);
+  auto spec = change.after.as<schema::ProfileSpec>();
+  auto all = to_map(spec.asReader().getDevices());
+  for (auto& [name, nic] : given) {
+    std::string parent{get(nic, "parent")};
+    bool may_mean_host = has_network(project.config, parent, false) && ::if_nametoindex(parent.c_str()) != 0;
+    if (get(nic, "nictype") != "macvlan" || may_mean_host ||
+        !ovn_network(change.records, {project.home_of(feature::networks), parent}))
+      continue;
+    nic.erase("nictype");
+    nic.erase("parent");
+    nic["network"] = parent;
+    all[name] = nic;
+    fill(spec.initDevices(count(all)), all);
+  }
+}
+
 // Only the settings that the request names are validated, so that a PATCH works on a profile with outdated ones.
 outcome<void> validate_profile(resource_change& change) {
   auto before = change.before.as<schema::ProfileSpec>();
@@ -40,6 +61,7 @@ outcome<void> validate_profile(resource_change& change) {
   for (auto& [key, value] : config)
     if (key.starts_with("volatile.") || key.starts_with("image."))
       return fail(fault::invalid, "Config key \"" + key + "\" cannot be set on a profile");
+  correct_ovn_nics(change, devices);
   TRY(check_devices(devices));
   TRY(check_seen_volumes(change.who(), change.id.project, to_map(before.getDevices()), devices));
   auto project = find_project(change.records, change.id.project);

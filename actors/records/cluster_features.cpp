@@ -25,6 +25,14 @@ bool has_network_keys_of_9(const write& one) {
          std::ranges::any_of(config, [&](auto& entry) { return matches_key(keys, entry.first); });
 }
 
+bool has_network_keys_of_12(const write& one) {
+  return message<schema::NetworkSpec>::from_bytes(*one.value).read([](schema::NetworkSpec::Reader spec) {
+    std::string_view keys = spec.getType() == "physical" ? "dns. ipv4. ipv6. ovn." : "ipv4.ovn. ipv6.ovn.";
+    return spec.getType() == "ovn" ||
+           std::ranges::any_of(to_map(spec.getConfig()), [&](auto& entry) { return matches_key(keys, entry.first); });
+  });
+}
+
 std::string driver_in(const write& pool) {
   return message<schema::PoolSpec>::from_bytes(*pool.value).read([](auto p) { return text(p.getDriver()); });
 }
@@ -41,6 +49,11 @@ constexpr cluster_feature cluster_features[] = {
      [](auto& one) {
        return is_true(get(config_in(message<schema::ProjectSpec>::from_bytes(*one.value)), "features.storage.buckets"));
      }},
+    {12, "OVN", table::networks, has_network_keys_of_12},
+    {12, "OVN", table::ovn, [](auto&) { return true; }},
+    {12, "OVN", table::config, [](auto& one) { return one.key.starts_with("network.ovn."); }},
+    {12, "The role ovn-chassis", table::members,
+     [](auto& one) { return member_record::from_bytes(*one.value).read([](auto m) { return m.getOvnChassis(); }); }},
     {9, "core.bgp_asn", table::config, [](auto& one) { return one.key == "core.bgp_asn"; }},
 };
 

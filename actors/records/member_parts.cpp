@@ -64,6 +64,7 @@ tl::unexpected<error> needs_target(const std::string& key) {
 
 bool is_member_key(table where, std::string_view key) {
   static const auto keys = find_member_keys();
+  if (key.starts_with("volatile.network.")) return false; // OVN's router is the whole cluster's
   return key.starts_with("volatile.") || std::count(keys.begin(), keys.end(), std::pair{where, key}) > 0;
 }
 

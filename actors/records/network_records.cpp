@@ -11,6 +11,7 @@ managed_network to_network(const snapshot& from, schema::NetworkSpec::Reader spe
   managed_network out{text(spec.getType()), text(spec.getName()), to_map(spec.getConfig())};
   if (spec.getProject().size() > 0) out.project = text(spec.getProject());
   out.dir = directory + '/' + out.id().host_name();
+  out.created_at = spec.getCreatedAt();
   out.member = std::max(own_member(from), first_member);
   return out;
 }
@@ -56,7 +57,8 @@ expansion with_ports(const snapshot& from, expansion effective) {
 const network_table_ids& network_tables() {
   static const network_table_ids all{*table_named("network_acls"),     *table_named("network_address_sets"),
                                      *table_named("network_forwards"), *table_named("network_load_balancers"),
-                                     *table_named("network_zones"),    *table_named("network_zone_records")};
+                                     *table_named("network_zones"),    *table_named("network_zone_records"),
+                                     *table_named("network_peers")};
   return all;
 }
 

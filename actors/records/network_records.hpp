@@ -27,7 +27,7 @@ config_map port_of(const snapshot& from, std::string_view project, const config_
 
 /// The tables of the resource kinds that depend on networks.
 struct network_table_ids {
-  table acls, address_sets, forwards, load_balancers, zones, zone_records;
+  table acls, address_sets, forwards, load_balancers, zones, zone_records, peers;
 };
 const network_table_ids& network_tables();
 

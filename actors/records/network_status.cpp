@@ -1,6 +1,7 @@
 #include "actors/records/network_status.hpp"
 
 #include "actors/records/location.hpp"
+#include "actors/records/ovn_records.hpp"
 
 namespace troupe {
 namespace {
@@ -27,7 +28,8 @@ void each_reported_status(const snapshot& records, member_id member, const netwo
 
 config_map backend_health(const snapshot& records, member_id member, const network_id& id, const cidr& address) {
   auto key = status_key(id, status_kind::health, ip_text(address));
-  auto record = member == std::max(own_member(records), first_member)
+  auto record = member == 0 ? load<schema::BackendHealth>(records, table::ovn, ovn_key("health", id, ip_text(address)))
+                : member == std::max(own_member(records), first_member)
                     ? load<schema::BackendHealth>(records, table::network_status, key)
                     : load<schema::BackendHealth>(records, table::reports,
                                                   report_key(location_of_member(member), table::network_status, key));

@@ -27,7 +27,7 @@ void each_own_status(const snapshot& records, const network_id& id, std::string_
 void each_reported_status(const snapshot& records, member_id member, const network_id& id, std::string_view kind,
                           const status_visitor& visit);
 
-/// "online" or "offline" by `listen_ports::health_key`, as the member of the load balancer has found.
+/// "online" or "offline" by `listen_ports::health_key`, as the member of the load balancer has found (0: OVN).
 config_map backend_health(const snapshot& records, member_id member, const network_id& id, const cidr& address);
 
 } // namespace troupe

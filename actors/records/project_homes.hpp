@@ -8,7 +8,7 @@
 
 namespace troupe {
 
-/// What a project can have for itself. `networks`: bridges are the server's, so only the default project has them.
+/// What a project can have for itself. `networks`: of type ovn; all others are the server's, and in project default.
 enum class feature : uint8_t { images, profiles, networks, volumes, zones, buckets };
 /// By its config key, such as "features.images".
 feature feature_named(std::string_view key);

@@ -3,6 +3,7 @@
 #include "actors/records/bucket_records.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/network_records.hpp"
+#include "actors/records/ovn_records.hpp"
 #include "actors/records/project_homes.hpp"
 #include "runtime/base/sha256.hpp"
 #include "runtime/base/text.hpp"
@@ -137,6 +138,9 @@ std::vector<std::string> users_of_network(const snapshot& from, std::string_view
   auto uses = [&](std::string_view in, const device_map& devices) { return uses_network(from, in, devices, id); };
   auto out = users(from, [&](auto spec) { return uses(view(spec.getProject()), expand(from, spec).devices); });
   add_profiles(from, out, uses);
+  for (auto& others : {peered_networks(from, id),
+                       project == "default" ? networks_with_uplink(from, name) : std::vector<managed_network>{}})
+    for (auto& other : others) out.push_back(url_of_in("networks", other.project, other.name));
   return out;
 }
 

@@ -43,6 +43,7 @@ struct resource_view {
   const services& with;
   const snapshot& records;
   const principal& who;
+  const resource_id& id;
   capnp::DynamicStruct::Reader spec;
   bool with_state = false; // recursion=2
 };
@@ -69,6 +70,8 @@ struct resource_hooks {
   const char* secret_field = nullptr;    // of the Spec. It is shown only to clients that may edit the resource
   /// Of a create or rename, instead of check_plain_name.
   outcome<void> (*validate_name)(const resource_change&) = nullptr;
+  /// The name that a create gets if the one in `id` leaves the choice to the server; else that one.
+  outcome<std::string> (*choose_name)(const snapshot&, const resource_id& id) = nullptr;
   /// Of a create or update. It may complete `after`.
   outcome<void> (*validate)(resource_change&) = nullptr;
   /// Of every change: adds steps and further writes to the plan. `plan.admit` runs now, and again at the commit.
@@ -92,6 +95,9 @@ const resource_hooks& hooks_of(const resource_kind& kind);
 
 /// The name in a Post.
 std::string name_in(const resource_kind& kind, capnp::DynamicStruct::Reader post);
+/// The same after `choose_name`, which may change the Post.
+outcome<std::string> settle_name(const snapshot& records, const resource_id& collection,
+                                 capnp::DynamicStruct::Builder post);
 
 inline void set_strings(capnp::DynamicStruct::Builder to, const char* field, const std::vector<std::string>& items) {
   fill(to.init(field, count(items)).as<capnp::List<capnp::Text>>(), items);

@@ -183,6 +183,15 @@ std::string name_in(const resource_kind& kind, dynamic_reader post) {
   return text(post.get(find_field(post.getSchema(), kind.name_field)->field).as<capnp::Text>());
 }
 
+outcome<std::string> settle_name(const snapshot& records, const resource_id& collection, dynamic_builder post) {
+  auto& kind = *collection.kind;
+  auto name = name_in(kind, post.asReader());
+  if (!hooks_of(kind).choose_name) return name;
+  name = TRY(hooks_of(kind).choose_name(records, collection.below(name)));
+  post.set(find_field(post.getSchema(), kind.name_field)->field, capnp::Text::Reader{name});
+  return name;
+}
+
 bool resource_change::sets(std::string_view field) const {
   if (!is(change_verb::PATCH)) return true;
   if (!request->hasGiven()) return body.has(find_field(body.getSchema(), field)->field, capnp::HasMode::NON_DEFAULT);

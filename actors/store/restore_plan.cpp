@@ -4,6 +4,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/network_records.hpp"
+#include "actors/records/ovn_records.hpp"
 #include "actors/store/references.hpp"
 #include "messages/resource_kinds.hpp"
 #include "persist/tables.hpp"
@@ -45,6 +46,7 @@ public:
     match_members();
     for (auto& row : restored_tables()) add_table(row);
     add_cluster_certificate();
+    add_ovn_records();
     while (take_valid_writes()) {
     }
     for (auto& one : wanted_)
@@ -88,7 +90,8 @@ private:
   template <class Schema>
   outcome<std::string> on_same_member(const std::string& was) const {
     auto record = message<Schema>::from_bytes(was);
-    auto before = std::max(first_member, record.read([](auto r) { return r.getMember(); }));
+    auto before = record.read([](auto r) { return r.getMember(); });
+    if (before == 0) return was; // of an OVN network
     if (!members_.contains(before)) return fail(fault::not_found, "its member is not in the cluster");
     if (members_.at(before) == before) return was;
     return std::string{changed(record, [&](auto r) { r.setMember(members_.at(before)); }).bytes()};
@@ -158,6 +161,19 @@ private:
     if (auto pair = facts.find(cluster_pair_key);
         pair != facts.end() && records_.get(table::cluster_facts, cluster_pair_key) != pair->second)
       wanted_.push_back({{table::cluster_facts, cluster_pair_key, pair->second}, "cluster certificate"});
+  }
+
+  // With the former owner, the networks take over their rows instead of doubling them. A stopped NIC keeps its
+  // addresses.
+  void add_ovn_records() {
+    auto& saved = backup_.records_of(table::ovn);
+    if (!saved.contains(ovn_owner_key) || !ovn_owner(records_).empty()) return;
+    wanted_.push_back({{table::ovn, ovn_owner_key, saved.at(ovn_owner_key)}, "OVN's rows"});
+    for (auto& [key, bytes] : saved) {
+      if (!key.starts_with(ovn_port_prefix)) continue;
+      auto port = ovn_port::from_bytes(bytes);
+      wanted_.back().with.push_back({table::ovn, key, ovn_port{port.hwaddr, port.addresses, port.options}.bytes()});
+    }
   }
 
   /// Takes those that leave no broken reference, on top of the ones before. False: there were none.

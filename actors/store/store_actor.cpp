@@ -7,6 +7,8 @@
 #include "actors/cluster/news.hpp"
 #include "actors/config/server_keys.hpp"
 #include "actors/messaging/settle_store.hpp"
+#include "actors/ovn/ovn.hpp"
+#include "actors/records/ovn_records.hpp"
 #include "actors/store/member_store.hpp"
 #include "actors/store/pending_arrivals.hpp"
 #include "actors/store/permission_upkeep.hpp"
@@ -48,6 +50,7 @@ struct store_state {
   bool trimming = false;
   records_changed on_labels = {}; // that the labels in the pools do not say yet
   bool flushing = false, configured = false;
+  records_changed for_ovn = {};
 
   // In a cluster.
   std::unique_ptr<member_store> member = {};
@@ -155,10 +158,18 @@ void note_writes(caf::event_based_actor* self, store_state& state, const std::ve
   bool first = noted.empty();
   for (auto& each : writes) {
     if (is_on_labels(each.where)) noted.emplace(each.where, each.key);
+    if (concerns_ovn(each.where)) state.for_ovn.which.emplace(each.where, each.key);
     state.configured |= each.where == table::config;
     if (state.member) note_for_cluster(state, each, elsewhere);
   }
   if (first && !noted.empty()) send_later(self, labels_wait, tell_labels{});
+}
+
+void tell_ovn(caf::event_based_actor* self, store_state& state) {
+  auto changed = std::exchange(state.for_ovn, {});
+  if (changed.which.contains({table::ovn, ovn_owner_key}) ||
+      (!changed.which.empty() && !ovn_owner(state.with.db.read()).empty()))
+    send(self, state.with.find(role::ovn), std::move(changed));
 }
 
 // ---- in a cluster
@@ -169,7 +180,8 @@ void name_origin(store_state& state) {
 }
 
 void tell_standing(caf::event_based_actor* self, store_state& state) {
-  for (auto who : {role::members, role::news, role::follower, role::lease, role::moves, role::events, role::sinks})
+  for (auto who :
+       {role::members, role::news, role::follower, role::lease, role::moves, role::events, role::sinks, role::ovn})
     send(self, state.with.find(who), standing_changed{});
   if (auto network = state.with.cluster->network()) network->members_changed();
 }
@@ -183,6 +195,7 @@ void settle_member(caf::event_based_actor* self, store_state& state) {
   if (other_members || before != after) tell_standing(self, state);
   if (after.current && !before.current) send(self, state.with.find(role::operations), journal_complete{});
   for (auto& [who, what] : std::exchange(state.untold, {})) send(self, state.with.find(who), std::move(what));
+  tell_ovn(self, state);
   // After the changed records: what the events tell of is reported before they leave.
   if (auto seq = std::exchange(state.on_disk, 0)) send(self, state.with.find(role::news), events_on_disk{seq});
   auto alarm = cluster_view::clock::now() + rest;
@@ -238,6 +251,7 @@ outcome<void> leave_cluster(caf::event_based_actor* self, store_state& state, co
   state.with.cluster->set({});
   send(self, state.with.find(role::events), std::make_shared<const committed>(std::move(*done)));
   for (auto& [who, what] : std::exchange(state.untold, {})) send(self, state.with.find(who), std::move(what));
+  tell_ovn(self, state);
   tell_standing(self, state);
   for (auto& one : held)
     one.then(replication::needs_cluster(one.what) ? tl::unexpected{no_majority()}
@@ -269,6 +283,7 @@ void commit_alone(caf::event_based_actor* self, store_state& state) {
     if (!done->events.empty()) send(self, events, done);
     waiting[i].promise.deliver();
   }
+  tell_ovn(self, state);
   if (entered) begin_membership(self, state, false);
 }
 

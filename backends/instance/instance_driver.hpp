@@ -35,6 +35,7 @@ struct nic_plan {
   std::vector<std::string> gateways = {}; // routed, ipvlan: one of each family at most; 0.0.0.0 and ::: the link itself
   std::string mode = {};                  // ipvlan: "l3s" or "l2"
   std::string device = {};                // its name in the configuration
+  bool offloads = true;                   // false: a VM computes its checksums itself
   /// A virtual machine's end of the tap, one for each queue; the kernel drops the tap with the last of them.
   std::vector<std::shared_ptr<unique_fd>> queues = {};
 };

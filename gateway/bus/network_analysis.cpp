@@ -40,7 +40,9 @@ kj::Promise<void> network_load_balancer_state(const call_ptr& c) {
 kj::Promise<void> diagnose_host_networks(const call_ptr& c) {
   auto name = text(c->params<bus::Bus::DiagnoseNetworksParams>().getNetwork());
   return reply_from_blocking_thread(c, [&with = c->with(), name] {
-    return diagnose_networks(with, name).map(results_of<bus::Bus::DiagnoseNetworksResults, schema::NetworkFinding>);
+    auto id = name.find('/') == name.npos ? network_id{"default", name} : network_id::of_key(name);
+    return diagnose_networks(with, id.project, id.name)
+        .map(results_of<bus::Bus::DiagnoseNetworksResults, schema::NetworkFinding>);
   });
 }
 

@@ -105,7 +105,8 @@ kj::Promise<void> view_network(const call_ptr& c) {
 kj::Promise<void> network_leases(const call_ptr& c) {
   using results = bus::Network::LeasesResults;
   auto network = network_of(c, c->with().db.read());
-  if (is_clustered(c->with().db.read()) && !names_member(c->at)) return leases_of_all_members(c);
+  bool is_local = network.read([](auto it) { return it.getType() == "ovn"; }); // each member knows all its leases
+  if (!is_local && is_clustered(c->with().db.read()) && !names_member(c->at)) return leases_of_all_members(c);
   return reply_from_blocking_thread(c, [&with = c->with(), network, head = c->at.head]() -> outcome<message<results>> {
     auto leases = leases_of(with, network, head->who);
     if (!leases) return tl::unexpected{leases.error()};

@@ -1,3 +1,4 @@
+#include "gateway/bus/check.hpp"
 #include "gateway/bus/management.hpp"
 #include "gateway/bus/methods.hpp"
 #include "gateway/bus/page.hpp"
@@ -92,9 +93,11 @@ kj::Promise<void> view_resource(const call_ptr& c) {
 kj::Promise<void> create_resource(const call_ptr& c) {
   auto collection = resource_at(c);
   if (hooks_of(*collection.kind).per_member) refuse_target(c->at);
-  auto post = c->context.getParams();
-  return begin_change(c, change_verb::CREATE, {.body = post},
-                      place_of(c, collection.below(name_in(*collection.kind, post))));
+  capnp::MallocMessageBuilder copy;
+  copy.setRoot(c->context.getParams());
+  auto post = copy.getRoot<capnp::DynamicStruct>(c->method.getParamType());
+  auto name = value_of(settle_name(c->with().db.read(), collection, post));
+  return begin_change(c, change_verb::CREATE, {.body = post.asReader()}, place_of(c, collection.below(name)));
 }
 
 // The parameters are (body, guard), or (body, etag, given) where a list of fields makes it a patch.

@@ -65,7 +65,8 @@ outcome<void> check_pending(const services& with, const record_key& thing, const
       if (make_driver(with, name, type, {})) return {};
       return fail(fault::invalid, "Unknown storage driver: \"" + type + '"');
     });
-  if (!thing.second.starts_with("default/")) return fail(fault::unsupported, "Only project default has networks");
+  if (!thing.second.starts_with("default/") || type == "ovn")
+    return fail(fault::invalid, "An OVN network has no keys of single members; create it without --target");
   if (!find_network_driver(type)) return fail(fault::invalid, "Unknown type of network: \"" + type + '"');
   return check_plain_name("Network", name);
 }

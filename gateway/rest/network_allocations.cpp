@@ -41,14 +41,14 @@ struct allocation {
 
 void write_allocation(std::string& out, const allocation& one, const std::string& network, const config_map& config) {
   bool six = one.address.find(':') != std::string::npos;
-  out +=
-      nlohmann::json{{"addresses", one.address},
-                     {"used_by", shown_url(one.used_by)},
-                     {"type", one.type},
-                     {"hwaddr", one.hwaddr},
-                     {"network", network},
-                     {"nat", !one.type.starts_with("network-") && is_true(get(config, six ? "ipv6.nat" : "ipv4.nat"))}}
-          .dump();
+  out += nlohmann::json{{"addresses", one.address},
+                        {"used_by", shown_url(one.used_by)},
+                        {"type", one.type},
+                        {"hwaddr", one.hwaddr},
+                        {"network", one.type == "uplink" ? std::string{get(config, "network")} : network},
+                        {"nat", !one.type.starts_with("network-") && one.type != "uplink" &&
+                                    is_true(get(config, six ? "ipv6.nat" : "ipv4.nat"))}}
+             .dump();
 }
 
 /// The network's own addresses, and those of its instances.
@@ -58,6 +58,8 @@ outcome<std::vector<allocation>> allocations_of(const rest_request& from, const 
   std::vector<allocation> out;
   for (auto key : {"ipv4.address", "ipv6.address"})
     if (auto own = std::string{get(config, key)}; own.find('/') != own.npos) out.push_back({own, url, "network", ""});
+  for (auto key : {"volatile.network.ipv4.address", "volatile.network.ipv6.address"})
+    if (auto outer = parse_ip(get(config, key))) out.push_back({cidr_text(*outer), url, "uplink", ""});
   auto leases = leases_of(from.with(), network, from.head->who);
   if (!leases) return tl::unexpected{leases.error()};
   for (auto& lease : *leases)

@@ -63,7 +63,8 @@ void get_load_balancer_state(const rest_request& from) {
 
 void get_network_findings(const rest_request& from) {
   reply_from_blocking_thread(from, [from] {
-    return diagnose_networks(from.with(), std::string{from.http->parameter("network")}).map(findings_json);
+    return diagnose_networks(from.with(), from.head->project, std::string{from.http->parameter("network")})
+        .map(findings_json);
   });
 }
 

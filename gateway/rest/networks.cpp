@@ -98,7 +98,8 @@ void get_network(const rest_request& from) {
 void get_leases(const rest_request& from) {
   auto network = load<schema::NetworkSpec>(from.with().db.read(), table::networks, key_of(from, from.parameter(0)));
   if (!network) return reply_error(from, {fault::not_found, "Network not found"});
-  if (from.via == 0 && is_clustered(from.with().db.read()) && named_target(from).empty())
+  bool is_local = network->read([](auto it) { return it.getType() == "ovn"; }); // each member knows all its leases
+  if (!is_local && from.via == 0 && is_clustered(from.with().db.read()) && named_target(from).empty())
     return reply_with_all_lists(from);
   reply_from_blocking_thread(from, [from, network = *network]() -> outcome<std::string> {
     auto leases = leases_of(from.with(), network, from.head->who);

@@ -95,7 +95,8 @@ outcome<void> send_change(const rest_request& from, change_verb verb) {
     what.body = fields.asReader();
   }
   if (verb == change_verb::PATCH) what.given = TRY(given_fields(from));
-  if (verb == change_verb::CREATE) id.names.push_back(name_in(*id.kind, *what.body));
+  if (verb == change_verb::CREATE)
+    id.names.push_back(TRY(settle_name(from.with().db.read(), id, body.getRoot<capnp::DynamicStruct>(hooks.post))));
   change_resource request{from.head, *id.kind, verb, what};
   if (verb == change_verb::RENAME && id.kind->type == "project") // LXD answers with an operation here
     ask_async(from, role::resources, request);

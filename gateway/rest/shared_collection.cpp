@@ -44,6 +44,9 @@ outcome<void> judge_shared(const principal& who, const std::string& project, con
   if (shared->what == feature::volumes && names.size() > 2 && is_root_volume_type(names[1]))
     return {}; // never borrowed
   auto home = home_of(records, project, shared->what);
+  if (!reads(row) && shared->what == feature::networks && home == "default" && who.level == trust::restricted)
+    return fail(fault::forbidden,
+                "A restricted client cannot change the networks of project default, which are the host's");
   if (reads(row) || home == project) return {};
   bool may = who.level == trust::granted ? judge_access(who, home, row, names, records).has_value() : who.may_see(home);
   if (may) return {};

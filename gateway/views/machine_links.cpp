@@ -2,8 +2,10 @@
 
 #include "actors/config/instance_nics.hpp"
 #include "actors/records/network_records.hpp"
+#include "actors/records/ovn_records.hpp"
 #include "net/cidr.hpp"
 #include "net/network_service.hpp"
+#include "runtime/base/text.hpp"
 
 namespace troupe {
 namespace {
@@ -41,6 +43,15 @@ void add_leases(services& with, link_facts& link, const std::string& network) {
   }
 }
 
+void add_ovn_addresses(const snapshot& records, link_facts& link, const managed_network& network,
+                       const std::string& project) {
+  auto gateways = find_network_driver(network.type)->gateways(network);
+  for (auto& [nic, port] : ports_of(records, network.id(), project + '/'))
+    for (auto& address : port.hwaddr == lower(link.hwaddr) ? port.addresses : std::vector<cidr>{})
+      link.addresses.push_back({address.family == AF_INET ? "inet" : "inet6", ip_text(address),
+                                prefix_of(gateways, address.family), "global"});
+}
+
 } // namespace
 
 std::vector<link_facts> links_of_machine(services& with, const std::optional<guest_report>& told,
@@ -57,7 +68,10 @@ std::vector<link_facts> links_of_machine(services& with, const std::optional<gue
     link.type = "broadcast";
     link.mtu = static_cast<int>(nic.mtu);
     link.up = true;
-    if (nic.managed) add_leases(with, link, nic.network);
+    if (auto network = ovn_network(with.db.read(), network_of_nic(with.db.read(), effective.project, nic.config)))
+      add_ovn_addresses(with.db.read(), link, *network, effective.project);
+    else if (nic.managed)
+      add_leases(with, link, nic.network);
     out.push_back(std::move(link));
   }
   return out;

@@ -88,6 +88,7 @@ std::vector<message<schema::ClusterMember>> show_members(const services& with, c
       shown.setUrl("https://" + address_of(records, one.id, one.address));
       shown.setDatabase(!roles.empty());
       if (one.is_witness) roles.emplace_back("witness");
+      if (one.record.read([](auto m) { return m.getOvnChassis(); })) roles.emplace_back("ovn-chassis");
       shown.setStatus(status);
       shown.setMessage(sentence);
       fill(shown.initRoles(static_cast<unsigned>(roles.size())), roles);

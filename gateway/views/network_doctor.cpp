@@ -7,6 +7,8 @@
 #include "actors/networks/setup_reader.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/network_records.hpp"
+#include "actors/records/project_homes.hpp"
+#include "gateway/views/ovn_view.hpp"
 #include "messages/try.hpp"
 #include "net/doctor/doctor.hpp"
 #include "runtime/base/text.hpp"
@@ -37,7 +39,9 @@ outcome<network_setup> setup_here(const services& with, const network_id& id) {
 outcome<void> add_network_findings(network_findings& to, const services& with, const network_id& id) {
   auto setup = TRY(setup_here(with, id));
   add_findings(to, url_of_in("networks", id.project, id.name),
-               with.network_drivers(setup.network.type)->diagnose(setup, firewall_name(with.dir, id)));
+               is_ovn(setup.network)
+                   ? diagnose_ovn(TRY(ovn_diagnosis_of(with, setup.network)))
+                   : with.network_drivers(setup.network.type)->diagnose(setup, firewall_name(with.dir, id)));
   return {};
 }
 
@@ -59,11 +63,27 @@ bool has_dhcp_lease(const services& with, const managed_network& network, const 
   return std::ranges::count(leases, lower(hwaddr), &dhcp_lease::hwaddr) > 0;
 }
 
+finding_list diagnose_ovn_nic(const services& with, const network_setup& setup, const std::string& instance,
+                              const nic_facts& nic, diagnosed_nic checked) {
+  auto key = instance + '/' + nic.device;
+  auto ports = ports_of(with.db.read(), setup.network.id(), instance + '/');
+  checked.allowed = ports[key].addresses;
+  auto out = diagnose_nic(checked);
+  if (nic.kind == nic_kind::ovn)
+    out.push_back(
+        diagnose_ovn_port(nic.name, nic.host_name, ovn_names{ovn_owner(with.db.read()), setup.network.id()}.port(key)));
+  std::ranges::move(recent_denials(with, setup.network, checked.allowed), std::back_inserter(out));
+  return out;
+}
+
 } // namespace
 
-outcome<network_findings> diagnose_networks(const services& with, const std::string& name) {
+outcome<network_findings> diagnose_networks(const services& with, const std::string& project, const std::string& name) {
   network_findings out;
-  if (!name.empty()) return add_network_findings(out, with, {"default", name}).map([&] { return out; });
+  if (!name.empty())
+    return add_network_findings(out, with, {home_of(with.db.read(), project, feature::networks), name}).map([&] {
+      return out;
+    });
   for (auto& network : all_networks(with.db.read()))
     if (auto added = add_network_findings(out, with, network.id()); !added && added.error().code != fault::not_found)
       return tl::unexpected{added.error()};
@@ -91,8 +111,14 @@ outcome<network_findings> diagnose_instance(const services& with, const std::str
   std::set<network_id> networks;
   for (auto& nic : nics) {
     auto setup = setup_here(with, network_of_nic(with.db.read(), project, nic.config));
-    bool on_bridge = setup && nic.kind == nic_kind::bridged;
-    if (on_bridge) networks.insert(setup->network.id());
+    bool on_ovn = setup && is_ovn(setup->network), on_bridge = setup && nic.kind == nic_kind::bridged;
+    if (on_bridge || on_ovn) networks.insert(setup->network.id());
+    if (on_ovn) {
+      add_findings(out, url,
+                   diagnose_ovn_nic(with, *setup, in_project(project, name), nic,
+                                    {link_of(nic, {}), arguments, is_vm ? 0 : leader, &*setup, true}));
+      continue;
+    }
     add_findings(out, url,
                  diagnose_nic({link_of(nic, {}), arguments, is_vm ? 0 : leader, on_bridge ? &*setup : nullptr,
                                is_vm && on_bridge && has_dhcp_lease(with, setup->network, nic.hwaddr)}));

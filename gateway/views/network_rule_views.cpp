@@ -103,7 +103,7 @@ outcome<message<schema::NetworkAclDecision>> explain_packet(const services& with
   auto records = with.db.read();
   auto it = TRY(find_network(records, network));
   auto* driver = with.network_drivers(it.type);
-  if (!driver || !driver->traits().has_rules)
+  if (!driver || !driver->traits().supports_acls_and_listeners())
     return fail(fault::unsupported, "Networks of type \"" + it.type + "\" have no ACLs");
   auto setup = TRY(read_setup(records, *driver, it));
   auto verdicts = evaluate(setup.acls, TRY(packet_of(first)));

@@ -7,6 +7,7 @@
 #include "actors/records/network_records.hpp"
 #include "actors/records/project_homes.hpp"
 #include "gateway/views/link_addresses.hpp"
+#include "gateway/views/ovn_view.hpp"
 #include "gateway/views/sys_files.hpp"
 #include "messages/rights.hpp"
 #include "net/links.hpp"
@@ -87,6 +88,7 @@ std::string link_of_network(const services& with, const network_id& id) {
 
 outcome<message<schema::NetworkState>> measure_network(const services& with, const network_id& id,
                                                        const principal& who) {
+  if (auto network = ovn_network(with.db.read(), id)) return ovn_state(with, *network);
   auto links = list_links();
   if (!links) return tl::unexpected{links.error()};
   auto shown = link_of_network(with, id);
@@ -101,6 +103,7 @@ outcome<std::vector<message<schema::NetworkLease>>>
 leases_of(const services& with, const message<schema::NetworkSpec>& network, const principal& who) {
   std::vector<message<schema::NetworkLease>> out;
   auto it = network.read([&](auto spec) { return to_network(with.db.read(), spec, with.dir.networks); });
+  if (is_ovn(it)) return ovn_leases(with.db.read(), it, who);
   auto* driver = find_network_driver(it.type);
   if (driver == nullptr || driver->service() == nullptr) return out; // it gives out no addresses
   auto leases = driver->service()->leases(it);

@@ -58,7 +58,7 @@ std::string resource_printer::json(const resource_id& id, std::string_view recor
   std::string out = "{";
   read_shown_spec(who_, id, record, [&](capnp::DynamicStruct::Reader spec) {
     write_json_fields(out, spec);
-    if (hooks.show) hooks.show({with_, records_, who_, spec, with_state}, out);
+    if (hooks.show) hooks.show({with_, records_, who_, id, spec, with_state}, out);
   });
   if (kind_.in_project()) {
     write_json_name(out, "project");
@@ -72,7 +72,7 @@ void resource_printer::fill_view(capnp::DynamicStruct::Builder out, const resour
   auto& hooks = hooks_of(kind_);
   read_shown_spec(who_, id, record, [&](capnp::DynamicStruct::Reader spec) {
     copy_shown(spec, out.init("spec").as<capnp::DynamicStruct>());
-    if (hooks.show_on_bus) hooks.show_on_bus({with_, records_, who_, spec}, out);
+    if (hooks.show_on_bus) hooks.show_on_bus({with_, records_, who_, id, spec}, out);
   });
   if (hooks.shows_used_by) set_strings(out, "usedBy", visible_urls(who_, users_of(id)));
   out.set("etag", capnp::Text::Reader{etag_of(record)});

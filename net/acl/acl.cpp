@@ -78,7 +78,8 @@ outcome<acl_rule> parse_rule(schema::NetworkAclRule::Reader from, subject_reader
 }
 
 bool is_subject_name(std::string_view item) {
-  return item == "@internal" || item == "@external" || is_acl_name(item.substr(item.starts_with('$') ? 1 : 0));
+  return !peer_in_subject(item).empty() || item == "@internal" || item == "@external" ||
+         is_acl_name(item.substr(item.starts_with('$') ? 1 : 0));
 }
 
 } // namespace
@@ -101,7 +102,8 @@ outcome<subject_ptr> subject_reader::read(std::string_view text) {
     else if (is_subject_name(item))
       std::ranges::copy(TRY(resolve_(item)), std::back_inserter(ranges));
     else
-      return bad_field("a subject", item, "an address, a subnet, FIRST-LAST, $SET, an ACL, @internal or @external");
+      return bad_field("a subject", item,
+                       "an address, a subnet, FIRST-LAST, $SET, an ACL, @internal, @external or @NETWORK/PEER");
   }
   return known_.emplace(text, std::make_shared<address_list>(merged(std::move(ranges)))).first->second;
 }
@@ -126,6 +128,12 @@ outcome<acl_rule_lists> parse_acl(schema::NetworkAcl::Reader acl, subject_reader
 
 bool is_acl_name(std::string_view name) {
   return is_host_label(name) && std::isalpha(static_cast<unsigned char>(name.front())) != 0;
+}
+
+std::string peer_in_subject(std::string_view item) {
+  auto parts = split(item, '/');
+  bool is_peer = parts.size() == 2 && parts[0].size() > 1 && item.front() == '@' && is_acl_name(parts[1]);
+  return std::string{is_peer ? item.substr(1) : ""};
 }
 
 bool has_acl_keys(const config_map& config) {

@@ -59,8 +59,9 @@ struct acl_setup {
   std::map<std::string, acl_rule_lists> acls; // all that the policies name
   acl_policy policy;
   std::vector<acl_port> ports;
-  address_list inside; // the addresses of the network
-  address_list host;   // those of the host on it
+  address_list inside;         // the addresses of the network
+  address_list host;           // those of the host, or of OVN's router, on it
+  address_list resolvers = {}; // the DNS servers of an OVN network
 
   bool filters() const { return policy != acl_policy{} || !ports.empty(); }
   bool logs() const;
@@ -69,7 +70,7 @@ struct acl_setup {
 /// The items of a source or a destination. Rules with the same text share one list.
 class subject_reader {
 public:
-  /// `resolve` gives the addresses of "$SET", "@internal", "@external" or the name of an ACL.
+  /// `resolve` gives the addresses of "$SET", "@internal", "@external", "@NETWORK/PEER" or the name of an ACL.
   using resolver = std::function<outcome<address_list>(const std::string& name)>;
   explicit subject_reader(resolver resolve) : resolve_{std::move(resolve)} {}
 
@@ -84,6 +85,8 @@ private:
 outcome<acl_rule_lists> parse_acl(schema::NetworkAcl::Reader acl, subject_reader& subjects);
 /// Of an ACL or an address set: a DNS label that starts with a letter.
 bool is_acl_name(std::string_view name);
+/// NETWORK/PEER of the subject "@NETWORK/PEER"; empty for any other.
+std::string peer_in_subject(std::string_view item);
 
 /// Whether the options of a NIC or the config of a network set a key security.acls*.
 bool has_acl_keys(const config_map& config);

@@ -31,6 +31,7 @@ bool is_icmp_error(const packet& it) {
 }
 
 bool is_baseline(const acl_setup& setup, const packet& it) {
+  if (contains(setup.resolvers, it.destination) && it.has_ports() && it.destination_port == 53) return true;
   bool to_host = contains(setup.host, it.destination), from_host = contains(setup.host, it.source);
   if (!to_host && !from_host && !(is_of_nic(setup, it.source) && is_of_nic(setup, it.destination))) return false;
   if (it.protocol == IPPROTO_IGMP || (from_host && is_icmp_error(it))) return true;

@@ -10,6 +10,7 @@
 #include "net/doctor/doctor.hpp"
 #include "net/doctor/foreign_firewall.hpp"
 #include "net/nic_routes.hpp"
+#include "net/ovn/ovn_config.hpp"
 
 #include <filesystem>
 
@@ -34,7 +35,8 @@ outcome<config_map> complete_addresses(config_map config, bool is_new, std::span
   if (!is_new)
     for (auto [key, family] : addresses) config.try_emplace(key, "none");
   std::vector<std::string> taken;
-  for (auto& other : others) std::ranges::transform(subnets_in(other.config), std::back_inserter(taken), cidr_text);
+  for (auto& other : others)
+    if (!is_ovn(other)) std::ranges::transform(subnets_in(other.config), std::back_inserter(taken), cidr_text);
   return complete_bridge_config(std::move(config), taken);
 }
 
@@ -52,6 +54,27 @@ outcome<void> check_against_host(const bridge_plan& plan, const bridge_plan& bef
   return check_nic_routes(socket.get(), routed);
 }
 
+// dnsmasq must not assign the addresses of OVN's routers.
+outcome<void> check_as_uplink(const managed_network& bridge) {
+  TRY(check_router_ranges(bridge));
+  for (int family : ip_families) {
+    auto word = family_word(family);
+    auto routers = uplink_family_of(bridge, family).router_ranges;
+    if (routers.empty() || !bridge_flag(bridge.config, word + ".dhcp") ||
+        (family == AF_INET6 && !has_stateful_dhcp(bridge.config)))
+      continue;
+    auto leased = parse_ranges(get(bridge.config, word + ".dhcp.ranges"), family).value_or(address_list{});
+    auto overlaps = [&](const address_range& one) {
+      return std::ranges::any_of(
+          routers, [&](auto& it) { return one.first.bytes <= it.last.bytes && it.first.bytes <= one.last.bytes; });
+    };
+    if (leased.empty() || std::ranges::any_of(leased, overlaps))
+      return fail(fault::invalid,
+                  '"' + word + ".ovn.ranges\" needs \"" + word + ".dhcp.ranges\" that leave its addresses out");
+  }
+  return {};
+}
+
 class bridge_driver final : public network_driver {
 public:
   network_traits traits() const noexcept override { return {.type = "bridge", .makes_link = true, .has_rules = true}; }
@@ -63,11 +86,13 @@ public:
     auto config = TRY(is_fan(wanted.config) ? complete_fan_config(wanted.name, wanted.config, !before)
                                             : complete_addresses(wanted.config, !before, others));
     auto plan = TRY(plan_bridge(wanted.name, config, wanted.member));
+    TRY(check_as_uplink({wanted.type, wanted.name, config}));
     TRY(check_against_host(plan, before ? bridge_plan_of(*before).value_or(bridge_plan{}) : bridge_plan{}));
     return config;
   }
 
   outcome<void> check_beside(const managed_network& it, const managed_network& other) const override {
+    if (is_ovn(other)) return {}; // the host has no route to its subnets
     for (auto& own : subnets_in(it.config))
       for (auto& taken : subnets_in(other.config))
         if (overlap(own, taken)) {

@@ -1,7 +1,7 @@
 #pragma once
 
+#include "net/acl/acl_keys.hpp"
 #include "net/bgp/bgp.hpp"
-#include "net/network_keys.hpp"
 
 namespace troupe {
 
@@ -9,7 +9,7 @@ namespace forms {
 extern const value_form external_interfaces, fan_underlay, fan_overlay;
 }
 
-inline constexpr key_traits acl_actions{.choices = "allow reject drop"}, nat_orders{.choices = "before after"};
+inline constexpr key_traits nat_orders{.choices = "before after"};
 
 // clang-format off
 inline constexpr config_key bridge_rows[] = {
@@ -52,6 +52,7 @@ inline constexpr config_key bridge_rows[] = {
     {"ipv4.nat", forms::boolean, "false", "Whether outgoing IPv4 is masqueraded (true at creation if auto)"},
     {"ipv4.nat.address", forms::ipv4, "", "Source address of outgoing IPv4. If unset, that of the outgoing interface"},
     {"ipv4.nat.order", forms::text, "before", "Whether the NAT rule runs before or after those of the host", nat_orders},
+    {"ipv4.ovn.ranges", forms::ranges_v4, "", "Addresses for the routers of OVN networks with this uplink"},
     {"ipv4.routes", forms::subnets_v4, "", "Further IPv4 subnets that the host routes to the bridge"},
     {"ipv4.routing", forms::boolean, "true", "Whether IPv4 is forwarded from and to the bridge"},
     {"ipv6.address", forms::bridge_address_v6, "none", "IPv6 address and subnet of the bridge (auto at creation)"},
@@ -64,16 +65,10 @@ inline constexpr config_key bridge_rows[] = {
     {"ipv6.nat", forms::boolean, "false", "Whether outgoing IPv6 is masqueraded (true at creation if auto)"},
     {"ipv6.nat.address", forms::ipv6, "", "Source address of outgoing IPv6. If unset, that of the outgoing interface"},
     {"ipv6.nat.order", forms::text, "before", "Whether the NAT rule runs before or after those of the host", nat_orders},
+    {"ipv6.ovn.ranges", forms::ranges_v6, "", "Addresses for the routers of OVN networks with this uplink"},
     {"ipv6.routes", forms::subnets_v6, "", "Further IPv6 subnets that the host routes to the bridge"},
     {"ipv6.routing", forms::boolean, "true", "Whether IPv6 is forwarded from and to the bridge"},
     {"raw.dnsmasq", forms::text, "", "Further lines of dnsmasq's configuration. Only an administrator can change them"},
-    {"security.acls", forms::acl_list, "", "ACLs of all NICs on the network"},
-    {"security.acls.default.egress.action", forms::text, "",
-     "Action for outgoing packets that no rule matches. If unset, reject with an ACL and else allow", acl_actions},
-    {"security.acls.default.egress.logged", forms::boolean, "false", "Whether these packets are logged"},
-    {"security.acls.default.ingress.action", forms::text, "",
-     "Action for incoming packets that no rule matches. If unset, reject with an ACL and else allow", acl_actions},
-    {"security.acls.default.ingress.logged", forms::boolean, "false", "Whether these packets are logged"},
     {"tunnel.NAME.group", forms::ip, "239.0.0.1", "Multicast group of a VXLAN tunnel without a remote address"},
     {"tunnel.NAME.id", forms::range<0, 16'777'215>, "1", "VXLAN network identifier"},
     {"tunnel.NAME.interface", forms::interface_name, "",
@@ -86,14 +81,13 @@ inline constexpr config_key bridge_rows[] = {
 };
 // clang-format on
 
-inline constexpr auto bridge_keys_known = joined_keys(bgp_peer_keys, bridge_rows);
+inline constexpr auto bridge_keys_known = joined_keys(bgp_peer_keys, bridge_rows, network_acl_keys);
 
 /// Of networks of type bridge.
-inline constexpr network_keys bridge_keys{
-    .known = bridge_keys_known,
-    .unsupported = "bridge.driver ipv4.ovn.ranges ipv6.ovn.ranges maas.subnet.ipv4 maas.subnet.ipv6",
-    .why_unsupported = "it needs Open vSwitch, OVN or MAAS",
-    .off_values = "bridge.driver=native"};
+inline constexpr network_keys bridge_keys{.known = bridge_keys_known,
+                                          .unsupported = "bridge.driver maas.subnet.ipv4 maas.subnet.ipv6",
+                                          .why_unsupported = "it needs an Open vSwitch bridge or MAAS",
+                                          .off_values = "bridge.driver=native"};
 
 /// What a bridge's configuration says of `key`, else the default.
 std::string bridge_value(const config_map& config, std::string_view key);

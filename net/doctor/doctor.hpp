@@ -16,8 +16,9 @@ struct diagnosed_nic {
   nic_link link;
   std::string instance;                   // as arguments of `troupe`: "c1 --project p"
   pid_t leader = 0;                       // of a container
-  const network_setup* network = nullptr; // if it is on a managed bridge
+  const network_setup* network = nullptr; // if it is on a managed bridge or an OVN network
   bool has_lease = false;                 // of a VM
+  std::vector<cidr> allowed = {};         // the addresses that OVN lets it use
 };
 finding_list diagnose_nic(const diagnosed_nic& nic);
 

@@ -64,6 +64,10 @@ struct nic_doctor {
     auto& own = addresses.front();
     if (nic.network && !nic.network->acls.host.empty() && !contains(nic.network->acls.inside, own))
       return fail("dhcp", "its address " + ip_text(own) + " is outside of the network", {}, finding::warning);
+    for (auto& allowed : nic.allowed)
+      if (std::ranges::count(addresses, allowed.family, &cidr::family) > 0 &&
+          std::ranges::count(addresses, allowed) == 0)
+        return fail("dhcp", "OVN drops its packets, because it does not use its address " + ip_text(allowed));
     out.push_back({"dhcp", finding::ok, "NIC " + nic.link.name + " has the address " + ip_text(own)});
     if (auto inside = netlink::open_route_socket_of(nic.leader);
         inside && link_towards(inside->get(), remote_address(own.family)) == 0)
@@ -80,10 +84,16 @@ struct nic_doctor {
 
   void check_acls(const cidr& own) {
     packet first{own, remote_address(own.family), IPPROTO_TCP, 49'999, 443};
-    if (final_action(evaluate(nic.network->acls, first)) == acl_action::allow) return;
-    fail("firewall", "its ACLs do not allow HTTPS to the Internet", {}, finding::warning);
-    out.back().fix = {"troupe network acl explain " + nic.link.parent + ' ' + ip_text(own) + ' ' +
-                      ip_text(first.destination) + " tcp 443"};
+    auto verdicts = evaluate(nic.network->acls, first);
+    if (final_action(verdicts) == acl_action::allow) return;
+    auto& rules = verdicts.front().matches;
+    auto cause = rules.empty() ? "the default egress action"
+                               : "egress rule " + std::to_string(rules[0].index + 1) + " of ACL " + rules[0].acl;
+    fail("firewall", "its ACLs do not allow HTTPS to the Internet (" + cause + ')', {}, finding::warning);
+    auto& network = nic.network->network;
+    out.back().fix = {"troupe network acl explain " + network.name + ' ' + ip_text(own) + ' ' +
+                      ip_text(first.destination) + " tcp 443" +
+                      (network.project == "default" ? "" : " --project " + network.project)};
   }
 
   void check_vm(const std::optional<link_facts>& end) {

@@ -3,28 +3,46 @@
 #include "messages/try.hpp"
 #include "net/bgp/bgp.hpp"
 #include "net/network_service.hpp"
+#include "net/ovn/ovn_config.hpp"
 #include "net/parent_link.hpp"
 #include "net/physical/parent_mtu.hpp"
 
 namespace troupe {
 namespace {
 
+constexpr value_form ip_addresses{"string", "IP addresses, separated by commas", [](std::string_view v) {
+                                    return std::ranges::all_of(split_list(v),
+                                                               [](auto one) { return parse_ip(one).has_value(); });
+                                  }};
+constexpr value_form gateway_v4{"string", "an IPv4 address with a prefix length",
+                                [](std::string_view v) { return parse_cidr(v, AF_INET).has_value(); }};
+constexpr value_form gateway_v6{"string", "an IPv6 address with a prefix length",
+                                [](std::string_view v) { return parse_cidr(v, AF_INET6).has_value(); }};
+
 // clang-format off
 constexpr config_key own_rows[] = {
+    {"dns.nameservers", ip_addresses, "", "DNS servers of the OVN networks with this uplink. If unset, the gateways"},
     {"gvrp", forms::boolean, "false", "Register the VLAN with the network's switches (GVRP)"},
+    {"ipv4.gateway", gateway_v4, "", "IPv4 gateway and subnet of the uplink"},
+    {"ipv4.ovn.ranges", forms::ranges_v4, "", "Addresses for the routers of OVN networks with this uplink"},
+    {"ipv4.routes", forms::subnets_v4, "", "Further IPv4 subnets that OVN networks may use"},
+    {"ipv4.routes.anycast", forms::boolean, "false", "Whether several may use the same. Needs ovn.ingress_mode=routed"},
+    {"ipv6.gateway", gateway_v6, "", "IPv6 gateway and subnet of the uplink"},
+    {"ipv6.ovn.ranges", forms::ranges_v6, "", "Addresses for the routers. If unset, they are derived from MAC addresses"},
+    {"ipv6.routes", forms::subnets_v6, "", "Further IPv6 subnets that OVN networks may use"},
+    {"ipv6.routes.anycast", forms::boolean, "false", "Whether several may use the same. Needs ovn.ingress_mode=routed"},
     {"mtu", forms::range<1280, 16384>, "", "MTU of the interface. If unset, it stays unchanged"},
-    {"parent", forms::interface_name, "", "The host interface that an instance gets; required",
+    {"ovn.ingress_mode", forms::text, "l2proxy",
+     "l2proxy: routers answer ARP and NDP for the addresses behind them; routed: the gateway has routes",
+     {.choices = "l2proxy routed"}},
+    {"parent", forms::interface_name, "", "The host interface that an instance or OVN gets; required",
      {.when = applies::stopped, .per_member = true}},
-    {"vlan", forms::range<1, 4094>, "", "VLAN of the parent that an instance gets instead of the whole interface",
+    {"vlan", forms::range<1, 4094>, "", "VLAN of the parent that is used instead of the whole interface",
      {.when = applies::stopped}},
 };
 // clang-format on
 constexpr auto known = joined_keys(bgp_peer_keys, own_rows);
-constexpr network_keys physical_keys{
-    known,
-    "dns.nameservers ipv4.gateway ipv4.ovn.ranges ipv4.routes ipv4.routes.anycast ipv6.gateway ipv6.ovn.ranges "
-    "ipv6.routes ipv6.routes.anycast maas.subnet.ipv4 maas.subnet.ipv6 ovn.ingress_mode",
-    "it only applies to OVN networks or to MAAS"};
+constexpr network_keys physical_keys{known, "maas.subnet.ipv4 maas.subnet.ipv6", "it needs MAAS"};
 
 class physical_driver final : public network_driver {
 public:
@@ -34,6 +52,7 @@ public:
                                std::span<const managed_network>) const override {
     TRY(keys().check(wanted.config));
     TRY(bgp_peers_of(wanted.config));
+    TRY(check_router_ranges(wanted));
     TRY(check_parent(wanted, before, true));
     return wanted.config;
   }

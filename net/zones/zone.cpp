@@ -103,7 +103,7 @@ std::string address_line(std::string_view zone, std::string_view name, const cid
   return plain_line(owner, default_ttl, address.family == AF_INET ? "A" : "AAAA", ip_text(address));
 }
 
-std::string pointer_line(std::string_view zone, const cidr& address, std::string_view target) {
+std::string reverse_name(const cidr& address) {
   constexpr std::string_view digits = "0123456789abcdef";
   std::string owner;
   for (auto i = address.width() / 8; i-- > 0;)
@@ -111,7 +111,11 @@ std::string pointer_line(std::string_view zone, const cidr& address, std::string
       owner += std::to_string(byte) + '.';
     else
       owner += {digits[byte & 0xf], '.', digits[byte >> 4], '.'};
-  owner += address.family == AF_INET ? "in-addr.arpa" : "ip6.arpa";
+  return owner + (address.family == AF_INET ? "in-addr.arpa" : "ip6.arpa");
+}
+
+std::string pointer_line(std::string_view zone, const cidr& address, std::string_view target) {
+  auto owner = reverse_name(address);
   if (!is_within_domain(owner, zone) || !is_record_name(target) || target.size() > 253) return {};
   return plain_line(owner, default_ttl, "PTR", lower(target) + '.');
 }

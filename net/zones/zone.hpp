@@ -16,6 +16,8 @@ outcome<std::string> record_line(std::string_view zone, std::string_view name, u
                                  std::string_view value);
 /// The A or AAAA record.
 std::string address_line(std::string_view zone, std::string_view name, const cidr& address);
+/// "4.3.2.1.in-addr.arpa"
+std::string reverse_name(const cidr& address);
 /// The PTR record; empty if the address is outside of the reverse zone.
 std::string pointer_line(std::string_view zone, const cidr& address, std::string_view target);
 

@@ -134,7 +134,7 @@ class ParentNetworksTest(DaemonTest):
             self.assertIn("no-such", self.refused(*create, "parent=no-such"))
             self.assertIn(daemon.bridge, self.refused(*create, f"parent={daemon.bridge}"))
             self.assertIn("ipv4.address", self.refused(*create, f"parent={a}", "ipv4.address=10.0.0.1/24"))
-        self.assertIn("ipv4.gateway", self.refused("network", "create", "new", "--type=physical", f"parent={a}", "ipv4.gateway=10.0.0.1/24"))
+        self.assertIn("ipv4.gateway", self.refused("network", "create", "new", "--type=physical", f"parent={a}", "ipv4.gateway=10.0.0.1"))
         self.create("lab", "--type=physical", f"parent={a}")
         for type_ in ("macvlan", "physical"):
             self.assertIn("lab", self.refused("network", "create", "new", f"--type={type_}", f"parent={a}"))
@@ -143,7 +143,7 @@ class ParentNetworksTest(DaemonTest):
         self.assertIn("lab", self.refused("network", "edit", "up", stdin=f"config: {{parent: {a}}}\n"))
         daemon.lxc("network", "edit", "up", stdin=f"config: {{parent: {c}}}\ndescription: edited\n")
         self.assertEqual(daemon.get("/1.0/networks/up")["config"], {"parent": c})
-        self.assertIn("not supported", self.refused("network", "create", "new", "--type=ovn"))
+        self.assertIn("not supported", self.refused("network", "create", "new", "--type=sriov"))
 
     def test_networks_on_a_vlan(self):
         """In tests/host/kernel_features_test.py; where the kernel knows no VLANs a network says so when it is made."""

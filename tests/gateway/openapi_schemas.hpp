@@ -13,6 +13,7 @@
 #include "messages/network.capnp.h"
 #include "messages/network_acl.capnp.h"
 #include "messages/network_forward.capnp.h"
+#include "messages/network_ovn.capnp.h"
 #include "messages/network_status.capnp.h"
 #include "messages/operation.capnp.h"
 #include "messages/profile.capnp.h"
@@ -111,6 +112,7 @@ inline const std::map<std::string_view, std::string> added_fields = {
     {"network", "managed:bool status:string locations:[string]?"},
     {"network_forward", "location:string"},
     {"network_load_balancer", "location:string"},
+    {"network_peer", "status:string"},
     {"storage_bucket", "s3_url:string location:string"},
     {"sink", "secrets:[string] state:SinkState"},
     {"group", "identities:{[string]} identity_provider_groups:[string]"},

@@ -185,8 +185,8 @@ TEST_CASE("Profiles, networks and storage have LXD's fields") {
   check_names<schema::NetworksPost>({"config", "description", "name", "type"});
   check_names<schema::NetworkPut>({"config", "description"});
   check_names<schema::NetworkLease>({"hostname", "hwaddr", "address", "type", "location"});
-  // bond, vlan and ovn are left out: we make bridges only.
-  check_names<schema::NetworkState>({"addresses", "counters", "hwaddr", "mtu", "state", "type", "bridge"});
+  // REST adds bond, and vlan is left out.
+  check_names<schema::NetworkState>({"addresses", "counters", "hwaddr", "mtu", "state", "type", "bridge", "ovn"});
   check_names<schema::NetworkState::Bridge>(
       {"id", "stp", "forward_delay", "vlan_default", "vlan_filtering", "upper_devices"});
   check_names<schema::PoolSpec>({"name", "description", "driver", "config"}); // REST adds status, used_by, locations

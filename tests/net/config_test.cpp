@@ -87,8 +87,7 @@ TEST_CASE("unknown keys are invalid, documented ones we lack are unsupported") {
   CHECK(fault_of({{"", "x"}}) == fault::invalid);
   CHECK(fault_of({{"evil\nkey", "x"}}) == fault::invalid);
   CHECK(fault_of({{"user.a\nb", "x"}}) == fault::invalid);
-  for (auto* key : {"bridge.driver", "ipv4.ovn.ranges", "maas.subnet.ipv4"})
-    CHECK(fault_of({{key, "x"}}) == fault::unsupported);
+  for (auto* key : {"bridge.driver", "maas.subnet.ipv4"}) CHECK(fault_of({{key, "x"}}) == fault::unsupported);
   for (auto* key : {"ipv4.nat.address", "tunnel.a.protocol", "bgp.peers.x.address",
                     "security.acls.default.ingress.action", "ipv4.routes", "fan.type"})
     CHECK(fault_of({{key, "x"}}) == fault::invalid);

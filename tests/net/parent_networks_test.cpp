@@ -57,7 +57,8 @@ TEST_CASE("each kind of network has one driver, whose keys have meanings and goo
     }
     CHECK(driver->keys().check({{"user.note", "any"}}));
     CHECK(driver->keys().check({{"no.such", "key"}}).error().code == fault::invalid);
-    CHECK(driver->keys().check({{"maas.subnet.ipv4", "x"}}).error().code == fault::unsupported);
+    CHECK(driver->keys().check({{type == "ovn" ? "acceleration.parent" : "maas.subnet.ipv4", "x"}}).error().code ==
+          fault::unsupported);
   }
   CHECK(find_network_driver("") == nullptr);
 }
@@ -84,8 +85,11 @@ TEST_CASE("a parent must be a link that nobody else needs") {
     CHECK(complete(with({{"parent", "trngone"}, {"user.x", "y"}}), &before));
     CHECK(has(refusal_of(with({{"parent", "trngone"}, {"mtu", "1400"}}), &before), "trngone"));
   }
-  CHECK(has(refusal_of({"physical", "up", {{"parent", "trnbr0"}}, {}}), "a bridge cannot be moved into an instance"));
-  CHECK(has(refusal_of({"physical", "up", {{"parent", "trnup0"}, {"ipv4.gateway", "10.0.0.1/24"}}, {}}), "OVN"));
+  CHECK(complete({"physical", "up", {{"parent", "trnbr0"}}, {}})); // as an uplink
+  CHECK(has(prepare_nic({.what = nic_kind::physical, .parent = "trnbr0"}).error().message, "cannot be moved"));
+  config_map ranges_elsewhere{
+      {"parent", "trnup0"}, {"ipv4.gateway", "10.0.0.1/24"}, {"ipv4.ovn.ranges", "10.0.1.2-10.0.1.9"}};
+  CHECK(has(refusal_of({"physical", "up", ranges_elsewhere, {}}), "within the subnet"));
   ip("link delete trnbr0");
   ip("link delete trnnet0");
 }

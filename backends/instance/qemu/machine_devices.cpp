@@ -151,6 +151,8 @@ json nic_device(const nic_plan& plan, std::string_view bus, const std::string& p
            {"mac", plan.hwaddr}};
   if (!port.empty()) out["bus"] = port;
   if (plan.mtu > 0) out["host_mtu"] = plan.mtu;
+  if (!plan.offloads)
+    for (auto* feature : {"csum", "host_tso4", "host_tso6", "host_ecn", "host_ufo"}) out[feature] = false;
   if (bus == "pci") {
     out["romfile"] = ""; // booting over the network is the firmware's own
     if (plan.queues.size() > 1) out["vectors"] = 2 * plan.queues.size() + 2;
