@@ -62,6 +62,11 @@ constexpr argument backend_add_arguments[] = {of_network,   listen_address,   ba
                                               target_ports, arg::description, arg::member};
 constexpr argument backend_remove_arguments[] = {of_network, listen_address, backend, arg::member};
 constexpr argument health_arguments[] = {of_network, listen_address, report_format};
+constexpr argument peer_create_arguments[] = {of_network,
+                                              {"NAME", required, "name of the peer"},
+                                              {"TARGET", required, "the other network: NETWORK or PROJECT/NETWORK"},
+                                              arg::settings,
+                                              arg::description};
 constexpr argument entry_add_arguments[] = {
     of_zone,
     record_name,
@@ -119,6 +124,8 @@ std::vector<command> network_commands() {
                                      balancer_port_arguments),
       on_resource<remove_listen_ports>(balancer, "network load-balancer port remove", "Stop distributing ports",
                                        port_remove_arguments),
+      on_resource<create_peer>("network_peer", "network peer create", "Create a network peer", peer_create_arguments,
+                               "Traffic flows once the other network has a peer that names this one.\n"),
       on_resource<add_record_entry>(record, "network zone record entry add", "Add an entry to a record",
                                     entry_add_arguments),
       on_resource<remove_record_entry>(record, "network zone record entry remove", "Remove an entry from a record",

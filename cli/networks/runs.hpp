@@ -17,6 +17,9 @@ outcome<void> remove_balancer_backend(const resource& balancer, const invocation
 outcome<void> add_record_entry(const resource& record, const invocation& call);
 outcome<void> remove_record_entry(const resource& record, const invocation& call);
 
+// run_peers.cpp
+outcome<void> create_peer(const resource& peer, const invocation& call);
+
 // Commands that only read (run_reports.cpp).
 outcome<void> show_acl_log(const resource& acl, const invocation& call);
 outcome<void> explain_acl_decision(const resource& network, const invocation& call);

@@ -78,11 +78,13 @@ constexpr argument assign_arguments[] = {
     arg::instance, {"PROFILES", kind::required_positional, "complete list of profiles (comma-separated)"}};
 constexpr argument profile_copy_arguments[] = {arg::profile, arg::new_name, arg::target_project};
 
-constexpr argument network_create_arguments[] = {arg::network,
-                                                 arg::settings,
-                                                 {"-t,--type", kind::text, "bridge, macvlan or physical", "bridge"},
-                                                 arg::description,
-                                                 arg::member};
+constexpr argument network_create_arguments[] = {
+    arg::network,
+    arg::settings,
+    {"-t,--type", kind::text,
+     "bridge, macvlan, ovn or physical (default: bridge, or ovn in a project with its own networks)"},
+    arg::description,
+    arg::member};
 constexpr argument network_attach_arguments[] = {arg::network, arg::instance, arg::any_device, arg::nic};
 constexpr argument network_attach_profile_arguments[] = {arg::network, arg::profile, arg::any_device, arg::nic};
 constexpr argument network_detach_arguments[] = {arg::network, arg::instance, arg::any_device};

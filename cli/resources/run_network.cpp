@@ -110,6 +110,8 @@ outcome<void> run_network_info(const invocation& call) {
   say("  Bytes sent", size_of(counters, "bytes_sent"));
   say("  Packets received", count_of(counters, "packets_received"));
   say("  Packets sent", count_of(counters, "packets_sent"));
+  if (auto ovn = state.value("ovn", json{}); ovn.is_object())
+    std::cout << "\nOVN:\n  Chassis: " << text_of(ovn, "chassis") << '\n';
   return {};
 }
 
