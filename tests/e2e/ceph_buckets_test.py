@@ -54,7 +54,7 @@ def abilities(key, bucket):
 
 
 class WithPool:
-    in_pool = True
+    provides = "ceph"
 
     @classmethod
     def furnish(cls):

@@ -111,9 +111,9 @@ class ProjectsTest(DaemonTest):
         bridge, asked = self.daemon.bridge, lambda *call: self.daemon.outcome(*call)
         self.assertEqual(self.daemon.lxc_out("network", "list", "--project", "apart", "-f", "csv"), "")
         self.assertEqual(json.loads(self.daemon.troupe("bus", "call", "project(apart).networks.list").stdout).get("items", []), [])
-        refused = self.daemon.lxc("network", "create", "own0", "--project", "apart", check=False)
+        refused = self.daemon.lxc("network", "create", "own0", "--type=bridge", "--project", "apart", check=False)
         self.assertIn("can only be in project \"default\"", refused.stderr)
-        self.assertEqual(asked("POST", "/1.0/networks?project=apart", {"name": "own0"})[0], 400)
+        self.assertEqual(asked("POST", "/1.0/networks?project=apart", {"name": "own0", "type": "bridge"})[0], 400)
         before = self.daemon.get(f"/1.0/networks/{bridge}")
         for method, path, body in (("GET", bridge, None), ("PUT", bridge, {"description": "x"}), ("PATCH", bridge, {"description": "x"}),
                                    ("POST", bridge, {"name": "own1"}), ("DELETE", bridge, None), ("GET", bridge + "/leases", None),

@@ -24,13 +24,18 @@ BUS_PATHS = {
 POOL = {"type": "storage_pool", "title": "Storage pool", "url": "/1.0/storage-pools/{name}", "parent": "", "name_field": "name",
         "example": {"name": "objects"}, "update_fields": []}
 
+# The parent of the kinds that only OVN networks have. ovn_contract_test tests them, because they need an OVN.
+OVN_KINDS = {"network_peer"}
+OVN_NETWORK = {"name": "tenant0", "type": "ovn", "config": {"network": "none", "bridge.mtu": "1442", "ipv4.address": "10.1.0.1/24", "ipv6.address": "none"}}
+
 
 class Sample:
     """The example of one kind, below the examples of its ancestors."""
 
     def __init__(self, kinds, kind):
         self.kind, self.type, self.body = kind, kind["type"], kind["example"]
-        self.parent = Sample(kinds, kinds.get(kind["parent"], POOL)) if kind["parent"] else None
+        above = kinds["network"] | {"example": OVN_NETWORK} if self.type in OVN_KINDS else kinds.get(kind["parent"], POOL)
+        self.parent = Sample(kinds, above) if kind["parent"] else None
         self.name = self.body[kind["name_field"]]
         segments = kind["url"].split("/")
         self.collection = f"{self.parent.url}/{segments[-2]}" if self.parent else "/".join(segments[:-1])
@@ -40,6 +45,7 @@ class Sample:
         self.bus_list, self.bus_create, handle = BUS_PATHS.get(self.type) or (f"{above}.{method}.{verb}" for verb in ("list", "create", "get({})"))
         self.handle = handle.format(self.name)
         self.writable = [field["name"] for field in kind["update_fields"]]
+        self.needs = "ceph" if self.url.startswith("/1.0/storage-pools/") else "ovn" if self.type in OVN_KINDS else None
         self.change = {"description": "changed"} if "description" in self.writable else {}
 
     def lineage(self):
@@ -52,7 +58,7 @@ def for_each_kind(check):
         kinds = {kind["type"]: kind for kind in self.server.get("/1.0/metadata/resources")}
         self.assertLessEqual({"project", "profile", "network", "sink", "group"}, kinds.keys())
         for sample in (Sample(kinds, kind) for kind in kinds.values()):
-            if sample.url.startswith("/1.0/storage-pools/") != self.in_pool:
+            if sample.needs != self.provides:
                 continue
             with self.subTest(sample.type):
                 try:
@@ -67,7 +73,7 @@ def for_each_kind(check):
 
 
 class Requests:
-    in_pool = False  # which kinds are tested: those below a storage pool, or the others
+    provides = None  # "ceph" or "ovn": the kinds that need it are tested, and no others
 
     @property
     def server(self):
