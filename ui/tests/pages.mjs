@@ -83,6 +83,7 @@ const addresses = {
   networks: true,
   [`networks/${stage.bridge}`]: false,
   [`networks/${stage.bridge}/configuration`]: true,
+  topology: false,
   volumes: true,
   "volumes/default/marked": true,
   timeline: true,

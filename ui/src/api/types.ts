@@ -107,6 +107,25 @@ export interface Network extends Configured {
   status: string;
 }
 
+export interface NetworkState {
+  ovn?: { chassis: string } | null;
+}
+
+export interface Peer extends Configured {
+  target_project: string;
+  target_network: string;
+  status: string;
+}
+
+/** A forward or a load balancer. */
+export interface Listener {
+  listen_address: string;
+  location?: string;
+  config: Config;
+  ports: unknown[] | null;
+  backends?: unknown[] | null;
+}
+
 export interface Lease {
   hostname: string;
   hwaddr: string;

@@ -95,6 +95,12 @@ export function mayInProject(entitlement: string, name: string): boolean {
   return may(entitlement, "project", project);
 }
 
+/** The project whose networks, ACLs and address sets this project uses. */
+export function networkHome(name: string): string {
+  const own = session.value?.projects.find((each) => each.name === name)?.config["features.networks"];
+  return /^(true|1|yes|on)$/i.test(own ?? "") ? name : "default";
+}
+
 /** For what the server finds by an id, but judges in a project: any that the caller knows will do. */
 export function usualProject(): string {
   const names = session.value?.projects.map(({ name }) => name) ?? [];

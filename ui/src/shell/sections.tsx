@@ -16,6 +16,7 @@ import {
   Settings,
   Shapes,
   TriangleAlert,
+  Waypoints,
 } from "lucide-preact";
 import type { VNode } from "preact";
 import { childrenOf, segmentOf } from "../live/kinds";
@@ -36,6 +37,7 @@ import { ClusterPage, MemberPage } from "../pages/server/cluster";
 import { ReadersPage } from "../pages/server/readers";
 import { SettingsPage } from "../pages/server/settings";
 import { VolumePage, VolumesPage } from "../pages/storage/volumes";
+import { TopologyPage } from "../pages/topology/page";
 import { plural } from "../text/names";
 import { project } from "../widgets/router";
 
@@ -58,6 +60,7 @@ const sections: Section[] = [
   { at: "images", title: "Images", icon: Package, key: "g", group: "Project" },
   { at: "profiles", title: "Profiles", icon: Layers, key: "p", group: "Project" },
   { at: "networks", title: "Networks", icon: Network, key: "n", group: "Project" },
+  { at: "topology", title: "Network topology", icon: Waypoints, key: "y", group: "Project" },
   { at: "volumes", title: "Volumes", icon: HardDrive, key: "v", group: "Project" },
   {
     at: "timeline",
@@ -128,6 +131,7 @@ const pages: Record<string, (first: string | undefined, second: string | undefin
   images: (id) => (id ? <ImagePage key={id} fingerprint={id} /> : <ImagesPage />),
   volumes: (pool, name) =>
     pool && name ? <VolumePage key={`${pool}/${name}`} pool={pool} name={name} /> : <VolumesPage />,
+  topology: () => <TopologyPage />,
   timeline: () => <TimelinePage />,
   operations: (id) => (id ? <OperationPage id={id} /> : <OperationsPage />),
   metrics: () => <MetricsPage />,
