@@ -74,10 +74,10 @@ const memberKeys = [
   "fan.underlay_address",
 ];
 
-/** In a cluster, a network or a pool takes each member's own keys first, and then the others. */
+/** In a cluster, a network or a pool takes each member's own keys first, and then the others. OVN has no such keys. */
 export function creationJob(at: Located, body: Resource, members: string[]): Job {
   const collection = { network: "networks", storage_pool: "pools" }[at.kind.type];
-  if (!collection || members.length === 0) return [resourceCreation(at, body)];
+  if (!collection || members.length === 0 || body.type === "ovn") return [resourceCreation(at, body)];
   const part = (own: boolean) => {
     const keys = Object.entries(body.config ?? {}).filter(([key]) => memberKeys.includes(key) === own);
     return resourceCreation(at, { ...body, config: Object.fromEntries(keys) });

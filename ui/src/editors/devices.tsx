@@ -1,6 +1,6 @@
 import { useSignal } from "@preact/signals";
 import { Plus } from "lucide-preact";
-import type { Config, Devices } from "../api/types";
+import type { Config, Devices, Network } from "../api/types";
 import { useNetworks, usePools, useVolumes } from "../live/lists";
 import { byText } from "../text/units";
 import { Actions } from "../widgets/actions";
@@ -34,16 +34,17 @@ const usualOptions: Record<string, string[]> = {
 };
 
 // The server's help calls some kinds by other names than their configuration does.
-function entityOf({ type = "", nictype = "bridged" }: Config): string {
+function entityOf(device: Config, networks: Network[]): string {
+  const isOvn = networks.some(({ name, type }) => name === device.network && type === "ovn");
+  const { type = "", nictype = isOvn ? "ovn" : "bridged" } = device;
   return `device-${{ nic: `nic-${nictype}`, usb: "unix-usb", gpu: "gpu-physical" }[type] ?? type}`;
 }
 
-function useSuggestions(project: string): Record<string, string[]> {
-  const networks = useNetworks(project).data ?? [];
+function useSuggestions(project: string, networks: Network[]): Record<string, string[]> {
   const names = (things: { name: string }[] = []) => things.map(({ name }) => name);
   return {
     network: names(networks.filter(({ managed }) => managed)),
-    parent: names(networks),
+    parent: names(networks.filter(({ type }) => type !== "ovn")),
     pool: names(usePools(project).data),
     source: names(useVolumes(project).data),
     nictype: ["bridged", "macvlan", "routed", "ipvlan", "p2p", "physical"],
@@ -87,7 +88,8 @@ export function DevicesEditor({
   inherited?: Devices;
   project: string;
 }) {
-  const suggestions = useSuggestions(project);
+  const networks = useNetworks(project).data ?? [];
+  const suggestions = useSuggestions(project, networks);
   const all = { ...inherited, ...of.value };
   const put = (name: string, device: Config | undefined) => {
     const { [name]: _, ...others } = of.value;
@@ -104,7 +106,7 @@ export function DevicesEditor({
       ) : (
         <ConfigEditor
           of={bound(options, (changed) => put(name, { ...changed, type }))}
-          keys={keysOf(entityOf({ type, ...options }))}
+          keys={keysOf(entityOf({ type, ...options }, networks))}
           usual={usualOptions[type]}
           suggestions={suggestions}
         />

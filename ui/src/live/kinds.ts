@@ -2,7 +2,7 @@ import type { Entitled, Located, ResourceKind } from "../api/types";
 import { partsOf, urlFor, withQuery } from "../api/urls";
 import { plural } from "../text/names";
 import { about, usage, useLive } from "./query";
-import { may, mayInProject, mayOnServer, session, withRights } from "./session";
+import { may, mayInProject, mayOnServer, networkHome, session, withRights } from "./session";
 
 // The kinds of resource that the server describes in GET /1.0/metadata/resources.
 
@@ -56,12 +56,19 @@ export function useResource<T>({ kind, names, project }: Located, more: string[]
 const hasEntitlements = ({ type }: ResourceKind) =>
   Boolean(session.value?.metadata.entities[type]?.entitlements.length);
 
+const networkTypes = ["network", "network_acl", "network_address_set"];
+
+/** The networks of project default are the host's. A client that is restricted to projects cannot change them. */
+const isHostNetworking = (kind: ResourceKind, project: string) =>
+  lineage(kind).some(({ type }) => networkTypes.includes(type)) && networkHome(project) === "default";
+
 /**
  * Whether to offer an action. `resources`: the ancestors, and then the resource itself unless it is to be created.
  * The server authorizes the request again.
  */
 export function mayChange(verb: "create" | "edit" | "delete", at: Located, resources: Entitled[]): boolean {
   const { kind, project = "default" } = at;
+  if (session.value?.rights === "projects" && isHostNetworking(kind, project)) return false;
   if (session.value?.rights !== "groups") return may("can_edit", kind.type, undefined);
   if (kind.administrators_only) return false;
   if (!hasEntitlements(kind)) return mayChange("edit", { ...at, kind: kindOf(kind.parent) }, resources);

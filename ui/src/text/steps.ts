@@ -31,6 +31,8 @@ const words: Record<string, string> = {
   "network.make": "Bring the network up",
   "network.remove": "Take the network down",
   "oidc.discover": "Query the identity provider",
+  "ovn.reach": "Check the connection to OVN",
+  "ovn.sync": "Update the OVN database",
   "pool.adapt": "Change the pool's options",
   "pool.create": "Create the pool",
   "pool.destroy": "Destroy the pool",

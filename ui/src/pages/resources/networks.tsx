@@ -2,27 +2,46 @@ import { useEffect } from "preact/hooks";
 import type { Config, Lease, Network } from "../../api/types";
 import { inProject, path, withQuery } from "../../api/urls";
 import { ConfigEditor } from "../../editors/config";
-import { keysOf } from "../../editors/keys";
+import { keysOf, typesOf } from "../../editors/keys";
 import { useFigures } from "../../live/figures";
 import { useInstances } from "../../live/instances";
+import { locate } from "../../live/kinds";
 import { useNetworks } from "../../live/lists";
+import { canBeUplink, useUplinks } from "../../live/networks";
 import { about, useLive } from "../../live/query";
-import { clustered, mayOnServer } from "../../live/session";
+import { clustered, mayOnServer, networkHome, session } from "../../live/session";
 import { Badge, Empty, Loaded } from "../../widgets/basics";
-import type { Value } from "../../widgets/fields";
+import { SelectField, type Value } from "../../widgets/fields";
 import { project } from "../../widgets/router";
 import { type Column, Table } from "../../widgets/table";
 import { descriptionColumn, usedColumn } from "../columns";
 import { addressesOf, runs, stateOf } from "../instances/facts";
 import { NetworkDoctor } from "../network_doctor";
 import { ExplainPacket } from "./network_acls";
+import { OvnRouter } from "./network_ovn";
 import { defineView } from "./view";
 
-const usual = ["ipv4.address", "ipv4.nat", "ipv6.address", "parent", "vlan"];
+const usual = ["ipv4.address", "ipv4.nat", "ipv6.address", "network", "parent", "vlan"];
+
+/** Only project default has networks on the host. */
+const isOvnOnly = () => networkHome(project.value) !== "default";
+
+function NetworkType({ of }: { of: Value<string> }) {
+  return <SelectField label="Type" of={of} options={isOvnOnly() ? ["ovn"] : typesOf(locate("network").kind)} />;
+}
+
+/** The uplinks that a restricted project names, or else those that the user can see. */
+function useUplinkNames(networks: Network[]): string[] {
+  const visible = [...useUplinks(project.value), ...networks.filter(canBeUplink)].map(({ name }) => name);
+  const home = session.value?.projects.find(({ name }) => name === networkHome(project.value));
+  return home?.config["restricted.networks.uplinks"]?.split(",").map((name) => name.trim()) ?? visible;
+}
 
 function NetworkConfig({ of, type }: { of: Value<Config>; type?: string }) {
-  const parent = (useNetworks(project.value).data ?? []).map(({ name }) => name);
-  return <ConfigEditor of={of} keys={keysOf(`network-${type}`)} usual={usual} suggestions={{ parent }} />;
+  const networks = useNetworks(project.value).data ?? [];
+  const parent = networks.filter((one) => one.type !== "ovn").map(({ name }) => name);
+  const network = [...useUplinkNames(networks), "none"];
+  return <ConfigEditor of={of} keys={keysOf(`network-${type}`)} usual={usual} suggestions={{ parent, network }} />;
 }
 
 const leaseColumns: Column<Lease>[] = [
@@ -59,6 +78,11 @@ function Leases({ name }: { name: string }) {
   );
 }
 
+const doctorUrl = (network: string) =>
+  inProject(withQuery("/1.0/network-doctor", { network }), networkHome(project.value));
+
+const hasRouter = ({ type }: Network) => type === "bridge" || type === "ovn";
+
 export const networkView = defineView<Network>({
   columns: [
     { title: "Type", value: ({ type, managed }) => (managed ? type : `${type}, unmanaged`) },
@@ -68,16 +92,14 @@ export const networkView = defineView<Network>({
     { ...usedColumn, minor: true },
   ],
   unmanaged: "Show unmanaged host interfaces",
-  fields: { config: (of, { type }) => <NetworkConfig of={of} type={type} /> },
-  initial: () => ({ type: "bridge" }),
-  tabs: ({ name, type }, editor) => [
-    type === "bridge" && ["Leases", () => <Leases name={name} />],
+  fields: { type: (of) => <NetworkType of={of} />, config: (of, { type }) => <NetworkConfig of={of} type={type} /> },
+  initial: () => ({ type: isOvnOnly() ? "ovn" : "bridge" }),
+  tabs: (one, editor) => [
+    one.type === "ovn" && ["Overview", () => <OvnRouter network={one} />],
+    hasRouter(one) && ["Leases", () => <Leases name={one.name} />],
     ["Configuration", () => editor()],
-    type === "bridge" && ["Explain ACLs", () => <ExplainPacket network={name} />],
-    mayOnServer("can_view_warnings") && [
-      "Doctor",
-      () => <NetworkDoctor url={withQuery("/1.0/network-doctor", { network: name })} />,
-    ],
+    hasRouter(one) && ["Explain ACLs", () => <ExplainPacket network={one.name} />],
+    mayOnServer("can_view_warnings") && ["Doctor", () => <NetworkDoctor url={doctorUrl(one.name)} />],
   ],
   badge: ({ type }) => <Badge text={type} />,
   inherited: true,

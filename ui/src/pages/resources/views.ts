@@ -3,6 +3,7 @@ import { bucketKeyView, bucketView } from "./buckets";
 import { groupView, providerGroupView } from "./groups";
 import { aclView } from "./network_acls";
 import { balancerView, forwardView, recordView } from "./network_lists";
+import { peerView } from "./network_ovn";
 import { networkView } from "./networks";
 import { poolView } from "./pools";
 import { profileView } from "./profiles";
@@ -19,6 +20,7 @@ const views: Record<string, View> = {
   network_address_set: { inherited: true },
   network_forward: forwardView,
   network_load_balancer: balancerView,
+  network_peer: peerView,
   network_zone: { inherited: true },
   network_zone_record: recordView,
   storage_pool: poolView,

@@ -15,7 +15,7 @@ import { askName, deleteAction, renameAction } from "../../review/usual_actions"
 import { ActionButton, type Offered } from "../../widgets/actions";
 import { Badge, Card, Copyable, Empty, Facts, Loaded } from "../../widgets/basics";
 import { openDialog } from "../../widgets/dialog";
-import { CheckField, ManyField, TextField } from "../../widgets/fields";
+import { bound, CheckField, ManyField, TextField, type Value } from "../../widgets/fields";
 import { Page, Tabs, useFollowRename } from "../../widgets/page";
 import { href } from "../../widgets/router";
 import { Table } from "../../widgets/table";
@@ -201,6 +201,16 @@ export function ClusterPage() {
   );
 }
 
+/** The only role that users assign. The other roles are sent back unchanged. */
+function ChassisRole({ roles }: { roles: Value<string[]> }) {
+  const role = "ovn-chassis";
+  const isChassis = bound(roles.value.includes(role), (on) => {
+    roles.value = [...roles.value.filter((each) => each !== role), ...(on ? [role] : [])];
+  });
+  const help = "Gateway for OVN networks. If no member has this role, every member can be a gateway.";
+  return roles.value.includes("witness") ? null : <CheckField label={`Role ${role}`} help={help} of={isChassis} />;
+}
+
 export function MemberPage({ name }: { name: string }) {
   const thing = memberThing(name);
   const query = useLive<Member>(thing.url, about("cluster"));
@@ -242,6 +252,7 @@ export function MemberPage({ name }: { name: string }) {
               <TextField label="Failure domain" of={part(draft, "failure_domain")} />
             </div>
             <ManyField label="Groups" of={part(draft, "groups")} options={groups} />
+            <ChassisRole roles={part(draft, "roles")} />
             <ConfigEditor of={part(draft, "config")} keys={keysOf("cluster")} usual={["scheduler.instance"]} />
           </>
         )}
