@@ -70,7 +70,7 @@ export function useListeners(project: string, networks: Network[], collection: "
 
 /**
  * The active gateway chassis of each OVN network with an uplink. There is no entry while OVN does not answer.
- * OVN chooses a chassis without an event, so a missing one is asked for a few more times.
+ * A request can fail while OVN reconnects, so a missing chassis is asked for a few more times.
  */
 export function useChassis(project: string, networks: Network[]) {
   const names = networks.filter(uplinkOf).map(({ name }) => name);
@@ -79,7 +79,8 @@ export function useChassis(project: string, networks: Network[]) {
       ({ ovn }) => ovn?.chassis,
       () => undefined,
     );
-  const query = useEach(project, names, read, about("network-updated", "network-repaired", "cluster", "warning"));
+  const on = about("network-updated", "network-repaired", "network-gateway-changed", "cluster", "warning");
+  const query = useEach(project, names, read, on);
   const missing = query.data ? names.filter((name) => !query.data?.get(name)) : [];
   useEffect(() => {
     const timers = missing.length > 0 ? chassisPauses.map((pause) => setTimeout(() => query.renew(), pause)) : [];
