@@ -319,13 +319,13 @@ class NetworksTest(OvnTest):
         web = tenant.launch("web", "net", "m2", {"security.acls": "web"})
         self.serve(web, "web", 80, 81)
         clients = [tenant.launch(f"c{member}", "net", member, {"security.acls": "client"}) for member in ("m2", "m3")]
-        stranger = tenant.launch("other", "net", "m1")
+        without_acl = tenant.launch("other", "net", "m1")
         events = self.events(tenant)
         for client in clients:
             self.await_reply(client, web.address, 80, "web")
             self.await_reply(client, web.address, 81, "dropped")
             self.await_reply(client, GATEWAY, 80, "rejected")
-        self.await_reply(stranger, web.address, 80, "rejected")
+        self.await_reply(without_acl, web.address, 80, "rejected")
         hit = self.next_event(events, "network-acl-hit")["context"]
         self.assertEqual({key: hit[key] for key in ("action", "direction", "rule", "src", "dst_port")}, {"action": "drop", "direction": "ingress", "rule": "1", "src": clients[0].address, "dst_port": "81"})
         self.assertEqual(json.loads(tenant.troupe("network", "acl", "show-log", "web").stdout.splitlines()[0])["dst"], web.address)
@@ -333,9 +333,9 @@ class NetworksTest(OvnTest):
         for line in (f"Ingress rule 2 of ACL web has dropped tcp 81 from {clients[0].address}", "is bound to the port", "This host is the chassis chassis-m2",
                      "The tunnel to m3 at 172.31.0.3 is up", "The gateway to UPLINK is m", "(the default egress action)"):
             self.assertIn(line, report)
-        self.assertIn("reject", tenant.troupe("network", "acl", "explain", "net", stranger.address, web.address, "tcp", "80", check=False).stdout)
+        self.assertIn("reject", tenant.troupe("network", "acl", "explain", "net", without_acl.address, web.address, "tcp", "80", check=False).stdout)
         tenant.must("PATCH", "/1.0/networks/net", {"config": {"security.acls": "client"}})
-        self.await_reply(stranger, web.address, 80, "web")
+        self.await_reply(without_acl, web.address, 80, "web")
 
         self.cluster.switch.ip("link set tunnels3 down")
         self.addCleanup(self.cluster.switch.ip, "link set tunnels3 up")

@@ -102,7 +102,7 @@ class ClusteredDatabaseTest(OvnTest):
 
     @classmethod
     def start_central(cls, tls=None):
-        cls.authority, cls.stranger = Identity(cls.daemon.home, "ca"), Identity(cls.daemon.home, "stranger")
+        cls.authority, cls.untrusted = Identity(cls.daemon.home, "ca"), Identity(cls.daemon.home, "untrusted")
         server, cls.client = (Identity(cls.daemon.home, name, authority=cls.authority) for name in ("server", "client"))
         return super().start_central((server.key, server.crt, cls.authority.crt))
 
@@ -132,7 +132,7 @@ class ClusteredDatabaseTest(OvnTest):
         frozen.send_signal(signal.SIGCONT)
         tenant.launch("thawed", "net")
 
-        for authority, client, saying in ((self.stranger, self.client, "Its certificate is not trusted"), (self.authority, self.stranger, "ssl:")):
+        for authority, client, saying in ((self.untrusted, self.client, "Its certificate is not trusted"), (self.authority, self.untrusted, "ssl:")):
             self.set_tls(authority, client)
             eventually(lambda saying=saying: saying in self.warnings().get(NO_DATABASE, ""), saying, WAIT_SECONDS)
             self.set_tls(self.authority, self.client)
