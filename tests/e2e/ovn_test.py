@@ -329,7 +329,8 @@ class NetworksTest(OvnTest):
         hit = self.next_event(events, "network-acl-hit")["context"]
         self.assertEqual({key: hit[key] for key in ("action", "direction", "rule", "src", "dst_port")}, {"action": "drop", "direction": "ingress", "rule": "1", "src": clients[0].address, "dst_port": "81"})
         self.assertEqual(json.loads(tenant.troupe("network", "acl", "show-log", "web").stdout.splitlines()[0])["dst"], web.address)
-        report = tenant.troupe("network", "doctor", web.name).stdout
+        # BFD needs a second or two to report a new tunnel as up.
+        report = eventually(lambda: (done := tenant.troupe("network", "doctor", web.name, check=False)).returncode == 0 and done.stdout, "a report without errors", WAIT_SECONDS)
         for line in (f"Ingress rule 2 of ACL web has dropped tcp 81 from {clients[0].address}", "is bound to the port", "This host is the chassis chassis-m2",
                      "The tunnel to m3 at 172.31.0.3 is up", "The gateway to UPLINK is m", "(the default egress action)"):
             self.assertIn(line, report)
