@@ -45,7 +45,8 @@ public:
 
   /// The arguments of the process, which stays in the foreground; what it needs in the network's folder is made. It has
   /// to be started anew when they change, and only then. Empty: this network needs none.
-  virtual outcome<std::vector<std::string>> command(const managed_network& of) const = 0;
+  /// `link_index`: of the interface that the driver has applied. Its name may be another by now.
+  virtual outcome<std::vector<std::string>> command(const managed_network& of, int link_index) const = 0;
   /// A file that the caller notes the process in, for the next daemon.
   virtual std::string note(const managed_network& of) const = 0;
   /// Whether it could be started now; in_use: another program has what it needs, and which.

@@ -133,7 +133,7 @@ outcome<apply_result> apply_on_host(const apply_job& job) {
   setup.link_index = out.applied.link_index;
   out.setup = std::make_shared<network_setup>(std::move(setup));
   if (auto* service = job.on->service()) {
-    out.command = TRY(service->command(job.on->network));
+    out.command = TRY(service->command(job.on->network, out.applied.link_index));
     std::error_code none; // a process from before a restore of the database is adopted, and has the ports
     bool may_run = std::filesystem::exists(service->note(job.on->network), none);
     if (job.is_new && !may_run && !out.command.empty()) TRY(service->check_free(job.on->network));

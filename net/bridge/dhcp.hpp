@@ -15,7 +15,7 @@ namespace troupe {
 /// what dnsmasq needs in `dir`, whose parent must exist: DIR and DIR/dnsmasq.hosts belong to root and dnsmasq's group,
 /// 0710 and 0750; DIR/dnsmasq.leases is 0600 (dnsmasq opens it before it drops root). All directories above DIR must
 /// let others pass (0711).
-outcome<std::vector<std::string>> dnsmasq_command(const bridge_plan& plan, const std::string& dir);
+outcome<std::vector<std::string>> dnsmasq_command(const bridge_plan& plan, const std::string& dir, int bridge_index);
 
 /// The bridge's IPv6 address with the subnet that instances are configured from: at most a /64.
 std::string served_ipv6(const bridge_plan& plan);

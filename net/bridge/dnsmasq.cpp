@@ -12,7 +12,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
-#include <net/if.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -50,8 +49,8 @@ std::string peer_hosts_path(const std::string& dir) { return dir + "/dnsmasq.pee
 
 // dnsmasq reads its configuration and binds to the bridge only at its start. Tags that nothing uses put both into the
 // command, so that a change restarts it.
-outcome<void> add_restart_causes(arguments& to, const bridge_plan& plan, const std::string& dir) {
-  to.push_back("--tag-if=set:ifindex-" + std::to_string(::if_nametoindex(plan.name.c_str())));
+outcome<void> add_restart_causes(arguments& to, const bridge_plan& plan, const std::string& dir, int bridge_index) {
+  to.push_back("--tag-if=set:ifindex-" + std::to_string(bridge_index));
   to.push_back("--conf-file=" + (plan.raw_dnsmasq.empty() ? "/dev/null" : dir + "/dnsmasq.raw"));
   if (plan.raw_dnsmasq.empty()) return {};
   to.push_back("--tag-if=set:raw-" + sha256_hex(plan.raw_dnsmasq).substr(0, 16));
@@ -195,7 +194,7 @@ outcome<void> check_dhcp_ports(const bridge_plan& plan) {
   return {};
 }
 
-outcome<arguments> dnsmasq_command(const bridge_plan& plan, const std::string& dir) {
+outcome<arguments> dnsmasq_command(const bridge_plan& plan, const std::string& dir, int bridge_index) {
   if (!is_interface_name(plan.name)) return fail(fault::invalid, "The bridge's name is malformed");
   if (!is_needed(plan)) return arguments{};
   if (!is_plain_path(dir))
@@ -205,7 +204,7 @@ outcome<arguments> dnsmasq_command(const bridge_plan& plan, const std::string& d
   TRY(prepare_dhcp_dir(dir, account));
   arguments out{program};
   add_common(out, plan, dir, account);
-  TRY(add_restart_causes(out, plan, dir));
+  TRY(add_restart_causes(out, plan, dir, bridge_index));
   add_dns(out, plan, dir);
   add_v4(out, plan);
   add_v6(out, plan);

@@ -56,8 +56,8 @@ std::string first_free(const std::vector<address_range>& pool, const cidr& own,
 
 class dnsmasq_service final : public network_service {
 public:
-  outcome<std::vector<std::string>> command(const managed_network& of) const override {
-    return plan_of(of).and_then([&](const bridge_plan& plan) { return dnsmasq_command(plan, of.dir); });
+  outcome<std::vector<std::string>> command(const managed_network& of, int link_index) const override {
+    return plan_of(of).and_then([&](const bridge_plan& plan) { return dnsmasq_command(plan, of.dir, link_index); });
   }
   std::string note(const managed_network& of) const override { return of.dir + "/dnsmasq.running"; }
   outcome<void> check_free(const managed_network& of) const override { return plan_of(of).and_then(check_dhcp_ports); }

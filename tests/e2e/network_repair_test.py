@@ -26,7 +26,9 @@ class RepairTest(NetworkTest):
         print(f"TROUPE_SEED={SEED}: the slowest repairs were {sorted(seconds)[-3:]}", file=sys.stderr)
         self.assertTrue(traffic.arrived["neighbor"])
         self.assertEqual((self.host.links()["eth0"]["mtu"], self.host.run("ip", "route", "show", "default").stdout), (uplink[0]["mtu"], uplink[1]))
-        self.assertEqual(self.warnings(), {})
+        # A new bridge needs a new dnsmasq, whose start the next damage can defeat. That warning ends once dnsmasq stays up.
+        self.assertLessEqual(set(self.warnings()), {"Network without DHCP and DNS"})
+        eventually(lambda: not self.warnings(), "the end of the warnings")
         with Guest(self.daemon, "new") as new:
             self.assertIn(new.address, new.run("drill", f"{new.name}.lxd", f"@{self.subnet}.1").stdout)
 

@@ -118,7 +118,7 @@ TEST_CASE("names that are commands to dnsmasq are written as names") {
 TEST_CASE("the command follows the plan and nothing else") {
   folder dir;
   auto at = dir.path() + "/net";
-  auto command = dnsmasq_command(plan_of(), at);
+  auto command = dnsmasq_command(plan_of(), at, 7);
   REQUIRE(command);
   CHECK(command->front().ends_with("/dnsmasq"));
   CHECK(has(*command, "--dhcp-range=10.190.40.2,10.190.40.254,1h"));
@@ -127,7 +127,8 @@ TEST_CASE("the command follows the plan and nothing else") {
   CHECK(has(*command, "--conf-file=/dev/null"));
   CHECK(has(*command, "--domain=lxd"));
   CHECK(has(*command, "--local=/lxd/"));
-  CHECK(*command == dnsmasq_command(plan_of(), at).value());
+  CHECK(*command == dnsmasq_command(plan_of(), at, 7).value());
+  CHECK(has(*command, "--tag-if=set:ifindex-7")); // although no interface has the bridge's name
   CHECK(mode_of(at + "/dnsmasq.leases") == 0600);
 
   command = dnsmasq_command(plan_of({{"ipv4.dhcp.ranges", "10.190.40.5-10.190.40.9,10.190.40.20-10.190.40.30"},
@@ -138,7 +139,7 @@ TEST_CASE("the command follows the plan and nothing else") {
                                      {"dns.domain", "lab.test"},
                                      {"dns.search", "a.test,b.test"},
                                      {"bridge.mtu", "1400"}}),
-                            at);
+                            at, 7);
   CHECK(has(*command, "--dhcp-range=10.190.40.5,10.190.40.9,infinite"));
   CHECK(has(*command, "--dhcp-range=10.190.40.20,10.190.40.30,infinite"));
   CHECK(has(*command, "--dhcp-range=fd42:190:40::2,fd42:190:40:0:ffff:ffff:ffff:ffff,64,1h"));
@@ -152,15 +153,15 @@ TEST_CASE("the command follows the plan and nothing else") {
 TEST_CASE("nothing to serve means no dnsmasq") {
   folder dir;
   auto at = dir.path() + "/net";
-  CHECK(dnsmasq_command(plan_of({{"ipv4.address", "none"}, {"ipv6.address", "none"}}), at)->empty());
-  CHECK(
-      dnsmasq_command(plan_of({{"ipv4.dhcp", "false"}, {"ipv6.address", "none"}, {"dns.mode", "none"}}), at)->empty());
+  CHECK(dnsmasq_command(plan_of({{"ipv4.address", "none"}, {"ipv6.address", "none"}}), at, 7)->empty());
+  CHECK(dnsmasq_command(plan_of({{"ipv4.dhcp", "false"}, {"ipv6.address", "none"}, {"dns.mode", "none"}}), at, 7)
+            ->empty());
   CHECK_FALSE(std::filesystem::exists(at));
-  auto no_dns = dnsmasq_command(plan_of({{"dns.mode", "none"}}), at);
+  auto no_dns = dnsmasq_command(plan_of({{"dns.mode", "none"}}), at, 7);
   CHECK(has(*no_dns, "--port=0"));
   CHECK_FALSE(has(*no_dns, "--domain=lxd"));
-  CHECK(dnsmasq_command(plan_of(), "relative").error().code == fault::invalid);
-  CHECK(dnsmasq_command(plan_of(), "/tmp/a,b").error().code == fault::invalid);
+  CHECK(dnsmasq_command(plan_of(), "relative", 7).error().code == fault::invalid);
+  CHECK(dnsmasq_command(plan_of(), "/tmp/a,b", 7).error().code == fault::invalid);
 }
 
 TEST_CASE("lease files parse, also hostile ones") {

@@ -41,7 +41,7 @@ public:
   }
 
   void start() {
-    auto command = dnsmasq_command(plan, state);
+    auto command = dnsmasq_command(plan, state, 1);
     REQUIRE(command);
     dnsmasq = std::make_unique<process>(*command);
   }
@@ -237,6 +237,6 @@ TEST_CASE("who holds a port of the name server is named, others beside it do no 
 
 TEST_CASE("there are as many leases as addresses") {
   served_bridge net{{{"ipv4.address", "10.190.0.1/16"}, {"ipv6.address", "none"}}};
-  auto command = dnsmasq_command(net.plan, net.state).value();
+  auto command = dnsmasq_command(net.plan, net.state, 1).value();
   CHECK(std::count(command.begin(), command.end(), "--dhcp-lease-max=65536") == 1);
 }

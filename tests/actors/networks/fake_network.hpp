@@ -85,7 +85,7 @@ struct fake_network final : network_driver, network_service {
   std::string link(const managed_network& it) const override { return it.name; }
   const network_service* service() const noexcept override { return program.empty() ? nullptr : this; }
 
-  outcome<std::vector<std::string>> command(const managed_network&) const override {
+  outcome<std::vector<std::string>> command(const managed_network&, int) const override {
     std::lock_guard lock{mutex};
     return program;
   }
