@@ -1,5 +1,6 @@
 #include "net/vlan.hpp"
 
+#include "messages/try.hpp"
 #include "messages/unique_fd.hpp"
 #include "net/links.hpp"
 
@@ -163,6 +164,7 @@ outcome<void> hold_vlan(nl_sock* socket, const std::string& name, const vlan_lin
   if (*link && alone && !is_made_by_us(link->get()))
     return fail(fault::already_exists,
                 "The interface " + name + " belongs to the host; use it as parent without a VLAN", name);
+  if (!netlink::is_up(parent->get())) TRY(netlink::set_link(socket, parent->get(), {.up = true}));
   if (!*link)
     if (auto made = make_link(socket, name, what, below); !made) return made;
   fs::create_directories(folder, none);

@@ -13,6 +13,7 @@ outcome<void> set_port_vlans(nl_sock* socket, const std::string& bridge, const s
                              const port_vlans& wanted);
 
 /// The link of a VLAN, made where there is none. It stays while marks hold it, those of other daemons included.
+/// The parent is brought up, because the kernel refuses a VLAN that is up on a parent that is down.
 /// `alone`: it is to be moved away, so that nobody else may use it.
 outcome<void> hold_vlan(nl_sock* socket, const std::string& name, const vlan_link& what, const std::string& mark,
                         bool alone);
