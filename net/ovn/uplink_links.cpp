@@ -28,10 +28,67 @@ std::string own_bridge_name(const uplink_host& host, const managed_network& upli
 
 bool is_linux_bridge(const std::string& name) { return get_link(name).value_or(link_facts{}).kind == "bridge"; }
 
+// On an interface without an address, the reverse path filter drops all IPv4.
+config_map hiding_sysctls(const std::string& name) {
+  return {{"ipv6/conf/" + name + "/disable_ipv6", "1"},
+          {"ipv4/conf/" + name + "/arp_ignore", "8"},
+          {"ipv4/conf/" + name + "/rp_filter", "1"}};
+}
+
+// What the uplinks have changed on the host. Each line of its file is an interface name, or "SYSCTL VALUE".
+struct host_changes {
+  std::set<std::string> links = {}; // that were created
+  config_map sysctls = {};          // of the host's own interfaces, with their earlier values
+
+  std::string text() const {
+    auto lines = links;
+    for (auto& [key, value] : sysctls) lines.insert(key + ' ' + value);
+    return joined(lines, "\n");
+  }
+};
+
+outcome<host_changes> read_host_changes(const std::string& path) {
+  host_changes out;
+  auto text = read_whole_file(path);
+  if (!text) return text.error().code == fault::not_found ? outcome<host_changes>{out} : tl::unexpected{text.error()};
+  for (auto line : split_nonempty(*text, '\n'))
+    if (auto space = line.find(' '); space == line.npos)
+      out.links.emplace(line);
+    else
+      out.sysctls.emplace(line.substr(0, space), line.substr(space + 1));
+  return out;
+}
+
 // Empty: none.
 std::string created_link(const uplink_host& host, const managed_network& uplink) {
   if (is_linux_bridge(uplink_parent(uplink))) return own_bridge_name(host, uplink) + 'a';
   return get(uplink.config, "vlan").empty() ? std::string{} : link_on_parent(uplink.config);
+}
+
+host_changes wanted_changes(const uplink_host& host, const std::vector<host_uplink>& uplinks,
+                            const host_changes& before) {
+  host_changes out;
+  for (auto& it : uplinks) {
+    if (auto link = created_link(host, it.network); !link.empty()) out.links.insert(link);
+    auto name = link_on_parent(it.network.config);
+    if (is_linux_bridge(uplink_parent(it.network)) || host.ovs_bridges.contains(name)) continue;
+    for (auto& [key, hiding] : hiding_sysctls(name))
+      if (auto value = before.sysctls.contains(key) ? before.sysctls.at(key) : read_net_sysctl(key))
+        out.sysctls[key] = *value;
+  }
+  return out;
+}
+
+outcome<void> undo_changes(nl_sock* socket, const uplink_host& host, const host_changes& before,
+                           const host_changes& kept) {
+  for (auto& name : before.links) {
+    if (kept.links.contains(name)) continue;
+    release_vlan(socket, name, uplink_mark(host));
+    TRY(remove_link(name, uplink_mark(host)));
+  }
+  for (auto& [key, value] : before.sysctls)
+    if (!kept.sysctls.contains(key) && read_net_sysctl(key)) TRY(set_net_sysctl(key, value));
+  return {};
 }
 
 outcome<void> raise_link(nl_sock* socket, const std::string& name, netlink::link_change change = {}) {
@@ -62,10 +119,8 @@ outcome<std::string> join_linux_bridge(nl_sock* socket, const uplink_host& host,
 
 outcome<std::string> take_interface(nl_sock* socket, const uplink_host& host, const managed_network& uplink) {
   auto name = link_on_parent(uplink.config), parent = uplink_parent(uplink);
-  if (auto vlan = parse_number<uint16_t>(get(uplink.config, "vlan"))) {
-    TRY(raise_link(socket, parent));
+  if (auto vlan = parse_number<uint16_t>(get(uplink.config, "vlan")))
     TRY(hold_vlan(socket, name, {parent, *vlan, is_true(get(uplink.config, "gvrp"))}, uplink_mark(host), false));
-  }
   TRY(check_uplink_parent(uplink));
   TRY(hide_host_from(name)); // a router advertisement would give it an address
   TRY(raise_link(socket, name));
@@ -104,19 +159,13 @@ outcome<void> check_uplink_parent(const managed_network& uplink) {
                                  " has an IP address, which it would lose; use a bridge as the parent");
 }
 
-// A name is in the note before its interface exists, and until that is gone.
+// A change is in the note before it is made, and until it is undone.
 outcome<std::vector<host_uplink>> prepare_uplinks(const uplink_host& host, std::vector<host_uplink> uplinks) {
   auto socket = TRY(netlink::open_route_socket());
-  std::set<std::string> wanted;
-  for (auto& it : uplinks) wanted.insert(created_link(host, it.network));
-  wanted.erase("");
-  auto noted = read_whole_file(host.note).value_or("");
-  for (auto line : split_nonempty(noted, '\n'))
-    if (std::string name{line}; !wanted.contains(name)) {
-      release_vlan(socket.get(), name, uplink_mark(host));
-      TRY(remove_link(name, uplink_mark(host)));
-    }
-  TRY(update_file(host.note, joined(wanted, "\n")));
+  auto before = TRY(read_host_changes(host.note));
+  auto wanted = wanted_changes(host, uplinks, before);
+  TRY(undo_changes(socket.get(), host, before, wanted));
+  TRY(update_file(host.note, wanted.text()));
   for (auto& it : uplinks)
     if (auto done = prepare_uplink(socket.get(), host, it); !done) it.problem = done.error().message;
   return uplinks;
@@ -134,11 +183,8 @@ outcome<void> disable_checksum_offload(int socket, const std::string& name) {
   return {};
 }
 
-// On an interface without an address, the reverse path filter drops all IPv4.
 outcome<void> hide_host_from(const std::string& name) {
-  for (auto [key, value] : {std::pair{"ipv6/conf/" + name + "/disable_ipv6", "1"},
-                            {"ipv4/conf/" + name + "/arp_ignore", "8"},
-                            {"ipv4/conf/" + name + "/rp_filter", "1"}})
+  for (auto& [key, value] : hiding_sysctls(name))
     if (auto now = read_net_sysctl(key); now && now != value) TRY(set_net_sysctl(key, value));
   return {};
 }

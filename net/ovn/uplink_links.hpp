@@ -24,11 +24,11 @@ outcome<void> check_uplink_parent(const managed_network& uplink);
 
 struct uplink_host {
   std::string daemon_id;
-  std::string note; // the file that lists the interfaces that were created. It exists while Open vSwitch has our rows
+  std::string note; // the file that lists the changes to the host. It exists while Open vSwitch has our rows
   std::set<std::string> ovs_bridges = {};
 };
-/// Creates the veth pairs and VLAN interfaces that these uplinks need, and removes those of all others. An uplink
-/// without a carrier is connected, and has a `problem`.
+/// Creates the veth pairs and VLAN interfaces that these uplinks need, and undoes the changes for all others. An
+/// uplink without a carrier is connected, and has a `problem`.
 outcome<std::vector<host_uplink>> prepare_uplinks(const uplink_host& host, std::vector<host_uplink> uplinks);
 
 /// Whether Open vSwitch forwards in user space. It then cannot complete the checksums that a sender has left to the
