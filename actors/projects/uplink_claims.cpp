@@ -12,7 +12,6 @@ namespace {
 
 constexpr const char* claim_nouns[] = {"The router's address ", "The subnet without NAT ", "The NAT address ",
                                        "The listen address ", "The external route "};
-constexpr unsigned proxied_host_bits_max = 6; // each address is a row in OVN
 
 tl::unexpected<error> refuse_claim(fault code, const uplink_claim& claim, const std::string& why) {
   auto& it = claim.addresses;
@@ -108,7 +107,7 @@ outcome<void> check_offered(const managed_network& uplink, const uplink_claim& c
       return refuse("overlaps with " + key(".ovn.ranges"));
   if (!proxies_neighbors(uplink)) return {};
   if (claim.kind == uplink_claim::nat_address) return refuse("needs \"ovn.ingress_mode=routed\" in the config");
-  if (claim.kind == uplink_claim::nic_route && addresses.prefix + proxied_host_bits_max < addresses.width())
+  if (claim.kind == uplink_claim::nic_route && !can_be_proxied(addresses))
     return refuse("has more than 64 addresses, and needs \"ovn.ingress_mode=routed\" in the config");
   return {};
 }

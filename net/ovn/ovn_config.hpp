@@ -29,6 +29,8 @@ uplink_family uplink_family_of(const managed_network& uplink, int family);
 inline bool proxies_neighbors(const managed_network& uplink) {
   return get(uplink.config, "ovn.ingress_mode") != "routed";
 }
+/// At most 64 addresses, because each is a row in OVN.
+inline bool can_be_proxied(const cidr& subnet) { return subnet.prefix + 6 >= subnet.width(); }
 /// The ranges must be in the subnet, and not have the gateway.
 outcome<void> check_router_ranges(const managed_network& uplink);
 

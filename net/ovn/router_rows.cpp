@@ -91,8 +91,7 @@ void add_snat(network_rows& to, const cidr& inside, const cidr& outside) {
 
 // A NAT of each address to itself makes the router answer ARP and NDP for it.
 void add_neighbor_proxies(network_rows& to, const cidr& subnet) {
-  constexpr unsigned host_bits_max = 6;
-  if (!proxies_neighbors(*to.setup.uplink) || subnet.prefix + host_bits_max < subnet.width()) return;
+  if (!proxies_neighbors(*to.setup.uplink) || !can_be_proxied(subnet)) return;
   for (int i = 0; i < 1 << (subnet.width() - subnet.prefix); ++i) {
     auto address = ip_text(nth_address(subnet, i));
     to.add_to(to.router, "nat", northbound::nat, "proxy_" + address,
