@@ -11,6 +11,9 @@ namespace troupe {
 namespace {
 
 constexpr unsigned port_commit_tries = 256; // each member of a large cluster gets its turn
+// Each commit makes the writer and ovn-northd go through the whole network, so a burst is collected into few commits.
+constexpr size_t burst_requests = 4;
+constexpr std::chrono::milliseconds burst_pause{50};
 
 std::string port_key_of(const port_request& it) { return ovn_key("port", it.network, it.nic); }
 
@@ -66,16 +69,20 @@ void await_port(const ovn_ptr& me, const port_request& it, uint64_t revision) {
 
 void commit_requests(const ovn_ptr& me);
 
+void commit_after(const ovn_ptr& me, std::chrono::milliseconds pause) {
+  send_later(me->self, pause, resume{[me] {
+               me->commits = false;
+               commit_requests(me);
+             }});
+}
+
 void retry_later(const ovn_ptr& me, port_round& round, const error& why) {
   std::erase_if(round.requests, [&](const port_request& it) {
     if (it.then) it.then(tl::unexpected{why});
     return it.then != nullptr;
   });
   me->requests.insert(me->requests.begin(), round.requests.begin(), round.requests.end());
-  send_later(me->self, failed_commit_pause, resume{[me] {
-               me->commits = false;
-               commit_requests(me);
-             }});
+  commit_after(me, failed_commit_pause);
 }
 
 void finish_round(const ovn_ptr& me, port_round& round) {
@@ -91,6 +98,7 @@ void finish_round(const ovn_ptr& me, port_round& round) {
       log().error("NIC {} has no port in OVN: {}", it.nic, round.results[i].error().message);
   }
   me->chassis->request();
+  if (round.requests.size() + me->requests.size() >= burst_requests) return commit_after(me, burst_pause);
   me->commits = false;
   commit_requests(me);
 }

@@ -23,7 +23,7 @@ from ovn_e2e import GATEWAY, UPLINK, OvnTest, Tenant  # noqa: E402
 from real_lxd import Lxd  # noqa: E402
 from troupe_e2e import eventually  # noqa: E402
 
-NICS, ROUNDS = int(os.environ.get("BENCH_NICS", "200")), int(os.environ.get("BENCH_ROUNDS", "3"))
+NICS, ROUNDS = int(os.environ.get("BENCH_NICS", "200")), int(os.environ.get("BENCH_ROUNDS", "5"))
 NETWORK = {"name": "net", "type": "ovn", "config": {"network": "UPLINK", "ipv4.address": "10.1.0.1/16", "ipv4.nat": "true", "ipv6.address": "none"}}
 ROOT = {"root": {"type": "disk", "path": "/", "pool": "default"}}
 
