@@ -112,6 +112,7 @@ leases_of(const services& with, const message<schema::NetworkSpec>& network, con
   for (auto& lease : *leases)
     if (!shown || lease.hwaddr.empty() || shown->count(lease.hwaddr))
       out.push_back(to_message(lease, own_name(with.db.read(), "none")));
+  std::ranges::move(router_leases(with.db.read(), it, who), std::back_inserter(out));
   return out;
 }
 

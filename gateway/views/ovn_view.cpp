@@ -78,6 +78,20 @@ std::vector<message<schema::NetworkLease>> ovn_leases(const snapshot& records, c
   return out;
 }
 
+std::vector<message<schema::NetworkLease>> router_leases(const snapshot& records, const managed_network& uplink,
+                                                         const principal& who) {
+  std::vector<message<schema::NetworkLease>> out;
+  for (auto& network : ovn_networks_in(records)) {
+    if (uplink_name(network) != uplink.name || !who.may("can_view", {"network", network.project, network.name}))
+      continue;
+    for (auto& it : ovn_families(network))
+      if (it.outer_address)
+        out.push_back(ovn_lease(network.project + '-' + network.name + ".uplink", {}, *it.outer_address, "uplink",
+                                own_name(records, "none")));
+  }
+  return out;
+}
+
 outcome<ovn_diagnosis> ovn_diagnosis_of(const services& with, const managed_network& network) {
   auto records = with.db.read();
   ovn_diagnosis out{TRY(read_ovn_setup(records, network)), TRY(northbound_endpoint(records)), southbound_of(with),

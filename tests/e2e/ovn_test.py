@@ -184,6 +184,8 @@ class NetworksTest(OvnTest):
         self.daemon.must("PATCH", f"/1.0/networks/{bridge}", {"config": ranges | {"ipv4.dhcp.ranges": f"{subnet}.2-{subnet}.99"}})
         tenant = self.tenant(restricted_networks_uplinks=bridge)
         self.assertEqual(tenant.network("net")[OUTER], f"{subnet}.200")
+        leases = self.daemon.get(f"/1.0/networks/{bridge}/leases")
+        self.assertEqual({(one["hostname"], one["address"]) for one in leases if one["type"] == "uplink"}, {(f"{tenant.name}-net.uplink", f"{subnet}.200")})
         guest = tenant.launch("a", "net", "m2")
         gateway = self.cluster[2]
         self.daemon.lxc("cluster", "role", "add", gateway.member, "ovn-chassis")
@@ -210,6 +212,8 @@ class NetworksTest(OvnTest):
             gateway, config = "192.0.2.1", {"vlan": "7", "ipv4.gateway": "192.0.2.1/24", "ipv4.ovn.ranges": "192.0.2.9-192.0.2.9"}
             self.outside.ip("link add link outside name outside.7 up type vlan id 7", f"address add {gateway}/24 dev outside.7")
             self.cluster[0].host.run("bridge", "vlan", "add", "vid", "7", "dev", "second")
+        sysctls = ("sysctl", "net.ipv6.conf.up0.disable_ipv6", "net.ipv4.conf.up0.arp_ignore", "net.ipv4.conf.up0.rp_filter")
+        before = self.cluster[2].host.run(*sysctls).stdout
         self.add_uplink("mixed", "up0", config)
         tenant = self.tenant(restricted_networks_uplinks="mixed")
         outer = tenant.network("net")[OUTER]
@@ -220,6 +224,10 @@ class NetworksTest(OvnTest):
             eventually(lambda member=member: tenant.get("/1.0/networks/net/state")["ovn"]["chassis"] == member, f"the gateway on {member}", WAIT_SECONDS)
             self.await_reply(guest, gateway, 80, f"outside 80 {outer}")
             self.daemon.lxc("cluster", "role", "remove", member, "ovn-chassis")
+        self.assertEqual(self.cluster[2].host.run(*sysctls).stdout == before, IN_KERNEL)  # there, the VLAN is the port
+        tenant.delete_instances()
+        tenant.must("DELETE", "/1.0/networks/net")
+        eventually(lambda: self.cluster[2].host.run(*sysctls).stdout == before, "the interface's own settings", WAIT_SECONDS)
 
     def test_forwards(self):
         tenant = self.tenant(**PUBLIC)
