@@ -16,6 +16,7 @@ import urllib.parse
 
 from network_e2e import Guest, Responder
 from ovn_e2e import GATEWAY, OvnGuest, OvnTest
+from ovn_servers import IN_KERNEL
 
 ROUNDS, SEED = int(os.environ.get("TROUPE_ROUNDS", "8")), int(os.environ.get("TROUPE_SEED", "1"))
 PLACEMENTS = {"bridged": ("m1", "m1", "m1"), "together": ("m2", "m2", "m2"), "apart": ("m1", "m2", "m3")}
@@ -100,6 +101,10 @@ class AclTest(OvnTest):
                 nic = {key: value for key, value in self.daemon.get(f"/1.0/instances/{guest.name}")["devices"]["eth0"].items() if not key.startswith("security.")}
                 self.daemon.must("PATCH", f"/1.0/instances/{guest.name}", {"devices": {"eth0": nic | {key: value for key, value in policy.items() if value}}})
         self.ovn.settle()
+        for chassis in self.chassis.values():
+            chassis.appctl("revalidator/purge")  # cached flows are updated a moment later, and all pings of a pair share one
+            if not IN_KERNEL:  # there, Open vSwitch 3.1 can fail an assertion once it tracks thousands of connections
+                chassis.appctl("dpctl/flush-conntrack")
 
     def check(self, network, sender, source, destination, protocol, port):
         query = urllib.parse.urlencode({"source": source, "destination": destination, "protocol": protocol, "destination-port": port})

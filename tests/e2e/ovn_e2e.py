@@ -185,6 +185,7 @@ class OvnTest(ClusterTest):
         self.addCleanup(self.assert_nothing_left)
 
     def assert_nothing_left(self):
+        self.assertEqual([crash for one in (self.ovn, *self.chassis.values()) for crash in one.crashes()], [])
         eventually(lambda: not self.ovn.rows() and not any(one.own_rows() for one in self.chassis.values()), "the removal of all rows", WAIT_SECONDS)
 
     def tenant(self, **config):

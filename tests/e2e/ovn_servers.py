@@ -40,6 +40,10 @@ class Programs:
         self.start(name, *([program("ovsdb-server"), f"--remote=punix:{socket}", f"--unixctl={self.dir / name}.ctl", *options, self.dir / f"{name}.db"] if options else ()))
         eventually(socket.exists, f"the database {name}")
 
+    def crashes(self):
+        """The last line of each program that has ended by itself."""
+        return [f"{name}: {(self.dir / f'{name}.out').read_text().splitlines()[-1:]}" for name, process in self.processes.items() if process.poll() is not None]
+
     def stop(self, *names, how=signal.SIGKILL):
         for name in names or list(self.processes):
             process = self.processes.pop(name)
@@ -128,7 +132,7 @@ class Chassis(Programs):
         self.vsctl("add-br", "br-int", "--", "set", "bridge", "br-int", f"datapath_type={datapath}", "fail-mode=secure")
         if not IN_KERNEL:  # its tunnels end in a bridge
             # In Open vSwitch 3.1, this datapath sometimes keeps the old actions of a cached flow with wildcards.
-            run(program("ovs-appctl"), "-t", directory / "vswitchd.ctl", "upcall/disable-megaflows")
+            self.appctl("upcall/disable-megaflows")
             self.vsctl("add-br", "br-phy", "--", "set", "bridge", "br-phy", "datapath_type=netdev", "--", "add-port", "br-phy", "tunnels")
             host.run("sysctl", "net.ipv4.conf.tunnels.arp_ignore=8", "net.ipv4.conf.tunnels.rp_filter=1")
         underlay = "tunnels" if IN_KERNEL else "br-phy"
@@ -138,6 +142,9 @@ class Chassis(Programs):
 
     def vsctl(self, *args):
         return run(program("ovs-vsctl"), f"--db=unix:{self.dir}/db.sock", "--timeout=60", *args).stdout
+
+    def appctl(self, command):
+        run(program("ovs-appctl"), "-t", self.dir / "vswitchd.ctl", command)
 
     def own_rows(self):
         """The names of the ports and bridges that Troupe has added, and its bridge mappings."""
