@@ -138,6 +138,15 @@ class ClusteredDatabaseTest(OvnTest):
             self.set_tls(self.authority, self.client)
             eventually(lambda: NO_DATABASE not in self.warnings(), "the end of the warning", WAIT_SECONDS)
 
+    def test_it_uses_a_follower_if_the_leader_is_not_listed(self):
+        self.set_tls(self.authority, self.client)
+        followers = [address for name, address in zip(self.ovn.names, self.ovn.addresses, strict=True) if name != self.ovn.leader()]
+        self.daemon.must("PATCH", "/1.0", {"config": {"network.ovn.northbound_connection": ",".join(followers)}})
+        self.addCleanup(self.daemon.must, "PATCH", "/1.0", {"config": {"network.ovn.northbound_connection": self.ovn.northbound}})
+        tenant = self.tenant()
+        tenant.network("net")
+        self.assertEqual(tenant.launch("a", "net").address, "10.1.0.2")
+
 
 class ClusterFaultsTest(OvnTest):
     def launch_somehow(self, tenant, word, chance):
