@@ -208,6 +208,7 @@ outcome<void> plug_nic(const nic_link& nic, pid_t leader) {
     return made;
   }
   outcome<void> up = claim_nic(nic);
+  if (up && nic.what == nic_kind::ovn) up = hide_host_from(nic.host_name); // before the kernel sets up IPv6 on it
   if (up && nic.has_host_end()) up = raise(socket.get(), nic.host_name);
   if (up) up = set_up_inside(nic, leader);
   if (up) return up;
