@@ -19,9 +19,11 @@ KERNEL_OPTIONS = "root=/dev/vda rw console=ttyS0 mitigations=off init_on_alloc=0
 
 
 class EmulatedHost:
-    """`payload`: a directory that the host sees at /mnt. `work`: an empty directory."""
+    """`payload`: a directory that the host sees at /mnt. `work`: an empty directory.
 
-    def __init__(self, image, payload, work, cpus):
+    `slow_clock`: while the host is busy, its clock advances by 1 ns per instruction. Timeouts then expire as on real hardware."""
+
+    def __init__(self, image, payload, work, cpus, slow_clock):
         self.work, self.numbers = work, itertools.count(1)
         make_disk(work / "payload.img", "4G", payload)
         drives = [word for file in (image / "root.img", work / "payload.img") for word in ("-drive", f"file={file},if=virtio,format=raw,cache=unsafe,snapshot=on")]
@@ -30,6 +32,7 @@ class EmulatedHost:
                    "-display", "none", "-kernel", image / "vmlinuz", "-initrd", image / "initrd.img", "-append", KERNEL_OPTIONS, *drives,
                    "-device", "virtio-rng-pci", "-serial", f"file:{work / 'console.log'}", "-device", "virtio-serial-pci",
                    "-chardev", "socket,id=agent,fd=0", "-device", "virtserialport,chardev=agent,name=org.qemu.guest_agent.0"]
+        command += ["-icount", "shift=0"] if slow_clock else []
         self.agent, theirs = socket.socketpair()
         with theirs:
             self.qemu = subprocess.Popen(["setpriv", "--pdeathsig=KILL", *command], stdin=theirs, env={**os.environ, "TMPDIR": str(work)})

@@ -43,6 +43,7 @@ class RealHostTest(unittest.TestCase):
 
     cpus = 2
     variant = "plain"  # see host_image
+    slow_clock = False  # see EmulatedHost
 
     @classmethod
     def prepare(cls, daemon, work, payload):
@@ -62,7 +63,7 @@ class RealHostTest(unittest.TestCase):
         with timed("the host's disk"):
             image = host_image(set().union(*map(dependencies, packages)), cls.variant)
         with timed("boot"):
-            cls.host = EmulatedHost(image, payload, work, cls.cpus)
+            cls.host = EmulatedHost(image, payload, work, cls.cpus, cls.slow_clock)
             cls.addClassCleanup(cls.host.close)
             cls.host.await_boot()
         with timed("installation"):
