@@ -52,27 +52,30 @@ def at_once(path, names, request, threads=NICS):
     return time.perf_counter() - began, failures
 
 
-def plug_all(path, names, device, nic):
+def plug_all(path, names, nic):
+    """Each measurement starts from instances without a NIC."""
+    with contextlib.closing(Client(path)) as client:
+        for url in [f"/1.0/instances/{name}" for name in names]:
+            if (instance := client.get(url))["devices"]:
+                client.call("PUT", url, instance | {"devices": {}})
+    Stage.ovn.settle()
     cpu = central_cpu_seconds()
-    seconds, failures = at_once(path, names, lambda name: ("PATCH", f"/1.0/instances/{name}", {"devices": {device: {"type": "nic", **nic}}}))
+    seconds, failures = at_once(path, names, lambda name: ("PATCH", f"/1.0/instances/{name}", {"devices": {"eth0": {"type": "nic", **nic}}}))
     return seconds, failures, central_cpu_seconds() - cpu
 
 
 def measure_nics(path, names, rounds, target=""):
     """The preparation is serial, because LXD 5.0 can hang in parallel starts and removals of NICs."""
-    client, found = Client(path), []
+    client = Client(path)
     client.call("POST", "/1.0/networks", NETWORK)
     client.call("PUT", "/1.0/profiles/default", {"devices": ROOT})
     for name in names:
         client.call("POST", f"/1.0/instances{target}", {"name": name, "source": {"type": "image", "alias": "busybox"}})
         client.call("PUT", f"/1.0/instances/{name}/state", {"action": "start", "timeout": -1})
-    for _ in range(rounds):
-        for url in [f"/1.0/instances/{name}" for name in names if found]:
-            client.call("PUT", url, client.get(url) | {"devices": {}})
-        Stage.ovn.settle()
-        found.append((plug_all(path, names, "eth0", {"nictype": "p2p"}), plug_all(path, names, "eth1", {"network": "net"})))
+    found = [(plug_all(path, names, {"nictype": "p2p"}), plug_all(path, names, {"network": "net"})) for _ in range(rounds)]
     p2p, ovn, cpu = (statistics.median(one[side][field] for one in found) for side, field in ((0, 0), (1, 0), (1, 2)))
-    return {"all_s": round(ovn, 2), "p2p_s": round(p2p, 2), "ovn_s": round(ovn - p2p, 2), "central_cpu_s": round(cpu, 2), "failures": sum(one[1][1] for one in found)}
+    return {"all_s": round(ovn, 2), "p2p_s": round(p2p, 2), "ovn_s": round(ovn - p2p, 2), "ovn_s_by_round": [round(one[1][0] - one[0][0], 2) for one in found],
+            "central_cpu_s": round(cpu, 2), "failures": sum(one[1][1] for one in found)}
 
 
 def measure_lxd(names):
