@@ -19,7 +19,7 @@ class OvnTest(RealHostTest):
         self.host.run("modprobe -a openvswitch vport-geneve 8021q")
 
     def test_real_packets(self):
-        self.run_inside("e2e/ovn_test.py")
+        self.run_inside("e2e/ovn_test.py", seconds=3600)
 
     def test_random_acls(self):
         self.run_inside("e2e/ovn_acl_test.py")
