@@ -45,7 +45,6 @@ outcome<std::string> only_uplink(const snapshot& records, const std::string& pro
                                   (allowed.empty() ? "no uplink" : joined(allowed, ", ")));
 }
 
-// Geneve with OVN's options takes 58 bytes over IPv4, and 78 over IPv6.
 outcome<std::string> fitting_mtu() {
   constexpr int usual_mtu = 1500;
   auto found = ovsdb_select(vswitch_endpoint(), {{vswitch::root}});
@@ -57,7 +56,7 @@ outcome<std::string> fitting_mtu() {
   for (auto& link : addresses.empty() ? std::vector<link_facts>{} : TRY(list_links()))
     for (auto& address : link.addresses)
       if (parse_ip(address.address) == addresses.front())
-        return std::to_string(std::min(usual_mtu, link.mtu - (addresses.front().family == AF_INET ? 58 : 78)));
+        return std::to_string(std::min(usual_mtu, link.mtu - tunnel_overhead(addresses.front())));
   return fail(fault::invalid,
               "No interface has the address external_ids:ovn-encap-ip of Open vSwitch, so \"bridge.mtu\" must be set");
 }

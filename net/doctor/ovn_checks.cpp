@@ -96,8 +96,8 @@ private:
   void check_mtu() {
     auto own = cidrs_of(words_of(root_.at("external_ids", "ovn-encap-ip")));
     if (own.empty() || it_.other_chassis.empty()) return;
-    int needed = parse_number<int>(get(it_.setup.network.config, "bridge.mtu")).value_or(0) +
-                 (own.front().family == AF_INET ? 58 : 78);
+    int needed =
+        parse_number<int>(get(it_.setup.network.config, "bridge.mtu")).value_or(0) + tunnel_overhead(own.front());
     for (auto& link : list_links().value_or(std::vector<link_facts>{}))
       if (link.mtu < needed && std::ranges::count(link.addresses, ip_text(own.front()), &link_address::address) > 0)
         out_.push_back({"mtu", finding::error,

@@ -22,7 +22,7 @@ struct uplink_family {
   address_list router_ranges;  // ipvX.ovn.ranges
   std::vector<cidr> routes;    // what OVN networks may use
   std::vector<cidr> resolvers;
-  bool anycast = false; // several of them may use the same
+  bool anycast = false; // several networks may use the same route
 };
 uplink_family uplink_family_of(const managed_network& uplink, int family);
 /// Whether routers answer ARP and NDP for the addresses behind them.
@@ -31,6 +31,8 @@ inline bool proxies_neighbors(const managed_network& uplink) {
 }
 /// At most 64 addresses, because each is a row in OVN.
 inline bool can_be_proxied(const cidr& subnet) { return subnet.prefix + 6 >= subnet.width(); }
+/// The bytes that Geneve, with OVN's options, adds to a packet.
+inline int tunnel_overhead(const cidr& tunnel_address) { return tunnel_address.family == AF_INET ? 58 : 78; }
 /// The ranges must be in the subnet, and not have the gateway.
 outcome<void> check_router_ranges(const managed_network& uplink);
 
