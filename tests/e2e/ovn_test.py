@@ -150,10 +150,38 @@ class NetworksTest(OvnTest):
     def test_a_routed_uplink_with_a_nat_address(self):
         self.configure_uplink(ovn__ingress_mode="routed")
         tenant = self.tenant(**PUBLIC)
-        outer = tenant.network("net", ipv4_nat_address="198.51.100.70")[OUTER]
-        self.outside.ip(f"route add 198.51.100.64/26 via {outer}")
-        self.addCleanup(self.outside.ip, "route del 198.51.100.64/26")
-        self.await_reply(tenant.launch("a", "net", "m2"), GATEWAY, 80, "outside 80 198.51.100.70")
+        config = tenant.network("net", ipv4_nat_address="198.51.100.70", ipv6_address="fd00:1::1/64", ipv6_nat="true", ipv6_nat_address="2001:db8:100:3::70")
+        self.outside.ip(f"route add 198.51.100.64/26 via {config[OUTER]}", f"route add 2001:db8:100:3::/64 via {config[OUTER6]}")
+        self.addCleanup(self.outside.ip, "route del 198.51.100.64/26", "route del 2001:db8:100:3::/64")
+        guest = tenant.launch("a", "net", "m2")
+        self.await_reply(guest, GATEWAY, 80, "outside 80 198.51.100.70")
+        self.await_reply(guest, GATEWAY6, 80, "outside 80 2001:db8:100:3::70")
+
+    def test_dhcp_settings_and_the_routers_mac_address(self):
+        self.configure_uplink(dns__nameservers="203.0.113.53")
+        tenant = self.tenant()
+        tenant.network("net", ipv4_dhcp_ranges="10.1.0.50-10.1.0.60", bridge_hwaddr="02:00:00:00:00:99", bridge_mtu="1400")
+        guest = tenant.launch("a", "net", "m2")
+        self.await_reply(guest, GATEWAY, 80, "outside")
+        self.assertEqual((guest.address, guest.links()["eth0"]["mtu"]), ("10.1.0.50", 1400))
+        self.assertIn("02:00:00:00:00:99", guest.run("ip", "neighbor", "show", "10.1.0.1").stdout)
+        self.assertEqual(tenant.troupe("exec", guest.name, "cat", "/etc/resolv.conf").stdout.split()[-1], "203.0.113.53")
+
+        tenant.must("PATCH", "/1.0/networks/net", {"config": {"ipv4.dhcp": "false"}})
+        self.ovn.settle()
+        self.assertIn("no lease", guest.run("busybox", "udhcpc", "-i", "eth0", "-n", "-q", "-t1", "-T1", "-s", "/bin/true", check=False).stderr)
+
+    def test_anycast_addresses(self):
+        self.configure_uplink(ovn__ingress_mode="routed")
+        one, other = self.tenant(**PUBLIC), self.tenant(**PUBLIC)
+        network = {"name": "net", "type": "ovn", "config": {"ipv4.address": "198.51.100.1/28", "ipv4.nat": "false", "ipv6.address": "none"}}
+        one.must("POST", "/1.0/networks", network)
+        self.assertIn("in use", other.error("POST", "/1.0/networks", network))
+        self.configure_uplink(ipv4__routes__anycast="true")
+        other.must("POST", "/1.0/networks", network)
+        forward = "/1.0/networks/net/forwards", {"listen_address": "198.51.100.99"}
+        one.must("POST", *forward)
+        self.assertIn("in use", other.error("POST", *forward))
 
     def test_l3only_and_nested_nics(self):
         tenant = self.tenant()
