@@ -1,5 +1,6 @@
 #include "actors/ovn/backend_health.hpp"
 
+#include "actors/messaging/command.hpp"
 #include "actors/networks/health_checker.hpp"
 #include "actors/networks/setup_reader.hpp"
 #include "actors/records/network_records.hpp"

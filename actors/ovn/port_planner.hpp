@@ -2,6 +2,8 @@
 
 #include "actors/projects/ovn_nics.hpp"
 
+#include <set>
+
 namespace troupe {
 
 /// Changes the port records of one network, with their addresses. It reads one view, which must outlive it, and all

@@ -2,6 +2,7 @@
 
 #include "actors/config/server_keys.hpp"
 #include "actors/events/event_history.hpp"
+#include "actors/messaging/command.hpp"
 #include "actors/networks/ovn_setup_reader.hpp"
 #include "actors/ovn/ovn_endpoints.hpp"
 #include "actors/records/location.hpp"
