@@ -29,10 +29,11 @@ HAVE_A_PARENT = {"pool", "network", "instance", "operation", "sink"}  # of their
 class Client(threading.Thread):
     """Changes things of its own, over and over, and remembers what it was answered."""
 
-    def __init__(self, daemon, number):
+    def __init__(self, daemon, number, deletes):
         super().__init__(daemon=True)
         self.server, self.name, self.stop = daemon, daemon.name(f"w{number}"), threading.Event()
         self.accepted, self.ends, self.problems, self.request = [], {}, [], ""
+        self.deletes = deletes
 
     def run(self):
         rounds = 0
@@ -44,7 +45,8 @@ class Client(threading.Thread):
                     ("PATCH", f"/1.0/instances/{self.name}", {"config": {"user.round": str(rounds)}}),
                     ("PUT", f"/1.0/instances/{self.name}/state", {"action": "stop", "force": True}),
                     ("DELETE", f"/1.0/instances/{self.name}", None)):
-                self.submit(method, path, body)
+                if self.deletes or method != "DELETE":
+                    self.submit(method, path, body)
 
     def submit(self, method, path, body):
         """One request; it may fail, but it must be answered, and an operation must end."""
@@ -86,7 +88,7 @@ class ActorKillTest(DaemonTest):
     # --- the work beside
 
     def start_clients(self):
-        self.clients = [Client(self.daemon, number) for number in range(2)]
+        self.clients = [Client(self.daemon, 0, deletes=False), Client(self.daemon, 1, deletes=True)]
         for client in self.clients:
             client.start()
 
@@ -106,11 +108,11 @@ class ActorKillTest(DaemonTest):
     def actors(self):
         return {a["id"].partition("/")[::2] for a in self.daemon.get("/1.0/actors") if a["parent"]}
 
-    def kill(self, kind):
-        """Kills one of that kind; returns its name as the event log has it."""
+    def kill(self, kind, only=None):
+        """Kills one of that kind, or the one with the name `only`; returns its name as the event log has it."""
         def try_it():
             for each, name in sorted(self.actors()):
-                if each == kind and self.daemon.request("POST", "/internal/faults", {"kill": {"kind": kind, "name": name}})[0] == 200:
+                if each == kind and only in (None, name) and self.daemon.request("POST", "/internal/faults", {"kill": {"kind": kind, "name": name}})[0] == 200:
                     return [kind, name]
             return None
         kind, name = eventually(try_it, f"an actor of kind {kind}", 60)
@@ -182,9 +184,13 @@ class ActorKillTest(DaemonTest):
         known = {f"{k}/{n}" if k in HAVE_A_PARENT else k for k, n in self.actors() if k == kind}
         for actor in known:
             before[actor] = self.count(actor)
-        actor = self.kill(kind)
+        only = None
+        if kind == "instance":  # an actor that dies while its instance is deleted is not restarted, so only the kept one must have the event
+            only, deleted = (f"default/{client.name}" for client in self.clients)
+            self.kill(kind, deleted)
+        actor = self.kill(kind, only)
         while not self.told_of(actor, before.get(actor, 0)):
-            actor = self.kill(kind)
+            actor = self.kill(kind, only)
         eventually(self.answers, f"answers after the end of {actor}", 60)
         self.everything_works()
         print(f"{actor}: {time.monotonic() - begin:.1f} s", file=sys.stderr)
