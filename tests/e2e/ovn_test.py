@@ -3,10 +3,11 @@
 import json
 import shutil
 import socket
+import struct
 import unittest
 
 import devices_test
-from network_e2e import OUTSIDE, Guest, Responder
+from network_e2e import OUTSIDE, SILENCE_SECONDS, Guest, Responder
 from network_peers import ASN, PEER_ASN, PEER_SETTINGS, ZONE_PORT, bgp_peer, resolve, secondary_server
 from ovn_e2e import GATEWAY, GATEWAY6, WAIT_SECONDS, OvnTest
 from ovn_servers import IN_KERNEL
@@ -14,6 +15,20 @@ from troupe_e2e import eventually, require
 
 PUBLIC = {"restricted_networks_subnets": "UPLINK:198.51.100.0/25,UPLINK:2001:db8:100::/56"}
 OUTER, OUTER6 = "volatile.network.ipv4.address", "volatile.network.ipv6.address"
+
+
+def answers_dhcpv6(guest):
+    """Whether an Information-request (RFC 8415, 18.2.6) gets a Reply."""
+    link = guest.links()["eth0"]
+    client_id = struct.pack("!HHHH", 1, 10, 3, 1) + bytes.fromhex(link["address"].replace(":", ""))
+    with guest.open_socket(socket.AF_INET6, socket.SOCK_DGRAM) as client:
+        client.bind(("::", 546))
+        client.settimeout(2 * SILENCE_SECONDS)
+        client.sendto(b"\x0babc" + client_id, ("ff02::1:2", 547, 0, link["ifindex"]))
+        try:
+            return client.recv(1500).startswith(b"\x07abc")
+        except TimeoutError:
+            return False
 
 
 class NetworksTest(OvnTest):
@@ -170,6 +185,20 @@ class NetworksTest(OvnTest):
         tenant.must("PATCH", "/1.0/networks/net", {"config": {"ipv4.dhcp": "false"}})
         self.ovn.settle()
         self.assertIn("no lease", guest.run("busybox", "udhcpc", "-i", "eth0", "-n", "-q", "-t1", "-T1", "-s", "/bin/true", check=False).stderr)
+
+    def test_without_dhcpv6_a_guest_has_its_slaac_address(self):
+        tenant = self.tenant()
+        config = tenant.network("net", ipv6_address="fd00:1::1/64", ipv6_nat="true")
+        guest = tenant.launch("a", "net", "m2")
+        self.await_reply(guest, GATEWAY6, 80, f"outside 80 {config[OUTER6]}")
+        eventually(lambda: answers_dhcpv6(guest), "a DHCPv6 reply", WAIT_SECONDS)
+
+        tenant.must("PATCH", "/1.0/networks/net", {"config": {"ipv6.dhcp": "false"}})
+        guest.turn("restart")
+        self.assertEqual(tenant.leases("net")[guest.address6], guest.name)
+        self.await_reply(guest, GATEWAY6, 80, f"outside 80 {config[OUTER6]}")
+        self.ovn.settle()
+        self.assertFalse(answers_dhcpv6(guest))
 
     def test_anycast_addresses(self):
         self.configure_uplink(ovn__ingress_mode="routed")
@@ -385,15 +414,19 @@ class NetworksTest(OvnTest):
         self.addCleanup(self.daemon.must, "PATCH", "/1.0", {"config": dict.fromkeys(own, "")})
         self.configure_uplink(bgp__peers__up__address=OUTSIDE, bgp__peers__up__asn=str(PEER_ASN))
         routes = self.enterContext(bgp_peer(self.outside, self.daemon.ip))
-        tenant, zone = self.tenant(restricted_networks_zones="example.net", **PUBLIC), "t.example.net"
-        tenant.troupe("network", "zone", "create", zone, *PEER_SETTINGS)
-        outer = tenant.network("net", "198.51.100.1/28", ipv4_nat="false", dns_zone_forward=zone)[OUTER]
+        zone, reverse = "t.example.net", "100.51.198.in-addr.arpa"
+        tenant = self.tenant(restricted_networks_zones=f"example.net,{reverse}", **PUBLIC)
+        for name in (zone, reverse):
+            tenant.troupe("network", "zone", "create", name, *PEER_SETTINGS)
+        outer = tenant.network("net", "198.51.100.1/28", ipv4_nat="false", dns_zone_forward=zone, dns_zone_reverse_ipv4=reverse)[OUTER]
         self.assertIn("does not exist", self.tenant().error("POST", "/1.0/networks", {"name": "net", "type": "ovn", "config": {"dns.zone.forward": zone}}))
-        self.enterContext(secondary_server(self.outside, self.daemon.ip, zone))
+        self.enterContext(secondary_server(self.outside, self.daemon.ip, zone, reverse))
         guest = tenant.launch("a", "net", "m3", {"ipv4.routes.external": "198.51.100.32/30"})
         for address in ("198.51.100.40", "198.51.100.9"):  # the second is internal
             tenant.must("POST", "/1.0/networks/net/forwards", {"listen_address": address, "config": {"target_address": guest.address}})
         eventually(lambda: resolve(self.outside, f"{guest.name}.{zone}") == [guest.address], "the name in the zone")
+        pointer = f"{guest.address.rpartition('.')[2]}.{reverse}"
+        eventually(lambda: resolve(self.outside, pointer, "PTR") == [f"{guest.name}.{zone}."], "the address in the reverse zone")
         usual = dict.fromkeys(("198.51.100.0/28", "198.51.100.40/32"), outer)
         eventually(lambda: routes() == usual | {"198.51.100.32/30": outer}, "the announcements")
         guest.turn("stop")

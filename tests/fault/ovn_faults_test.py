@@ -73,6 +73,20 @@ class SingleServerTest(OvnTest):
         eventually(lambda: f"/proc/{guest.state()['pid']}/ns/net" not in (guest.path, "/proc/0/ns/net"), "the reboot")
         guest.follow()
 
+    def use_integration_bridge(self, name):
+        chassis = self.chassis[self.daemon.member]
+        chassis.vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-bridge={name}")
+        self.daemon.must("PATCH", "/1.0", {"config": {"network.ovn.integration_bridge": name}})
+
+    def test_running_nics_follow_the_integration_bridge(self):
+        _, guest = self.furnish_tenant()
+        chassis = self.chassis[self.daemon.member]
+        port, = (name for name in chassis.vsctl("list-ports", "br-int").split() if name in chassis.own_rows())
+        for name in ("br-other", "br-int"):
+            self.use_integration_bridge(name)
+            eventually(lambda name=name: name in chassis.vsctl("list-br").split() and port in chassis.vsctl("list-ports", name).split(), f"the NIC's port on {name}", WAIT_SECONDS)
+            self.await_reply(self.outside, "198.51.100.9", 80, "a")
+
     def test_requests_fail_while_the_database_is_away(self):
         tenant, guest = self.furnish_tenant()
         doomed = tenant.launch("doomed", "net")
