@@ -34,8 +34,9 @@ outcome<open_call> call_place(const host_and_port& place, const std::string& pas
   return open_call{{text_of(*greeting, "id"), text_of(*greeting, "name"), place}, std::move(channel)};
 }
 
-outcome<void> hand_over(passphrase_channel& channel, const std::string& token) {
-  TRY(channel.send({{"token", token}}));
+outcome<void> hand_over(passphrase_channel& channel, const std::string& token, nlohmann::json settings) {
+  settings["token"] = token;
+  TRY(channel.send(settings));
   auto result = TRY(channel.receive(join_wait));
   auto problem = text_of(result, "error");
   return problem.empty() ? outcome<void>{} : fail(fault::backend_failed, problem);
@@ -58,15 +59,28 @@ outcome<candidate> greet_candidate(const host_and_port& place, const std::string
 }
 
 outcome<void> admit_candidate(const server& daemon, const candidate& picked, const std::string& passphrase,
-                              const interrupt& stop) {
+                              const interrupt& stop, const nlohmann::json& settings) {
   auto call = TRY(call_place(picked.place, passphrase, stop));
   if (call.with.id != picked.id) return fail(fault::forbidden, "A different server answers at this address");
   auto made = TRY(invite_member(daemon.until(stop), picked.name));
-  auto joined = hand_over(call.channel, made.token);
+  auto joined = hand_over(call.channel, made.token, settings);
   // The first error is the one to tell; a token that cannot be revoked expires.
   if (!joined)
     static_cast<void>(daemon.request({.method = "DELETE", .target = made.operation, .timeout_ms = revoke_ms_max}));
   return joined;
+}
+
+outcome<nlohmann::json> inspect_candidate(const candidate& picked, const std::vector<std::string>& disks,
+                                          const std::string& passphrase, const interrupt& stop) {
+  auto call = TRY(call_place(picked.place, passphrase, stop));
+  if (call.with.id != picked.id) return fail(fault::forbidden, "A different server answers at this address");
+  TRY(call.channel.send({{"inventory", disks}, {"host", picked.place.host}}));
+  auto reply = call.channel.receive(join_wait);
+  if (!reply && reply.error().code == fault::unavailable)
+    return fail(fault::unsupported, "The server has not sent its inventory; its release may be too old for a cloud");
+  if (auto problem = reply ? text_of(*reply, "error") : ""; !problem.empty())
+    return fail(fault::backend_failed, problem);
+  return reply;
 }
 
 outcome<std::vector<candidate>> pick_candidates(const std::vector<candidate>& all, std::string line) {

@@ -11,7 +11,7 @@ using nlohmann::json;
 namespace {
 
 constexpr const char* key_identity = "troupe-form-1";
-constexpr size_t message_bytes_max = 65'536;
+constexpr size_t message_bytes_max = 1 << 20;
 
 unsigned copy_key(SSL* tls, unsigned char* into, unsigned room) {
   auto& key = *static_cast<const std::string*>(SSL_CTX_get_app_data(SSL_get_SSL_CTX(tls)));

@@ -9,8 +9,9 @@ namespace troupe {
 /// A connection between `cluster form` and `cluster join --wait`: JSON objects, one a line, in TLS 1.3 with the
 /// passphrase as its pre-shared key. Nothing is sent or received unless both ends know it.
 ///
-/// The waiting server says {id, name}. `form` then hangs up, or sends {token} and gets {error}, which is empty if the
-/// server has joined.
+/// The waiting server says {id, name}. The caller then hangs up, or sends one of these:
+///   {token, [server_address, member_config]}, and gets {error}, which is empty if the server has joined;
+///   {inventory: [DISK], host}, and gets {inventory, address} or {error}.
 class passphrase_channel {
 public:
   /// For an end that has nothing to do but answer.

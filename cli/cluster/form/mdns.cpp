@@ -121,12 +121,17 @@ outcome<void> mdns::browse() {
   return browser ? outcome<void>{} : mdns_failure(avahi_server_errno(responder));
 }
 
-outcome<std::vector<host_and_port>> mdns::wait(int fd) {
+outcome<std::vector<host_and_port>> mdns::wait(int fd, std::optional<std::chrono::steady_clock::time_point> until) {
   auto& me = *state_;
   auto* watch = fd < 0 ? nullptr : wake_on_input(me, fd);
   bool works = true;
-  for (me.woken = false; works && !me.woken && me.found.empty();)
-    works = avahi_simple_poll_iterate(me.loop.get(), -1) == 0;
+  auto left_ms = [&] {
+    if (!until) return -1;
+    auto left = std::chrono::ceil<std::chrono::milliseconds>(*until - std::chrono::steady_clock::now()).count();
+    return static_cast<int>(std::clamp<int64_t>(left, 0, INT32_MAX));
+  };
+  for (me.woken = false; works && !me.woken && me.found.empty() && left_ms() != 0;)
+    works = avahi_simple_poll_iterate(me.loop.get(), left_ms()) == 0;
   if (watch) avahi_simple_poll_get(me.loop.get())->watch_free(watch);
   if (!works) return mdns_failure(AVAHI_ERR_OS);
   if (auto going = me.stop->check(); !going) return tl::unexpected{going.error()};

@@ -3,7 +3,9 @@
 #include "cli/web/address.hpp"
 #include "messages/error.hpp"
 
+#include <chrono>
 #include <memory>
+#include <optional>
 
 namespace troupe {
 
@@ -20,8 +22,9 @@ public:
   outcome<void> announce(const std::string& id, const host_and_port& bound);
   outcome<void> browse();
 
-  /// Answers and asks until `fd` (-1: none) can be read or servers are found. Returns these, each address once.
-  outcome<std::vector<host_and_port>> wait(int fd);
+  /// Answers and asks until `fd` (-1: none) can be read, servers are found, or the time is up. Returns these
+  /// servers, each address once.
+  outcome<std::vector<host_and_port>> wait(int fd, std::optional<std::chrono::steady_clock::time_point> until = {});
 
   struct state;
 

@@ -1,6 +1,7 @@
 #include "cli/cluster/form/passphrase.hpp"
 
 #include <cctype>
+#include <openssl/evp.h>
 #include <openssl/rand.h>
 
 namespace troupe {
@@ -42,6 +43,17 @@ std::string read_passphrase(std::string_view typed) {
   }
   bool fits = letters.size() == passphrase_letters && letters.find_first_not_of(alphabet) == letters.npos;
   return fits ? in_groups(letters) : std::string{};
+}
+
+outcome<std::string> key_of_passphrase(const std::string& chosen) {
+  if (auto generated = read_passphrase(chosen); !generated.empty()) return generated;
+  constexpr uint64_t cost = 1 << 15, block_size = 8, memory_max = 64 << 20;
+  constexpr unsigned char salt[] = "troupe-cloud";
+  unsigned char key[32];
+  if (EVP_PBE_scrypt(chosen.data(), chosen.size(), salt, sizeof salt, cost, block_size, 1, memory_max, key,
+                     sizeof key) != 1)
+    return fail(fault::internal, "Cannot derive a key from the passphrase");
+  return std::string{std::begin(key), std::end(key)};
 }
 
 } // namespace troupe

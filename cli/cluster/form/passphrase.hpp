@@ -13,4 +13,7 @@ outcome<std::string> make_passphrase();
 /// A typed passphrase as make_passphrase writes it, whatever its case and its dashes; empty if it cannot be one.
 std::string read_passphrase(std::string_view typed);
 
+/// The pre-shared key for a passphrase that a user has chosen. It is stretched, which slows guesses down.
+outcome<std::string> key_of_passphrase(const std::string& chosen);
+
 } // namespace troupe

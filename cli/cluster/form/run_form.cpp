@@ -1,7 +1,6 @@
 #include "cli/base/interrupt.hpp"
-#include "cli/cluster/form/candidate.hpp"
-#include "cli/cluster/form/mdns.hpp"
 #include "cli/cluster/form/passphrase.hpp"
+#include "cli/cluster/form/search.hpp"
 #include "cli/cluster/member_address.hpp"
 #include "cli/cluster/membership.hpp"
 #include "cli/cluster/runs.hpp"
@@ -11,87 +10,15 @@
 #include <algorithm>
 #include <iostream>
 #include <nlohmann/json.hpp>
-#include <unistd.h>
 
 namespace troupe {
 namespace {
 
-using candidates = std::vector<candidate>;
-
-/// The list of servers, which grows on the screen.
-class search {
-public:
-  search(mdns network, const std::string& passphrase, const interrupt& stop)
-      : network_{std::move(network)}, passphrase_{passphrase}, stop_{stop} {}
-
-  outcome<candidates> first(size_t count) {
-    while (listed_.size() < count) {
-      auto places = network_.wait(-1);
-      if (!places) return tl::unexpected{places.error()};
-      for (auto& place : *places)
-        if (listed_.size() < count) look_at(place);
-    }
-    return pick_candidates(listed_, "all");
-  }
-
-  outcome<candidates> picked_by_user() {
-    std::cout << "Servers appear below. Type the numbers or names of those that should join, or \"all\".\n"
-              << std::endl;
-    for (;;) {
-      auto line = next_line();
-      if (!line) return tl::unexpected{line.error()};
-      auto picked = pick_candidates(listed_, *line);
-      if (picked) return picked;
-      std::cout << printable(picked.error().message) << std::endl;
-    }
-  }
-
-private:
-  /// Reads byte by byte: poll would not tell of what waits in a stream's buffer.
-  outcome<std::string> next_line() {
-    for (std::string line;;) {
-      auto places = network_.wait(STDIN_FILENO);
-      if (!places) return tl::unexpected{places.error()};
-      for (auto& place : *places) look_at(place);
-      if (!places->empty()) continue;
-      char next = 0;
-      if (::read(STDIN_FILENO, &next, 1) != 1)
-        return fail(fault::invalid, "The input ended before servers were selected: use --expect in scripts");
-      if (next == '\n') return line;
-      line += next;
-    }
-  }
-
-  void look_at(const host_and_port& place) {
-    auto found = greet_candidate(place, passphrase_, stop_);
-    if (!found) {
-      std::cerr << "Skipped " << place.host << ": " << found.error().message << '\n';
-      return;
-    }
-    // A server is found once for each of its addresses.
-    if (std::any_of(listed_.begin(), listed_.end(), [&](auto& one) { return one.id == found->id; })) return;
-    // One that was started again keeps its number.
-    auto at = std::find_if(listed_.begin(), listed_.end(),
-                           [&](auto& one) { return one.place.host == place.host && one.name == found->name; });
-    if (at == listed_.end()) at = listed_.emplace(at);
-    *at = *found;
-    std::cout << "  " << at - listed_.begin() + 1 << "  " << printable(at->name) << "  " << place.host << std::endl;
-  }
-
-  mdns network_;
-  const std::string& passphrase_;
-  const interrupt& stop_;
-  candidates listed_;
-};
-
 /// `expected` is 0 if the user picks.
 outcome<candidates> find_candidates(size_t expected, const std::string& passphrase, const interrupt& stop) {
-  auto network = mdns::open(stop);
-  if (!network) return tl::unexpected{network.error()};
-  if (auto begun = network->browse(); !begun) return tl::unexpected{begun.error()};
+  auto list = TRY(candidate_search::open(passphrase, stop));
   std::cout << "Run `troupe cluster join --wait` on the new servers.\n\nPassphrase: " << passphrase << '\n'
             << std::endl;
-  search list{std::move(*network), passphrase, stop};
   return expected > 0 ? list.first(expected) : list.picked_by_user();
 }
 
