@@ -1,5 +1,6 @@
 #include "gateway/host_clearing.hpp"
 
+#include "actors/cloud/member_share.hpp"
 #include "actors/instances/instance_fence.hpp"
 #include "actors/networks/host_services.hpp"
 #include "actors/networks/networks.hpp"
@@ -45,6 +46,11 @@ outcome<void> clear_network_services(loop& io, const state_dir& dir) {
   return clear_vswitch({dir.id, dir.ovn_links()});
 }
 
+outcome<void> clear_cloud(loop& io, const state_dir& dir) {
+  cloud::service_set processes{io, dir};
+  return cloud::clear_services(processes, dir);
+}
+
 std::vector<std::string> folders_in(const std::string& path) {
   std::vector<std::string> out;
   std::error_code none;
@@ -79,12 +85,13 @@ outcome<void> clear_host(services& with) {
   end_guard(with.dir);
   auto records = with.db.read();
   for (auto& network : all_networks(records, with.dir.networks)) out.note(clear_network(with.io, with.dir, network));
-  out.note(clear_network_services(with.io, with.dir));
   records.scan(table_here(records, table::pools), "", [&](std::string_view name, std::string_view) {
     auto driver = driver_of_pool(with, name);
     out.note(driver ? (*driver)->close() : tl::unexpected{driver.error()});
     return true;
   });
+  out.note(clear_cloud(with.io, with.dir));
+  out.note(clear_network_services(with.io, with.dir));
   return out.found;
 }
 
@@ -98,9 +105,10 @@ outcome<void> clear_host_by_traces(const state_dir& dir, instance_driver& contai
   loop io{"io"};
   for (auto& name : folders_in(dir.networks)) // only bridges have one
     out.note(clear_network(io, dir, {"bridge", name, {}, dir.networks + "/" + name}));
-  out.note(clear_network_services(io, dir));
   for (auto& name : folders_in(dir.storage_pools))
     if (auto pool = dir.storage_pools + "/" + name; is_mount_point(pool)) out.note(unmount(pool));
+  out.note(clear_cloud(io, dir));
+  out.note(clear_network_services(io, dir));
   return out.found;
 }
 

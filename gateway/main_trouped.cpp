@@ -1,6 +1,8 @@
 #include "actors/access/certificates.hpp"
 #include "actors/access/identities.hpp"
 #include "actors/archives/archives.hpp"
+#include "actors/cloud/cloud.hpp"
+#include "actors/cloud/member_share.hpp"
 #include "actors/cluster/follower.hpp"
 #include "actors/cluster/lease.hpp"
 #include "actors/cluster/members.hpp"
@@ -33,6 +35,7 @@
 #include "backends/instance/qemu/qemu_driver.hpp"
 #include "gateway/bus_door.hpp"
 #include "gateway/cluster/cluster_door.hpp"
+#include "gateway/cluster/entering.hpp"
 #include "gateway/doors.hpp"
 #include "gateway/guest_api/guest_door.hpp"
 #include "gateway/guest_api/syscall_door.hpp"
@@ -120,7 +123,9 @@ std::function<void(const outcome<void>&)> tell_of_disk(services& with) {
 
 /// What some parts need beside the services. It ends before the actors' system does: its work answers to actors.
 struct equipment {
-  explicit equipment(services& with) : listeners{with}, guests{with}, syscalls{with}, migrations{with} {}
+  explicit equipment(services& with)
+      : listeners{with}, guests{with}, syscalls{with},
+        migrations{with}, cloud{with, std::bind_front(found_cluster, std::ref(with), std::ref(listeners))} {}
 
   blocking_pool sink_threads{sinks_max}, download_threads{download_threads_max};
   tls_listeners listeners;
@@ -129,6 +134,7 @@ struct equipment {
   transfers migrations;
   blocking_pool cluster_threads{moves_max}, lease_threads{2};
   attached_ports ovn_ports;
+  cloud::cloud_host cloud;
 };
 
 supervisor_spec parts(services& with, equipment& has) {
@@ -165,6 +171,7 @@ supervisor_spec parts(services& with, equipment& has) {
       part("news", role::news, with, news),
       part("follower", role::follower, with,
            [&has](auto* self, services& known) { return follower(self, known, has.download_threads); }),
+      part("cloud", role::cloud, with, [&has](auto* self, services&) { return cloud_actor(self, has.cloud); }),
       part("rest_door", role::rest_door, with, door),
       part("bus_door", role::bus_door, with, door),
   };
@@ -233,17 +240,19 @@ void stop_instances(services& with) {
 
 // SIGTERM, SIGINT, SIGHUP and SIGPWR arrive here and nowhere else; returns when one of them ends the daemon. SIGHUP:
 // the files of certificates are read anew. SIGPWR: the host goes down, and the instances before it.
-void wait_for_the_end(const sigset_t& signals, tls_listeners& listeners, services& with) {
+void wait_for_the_end(const sigset_t& signals, equipment& has, services& with) {
   int number = 0;
   for (sigwait(&signals, &number); number == SIGHUP; sigwait(&signals, &number)) {
-    auto done = listeners.reload();
+    auto done = has.listeners.reload();
     done ? log().info("The certificates were reloaded")
          : log().error("{}; keeping the old certificates", done.error().message);
   }
   if (number == SIGPWR) {
     log().info("The host is shutting down: stopping instances");
-    return stop_instances(with);
+    stop_instances(with);
+    return cloud::stop_services_with_host(has.cloud);
   }
+  has.cloud.stop();
   log().info("Signal {}: stopping; instances keep running", number);
 }
 
@@ -302,6 +311,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   auto found = adopt_running_instances(with);
 
   equipment has{with};
+  if (config.clear_host) has.cloud.stop();
   auto cluster = config.clear_host
                      ? nullptr
                      : cluster_door::open(with, has.cluster_threads, [&with] { return measure_running(with); });
@@ -343,7 +353,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
       notify_ready();
       post(with.find(role::instances), start_waves{});
       drop_start_pages();
-      wait_for_the_end(signals, has.listeners, with);
+      wait_for_the_end(signals, has, with);
       notify_stopping();
       if (with.cluster->now().self != 0) ask_and_wait(system, with.find(role::members), give_up_vote{});
     }
@@ -362,6 +372,8 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   with.forget_all(); // the directory's handles keep dead actors, and the store's thread, in memory
   root = nullptr;
   system.await_all_actors_done();
+  has.cloud.stop();
+  has.cloud.threads.finish();
   with.pools->finish();
   blocking.finish(); // its work uses the services, and would keep the mounts of clear_host busy
   auto ended = config.clear_host && !gave_up ? clear_host(with) : listening;

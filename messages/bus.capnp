@@ -17,6 +17,7 @@ using Act = import "actors.capnp";
 using Bak = import "backup.capnp";
 using Bkt = import "storage_bucket.capnp";
 using Cert = import "certificate.capnp";
+using Cld = import "cloud.capnp";
 using Clu = import "cluster.capnp";
 using Event = import "event.capnp".Event;
 using Fwd = import "network_forward.capnp";
@@ -100,6 +101,7 @@ interface Bus extends(Handle(Bus)) {
   actors       @18 () -> (items :List(Act.Actor)) $reads;   # the supervision tree, parents first
   trace        @19 (resource :Text) -> (trace :Trace) $reads;   # "instance/default/c1"; empty: all messages
   diagnoseNetworks @20 (network :Text) -> (findings :List(NetStatus.NetworkFinding)) $reads;   # of this host; empty: all
+  cloud        @21 () -> (cloud :Cloud) $reads;
 }
 interface Trace {
   # Dropping it ends the trace.
@@ -190,6 +192,12 @@ interface Member extends(Handle(Member)) {
   evacuate @5 (mode :Text) -> (operation :Operation);   # a value of cluster.evacuate for all; empty: each one's own
   restore  @6 (mode :Text) -> (operation :Operation);   # "skip": the instances stay where they are
   failover @7 () -> (operation :Operation);   # the member is switched off: others take over its instances on shared pools
+}
+interface Cloud extends(Handle(Cloud)) {
+  view      @0 () -> Cld.Cloud $reads;
+  inventory @1 (disks :List(Text)) -> Cld.CloudInventory $reads;   # of this server; `disks`: further block devices
+  plan      @2 Cld.CloudPost -> Cld.CloudPlan $reads;
+  change    @3 Cld.CloudPost -> (operation :Operation);
 }
 interface MemberGroup extends(Handle(MemberGroup)) {
   view   @0 () -> MemberGroupView $reads;

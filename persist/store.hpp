@@ -48,6 +48,7 @@ enum class table : uint8_t {
   cluster_facts,        // single facts of the cluster
   leases,               // location -> Lease
   ovn,                  // see actors/records/ovn_records.hpp
+  cloud,                // see actors/cloud/cloud_records.hpp
   former_image_volumes, // only databases of older formats have records there: see migrations.cpp
   // local.mdb
   statuses,

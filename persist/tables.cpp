@@ -37,6 +37,7 @@ constexpr table_row rows[] = {
     {table::cluster_facts, "cluster_facts", scope::cluster, true},
     {table::leases, "leases", scope::cluster, true},
     {table::ovn, "ovn", scope::cluster, true},
+    {table::cloud, "cloud", scope::cluster, true},
     {table::former_image_volumes, "volumes", scope::cluster, true},
     {table::statuses, "statuses", scope::local, true},
     {table::image_volumes, "image_volumes", scope::local, true},

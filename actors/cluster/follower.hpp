@@ -9,6 +9,9 @@ struct catch_up {
   std::string url = {}; // empty: any
 };
 
+/// For the CLOUD actor: answered with unit when this host has the files with which its pools reach the cloud's Ceph.
+struct prepare_ceph_client {};
+
 /// Whether the FOLLOWER actor hears of that write. `elsewhere`: another member has asked for it.
 bool is_followed(const write& what, bool elsewhere);
 

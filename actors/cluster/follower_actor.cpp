@@ -94,6 +94,10 @@ void plan_things(const follower_ptr& me, const snapshot& records, const std::set
     me->jobs.insert(goes ? me->jobs.begin() : me->jobs.end(),
                     [me, thing](auto then) { follow_thing(me, thing, then); });
   }
+  if (things.empty() || keys_of(records, table::cloud).empty()) return;
+  me->jobs.emplace_front([me](auto then) { // after a failure, the pools report what is missing
+    ask<void>(me->self, me->with.find(role::cloud), prepare_ceph_client{}, [then](const outcome<void>&) { then(); });
+  });
 }
 
 // ---- what depends on networks

@@ -32,6 +32,9 @@ struct ask_for_peers {
   member_id whom = 0;
 };
 
+/// Makes the only member of a cluster a standalone server again. -> unit
+struct dissolve_cluster {};
+
 /// The daemon is about to end: other members shall lead and vote in its place, as far as there are any. -> unit, within
 /// three seconds
 struct give_up_vote {};

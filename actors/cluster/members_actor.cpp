@@ -392,6 +392,11 @@ caf::behavior members(caf::event_based_actor* self, services& with) {
         ask_peer(me, request.whom, [promise] { promise.deliver(); });
         return promise;
       },
+      [me](dissolve_cluster) -> reply {
+        if (all_members(me->with.db.read()).size() != 1)
+          return error{fault::wrong_state, "Only a cluster of one member can be dissolved"};
+        return hand_over(me->self, me->with.find(role::store), end_membership{dissolving_batch});
+      },
       [me](give_up_vote) { return hand_over_vote(me); },
       [me](const relieve_member& request) { return relieve(me, request.who); },
       [me](const operation_ended& over) {

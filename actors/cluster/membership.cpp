@@ -16,10 +16,9 @@ namespace troupe {
 namespace {
 
 constexpr table tables_of_membership[] = {
-    table::proposers, table::members,      table::member_groups, table::member_parts,
-    table::reports,   table::invitations,  table::cluster_facts, table::raft,
-    table::own_pools, table::own_networks, table::own_images,    table::leases,
-    table::ovn};
+    table::proposers,   table::members,       table::member_groups, table::member_parts, table::reports,
+    table::invitations, table::cluster_facts, table::raft,          table::own_pools,    table::own_networks,
+    table::own_images,  table::leases,        table::ovn,           table::cloud};
 // What belongs to the cluster, and no instance needs.
 constexpr table tables_left_behind[] = {table::config,     table::sinks,       table::certificates,
                                         table::identities, table::auth_groups, table::identity_provider_groups};
@@ -182,18 +181,13 @@ outcome<batch> joining_batch(const snapshot& records, schema::JoinAnswer::Reader
   return out;
 }
 
-batch leaving_batch(const snapshot& records) {
+batch dissolving_batch(const snapshot& records) {
   batch out{{}, {}, {cluster_event({}, "cluster-disabled")}};
   for (auto where : tables_of_membership) erase_all(out, records, where);
-  if (replication::read_applied(records) > 0) { // else it never got the cluster's records, and these are its own
-    for (auto where : tables_left_behind) erase_all(out, records, where);
-    keep_own_images(out, records);
-  }
   for (auto where : {table::pools, table::networks}) erase_all(out, records, where);
   erase_all(out, records, table::meta, "cluster/");
   for (std::string_view prefix : {std::string_view{move_prefix}, {shared_subscription_prefix}, {sink_progress_prefix}})
     erase_all(out, records, table::counters, prefix);
-  out.writes.push_back({table::meta, former_certificate_key, cluster_certificate(records)});
   out.writes.push_back(erase(table::member_config, "cluster.https_address"));
   for (auto where : {table::pools, table::networks})
     for (auto& key : keys_of(records, own_table(where)))
@@ -202,6 +196,16 @@ batch leaving_batch(const snapshot& records) {
   keep_own_things<schema::VolumeSpec>(out, records, table::custom_volumes);
   keep_own_listeners<schema::NetworkForward>(out, records, network_tables().forwards);
   keep_own_listeners<schema::NetworkLoadBalancer>(out, records, network_tables().load_balancers);
+  return out;
+}
+
+batch leaving_batch(const snapshot& records) {
+  auto out = dissolving_batch(records);
+  if (replication::read_applied(records) > 0) { // else it never got the cluster's records, and these are its own
+    for (auto where : tables_left_behind) erase_all(out, records, where);
+    keep_own_images(out, records);
+  }
+  out.writes.push_back({table::meta, former_certificate_key, cluster_certificate(records)});
   return out;
 }
 

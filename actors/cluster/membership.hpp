@@ -24,6 +24,8 @@ outcome<batch> joining_batch(const snapshot& records, schema::JoinAnswer::Reader
 
 /// The server keeps its own instances and volumes and what they need. It trusts nobody any more.
 batch leaving_batch(const snapshot& records);
+/// The same for the only member, which also keeps the config, the trusted clients and its certificate.
+batch dissolving_batch(const snapshot& records);
 /// An instance or a custom volume with its snapshots and backups.
 void erase_with_parts(batch& into, const snapshot& records, const record_key& thing);
 

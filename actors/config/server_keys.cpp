@@ -74,6 +74,8 @@ constexpr value_form voter_count{
 constexpr config_key server_rows[] = {
     {"backups.compression_algorithm", forms::compression, "gzip",
      "Compression of backups: none, gzip, bzip2, lzma, xz or zstd, optionally with a level as in zstd-19"},
+    {"cloud.replace_after", forms::range<1, 86400>, "600",
+     "Seconds until the Ceph monitor and the OVN databases of an offline member move to another member"},
     {"cluster.healing_threshold", forms::range<0, 86400>, "0",
      "Seconds until the instances of an offline member fail over, if they are on shared storage; 0: never"},
     {"cluster.https_address", listeners, "", "Address at which the other cluster members reach this one",

@@ -45,11 +45,12 @@ enum class role : uint8_t {
   follower,
   moves,
   lease,
+  cloud,
   doors, // the gateway's own actor: listeners
   rest_door,
   bus_door,
 };
-constexpr size_t role_count = 23;
+constexpr size_t role_count = 24;
 
 class network_driver;
 using driver_lookup = const network_driver* (*)(std::string_view type);

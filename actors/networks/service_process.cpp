@@ -65,7 +65,9 @@ void end_and_wait(const process& which) {
   unique_fd pidfd{static_cast<int>(syscall(SYS_pidfd_open, which->pid(), 0))};
   which->signal(SIGTERM);
   pollfd end{pidfd.get(), POLLIN, 0};
-  if (pidfd) poll(&end, 1, end_wait_ms);
+  if (!pidfd || poll(&end, 1, end_wait_ms) != 0) return;
+  which->signal(SIGKILL);
+  poll(&end, 1, end_wait_ms);
 }
 
 } // namespace

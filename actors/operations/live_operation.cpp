@@ -22,11 +22,12 @@ void ask_job_to_stop(const live_ptr& op, const reply_promise<void>& promise) {
   op->record = with_cancel(op->record, schema::CancelEffect::NO, true);
   batch change{{}, {put(table::operations, id_of(op->record), op->record)}, {operation_event(op->record)}};
   commit(op->self, op->with, change, [promise](const outcome<void>& done) { answer(promise, done); });
-  send(op->self, op->with.find(role::moves), step_interrupt{id_of(op->record), {}});
+  send(op->self, op->with.find(is_cloud_job(op->record) ? role::cloud : role::moves),
+       step_interrupt{id_of(op->record), {}});
 }
 
 answers<void> cancel_live_operation(const live_ptr& op) {
-  bool is_job = is_cluster_job(op->record);
+  bool is_job = is_cluster_job(op->record) || is_cloud_job(op->record);
   if ((!op->owner && !is_job) || op->now == running_operation::phase::ending || std::exchange(op->cancel_asked, true))
     return error{fault::invalid, "This operation can't be cancelled"};
   op->revoked = promise_of(op->self); // lists read the database, and must not show it as running afterwards

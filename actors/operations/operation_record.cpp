@@ -111,7 +111,7 @@ operation_record make_record(const begin_live& what, const std::string& id, cons
   return operation_record::make([&](schema::Operation::Builder op) {
     fill_common(op, id, location, what.kind, what.description, *what.head, what.resources, what.entity, what.metadata);
     op.setClass(what.type);
-    if (what.owner || is_cluster_job(what.kind)) {
+    if (what.owner || is_cluster_job(what.kind) || is_cloud_job(what.kind)) {
       op.setMayCancel(true);
       bool undoes = !what.owner && what.kind.starts_with("instance."); // the moves that a member's job has made stay
       op.setCancelEffect(undoes ? schema::CancelEffect::WILL_UNDO : schema::CancelEffect::NOW);
@@ -125,6 +125,10 @@ bool is_cluster_job(std::string_view kind) {
 
 bool is_cluster_job(const operation_record& record) {
   return record.read([](schema::Operation::Reader op) { return is_cluster_job(view(op.getKind())); });
+}
+
+bool is_cloud_job(const operation_record& record) {
+  return record.read([](schema::Operation::Reader op) { return is_cloud_job(view(op.getKind())); });
 }
 
 operation_record in_state(const operation_record& from, schema::Operation::State state, const error* why) {

@@ -31,6 +31,9 @@ schema::Operation::State state_of(const operation_record& record);
 /// and decides what a cancellation does.
 bool is_cluster_job(std::string_view kind);
 bool is_cluster_job(const operation_record& record);
+/// A change of the cloud, which the CLOUD actor resumes and cancels in the same way.
+inline bool is_cloud_job(std::string_view kind) { return kind.starts_with("cloud."); }
+bool is_cloud_job(const operation_record& record);
 bool is_over(schema::Operation::State state);
 std::vector<saga_step> steps_of(const operation_record& record, bool after_commit);
 

@@ -78,7 +78,7 @@ void begin_again(const operations_ptr& all, const operation_record& record, bool
 
 // A command goes on without us; who looks for it will tell how it ended, or that it is gone. A cluster job is resumed.
 bool outlives_us(const operation_record& record) {
-  return is_cluster_job(record) ||
+  return is_cluster_job(record) || is_cloud_job(record) ||
          record.read([](schema::Operation::Reader op) { return view(op.getKind()) == "instance.exec"; });
 }
 

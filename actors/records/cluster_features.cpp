@@ -54,6 +54,8 @@ constexpr cluster_feature cluster_features[] = {
     {12, "OVN", table::config, [](auto& one) { return one.key.starts_with("network.ovn."); }},
     {12, "The role ovn-chassis", table::members,
      [](auto& one) { return member_record::from_bytes(*one.value).read([](auto m) { return m.getOvnChassis(); }); }},
+    {13, "A cloud", table::cloud, [](auto&) { return true; }},
+    {13, "cloud.replace_after", table::config, [](auto& one) { return one.key == "cloud.replace_after"; }},
     {9, "core.bgp_asn", table::config, [](auto& one) { return one.key == "core.bgp_asn"; }},
 };
 

@@ -6,8 +6,10 @@
 #include "actors/records/network_records.hpp"
 #include "actors/records/ovn_records.hpp"
 #include "actors/store/references.hpp"
+#include "messages/cloud.capnp.h"
 #include "messages/resource_kinds.hpp"
 #include "persist/tables.hpp"
+#include "runtime/base/text.hpp"
 
 #include <list>
 
@@ -47,6 +49,7 @@ public:
     for (auto& row : restored_tables()) add_table(row);
     add_cluster_certificate();
     add_ovn_records();
+    add_cloud_records();
     while (take_valid_writes()) {
     }
     for (auto& one : wanted_)
@@ -173,6 +176,28 @@ private:
       if (!key.starts_with(ovn_port_prefix)) continue;
       auto port = ovn_port::from_bytes(bytes);
       wanted_.back().with.push_back({table::ovn, key, ovn_port{port.hwaddr, port.addresses, port.options}.bytes()});
+    }
+  }
+
+  // The members find the data of Ceph and OVN in their state directories and on their disks. A member that is missing
+  // gets an id that no member has, so that its services are replaced.
+  void add_cloud_records() {
+    constexpr member_id beyond_all_members = 1 << 30;
+    auto& saved = backup_.records_of(table::cloud);
+    if (!saved.contains("spec") || records_.get(table::cloud, "spec")) return;
+    auto spec = changed(message<schema::CloudSpec>::from_bytes(saved.at("spec")), [](auto it) { it.initPlanned(0); });
+    wanted_.push_back({put(table::cloud, "spec", spec), "cloud"});
+    for (auto& [key, bytes] : saved) {
+      auto kind = key.substr(0, key.find('/') + 1);
+      if (key == "secrets") wanted_.back().with.push_back({table::cloud, key, bytes});
+      if (kind.empty()) continue;
+      auto before = parse_number<member_id>(key.substr(kind.size())).value_or(0);
+      auto id = members_.contains(before) ? members_.at(before) : before | beyond_all_members;
+      auto with_id = [&] {
+        return changed(message<schema::CloudMember>::from_bytes(bytes), [&](auto it) { it.setId(id); });
+      };
+      wanted_.back().with.push_back(
+          {table::cloud, kind + std::to_string(id), kind == "member/" ? std::string{with_id().bytes()} : bytes});
     }
   }
 

@@ -150,6 +150,8 @@ void note_for_cluster(store_state& state, const write& one, bool elsewhere) {
     state.untold[role::lease].which.emplace(one.where, one.key);
   if (elsewhere && one.where == table::counters && one.key.starts_with(shared_subscription_prefix))
     state.untold[role::events].which.emplace(one.where, one.key);
+  if (one.where == table::cloud || (one.where == table::leases && !is_own_lease))
+    state.untold[role::cloud].which.emplace(one.where, one.key);
   if (is_of_membership(one.where)) state.untold[role::members].which.emplace(one.where, one.key);
 }
 
@@ -180,8 +182,8 @@ void name_origin(store_state& state) {
 }
 
 void tell_standing(caf::event_based_actor* self, store_state& state) {
-  for (auto who :
-       {role::members, role::news, role::follower, role::lease, role::moves, role::events, role::sinks, role::ovn})
+  for (auto who : {role::members, role::news, role::follower, role::lease, role::moves, role::events, role::sinks,
+                   role::ovn, role::cloud})
     send(self, state.with.find(who), standing_changed{});
   if (auto network = state.with.cluster->network()) network->members_changed();
 }

@@ -178,6 +178,7 @@ constexpr destination_row destination_rows[] = {
     {"/1.0/operations/{id}", to_operation_owner},
     {"/1.0/warnings/{id}", to_warning_owner},
     {"/1.0/cluster/members/{name}/state", to_named_member},
+    {"/1.0/cloud/inventory", to_target},
     {"/1.0/resources", to_target},
     {"/1.0/metrics", to_target},
     {"/1.0/actors", to_target},

@@ -160,4 +160,13 @@ outcome<void> enter_cluster(services& with, tls_listeners& listeners, const std:
   return done;
 }
 
+outcome<void> found_cluster(services& with, tls_listeners& listeners, const std::shared_ptr<const header>& head,
+                            const std::string& name, const std::string& address) {
+  auto request = message<schema::ClusterPut>::make([&](schema::ClusterPut::Builder put) {
+    put.setServerName(name);
+    put.setServerAddress(address);
+  });
+  return read_entry(with, request).and_then([&](auto&& entry) { return enter_cluster(with, listeners, head, entry); });
+}
+
 } // namespace troupe

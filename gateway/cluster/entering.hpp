@@ -19,5 +19,8 @@ outcome<cluster_entry> read_entry(const services& with, const message<schema::Cl
 /// Blocks until this server is a member, and has the cluster's pools and networks.
 outcome<void> enter_cluster(services& with, tls_listeners& listeners, const std::shared_ptr<const header>& head,
                             const cluster_entry& entry);
+/// The same for the first member.
+outcome<void> found_cluster(services& with, tls_listeners& listeners, const std::shared_ptr<const header>& head,
+                            const std::string& name, const std::string& address);
 
 } // namespace troupe

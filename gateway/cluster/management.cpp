@@ -1,6 +1,7 @@
 #include "gateway/cluster/management.hpp"
 
 #include "actors/access/certificates.hpp"
+#include "actors/cloud/cloud_records.hpp"
 #include "actors/cluster/health.hpp"
 #include "actors/cluster/invitations.hpp"
 #include "actors/cluster/member_change.hpp"
@@ -118,6 +119,9 @@ void cluster_management::change(change_plan plan, const done& then) const {
 void cluster_management::remove_member(const std::string& name, bool force, const done& then) const {
   auto member = member_named(with.db.read(), name);
   if (!member) return then(tl::unexpected{member.error()});
+  if (auto share = cloud::find_assignment(with.db.read(), member->id); share && !share->released && member->online)
+    return then(
+        fail(fault::in_use, "Cluster member \"" + name + "\" is part of the cloud; use \"troupe cloud remove\""));
   auto gone = [it = *this, member = *member, then](const outcome<void>& result) {
     result ? bid_farewell(it.with, member, then) : then(result);
   };

@@ -26,6 +26,8 @@ constexpr need need_rows[] = {
     {"/1.0/figures", "server", "*", "", "", ""},
     {"/1.0/metadata", "server", "*", "", "", ""},
     {"/1.0/warnings", "server", "can_view_warnings", "", "can_edit", "can_edit"},
+    {"/1.0/cloud/inventory", "server", "admin", "", "", ""},
+    {"/1.0/cloud", "server", "can_view_resources", "admin", "", ""}, // it erases disks and installs packages
     {"/1.0/cluster/placement", "project", "", "can_create_instances", "", ""},
     {"/1.0/cluster/health", "server", "can_view_resources", "", "", ""},
     {"/1.0/cluster/backup", "server", "admin", "", "", ""}, // it has the cluster's private key

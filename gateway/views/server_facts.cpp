@@ -345,6 +345,7 @@ constexpr std::string_view extensions[] = {
     "troupe_volume_url",                  // ours: see docs/how-to/volumes.md
     "troupe_actors",                      // ours: see docs/reference/actors.md
     "troupe_resource_kinds",              // ours: see docs/reference/resource-kinds.md
+    "troupe_cloud",                       // ours: see docs/how-to/cloud.md
     "troupe_browser_login",               // ours: see docs/how-to/authentication.md
 };
 

@@ -32,6 +32,7 @@ struct parameter {
 /// A name that starts with a capital letter is a header.
 constexpr parameter parameters[] = {
     {"disk-volumes", "string", "all-exclusive also deletes the volume snapshots that were taken with it"},
+    {"disks", "string", "Further block devices to describe, separated by commas"},
     {"project", "string", "The project. The default is \"default\""},
     {"all-projects", "bool", "Include all projects that the client may view"},
     {"recursion", "integer", "1 returns objects instead of URLs; 2 adds details where there are any"},
@@ -293,6 +294,13 @@ inline const std::vector<group> groups = {
         {"PUT /{id}", "Set a warning's status", "WarningPut"},
         {"PATCH /{id}", "Set a warning's status", "WarningPut"},
         {"DELETE /{id}", "Delete a warning"},
+    }},
+    {"cloud", "/1.0/cloud", {
+        {"GET", "Get the state of the cloud", "", "Cloud"},
+        {"POST", "Create or change the cloud", "CloudPost", "async"},
+        {"GET /inventory", "Get the programs, disks and interfaces that a server has for a cloud", "", "CloudInventory",
+         "target disks"},
+        {"POST /plan", "Show what a change of the cloud would do", "CloudPost", "CloudPlan"},
     }},
     {"cluster", "/1.0/cluster", {
         {"GET", "Get the server's cluster membership", "", "Cluster"},

@@ -13,6 +13,11 @@ void reply_after_change(const rest_request& from, change_plan plan, const std::s
 /// The member or group that the client names; empty also where there is no cluster.
 std::string named_target(const rest_request& from);
 
+// cloud.cpp
+void get_cloud(const rest_request&);
+void post_cloud(const rest_request&);
+void get_cloud_inventory(const rest_request&);
+void post_cloud_plan(const rest_request&);
 // cluster.cpp
 void get_cluster(const rest_request&);
 void put_cluster(const rest_request&);

@@ -1,0 +1,172 @@
+#include "actors/cloud/change_plan.hpp"
+#include "actors/cloud/cloud.hpp"
+#include "actors/cloud/cloud_records.hpp"
+#include "actors/cloud/cloud_view.hpp"
+#include "actors/cloud/coordinator.hpp"
+#include "actors/cloud/inventory.hpp"
+#include "actors/cloud/job_launch.hpp"
+#include "actors/cloud/member_share.hpp"
+#include "actors/cluster/follower.hpp"
+#include "actors/messaging/cluster_view.hpp"
+#include "actors/networks/repair_loop.hpp"
+#include "actors/operations/operation_record.hpp"
+#include "backends/cloud/service_files.hpp"
+#include "messages/cloud.capnp.h"
+#include "messages/json.hpp"
+#include "messages/json_read.hpp"
+
+#include <caf/event_based_actor.hpp>
+#include <nlohmann/json.hpp>
+
+namespace troupe {
+namespace {
+
+using namespace cloud;
+using namespace std::chrono_literals;
+using steady = std::chrono::steady_clock;
+
+constexpr auto starting_grace = 30s; // for which something that is not up yet raises no warning
+constexpr auto first_cloud_retry = 200ms, last_cloud_retry = 5000ms;
+constexpr auto operations_pause = 50ms; // until the OPERATIONS actor is there
+
+struct cloud_data {
+  cloud_host& host;
+  caf::event_based_actor* self;
+  std::shared_ptr<repair_loop> share = {}, coordinator = {}, installer = {};
+  bool is_used = false, has_resumed = false;
+};
+using cloud_ptr = std::shared_ptr<cloud_data>;
+
+/// Runs `work` on one of the cloud's threads. An exception would leave `then` waiting.
+template <class Work, class Then>
+void on_cloud_thread(const cloud_ptr& me, Work work, Then then) {
+  auto guarded = [work]() -> std::invoke_result_t<Work> {
+    try {
+      return work();
+    } catch (const std::exception& broken) {
+      return fail(fault::internal, broken.what());
+    }
+  };
+  on_thread_of(me->host.threads, me->self, guarded, std::move(then));
+}
+
+// Neither Ceph nor OVN reports that it has come up, so an unfinished run is repeated.
+std::shared_ptr<repair_loop> make_loop(const cloud_ptr& me, std::shared_ptr<repair_loop> cloud_data::*slot,
+                                       const warning_kind& warning, outcome<void> (*work)(cloud_host&)) {
+  auto failing_since = std::make_shared<std::optional<steady::time_point>>();
+  auto run = [weak = std::weak_ptr{me}, slot, work,
+              failing_since](std::function<void(const repair_loop::result&)> then) {
+    auto alive = weak.lock();
+    if (!alive) return;
+    on_cloud_thread(
+        alive, [&host = alive->host, work] { return work(host); },
+        [=](const outcome<void>& done) {
+          if (auto left = time_until_lost(alive->host.with.db.read()); left && slot == &cloud_data::coordinator)
+            alive->coordinator->start_after(*left);
+          if (done) {
+            failing_since->reset();
+            return then({});
+          }
+          auto failing_for = steady::now() - failing_since->value_or(steady::now());
+          if (!*failing_since) *failing_since = steady::now();
+          bool is_early = done.error().code == fault::unavailable && failing_for < starting_grace;
+          then({false, is_early ? "" : done.error().message});
+          ((*alive).*slot)
+              ->start_after(std::clamp<steady::duration>(failing_for / 8, first_cloud_retry, last_cloud_retry));
+        });
+  };
+  return std::make_shared<repair_loop>(me->host.with, me->self, repair_loop::subject{warning, "", "/1.0/cloud"}, run);
+}
+
+// Not before the member knows what has become of its earlier commits.
+void take_up_jobs(const cloud_ptr& me) {
+  auto& with = me->host.with;
+  auto now = with.cluster->now();
+  if (me->has_resumed || me->host.is_stopping || (is_clustered(with.db.read()) && (!now.current || now.leader == 0)))
+    return;
+  if (!with.find(role::operations)) return send_later(me->self, operations_pause, standing_changed{});
+  me->has_resumed = true;
+  if (keys_of(with.db.read(), table::journal).empty()) return;
+  if (!me->host.threads.submit([&host = me->host] { resume_jobs(host); })) me->has_resumed = false;
+}
+
+/// False on a server that has never had anything of a cloud, where no thread is started.
+bool has_cloud(const cloud_ptr& me) {
+  return me->is_used = me->is_used || me->host.with.db.read().get(table::cloud, spec_key).has_value();
+}
+
+void follow_standing(const cloud_ptr& me) {
+  me->host.signal->raise();
+  take_up_jobs(me);
+  if (!has_cloud(me)) return;
+  for (auto& loop : {me->share, me->coordinator, me->installer}) loop->request_soon();
+}
+
+void follow_cloud_records(const cloud_ptr& me, const std::set<record_key>& changed) {
+  me->host.signal->raise();
+  auto is_cloud = [](auto& one) { return one.first == table::cloud && one.second != job_key; };
+  if (std::ranges::none_of(changed, is_cloud) || !has_cloud(me)) return;
+  me->coordinator->request_soon();
+  if (std::ranges::none_of(changed, [&](auto& one) { return is_cloud(one) && !one.second.starts_with(status_prefix); }))
+    return;
+  me->share->request_soon();
+  me->installer->request_soon();
+}
+
+template <class Schema>
+change_request request_in(const message<Schema>& body) {
+  return request_from(nlohmann::json::parse(to_json(body)));
+}
+
+/// Answers with what `work` returns on one of the cloud's threads.
+template <class Reply, class Work>
+reply_promise<Reply> answer_from_thread(const cloud_ptr& me, Work work) {
+  reply_promise<Reply> promise = promise_of(me->self);
+  on_cloud_thread(
+      me, [&host = me->host, work]() -> outcome<Reply> { return work(host); },
+      [promise](const outcome<Reply>& result) { answer(promise, result); });
+  return promise;
+}
+
+} // namespace
+
+caf::behavior cloud_actor(caf::event_based_actor* self, cloud_host& host) {
+  auto me = std::make_shared<cloud_data>(cloud_data{host, self});
+  me->share = make_loop(me, &cloud_data::share, service_down, apply_share);
+  me->coordinator = make_loop(me, &cloud_data::coordinator, change_stuck, coordinate);
+  me->installer = make_loop(me, &cloud_data::installer, upgrade_stuck, install_upgrades);
+  me->is_used = path_exists(host.processes.directory());
+  follow_standing(me);
+  return handlers{
+      [me](standing_changed) { follow_standing(me); },
+      [me](const records_changed& told) { follow_cloud_records(me, told.which); },
+      [me](service_exited) { me->share->request_soon(); },
+      [me](prepare_ceph_client) -> sure_promise { return answer_from_thread<void>(me, write_client_files).untyped(); },
+      [me](view_cloud) {
+        return answer_from_thread<view_cloud::reply_type>(
+            me, [](auto& on) { return message_from<schema::Cloud>(view_of_cloud(on)); });
+      },
+      [me](const view_inventory& request) {
+        return answer_from_thread<view_inventory::reply_type>(me, [request](cloud_host& on) {
+          return own_inventory(on.with, request.disks).and_then([](auto&& has) {
+            return message_from<schema::CloudInventory>(json_of(has));
+          });
+        });
+      },
+      [me](const plan_cloud_change& asked) {
+        return answer_from_thread<plan_cloud_change::reply_type>(me, [asked](cloud_host& on) {
+          return plan_change(on, request_in(asked.request)).and_then([&](const planned_change& plan) {
+            return message_from<schema::CloudPlan>(shown_plan(on.with.db.read(), plan));
+          });
+        });
+      },
+      [me](const change_cloud& asked) {
+        return answer_from_thread<operation_record>(
+            me, [asked](cloud_host& on) { return begin_job(on, request_in(asked.request.body), *asked.request.head); });
+      },
+      [me](const step_interrupt& stop) { cancel_job(me->host, stop.operation()); },
+      [](const resume& back) { back.run(); },
+  };
+}
+
+} // namespace troupe

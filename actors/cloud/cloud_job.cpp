@@ -1,0 +1,194 @@
+#include "actors/cloud/cloud_job.hpp"
+
+#include "actors/cloud/coordinator.hpp"
+#include "actors/operations/operations.hpp"
+#include "messages/try.hpp"
+
+namespace troupe::cloud {
+namespace {
+
+using nlohmann::json;
+using namespace std::chrono_literals;
+
+constexpr auto step_patience = 120s; // for a member that restarts, or an election
+constexpr auto services_patience = 600s;
+constexpr auto first_retry_pause = 250ms, last_retry_pause = 2000ms;
+
+bool may_pass(const outcome<void>& done) {
+  return !done && (done.error().code == fault::unavailable || done.error().code == fault::busy);
+}
+
+outcome<void> check_applied(const snapshot& records, member_id id) {
+  auto member = find_assignment(records, id);
+  if (!member) return {};
+  auto status = status_of(records, id);
+  auto name = name_of(records, *member);
+  if (status.revision != member->revision) return not_yet("Waiting for " + name);
+  if (status.problem.empty()) return {};
+  return fail(status.is_fatal ? fault::invalid : fault::unavailable, name + ": " + status.problem);
+}
+
+bool keeps_control_quorum(const snapshot& records, member_id without) {
+  size_t voters = 0, running = 0;
+  for (auto& one : control_facts_of(records, all_assignments(records))) {
+    voters += one.role != control_role::none;
+    running += one.role == control_role::active && one.is == presence::available && one.id != without;
+  }
+  return 2 * running > voters;
+}
+
+} // namespace
+
+outcome<void> cloud_job::edit(const std::function<void(cloud_edit&)>& change) const {
+  return edit_cloud(host.with, *head, change);
+}
+
+outcome<void> cloud_job::assign(const std::vector<member_id>& members,
+                                const std::function<void(assignment&)>& change) const {
+  TRY(edit([&](cloud_edit& cloud) {
+    for (auto id : members)
+      if (auto* member = cloud.find(id)) change(*member);
+  }));
+  return await_members(members);
+}
+
+void cloud_job::show(const std::string& detail) const {
+  auto text = detail.empty() ? title_ : title_ + ": " + detail;
+  if (std::exchange(shown_, text) != text)
+    post(host.with.find(role::operations), operation_progress{record.operation, "cloud_progress", text});
+}
+
+// `pause` 0: until something changes.
+outcome<void> cloud_job::repeat(seconds patience, std::chrono::milliseconds pause,
+                                const std::function<outcome<void>()>& attempt) const {
+  using clock = change_signal::clock;
+  auto is_stopped = [&] { return host.is_stopping || *is_cancelled_; };
+  for (auto deadline = clock::now() + patience;; pause = std::min(2 * pause, last_retry_pause)) {
+    auto seen = host.signal->count();
+    if (is_stopped()) return fail(fault::cancelled, "The operation was cancelled");
+    auto done = attempt();
+    if (!may_pass(done)) return done;
+    if (clock::now() >= deadline) return fail(fault::timed_out, done.error().message);
+    show(done.error().message);
+    if (pause == 0ms) host.signal->wait(seen, deadline);
+    for (auto next = clock::now() + pause; seen = host.signal->count(), clock::now() < next && !is_stopped();)
+      host.signal->wait(seen, next);
+  }
+}
+
+outcome<void> cloud_job::await(seconds patience, const std::function<outcome<void>(const snapshot&)>& check) const {
+  return repeat(patience, 0ms, [&] { return check(records()); });
+}
+
+outcome<void> cloud_job::retry(seconds patience, const std::function<outcome<void>()>& attempt) const {
+  return repeat(patience, first_retry_pause, attempt);
+}
+
+outcome<void> cloud_job::await_members(const std::vector<member_id>& members) const {
+  return await(services_patience, [&](const snapshot& now) {
+    outcome<void> first;
+    for (auto id : members)
+      if (auto done = check_applied(now, id); !done && (first || !may_pass(done))) first = done;
+    return first;
+  });
+}
+
+outcome<json> cloud_job::begin(member_id whom, std::string method, std::string target, const json& body) const {
+  return host.request(whom, {std::move(method), std::move(target), body.is_null() ? "" : body.dump(), head},
+                      is_cancelled_.get());
+}
+
+outcome<json> cloud_job::finish(member_id whom, const json& begun) const {
+  if (!begun.is_object() || !begun.contains("class")) return begun;
+  auto ended = TRY(begin(whom, "GET", "/1.0/operations/" + begun.value("id", "") + "/wait"));
+  if (ended.value("status_code", 0) == 200) return ended;
+  return fail(fault::backend_failed, ended.value("err", "The operation has failed"));
+}
+
+outcome<json> cloud_job::call(member_id whom, std::string method, std::string target, const json& body) const {
+  return begin(whom, std::move(method), std::move(target), body).and_then([&](const json& begun) {
+    return finish(whom, begun);
+  });
+}
+
+outcome<void> cloud_job::change(member_id whom, std::string method, std::string target, const json& body) const {
+  return call(whom, std::move(method), std::move(target), body).map([](auto&&) {});
+}
+
+outcome<void> cloud_job::run() {
+  auto reach = [&](const std::string& id, const char* moment) -> outcome<void> {
+    auto point = "cloud." + record.request.action + '/' + id + '/' + moment;
+    if (!host.with.faults || host.with.faults->reach(point) != fault_points::effect::fail) return {};
+    return fail(fault::backend_failed, "Injected fault at " + point);
+  };
+  auto note_progress = [&](const snapshot& now) -> outcome<batch> {
+    if (auto stored = find_job(now); !stored || stored->operation != record.operation)
+      return fail(fault::cancelled, "Another member has taken the change over");
+    return batch{{unchanged(now, table::cloud, job_key)}, {put_record(record)}};
+  };
+  auto steps = steps_of(records(), spec(), record);
+  for (size_t number = 0; auto& step : steps) {
+    title_ = '[' + std::to_string(++number) + '/' + std::to_string(steps.size()) + "] " + step.title;
+    if (std::ranges::count(record.done, step.id) > 0) continue;
+    TRY(retry(step_patience, [&] { return commit_and_wait(host.with, note_progress); }));
+    show({});
+    auto done = reach(step.id, "begun")
+                    .and_then([&] { return retry(step_patience, [&] { return step.run(*this); }); })
+                    .and_then([&] { return reach(step.id, "acted"); });
+    if (!done)
+      return done.error().code == fault::cancelled ? done
+                                                   : fail(done.error().code, step.title + ": " + done.error().message);
+    record.done.push_back(step.id);
+  }
+  return {};
+}
+
+cloud_steps steps_of(const snapshot& records, const cloud_spec& spec, const job_record& job) {
+  auto& action = job.request.action;
+  if (action == "init" || action == "add") return setup_steps(spec, job);
+  if (action == "undo") return undo_steps();
+  if (action == "remove") return removal_steps(job);
+  if (action.ends_with("-disks")) return disk_steps(job);
+  if (action.ends_with("-maintenance")) return maintenance_steps(job);
+  if (action == "upgrade") return upgrade_steps(records, job);
+  return action == "shutdown" ? shutdown_steps() : start_steps();
+}
+
+std::vector<member_id> online_members(const snapshot& records) {
+  std::vector<member_id> out;
+  for (auto& member : all_members(records))
+    if (member.online && records.get(table::cloud, assignment_key(member.id))) out.push_back(member.id);
+  return out;
+}
+
+outcome<void> await_coordinator(const cloud_job& job) {
+  return job.await(services_patience, [](const snapshot& records) -> outcome<void> {
+    auto spec = find_spec(records).value_or(cloud_spec{});
+    auto members = all_assignments(records);
+    auto is_changing = [](auto& one) {
+      return one.control != control_role::none && one.control != control_role::active;
+    };
+    if (spec.has_control() && spec.state == cloud_state::ready &&
+        (std::ranges::any_of(members, is_changing) || next_control_change(control_facts_of(records, members))))
+      return not_yet("Moving the monitors and database servers");
+    if (spec.has_ceph && wanted_layout(records, spec, members) != ceph_layout{spec.crush_type, spec.replicas})
+      return not_yet("Changing how Ceph spreads its copies");
+    return {};
+  });
+}
+
+outcome<void> await_may_stop(const cloud_job& job, member_id member, bool control, bool disks) {
+  return job.retry(step_patience, [&]() -> outcome<void> {
+    auto own = find_assignment(job.records(), member).value_or(assignment{});
+    if (control && own.control != control_role::none) {
+      if (!keeps_control_quorum(job.records(), member))
+        return not_yet("The monitors and database servers would lose their quorum");
+      if (job.spec().has_ceph) TRY(job.host.ceph.check_may_stop(own.service_name));
+    }
+    std::vector<int> osds;
+    for (auto& osd : status_of(job.records(), member).osds) osds.push_back(osd.number);
+    return disks ? job.host.ceph.check_may_stop(osds) : outcome<void>{};
+  });
+}
+
+} // namespace troupe::cloud

@@ -1,0 +1,194 @@
+// The steps that shut the whole cloud down, and start it again.
+
+#include "actors/cloud/cloud_job.hpp"
+#include "actors/records/expander.hpp"
+#include "messages/percent.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/text.hpp"
+
+namespace troupe::cloud {
+namespace {
+
+using nlohmann::json;
+
+constexpr const char* healing_key = "cluster.healing_threshold";
+constexpr size_t instances_at_once = 64;
+
+struct cloud_instance {
+  std::string key, state_url;
+  member_id owner = 0;
+  config_map config;
+  bool runs = false, has_saved_state = false;
+
+  int64_t number(const char* name, int64_t fallback) const {
+    return parse_number<int64_t>(get(config, name)).value_or(fallback);
+  }
+};
+
+/// Of the members that are online, with the highest value of `priority_key` first.
+std::vector<cloud_instance> instances_by(const snapshot& records, const char* priority_key) {
+  std::vector<cloud_instance> out;
+  expander expand{records};
+  auto online = online_members(records);
+  for (auto& key : keys_of(records, table::instances))
+    load<schema::InstanceSpec>(records, table::instances, key)->read([&](schema::InstanceSpec::Reader spec) {
+      auto owner = member_at(view(spec.getLocation()));
+      if (std::ranges::count(online, owner) == 0) return;
+      bool runs = expand.members().status_of(spec).read(
+          [](auto s) { return s.getState() != schema::InstanceStatus::State::STOPPED; });
+      out.push_back({key,
+                     "/1.0/instances/" + percent_encoded(view(spec.getName())) +
+                         "/state?project=" + percent_encoded(view(spec.getProject())),
+                     owner, expand(spec).config, runs, spec.getStateful()});
+    });
+  std::ranges::stable_sort(out, std::greater{}, [&](auto& one) { return one.number(priority_key, 0); });
+  return out;
+}
+
+/// Changes the instances of one priority together. Returns those for which that has failed, each with the reason.
+outcome<config_map> change_in_waves(const cloud_job& job, const std::vector<cloud_instance>& all,
+                                    const char* priority_key,
+                                    const std::function<json(const cloud_instance&)>& request) {
+  config_map failed;
+  for (auto next = all.begin(); next != all.end();) {
+    std::vector<std::pair<const cloud_instance*, outcome<json>>> wave;
+    for (auto priority = next->number(priority_key, 0);
+         next != all.end() && next->number(priority_key, 0) == priority && wave.size() < instances_at_once; ++next)
+      wave.emplace_back(&*next, job.begin(next->owner, "PUT", next->state_url, request(*next)));
+    for (auto& [one, begun] : wave) {
+      auto done = begun ? job.finish(one->owner, *begun) : begun;
+      if (!done && done.error().code == fault::cancelled) return tl::unexpected{done.error()};
+      if (!done) failed[one->key] = done.error().message;
+    }
+  }
+  return failed;
+}
+
+/// The errors of those instances that, by their own member, are not in the wanted state.
+outcome<void> check_states(const cloud_job& job, const std::vector<cloud_instance>& all, const config_map& failed,
+                           bool runs) {
+  names reasons;
+  for (auto& one : all)
+    if (failed.contains(one.key))
+      if (auto state = job.call(one.owner, "GET", one.state_url);
+          state ? (state->value("status", "") != "Stopped") != runs : state.error().code != fault::not_found)
+        reasons.push_back(one.key + ": " + failed.at(one.key));
+  return reasons.empty() ? outcome<void>{} : fail(fault::backend_failed, joined(reasons, "; "));
+}
+
+// ---- down
+
+// Hosts that are switched off one after the other must not count as lost.
+outcome<void> suspend_failover(const cloud_job& job) {
+  TRY(job.edit([](cloud_edit& cloud) {
+    if (std::exchange(cloud.spec.state, cloud_state::stopped) == cloud_state::ready)
+      cloud.spec.healing_threshold = cloud.records.get(table::config, healing_key).value_or("");
+  }));
+  return job.change(job.self(), "PATCH", "/1.0", {{"config", {{healing_key, ""}}}});
+}
+
+outcome<void> stop_instances(const cloud_job& job) {
+  constexpr const char* priority_key = "boot.stop.priority";
+  constexpr int64_t usual_timeout = 30;
+  auto running = instances_by(job.records(), priority_key);
+  std::erase_if(running, [](auto& one) { return !one.runs; });
+  TRY(job.edit([&](cloud_edit& cloud) {
+    std::set<std::string> keys{cloud.spec.stopped_instances.begin(), cloud.spec.stopped_instances.end()};
+    for (auto& one : running) keys.insert(one.key);
+    cloud.spec.stopped_instances = {keys.begin(), keys.end()};
+  }));
+  auto failed = TRY(change_in_waves(job, running, priority_key, [](auto& one) {
+    return json{{"action", "stop"}, {"timeout", one.number("boot.host_shutdown_timeout", usual_timeout)}};
+  }));
+  std::erase_if(running, [&](auto& one) { return !failed.contains(one.key); });
+  failed = TRY(change_in_waves(job, running, priority_key, [](auto&) {
+    return json{{"action", "stop"}, {"force", true}};
+  }));
+  return check_states(job, running, failed, false);
+}
+
+outcome<void> set_power(const cloud_job& job, power_level level) {
+  TRY(job.edit([&](cloud_edit& cloud) {
+    for (auto& member : cloud.members)
+      member.power = level == power_level::running ? level : std::max(member.power, level);
+    if (level == power_level::stopped) cloud.events.emplace_back("cloud-stopped", config_map{});
+  }));
+  return job.await_members(online_members(job.records()));
+}
+
+outcome<void> hold_all_data(const cloud_job& job) {
+  auto own = find_assignment(job.records(), job.self()).value_or(assignment{});
+  return job.spec().has_ceph && own.power == power_level::running ? job.host.ceph.set_noout("", true) : outcome<void>{};
+}
+
+// ---- up
+
+outcome<void> await_pools(const cloud_job& job) {
+  if (!job.spec().has_ceph) return {};
+  return job.retry(std::chrono::minutes{10}, [&]() -> outcome<void> {
+    TRY(job.host.ceph.check_all_data_available());
+    TRY(job.host.ceph.set_noout("", false));
+    for (auto id : online_members(job.records()))
+      for (auto& pool : TRY(job.call(id, "GET", "/1.0/storage-pools?recursion=1")))
+        if (pool.value("status", "") == "Unavailable" && pool.value("driver", "").starts_with("ceph"))
+          return not_yet("The pool " + pool.value("name", "") + " is not available yet");
+    return {};
+  });
+}
+
+outcome<void> resume_failover(const cloud_job& job) {
+  if (auto seconds = job.spec().healing_threshold; !seconds.empty())
+    TRY(job.change(job.self(), "PATCH", "/1.0", {{"config", {{healing_key, seconds}}}}));
+  return job.edit([](cloud_edit& cloud) {
+    cloud.spec.state = cloud_state::ready;
+    cloud.spec.healing_threshold.clear();
+    cloud.events.emplace_back("cloud-started", config_map{});
+  });
+}
+
+// Those that fail, and those of offline members, stay in the list for the next `cloud start`.
+outcome<void> start_instances(const cloud_job& job) {
+  constexpr const char* priority_key = "boot.autostart.priority";
+  auto listed = job.spec().stopped_instances;
+  std::set<std::string> waiting{listed.begin(), listed.end()};
+  auto due = instances_by(job.records(), priority_key);
+  std::erase_if(due, [&](auto& one) { return waiting.erase(one.key) == 0 || one.runs; });
+  auto failed = TRY(change_in_waves(job, due, priority_key, [](auto& one) {
+    return json{{"action", "start"}, {"stateful", one.has_saved_state}};
+  }));
+  auto started = check_states(job, due, failed, true);
+  TRY(job.edit([&](cloud_edit& cloud) {
+    std::erase_if(cloud.spec.stopped_instances, [&](auto& key) {
+      return !cloud.records.get(table::instances, key) ||
+             !(waiting.contains(key) || (!started && failed.contains(key)));
+    });
+  }));
+  if (auto left = job.spec().stopped_instances; started && !left.empty())
+    return fail(fault::wrong_state, "These instances are on offline members: " + joined(left, ", "));
+  return started;
+}
+
+} // namespace
+
+cloud_steps shutdown_steps() {
+  auto power = [](power_level level) { return [level](const cloud_job& job) { return set_power(job, level); }; };
+  return {
+      {"failover", "Suspend failover", suspend_failover},
+      {"instances", "Stop all instances", stop_instances},
+      {"data", "Keep Ceph from moving data", hold_all_data},
+      {"unmount", "Unmount CephFS", power(power_level::unmounted)},
+      {"disks", "Stop the OSDs", power(power_level::drained)},
+      {"control", "Stop the monitors and database servers", power(power_level::stopped)},
+  };
+}
+
+cloud_steps start_steps() {
+  return {
+      {"services", "Start Ceph and OVN", [](auto& job) { return set_power(job, power_level::running); }},
+      {"pools", "Wait for the pools", await_pools},
+      {"failover", "Resume failover", resume_failover},
+      {"instances", "Start the instances that were running", start_instances},
+  };
+}
+
+} // namespace troupe::cloud

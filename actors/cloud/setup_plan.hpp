@@ -1,0 +1,18 @@
+#pragma once
+
+#include "actors/cloud/change_plan.hpp"
+
+// The plans of `cloud init` and `cloud add`.
+namespace troupe::cloud {
+
+/// Both ask the members for their inventories, and block.
+outcome<void> plan_init(cloud_host& host, planned_change& plan);
+outcome<void> plan_addition(cloud_host& host, planned_change& plan);
+
+/// Ignores the order of the servers, and their addresses, which a client knows only until they have joined.
+bool is_same_setup(cloud_setup a, cloud_setup b);
+
+/// The servers that have yet to join, as CloudPlan.joins.
+nlohmann::json joins_of(const snapshot& records, const planned_change& plan);
+
+} // namespace troupe::cloud

@@ -1,0 +1,282 @@
+// The steps of `cloud init` and `cloud add`.
+
+#include "actors/cloud/cloud_job.hpp"
+#include "actors/cloud/coordinator.hpp"
+#include "actors/cloud/inventory.hpp"
+#include "actors/records/member_parts.hpp"
+#include "backends/cloud/ovn_central.hpp"
+#include "messages/percent.hpp"
+#include "messages/try.hpp"
+#include "net/cidr.hpp"
+#include "runtime/base/text.hpp"
+
+namespace troupe::cloud {
+namespace {
+
+using nlohmann::json;
+using member_keys_of = std::function<config_map(const assignment&)>;
+
+constexpr std::chrono::hours join_patience{3}; // as long as a token is valid
+constexpr const char* healing_seconds = "30";  // Ceph needs almost as long to notice a lost host
+
+bool is_asked(const cloud_job& job, const assignment& planned) {
+  return std::ranges::count(job.record.request.setup.servers, planned.server, &server_setup::name) > 0 ||
+         job.record.request.action == "init";
+}
+
+std::vector<member_id> new_members(const cloud_job& job) {
+  std::vector<member_id> out;
+  for (auto& planned : job.spec().planned)
+    if (is_asked(job, planned)) out.push_back(planned.id);
+  return out;
+}
+
+// ---- members and their services
+
+outcome<void> await_joins(const cloud_job& job) {
+  return job.await(join_patience, [&](const snapshot& records) -> outcome<void> {
+    names missing;
+    for (auto& planned : find_spec(records).value_or(cloud_spec{}).planned)
+      if (auto member = member_named(records, planned.server);
+          is_asked(job, planned) && planned.id == 0 && (!member || member->state == member_state::JOINING))
+        missing.push_back(planned.server);
+    return missing.empty() ? outcome<void>{} : not_yet("Waiting for " + joined(missing, ", "));
+  });
+}
+
+// The name of a metadata server cannot start with a digit.
+std::string service_name_of(const member_facts& member) {
+  auto name = member.name;
+  std::ranges::replace_if(
+      name, [](unsigned char c) { return !std::isalnum(c) && c != '-'; }, '-');
+  return (std::isalpha(static_cast<unsigned char>(name.front())) ? "" : "m") + name + '-' + std::to_string(member.id);
+}
+
+outcome<void> start_services(const cloud_job& job) {
+  TRY(job.edit([&](cloud_edit& cloud) {
+    bool is_first = cloud.members.empty();
+    for (auto& planned : cloud.spec.planned) {
+      auto member = member_named(cloud.records, planned.server);
+      if (!is_asked(job, planned) || planned.id != 0 || !member) continue;
+      planned.id = member->id;
+      planned.service_name = service_name_of(*member);
+      cloud.members.push_back(planned);
+    }
+    if (!is_first || !cloud.spec.has_control()) return;
+    for (auto id : choose_founders(control_facts_of(cloud.records, cloud.members))) {
+      cloud.find(id)->control = control_role::founding;
+      cloud.find(id)->control_serial = ++cloud.spec.serial;
+    }
+  }));
+  if (std::ranges::count(new_members(job), 0u) > 0)
+    return fail(fault::not_found, "A server has left the cluster again");
+  TRY(job.await_members(new_members(job)));
+  return await_coordinator(job);
+}
+
+// ---- pools and networks
+
+outcome<void> await_shared(const cloud_job& job, const std::string& url) {
+  for (auto id : new_members(job))
+    if (auto done = job.change(id, "POST", "/internal/cluster/catch-up?url=" + percent_encoded(url)); !done)
+      return fail(done.error().code,
+                  shown_location(job.records(), location_of_member(id)) + ": " + done.error().message);
+  return {};
+}
+
+/// Creates a pool or network on all members, unless it exists. `body`: without its name.
+outcome<void> create_shared(const cloud_job& job, table where, const std::string& name, json body,
+                            const member_keys_of& own_keys = {}) {
+  record_key thing{where, where == table::pools ? name : in_project("default", name)};
+  auto url = url_of_shared(thing), collection = url.substr(0, url.rfind('/'));
+  body["name"] = name;
+  if (job.records().get(where, thing.second)) return await_shared(job, url);
+  TRY(job.edit([&](cloud_edit& cloud) {
+    if (std::ranges::count(cloud.spec.origin.created, url) == 0) cloud.spec.origin.created.push_back(url);
+  }));
+  for (auto& member : own_keys ? all_assignments(job.records()) : assignments{}) {
+    auto part = body;
+    part["config"] = own_keys(member);
+    TRY(job.change(member.id, "POST", collection + "?target=" + percent_encoded(name_of(job.records(), member)), part));
+  }
+  return job.change(job.self(), "POST", collection, body);
+}
+
+// From here on the disk counts as the cloud's, so an interrupted creation may erase it again.
+outcome<void> claim_local_disk(const cloud_job& job, const assignment& member) {
+  auto& disk = member.local_disk;
+  auto has = TRY(inventory_of(job.host, member.id, {disk.path}));
+  auto* found = find_disk(has, disk.path);
+  auto named = has.name + ": The disk " + disk.path;
+  if (!found || found->identity != disk.identity)
+    return fail(fault::invalid, named + " is no longer the one that was chosen");
+  if (disk.state == disk_state::creating && !disk.wipe && !found->contents.empty())
+    return fail(fault::invalid, named + " holds data by now (" + found->contents + ')');
+  return job.edit([&](cloud_edit& cloud) {
+    if (auto* it = cloud.find(member.id)) it->local_disk.state = disk_state::active;
+  });
+}
+
+outcome<void> create_local_pool(const cloud_job& job) {
+  json body{{"driver", job.spec().local_driver}, {"description", "Storage on each member"}};
+  if (body["driver"] == "dir") return create_shared(job, table::pools, local_pool, body);
+  if (!job.records().get(table::pools, local_pool))
+    for (auto& member : all_assignments(job.records())) TRY(claim_local_disk(job, member));
+  return create_shared(job, table::pools, local_pool, body, [](const assignment& member) {
+    return config_map{{"source", member.local_disk.path}, {"source.wipe", "true"}};
+  });
+}
+
+outcome<void> create_ceph_pool(const cloud_job& job) {
+  return create_shared(
+      job, table::pools, ceph_pool,
+      {{"driver", "ceph"}, {"description", "Storage on Ceph"}, {"config", {{"ceph.osd.pool_name", "lxd_remote"}}}});
+}
+
+outcome<void> create_cephfs_pool(const cloud_job& job) {
+  config_map config{{"cephfs.path", "lxd_cephfs"},
+                    {"cephfs.create_missing", "true"},
+                    {"cephfs.meta_pool", "lxd_cephfs_meta"},
+                    {"cephfs.data_pool", "lxd_cephfs_data"}};
+  return create_shared(job, table::pools, cephfs_pool,
+                       {{"driver", "cephfs"}, {"description", "Shared file systems on Ceph"}, {"config", config}});
+}
+
+outcome<void> set_server_keys(const cloud_job& job, const config_map& keys) {
+  TRY(job.edit([&](cloud_edit& cloud) {
+    for (auto& [key, value] : keys)
+      cloud.spec.origin.config.try_emplace(key, cloud.records.get(table::config, key).value_or(""));
+  }));
+  return job.change(job.self(), "PATCH", "/1.0", {{"config", keys}});
+}
+
+outcome<void> connect_ovn(const cloud_job& job) {
+  auto own = own_share(job.records(), job.host.with.dir);
+  if (!own) return fail(fault::not_found, "This member has no part in the cloud");
+  return set_server_keys(job, {{"network.ovn.northbound_connection", servers_of(northbound_database, own->members)},
+                               {"network.ovn.ca_cert", own->secrets.certificate},
+                               {"network.ovn.client_cert", own->secrets.certificate},
+                               {"network.ovn.client_key", own->secrets.key}});
+}
+
+config_map parent_of(const assignment& member) { return {{"parent", member.uplink}}; }
+
+config_map without_empty(config_map config) {
+  std::erase_if(config, [](auto& entry) { return entry.second.empty(); });
+  return config;
+}
+
+// The routers get the upper half of the bridge's subnet.
+outcome<void> create_nat_uplink(const cloud_job& job) {
+  TRY(create_shared(
+      job, table::networks, uplink_network,
+      {{"type", "bridge"}, {"description", "Uplink of OVN, with NAT"}, {"config", {{"ipv6.address", "none"}}}}));
+  auto url = std::string{"/1.0/networks/"} + uplink_network;
+  auto subnet = parse_cidr(TRY(job.call(job.self(), "GET", url)).value("/config/ipv4.address"_json_pointer, ""));
+  if (!subnet) return fail(fault::wrong_state, "The uplink has no IPv4 subnet");
+  auto range = [&](int first, int last) {
+    return ip_text(nth_address(*subnet, first)) + '-' + ip_text(nth_address(*subnet, last));
+  };
+  return job.change(job.self(), "PATCH", url,
+                    {{"config", {{"ipv4.dhcp.ranges", range(2, 127)}, {"ipv4.ovn.ranges", range(128, -2)}}}});
+}
+
+outcome<void> create_uplink(const cloud_job& job) {
+  auto spec = job.spec();
+  auto& network = spec.setup.network;
+  if (spec.planned.front().uplink.empty()) return create_nat_uplink(job);
+  names gateways;
+  for (auto& gateway : {network.ipv4_gateway, network.ipv6_gateway})
+    if (!gateway.empty()) gateways.push_back(gateway.substr(0, gateway.find('/')));
+  auto config = without_empty(
+      {{"ipv4.gateway", network.ipv4_gateway},
+       {"ipv4.ovn.ranges", network.ipv4_range},
+       {"ipv6.gateway", network.ipv6_gateway},
+       {"dns.nameservers", joined(network.dns_servers.empty() ? gateways : words_of(network.dns_servers), ",")},
+       {"vlan", network.vlan}});
+  return create_shared(job, table::networks, uplink_network,
+                       {{"type", "physical"}, {"description", "Uplink of OVN"}, {"config", config}}, parent_of);
+}
+
+outcome<void> create_network(const cloud_job& job) {
+  auto network = job.spec().setup.network;
+  if (network.type == "fan")
+    return create_shared(job, table::networks, fan_network, {{"type", "bridge"}, {"config", {{"bridge.mode", "fan"}}}});
+  if (network.type == "ovn")
+    return create_shared(job, table::networks, default_network,
+                         {{"type", "ovn"}, {"config", {{"network", uplink_network}}}});
+  return create_shared(job, table::networks, default_network,
+                       {{"type", "macvlan"}, {"config", without_empty({{"vlan", network.vlan}})}}, parent_of);
+}
+
+// ---- the end
+
+outcome<void> set_default_profile(const cloud_job& job) {
+  if (!users_of_profile(job.records(), "default", "default").empty()) return {};
+  auto url = "/1.0/profiles/default";
+  auto profile = TRY(job.call(job.self(), "GET", url));
+  auto devices = profile.value("devices", device_map{});
+  std::erase_if(devices, [](auto& entry) { return is_root(entry.second) || get(entry.second, "name") == "eth0"; });
+  for (auto& [name, device] : default_devices(job.spec())) devices[name] = device;
+  profile["devices"] = devices;
+  return job.change(job.self(), "PUT", url, profile);
+}
+
+outcome<void> complete_setup(const cloud_job& job) {
+  // Only when the cloud reaches three members, so that an administrator can turn it off.
+  auto members = all_assignments(job.records()).size();
+  bool reaches_three = members >= control_members_wanted && members - new_members(job).size() < control_members_wanted;
+  if (job.spec().has_ceph && reaches_three && !job.records().get(table::config, "cluster.healing_threshold"))
+    TRY(set_server_keys(job, {{"cluster.healing_threshold", healing_seconds}}));
+  return job.edit([&](cloud_edit& cloud) {
+    if (std::exchange(cloud.spec.state, cloud_state::ready) == cloud_state::creating)
+      cloud.events.emplace_back("cloud-created", config_map{});
+    std::erase_if(cloud.spec.planned, [&](auto& planned) {
+      if (is_asked(job, planned))
+        cloud.events.emplace_back("cloud-member-added", config_map{{"member", planned.server}});
+      return is_asked(job, planned);
+    });
+  });
+}
+
+} // namespace
+
+device_map default_devices(const cloud_spec& spec) {
+  auto& network = spec.setup.network;
+  config_map nic{{"network", network.type == "fan" ? fan_network : default_network}};
+  if (!spec.host_bridge.empty())
+    nic = without_empty({{"nictype", "bridged"}, {"parent", spec.host_bridge}, {"vlan", network.vlan}});
+  nic.insert({{"type", "nic"}, {"name", "eth0"}});
+  return {{"root", {{"type", "disk"}, {"path", "/"}, {"pool", spec.has_ceph ? ceph_pool : local_pool}}}, {"eth0", nic}};
+}
+
+cloud_steps setup_steps(const cloud_spec& spec, const job_record& job) {
+  cloud_steps out{{"join", "Join the servers to the cluster", await_joins}};
+  auto add = [&](bool is_needed, const char* id, const std::string& title, auto run) {
+    if (is_needed) out.push_back({id, title, run});
+  };
+  bool is_first = job.request.action == "init";
+  names services;
+  if (spec.has_ceph) services.emplace_back("Ceph");
+  if (spec.has_ovn()) services.emplace_back("OVN");
+  add(true, "services", services.empty() ? "Register the servers" : "Start " + joined(services, " and "),
+      start_services);
+  add(is_first && !spec.local_driver.empty(), "local-pool", "Create the " + spec.local_driver + " pool local",
+      create_local_pool);
+  add(is_first && spec.has_ceph, "ceph-pool", "Create the Ceph pool remote", create_ceph_pool);
+  add(is_first && spec.has_cephfs(), "cephfs-pool", "Create the CephFS pool remote-fs", create_cephfs_pool);
+  add(is_first && spec.has_ovn(), "ovn-keys", "Connect the cluster to OVN", connect_ovn);
+  add(is_first && spec.has_ovn(), "uplink", "Create the uplink UPLINK", create_uplink);
+  add(is_first && spec.host_bridge.empty(), "network", "Create the " + spec.setup.network.type + " network",
+      create_network);
+  add(is_first, "profile", "Set the disk and the NIC of the default profile", set_default_profile);
+  add(!is_first, "follow", "Create the pools and networks on the new members",
+      [](auto& it) { return await_shared(it, ""); });
+  add(true, "test", "Run a test instance on each new member",
+      [](auto& it) { return run_test_instances(it, new_members(it)); });
+  add(true, "complete", spec.has_ceph ? "Enable failover if there are three members" : "Complete the cloud",
+      complete_setup);
+  return out;
+}
+
+} // namespace troupe::cloud

@@ -1,0 +1,30 @@
+#pragma once
+
+#include "backends/cloud/cloud_model.hpp"
+
+// Pure functions that compare what is asked of servers with what they have.
+namespace troupe::cloud {
+
+/// What a plan tells the user. A request with problems is refused.
+struct findings {
+  names notes = {}, problems = {};
+};
+
+struct known_server {
+  server_setup asked; // with its member address
+  inventory has;
+  bool is_member = false;
+};
+
+/// Fills in what a new cloud is made of, from `spec.setup` and its servers.
+void design_cloud(cloud_spec& spec, const std::vector<known_server>& servers, findings& into);
+
+/// The assignments of new servers, without ids. `reference`: the inventory of a server that the versions must match.
+/// `is_new`: these are the first servers, and whether the cloud has Ceph and a local pool follows from their disks.
+assignments plan_servers(cloud_spec& spec, const cloud_setup& asked, const std::vector<known_server>& servers,
+                         const inventory& reference, bool is_new, findings& into);
+
+/// A disk that the user has named, with a new UUID.
+assigned_disk plan_disk(const inventory& has, const disk_choice& asked, const std::string& use, findings& into);
+
+} // namespace troupe::cloud

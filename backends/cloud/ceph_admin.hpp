@@ -1,0 +1,69 @@
+#pragma once
+
+#include "backends/cloud/cloud_model.hpp"
+#include "backends/storage/ceph/ceph_calls.hpp"
+
+namespace troupe::cloud {
+
+struct osd_facts {
+  int number = -1;
+  bool is_up = false, has_been_up = false;
+};
+
+struct ceph_health {
+  std::string status; // HEALTH_OK, HEALTH_WARN or HEALTH_ERR
+  names problems;
+  uint64_t bytes = 0, used = 0;
+};
+
+/// The administrator's commands for the cloud's Ceph. All are idempotent, and block. fault::unavailable: Ceph does not
+/// answer, or is not yet in the state that was asked for. Thread-safe.
+class ceph_admin {
+public:
+  ceph_admin() : calls_{{}, {}} {}
+
+  outcome<ceph_health> health();
+  /// Succeeds if that monitor is in the quorum.
+  outcome<void> check_in_quorum(const std::string& monitor);
+  /// Creates the user if it is missing, and returns its keyring.
+  outcome<std::string> keyring_of(const std::string& user, const names& capabilities);
+
+  /// By UUID.
+  outcome<std::map<std::string, osd_facts>> osds();
+  outcome<int> register_osd(const std::string& uuid);
+  /// Moves the data off an OSD. Succeeds once it holds none.
+  outcome<void> drain_osd(int number);
+  outcome<void> purge_osd(int number);
+
+  /// Succeed if Ceph keeps serving all data without them.
+  outcome<void> check_may_stop(const std::vector<int>& osds);
+  outcome<void> check_may_stop(const std::string& monitor);
+  /// Succeeds if every placement group is active.
+  outcome<void> check_all_data_available();
+
+  /// Keeps Ceph from moving data off OSDs that are down. `host` empty: all OSDs.
+  outcome<void> set_noout(const std::string& host, bool on);
+  /// Removes the monitor, and the keys of the manager and the metadata server of that name.
+  outcome<void> remove_control(const std::string& name);
+  outcome<void> remove_host(const std::string& name);
+
+  /// Puts a host into the bucket of its failure domain.
+  outcome<void> place_host(const std::string& host, const std::string& domain);
+  /// Spreads the copies over buckets of that type, in new pools and in those that have the former number of replicas
+  /// and no rule of an administrator.
+  outcome<void> set_layout(const std::string& type, uint32_t replicas, uint32_t former_replicas);
+  outcome<names> pools();
+  /// Enables the features of the release that all OSDs run.
+  outcome<void> finish_upgrade();
+
+  /// Ends the connection. The next command reads the configuration again.
+  void disconnect() { calls_.disconnect(); }
+
+private:
+  outcome<nlohmann::json> run(const std::string& prefix, nlohmann::json arguments);
+  outcome<nlohmann::json> run(const std::string& prefix);
+
+  ceph_calls calls_;
+};
+
+} // namespace troupe::cloud

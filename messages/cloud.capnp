@@ -1,0 +1,196 @@
+@0xb91c6f2ad04e7358;
+# A cloud: a cluster whose members run Ceph and OVN. backends/cloud/cloud_model.hpp has these structs as C++ values.
+
+using Cxx = import "/capnp/c++.capnp";
+$Cxx.namespace("troupe::schema");
+using Clu = import "cluster.capnp";
+using Json = import "json.capnp";
+
+# ---- what a server has
+
+struct CloudInventory {
+  name           @0 :Text;                # the member's name, or the host name
+  version        @1 :Text;
+  httpsAddress   @2 :Text;                # its core.https_address
+  joinRefusal    @3 :Text;                # why it cannot join a cluster; empty: it can
+  replaced       @4 :List(Text);          # the pools, networks and images that a join would delete
+  kernelDatapath @5 :Bool;                # the kernel has Open vSwitch's module
+  components     @6 :List(Component);
+  disks          @7 :List(Disk);
+  interfaces     @8 :List(Interface);
+  struct Component { name @0 :Text; version @1 :Text; problem @2 :Text; }   # ceph, cephfs, ovn, zfs, btrfs or busybox
+  struct Disk {
+    path       @0 :Text;
+    aliases    @1 :List(Text);            # other paths of it, a stable one first
+    identity   @2 :Text;                  # differs if the path leads to another disk later
+    size       @3 :UInt64;
+    contents   @4 :Text;                  # empty: it is blank
+    problem    @5 :Text;                  # why it cannot be used, even if it is wiped
+    properties @6 :List(Json.KeyValue) $Json.map;   # for filters
+  }
+  struct Interface {
+    name      @0 :Text;
+    kind      @1 :Text;                   # bridge, bond, vlan and so on; empty: physical
+    carrier   @2 :Bool;
+    addresses @3 :List(Text);             # global ones, in CIDR notation
+    problem   @4 :Text;                   # why it cannot be used
+  }
+}
+
+# ---- requests
+
+struct CloudDiskChoice { path @0 :Text; wipe @1 :Bool; encrypt @2 :Bool; }
+struct CloudDiskFilter { find @0 :Text; findMin @1 :UInt32; findMax @2 :UInt32; wipe @3 :Bool; encrypt @4 :Bool; }
+struct CloudServer {
+  name      @0 :Text;
+  address   @1 :Text;                     # IP or IP:PORT; not needed for a member
+  uplink    @2 :Text;                     # the interface of the network
+  underlay  @3 :Text;                     # the address of OVN's tunnels; default: `address`
+  localDisk @4 :CloudDiskChoice;
+  cephDisks @5 :List(CloudDiskChoice);
+}
+struct CloudSetup {
+  servers         @0 :List(CloudServer);
+  localFilters    @1 :List(CloudDiskFilter);   # for the servers that name no disk
+  cephFilters     @2 :List(CloudDiskFilter);
+  ceph            @3 :Ceph;
+  network         @4 :Network;
+  skipGatewayTest @5 :Bool;
+  struct Ceph { cephfs @0 :Bool; publicNetwork @1 :Text; internalNetwork @2 :Text; }
+  struct Network {
+    type        @0 :Text;                 # ovn, direct or fan
+    vlan        @1 :Text;
+    ipv4Gateway @2 :Text;
+    ipv4Range   @3 :Text;
+    ipv6Gateway @4 :Text;
+    dnsServers  @5 :Text;
+  }
+}
+struct CloudPost {
+  action      @0 :Text;                   # see docs/how-to/cloud.md
+  setup       @1 :CloudSetup;             # init and add
+  inventories @2 :List(CloudInventory);   # of the servers that are not members yet
+  member      @3 :Text;
+  disks       @4 :List(CloudDiskChoice);
+  force       @5 :Bool;
+  skipInstall @6 :Bool;                   # upgrade
+}
+
+# ---- replies
+
+struct CloudPlan {
+  steps    @0 :List(Text);
+  notes    @1 :List(Text);
+  problems @2 :List(Text);                # the request is refused if there is any
+  joins    @3 :List(Join);
+  struct Join { name @0 :Text; address @1 :Text; memberConfig @2 :List(Clu.ClusterMemberConfigKey); }
+}
+
+struct Cloud {
+  state      @0 :Text;                    # none, creating, ready, stopped or undoing
+  setup      @1 :CloudSetup;              # as it was given to init
+  operation  @2 :Text;                    # the id of the one that is changing the cloud
+  cephHealth @3 :Text;                    # empty: there is no Ceph
+  cephBytes  @4 :UInt64;
+  cephUsed   @5 :UInt64;
+  members    @6 :List(Member);
+  problems   @7 :List(Text);
+  struct Member {
+    name     @0 :Text;
+    address  @1 :Text;
+    status   @2 :Text;
+    services @3 :List(Text);
+    disks    @4 :List(Disk);
+    versions @5 :List(Json.KeyValue) $Json.map;
+  }
+  struct Disk { path @0 :Text; osd @1 :Int32; state @2 :Text; }   # osd: -1 until it has a number
+}
+
+# ---- records of the table `cloud` (actors/cloud/cloud_records.hpp)
+
+struct CloudSpec {
+  enum State { creating @0; ready @1; stopped @2; undoing @3; }
+  state        @0 :State;
+  id           @1 :Text;                  # also Ceph's fsid
+  setup        @2 :CloudSetup;
+  hasCeph      @3 :Bool;
+  userspace    @4 :Bool;                  # Open vSwitch forwards in user space
+  localDriver  @5 :Text;                  # of the pool `local`; empty: there is none
+  serial       @6 :UInt32;                # the last one of CloudMember.controlSerial
+  crushType    @7 :Text;                  # over which Ceph spreads the copies
+  replicas     @8 :UInt32;
+  crushDomains @9 :List(Json.KeyValue) $Json.map;   # host -> failure domain, as Ceph has them
+  hostBridge  @10 :Text;                  # of a direct network, if all members have it; else the network is a macvlan
+  planned     @11 :List(CloudMember);     # servers that are being added
+  origin      @12 :Origin;
+  stoppedInstances @13 :List(Text);       # by the shutdown, as PROJECT/NAME
+  healingThreshold @14 :Text;             # before the shutdown
+  struct Origin {
+    # What an undo restores.
+    wasClustered @0 :Bool;
+    config       @1 :List(Json.KeyValue) $Json.map;
+    devices      @2 :List(Json.Device) $Json.map;   # of the default profile
+    created      @3 :List(Text);          # URLs, each noted before it is created
+    httpsAddress @4 :Text;                # of the server that founds the cluster
+  }
+}
+
+struct CloudSecrets { monitorKey @0 :Text; adminKey @1 :Text; certificate @2 :Text; key @3 :Text; }
+
+struct CloudMember {
+  # What one member is to run. The record outlives the member until its services are removed from Ceph and OVN.
+  enum Control { none @0; founding @1; joining @2; active @3; retiring @4; }
+  enum Power { running @0; unmounted @1; drained @2; stopped @3; }   # each stops more than the one before
+  id              @0 :UInt32;
+  server          @1 :Text;               # its name when it was planned
+  serviceName     @2 :Text;               # in Ceph; never reused
+  address         @3 :Text;               # of the member: IP:PORT
+  cephAddress     @4 :Text;
+  underlay        @5 :Text;
+  uplink          @6 :Text;
+  localDisk       @7 :Disk;
+  disks           @8 :List(Disk);
+  control         @9 :Control;            # whether it runs a monitor and OVN's databases
+  controlSerial  @10 :UInt32;             # names their data, which another term of the role must not reuse
+  power          @11 :Power;
+  maintenance    @12 :Bool;
+  leaving        @13 :Bool;
+  released       @14 :Bool;               # it is to delete all that it has of the cloud
+  wasMember      @15 :Bool;               # before the cloud
+  httpsAddress   @16 :Text;               # before the cloud
+  installs       @17 :UInt32;             # raising one of these three requests the action
+  controlRestarts @18 :UInt32;
+  diskRestarts   @19 :UInt32;
+  revision       @20 :UInt32;
+  struct Disk {
+    enum State { creating @0; active @1; draining @2; removed @3; }
+    uuid     @0 :Text;
+    path     @1 :Text;
+    identity @2 :Text;
+    wipe     @3 :Bool;
+    state    @4 :State;
+  }
+}
+
+struct CloudMemberStatus {
+  revision        @0 :UInt32;             # of the CloudMember that it refers to
+  problem         @1 :Text;               # empty: the member runs what that record says
+  isFatal         @2 :Bool;               # the problem does not end by itself
+  osds            @3 :List(Osd);
+  chassis         @4 :Text;
+  versions        @5 :List(Json.KeyValue) $Json.map;
+  installs        @6 :UInt32;
+  installProblem  @7 :Text;
+  controlRestarts @8 :UInt32;
+  diskRestarts    @9 :UInt32;
+  struct Osd { uuid @0 :Text; number @1 :Int32; }
+}
+
+struct CloudJob {
+  operation @0 :Text;
+  request   @1 :CloudPost;
+  members   @2 :List(UInt32);             # that it works on
+  done      @3 :List(Text);               # the ids of its completed steps
+  disks     @4 :List(CloudMember.Disk);   # that it adds or removes
+  isLost    @5 :Bool;                     # the member that it removes is offline
+}
