@@ -1,5 +1,6 @@
 #include "cli/usage/command_tree.hpp"
 
+#include "cli/cloud/runs.hpp"
 #include "cli/cluster/runs.hpp"
 #include "cli/remote/runs.hpp"
 #include "cli/resources/bucket_commands.hpp"
@@ -30,6 +31,9 @@ constexpr group_line group_lines[] = {
     {"auth identity-provider-group group", "Manage the groups of a mapping"},
     {"auth permission", "List the available permissions"},
     {"bus", "Call and describe the message bus"},
+    {"cloud", "Set up and run a cluster with Ceph and OVN"},
+    {"cloud disk", "Add and remove the disks of Ceph"},
+    {"cloud maintenance", "Take a member out of service, and bring it back"},
     {"cluster", "Set up a cluster and manage its members"},
     {"cluster group", "Manage cluster groups, which instances can be placed on"},
     {"cluster role", "Manage the roles of a member"},
@@ -102,10 +106,13 @@ std::span<const section> sections() {
                     [&](auto& row) { return std::ranges::count(other, std::string_view{row.name}, &command::name); });
     return rows;
   }();
-  static const section all[] = {
-      {"Instances", instance_commands()}, {"Images, networks, storage and settings", resources},
-      {"The server", server_commands()},  {"Clusters", cluster_commands()},
-      {"This client", remote_commands()}, {"", usage_commands()}};
+  static const section all[] = {{"Instances", instance_commands()},
+                                {"Images, networks, storage and settings", resources},
+                                {"The server", server_commands()},
+                                {"Clusters", cluster_commands()},
+                                {"Clouds", cloud_commands()},
+                                {"This client", remote_commands()},
+                                {"", usage_commands()}};
   return all;
 }
 
