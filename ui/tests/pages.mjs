@@ -97,6 +97,7 @@ const addresses = {
   pools: true,
   "pools/default/configuration": true,
   cluster: false,
+  cloud: false,
   access: false,
   "access/identities": false,
   "access/groups": true,

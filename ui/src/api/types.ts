@@ -214,6 +214,8 @@ export interface Plan {
   steps: Step[];
   restrictions: { message: string }[];
   at_restart: string[];
+  /** In place of `steps`, for a change of the cloud. */
+  outline?: { steps: string[]; notes: string[] };
 }
 
 export interface Happening {

@@ -8,6 +8,8 @@ export interface Change extends Call {
   differences?: Difference[];
   /** What it does, where the server cannot plan it: uploads, and what depends on the change before. */
   unplanned?: string;
+  /** The route that plans it, if that is not its own with `plan=true`. It answers with sentences. */
+  plannedAt?: string;
   /** What is planned in place of `body`, which names something that the change before makes. */
   plannedBody?: unknown;
   /** Command lines that do the same. */

@@ -17,18 +17,28 @@ const refused = (message: string): Plan => ({
   at_restart: [],
 });
 
+async function outlineOf(url: string, body: unknown): Promise<Plan> {
+  const { metadata } = await send<{ steps: string[]; notes: string[]; problems: string[] }>({
+    method: "POST",
+    url,
+    body,
+  });
+  const restrictions = metadata.problems.map((message) => ({ message }));
+  return { possible: restrictions.length === 0, steps: [], restrictions, at_restart: [], outline: metadata };
+}
+
 /** What the server would do. Nothing, where the change says it itself. */
 export async function planOf(change: Change, wanted: () => boolean): Promise<Plan | undefined> {
   if (change.unplanned) return undefined;
   const call = { ...change, url: withQuery(change.url, { plan: true }), body: change.plannedBody ?? change.body };
-  return asking(async () => (wanted() ? (await send<Plan>(call)).metadata : undefined)).catch((problem) =>
-    refused(asApiError(problem).message),
-  );
+  const plan = async () =>
+    change.plannedAt ? outlineOf(change.plannedAt, change.body) : (await send<Plan>(call)).metadata;
+  return asking(async () => (wanted() ? plan() : undefined)).catch((problem) => refused(asApiError(problem).message));
 }
 
 /** A request whose answer was lost is sent again under its key, so that it is done once. */
 async function sendOnce(change: Change): Promise<Answer<unknown>> {
-  if (change.unplanned) return asking(() => send(change));
+  if (change.unplanned || change.plannedAt) return asking(() => send(change));
   const call = { ...change, headers: { ...change.headers, "Idempotency-Key": crypto.randomUUID() } };
   for (let tries = 1; ; tries++) {
     try {

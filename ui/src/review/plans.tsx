@@ -58,13 +58,29 @@ function DifferenceLine({ path: [first, ...rest], before, after }: Difference) {
   );
 }
 
+function Outline({ steps, notes }: { steps: string[]; notes: string[] }) {
+  return (
+    <>
+      <ol>
+        {steps.map((step) => (
+          <li key={step}>{step}</li>
+        ))}
+      </ol>
+      {notes.map((note) => (
+        <Notice key={note}>{note}</Notice>
+      ))}
+    </>
+  );
+}
+
 export function ChangePlan({ change, plan, titled }: { change: Change; plan?: Plan; titled: boolean }) {
   return (
     <div class="plan">
       {titled && <strong>{change.title}</strong>}
       {change.differences && <ul class="differences">{change.differences.map(DifferenceLine)}</ul>}
       {change.unplanned && <p>{change.unplanned}</p>}
-      {plan?.possible && <Steps steps={plan.steps} committed={false} />}
+      {plan?.possible &&
+        (plan.outline ? <Outline {...plan.outline} /> : <Steps steps={plan.steps} committed={false} />)}
       {plan && plan.at_restart.length > 0 && (
         <Notice tone="busy">At the next start only: {plan.at_restart.join(", ")}</Notice>
       )}

@@ -90,8 +90,10 @@ export function OperationSteps({ operation }: { operation: Operation }) {
   const steps = operation.steps ?? [];
   const committed = operation.status_code === 200 || steps.some(({ after, state }) => after && state !== "planned");
   const runs = !isOver(operation);
+  const progress = operation.metadata?.cloud_progress;
   return (
     <>
+      {runs && typeof progress === "string" && <p role="status">{progress}</p>}
       {operation.class === "task" && (steps.length > 0 || committed) && <Steps steps={steps} committed={committed} />}
       {runs && operation.may_cancel && <Cancel operation={operation} />}
       {runs && !operation.may_cancel && operation.class === "task" && <small>{cancelText.no}</small>}

@@ -2,6 +2,7 @@ import {
   Activity,
   Boxes,
   ChartLine,
+  Cloud,
   Database,
   FolderKanban,
   HardDrive,
@@ -26,6 +27,7 @@ import { MetricsPage } from "../pages/activity/metrics";
 import { OperationPage, OperationsPage } from "../pages/activity/operations";
 import { TimelinePage } from "../pages/activity/timeline";
 import { WarningsPage } from "../pages/activity/warnings";
+import { CloudPage } from "../pages/cloud/page";
 import { ImagePage, ImagesPage } from "../pages/images/images";
 import { CreatePage } from "../pages/instances/create";
 import { InstancePage } from "../pages/instances/detail";
@@ -97,6 +99,7 @@ const sections: Section[] = [
     group: "Server",
     shown: () => clustered.value || isAdministrator(),
   },
+  { at: "cloud", title: "Cloud", icon: Cloud, group: "Server", shown: isAdministrator },
   {
     at: "access",
     title: "Access",
@@ -137,6 +140,7 @@ const pages: Record<string, (first: string | undefined, second: string | undefin
   metrics: () => <MetricsPage />,
   warnings: () => <WarningsPage />,
   cluster: (part, name) => (part === "members" && name ? <MemberPage key={name} name={name} /> : <ClusterPage />),
+  cloud: () => <CloudPage />,
   access: () => <AccessPage />,
   readers: () => <ReadersPage />,
   settings: () => <SettingsPage />,

@@ -18,6 +18,8 @@ const tones: Record<string, string[]> = {
     "delivering",
     "online",
     "allow",
+    "ready",
+    "HEALTH_OK",
   ],
   busy: [
     "Starting",
@@ -31,6 +33,9 @@ const tones: Record<string, string[]> = {
     "moderate",
     "new",
     "warning",
+    "Degraded",
+    "Maintenance",
+    "HEALTH_WARN",
   ],
   bad: [
     "Error",
@@ -47,6 +52,8 @@ const tones: Record<string, string[]> = {
     "error",
     "reject",
     "drop",
+    "HEALTH_ERR",
+    "UNREACHABLE",
   ],
 };
 
