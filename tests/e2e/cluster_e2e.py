@@ -143,7 +143,11 @@ class Cluster:
 
     def add_host(self):
         self.members.append(Member(self, len(self.members) + 1))
+        self.prepare_host(self.members[-1])
         return self.members[-1].start()
+
+    def prepare_host(self, member):
+        """Before its daemon starts."""
 
     def form(self):
         first = self[0]
