@@ -20,8 +20,9 @@ MAY_INCLUDE = {
     "backends": "messages",
     "net": "messages",
     "runtime": "messages",
-    "actors": "messages persist backends net runtime",
-    "gateway": "messages persist backends net runtime actors",
+    "scheduling": "",
+    "actors": "messages persist backends net runtime scheduling",
+    "gateway": "messages persist backends net runtime scheduling actors",
     "cli": "messages",
 }
 
