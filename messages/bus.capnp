@@ -28,6 +28,7 @@ using Net = import "network.capnp";
 using NetStatus = import "network_status.capnp";
 using Ovn = import "network_ovn.capnp";
 using Op = import "operation.capnp";
+using Plc = import "placement.capnp";
 using Prof = import "profile.capnp";
 using Sinks = import "sink.capnp";
 using Srv = import "server.capnp";
@@ -162,6 +163,7 @@ interface Project extends(Handle(Project)) $resource("project") {
   networkAcls        @13 () -> (acls :NetworkAcls) $reads;
   networkAddressSets @14 () -> (addressSets :NetworkAddressSets) $reads;
   networkZones       @15 () -> (zones :NetworkZones) $reads;
+  placementGroups    @16 () -> (groups :PlacementGroups) $reads;
 }
 
 # ---- clusters
@@ -182,6 +184,8 @@ interface Cluster extends(Handle(Cluster)) {
   setAddresses @10 Clu.ClusterAddresses -> ();               # tells this member where the members are now
   backup     @11 () -> (backup :Data) $reads;                # contains the cluster's private key
   restore    @12 (backup :Data, dryRun :Bool) -> (operation :Operation);
+  planRebalance @13 Plc.RebalancePost -> Plc.RebalancePlan $reads;
+  rebalance  @14 Plc.RebalancePost -> (operation :Operation);
 }
 interface Member extends(Handle(Member)) {
   view     @0 () -> MemberView $reads;
@@ -589,6 +593,19 @@ interface NetworkAcl extends(Handle(NetworkAcl)) $resource("network_acl") {
   delete @2 () -> (operation :Operation);
   rename @3 Net.Rename -> (acl :NetworkAcl, operation :Operation);
   log    @4 () -> (entries :List(Acl.NetworkAclLogEntry)) $reads;   # the newest hits of logged rules
+}
+
+struct PlacementGroupView { spec @0 :Plc.PlacementGroup; etag @1 :Text; usedBy @2 :List(Text); }
+interface PlacementGroups extends(Handle(PlacementGroups)) $resource("placement_group") {
+  list   @0 Page -> (items :List(PlacementGroupView), next :Text) $reads;
+  get    @1 (name :Text) -> (group :PlacementGroup) $reads;
+  create @2 Plc.PlacementGroup -> (group :PlacementGroup, operation :Operation);
+}
+interface PlacementGroup extends(Handle(PlacementGroup)) $resource("placement_group") {
+  view   @0 () -> PlacementGroupView $reads;
+  update @1 (body :Plc.PlacementGroupPut, guard :Guard) -> (operation :Operation);
+  delete @2 () -> (operation :Operation);
+  rename @3 Net.Rename -> (group :PlacementGroup, operation :Operation);
 }
 
 struct NetworkAddressSetView { spec @0 :Acl.NetworkAddressSet; etag @1 :Text; usedBy @2 :List(Text); }

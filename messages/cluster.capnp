@@ -130,7 +130,17 @@ struct ClusterGroup { name @0 :Text; description @1 :Text; members @2 :List(Text
 struct Placement {
   chosen  @0 :Text;                       # empty: no member would get the instance
   members @1 :List(Candidate);
-  struct Candidate { name @0 :Text; eligible @1 :Bool; instances @2 :UInt32; reason @3 :Text; }
+  struct Candidate {
+    name      @0 :Text;
+    eligible  @1 :Bool;
+    instances @2 :UInt32;
+    reason    @3 :Text;
+    scored    @4 :Bool;                   # the member has reported its load, and the client may view it
+    score     @5 :Float64;                # the weighted mean of the next three; lower is better
+    memory    @6 :Float64;                # the load with the instance, in percent
+    cpu       @7 :Float64;
+    disk      @8 :Float64;
+  }
 }
 
 struct ClusterAddresses { addresses @0 :List(Json.KeyValue) $Json.map; }   # member's name -> IP or IP:PORT

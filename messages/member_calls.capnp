@@ -6,6 +6,7 @@ $Cxx.namespace("troupe::schema");
 using Clu = import "cluster.capnp";
 using Inst = import "instance.capnp";
 using Json = import "json.capnp";
+using Plc = import "placement.capnp";
 using Stor = import "storage.capnp";
 using Error = import "error.capnp".Error;
 
@@ -22,6 +23,7 @@ struct MemberRequest {
     recoverVolumes  @7 :Void;                  # creates the records of the volumes that have none
     handOverVote    @8 :Void;                  # to the leader, before the sender shuts down
     health          @9 :Void;
+    measureLoad     @24 :Void;                 # of the host and of each running instance
 
     # These begin an operation.
     changeState     @10 :Inst.ChangeInstanceState;
@@ -43,6 +45,7 @@ struct MemberReply {
   secrets   @1 :List(Json.KeyValue);            # of its streams, if it waits for a sender
   isRunning @2 :Bool;
   health    @3 :Clu.ClusterHealth;
+  load      @4 :Plc.MemberLoad;
 }
 
 struct MemberCall {

@@ -63,6 +63,9 @@ constexpr resource_kind kind_rows[] = {
      .table = "network_peers", .parent = "network", .feature = "features.networks", .access = permissions::of_parent,
      .tenants_may_change = true, .since_format = 12, .command = "network peer",
      .columns = "name description target_project target_network status"},
+    {.type = "placement_group", .title = "Placement group", .url = "/1.0/placement-groups/{name}",
+     .table = "placement_groups", .feature = "always", .tenants_may_change = true, .renamable = true,
+     .since_format = 13, .command = "placement-group", .columns = "name description config used_by"},
 };
 
 constexpr resource_kind pool_row{.type = "storage_pool", .title = "Storage pool", .url = "/1.0/storage-pools/{name}",

@@ -26,7 +26,7 @@ struct resource_kind {
   std::string_view url;         // "/1.0/networks/{name}/forwards/{forward}": one placeholder per ancestor, then its own
   std::string_view table;       // never changes
   std::string_view parent = {}; // the type that contains it
-  std::string_view feature = {}; // "features.networks": it is in a project, which inherits it unless this key is true
+  std::string_view feature = {}; // it is in a project, which inherits it unless this key is true, or is "always"
   permissions access = permissions::own;
   std::string_view manager = {}; // the entitlement that includes all of them; empty: TYPE_manager, and viewer can view
   bool tenants_may_change = false; // clients that are restricted to the project

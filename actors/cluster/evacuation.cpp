@@ -29,6 +29,7 @@ void bring_back(const job_ptr& job, const planned_move& one, const job_then& the
   job->tell(evacuation_progress, "Restoring \"" + one.key + '"');
   if (one.what == planned_move::action::start) return start_after_move(job, one.key, then);
   auto owner = other_owner(job->with.db.read(), one.key);
+  if (one.to.empty() && !one.reason.empty()) log().warn("The instance {} does not return: {}", one.key, one.reason);
   if (one.to.empty() || owner == 0) return then({});
   // This restore has begun it before a restart.
   if (auto move = find_move(job->with.db.read(), one.key))

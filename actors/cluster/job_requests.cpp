@@ -60,7 +60,7 @@ outcome<member_facts> check_move(const snapshot& records, const move_to_member& 
     if (auto good = check_may_target(records, request.request.head->who, text(post.getProject())); !good)
       return tl::unexpected{good.error()};
   return check_may_depart(records, is)
-      .and_then([&] { return place_instance(records, request.request.head->who, wish); })
+      .and_then([&] { return placer{records}.place(request.request.head->who, wish); })
       .and_then(&placement_result::chosen);
 }
 
@@ -249,6 +249,8 @@ void resume_job(const job_ptr& job, const operation_record& record, const job_th
   auto [kind, entity, stored] = record.read([](schema::Operation::Reader op) {
     return std::tuple{text(op.getKind()), text(op.getEntity()), text(op.getMetadata())};
   });
+  if (kind == "cluster.rebalance") // its plan is out of date, and each of its moves is a job of its own
+    return then(fail(fault::cancelled, "The daemon was restarted; the moves that had started are completed"));
   auto metadata = nlohmann::json::parse(stored, nullptr, false);
   if (!metadata.is_object() ||
       !(metadata.contains("target") || metadata.contains("mode") || metadata.contains("member_id")))

@@ -1,6 +1,7 @@
 #include "actors/cluster/membership.hpp"
 
 #include "actors/cluster/member_change.hpp"
+#include "actors/cluster/placement_records.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
@@ -186,7 +187,8 @@ batch dissolving_batch(const snapshot& records) {
   for (auto where : tables_of_membership) erase_all(out, records, where);
   for (auto where : {table::pools, table::networks}) erase_all(out, records, where);
   erase_all(out, records, table::meta, "cluster/");
-  for (std::string_view prefix : {std::string_view{move_prefix}, {shared_subscription_prefix}, {sink_progress_prefix}})
+  for (std::string_view prefix :
+       {std::string_view{move_prefix}, placement_index_prefix, {shared_subscription_prefix}, {sink_progress_prefix}})
     erase_all(out, records, table::counters, prefix);
   out.writes.push_back(erase(table::member_config, "cluster.https_address"));
   for (auto where : {table::pools, table::networks})

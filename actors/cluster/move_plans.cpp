@@ -2,6 +2,7 @@
 
 #include "actors/cluster/instance_move.hpp"
 #include "actors/cluster/placement.hpp"
+#include "actors/cluster/placement_records.hpp"
 #include "actors/config/device_options.hpp"
 #include "actors/config/instance_kinds.hpp"
 #include "actors/instances/instance_relocation.hpp"
@@ -12,30 +13,11 @@ namespace troupe {
 namespace {
 
 using move_action = planned_move::action;
-using arrivals_by_member = std::map<member_id, size_t>;
 
 constexpr size_t failover_targets_max = 3; // that are tried in one round
 constexpr uint32_t stopped_takeover_format = 10;
 constexpr const char* host_bound =
     "The instance uses a host device, or a custom volume that is on a local pool or has another instance";
-
-bool is_bound_to_host(const snapshot& records, schema::InstanceSpec::Reader instance) {
-  auto following = following_volumes(records, instance);
-  return std::ranges::any_of(expand(records, instance).devices, [&](auto& entry) {
-    auto& device = entry.second;
-    if (!is_custom_disk(device)) return !device_type_of(device).can_migrate(device);
-    return !is_concurrent_pool(records, get(device, "pool")) &&
-           !following.contains(volume_key_of(records, view(instance.getProject()), device));
-  });
-}
-
-planned_move plan_for(const snapshot& records, const spec_record& spec) {
-  return spec.read([&](schema::InstanceSpec::Reader s) {
-    return planned_move{.spec = spec,
-                        .key = in_project(view(s.getProject()), view(s.getName())),
-                        .needs_own_id_range = is_true(get(expand(records, s).config, "security.idmap.isolated"))};
-  });
-}
 
 bool is_shown_running(const snapshot& records, schema::InstanceSpec::Reader instance) {
   auto state = shown_status_of(records, instance).read([](auto s) { return s.getState(); });
@@ -57,14 +39,62 @@ std::pair<move_action, std::string> evacuation_action(const snapshot& records, s
   return {move_action::migrate, reason};
 }
 
-/// The eligible members, those with the fewest instances first.
-void choose_targets(planned_move& one, const snapshot& records, arrivals_by_member& coming, size_t most) {
-  auto all = place_instance(records, {}, one.spec.read([&](auto s) { return wish_of(records, s); }), coming);
+placer placer_without(const snapshot& records, member_id leaving) {
+  placer out{records};
+  if (auto* member = out.model().member(leaving)) member->is_available = false;
+  return out;
+}
+
+/// The eligible members, the best first. `is_rescue`: the instance would be lost, so a rule may be broken.
+void choose_targets(planned_move& one, const snapshot& records, placer& places, size_t most, bool is_rescue = false) {
+  auto wish = one.spec.read([&](auto s) { return wish_of(records, s); });
+  wish.model.moves_live = one.what == move_action::live_migrate;
+  auto all = places.place({}, wish);
+  wish.waives_rules = is_rescue && all && !all->chosen();
+  if (wish.waives_rules) all = places.place({}, wish);
   if (auto any = all.and_then(&placement_result::chosen); !any) return void(one.refusal = any.error());
-  std::ranges::stable_sort(all->members, {}, &placement_result::candidate::instances);
-  for (auto& candidate : all->members)
-    if (candidate.refusal.empty() && one.to.size() < most) one.to.push_back(candidate.member);
-  ++coming[one.to.front().id];
+  for (const member_rating* best; one.to.size() < most && (best = best_rated(all->ratings));) {
+    auto index = static_cast<size_t>(best - all->ratings.data());
+    one.to.push_back(all->members[index]);
+    all->ratings[index].refusal = "is chosen already";
+  }
+  places.expect(wish.model, one.to.front().id);
+}
+
+/// Whether instances of a strict compact group would stay on other members than `self`.
+bool would_split(const group_model* group, member_id self, uint32_t returning) {
+  if (!group || group->is_spread || !group->is_strict) return false;
+  uint32_t elsewhere = 0;
+  for (auto [member, count] : group->instances) elsewhere += member == self ? 0 : count;
+  return elsewhere > returning;
+}
+
+// The rules, the groups or the limits may have changed since the evacuation.
+void keep_refused_away(move_plan& plan, const snapshot& records, member_id self) {
+  placer places{records};
+  auto& cluster = places.model();
+  auto* member = cluster.member(self);
+  if (!member) return;
+  member->is_restoring = true;
+  std::vector<std::pair<planned_move*, instance_model>> returning;
+  std::map<std::string, uint32_t> by_group;
+  for (auto& one : plan) {
+    if (one.to.empty() || find_move(records, one.key)) continue;
+    auto& instance =
+        returning.emplace_back(&one, one.spec.read([&](auto s) { return wish_of(records, s); }).model).second;
+    add_group(cluster, records, instance.group);
+    ++by_group[instance.group];
+  }
+  for (auto& [one, instance] : returning) {
+    auto distance = distance_from_rules(cluster, instance, *member);
+    distance.breaks_group |= would_split(cluster.group_of(instance), self, by_group[instance.group]--);
+    auto refusal = distance.is_allowed() ? std::string{refusal_by_ratios(cluster.policy, *member, instance.needs)}
+                                         : describe_distance(cluster, instance, distance);
+    if (refusal.empty())
+      cluster.expect(instance, self);
+    else
+      *one = {one->spec, one->key, move_action::stay, "Cluster member \"" + member->name + "\" " + refusal};
+  }
 }
 
 // A member of an older release would start the instance that it takes over.
@@ -81,13 +111,31 @@ int64_t priority_of(const snapshot& records, const spec_record& spec) {
 
 } // namespace
 
+bool is_bound_to_host(const snapshot& records, schema::InstanceSpec::Reader instance) {
+  auto following = following_volumes(records, instance);
+  return std::ranges::any_of(expand(records, instance).devices, [&](auto& entry) {
+    auto& device = entry.second;
+    if (!is_custom_disk(device)) return !device_type_of(device).can_migrate(device);
+    return !is_concurrent_pool(records, get(device, "pool")) &&
+           !following.contains(volume_key_of(records, view(instance.getProject()), device));
+  });
+}
+
+planned_move plan_for(const snapshot& records, const spec_record& spec) {
+  return spec.read([&](schema::InstanceSpec::Reader s) {
+    return planned_move{.spec = spec,
+                        .key = in_project(view(s.getProject()), view(s.getName())),
+                        .needs_own_id_range = is_true(get(expand(records, s).config, "security.idmap.isolated"))};
+  });
+}
+
 std::string evacuation_note(const spec_record& spec) {
   return std::string{evacuated_prefix} + std::to_string(spec.read([](auto s) { return s.getId(); }));
 }
 
 move_plan plan_evacuation(const snapshot& records, const std::string& mode) {
   move_plan out;
-  arrivals_by_member coming;
+  auto places = placer_without(records, own_member(records));
   auto here = own_location(records);
   for (auto& spec : load_by_age<schema::InstanceSpec>(records, table::instances, "")) {
     if (location_in(table::instances, spec.bytes()) != here) continue;
@@ -96,7 +144,7 @@ move_plan plan_evacuation(const snapshot& records, const std::string& mode) {
     bool runs = is_running_here(records, one.key);
     one.restarts = runs && one.what == move_action::migrate;
     if (one.what != move_action::stop)
-      choose_targets(one, records, coming, 1);
+      choose_targets(one, records, places, 1);
     else if (!runs)
       one.what = move_action::stay;
   }
@@ -123,6 +171,7 @@ move_plan plan_return(const snapshot& records) {
       one.reason = "The evacuation has stopped it";
     }
   }
+  keep_refused_away(out, records, self.id);
   return out;
 }
 
@@ -134,7 +183,7 @@ move_plan plan_failover(const snapshot& records, member_id lost, bool all) {
       by_priority.emplace(priority_of(records, *spec), *spec);
   }
   move_plan out;
-  arrivals_by_member coming;
+  auto places = placer_without(records, lost);
   for (auto& [priority, spec] : by_priority) {
     auto effective = spec.read([&](auto s) { return expand(records, s); });
     auto mode = get(effective.config, "cluster.evacuate", "auto");
@@ -145,7 +194,7 @@ move_plan plan_failover(const snapshot& records, member_id lost, bool all) {
     if (!all && mode == "auto" && spec.read([&](auto s) { return is_bound_to_host(records, s); }))
       one.refusal = {fault::wrong_state, host_bound};
     else
-      choose_targets(one, records, coming, failover_targets_max);
+      choose_targets(one, records, places, failover_targets_max, all);
     if (all && !one.refusal) drop_older_targets(one);
   }
   return out;

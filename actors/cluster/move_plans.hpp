@@ -23,13 +23,18 @@ struct planned_move {
 };
 using move_plan = std::vector<planned_move>;
 
+/// A plan in which the instance stays.
+planned_move plan_for(const snapshot& records, const spec_record& spec);
+/// Whether it has a device or a custom volume that cannot go to another member with it.
+bool is_bound_to_host(const snapshot& records, schema::InstanceSpec::Reader instance);
+
 /// In table::meta, before the id of an instance that this member has evacuated. The value says whether it was running.
 inline constexpr std::string_view evacuated_prefix = "cluster/evacuated/";
 std::string evacuation_note(const spec_record& spec);
 
 /// For this member's instances. `mode`: a value of cluster.evacuate for all; empty: each one's own.
 move_plan plan_evacuation(const snapshot& records, const std::string& mode);
-/// For the instances that this member's evacuation has moved or stopped.
+/// For the instances that this member's evacuation has moved or stopped. Those that it may no longer have stay.
 move_plan plan_return(const snapshot& records);
 /// For the instances of that member on shared pools, by boot.autostart.priority. `all`: also those that are meant to
 /// stay with their member.

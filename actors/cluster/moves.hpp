@@ -2,6 +2,7 @@
 
 #include "actors/messaging/services.hpp"
 #include "actors/records/members.hpp"
+#include "messages/placement.capnp.h"
 
 namespace troupe {
 
@@ -32,7 +33,15 @@ struct heal_member {
   std::shared_ptr<const header> head = internal_header();
 };
 
-/// The MOVES actor. (envelope<ClusterMemberStatePost>): evacuates this member, or restores it. (create_volume):
+/// Answered with a RebalancePlan. Nothing is moved.
+struct show_rebalancing {
+  message<schema::RebalancePost> request;
+};
+/// Answered with this member's MemberLoad, which includes its instances.
+struct measure_load {};
+
+/// The MOVES actor. (envelope<ClusterMemberStatePost>): evacuates this member, or restores it.
+/// (envelope<RebalancePost>): rebalances the cluster. It reports this member's load. (create_volume):
 /// copies a custom volume from another member. It performs the step "instance.depart". When it starts, it resumes its
 /// jobs (cluster_job.hpp). On the leader it completes the moves of members that are offline.
 caf::behavior moves(caf::event_based_actor* self, services& with, blocking_pool& threads);

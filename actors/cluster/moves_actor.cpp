@@ -3,6 +3,8 @@
 #include "actors/cluster/departure.hpp"
 #include "actors/cluster/instance_move.hpp"
 #include "actors/cluster/job_requests.hpp"
+#include "actors/cluster/load_monitor.hpp"
+#include "actors/cluster/rebalancing.hpp"
 #include "actors/cluster/volume_journey.hpp"
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/operations/operation_record.hpp"
@@ -21,8 +23,9 @@ struct moves_data {
   blocking_pool& threads;
   std::set<std::string> interrupted = {};   // operations from before this actor that it has not resumed yet
   std::map<std::string, job_ptr> jobs = {}; // by operation
-  std::set<std::string> busy = {};          // the members that jobs work on, as entities
+  std::set<std::string> busy = {};          // the entities of the jobs that work on a member or the cluster
   std::set<std::string> completing = {};    // keys of moves without a job
+  std::shared_ptr<load_monitor> load = {};
 };
 using moves_ptr = std::shared_ptr<moves_data>;
 
@@ -64,25 +67,56 @@ operation_record forecast_of(const services& with, const job_request& request) {
                  });
 }
 
-answers<operation_record> begin_job(const moves_ptr& me, outcome<job_request> request) {
-  if (!request) return request.error();
+const char* why_busy(std::string_view kind) {
+  if (kind == "cluster.rebalance") return "The cluster is already being rebalanced";
+  return kind == "cluster.heal" ? "The member's instances are already failing over"
+                                : "The member is already being evacuated or restored";
+}
+
+void start_job(const moves_ptr& me, outcome<job_request> request,
+               const std::function<void(const outcome<operation_record>&)>& then) {
+  if (!request) return then(tl::unexpected{request.error()});
   auto& live = request->operation;
   if (!live.head->request_id.empty())
-    return error{fault::unsupported, "Moves and copies between cluster members do not support an Idempotency-Key"};
-  if (live.head->plan) return forecast_of(me->with, *request);
-  if (live.entity.starts_with("cluster-member/") && !me->busy.insert(live.entity).second)
-    return error{fault::busy, live.kind == "cluster.heal" ? "The member's instances are already failing over"
-                                                          : "The member is already being evacuated or restored"};
+    return then(fail(fault::unsupported, "Moves and copies between cluster members do not support an Idempotency-Key"));
+  if (live.head->plan) return then(forecast_of(me->with, *request));
+  if (live.entity.starts_with("cluster") && !me->busy.insert(live.entity).second)
+    return then(fail(fault::busy, why_busy(live.kind)));
   live.type = schema::Operation::Class::TASK;
-  auto promise = promise_of(me->self);
   ask<operation_record>(me->self, me->with.find(role::operations), live,
-                        [me, promise, request](const outcome<operation_record>& record) {
-                          answer(promise, record);
+                        [me, then, request](const outcome<operation_record>& record) {
+                          then(record);
                           if (!record) return void(me->busy.erase(request->operation.entity));
                           auto [job, end] = add_job(me, *record, *request->operation.head);
                           request->run(job, end);
                         });
+}
+
+answers<operation_record> begin_job(const moves_ptr& me, outcome<job_request> request) {
+  auto promise = promise_of(me->self);
+  start_job(me, std::move(request), [promise](const outcome<operation_record>& record) { answer(promise, record); });
   return promise;
+}
+
+answers<operation_record> begin_rebalancing(const moves_ptr& me, const envelope<schema::RebalancePost>& request) {
+  if (request.head->plan) return error{fault::unsupported, "Use Cluster.planRebalance to see the plan"};
+  auto promise = promise_of(me->self);
+  find_rebalancing(me->with, me->self, request.body, [me, promise, head = request.head](const auto& plan) {
+    start_job(me, plan.map([&](auto& found) { return rebalancing_job(found, head); }),
+              [promise](const outcome<operation_record>& record) { answer(promise, record); });
+  });
+  return promise;
+}
+
+void watch_load(const moves_ptr& me) {
+  auto timer = std::make_shared<rebalance_timer>(me->with, me->self);
+  auto begin = [weak = std::weak_ptr{me}](job_request request, const job_then& refused) {
+    start_job(weak.lock(), std::move(request), [refused](const outcome<operation_record>& record) {
+      if (!record) refused(tl::unexpected{record.error()});
+    });
+  };
+  me->load = std::make_shared<load_monitor>(me->with, me->self, [timer, begin] { timer->check(begin); });
+  me->load->watch();
 }
 
 // It ends with the daemon, and each of its two operations is complete or undone then.
@@ -200,6 +234,7 @@ caf::behavior moves(caf::event_based_actor* self, services& with, blocking_pool&
   auto me = std::make_shared<moves_data>(moves_data{with, self, threads});
   find_interrupted(*me);
   take_up_work(me);
+  watch_load(me);
   return handlers{
       [me](const move_to_member& request) { return begin_job(me, plan_job(me->with, me->self, request)); },
       [me](const copy_to_member& request) { return begin_job(me, plan_job(me->with, request)); },
@@ -208,7 +243,21 @@ caf::behavior moves(caf::event_based_actor* self, services& with, blocking_pool&
       },
       [me](const heal_member& request) { return begin_job(me, plan_job(me->with, request)); },
       [me](const create_volume& request) { return begin_volume_copy(me, request); },
-      [me](standing_changed) { take_up_work(me); },
+      [me](const envelope<schema::RebalancePost>& request) { return begin_rebalancing(me, request); },
+      [me](const show_rebalancing& asked) -> answers<rebalance_record> {
+        auto promise = promise_of(me->self);
+        find_rebalancing(me->with, me->self, asked.request, [promise](const auto& plan) { answer(promise, plan); });
+        return promise;
+      },
+      [me](measure_load) -> answers<load_record> {
+        auto promise = promise_of(me->self);
+        me->load->measure([promise](const auto& load) { answer(promise, load); });
+        return promise;
+      },
+      [me](standing_changed) {
+        take_up_work(me);
+        me->load->watch();
+      },
       [me](const step_interrupt& stop) {
         if (auto job = me->jobs.find(stop.operation()); job != me->jobs.end()) job->second->cancel();
       },

@@ -1,6 +1,7 @@
 #include "actors/cluster/placement.hpp"
 
 #include "actors/cluster/member_groups.hpp"
+#include "actors/cluster/placement_records.hpp"
 #include "actors/config/project_keys.hpp"
 #include "actors/images/images.hpp"
 #include "actors/messaging/warnings.hpp"
@@ -10,10 +11,12 @@
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
+#include "actors/records/move_records.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
 #include "messages/architecture_table.hpp"
 #include "messages/rights.hpp"
+#include "messages/try.hpp"
 
 namespace troupe {
 namespace {
@@ -42,9 +45,7 @@ std::string refusal_by_state(const member_facts& member) {
 
 std::string refusal_by_choice(const member_facts& member, const placement_wish& wish,
                               const std::vector<std::string>& allowed) {
-  auto scheduler =
-      member.record.read([](auto m) { return std::string{get(to_map(m.getConfig()), "scheduler.instance", "all")}; });
-  if (member.id == wish.not_on) return "already has the instance";
+  auto scheduler = scheduler_of(member);
   if (auto refusal = refusal_by_groups(member, allowed); !refusal.empty()) return refusal;
   if (names_member(wish)) return {};
   if (!wish.target.empty() && !is_in_group(member, wish.target.substr(1)))
@@ -82,15 +83,29 @@ std::string refusal_by_needs(const snapshot& records, const member_facts& member
   return {};
 }
 
-outcome<std::vector<member_facts>> members_in_question(const snapshot& records, const principal& who,
-                                                       const placement_wish& wish) {
-  if (names_member(wish))
-    return check_may_target(records, who, wish.project)
-        .and_then([&] { return member_named(records, wish.target); })
-        .map([](member_facts one) { return std::vector{std::move(one)}; });
-  if (!wish.target.empty())
-    if (auto group = find_member_group(records, wish.target.substr(1)); !group) return tl::unexpected{group.error()};
-  return all_members(records);
+std::string refusal_of_member(const snapshot& records, const member_facts& member, const placement_wish& wish,
+                              const std::vector<std::string>& allowed) {
+  auto refusal = refusal_by_choice(member, wish, allowed);
+  if (refusal.empty()) refusal = refusal_by_state(member);
+  return refusal.empty() ? refusal_by_needs(records, member, wish) : refusal;
+}
+
+outcome<void> check_target(const snapshot& records, const principal& who, const placement_wish& wish) {
+  TRY(check_clustered(records));
+  if (!names_member(wish))
+    return wish.target.empty() ? outcome<void>{} : find_member_group(records, wish.target.substr(1)).map([](auto&&) {});
+  TRY(check_may_target(records, who, wish.project));
+  return member_named(records, wish.target).map([](auto&&) {});
+}
+
+/// The instance that the request copies, if it copies one of the same project.
+std::optional<spec_record> copied_instance(const snapshot& records, const std::string& project,
+                                           schema::InstanceSource::Reader source) {
+  auto name = text(source.getSource());
+  name.resize(std::min(name.size(), name.find('/')));
+  bool is_here = source.getProject().size() == 0 || view(source.getProject()) == project;
+  if (view(source.getType()) != "copy" || !is_here || !check_instance_name(name)) return std::nullopt;
+  return load<schema::InstanceSpec>(records, table::instances, in_project(project, name));
 }
 
 } // namespace
@@ -98,58 +113,108 @@ outcome<std::vector<member_facts>> members_in_question(const snapshot& records, 
 placement_wish wish_of(const snapshot& records, const std::string& project, schema::CreateInstance::Reader post) {
   placement_wish out{project};
   std::vector<std::string> profiles{"default"};
+  auto config = to_map(post.getConfig());
+  auto type = post.getType();
   if (names_architecture(text(post.getArchitecture()))) out.architecture = text(post.getArchitecture());
   if (auto image = named_image(records, project, post.getSource()))
     image->read([&](schema::ImageSpec::Reader i) {
       out.architecture = text(i.getArchitecture());
       profiles = profiles_of_image(records, project, i);
     });
-  out.devices = expand(records, project, post.hasProfiles() ? to_vector(post.getProfiles()) : profiles, {},
-                       to_map(post.getDevices()))
-                    .devices;
+  if (auto original = copied_instance(records, project, post.getSource()))
+    original->read([&](schema::InstanceSpec::Reader s) {
+      config.merge(to_map(s.getConfig()));
+      profiles = to_vector(s.getProfiles());
+      type = s.getType();
+    });
+  auto effective = expand(records, project, post.hasProfiles() ? to_vector(post.getProfiles()) : profiles, config,
+                          to_map(post.getDevices()));
+  out.model = instance_model_of(type, effective, 0);
+  out.devices = std::move(effective.devices);
   out.following = following_volumes(records, project, "", out.devices);
   return out;
 }
 
 placement_wish wish_of(const snapshot& records, schema::InstanceSpec::Reader instance) {
-  return {text(instance.getProject()),
-          {},
-          text(instance.getArchitecture()),
-          expand(records, instance).devices,
-          member_at(view(instance.getLocation())),
-          following_volumes(records, instance)};
+  auto effective = expand(records, instance);
+  return {.project = effective.project,
+          .architecture = text(instance.getArchitecture()),
+          .devices = effective.devices,
+          .following = following_volumes(records, instance),
+          .model = instance_model_of(instance.getType(), effective, member_at(view(instance.getLocation())))};
+}
+
+std::string scheduler_of(const member_facts& member) {
+  return member.record.read(
+      [](auto m) { return std::string{get(to_map(m.getConfig()), "scheduler.instance", "all")}; });
 }
 
 outcome<member_facts> placement_result::chosen() const {
   constexpr size_t named_max = 5;
-  const candidate* best = nullptr;
-  for (auto& one : members)
-    if (one.refusal.empty() && (!best || one.instances < best->instances)) best = &one;
-  if (best) return best->member;
+  if (auto* best = best_rated(ratings)) return members[static_cast<size_t>(best - ratings.data())];
   if (members.size() == 1)
-    return fail(members[0].member.online ? fault::wrong_state : fault::unavailable,
-                "Cluster member \"" + members[0].member.name + "\" " + members[0].refusal);
+    return fail(members[0].online ? fault::wrong_state : fault::unavailable,
+                "Cluster member \"" + members[0].name + "\" " + ratings[0].refusal);
   std::string why;
   for (size_t i = 0; i < std::min(members.size(), named_max); ++i)
-    why += (i == 0 ? ": " : "; ") + members[i].member.name + ' ' + members[i].refusal;
+    why += (i == 0 ? ": " : "; ") + members[i].name + ' ' + ratings[i].refusal;
   return fail(fault::wrong_state,
               "No cluster member can take the instance" + why +
                   (members.size() > named_max ? "; see troupe placement explain for the other members" : ""));
 }
 
-outcome<placement_result> place_instance(const snapshot& records, const principal& who, const placement_wish& wish,
-                                         const std::map<member_id, size_t>& coming) {
-  auto all = check_clustered(records).and_then([&] { return members_in_question(records, who, wish); });
-  if (!all) return tl::unexpected{all.error()};
-  auto allowed = allowed_groups(records, wish.project);
-  placement_result out;
-  for (auto& member : *all) {
-    auto refusal = refusal_by_choice(member, wish, allowed);
-    if (refusal.empty()) refusal = refusal_by_state(member);
-    if (refusal.empty()) refusal = refusal_by_needs(records, member, wish);
-    auto instances = instances_on(records, member.location()) + (coming.contains(member.id) ? coming.at(member.id) : 0);
-    out.members.push_back({std::move(member), instances, std::move(refusal)});
+std::vector<member_id> placement_result::nearest_to_rules() const {
+  std::map<rule_distance, std::vector<member_id>> by_distance;
+  for (auto& one : ratings)
+    if (one.refusal.empty()) by_distance[one.distance].push_back(one.member);
+  return by_distance.empty() ? std::vector<member_id>{} : std::move(by_distance.begin()->second);
+}
+
+placer::placer(const snapshot& records)
+    : records_{records}, members_{all_members(records)}, model_{cluster_model_of(records, members_)} {
+  for (auto& move : all_moves(records)) {
+    auto spec = load<schema::InstanceSpec>(records, table::instances, move_key(move).substr(move_prefix.size()));
+    auto [to, phase] = move.read([](auto m) { return std::pair{m.getTo(), m.getPhase()}; });
+    auto from = spec ? member_at(location_in(table::instances, spec->bytes())) : to;
+    if (from == to || phase > move_phase::TRANSFERRING) continue;
+    expect(spec->read([&](auto s) { return instance_model_of(s.getType(), expand(records, s), from); }), to);
   }
+}
+
+outcome<placement_result> placer::place(const principal& who, const placement_wish& wish) {
+  TRY(check_target(records_, who, wish));
+  add_group(model_, records_, wish.model.group);
+  auto ratings = rate_members(model_, wish.model);
+  auto allowed = allowed_groups(records_, wish.project);
+  placement_result out;
+  for (size_t i = 0; i < members_.size(); ++i) {
+    if (names_member(wish) && members_[i].name != wish.target) continue;
+    auto refusal = members_[i].id == wish.model.member ? "already has the instance"
+                                                       : refusal_of_member(records_, members_[i], wish, allowed);
+    if (!refusal.empty() || wish.waives_rules) ratings[i].refusal = std::move(refusal);
+    out.members.push_back(members_[i]);
+    out.ratings.push_back(std::move(ratings[i]));
+  }
+  if (!wish.explains) return out;
+  auto* best = best_rated(out.ratings);
+  for (auto& one : out.ratings) out.reasons.push_back(explain_rating(model_, wish.model, one, best));
+  return out;
+}
+
+void placer::expect(const instance_model& instance, member_id on) {
+  add_group(model_, records_, instance.group);
+  auto counted = instance;
+  // A new instance may never come to exist, so it must not open a second member to a compact group.
+  if (auto* group = model_.group_of(instance);
+      group && instance.member == 0 && !group->is_spread && !group->instances.empty())
+    counted.group.clear();
+  model_.expect(counted, on);
+}
+
+std::vector<bool> placer::equipped_for(const placement_wish& wish) const {
+  auto allowed = allowed_groups(records_, wish.project);
+  std::vector<bool> out;
+  for (auto& member : members_) out.push_back(refusal_of_member(records_, member, wish, allowed).empty());
   return out;
 }
 

@@ -1,5 +1,9 @@
 #include "actors/config/config_keys.hpp"
 #include "actors/config/instance_kinds.hpp"
+#include "actors/records/names.hpp"
+#include "runtime/base/text.hpp"
+
+#include <algorithm>
 
 namespace troupe {
 namespace {
@@ -23,6 +27,18 @@ constexpr key_traits restricted(std::string_view rule) { return {.when = applies
 constexpr key_traits refused(std::string_view why, std::string_view rule = {}) {
   return {.when = applies::stopped, .rule = rule, .refused = why};
 }
+
+bool is_placement_name(std::string_view name) { return check_plain_name("", std::string{name}).has_value(); }
+
+bool is_member_list(std::string_view value) {
+  return value.size() <= 4096 && std::ranges::all_of(words_of(value), [](std::string_view entry) {
+           entry.remove_prefix(entry.starts_with('!'));
+           return is_placement_name(entry.substr(entry.starts_with('@')));
+         });
+}
+
+constexpr value_form placement_group_name{"string", "the name of a placement group", is_placement_name};
+constexpr value_form member_list{"string", "MEMBER, @GROUP, !MEMBER or !@GROUP, separated by commas", is_member_list};
 
 // clang-format off
 constexpr config_key instance_rows[] = {
@@ -52,6 +68,9 @@ constexpr config_key instance_rows[] = {
     {"cloud-init.vendor-data", forms::text, "", "Vendor data for cloud-init", next_start},
     {"cluster.evacuate", forms::text, "auto", "What happens to the instance when its cluster member is evacuated",
      {.tenant_safe = true, .choices = "auto migrate live-migrate stop"}},
+    {"cluster.rebalance", forms::text, "live",
+     "How rebalancing may move the instance: only by live migration, also with a restart, or never",
+     {.tenant_safe = true, .choices = "live restart never"}},
     {"environment.*", forms::text, "", "Environment variable for exec, and for init from the next start", live},
     {"image.*", forms::text, "", "Property of the image that the instance was created from", live},
     {"limits.cpu", forms::cpus, "", "Number of CPUs, or a set of them (0-3,7)", live},
@@ -106,7 +125,11 @@ constexpr config_key instance_rows[] = {
     {"nvidia.require.driver", forms::text, "", "Required driver version", refused(no_nvidia)},
     {"nvidia.runtime", forms::boolean, "", "Pass the host's NVIDIA libraries in", refused(no_nvidia)},
     {"oci.*", forms::text, "", "Settings of an OCI image", refused(no_oci)},
-    {"placement.group", forms::text, "", "Placement group", refused("placement groups are not supported yet")},
+    {"placement.group", placement_group_name, "", "The placement group of the instance, in its project", live},
+    {"placement.members", member_list, "", "The cluster members that may have the instance; ! excludes. Empty: all",
+     {.rule = "restricted.cluster.target"}},
+    {"placement.members.rigor", forms::text, "strict", "permissive also allows other members, as a last resort",
+     {.tenant_safe = true, .choices = "strict permissive"}},
     {"raw.apparmor", forms::lines, "", "Rules added to the AppArmor profile, if the host has AppArmor",
      restricted(lowlevel)},
     {"raw.idmap", forms::idmap, "", "Host IDs that are mapped into the instance: \"both 1000 1000\"",

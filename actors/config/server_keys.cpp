@@ -38,6 +38,13 @@ outcome<void> check_listeners(std::string_view value) {
   return parse_listen_addresses(value, default_https_port).map([](auto&&) {});
 }
 
+bool is_overcommit_ratio(std::string_view value) {
+  double ratio = 0;
+  auto [end, problem] = std::from_chars(value.begin(), value.end(), ratio, std::chars_format::fixed);
+  return problem == std::errc{} && end == value.end() && ratio >= 0.01 && ratio <= 1000;
+}
+
+constexpr value_form overcommit_ratio{"string", "a number from 0.01 to 1000, like 1.5", is_overcommit_ratio};
 constexpr value_form ascii{"string", "printable ASCII", is_ascii};
 constexpr value_form ip_list{"string", "IP addresses, separated by commas", is_ip_list};
 constexpr value_form issuer_url{"string", "an https URL without user, query and fragment", is_issuer};
@@ -76,6 +83,8 @@ constexpr config_key server_rows[] = {
      "Compression of backups: none, gzip, bzip2, lzma, xz or zstd, optionally with a level as in zstd-19"},
     {"cloud.replace_after", forms::range<1, 86400>, "600",
      "Seconds until the Ceph monitor and the OVN databases of an offline member move to another member"},
+    {"cluster.failover_reserve", forms::boolean, "false",
+     "Refuse instances and limits that would not fit after the loss of the largest member"},
     {"cluster.healing_threshold", forms::range<0, 86400>, "0",
      "Seconds until the instances of an offline member fail over, if they are on shared storage; 0: never"},
     {"cluster.https_address", listeners, "", "Address at which the other cluster members reach this one",
@@ -87,6 +96,17 @@ constexpr config_key server_rows[] = {
     {"cluster.max_voters", voter_count, "3", "Number of voters in the database's quorum"},
     {"cluster.offline_threshold", forms::range<2, 86400>, "20",
      "Seconds without a heartbeat until a member counts as offline"},
+    {"cluster.overcommit.cpu", overcommit_ratio, "",
+     "Largest sum of limits.cpu on a member, as a multiple of its CPUs; empty: no limit"},
+    {"cluster.overcommit.disk", overcommit_ratio, "",
+     "Largest sum of root disk sizes in a member's local pool, as a multiple of its size; empty: no limit"},
+    {"cluster.overcommit.memory", overcommit_ratio, "",
+     "Largest sum of limits.memory on a member, as a multiple of its memory; empty: no limit"},
+    {"cluster.rebalance.batch", forms::range<1, 1000>, "1", "Maximum number of moves in one rebalancing"},
+    {"cluster.rebalance.cooldown", forms::span, "6H", "Time after a move in which rebalancing leaves the instance alone"},
+    {"cluster.rebalance.interval", forms::range<0, 525600>, "0", "Minutes between automatic rebalancings; 0: none"},
+    {"cluster.rebalance.threshold", forms::range<1, 100>, "20",
+     "Difference between the loads of two members, in percentage points, above which instances are moved"},
     {"cluster.watchdog", forms::path, "",
      "Watchdog device that resets the host if its instances could write after the end of the member lease",
      {.per_member = true}},

@@ -6,6 +6,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/move_records.hpp"
 #include "actors/records/names.hpp"
+#include "actors/records/placement_groups.hpp"
 #include "actors/records/root_volumes.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "actors/storage/volume_taking.hpp"
@@ -209,6 +210,7 @@ outcome<std::shared_ptr<saga>> plan_takeover(const services& with, const envelop
     s.setGoneDown(may_start && was_running(records, from, key, reported));
   });
   commit_arrival(*plan, records, whom, *spec, status, "instance-healed");
+  if (!may_start) plan->commit.writes.push_back(placement_waiver()); // else its member's removal would delete it
   // This member may be lost as well before it has reported anything.
   plan->commit.writes.push_back(put(table::reports, report_key(own_location(records), table::statuses, key), status));
   plan->commit.conditions.push_back(unchanged(records, table::leases, location_of_member(from)));

@@ -120,7 +120,8 @@ operation_record make_record(const begin_live& what, const std::string& id, cons
 }
 
 bool is_cluster_job(std::string_view kind) {
-  return has_word("instance.relocate instance.copy cluster.evacuate cluster.restore cluster.heal", kind);
+  return has_word("instance.relocate instance.copy cluster.evacuate cluster.restore cluster.heal cluster.rebalance",
+                  kind);
 }
 
 bool is_cluster_job(const operation_record& record) {

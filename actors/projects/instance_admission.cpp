@@ -7,6 +7,7 @@
 #include "actors/records/expander.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
+#include "actors/records/placement_groups.hpp"
 #include "messages/may_read.hpp"
 
 #include <algorithm>
@@ -119,6 +120,9 @@ outcome<project_use> judge(const resolved_instance& it) {
     return tl::unexpected{good.error()};
   auto use = judge(it.project, it.type, it.effective);
   if (!use || it.is_snapshot) return use;
+  if (auto group = placement_group_key(it.project.name, it.effective.config);
+      !group.empty() && !find_placement_group(it.records, group))
+    return fail(fault::invalid, "Placement group \"" + group.substr(group.find('/') + 1) + "\" does not exist");
   auto good = check_together(it.records, it.effective, it.before ? &*it.before : nullptr, it.carried_over);
   return good ? use : tl::unexpected{good.error()};
 }

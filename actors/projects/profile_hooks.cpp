@@ -11,6 +11,7 @@
 #include "actors/records/missing_profiles.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/ovn_records.hpp"
+#include "actors/records/placement_groups.hpp"
 #include "actors/resources/device_references.hpp"
 #include "actors/resources/hooks.hpp"
 
@@ -211,8 +212,12 @@ outcome<void> apply_profile(resource_change& change) {
 // A profile may name what does not exist yet. Only an instance that uses the profile needs it.
 references references_of_profile(expander& expand, std::string_view key, std::string_view bytes) {
   references out;
-  auto devices = message<schema::ProfileSpec>::from_bytes(bytes).read([](auto p) { return to_map(p.getDevices()); });
-  add_device_references(expand.records(), key.substr(0, key.find('/')), devices, out);
+  auto project = key.substr(0, key.find('/'));
+  message<schema::ProfileSpec>::from_bytes(bytes).read([&](schema::ProfileSpec::Reader profile) {
+    add_device_references(expand.records(), project, to_map(profile.getDevices()), out);
+    if (auto group = placement_group_key(project, to_map(profile.getConfig())); !group.empty())
+      out.both(placement_groups_table(), group);
+  });
   out.needs.clear();
   return out;
 }
@@ -235,16 +240,17 @@ user_lookup instances_by_profile(const snapshot& records) {
 } // namespace
 
 resource_hooks profile_hooks() {
-  return {.spec = capnp::Schema::from<schema::ProfileSpec>(),
-          .post = capnp::Schema::from<schema::ProfilesPost>(),
-          .put = capnp::Schema::from<schema::ProfilePut>(),
-          .example = R"({"name": "small", "config": {"limits.cpu": "1"}})",
-          .validate = validate_profile,
-          .apply = apply_profile,
-          .names = references_of_profile,
-          .held = {table::pools, table::custom_volumes, table::networks, network_tables().acls},
-          .used_by = instances_by_profile,
-          .etag_only_updates = true};
+  return {
+      .spec = capnp::Schema::from<schema::ProfileSpec>(),
+      .post = capnp::Schema::from<schema::ProfilesPost>(),
+      .put = capnp::Schema::from<schema::ProfilePut>(),
+      .example = R"({"name": "small", "config": {"limits.cpu": "1"}})",
+      .validate = validate_profile,
+      .apply = apply_profile,
+      .names = references_of_profile,
+      .held = {table::pools, table::custom_volumes, table::networks, network_tables().acls, placement_groups_table()},
+      .used_by = instances_by_profile,
+      .etag_only_updates = true};
 }
 
 } // namespace troupe

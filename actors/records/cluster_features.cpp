@@ -33,6 +33,15 @@ bool has_network_keys_of_12(const write& one) {
   });
 }
 
+template <class Schema>
+bool has_placement_keys(const write& one) {
+  return message<Schema>::from_bytes(*one.value).read([](auto spec) {
+    for (auto entry : spec.getConfig())
+      if (entry.getValue().size() > 0 && matches_key("placement. cluster.rebalance", view(entry.getKey()))) return true;
+    return false;
+  });
+}
+
 std::string driver_in(const write& pool) {
   return message<schema::PoolSpec>::from_bytes(*pool.value).read([](auto p) { return text(p.getDriver()); });
 }
@@ -56,6 +65,10 @@ constexpr cluster_feature cluster_features[] = {
      [](auto& one) { return member_record::from_bytes(*one.value).read([](auto m) { return m.getOvnChassis(); }); }},
     {13, "A cloud", table::cloud, [](auto&) { return true; }},
     {13, "cloud.replace_after", table::config, [](auto& one) { return one.key == "cloud.replace_after"; }},
+    {13, "A placement rule", table::instances, has_placement_keys<schema::InstanceSpec>},
+    {13, "A placement rule", table::profiles, has_placement_keys<schema::ProfileSpec>},
+    {13, "This scheduler setting", table::config,
+     [](auto& one) { return matches_key("cluster.overcommit. cluster.rebalance. cluster.failover_reserve", one.key); }},
     {9, "core.bgp_asn", table::config, [](auto& one) { return one.key == "core.bgp_asn"; }},
 };
 

@@ -8,9 +8,13 @@
 namespace troupe {
 namespace {
 
-constexpr std::array<std::string_view, 6> feature_keys = {"features.images",         "features.profiles",
-                                                          "features.networks",       "features.storage.volumes",
-                                                          "features.networks.zones", "features.storage.buckets"};
+constexpr std::array<std::string_view, 7> feature_keys = {"features.images",
+                                                          "features.profiles",
+                                                          "features.networks",
+                                                          "features.storage.volumes",
+                                                          "features.networks.zones",
+                                                          "features.storage.buckets",
+                                                          "always"};
 
 } // namespace
 
@@ -19,7 +23,8 @@ feature feature_named(std::string_view key) {
 }
 
 std::string project_facts::home_of(feature what) const {
-  bool own = name == "default" || is_true(get(config, feature_keys[static_cast<size_t>(what)]));
+  bool own =
+      name == "default" || what == feature::always || is_true(get(config, feature_keys[static_cast<size_t>(what)]));
   return own ? name : "default";
 }
 

@@ -9,8 +9,8 @@
 namespace troupe {
 
 /// What a project can have for itself. `networks`: of type ovn; all others are the server's, and in project default.
-enum class feature : uint8_t { images, profiles, networks, volumes, zones, buckets };
-/// By its config key, such as "features.images".
+enum class feature : uint8_t { images, profiles, networks, volumes, zones, buckets, always };
+/// By its config key, such as "features.images". "always" is for what no project inherits.
 feature feature_named(std::string_view key);
 
 /// A project as one snapshot has it.

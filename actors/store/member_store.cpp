@@ -7,6 +7,7 @@
 #include "actors/store/member_references.hpp"
 #include "actors/store/pending_arrivals.hpp"
 #include "actors/store/permission_upkeep.hpp"
+#include "actors/store/placement_upkeep.hpp"
 #include "actors/store/references.hpp"
 #include "backends/host/replace_file.hpp"
 #include "messages/try.hpp"
@@ -62,6 +63,7 @@ outcome<batch> complete_change(const snapshot& records, const batch& what) try {
   if (!good) return tl::unexpected{good.error()};
   auto out = needs_upkeep(records, what) ? with_upkeep(records, what) : what;
   count_instances(out, records);
+  TRY(keep_placement(out, records));
   return out;
 } catch (const std::exception& e) {
   return fail(fault::corrupt, std::string{"Cannot read the references to the changed resources: "} + e.what());

@@ -4,6 +4,7 @@
 #include "actors/records/expander.hpp"
 #include "actors/records/members.hpp"
 #include "actors/records/missing_profiles.hpp"
+#include "actors/records/placement_groups.hpp"
 #include "actors/resources/device_references.hpp"
 #include "messages/certificate.capnp.h"
 #include "messages/identity.capnp.h"
@@ -61,7 +62,10 @@ references of_instance(expander& expand, std::string_view, std::string_view byte
     out.both(table::pools, text(spec.getPool()));
     auto home = home_of(expand.records(), project, feature::profiles);
     for (auto profile : spec.getProfiles()) out.both(table::profiles, in_project(home, view(profile)));
-    add_device_references(expand.records(), project, expand(spec).devices, out);
+    auto effective = expand(spec);
+    add_device_references(expand.records(), project, effective.devices, out);
+    if (auto group = placement_group_key(project, effective.config); !group.empty())
+      out.both(placement_groups_table(), group);
   });
   return out;
 }
@@ -132,7 +136,8 @@ const std::vector<naming_row>& names() {
   static const auto all = [] {
     std::vector<naming_row> out{
         {table::instances,
-         set_of({table::pools, table::profiles, table::custom_volumes, table::networks, network_tables().acls}),
+         set_of({table::pools, table::profiles, table::custom_volumes, table::networks, network_tables().acls,
+                 placement_groups_table()}),
          of_instance},
         {table::images, set_of({table::profiles}), of_image},
         {table::aliases, set_of({table::images}), of_alias},
@@ -191,7 +196,8 @@ std::string url_of_record(table where, std::string_view key) {
 bool says_the_same(const write& now, std::string_view was) {
   auto part = [](std::string_view bytes) {
     return message<schema::InstanceSpec>::from_bytes(bytes).read([](schema::InstanceSpec::Reader s) {
-      return std::tuple{text(s.getPool()), to_vector(s.getProfiles()), to_map(s.getDevices())};
+      return std::tuple{text(s.getPool()), to_vector(s.getProfiles()), to_map(s.getDevices()),
+                        placement_group_key("", to_map(s.getConfig()))};
     });
   };
   return now.where == table::instances && part(was) == part(*now.value);

@@ -66,11 +66,22 @@ constexpr argument groups_arguments[] = {arg::member, {"GROUPS", required_positi
 constexpr argument group_arguments[] = {arg::group};
 constexpr argument group_create_arguments[] = {arg::group, {"-d,--description", text, "description"}};
 constexpr argument group_rename_arguments[] = {arg::group, arg::new_name};
+constexpr argument rebalance_arguments[] = {
+    arg::remote,
+    {"--run", flag, "make the moves, instead of only showing them"},
+    {"--batch", number, "maximum number of moves (default: cluster.rebalance.batch)"},
+    {"--threshold", number,
+     "smallest difference of loads, in percentage points (default: cluster.rebalance.threshold)"},
+    list_format,
+    list_columns,
+};
 constexpr argument placement_arguments[] = {
     {"IMAGE", positional, "image that the instance would be created from"},
     arg::remote,
     {"--target", text, "cluster member, or @GROUP"},
     {"--vm", flag, "a VM instead of a container"},
+    {"--config", texts, "configuration key of the instance: KEY=VALUE"},
+    {"-p,--profile", texts, "profile of the instance (default: default)"},
     list_format,
     list_columns,
 };
@@ -124,6 +135,10 @@ constexpr command table[] = {
      "The file contains the cluster's private key.\nIt does not contain the data of instances, volumes and images.\n"},
     {"cluster health", "Show the quorum, each member's lag and clock, and all problems", list_arguments,
      run_cluster_health, "The exit code is 1 if there is a problem.\n"},
+    {"cluster rebalance", "Show or make the moves that even out the members' loads", rebalance_arguments,
+     run_cluster_rebalance,
+     "    troupe cluster rebalance --batch 10\n"
+     "    troupe cluster rebalance --batch 10 --run\n"},
     {"cluster failover", "Start the instances of a member that is switched off on other members", failover_arguments,
      of_member<fail_over_member>},
     {"cluster set-address", "Set the new addresses of members on this server", address_arguments,
@@ -151,7 +166,8 @@ constexpr command table[] = {
     {"placement explain", "Show which member would get a new instance, and why", placement_arguments,
      run_placement_explain,
      "    troupe placement explain\n"
-     "    troupe placement explain debian/12 --vm --target @fast\n"},
+     "    troupe placement explain debian/12 --vm --target @fast\n"
+     "    troupe placement explain --config limits.memory=8GiB --config placement.group=apart\n"},
 };
 
 } // namespace

@@ -5,6 +5,7 @@
 #include "cli/remote/image_source.hpp"
 #include "messages/try.hpp"
 
+#include <cmath>
 #include <iostream>
 
 namespace troupe {
@@ -13,11 +14,19 @@ using nlohmann::json;
 
 namespace {
 
+std::string score_of(const json& member, const char* field) {
+  return member.value("scored", false) ? std::to_string(std::lround(member.value(field, 0.0))) : "";
+}
+
 constexpr column placement_columns[] = {
     {'n', "MEMBER", [](const json& one) { return text_of(one, "name"); }},
     {'e', "ELIGIBLE", [](const json& one) { return std::string{one.value("eligible", false) ? "YES" : "NO"}; }},
     {'i', "INSTANCES", [](const json& one) { return std::to_string(one.value("instances", 0)); }},
     {'r', "REASON", [](const json& one) { return text_of(one, "reason"); }},
+    {'s', "SCORE", [](const json& one) { return score_of(one, "score"); }},
+    {'m', "MEMORY", [](const json& one) { return score_of(one, "memory"); }},
+    {'c', "CPU", [](const json& one) { return score_of(one, "cpu"); }},
+    {'d', "DISK", [](const json& one) { return score_of(one, "disk"); }},
 };
 
 outcome<json> ask_placement(const invocation& call) {
@@ -30,6 +39,12 @@ outcome<json> ask_placement(const invocation& call) {
   if (!source) return source;
   json instance{{"source", *source}};
   if (call.flag("--vm")) instance["type"] = "virtual-machine";
+  for (auto& setting : call.all("--config")) {
+    auto equals = setting.find('=');
+    if (equals == 0 || equals == setting.npos) return call.misuse('"' + setting + "\" is not KEY=VALUE");
+    instance["config"][setting.substr(0, equals)] = setting.substr(equals + 1);
+  }
+  if (auto& profiles = call.all("--profile"); !profiles.empty()) instance["profiles"] = profiles;
   return on->at.change("POST", on->targeted(call).url("/1.0/cluster/placement"), instance);
 }
 

@@ -135,6 +135,17 @@ kj::Promise<void> explain_placement(const call_ptr& c) {
   return kj::READY_NOW;
 }
 
+kj::Promise<void> plan_cluster_rebalancing(const call_ptr& c) {
+  using plan = message<schema::RebalancePlan>;
+  show_rebalancing request{copy_of<schema::RebalancePost>(c->params<schema::RebalancePost>())};
+  return ask<plan>(c->at, role::moves, std::move(request)).then([c](plan&& found) { reply(c, found); });
+}
+
+kj::Promise<void> rebalance_cluster(const call_ptr& c) {
+  auto request = copy_of<schema::RebalancePost>(c->params<schema::RebalancePost>());
+  return begin(c, std::nullopt, role::moves, envelope{request, c->at.head});
+}
+
 // ---- members
 
 kj::Promise<void> list_members(const call_ptr& c) {

@@ -113,6 +113,15 @@ struct served_request {
     });
   }
 
+  void report_load() const {
+    using load_record = message<schema::MemberLoad>;
+    ask<load_record>(role::moves, letter{measure_load{}}, [then = then](const outcome<load_record>& load) {
+      then(load.map([](const load_record& seen) {
+        return member_reply::make([&](auto reply) { seen.read([&](auto whole) { reply.setLoad(whole); }); });
+      }));
+    });
+  }
+
   void move_instance(schema::MemberRequest::MoveInstance::Reader move) const {
     auto post = message<schema::RenameInstance>::make([&](schema::RenameInstance::Builder to) {
       to.setMigration(true);
@@ -168,6 +177,8 @@ struct served_request {
         return complete(role::members, letter{relieve_member{sender}});
       case asked_kind::HEALTH:
         return tell_health();
+      case asked_kind::MEASURE_LOAD:
+        return report_load();
       case asked_kind::CHANGE_STATE:
         return change_instance<schema::ChangeInstanceState>(request.getChangeState());
       case asked_kind::UPDATE_INSTANCE:
@@ -219,7 +230,7 @@ outcome<void> authorize_request(const snapshot& records, const header& head, sch
 
 // The sender need not wait for events after a read, or while an operation runs.
 message<schema::MemberResult> result_of(const snapshot& records, asked_kind asked, const outcome<member_reply>& reply) {
-  bool reads = asked == asked_kind::IS_RUNNING || asked == asked_kind::HEALTH;
+  bool reads = asked == asked_kind::IS_RUNNING || asked == asked_kind::HEALTH || asked == asked_kind::MEASURE_LOAD;
   bool has_begun = reply && !operation_in(*reply).empty();
   return message<schema::MemberResult>::make([&](schema::MemberResult::Builder result) {
     result.setApplied(replication::read_applied(records));

@@ -75,6 +75,8 @@ kj::Promise<void> back_up_cluster(const call_ptr& c);
 kj::Promise<void> restore_cluster_backup(const call_ptr& c);
 kj::Promise<void> fail_member_over(const call_ptr& c);
 kj::Promise<void> explain_placement(const call_ptr& c);
+kj::Promise<void> plan_cluster_rebalancing(const call_ptr& c);
+kj::Promise<void> rebalance_cluster(const call_ptr& c);
 kj::Promise<void> list_members(const call_ptr& c);
 kj::Promise<void> view_member(const call_ptr& c);
 kj::Promise<void> measure_member(const call_ptr& c);

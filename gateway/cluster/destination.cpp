@@ -1,7 +1,9 @@
 #include "gateway/cluster/destination.hpp"
 
+#include "actors/cluster/placement_records.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "actors/records/cluster_features.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
@@ -107,8 +109,7 @@ outcome<member_id> to_new_volume(const routing& it) {
 // The repeat of a request has to come to the same member, from whichever one it is asked.
 outcome<member_id> by_request_id(const placement_result& all, const std::string& request_id) {
   std::map<std::string, member_id> lots;
-  for (auto& one : all.members)
-    if (one.refusal.empty()) lots.emplace(etag_of(request_id + std::to_string(one.member.id)), one.member.id);
+  for (auto member : all.nearest_to_rules()) lots.emplace(etag_of(request_id + std::to_string(member)), member);
   return lots.empty() ? all.chosen().map([](auto&&) { return this_member; }) : lots.begin()->second;
 }
 
@@ -161,6 +162,12 @@ outcome<member_id> to_warning_owner(const routing& it) {
   return found ? found->member : this_member;
 }
 
+// One member runs all rebalancings, so that no two overlap. An older release would not know the route.
+outcome<member_id> to_rebalancer(const routing& it) {
+  bool is_known = all_members_have_format(it.records, placement_format);
+  return is_known && !it.reads() ? it.if_online(it.with.cluster->now().leader) : this_member;
+}
+
 // The first row that a route's pattern begins with counts. What has no row is served where it is asked.
 struct destination_row {
   std::string_view pattern;
@@ -179,6 +186,7 @@ constexpr destination_row destination_rows[] = {
     {"/1.0/warnings/{id}", to_warning_owner},
     {"/1.0/cluster/members/{name}/state", to_named_member},
     {"/1.0/cloud/inventory", to_target},
+    {"/1.0/cluster/rebalance", to_rebalancer},
     {"/1.0/resources", to_target},
     {"/1.0/metrics", to_target},
     {"/1.0/actors", to_target},
@@ -237,9 +245,8 @@ outcome<member_id> destination_of_copy(const snapshot& records, const header& he
     return 0;
   auto wish = wish_of(records, head.project, post);
   wish.target = target;
-  auto all = place_instance(records, head.who, wish);
-  auto may_stay = [&](auto& one) { return one.member.id == own_member(records) && one.refusal.empty(); };
-  if (all && std::any_of(all->members.begin(), all->members.end(), may_stay)) return 0;
+  auto all = placer{records}.place(head.who, wish);
+  if (all && std::ranges::count(all->nearest_to_rules(), own_member(records)) > 0) return 0;
   return all.and_then(&placement_result::chosen).map([](const member_facts& one) { return one.id; });
 }
 

@@ -27,8 +27,19 @@
 #include "messages/try.hpp"
 #include "net/network_driver.hpp"
 
+#include <cmath>
+
 namespace troupe {
 namespace {
+
+void fill_scores(schema::Placement::Candidate::Builder into, const load_scores& scores) {
+  auto tenths = [](double value) { return std::round(value * 10) / 10; };
+  into.setScored(true);
+  into.setScore(tenths(scores.total()));
+  into.setMemory(tenths(scores.memory));
+  into.setCpu(tenths(scores.cpu));
+  into.setDisk(tenths(scores.disk));
+}
 
 // It would find out by itself within seconds; told so, it can join again at once.
 void bid_farewell(const services& with, const member_facts& gone, const cluster_management::done& then) {
@@ -324,17 +335,20 @@ outcome<message<schema::Placement>> cluster_management::explain_placement(const 
   auto records = with.db.read();
   auto wish = wish_of(records, project, post);
   wish.target = target;
+  wish.explains = true;
   auto all = cluster_door::of(with)->placements().place(records, head->who, wish, {}, false);
   if (!all) return tl::unexpected{all.error()};
   auto chosen = all->chosen().value_or(member_facts{}).name;
   return message<schema::Placement>::make([&](schema::Placement::Builder out) {
     out.setChosen(chosen);
     auto list = out.initMembers(static_cast<unsigned>(all->members.size()));
-    for (unsigned i = 0; auto& one : all->members) {
-      list[i].setName(one.member.name);
+    for (unsigned i = 0; auto& one : all->ratings) {
+      list[i].setName(all->members[i].name);
       list[i].setEligible(one.refusal.empty());
       list[i].setInstances(static_cast<uint32_t>(one.instances));
-      list[i++].setReason(one.member.name == chosen ? "is the first of those with the fewest instances" : one.refusal);
+      list[i].setReason(all->reasons[i]);
+      if (one.scores && head->who.may("can_view_resources", the_server())) fill_scores(list[i], *one.scores);
+      ++i;
     }
   });
 }

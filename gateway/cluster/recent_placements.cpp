@@ -12,11 +12,13 @@ outcome<placement_result> recent_placements::place(const snapshot& records, cons
   recent_.remove_if([&](auto& one) {
     return one.until < now || (keeps && !name.empty() && one.key == key) || records.get(table::instances, one.key);
   });
-  std::map<member_id, size_t> coming;
-  for (auto& one : recent_) ++coming[one.on];
-  auto out = place_instance(records, who, wish, coming);
+  placer places{records};
+  for (auto& one : recent_) places.expect(one.instance, one.on);
+  auto out = places.place(who, wish);
+  // A recent one may have failed, or may be deleted already. The leader refuses what really is too much.
+  if (out && !recent_.empty() && !out->chosen()) out = placer{records}.place(who, wish);
   if (auto chosen = out.and_then(&placement_result::chosen); chosen && keeps && recent_.size() < recent_max)
-    recent_.push_back({key, chosen->id, now + counted_for});
+    recent_.push_back({key, wish.model, chosen->id, now + counted_for});
   return out;
 }
 

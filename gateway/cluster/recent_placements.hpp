@@ -19,6 +19,7 @@ public:
 private:
   struct placed {
     std::string key;
+    instance_model instance;
     member_id on;
     std::chrono::steady_clock::time_point until;
   };

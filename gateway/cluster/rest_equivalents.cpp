@@ -67,6 +67,8 @@ outcome<rest_equivalent> rest_equivalent_of(schema::MemberRequest::Reader reques
       return rest{"POST", cluster_internal("handover")};
     case request_kind::HEALTH:
       return rest{"GET", {"1.0", "cluster", "health"}};
+    case request_kind::MEASURE_LOAD:
+      return rest{"GET", cluster_internal("load")};
     case request_kind::CHANGE_STATE:
       return rest{"PUT", below(instance, "state"), "", body_text(request.getChangeState())};
     case request_kind::UPDATE_INSTANCE:
@@ -124,6 +126,10 @@ outcome<member_reply> reply_from_rest(const member_request& request, const std::
     case request_kind::HEALTH: {
       auto health = TRY(message_from<schema::ClusterHealth>(got));
       return member_reply::make([&](auto reply) { health.read([&](auto seen) { reply.setHealth(seen); }); });
+    }
+    case request_kind::MEASURE_LOAD: {
+      auto load = TRY(message_from<schema::MemberLoad>(got));
+      return member_reply::make([&](auto reply) { load.read([&](auto seen) { reply.setLoad(seen); }); });
     }
     default:
       return reply_with_operation(got);

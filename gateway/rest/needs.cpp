@@ -29,6 +29,7 @@ constexpr need need_rows[] = {
     {"/1.0/cloud/inventory", "server", "admin", "", "", ""},
     {"/1.0/cloud", "server", "can_view_resources", "admin", "", ""}, // it erases disks and installs packages
     {"/1.0/cluster/placement", "project", "", "can_create_instances", "", ""},
+    {"/1.0/cluster/rebalance", "server", "admin", "admin", "", ""}, // it names and moves the instances of all projects
     {"/1.0/cluster/health", "server", "can_view_resources", "", "", ""},
     {"/1.0/cluster/backup", "server", "admin", "", "", ""}, // it has the cluster's private key
     {"/1.0/cluster/members/{name}/failover", "server", "", "can_edit", "", ""},
@@ -80,7 +81,6 @@ constexpr need need_rows[] = {
     {"/1.0/storage-volumes", "project", "*", "", "", ""},
     {"/1.0/network-allocations", "project", "*", "", "", ""},
     {"/1.0/network-doctor", "server", "can_view_warnings", "", "", ""},
-    {"/1.0/placement-groups", "project", "*", "*", "", ""},
     {"/1.0", "server", "*", "", "can_edit", ""},
 };
 

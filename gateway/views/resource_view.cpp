@@ -89,6 +89,7 @@ std::string resource_metadata_json() {
                    {"url", kind.url},
                    {"parent", kind.parent},
                    {"in_project", kind.in_project()},
+                   {"inheritable", kind.in_project() && kind.feature != "always"},
                    {"renamable", kind.renamable},
                    {"tenants_may_change", kind.tenants_may_change},
                    {"administrators_only", guarding_kind(kind).access == permissions::administrators},

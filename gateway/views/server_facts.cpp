@@ -317,6 +317,7 @@ constexpr std::string_view extensions[] = {
     "network_peer",
     "network_state_ovn",
     "cluster_ovn_chassis",
+    "instance_placement_groups",
     "ovn_nic_nesting",
     "network_ovn_l3only",
     "ovn_ssl_config",
@@ -329,6 +330,7 @@ constexpr std::string_view extensions[] = {
     "instance_boot_mode",
     "oidc_device_client_id",
     "projects_restricted_image_servers",  // of Incus
+    "cluster_rebalance",                  // of Incus
     "network_address_set",                // of Incus
     "network_load_balancer_health_check", // of Incus
     "network_load_balancer_state",        // of Incus

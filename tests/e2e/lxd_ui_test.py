@@ -21,17 +21,13 @@ class LxdUiTest(RolesTest):
         self.assertEqual(status, 200, (path, answer))
         return answer["metadata"]
 
-    def test_of_what_we_have_not_there_is_none_and_none_is_made(self):
+    def test_the_lists_that_its_forms_request(self):
         viewer = self.member(("project", "/1.0/projects/default", "viewer"))
         path = "/1.0/placement-groups"
         self.assertEqual(self.shown(viewer, path + "?project=default&recursion=1&with-access-entitlements=can_edit"), [])
-        status, error = self.daemon.outcome("POST", path, {"name": "one"})
-        self.assertEqual(status, 400, path)
-        self.assertIn("are not supported", error)
-        self.assertEqual(self.daemon.get(path), [])
         self.assertEqual(self.call("GET", path)[0], 403)
         self.assertEqual(self.daemon.outcome("GET", "/1.0/networks/nowhere/forwards"), (404, "Network not found"))
-        self.assertNotIn("instance_placement_groups", self.daemon.get("/1.0")["api_extensions"])
+        self.assertIn("instance_placement_groups", self.daemon.get("/1.0")["api_extensions"])
 
     def test_a_project_shows_the_entitlements_that_are_asked_for(self):
         operator = self.member(("project", "/1.0/projects/default", "operator"))

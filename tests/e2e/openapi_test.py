@@ -91,6 +91,7 @@ class Responses(DaemonTest):
             "network-acls": {"ingress": [{"action": "allow", "state": "enabled"}]},
             "network-address-sets": {"addresses": ["192.0.2.1"]},
             "network-zones": {},
+            "placement-groups": {"config": {"policy": "spread", "rigor": "strict"}},
             "auth/groups": {"permissions": [{"entity_type": "server", "url": "/1.0", "entitlement": "viewer"}]},
             "auth/identity-provider-groups": {},
         }
@@ -148,6 +149,8 @@ class ClusterResponses(DaemonTest):
         self.check("POST", "/1.0/cluster/members/first", {"server_name": "only"})
         self.check("POST", "/1.0/cluster/placement", {"name": "new"})
         self.check("GET", "/1.0/cluster/health")
+        self.check("GET", "/1.0/cluster/rebalance")
+        self.check("POST", "/1.0/cluster/rebalance", {"batch": 2})
         self.read_all("/1.0/cluster", "/1.0/cluster/members/only", "/1.0/cluster/groups/two")
 
 

@@ -189,7 +189,7 @@ class ContractTest(Requests, RolesTest):
             return
         self.expect(201, "POST", it.collection, it.body)
         features = [key for row in self.daemon.get("/1.0/metadata/configuration")["configs"]["project"]["features"]["keys"] for key in row]
-        for own, status in (("true", 404), ("false", 200)):
+        for own, status in (("true", 404), ("false", 200 if it.kind["inheritable"] else 404)):
             self.expect(201, "POST", "/1.0/projects", {"name": "other", "config": dict.fromkeys(features, own)})
             try:
                 self.expect(status, "GET", f"{it.url}?project=other")
@@ -214,6 +214,7 @@ class ContractTest(Requests, RolesTest):
     def test_it_cannot_be_deleted_while_an_instance_uses_it(self, it):
         root = {"root": {"type": "disk", "path": "/", "pool": "default"}}
         query, more = {"project": (f"?project={it.name}", {}), "profile": ("", {"profiles": [it.name]}),
+                       "placement_group": ("", {"config": {"placement.group": it.name}}),
                        "network": ("", {"devices": {**root, "eth1": {"type": "nic", "network": it.name}}})}.get(it.type, (None, None))
         if query is None:
             return

@@ -50,6 +50,8 @@ constexpr parameter parameters[] = {
     {"path", "string", "The path of the file"},
     {"force", "bool", "Remove a member that is unreachable"},
     {"dry-run", "bool", "Report the differences, and change nothing"},
+    {"batch", "integer", "The largest number of moves; default: cluster.rebalance.batch"},
+    {"threshold", "integer", "In percentage points; default: cluster.rebalance.threshold"},
     {"timeout", "integer", "The seconds to wait; -1 waits without a limit"},
     {"all", "bool", "Include all stored operations"},
     {"limit", "integer", "The largest number of results"},
@@ -238,10 +240,6 @@ inline const std::vector<group> groups = {
         {"GET /network-doctor", "Check the networks of a server", "", "[NetworkFinding]", "network target"},
         {"GET /instances/{name}/network-doctor", "Check an instance's NICs and their networks", "", "[NetworkFinding]"},
     }},
-    {"unsupported", "/1.0", {
-        {"GET /placement-groups", "List placement groups: always empty", "", "[string]"},
-        {"POST /placement-groups", "Create a placement group: always refused", "", ""},
-    }},
     {"sinks", "/1.0/sinks/{name}", {
         {"GET /state", "Get a sink's delivery state", "", "SinkState"},
         {"GET /dead-letters", "List the events that a sink could not deliver", "", "[DeadLetter]"},
@@ -308,6 +306,8 @@ inline const std::vector<group> groups = {
         {"PUT /certificate", "Replace the cluster's certificate", "ClusterCertificatePut"},
         {"POST /placement", "Show on which member a new instance would be placed", "CreateInstance", "Placement",
          "target"},
+        {"GET /rebalance", "Plan the moves that even out the members' loads", "", "RebalancePlan", "batch threshold"},
+        {"POST /rebalance", "Plan and make these moves", "RebalancePost", "async"},
         {"GET /health", "Get the health of the cluster", "", "ClusterHealth"},
         {"POST /addresses", "Tell this member the new addresses of members", "ClusterAddresses"},
         {"GET /backup", "Download a backup of the cluster's database", "", "binary"},

@@ -16,6 +16,7 @@
 #include "messages/network_ovn.capnp.h"
 #include "messages/network_status.capnp.h"
 #include "messages/operation.capnp.h"
+#include "messages/placement.capnp.h"
 #include "messages/profile.capnp.h"
 #include "messages/server.capnp.h"
 #include "messages/sink.capnp.h"
@@ -46,20 +47,21 @@ std::vector<capnp::StructSchema> structs() {
 /// The structs that the tables name. Those that they contain are found by reflection.
 inline std::vector<capnp::StructSchema> named_structs() {
   namespace s = schema;
-  return structs<
-      s::BackupSpec, s::BackupsPost, s::BackupPost, s::VolumeBackupSpec, s::VolumeBackupsPost, s::Certificate,
-      s::CertificatePut, s::CertificatesPost, s::Cluster, s::ClusterPut, s::ClusterMember, s::ClusterMemberPut,
-      s::ClusterMemberPost, s::ClusterMemberStatePost, s::ClusterCertificatePut, s::ClusterGroup, s::ClusterHealth,
-      s::ClusterAddresses, s::Placement, s::Permission, s::Identity, s::IdentityPut, s::IdentitiesTlsPost, s::ImageSpec,
-      s::ImageAlias, s::ImageAliasEntry, s::ImagePut, s::ImagesPost, s::ImageExportPost, s::ImageAliasesPost,
-      s::ImageAliasPut, s::ImageAliasRename, s::ImageMetadata, s::InstanceSpec, s::SnapshotSpec, s::CreateInstance,
-      s::UpdateInstance, s::SnapshotsPost, s::SnapshotPut, s::SnapshotPost, s::RetainedSnapshot, s::RebuildInstance,
-      s::ChangeInstanceState, s::RenameInstance, s::ExecInstance, s::InstanceConsole, s::InstanceState, s::Rename,
-      s::NetworkLease, s::NetworkState, s::NetworkAclDecision, s::NetworkLoadBalancerState, s::NetworkFinding,
-      s::Operation, s::OperationDetails, s::OperationPlan, s::Server, s::Server::Environment, s::ServerPut,
-      s::SinkStatus, s::DeadLetter, s::PoolSpec, s::PoolsPost, s::PoolPut, s::VolumeSpec, s::VolumesPost, s::VolumePut,
-      s::VolumePost, s::PoolResources, s::VolumeState, s::VolumeSnapshotSpec, s::VolumeSnapshotsPost,
-      s::VolumeSnapshotPut, s::VolumeSnapshotPost, s::Warning, s::WarningPut>();
+  return structs<s::BackupSpec, s::BackupsPost, s::BackupPost, s::VolumeBackupSpec, s::VolumeBackupsPost,
+                 s::Certificate, s::CertificatePut, s::CertificatesPost, s::Cluster, s::ClusterPut, s::ClusterMember,
+                 s::ClusterMemberPut, s::ClusterMemberPost, s::ClusterMemberStatePost, s::ClusterCertificatePut,
+                 s::ClusterGroup, s::ClusterHealth, s::ClusterAddresses, s::Placement, s::RebalancePlan,
+                 s::RebalancePost, s::Permission, s::Identity, s::IdentityPut, s::IdentitiesTlsPost, s::ImageSpec,
+                 s::ImageAlias, s::ImageAliasEntry, s::ImagePut, s::ImagesPost, s::ImageExportPost, s::ImageAliasesPost,
+                 s::ImageAliasPut, s::ImageAliasRename, s::ImageMetadata, s::InstanceSpec, s::SnapshotSpec,
+                 s::CreateInstance, s::UpdateInstance, s::SnapshotsPost, s::SnapshotPut, s::SnapshotPost,
+                 s::RetainedSnapshot, s::RebuildInstance, s::ChangeInstanceState, s::RenameInstance, s::ExecInstance,
+                 s::InstanceConsole, s::InstanceState, s::Rename, s::NetworkLease, s::NetworkState,
+                 s::NetworkAclDecision, s::NetworkLoadBalancerState, s::NetworkFinding, s::Operation,
+                 s::OperationDetails, s::OperationPlan, s::Server, s::Server::Environment, s::ServerPut, s::SinkStatus,
+                 s::DeadLetter, s::PoolSpec, s::PoolsPost, s::PoolPut, s::VolumeSpec, s::VolumesPost, s::VolumePut,
+                 s::VolumePost, s::PoolResources, s::VolumeState, s::VolumeSnapshotSpec, s::VolumeSnapshotsPost,
+                 s::VolumeSnapshotPut, s::VolumeSnapshotPost, s::Warning, s::WarningPut>();
 }
 
 /// An object that a handler composes. `parts`: the structs whose fields it has, and further fields as NAME:TYPE.
@@ -74,7 +76,7 @@ inline const std::vector<shape> shapes = {
     {"HostResources", "cpu:object memory:object gpu:object network:object storage:object usb:object pci:object "
                       "system:object"},
     {"ConfigurationMetadata", "configs:{object} entities:{object}"},
-    {"ResourceKind", "type:string title:string url:string parent:string in_project:bool renamable:bool "
+    {"ResourceKind", "type:string title:string url:string parent:string in_project:bool inheritable:bool renamable:bool "
                      "administrators_only:bool tenants_may_change:bool name_field:string command:string event:string "
                      "columns:[string] create_fields:[KindField] update_fields:[KindField] example:object"},
     {"KindField", "name:string type:string"},

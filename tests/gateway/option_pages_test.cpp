@@ -161,7 +161,9 @@ std::string kinds_page() {
     auto event = kind.event_prefix();
     out += "\n## " + std::string{kind.title} + "\n\n- URL: " + code(kind.url) +
            (kind.renamable ? "; POST renames it" : "") + "\n";
-    if (kind.in_project())
+    if (kind.feature == "always")
+      out += "- Belongs to a project\n";
+    else if (kind.in_project())
       out += "- Belongs to a project that has " + code(kind.feature) + "; other projects use those of `default`\n";
     out += "- Entitlements: " + permissions_of(kind) + "\n- Events: " + code(event + "-created") + ", `-updated`" +
            (kind.renamable ? ", `-renamed`" : "") + ", `-deleted`\n";

@@ -28,6 +28,10 @@ void get_cluster_health(const rest_request&);
 void post_cluster_addresses(const rest_request&);
 void get_cluster_backup(const rest_request&);
 void post_cluster_restore(const rest_request&);
+// rebalance.cpp
+void get_rebalance(const rest_request&);
+void post_rebalance(const rest_request&);
+void get_member_load(const rest_request&);
 // members.cpp
 void get_members(const rest_request&);
 void post_members(const rest_request&);

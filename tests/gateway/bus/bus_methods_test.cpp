@@ -25,8 +25,7 @@ TEST_CASE("every method of the bus has the access of a route, but for these") {
 TEST_CASE("whatever REST can do, the bus can") {
   // Beside these: PATCH is PUT with a guard or the fields that are given, lists hold what single ones show, and some
   // routes are there for LXD's own clients only. Figures and catalogs are for web pages, which may neither poll nor
-  // call other hosts; a program on the bus can do both. Placement groups are an empty list and
-  // a refusal. In place of metadata, the bus has Bus.describe.
+  // call other hosts; a program on the bus can do both. In place of metadata, the bus has Bus.describe.
   const std::set<std::string> without{"GET /",
                                       "GET /ui",
                                       "GET /ui/{path...}",
@@ -35,8 +34,6 @@ TEST_CASE("whatever REST can do, the bus can") {
                                       "GET /1.0/metadata/configuration",
                                       "GET /1.0/metadata/resources",
                                       "GET /1.0/network-allocations",
-                                      "GET /1.0/placement-groups",
-                                      "POST /1.0/placement-groups",
                                       "GET /1.0/operations/{id}/websocket",
                                       "GET /1.0/storage-volumes",
                                       "GET /1.0/storage-volumes/{type}",

@@ -1,0 +1,172 @@
+#include "actors/cluster/rebalancing.hpp"
+
+#include "actors/cluster/placement.hpp"
+#include "actors/config/server_keys.hpp"
+#include "actors/messaging/cluster_view.hpp"
+#include "actors/messaging/commit.hpp"
+#include "actors/messaging/warnings.hpp"
+#include "actors/records/cluster_features.hpp"
+#include "actors/records/lifecycle_event.hpp"
+#include "messages/json.hpp"
+#include "messages/message_copy.hpp"
+#include "messages/try.hpp"
+
+#include <caf/event_based_actor.hpp>
+
+namespace troupe {
+namespace {
+
+constexpr warning_kind not_rebalanced_warning{"Automatic rebalancing has failed", schema::Warning::Severity::MODERATE};
+constexpr size_t rebalancing_width = 4; // instances at a time
+constexpr const char* rebalance_url = "/1.0/cluster/rebalance";
+constexpr std::chrono::seconds timer_slack{5}; // so that jitter does not postpone a run to the next check
+
+using loads_by_member = std::map<member_id, load_record>;
+
+outcome<void> check_rebalance_limit(const char* name, uint32_t given) {
+  auto* key = find_server_key(std::string{"cluster.rebalance."} + name);
+  return given == 0 ? outcome<void>{} : check_value(*key, name, std::to_string(given));
+}
+
+/// The members that take part.
+outcome<std::vector<member_facts>> members_to_rebalance(const snapshot& records,
+                                                        schema::RebalancePost::Reader request) {
+  TRY(check_clustered(records));
+  TRY(check_rebalance_limit("batch", request.getBatch()));
+  TRY(check_rebalance_limit("threshold", request.getThreshold()));
+  if (!all_members_have_format(records, placement_format))
+    return fail(fault::unsupported, "Rebalancing needs a newer release on all cluster members");
+  auto out = all_members(records);
+  std::erase_if(out, [](const member_facts& one) {
+    return !one.online || one.state != member_state::ACTIVE || scheduler_of(one) == "manual";
+  });
+  return out;
+}
+
+void gather_loads(services& with, caf::event_based_actor* self, const std::vector<member_facts>& members,
+                  const std::function<void(const outcome<loads_by_member>&)>& then) {
+  if (members.empty()) return then({});
+  auto all = std::make_shared<outcome<loads_by_member>>();
+  auto missing = std::make_shared<size_t>(members.size());
+  auto request = member_wide_request(internal_header(), [](request_builder ask) { ask.setMeasureLoad(); });
+  for (auto& one : members)
+    call_member(self, with, one.id, request, [=, id = one.id, name = one.name](const outcome<member_reply>& reply) {
+      if (!reply)
+        *all = fail(reply.error().code, "Cannot measure cluster member \"" + name + "\": " + reply.error().message);
+      else if (*all)
+        (**all)[id] = reply->read([](auto got) { return copy_of<schema::MemberLoad>(got.getLoad()); });
+      if (--*missing == 0) then(*all);
+    });
+}
+
+struct balancing_move {
+  std::string project, name, from, to;
+  bool live;
+  config_map context; // of its event
+
+  std::string key() const { return in_project(project, name); }
+};
+
+balancing_move balancing_move_of(schema::RebalancePlan::Move::Reader move) {
+  return {text(move.getProject()),
+          text(move.getName()),
+          text(move.getFrom()),
+          text(move.getTo()),
+          move.getLive(),
+          {{"from", text(move.getFrom())}, {"to", text(move.getTo())}, {"reason", text(move.getReason())}}};
+}
+
+// The cooldown starts first, so that a move that fails does not restart the instance in every round.
+void move_for_balance(const job_ptr& job, const balancing_move& move, const job_then& then) {
+  auto spec = load<schema::InstanceSpec>(job->with.db.read(), table::instances, move.key());
+  auto location = spec ? location_in(table::instances, spec->bytes()) : "";
+  if (!spec || shown_location(job->with.db.read(), location) != move.from)
+    return then(fail(fault::wrong_state, "The instance is no longer on cluster member \"" + move.from + '"'));
+  job->tell("rebalance_progress", "Moving \"" + move.key() + "\" to \"" + move.to + '"');
+  auto head = job->head_in(move.project);
+  batch start{{},
+              {last_move_now(move.key())},
+              {lifecycle_event(*head, "instance", move.name, "instance-rebalancing", "/1.0/instances/" + move.name,
+                               move.context)}};
+  auto request = request_about(head, move.name, [&](request_builder ask) {
+    auto wanted = ask.initMoveInstance();
+    wanted.setTo(move.to);
+    wanted.setLive(move.live);
+  });
+  commit(job->self, job->with, start, [job, source = member_at(location), request, then](const outcome<void>& done) {
+    done ? run_at(job, source, request, then, true) : then(done);
+  });
+}
+
+// Instances with their own ID range move one at a time, as in an evacuation.
+void run_rebalancing(const job_ptr& job, const rebalance_record& plan, const job_then& then) {
+  std::vector<job_task> tasks;
+  plan.read([&](schema::RebalancePlan::Reader all) {
+    auto records = job->with.db.read();
+    for (auto one : all.getMoves()) {
+      auto move = balancing_move_of(one);
+      auto spec = load<schema::InstanceSpec>(records, table::instances, move.key());
+      tasks.push_back({move.key(), [job, move](const job_then& done) { move_for_balance(job, move, done); },
+                       spec && plan_for(records, *spec).needs_own_id_range});
+    }
+  });
+  run_tasks(job, std::move(tasks), rebalancing_width, "Some instances could not be moved", then);
+}
+
+} // namespace
+
+void find_rebalancing(services& with, caf::event_based_actor* self, const message<schema::RebalancePost>& request,
+                      const std::function<void(const outcome<rebalance_record>&)>& then) {
+  auto members = request.read([&](auto post) { return members_to_rebalance(with.db.read(), post); });
+  if (!members) return then(tl::unexpected{members.error()});
+  gather_loads(with, self, *members, [&with, self, request, then](const outcome<loads_by_member>& loads) {
+    if (!loads) return then(tl::unexpected{loads.error()});
+    auto plan = [&db = with.db, request, loads]() -> outcome<rebalance_record> {
+      auto input =
+          request.read([&](auto post) { return read_rebalance_input(db.read(), *loads, post, now_seconds()); });
+      return plan_rebalancing(input);
+    };
+    on_blocking_thread(self, with, plan, then);
+  });
+}
+
+job_request rebalancing_job(const rebalance_record& plan, std::shared_ptr<const header> head) {
+  return {{.kind = "cluster.rebalance",
+           .description = "Rebalancing cluster",
+           .entity = rebalance_entity,
+           .head = std::move(head),
+           .metadata = "{\"plan\":" + to_json(changed(plan, [](auto shown) { shown.initMembers(0); })) + '}'},
+          {},
+          [plan](const job_ptr& job, const job_then& then) { run_rebalancing(job, plan, then); }};
+}
+
+void rebalance_timer::check(const job_starter& begin) {
+  std::chrono::minutes interval{server_number(with_.db.read(), "cluster.rebalance.interval")};
+  auto now = std::chrono::steady_clock::now();
+  if (is_running_) return;
+  if (interval.count() == 0 || !with_.cluster->now().leads()) return last_.reset(), end({});
+  if (last_ && now - *last_ < interval - timer_slack) return;
+  last_ = now;
+  is_running_ = true;
+  find_rebalancing(with_, self_, {}, [me = shared_from_this(), begin](const outcome<rebalance_record>& plan) {
+    if (!plan || plan->read([](auto p) { return p.getMoves().size() == 0; })) return me->end(plan.map([](auto&&) {}));
+    auto request = rebalancing_job(*plan, internal_header());
+    request.run = [me, run = request.run](const job_ptr& job, const job_then& then) {
+      run(job, [me, then](const outcome<void>& done) {
+        me->end(done);
+        then(done);
+      });
+    };
+    begin(std::move(request), [me](const outcome<void>& refused) { me->end(refused); });
+  });
+}
+
+void rebalance_timer::end(const outcome<void>& how) {
+  is_running_ = false;
+  if (!how && how.error().code != fault::busy && how.error().code != fault::cancelled)
+    raise_warning(with_, not_rebalanced_warning, "", rebalance_url, how.error().message);
+  else if (how && !open_warnings(with_.db.read(), not_rebalanced_warning).empty())
+    resolve_warning(with_, not_rebalanced_warning, "", rebalance_url);
+}
+
+} // namespace troupe
