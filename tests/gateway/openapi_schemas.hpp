@@ -5,6 +5,7 @@
 
 #include "messages/backup.capnp.h"
 #include "messages/certificate.capnp.h"
+#include "messages/cloud.capnp.h"
 #include "messages/cluster.capnp.h"
 #include "messages/identity.capnp.h"
 #include "messages/image.capnp.h"
@@ -47,21 +48,21 @@ std::vector<capnp::StructSchema> structs() {
 /// The structs that the tables name. Those that they contain are found by reflection.
 inline std::vector<capnp::StructSchema> named_structs() {
   namespace s = schema;
-  return structs<s::BackupSpec, s::BackupsPost, s::BackupPost, s::VolumeBackupSpec, s::VolumeBackupsPost,
-                 s::Certificate, s::CertificatePut, s::CertificatesPost, s::Cluster, s::ClusterPut, s::ClusterMember,
-                 s::ClusterMemberPut, s::ClusterMemberPost, s::ClusterMemberStatePost, s::ClusterCertificatePut,
-                 s::ClusterGroup, s::ClusterHealth, s::ClusterAddresses, s::Placement, s::RebalancePlan,
-                 s::RebalancePost, s::Permission, s::Identity, s::IdentityPut, s::IdentitiesTlsPost, s::ImageSpec,
-                 s::ImageAlias, s::ImageAliasEntry, s::ImagePut, s::ImagesPost, s::ImageExportPost, s::ImageAliasesPost,
-                 s::ImageAliasPut, s::ImageAliasRename, s::ImageMetadata, s::InstanceSpec, s::SnapshotSpec,
-                 s::CreateInstance, s::UpdateInstance, s::SnapshotsPost, s::SnapshotPut, s::SnapshotPost,
-                 s::RetainedSnapshot, s::RebuildInstance, s::ChangeInstanceState, s::RenameInstance, s::ExecInstance,
-                 s::InstanceConsole, s::InstanceState, s::Rename, s::NetworkLease, s::NetworkState,
-                 s::NetworkAclDecision, s::NetworkLoadBalancerState, s::NetworkFinding, s::Operation,
-                 s::OperationDetails, s::OperationPlan, s::Server, s::Server::Environment, s::ServerPut, s::SinkStatus,
-                 s::DeadLetter, s::PoolSpec, s::PoolsPost, s::PoolPut, s::VolumeSpec, s::VolumesPost, s::VolumePut,
-                 s::VolumePost, s::PoolResources, s::VolumeState, s::VolumeSnapshotSpec, s::VolumeSnapshotsPost,
-                 s::VolumeSnapshotPut, s::VolumeSnapshotPost, s::Warning, s::WarningPut>();
+  return structs<
+      s::BackupSpec, s::BackupsPost, s::BackupPost, s::VolumeBackupSpec, s::VolumeBackupsPost, s::Certificate,
+      s::CertificatePut, s::CertificatesPost, s::Cluster, s::ClusterPut, s::ClusterMember, s::ClusterMemberPut,
+      s::ClusterMemberPost, s::ClusterMemberStatePost, s::ClusterCertificatePut, s::ClusterGroup, s::ClusterHealth,
+      s::ClusterAddresses, s::Placement, s::RebalancePlan, s::RebalancePost, s::Permission, s::Identity, s::IdentityPut,
+      s::IdentitiesTlsPost, s::ImageSpec, s::ImageAlias, s::ImageAliasEntry, s::ImagePut, s::ImagesPost,
+      s::ImageExportPost, s::ImageAliasesPost, s::ImageAliasPut, s::ImageAliasRename, s::ImageMetadata, s::InstanceSpec,
+      s::SnapshotSpec, s::CreateInstance, s::UpdateInstance, s::SnapshotsPost, s::SnapshotPut, s::SnapshotPost,
+      s::RetainedSnapshot, s::RebuildInstance, s::ChangeInstanceState, s::RenameInstance, s::ExecInstance,
+      s::InstanceConsole, s::InstanceState, s::Rename, s::NetworkLease, s::NetworkState, s::NetworkAclDecision,
+      s::NetworkLoadBalancerState, s::NetworkFinding, s::Operation, s::OperationDetails, s::OperationPlan, s::Server,
+      s::Server::Environment, s::ServerPut, s::SinkStatus, s::DeadLetter, s::PoolSpec, s::PoolsPost, s::PoolPut,
+      s::VolumeSpec, s::VolumesPost, s::VolumePut, s::VolumePost, s::PoolResources, s::VolumeState,
+      s::VolumeSnapshotSpec, s::VolumeSnapshotsPost, s::VolumeSnapshotPut, s::VolumeSnapshotPost, s::Warning,
+      s::WarningPut, s::Cloud, s::CloudPost, s::CloudPlan, s::CloudInventory>();
 }
 
 /// An object that a handler composes. `parts`: the structs whose fields it has, and further fields as NAME:TYPE.
