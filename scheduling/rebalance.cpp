@@ -216,7 +216,7 @@ private:
 
   assignment_problem::host host_in_problem(uint32_t host) const {
     constexpr int64_t unlimited = INT64_MAX / 2;
-    auto& [index, capacity, use] = loads_.hosts()[host];
+    auto &capacity = loads_.hosts()[host].capacity, &use = loads_.hosts()[host].use;
     auto scaled = [&](size_t r, double by) { return static_cast<int64_t>(static_cast<double>(capacity[r]) * by); };
     auto ratio = cluster_.policy.memory_ratio;
     return {.capacity = {capacity.begin(), capacity.end()},

@@ -16,7 +16,7 @@ struct rule_distance {
   bool breaks_members = false, breaks_group = false; // a strict rule forbids it
 
   bool is_allowed() const { return !breaks_members && !breaks_group; }
-  auto operator<=>(const rule_distance&) const = default;
+  auto operator<=>(const rule_distance&) const = default; // NOLINT(modernize-use-nullptr)
 };
 rule_distance distance_from_rules(const cluster_model& cluster, const instance_model& instance,
                                   const member_model& member);

@@ -90,6 +90,27 @@ std::string refusal_of_member(const snapshot& records, const member_facts& membe
   return refusal.empty() ? refusal_by_needs(records, member, wish) : refusal;
 }
 
+/// The eligible member with the lowest score among those that compete with `best`.
+const member_rating* lowest_scored(const std::vector<member_rating>& all, const member_rating* best) {
+  auto* out = best;
+  for (auto& one : all)
+    if (one.refusal.empty() && one.lacks == best->lacks && one.distance == best->distance && one.scores &&
+        (!out->scores || one.scores->total() < out->scores->total()))
+      out = &one;
+  return out;
+}
+
+// Looking up the pools and networks of all members would be half of a placement's time. The choice depends on only two.
+void refuse_until_decided(placement_result& all, const std::function<std::string(const member_facts&)>& refusal_of) {
+  auto is_refused = [&](const member_rating* one) {
+    auto index = static_cast<size_t>(one - all.ratings.data());
+    all.ratings[index].refusal = refusal_of(all.members[index]);
+    return !one->refusal.empty();
+  };
+  while (auto* best = best_rated(all.ratings))
+    if (!is_refused(lowest_scored(all.ratings, best)) && !is_refused(best)) return;
+}
+
 outcome<void> check_target(const snapshot& records, const principal& who, const placement_wish& wish) {
   TRY(check_clustered(records));
   if (!names_member(wish))
@@ -186,15 +207,22 @@ outcome<placement_result> placer::place(const principal& who, const placement_wi
   add_group(model_, records_, wish.model.group);
   auto ratings = rate_members(model_, wish.model);
   auto allowed = allowed_groups(records_, wish.project);
+  auto refusal_of = [&](const member_facts& member) {
+    return member.id == wish.model.member ? "already has the instance"
+                                          : refusal_of_member(records_, member, wish, allowed);
+  };
+  bool checks_all = wish.explains || wish.model.member != 0;
   placement_result out;
+  out.members.reserve(members_.size());
+  out.ratings.reserve(members_.size());
   for (size_t i = 0; i < members_.size(); ++i) {
     if (names_member(wish) && members_[i].name != wish.target) continue;
-    auto refusal = members_[i].id == wish.model.member ? "already has the instance"
-                                                       : refusal_of_member(records_, members_[i], wish, allowed);
+    auto refusal = checks_all || !model_.members[i].is_available ? refusal_of(members_[i]) : "";
     if (!refusal.empty() || wish.waives_rules) ratings[i].refusal = std::move(refusal);
     out.members.push_back(members_[i]);
     out.ratings.push_back(std::move(ratings[i]));
   }
+  if (!checks_all) refuse_until_decided(out, refusal_of);
   if (!wish.explains) return out;
   auto* best = best_rated(out.ratings);
   for (auto& one : out.ratings) out.reasons.push_back(explain_rating(model_, wish.model, one, best));

@@ -16,7 +16,7 @@ struct placement_wish {
   volumes_by_key following = {}; // the custom volumes among the devices that can go with it
   instance_model model = {};     // it is not placed on the member that has it
   bool waives_rules = false;     // strict rules and overcommit ratios refuse no member
-  bool explains = false;         // the result is to have reasons
+  bool explains = false;         // true: all members are checked and get a reason. Else only `chosen` is exact
 };
 placement_wish wish_of(const snapshot& records, const std::string& project, schema::CreateInstance::Reader post);
 placement_wish wish_of(const snapshot& records, schema::InstanceSpec::Reader instance);

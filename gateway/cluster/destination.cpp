@@ -129,6 +129,7 @@ outcome<member_id> to_new_instance(const routing& it) {
     auto wish = wish_of(it.records, request.project, post);
     wish.target = request.target;
     bool is_keyed = !request.head.request_id.empty();
+    wish.explains = is_keyed;
     auto all = cluster_door::of(it.with)->placements().place(it.records, request.head.who, wish, name,
                                                              !request.head.plan && !is_keyed);
     if (all && is_keyed) return by_request_id(*all, request.head.request_id);
@@ -245,6 +246,7 @@ outcome<member_id> destination_of_copy(const snapshot& records, const header& he
     return 0;
   auto wish = wish_of(records, head.project, post);
   wish.target = target;
+  wish.explains = true;
   auto all = placer{records}.place(head.who, wish);
   if (all && std::ranges::count(all->nearest_to_rules(), own_member(records)) > 0) return 0;
   return all.and_then(&placement_result::chosen).map([](const member_facts& one) { return one.id; });

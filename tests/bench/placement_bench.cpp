@@ -6,6 +6,7 @@
 
 #include <cstdio>
 #include <ctime>
+#include <stdexcept>
 
 using namespace troupe;
 using stage = test::placement_stage;
@@ -14,6 +15,10 @@ namespace {
 
 constexpr member_id member_count = 1000;
 constexpr int64_t member_memory = int64_t{256} << 30;
+
+void require(const outcome<void>& done) {
+  if (!done) throw std::runtime_error{done.error().message};
+}
 
 /// The median and the maximum, in milliseconds.
 template <class Work>
@@ -44,10 +49,10 @@ std::map<member_id, load_record> fill_cluster(stage& cluster) {
       if (!group.empty()) writes.push_back(stage::group(group, "spread", "strict"));
       writes.insert(writes.end(), {stage::instance(name, id, config_in_group(group)), stage::running(name, id)});
     }
-    cluster.commit(std::move(writes)).value();
+    require(cluster.commit(std::move(writes)));
     loads[id] = stage::load_with(member_memory, names, int64_t{1} << 30);
   }
-  cluster.db->checkpoint().value();
+  require(cluster.db->checkpoint());
   return loads;
 }
 
@@ -56,9 +61,8 @@ std::map<member_id, load_record> fill_cluster(stage& cluster) {
 int main(int count, char** arguments) {
   if (count != 2) return std::fputs("usage: bench_placement DIRECTORY\n", stderr), 2;
   stage cluster{std::string{arguments[1]} + "/placement", member_count, member_memory};
-  cluster
-      .commit({{table::config, "cluster.overcommit.memory", "1"}, {table::config, "cluster.failover_reserve", "true"}})
-      .value();
+  require(cluster.commit(
+      {{table::config, "cluster.overcommit.memory", "1"}, {table::config, "cluster.failover_reserve", "true"}}));
   auto loads = fill_cluster(cluster);
   auto config = config_in_group("g0-1");
   auto post = message<schema::CreateInstance>::make([&](auto p) { fill(p.initConfig(4), config); });
@@ -70,7 +74,7 @@ int main(int count, char** arguments) {
   });
   measure("leader_check", 200, ", ", [&] {
     batch launch{{}, {stage::instance("new", 1, config)}};
-    keep_placement(launch, cluster.db->read()).value();
+    require(keep_placement(launch, cluster.db->read()));
   });
   auto request = message<schema::RebalancePost>::make([](auto p) { p.setBatch(50); });
   measure("plan_of_50_moves", 3, "}\n", [&] {

@@ -125,11 +125,12 @@ class Rules(Scheduling):
         self.m1.create("a0", "m2", config=apart)
         self.m1.create("a1", "m1", config=apart)
         self.m1.create("bound", "m2", config={"placement.members": "!m3"})
+        self.m1.create("fond", config={"placement.members": "m2", "placement.members.rigor": "permissive"})
         self.m1.troupe("cluster", "evacuate", "m2")
         self.assertIn(self.where("t0", "t1", "t2"), (3 * ["m1"], 3 * ["m3"]))
         self.assertEqual(self.where("a0", "bound"), ["m3", "m1"])
         self.m1.troupe("cluster", "restore", "m2")
-        self.assertEqual(self.where("t0", "t1", "t2", "a0", "bound"), 5 * ["m2"])
+        self.assertEqual(self.where("t0", "t1", "t2", "a0", "bound", "fond"), 6 * ["m2"])
 
     def test_a_failover_obeys_the_rules(self):
         together, apart = self.group("together", "compact"), self.group("apart", "spread")

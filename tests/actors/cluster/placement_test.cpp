@@ -153,7 +153,7 @@ TEST_CASE_METHOD(three_hosts, "rebalancing moves only containers that allow a re
     CHECK(text(plan.getMoves()[0].getTo()) == "m2");
     CHECK_FALSE(plan.getMoves()[0].getLive());
   });
-  CHECK(read_rebalance_input(db->read(), loads, {}, now_seconds() + 7 * 3600).keys.size() == 2);
+  CHECK(read_rebalance_input(db->read(), loads, {}, now_seconds() + day_ns / second_ns).keys.size() == 2);
 }
 
 TEST_CASE("the CPU load of an instance is its time between two samples, also after a restart") {
