@@ -18,6 +18,7 @@ using member_keys_of = std::function<config_map(const assignment&)>;
 
 constexpr std::chrono::hours join_patience{3}; // as long as a token is valid
 constexpr const char* healing_seconds = "30";  // Ceph needs almost as long to notice a lost host
+constexpr const char *memory_ratio_key = "cluster.overcommit.memory", *memory_ratio = "1.5";
 
 bool is_asked(const cloud_job& job, const assignment& planned) {
   return std::ranges::count(job.record.request.setup.servers, planned.server, &server_setup::name) > 0 ||
@@ -222,6 +223,11 @@ outcome<void> set_default_profile(const cloud_job& job) {
   return job.change(job.self(), "PUT", url, profile);
 }
 
+outcome<void> limit_overcommit(const cloud_job& job) {
+  if (job.records().get(table::config, memory_ratio_key)) return {};
+  return set_server_keys(job, {{memory_ratio_key, memory_ratio}});
+}
+
 outcome<void> complete_setup(const cloud_job& job) {
   // Only when the cloud reaches three members, so that an administrator can turn it off.
   auto members = all_assignments(job.records()).size();
@@ -270,6 +276,8 @@ cloud_steps setup_steps(const cloud_spec& spec, const job_record& job) {
   add(is_first && spec.host_bridge.empty(), "network", "Create the " + spec.setup.network.type + " network",
       create_network);
   add(is_first, "profile", "Set the disk and the NIC of the default profile", set_default_profile);
+  add(is_first, "overcommit", std::string{"Set "} + memory_ratio_key + " to " + memory_ratio + ", unless it is set",
+      limit_overcommit);
   add(!is_first, "follow", "Create the pools and networks on the new members",
       [](auto& it) { return await_shared(it, ""); });
   add(true, "test", "Run a test instance on each new member",

@@ -22,6 +22,8 @@ class Lifetime(CloudTest):
         self.assertIn("complete already", cloud.apply(cloud.preseed()).stdout)
 
         m1.add_busybox()
+        refused = m1.troupe("launch", "busybox", "huge", "-c", "limits.memory=100TiB", check=False)
+        self.assertIn("cluster.overcommit.memory", refused.stderr)
         name, address = self.launch(m1, "web", "m3")
         self.assert_works(m1, name, address)
         cloud.cut_power(m3)

@@ -12,7 +12,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 from cloud_e2e import CLOUD_SECONDS, CloudTest  # noqa: E402
 from troupe_e2e import eventually  # noqa: E402
 
-STEPS = ["join", "services", "local-pool", "ceph-pool", "ovn-keys", "uplink", "network", "profile", "test", "complete"]
+STEPS = ["join", "services", "local-pool", "ceph-pool", "ovn-keys", "uplink", "network", "profile", "overcommit", "test", "complete"]
 UNDO_STEPS = ["test", "profile", "resources", "keys", "services", "leave", "forget"]
 # Between the steps, and within those that are sagas.
 POINTS = ["cloud.init/accepted", "cloud.init/founded", "cloud.init/join/begun", *(f"cloud.init/{step}/acted" for step in STEPS),
@@ -62,7 +62,7 @@ class Kills(CloudTest):
         """One creation is killed at one point after the other. The resumed job must not run past the next one."""
         self.assertEqual(len(re.findall(r"^  \d+\. ", self.cloud.apply(self.preseed, "init", "--dry-run").stdout, re.MULTILINE)), len(STEPS) + 1)
         self.assertEqual(self.footprints(), self.before)
-        order = POINTS[:5] + [POINTS[-3]] + POINTS[5:8] + [POINTS[-2]] + POINTS[8:11] + [POINTS[-1]] + POINTS[11:13]
+        order = POINTS[:5] + [POINTS[-3]] + POINTS[5:8] + [POINTS[-2]] + POINTS[8:12] + [POINTS[-1]] + POINTS[12:14]
         self.assertEqual(sorted(order), sorted(POINTS))
         self.first.must("POST", "/internal/faults", {"arm": f"{order[0]}=kill"})
         for point, following in zip(order, [*order[1:], None], strict=True):
