@@ -200,7 +200,7 @@ interface Member extends(Handle(Member)) {
 interface Cloud extends(Handle(Cloud)) {
   view      @0 () -> Cld.Cloud $reads;
   inventory @1 (disks :List(Text)) -> Cld.CloudInventory $reads;   # of this server; `disks`: further block devices
-  plan      @2 Cld.CloudPost -> Cld.CloudPlan $reads;
+  plan      @2 Cld.CloudPost -> Cld.CloudPlan;
   change    @3 Cld.CloudPost -> (operation :Operation);
 }
 interface MemberGroup extends(Handle(MemberGroup)) {
