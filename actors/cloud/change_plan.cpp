@@ -179,7 +179,8 @@ outcome<void> plan_upgrade(cloud_host& host, planned_change& plan) {
   for (auto& member : all_assignments(records))
     if (member.maintenance) plan.found.problems.push_back(name_of(records, member) + " is in maintenance");
   plan.job.members = online_members(records);
-  std::ranges::stable_partition(plan.job.members, [&](auto id) { return id != own_member(records); });
+  std::stable_partition(plan.job.members.begin(), plan.job.members.end(),
+                        [&](auto id) { return id != own_member(records); });
   return {};
 }
 

@@ -65,7 +65,7 @@ bool disk_matcher::holds(const clause& one, const host_disk& disk) {
   auto order = has_word(number_fields, one.field)
                    ? parse_number<uint64_t>(has).value_or(0) <=> parse_number<uint64_t>(one.value).value_or(0)
                    : lower(has) <=> lower(one.value);
-  auto* true_for = order < 0 ? "!= < <=" : order > 0 ? "!= > >=" : "== <= >=";
+  auto* true_for = std::is_lt(order) ? "!= < <=" : std::is_gt(order) ? "!= > >=" : "== <= >=";
   return has_word(true_for, one.comparison) != one.is_negated;
 }
 

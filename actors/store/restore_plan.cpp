@@ -193,11 +193,11 @@ private:
       if (kind.empty()) continue;
       auto before = parse_number<member_id>(key.substr(kind.size())).value_or(0);
       auto id = members_.contains(before) ? members_.at(before) : before | beyond_all_members;
-      auto with_id = [&] {
-        return changed(message<schema::CloudMember>::from_bytes(bytes), [&](auto it) { it.setId(id); });
+      auto with_id = [&](std::string_view record) {
+        return changed(message<schema::CloudMember>::from_bytes(record), [&](auto it) { it.setId(id); });
       };
       wanted_.back().with.push_back(
-          {table::cloud, kind + std::to_string(id), kind == "member/" ? std::string{with_id().bytes()} : bytes});
+          {table::cloud, kind + std::to_string(id), kind == "member/" ? std::string{with_id(bytes).bytes()} : bytes});
     }
   }
 

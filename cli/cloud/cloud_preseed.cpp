@@ -74,7 +74,8 @@ outcome<json> read_preseed_value(const YAML::Node& node, const preseed_key& as) 
         joined(TRY(preseed_reader.value(node, yaml_shape::list, as.name)).get<std::vector<std::string>>(), ","));
   auto value = TRY(preseed_reader.value(node, as.form == flag ? yaml_shape::flag : yaml_shape::text, as.name));
   if (as.form != number) return value;
-  auto count = value == "" ? 0 : parse_number<uint32_t>(value.get<std::string>());
+  auto digits = value.get<std::string>();
+  auto count = digits.empty() ? 0 : parse_number<uint32_t>(digits);
   if (!count) return preseed_reader.wrong(node, std::string{"The value of "} + as.name + " must be a whole number");
   return json(*count);
 }

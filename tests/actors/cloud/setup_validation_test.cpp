@@ -85,7 +85,7 @@ TEST_CASE("filters choose the local disk first, and leave disks with data alone"
   site it;
   it.setup.local_filters = {{"size > 1GiB"}};
   it.setup.ceph_filters = {{"size > 1GiB", 3, 3}};
-  REQUIRE(it.plan() == "");
+  REQUIRE(it.plan().empty());
   CHECK(it.spec.local_driver == "btrfs");
   CHECK(it.spec.has_ceph);
   CHECK(it.planned[2].local_disk.path == "/dev/disk/by-id/sdb");
@@ -144,10 +144,10 @@ TEST_CASE("an uplink never takes the address of a host") {
   CHECK(it.plan().starts_with(
       "m1: The interface eth0 would lose its address 10.0.0.1/24; use a VLAN on it, a bridge, or no uplink"));
   it.setup.network.vlan = "7";
-  CHECK(it.plan() == "");
+  CHECK(it.plan().empty());
   for (auto* name : {"eth1", "br0"}) {
     it.uplink(name);
-    CHECK(it.plan() == "");
+    CHECK(it.plan().empty());
   }
   it.setup.network = {"ovn", "", "10.0.1.254/24", "10.0.1.3-10.0.1.99"};
   CHECK(it.plan() == "m3: Its address 10.0.1.3/24 is in the IPv4 range of the uplink");
@@ -160,10 +160,10 @@ TEST_CASE("a direct network uses a bridge that all hosts have, and else macvlan"
   site it;
   it.setup.network.type = "direct";
   it.uplink("br0");
-  CHECK(it.plan() == "");
+  CHECK(it.plan().empty());
   CHECK(it.spec.host_bridge == "br0");
   it.servers[1].asked.uplink = "eth0";
-  CHECK(it.plan() == "");
+  CHECK(it.plan().empty());
   CHECK(it.spec.host_bridge.empty());
   it.servers[1].asked.uplink = "";
   CHECK(it.plan() == "m2: It needs an interface for the network");
