@@ -125,6 +125,8 @@ class PackageTest(unittest.TestCase):
         for name, wanted in required.items():
             depends = {each.split()[0] for each in run("dpkg-deb", "-f", self.packages[name], "Depends").stdout.split(",")}
             self.assertLessEqual(wanted, depends)
+        self.assertNotIn("troupe-cloud", self.packages)
+        self.assertIn("ceph-osd", run("dpkg-deb", "-f", *self.outer.home.glob("packages/cloud/troupe-cloud_*.deb"), "Depends").stdout)
         self.assertIn("protocol version", self.host.run("rsync --version"))
 
     def test_0_the_service_waits_for_network_mounts_and_reloads(self):
