@@ -51,7 +51,9 @@ outcome<void> run_cloud_undo(const invocation& call) {
   TRY(show_cloud_plan(daemon, request));
   if (call.flag("--dry-run")) return {};
   TRY(confirm(call, "Delete the cloud?"));
-  if (auto running = text_of(cloud, "operation"); !running.empty() && text_of(cloud, "state") == "creating") {
+  if (auto running = text_of(cloud, "operation");
+      !running.empty() &&
+      text_of(TRY(daemon.get("/1.0/operations/" + running + "?recursion=1")), "kind") == "cloud.init") {
     static_cast<void>(daemon.change("DELETE", "/1.0/operations/" + running, {})); // it may have ended
     TRY(daemon.get("/1.0/operations/" + running + "/wait"));
   }
