@@ -28,7 +28,7 @@ struct placement_result {
   // In the same order.
   std::vector<member_facts> members;
   std::vector<member_rating> ratings;
-  std::vector<std::string> reasons = {}; // if the wish asks for them
+  std::vector<std::string> reasons = {}; // empty unless `explains` is set
 
   /// The best of the members where it may be, or why there is none.
   outcome<member_facts> chosen() const;

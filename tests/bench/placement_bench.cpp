@@ -1,5 +1,5 @@
 // Placement and rebalancing with their database reads, for 1,000 members and 50,000 instances. Prints one JSON object;
-// its times are CPU time. Argument: a scratch folder.
+// its times are CPU time. Argument: a scratch directory.
 
 #include "actors/cluster/rebalance_plans.hpp"
 #include "tests/actors/cluster/placement_stage.hpp"

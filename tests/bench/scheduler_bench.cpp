@@ -1,5 +1,5 @@
 // A day of a simulated cluster with 1,000 members and 50,000 instances, placed and rebalanced by the product's
-// functions. Prints one JSON object; its times are CPU time. Argument: a scratch folder (not used).
+// functions. Prints one JSON object; its times are CPU time. Argument: a scratch directory (not used).
 
 #include "tests/scheduling/simulated_cluster.hpp"
 

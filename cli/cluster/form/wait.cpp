@@ -68,17 +68,17 @@ outcome<handed_token> answer_call(unique_fd socket, const waiting_server& self, 
   return handed_token{message, std::move(channel)};
 }
 
-outcome<handed_token> wait_for_token(const listener& door, const waiting_server& self, const wait_options& options,
+outcome<handed_token> wait_for_token(const listener& incoming, const waiting_server& self, const wait_options& options,
                                      const interrupt& stop) {
   auto network = TRY(mdns::open(stop));
-  TRY(network.announce("troupe-" + text_of(self.greeting, "id"), address_of_socket(door.socket.get())));
+  TRY(network.announce("troupe-" + text_of(self.greeting, "id"), address_of_socket(incoming.socket.get())));
   std::cout << "Waiting as " << text_of(self.greeting, "name") << " until `" << options.selector
             << "` selects this server" << std::endl;
   for (bool warned = false;;) {
-    TRY(network.wait(door.socket.get(), options.until));
+    TRY(network.wait(incoming.socket.get(), options.until));
     if (options.until && std::chrono::steady_clock::now() >= *options.until)
       return fail(fault::timed_out, "No other server has selected this one in time");
-    unique_fd caller{::accept4(door.socket.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK)};
+    unique_fd caller{::accept4(incoming.socket.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK)};
     if (!caller) continue;
     auto handed = answer_call(std::move(caller), self, stop);
     if (handed) return handed;
@@ -100,12 +100,12 @@ outcome<void> check_can_join(const server& daemon, const std::string& address) {
 outcome<std::string> join_when_picked(const server& daemon, json wish, const wait_options& options) {
   auto address = text_of(wish, "server_address");
   TRY(check_can_join(daemon, address));
-  auto door = TRY(listen_at(host_and_port{split_address(address, "").host, options.port}.text(), options.port));
+  auto incoming = TRY(listen_at(host_and_port{split_address(address, "").host, options.port}.text(), options.port));
   auto key = options.key.empty() ? TRY(ask_passphrase(options.selector)) : options.key;
   auto id = TRY(random_letters(id_letters));
   interrupt stop;
   waiting_server self{daemon, address, {{"id", id}, {"name", text_of(wish, "server_name")}}, key};
-  auto handed = TRY(wait_for_token(door, self, options, stop));
+  auto handed = TRY(wait_for_token(incoming, self, options, stop));
   wish["cluster_token"] = handed.message["token"];
   for (auto* field : {"server_address", "member_config"})
     if (handed.message.contains(field) && !handed.message[field].empty()) wish[field] = handed.message[field];
