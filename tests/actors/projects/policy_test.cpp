@@ -47,8 +47,9 @@ std::string telling_value(const config_key& row) {
                                                                {&forms::user_key, "root:gh:me"}};
   if (!row.choices.empty()) return std::string{row.choices.substr(row.choices.rfind(' ') + 1)};
   if (row.form == &forms::boolean && row.fallback == "true") return "false";
-  REQUIRE(is_well_formed(*row.form, values.at(row.form)));
-  return values.at(row.form);
+  auto value = values.contains(row.form) ? values.at(row.form) : "x"; // the other forms are names
+  REQUIRE(is_well_formed(*row.form, value));
+  return value;
 }
 
 std::string telling_key(const config_key& row) {
