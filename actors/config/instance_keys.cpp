@@ -129,7 +129,7 @@ constexpr config_key instance_rows[] = {
     {"placement.members", member_list, "", "The cluster members that may have the instance; ! excludes. Empty: all",
      {.rule = "restricted.cluster.target"}},
     {"placement.members.rigor", forms::text, "strict", "permissive also allows other members, as a last resort",
-     {.tenant_safe = true, .choices = "strict permissive"}},
+     {.rule = "restricted.cluster.target", .choices = "strict permissive"}},
     {"raw.apparmor", forms::lines, "", "Rules added to the AppArmor profile, if the host has AppArmor",
      restricted(lowlevel)},
     {"raw.idmap", forms::idmap, "", "Host IDs that are mapped into the instance: \"both 1000 1000\"",
