@@ -6,6 +6,8 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster_e2e import ClusterTest
+from kept_images import take_image
+from machine_e2e import await_agent
 from troupe_e2e import eventually
 
 MEMORY = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
@@ -151,7 +153,8 @@ class Rules(Scheduling):
         self.m1.must("POST", "/1.0/projects", {"name": "tenant", "config": {"restricted": "true", "features.profiles": "false"}})
         self.addCleanup(self.m1.must, "DELETE", "/1.0/projects/tenant")
         self.group("apart", "spread")
-        for config, saying in (({"placement.members": "m1"}, "restricted.cluster.target"), ({"placement.group": "apart"}, "does not exist")):
+        for config, saying in (({"placement.members": "m1"}, "restricted.cluster.target"), ({"placement.members.rigor": "permissive"}, "restricted.cluster.target"),
+                               ({"placement.group": "apart"}, "does not exist")):
             self.assertRefused(saying, self.m1.must, "POST", "/1.0/instances?project=tenant", {"name": "c", "source": {"type": "none"}, "config": config})
 
 
@@ -196,6 +199,19 @@ class Rebalancing(Scheduling):
         self.assertEqual(self.plan("--batch", "5", "--run")["moves"], [])
         events = [frame["metadata"] for frames in self.m1.events().values() for _, frame in frames if frame["type"] == "lifecycle"]
         self.assertEqual(sum(one["action"] == "instance-rebalancing" and one["source"].split("/")[-1] in names for one in events), 2)
+
+    def test_a_vm_moves_live_and_a_container_stays(self):
+        (container,), name = self.crowd(1, 0.9), self.m1.name("vm")
+        take_image(self.m1, "busybox", "--vm")
+        self.m1.lxc("launch", "busybox-vm", name, "--vm", "--target", "m1", "-c", "limits.memory=512MiB", "-c", "migration.stateful=true", "-c", "boot.profile=micro")
+        await_agent(self.m1, name)
+        self.m1.exec(name, "sh", "-c", "echo kept >/run/in-memory")
+        (move,) = self.plan("--batch", "5", "--run")["moves"]
+        self.assertEqual((move["name"], move["live"]), (name, True))
+        self.cluster.await_online()
+        self.assertEqual(self.where(container, name), ["m1", move["to"]])
+        await_agent(self.m1, name)
+        self.assertEqual(self.m1.exec(name, "cat", "/run/in-memory").stdout, "kept\n")
 
     def test_the_leader_rebalances_by_itself(self):
         names = self.crowd(2, 0.4, **{"cluster.rebalance": "restart"})
