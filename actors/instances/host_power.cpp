@@ -90,8 +90,9 @@ struct host_power {
     auto ended = [host = *this, key, then, attempt](const outcome<void>& done) {
       auto last_boot = host.booted_at(key); // an attempt that was undone may have booted it
       if (done || runs_now(host.with.db.read(), key) || !host.is_still_due(key, last_boot)) return then();
-      if (!host.has_pool(key)) host.warn(key, done.error());
-      if (done.error().code == fault::unavailable) {
+      bool lacks_pool = !host.has_pools(key);
+      if (lacks_pool) host.warn(key, done.error());
+      if (lacks_pool || done.error().code == fault::unavailable) {
         host.start_when_able(key, last_boot);
         return then();
       }
@@ -152,19 +153,24 @@ struct host_power {
                   why.message);
   }
 
-  bool has_pool(const std::string& key) const {
-    auto spec = own_instance(with.db.read(), key);
-    return !spec || with.pools->is_available(spec->read([](auto s) { return text(s.getPool()); }));
+  bool has_pools(const std::string& key) const {
+    auto records = with.db.read();
+    auto spec = own_instance(records, key);
+    if (!spec) return true;
+    auto is_there = [&](auto& device) { return with.pools->is_available(get(device.second, "pool")); };
+    return spec->read([&](schema::InstanceSpec::Reader s) {
+      return with.pools->is_available(view(s.getPool())) && std::ranges::all_of(expand(records, s).devices, is_there);
+    });
   }
 
-  // A start needs its pool, and may need the cluster's majority, or this member's lease. Not if it was started
-  // meanwhile, or another member has it by now.
+  // A start needs the pools of its disks, and may need the cluster's majority, or this member's lease. Not if it was
+  // started meanwhile, or another member has it by now.
   void start_when_able(const std::string& key, int64_t last_boot) const {
     send_later(self, cluster_pause, resume{[host = *this, key, last_boot] {
                  auto now = host.with.cluster->now();
                  if (host.booted_at(key) != last_boot || !own_instance(host.with.db.read(), key)) return;
                  bool is_able = now.self == 0 || (now.leader != 0 && !fence_of(host.with.dir).is_closed());
-                 is_able&& host.has_pool(key) ? host.start(key, [] {}) : host.start_when_able(key, last_boot);
+                 is_able&& host.has_pools(key) ? host.start(key, [] {}) : host.start_when_able(key, last_boot);
                }});
   }
 

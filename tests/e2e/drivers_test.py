@@ -61,6 +61,24 @@ class OnBlockDevices(DriverCases, DaemonTest):
         self.snapshot(name, "one")
         self.assertEqual(self.read(self.copy(f"{name}/one")), "cached\n")
 
+    def test_an_autostart_waits_for_the_pool_of_a_custom_volume(self):
+        self.must("POST", "/1.0/storage-pools", {"name": "early", "driver": "dir"})
+        self.addCleanup(self.must, "DELETE", "/1.0/storage-pools/early")
+        volume, name = self.volume(), self.copy(self.create(), pool="early")
+        self.attach(name, volume)
+        self.must("PATCH", f"/1.0/instances/{name}", {"config": {"boot.host_shutdown_timeout": "0"}})
+        self.daemon.turn("start", name)
+        files = pathlib.Path(self.daemon.get(POOL)["config"]["source"])
+        self.daemon.stop(signal.SIGPWR)
+        run("umount", self.daemon.dir / "storage-pools/default/.catalog")  # as a reboot does
+        files.joinpath("catalog").rename(files / "away")
+        self.daemon.start()
+        try:
+            eventually(lambda: any(one["type"] == "Failed to autostart instance" for one in self.daemon.get("/1.0/warnings?recursion=1")), "the warning")
+        finally:
+            files.joinpath("away").rename(files / "catalog")
+        eventually(lambda: self.daemon.status(name) == "Running", "the start")
+
 
 if __name__ == "__main__":
     unittest.main()
