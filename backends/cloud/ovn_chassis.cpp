@@ -4,11 +4,10 @@
 #include "backends/cloud/service_files.hpp"
 #include "backends/storage/run_program.hpp"
 #include "messages/try.hpp"
-#include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/base/uuid.hpp"
 
-#include <filesystem>
+#include <chrono>
 
 namespace troupe::cloud {
 namespace {
@@ -18,7 +17,7 @@ const std::string vswitch_control = vswitch_run + "/troupe-vswitchd.ctl";
 const std::string cloud_mark = "troupe-cloud"; // among the external IDs
 
 outcome<std::string> vsctl(names arguments) {
-  arguments.insert(arguments.begin(), {"ovs-vsctl", "--timeout=20", "--db=unix:" + vswitch_socket});
+  arguments.insert(arguments.begin(), {"ovs-vsctl", "--no-syslog", "--timeout=20", "--db=unix:" + vswitch_socket});
   auto result = run_program(std::move(arguments));
   return result ? result : fail(fault::unavailable, result.error().message);
 }
@@ -28,23 +27,18 @@ outcome<std::string> external_id(const std::string& key) {
   return std::string{trimmed(value, "\"")};
 }
 
-// Open vSwitch 3.1 counts no CPUs in the first ten seconds after a boot. It has its threads once it has a datapath.
-bool lacks_handler_threads() {
-  auto pid = std::string{trimmed(read_whole_file(vswitch_run + "/ovs-vswitchd.pid").value_or("none"))};
-  bool has_datapath = false;
-  std::error_code none;
-  for (auto& task : std::filesystem::directory_iterator{"/proc/" + pid + "/task", none}) {
-    auto name = read_whole_file(task.path() / "comm").value_or("");
-    if (name.starts_with("handler")) return false;
-    has_datapath |= name.starts_with("revalidator");
-  }
-  return has_datapath;
-}
-
-int64_t seconds_since_boot() {
-  timespec now{};
-  ::clock_gettime(CLOCK_MONOTONIC, &now);
-  return now.tv_sec;
+// Open vSwitch 3.1 counts no CPUs in the first ten seconds after a boot. A datapath that it opens then gets no upcall
+// sockets, and forwards nothing until a restart. Its threads do not show this, because it starts handlers later.
+outcome<void> restart_early_vswitchd() {
+  constexpr std::chrono::seconds without_cpus{10};
+  auto version = TRY(vsctl({"get", "Open_vSwitch", ".", "ovs_version"}));
+  if (!version.starts_with("\"3.1.")) return {};
+  auto started =
+      TRY(run_program({"systemctl", "show", "--value", "--property=InactiveExitTimestampMonotonic", "ovs-vswitchd"}));
+  if (std::chrono::microseconds{parse_number<int64_t>(started).value_or(0)} > without_cpus) return {};
+  if (std::chrono::steady_clock::now().time_since_epoch() <= without_cpus)
+    return fail(fault::unavailable, "Open vSwitch is starting");
+  return run_program({"systemctl", "restart", "ovs-vswitchd"}).map([](auto&&) {});
 }
 
 } // namespace
@@ -60,9 +54,7 @@ std::string chassis_obstacle() {
 
 outcome<void> start_chassis_units() {
   TRY(run_program({"systemctl", "start", "openvswitch-switch", "ovn-host"}));
-  if (seconds_since_boot() <= 10) return fail(fault::unavailable, "Open vSwitch is starting");
-  return lacks_handler_threads() ? run_program({"systemctl", "restart", "ovs-vswitchd"}).map([](auto&&) {})
-                                 : outcome<void>{};
+  return restart_early_vswitchd();
 }
 
 outcome<std::map<std::string, names>> prepare_chassis_programs(const share& of) {

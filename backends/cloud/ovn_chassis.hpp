@@ -11,7 +11,7 @@ bool has_chassis_units();
 /// Why this host cannot become a chassis of a new cloud; empty if it can.
 std::string chassis_obstacle();
 
-/// Starts the units. Restarts an ovs-vswitchd that has started without handler threads, and so forwards nothing.
+/// Starts the units. Restarts an ovs-vswitchd that has started too early in the boot, and so forwards nothing.
 outcome<void> start_chassis_units();
 /// Without systemd: the commands of the three programs, by name.
 outcome<std::map<std::string, names>> prepare_chassis_programs(const share& of);
