@@ -31,7 +31,8 @@ outcome<void> change_cloud(const remote& on, const invocation& call, const nlohm
   if (call.flag("--dry-run")) return {};
   if (!question.empty()) TRY(confirm(call, question));
   interrupt stop;
-  TRY(do_task({on.at, "default", on.name}, stop, "Cloud", "POST", "/1.0/cloud", request));
+  auto job = TRY(task::begin({on.at, "default", on.name}, stop, "Cloud", "POST", "/1.0/cloud", request));
+  TRY(request["action"] == "upgrade" ? job.finish_across_restarts() : job.finish());
   std::cout << printable(done) << std::endl;
   return {};
 }

@@ -7,6 +7,7 @@
 #include "messages/json_read.hpp"
 #include "messages/try.hpp"
 
+#include <chrono>
 #include <unistd.h>
 
 namespace troupe {
@@ -18,6 +19,8 @@ namespace {
 constexpr int quiet_ms = 1000;    // what is over sooner shows nothing
 constexpr int running = 200;      // a status below it
 constexpr int farewell_ms = 5000; // for what became of an interrupted operation
+constexpr int reconnect_ms = 500;
+constexpr std::chrono::minutes restart_patience{10};
 
 /// Of a Troupe the step that runs, of an LXD the text that it gives.
 std::string how_far(const json& operation) {
@@ -98,8 +101,7 @@ tl::unexpected<error> task::give_up() {
   return fail(fault::cancelled, "Cancelled: " + std::string{meaning});
 }
 
-outcome<json> task::finish() {
-  if (path_.empty()) return std::move(answer_);
+outcome<json> task::await_end() {
   bool shows = isatty(STDERR_FILENO) == 1;
   auto operation = wait(shows ? std::optional{quiet_ms} : std::nullopt);
   if (!operation && operation.error().code == fault::timed_out) {
@@ -107,6 +109,32 @@ outcome<json> task::finish() {
     operation =
         watched || watched.error().code != fault::cancelled ? wait(std::nullopt) : tl::unexpected{watched.error()};
   }
+  return operation;
+}
+
+// Returns the operation as the next daemon has it. A server that is down cannot announce its return, so it is polled.
+outcome<json> task::await_restart() {
+  constexpr int unavailable = 503;
+  for (auto deadline = std::chrono::steady_clock::now() + restart_patience;;) {
+    TRY(stop_->wait(-1, 0, reconnect_ms));
+    auto here = on_.at.until(*stop_);
+    if (auto reply = here.http().send({.target = path_}); reply && reply->status != unavailable) return here.get(path_);
+    if (std::chrono::steady_clock::now() >= deadline)
+      return fail(fault::timed_out, "The server has not returned from its restart; it then resumes " + path_);
+  }
+}
+
+outcome<json> task::finish() { return path_.empty() ? outcome<json>{std::move(answer_)} : result_of(await_end()); }
+
+outcome<json> task::finish_across_restarts() {
+  for (;;) {
+    auto operation = await_end();
+    if (operation || operation.error().code == fault::cancelled) return result_of(std::move(operation));
+    if (auto now = await_restart(); !now || has_ended(*now)) return result_of(std::move(now));
+  }
+}
+
+outcome<json> task::result_of(outcome<json> operation) {
   if (!operation && operation.error().code == fault::cancelled) return give_up();
   if (!operation) return operation;
   if (!operation->is_object()) return fail(fault::backend_failed, "The server's operation is not a JSON object");

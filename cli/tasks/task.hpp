@@ -19,11 +19,16 @@ public:
 
   /// Waits for the end: the operation, or the metadata of a request that was done at once.
   outcome<nlohmann::json> finish();
+  /// The same for an operation that restarts its daemon, and that the next daemon resumes.
+  outcome<nlohmann::json> finish_across_restarts();
 
 private:
   task(const remote& on, const interrupt& stop, std::string subject, nlohmann::json envelope);
   outcome<nlohmann::json> wait(std::optional<int> timeout_ms);
   outcome<void> watch();
+  outcome<nlohmann::json> await_end();
+  outcome<nlohmann::json> await_restart();
+  outcome<nlohmann::json> result_of(outcome<nlohmann::json> operation);
   tl::unexpected<error> give_up();
 
   remote on_; // whose calls no signal ends: they say what became of it

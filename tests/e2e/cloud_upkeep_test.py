@@ -46,8 +46,12 @@ class Upkeep(CloudTest):
         self.assertIn("Upgrade the packages of m3: apt-get update has failed", cloud.command(m1, "upgrade", "--yes", check=False).stderr)
         m3.host.run("rm", "/run/apt-get.fails")
         before, init = self.pids(cloud), m1.get(f"/1.0/instances/{name}/state")["pid"]
-        cloud.command(m1, "upgrade", "--yes")
-        self.assertRegex(m1.host.run("cat", "/run/apt-get.log").stdout, r"^update\ninstall --only-upgrade .* ceph-osd .* ovn-host\n$")
+        upgrade = cloud.begin(m1, "upgrade", "--yes")
+        eventually(lambda: cloud.status().get("operation"), "the start of the upgrade", CLOUD_SECONDS)
+        m1.stop()  # as the package does
+        m1.start()
+        self.assertIn("The cloud is upgraded", upgrade.communicate(timeout=CLOUD_SECONDS)[0])
+        self.assertRegex(m2.host.run("cat", "/run/apt-get.log").stdout, r"^update\ninstall --only-upgrade .* ceph-osd .* ovn-host\n")
         after = self.pids(cloud)
         self.assertEqual((after.keys(), before.items() & after.items()), (before.keys(), set()))
         self.assertEqual(m1.get(f"/1.0/instances/{name}/state")["pid"], init)
