@@ -205,6 +205,7 @@ placer::placer(const snapshot& records)
 outcome<placement_result> placer::place(const principal& who, const placement_wish& wish) {
   TRY(check_target(records_, who, wish));
   add_group(model_, records_, wish.model.group);
+  if (wish.model.moves_live && !std::exchange(has_cpu_features_, true)) add_cpu_features(model_, records_);
   auto ratings = rate_members(model_, wish.model);
   auto allowed = allowed_groups(records_, wish.project);
   auto refusal_of = [&](const member_facts& member) {

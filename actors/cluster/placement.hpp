@@ -56,6 +56,7 @@ private:
   const snapshot& records_;
   std::vector<member_facts> members_;
   cluster_model model_;
+  bool has_cpu_features_ = false;
 };
 
 } // namespace troupe

@@ -61,20 +61,44 @@ std::vector<std::string> host_devices_of(schema::InstanceType type, const device
   return out;
 }
 
-member_model member_model_of(const snapshot& records, const member_facts& member) {
-  auto location = member.location();
+member_model member_model_of(const member_facts& member) {
   bool is_restoring = member.state == member_state::RESTORING;
-  member_model out{.id = member.id,
-                   .name = member.name,
-                   .groups = member.record.read([](auto m) { return to_vector(m.getGroups()); }),
-                   .is_available =
-                       member.online && !member.is_witness && (member.state == member_state::ACTIVE || is_restoring),
-                   .is_restoring = is_restoring,
-                   .instances = instances_on(records, location),
-                   .reserved = reserved_on(records, location)};
-  if (auto report = load<schema::MemberLoad>(records, table::reports, load_report_key(location)))
-    out.load = report->read(load_in);
+  return {.id = member.id,
+          .name = member.name,
+          .groups = member.record.read([](auto m) { return to_vector(m.getGroups()); }),
+          .is_available = member.online && !member.is_witness && (member.state == member_state::ACTIVE || is_restoring),
+          .is_restoring = is_restoring};
+}
+
+reservation reservation_in(std::string_view record) {
+  return message<schema::Reservation>::from_bytes(record).read([](schema::Reservation::Reader sum) {
+    reservation out{sum.getMemory(), sum.getMemoryPercent(), sum.getCpus()};
+    for (auto disk : sum.getDisks()) out.disks.emplace(text(disk.getPool()), disk.getSize());
+    return out;
+  });
+}
+
+host_load load_without_features(schema::MemberLoad::Reader load) {
+  auto amount = [](schema::MemberLoad::Amount::Reader one) { return measured_amount{one.getTotal(), one.getUsed()}; };
+  host_load out{amount(load.getMemory()), amount(load.getCpu()), {}, {}, to_vector(load.getDevices())};
+  for (auto pool : load.getPools()) out.pools.emplace(text(pool.getName()), amount(pool.getSpace()));
   return out;
+}
+
+/// Visits the counters whose keys are `prefix` and a member's location. One scan is faster than a lookup for each.
+void each_counter(cluster_model& cluster, const snapshot& records, const std::string& prefix,
+                  const std::function<void(member_model&, std::string_view value)>& use) {
+  records.scan(table::counters, prefix, [&](std::string_view key, std::string_view value) {
+    if (auto* member = cluster.member(member_at(key.substr(prefix.size())))) use(*member, value);
+    return true;
+  });
+}
+
+void each_load_report(cluster_model& cluster, const snapshot& records,
+                      const std::function<void(member_model&, schema::MemberLoad::Reader)>& use) {
+  for (auto& member : cluster.members)
+    if (auto report = load<schema::MemberLoad>(records, table::reports, load_report_key(location_of_member(member.id))))
+      report->read([&](schema::MemberLoad::Reader load) { use(member, load); });
 }
 
 } // namespace
@@ -90,13 +114,8 @@ write last_move_now(std::string_view instance) {
 }
 
 reservation reserved_on(const snapshot& records, std::string_view location) {
-  auto record = load<schema::Reservation>(records, table::counters, reservation_key(location));
-  if (!record) return {};
-  return record->read([](schema::Reservation::Reader sum) {
-    reservation out{sum.getMemory(), sum.getMemoryPercent(), sum.getCpus()};
-    for (auto disk : sum.getDisks()) out.disks.emplace(text(disk.getPool()), disk.getSize());
-    return out;
-  });
+  auto record = records.get(table::counters, reservation_key(location));
+  return record ? reservation_in(*record) : reservation{};
 }
 
 write reservation_write(std::string_view location, const reservation& sum) {
@@ -117,10 +136,8 @@ write reservation_write(std::string_view location, const reservation& sum) {
 std::string load_report_key(std::string_view location) { return report_key(location, table::meta, "load"); }
 
 host_load load_in(schema::MemberLoad::Reader load) {
-  auto amount = [](schema::MemberLoad::Amount::Reader one) { return measured_amount{one.getTotal(), one.getUsed()}; };
-  host_load out{
-      amount(load.getMemory()), amount(load.getCpu()), {}, text(load.getCpuFeatures()), to_vector(load.getDevices())};
-  for (auto pool : load.getPools()) out.pools.emplace(text(pool.getName()), amount(pool.getSpace()));
+  auto out = load_without_features(load);
+  out.cpu_features = text(load.getCpuFeatures());
   return out;
 }
 
@@ -133,8 +150,18 @@ placement_policy placement_policy_of(const snapshot& records) {
 cluster_model cluster_model_of(const snapshot& records, const std::vector<member_facts>& members) {
   cluster_model out{placement_policy_of(records)};
   out.members.reserve(members.size());
-  for (auto& one : members) out.members.push_back(member_model_of(records, one));
+  for (auto& one : members) out.members.push_back(member_model_of(one));
+  each_counter(out, records, instance_count("", 0).key,
+               [](auto& member, auto value) { member.instances = parse_number<size_t>(value).value_or(0); });
+  each_counter(out, records, reservation_key(""),
+               [](auto& member, auto value) { member.reserved = reservation_in(value); });
+  each_load_report(out, records, [](auto& member, auto load) { member.load = load_without_features(load); });
   return out;
+}
+
+void add_cpu_features(cluster_model& into, const snapshot& records) {
+  each_load_report(into, records,
+                   [](auto& member, auto load) { member.load.cpu_features = text(load.getCpuFeatures()); });
 }
 
 group_model group_model_of(std::string_view record) {

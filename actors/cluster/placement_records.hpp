@@ -30,8 +30,10 @@ std::string load_report_key(std::string_view location);
 host_load load_in(schema::MemberLoad::Reader load);
 
 placement_policy placement_policy_of(const snapshot& records);
-/// Without groups; see `add_group`. `members` are all of them.
+/// Without groups and CPU features; see `add_group` and `add_cpu_features`. `members` are all of them.
 cluster_model cluster_model_of(const snapshot& records, const std::vector<member_facts>& members);
+/// They take a kilobyte for each member, and matter only to a live migration.
+void add_cpu_features(cluster_model& into, const snapshot& records);
 /// Without its instances.
 group_model group_model_of(std::string_view record);
 /// Adds the group with its instances, unless the model has it already or it does not exist. `key`: PROJECT/NAME.

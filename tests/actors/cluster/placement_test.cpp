@@ -139,6 +139,18 @@ TEST_CASE_METHOD(three_hosts, "a strict compact group returns after an evacuatio
   CHECK(returning() == 0);
 }
 
+TEST_CASE_METHOD(three_hosts, "only a live migration avoids a member that lacks CPU features") {
+  auto older = changed(load(member_memory), [](schema::MemberLoad::Builder out) { out.setCpuFeatures("fpu"); });
+  REQUIRE(commit({put(table::reports, load_report_key(location_of_member(2)), older), instance("busy", 3, {})}));
+  auto records = db->read();
+  auto target = [&](bool moves_live) {
+    placement_wish wish{.project = "default", .model = {.member = 1, .moves_live = moves_live}};
+    return placer{records}.place({}, wish).and_then(&placement_result::chosen).value().name;
+  };
+  CHECK(target(false) == "m2");
+  CHECK(target(true) == "m3");
+}
+
 TEST_CASE_METHOD(three_hosts, "rebalancing moves only containers that allow a restart and have not moved recently") {
   config_map willing{{"cluster.rebalance", "restart"}};
   REQUIRE(commit({instance("fixed", 1, {}), instance("free", 1, willing), instance("recent", 2, willing)}));
