@@ -155,8 +155,7 @@ bool start_those_gone_down(const lease_ptr& me) {
     return !spec || !is_on_shared_pool(records, *spec);
   });
   for (auto& key : keys) {
-    auto pool = own_instance(records, key)->read([](auto s) { return text(s.getPool()); });
-    if (!me->with.pools->is_available(pool) || records.get(table::counters, takeover_note(key))) continue;
+    if (!has_available_pools(me->with, key) || records.get(table::counters, takeover_note(key))) continue;
     if (!me->restarting.insert(key).second) continue;
     to_instance whom{key.substr(0, key.find('/')), key.substr(key.find('/') + 1)};
     run_operation(me->self, me->with, role::instances, letter_to_instance{whom, change_to(whom.project, "start")},

@@ -1,5 +1,6 @@
 #include "actors/instances/host_power.hpp"
 
+#include "actors/config/device_options.hpp"
 #include "actors/config/instance_nics.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/instances/instance_fence.hpp"
@@ -90,9 +91,8 @@ struct host_power {
     auto ended = [host = *this, key, then, attempt](const outcome<void>& done) {
       auto last_boot = host.booted_at(key); // an attempt that was undone may have booted it
       if (done || runs_now(host.with.db.read(), key) || !host.is_still_due(key, last_boot)) return then();
-      bool lacks_pool = !host.has_pools(key);
-      if (lacks_pool) host.warn(key, done.error());
-      if (lacks_pool || done.error().code == fault::unavailable) {
+      if (!has_available_pools(host.with, key)) host.warn(key, done.error());
+      if (done.error().code == fault::unavailable) {
         host.start_when_able(key, last_boot);
         return then();
       }
@@ -153,16 +153,6 @@ struct host_power {
                   why.message);
   }
 
-  bool has_pools(const std::string& key) const {
-    auto records = with.db.read();
-    auto spec = own_instance(records, key);
-    if (!spec) return true;
-    auto is_there = [&](auto& device) { return with.pools->is_available(get(device.second, "pool")); };
-    return spec->read([&](schema::InstanceSpec::Reader s) {
-      return with.pools->is_available(view(s.getPool())) && std::ranges::all_of(expand(records, s).devices, is_there);
-    });
-  }
-
   // A start needs the pools of its disks, and may need the cluster's majority, or this member's lease. Not if it was
   // started meanwhile, or another member has it by now.
   void start_when_able(const std::string& key, int64_t last_boot) const {
@@ -170,7 +160,8 @@ struct host_power {
                  auto now = host.with.cluster->now();
                  if (host.booted_at(key) != last_boot || !own_instance(host.with.db.read(), key)) return;
                  bool is_able = now.self == 0 || (now.leader != 0 && !fence_of(host.with.dir).is_closed());
-                 is_able&& host.has_pools(key) ? host.start(key, [] {}) : host.start_when_able(key, last_boot);
+                 if (is_able && has_available_pools(host.with, key)) return host.start(key, [] {});
+                 host.start_when_able(key, last_boot);
                }});
   }
 
@@ -217,6 +208,18 @@ void run_waves(caf::event_based_actor* self, const std::shared_ptr<std::vector<w
 }
 
 } // namespace
+
+bool has_available_pools(const services& with, const std::string& key) {
+  auto records = with.db.read();
+  auto spec = own_instance(records, key);
+  if (!spec) return true;
+  auto is_there = [&](auto& device) {
+    return !is_required(device.second) || with.pools->is_available(get(device.second, "pool"));
+  };
+  return spec->read([&](schema::InstanceSpec::Reader s) {
+    return with.pools->is_available(view(s.getPool())) && std::ranges::all_of(expand(records, s).devices, is_there);
+  });
+}
 
 void start_with_host(caf::event_based_actor* self, services& with, std::set<std::string> cut_off) {
   auto records = with.db.read();

@@ -11,6 +11,9 @@ namespace troupe {
 /// Of table::meta: who ran when the host was shut down, until the next daemon starts them.
 inline constexpr const char* gone_down_key = "instances that went down with the host";
 
+/// False while a pool of one of the instance's required disks is unavailable. `key`: PROJECT/NAME.
+bool has_available_pools(const services& with, const std::string& key);
+
 /// `cut_off`: those that ran when the host went down without a word. A start is tried three times, then a warning is
 /// raised; the next daemon tries again.
 void start_with_host(caf::event_based_actor* self, services& with, std::set<std::string> cut_off);

@@ -62,6 +62,12 @@ volume_place place_of(const std::string& home, const config_map& device) {
   return {home, std::string{get(device, "pool")}, std::string{get(device, "source")}};
 }
 
+// An automatic start waits and is repeated only after fault::unavailable.
+fault fault_of_disk(const services& with, const config_map& device, const error& why) {
+  if (!with.pools->is_available(get(device, "pool"))) return fault::unavailable;
+  return why.code == fault::not_found ? fault::invalid : why.code; // the request was not about the volume
+}
+
 struct reacquired {
   instance_volumes volumes;
   bool awaits_pool = false; // a volume is missing because its pool is not open
@@ -97,9 +103,8 @@ outcome<void> lend_disks(const services& with, const std::string& home, const de
     auto lent = lend(with, place_of(home, device), device, user);
     if (lent)
       into.disks.emplace(instance_volumes::key_of(device), std::move(*lent));
-    else if (first && is_required(device)) // what is not found is not what the request was about
-      first = fail(lent.error().code == fault::not_found ? fault::invalid : lent.error().code,
-                   "Device \"" + name + "\": " + lent.error().message);
+    else if (first && is_required(device))
+      first = fail(fault_of_disk(with, device, lent.error()), "Device \"" + name + "\": " + lent.error().message);
   }
   return first;
 }
