@@ -123,6 +123,20 @@ class Upkeep(CloudTest):
         eventually(lambda: not cloud.status(m2)["problems"] and not list(m1.dir.glob("cloud/*/control-*")), "the return of m1", CLOUD_SECONDS)
         self.assertEqual({service for member, service in self.pids(cloud) if member == "m1"}, {"ovn-controller", "ovs-vswitchd", "ovsdb-server"})
 
+    def test_an_instance_with_a_cephfs_volume_outlives_the_metadata_server(self):
+        cloud = self.grown_cloud(ceph_options={"cephfs": True})
+        (active,) = cloud.ceph("fs", "get", "lxd_cephfs")["mdsmap"]["info"].values()
+        lost, other, _ = sorted(cloud, key=lambda one: not active["name"].startswith(one.member))
+        name, address = self.launch(other, "web", lost.member)
+        other.troupe("storage", "volume", "create", "remote-fs", "shared")
+        other.must("PATCH", f"/1.0/instances/{name}", {"devices": {"shared": {"type": "disk", "pool": "remote-fs", "source": "shared", "path": "/shared"}}})
+        self.inside(other, name, "echo kept | dd of=/shared/file conv=fsync")
+        cloud.await_clean()
+        cloud.cut_power(lost)
+        eventually(lambda: other.locations()[name] != lost.member, "the failover", CLOUD_SECONDS)
+        self.assert_works(other, name, address)
+        self.assertEqual(self.inside(other, name, "cat /shared/file"), "kept")
+
     def test_a_backup_brings_back_a_cloud_whose_databases_are_lost(self):
         cloud = self.grown_cloud()
         m1, m2, m3 = cloud
