@@ -127,7 +127,7 @@ class Upkeep(CloudTest):
         cloud = self.grown_cloud(ceph_options={"cephfs": True})
         (active,) = cloud.ceph("fs", "get", "lxd_cephfs")["mdsmap"]["info"].values()
         lost, other, _ = sorted(cloud, key=lambda one: not active["name"].startswith(one.member))
-        name, address = self.launch(other, "web", lost.member)
+        name, address = self.launch(cloud[0], "web", lost.member)
         other.troupe("storage", "volume", "create", "remote-fs", "shared")
         other.must("PATCH", f"/1.0/instances/{name}", {"devices": {"shared": {"type": "disk", "pool": "remote-fs", "source": "shared", "path": "/shared"}}})
         self.inside(other, name, "echo kept | dd of=/shared/file conv=fsync")
