@@ -73,9 +73,10 @@ troupe_script(host_network_test 5400 ${CMAKE_CURRENT_SOURCE_DIR}/host/network_te
 troupe_script(host_ovn_test 5400 ${CMAKE_CURRENT_SOURCE_DIR}/host/ovn_test.py)
 troupe_script(host_storage_test 21600 ${CMAKE_CURRENT_SOURCE_DIR}/host/storage_test.py)
 troupe_script(host_ceph_test 14400 ${CMAKE_CURRENT_SOURCE_DIR}/host/ceph_test.py)
+troupe_script(host_cloud_test 14400 ${CMAKE_CURRENT_SOURCE_DIR}/host/cloud_test.py)
 troupe_script(host_nfs_test 5400 ${CMAKE_CURRENT_SOURCE_DIR}/host/nfs_test.py)
 set_tests_properties(e2e_host_smoke_test PROPERTIES RUN_SERIAL TRUE)
-set_tests_properties(e2e_host_ceph_test e2e_host_kvm_test e2e_host_kernel_features_test e2e_host_network_test e2e_host_nfs_test e2e_host_ovn_test e2e_host_storage_test PROPERTIES RUN_SERIAL TRUE LABELS long)
+set_tests_properties(e2e_host_ceph_test e2e_host_cloud_test e2e_host_kvm_test e2e_host_kernel_features_test e2e_host_network_test e2e_host_nfs_test e2e_host_ovn_test e2e_host_storage_test PROPERTIES RUN_SERIAL TRUE LABELS long)
 # These cut or freeze Ceph. Meanwhile the sync() of any container on the machine would hang, so they run alone.
 set_tests_properties(e2e_ceph_test e2e_ceph_cluster_test e2e_ceph_faults_test e2e_cephfs_test e2e_cephfs_cluster_test PROPERTIES RUN_SERIAL TRUE LABELS long)
 set_tests_properties(e2e_cloud_test PROPERTIES RUN_SERIAL TRUE)

@@ -11,7 +11,7 @@ import subprocess
 import time
 
 from host_image import make_disk
-from troupe_e2e import eventually
+from troupe_e2e import eventually, run
 
 BOOT_SECONDS, COMMAND_SECONDS = 400, 600
 CPU = "max,la57=off,erms=off"  # five-level paging and string instructions are slow to emulate
@@ -21,12 +21,17 @@ KERNEL_OPTIONS = "root=/dev/vda rw console=ttyS0 mitigations=off init_on_alloc=0
 class EmulatedHost:
     """`payload`: a directory that the host sees at /mnt. `work`: an empty directory.
 
-    `slow_clock`: while the host is busy, its clock advances by 1 ns per instruction. Timeouts then expire as on real hardware."""
+    `slow_clock`: while the host is busy, its clock advances by 1 ns per instruction. Timeouts then expire as on real hardware.
 
-    def __init__(self, image, payload, work, cpus, slow_clock):
+    `disks`: the number of blank disks of 8 GiB, which are /dev/vdc and the following."""
+
+    def __init__(self, image, payload, work, cpus, slow_clock, disks):
         self.work, self.numbers = work, itertools.count(1)
         make_disk(work / "payload.img", "4G", payload)
-        drives = [word for file in (image / "root.img", work / "payload.img") for word in ("-drive", f"file={file},if=virtio,format=raw,cache=unsafe,snapshot=on")]
+        blank = [work / f"blank{number}.img" for number in range(disks)]
+        for file in blank:
+            run("truncate", "--size", "8G", file)
+        drives = [word for file in (image / "root.img", work / "payload.img", *blank) for word in ("-drive", f"file={file},if=virtio,format=raw,cache=unsafe,snapshot=on")]
         # All CPUs share one thread: boots with a thread for each have hung now and then.
         command = ["qemu-system-x86_64", "-accel", "tcg,thread=single,tb-size=1024", "-cpu", CPU, "-M", "q35", "-smp", str(cpus), "-m", "4096", "-nodefaults",
                    "-display", "none", "-kernel", image / "vmlinuz", "-initrd", image / "initrd.img", "-append", KERNEL_OPTIONS, *drives,

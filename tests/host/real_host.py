@@ -17,7 +17,6 @@ from host_image import BUILD_SECONDS, host_image
 from kept_images import KEPT
 from troupe_e2e import BIN, Daemon, has_failed, require_root, run
 
-PACKAGES = ("troupe", "troupe-client")
 # The layout that the end-to-end tests expect of a build directory. A kept image is named by the client's modification time.
 LINK_PROGRAMS = """
 ln -s /usr/lib/troupe/trouped /usr/lib/troupe/troupe-* /usr/bin/troupe /mnt/build/bin
@@ -28,7 +27,7 @@ ln -s /usr/lib/troupe/trouped /usr/lib/troupe/troupe-* /usr/bin/troupe /mnt/buil
 def dependencies(package):
     """The names of what apt would install with it, without our own packages."""
     listed = ",".join(run("dpkg-deb", "--field", package, field).stdout for field in ("Depends", "Recommends"))
-    return {found[1] for entry in listed.split(",") if (found := re.match(r"\s*([\w.+-]+)", entry))} - set(PACKAGES)
+    return {found[1] for entry in listed.split(",") if (found := re.match(r"\s*(?!troupe)([\w][\w.+-]*)", entry))}
 
 
 @contextlib.contextmanager
@@ -44,6 +43,8 @@ class RealHostTest(unittest.TestCase):
     cpus = 2
     variant = "plain"  # see host_image
     slow_clock = False  # see EmulatedHost
+    disks = 0
+    packages = ("troupe", "troupe-client")
 
     @classmethod
     def prepare(cls, daemon, work, payload):
@@ -58,16 +59,16 @@ class RealHostTest(unittest.TestCase):
         payload = work / "payload"
         with timed("packages and images"):
             run(ROOT / "packaging/build", BIN.parent, payload / "packages", timeout=BUILD_SECONDS)
-            packages = [next((payload / "packages").glob(f"{name}_*.deb")) for name in PACKAGES]
+            packages = [next((payload / "packages").rglob(f"{name}_*.deb")) for name in cls.packages]
             cls._fill(work, payload)
         with timed("the host's disk"):
             image = host_image(set().union(*map(dependencies, packages)), cls.variant)
         with timed("boot"):
-            cls.host = EmulatedHost(image, payload, work, cls.cpus, cls.slow_clock)
+            cls.host = EmulatedHost(image, payload, work, cls.cpus, cls.slow_clock, cls.disks)
             cls.addClassCleanup(cls.host.close)
             cls.host.await_boot()
         with timed("installation"):
-            cls.host.run("dpkg -i " + " ".join(f"/mnt/packages/{package.name}" for package in packages) + LINK_PROGRAMS)
+            cls.host.run("dpkg -i " + " ".join(f"/mnt/{package.relative_to(payload)}" for package in packages) + LINK_PROGRAMS)
 
     @classmethod
     def _fill(cls, work, payload):
