@@ -120,7 +120,7 @@ outcome<json> task::await_restart() {
     auto here = on_.at.until(*stop_);
     if (auto reply = here.http().send({.target = path_}); reply && reply->status != unavailable) return here.get(path_);
     if (std::chrono::steady_clock::now() >= deadline)
-      return fail(fault::timed_out, "The server has not returned from its restart; it then resumes " + path_);
+      return fail(fault::timed_out, "The daemon is still down. It resumes the operation when it starts: " + path_);
   }
 }
 
