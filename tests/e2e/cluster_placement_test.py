@@ -201,7 +201,10 @@ class Rebalancing(Scheduling):
         self.assertEqual(sum(one["action"] == "instance-rebalancing" and one["source"].split("/")[-1] in names for one in events), 2)
 
     def test_a_vm_moves_live_and_a_container_stays(self):
-        (container,), name = self.crowd(1, 0.9), self.m1.name("vm")
+        # The members share one host, so each reports the VM's CPU use as its own, and a move seems to unbalance the CPUs.
+        # The container's reservation makes the gain of moving 512 MiB larger than that loss can be, on a host of any size.
+        (container,), name = self.crowd(1, MEMORY / (64 << 20)), self.m1.name("vm")
+        self.plan()  # the next plan measures from now, so it includes the boot
         take_image(self.m1, "busybox", "--vm")
         self.m1.lxc("launch", "busybox-vm", name, "--vm", "--target", "m1", "-c", "limits.memory=512MiB", "-c", "migration.stateful=true", "-c", "boot.profile=micro")
         await_agent(self.m1, name)
