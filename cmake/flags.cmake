@@ -47,9 +47,10 @@ function(troupe_library folder)
   target_link_libraries(troupe_${folder} PUBLIC $<BUILD_INTERFACE:troupe_flags> ${arg_USES})
 endfunction()
 
-# Parsed once for all files of a target instead of once for each.
+# Parsed once for all files of a target instead of once for each. An absolute path would keep checkouts from sharing
+# the compiler cache.
 function(troupe_prelude target header)
-  target_precompile_headers(${target} PRIVATE ${CMAKE_SOURCE_DIR}/${header})
+  target_precompile_headers(${target} PRIVATE <${header}>)
 endfunction()
 
 # Templates take up to twice as long to compile at -O2 as at -O1 and run no faster: no hot loop lives in such a folder.
