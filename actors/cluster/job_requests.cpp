@@ -15,6 +15,8 @@
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
+#include <nlohmann/json.hpp>
+
 namespace troupe {
 namespace {
 

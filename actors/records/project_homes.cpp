@@ -3,6 +3,7 @@
 #include "messages/message.hpp"
 #include "messages/profile.capnp.h"
 
+#include <algorithm>
 #include <array>
 
 namespace troupe {
