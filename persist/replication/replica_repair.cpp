@@ -34,6 +34,8 @@ void replica::replace_tables(const installation& what, uint64_t term) {
     writes.push_back(term_record(term, term == engine_->term() ? engine_->vote() : 0));
     writes.push_back(marker_record(what.marker));
     writes.push_back(applied_record(state.applied));
+    auto own = proposer_in(state, options_.self);
+    check_own_past(own); // first, because an outdated member must not emit the events of its decisions again
     // The entries with these are not coming any more.
     for (auto& one : state.own) {
       if (one.member == options_.self)
@@ -41,8 +43,6 @@ void replica::replace_tables(const installation& what, uint64_t term) {
       else
         next.batches.front().writes.push_back(unclaimed_record(std::move(one)));
     }
-    auto own = proposer_in(state, options_.self);
-    check_own_past(own);
     for (uint64_t number : own.refused)
       add_decision({options_.self, number, {}, {}, {}, refused_meanwhile, own.boot}, next);
     std::move(state.records.begin(), state.records.end(), std::back_inserter(next.batches.front().writes));

@@ -24,6 +24,13 @@ void settle_all(cluster_world& world) {
   REQUIRE(quiet);
 }
 
+std::map<uint64_t, std::string> entities_by_number(store& db) {
+  std::map<uint64_t, std::string> out;
+  for (auto& [key, value] : contents(db, table::events))
+    message<schema::Event>::from_bytes(value).read([&](auto e) { out.emplace(e.getSeq(), e.getEntity().cStr()); });
+  return out;
+}
+
 void change_at_random(cluster_world& world) {
   for (unsigned count = 1 + world.dice() % 20; count > 0; --count) {
     if (auto one = 1 + world.dice() % world.count(); world.is_up(one)) world.propose(one, false);
@@ -158,14 +165,17 @@ TEST_CASE("a member that starts from an old copy catches up, and its changes are
     }
     settle_all(world);
     auto before = contents(world.db(1), table::instances);
+    auto emitted = entities_by_number(world.db(restored));
     world.restore(restored);
     world.start(restored);
-    auto events_in_copy = world.db(restored).read().last_seq();
     auto name = world.propose(restored, false);
     REQUIRE(world.run(20000, [&] { return world.fates[name].accepted == true; }));
     settle_all(world);
-    if (world.at(restored).was_outdated()) // it has emitted the events of its older changes before
-      REQUIRE(world.db(restored).read().last_seq() <= events_in_copy + 2);
+    // Until it knows that it is outdated, it emits old events again. Under their old numbers they are no duplicates.
+    size_t renumbered = 0;
+    for (auto& [number, entity] : entities_by_number(world.db(restored)))
+      renumbered += entity != name && entity != emitted[number];
+    if (world.at(restored).was_outdated()) REQUIRE(renumbered == 0);
     before.emplace(name, name);
     for (uint64_t one : {1, 2, 3}) REQUIRE(contents(world.db(one), table::instances) == before);
   }
