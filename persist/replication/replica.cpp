@@ -104,7 +104,10 @@ void replica::receive(uint64_t now, uint64_t from, const message<schema::MemberM
         if (is_other_boot) tell_outdated(from, text.getBoot(), run_of(peer.order));
         return;
       }
-      if (is_other_boot) compare_soon(now);
+      if (is_other_boot) {
+        compare_soon(now);
+        peer.resync_after = 0; // the last resynchronization was for another database
+      }
       bool was_away = now - std::exchange(peer.heard_at, now) > options_.pace.election_ms; // it had nothing to apply
       if (is_other_boot || was_away || text.getApplied() != peer.applied) peer.progressed_at = now;
       peer.order = text.getOrder();
