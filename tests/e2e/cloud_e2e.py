@@ -31,7 +31,8 @@ class Cloud(Cluster):
     def __init__(self, count):
         self.loops = []
         super().__init__(0, program=PROGRAM)
-        self.switch.ip("link add outside up type bridge mcast_snooping 0", f"address add {GATEWAY}/24 dev outside")
+        self.add_segment("outside")
+        self.switch.ip(f"address add {GATEWAY}/24 dev outside")
         for _ in range(count):
             self.add_host()
 

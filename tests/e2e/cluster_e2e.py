@@ -3,6 +3,7 @@
 import atexit
 import base64
 import contextlib
+import hashlib
 import json
 import os
 import signal
@@ -132,7 +133,8 @@ class Cluster:
     def __init__(self, count, driver="dir", program="trouped"):
         self.driver, self.program = driver, program
         self.switch = Host("switch")
-        self.switch.ip(*(f"link add {part} up type bridge mcast_snooping 0" for part in ("whole", "apart")))
+        self.add_segment("whole")
+        self.add_segment("apart")
         self.members = []
         atexit.register(self.close)
         for _ in range(count):
@@ -140,6 +142,10 @@ class Cluster:
 
     def __getitem__(self, index):
         return self.members[index]
+
+    def add_segment(self, name):
+        """A bridge of the switch. Without a MAC address of its own, it would take that of a port that is added later."""
+        self.switch.ip(f"link add {name} address 02:{hashlib.sha256(name.encode()).digest()[:5].hex(':')} up type bridge mcast_snooping 0")
 
     def add_host(self):
         self.members.append(Member(self, len(self.members) + 1))

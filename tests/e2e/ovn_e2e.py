@@ -142,8 +142,10 @@ class OvnTest(ClusterTest):
         require(shutil.which("ovn-northd"), "ovn-central and ovn-host")
         cls.daemon, cls.chassis = cls.cluster[0], {}
         cls.outside = connect_outside(cls.cluster)
-        cls.outside.ip("link add tunnels up type bridge", "link add outside up type bridge mcast_snooping 0", f"address add {GATEWAY}/24 dev outside",
-                       f"address add {GATEWAY6}/64 dev outside nodad", f"route add {UPLINK['ipv4.routes']} dev outside", f"route add {UPLINK['ipv6.routes']} dev outside")
+        cls.cluster.add_segment("tunnels")
+        cls.cluster.add_segment("outside")
+        cls.outside.ip(f"address add {GATEWAY}/24 dev outside", f"address add {GATEWAY6}/64 dev outside nodad",
+                       f"route add {UPLINK['ipv4.routes']} dev outside", f"route add {UPLINK['ipv6.routes']} dev outside")
         try:
             cls.ovn = cls.start_central()
             for member in cls.cluster:
