@@ -179,7 +179,10 @@ std::string add_peer_port(network_rows& to, const ovn_peer& peer) {
 } // namespace
 
 void add_router_rows(network_rows& to) {
-  config_map options{{"always_learn_from_arp_request", "false"}, {"dynamic_neigh_routers", "true"}};
+  // By default OVN keeps a learned MAC address forever, so a replaced gateway would stay unreachable.
+  config_map options{{"always_learn_from_arp_request", "false"},
+                     {"dynamic_neigh_routers", "true"},
+                     {"mac_binding_age_threshold", "300"}};
   to.router = to.add(northbound::router, "router", {{{"options", options}}});
   add_inner_port(to);
   std::vector inside{in_quotes(inner_router_port(to))};

@@ -4,6 +4,7 @@ import json
 import shutil
 import socket
 import struct
+import time
 import unittest
 
 import devices_test
@@ -68,6 +69,24 @@ class NetworksTest(OvnTest):
         a.turn("restart")
         self.assertTrue(a.address.startswith("10.2.0."))
         self.await_reply(a, GATEWAY, 80, f"outside 80 {config[OUTER]}")
+
+    def test_a_gateway_that_is_replaced_silently_is_reached_after_five_minutes(self):
+        tenant = self.tenant()
+        config = tenant.network("net", ipv6_address="fd00:1::1/64", ipv6_nat="true")
+        guest = tenant.launch("a", "net", "m1")
+        gateways = {GATEWAY: config[OUTER], GATEWAY6: config[OUTER6]}
+        for gateway, outer in gateways.items():
+            self.await_reply(guest, gateway, 80, f"outside 80 {outer}")
+
+        self.addCleanup(self.outside.ip, f"link set outside address {self.outside.links()['outside']['address']}")
+        self.outside.ip("link set outside address 02:00:00:00:00:01")
+        self.assert_unreachable(guest, GATEWAY, 80)
+        for row in self.ovn.sbctl("--bare", "--columns=_uuid", "list", "MAC_Binding").split():
+            self.ovn.sbctl("set", "MAC_Binding", row, f"timestamp={int(time.time() - 301) * 1000}")
+        self.ovn.stop("northd")  # it has set its timer by the former timestamps
+        self.ovn.start("northd")
+        for gateway, outer in gateways.items():
+            self.await_reply(guest, gateway, 80, f"outside 80 {outer}")
 
     def test_two_tenants_with_one_subnet_see_nothing_of_each_other(self):
         guests = []
