@@ -39,6 +39,17 @@ class Standalone(ClusterTest):
     def running_operations(self, at):
         return at.get("/1.0/operations").get("running", [])
 
+    def begin_command(self, name):
+        """Returns the client, whose command ends with its input, and the operation, which all members show."""
+        before = set(self.running_operations(self.server))
+        client = self.enterContext(subprocess.Popen(["lxc", "exec", name, "--", "sh", "-c", "echo started; cat"], env=self.server.env, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        self.addCleanup(client.kill)
+        self.assertEqual(client.stdout.readline(), b"started\n")
+        operation, = set(self.running_operations(self.server)) - before
+        for one in self.cluster:
+            eventually(lambda: operation in self.running_operations(one), f"the command at {one.member}")
+        return client, operation
+
     def stored_events(self):
         with EventStream(self.server.dir, 60, since="beginning", filter=">", type="lifecycle,operation") as stream:
             for frame in stream:
@@ -49,16 +60,15 @@ class Standalone(ClusterTest):
     def test_a_result_and_a_state_are_stored_later(self):
         server, name = self.server, self.server.name("c")
         server.create(name, server.member if len(self.cluster.members) > 1 else None, start=True)
-        command = subprocess.Popen(["lxc", "exec", name, "--", "sh", "-c", "echo started; cat"], env=server.env, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        self.addCleanup(command.communicate)
-        self.assertEqual(command.stdout.readline(), b"started\n")
-        for one in self.cluster:
-            operation, = eventually(lambda: len(self.running_operations(one)) == 1 and self.running_operations(one), f"the command at {one.member}")
+        filler, filler_operation = self.begin_command(name)
+        _, operation = self.begin_command(name)
         init = server.get(f"/1.0/instances/{name}/state")["pid"]
 
         self.fill_disk()
+        filler.stdin.close()  # a command's result is smaller than a change of the config, so the log may have room for one
+        eventually(lambda: server.get(filler_operation)["status"] != "Running", "the end of the first command")
         os.kill(init, signal.SIGKILL)
-        for what in ("the result of operation", "the state of instance"):
+        for what in (f"the result of operation {operation.split('/')[-1]}", "the state of instance"):
             eventually(lambda: f"Cannot store {what}" in (server.home / "trouped.out").read_text(), f"a failure to store {what}")
         self.assertNotEqual(server.get(operation)["status"], "Running")
 
