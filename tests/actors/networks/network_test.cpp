@@ -4,6 +4,7 @@
 #include "actors/store/store.hpp"
 #include "messages/profile.capnp.h"
 #include "messages/warning.capnp.h"
+#include "runtime/process.hpp"
 #include "tests/actors/networks/fake_network.hpp"
 #include "tests/actors/resource_request.hpp"
 
@@ -32,6 +33,8 @@ struct scene {
   services with{d.system, io, blocking, *db, containers, containers, files, state_dir{}, "m1", {}};
   caf::actor subject;
   std::vector<caf::actor> actors;
+  // A network adopts any process with its command line, so no other test may have this one.
+  const std::vector<std::string> lasting_program{"/bin/sleep", "1000." + std::to_string(getpid())};
 
   scene() {
     log().set_level(spdlog::level::off);
@@ -54,8 +57,8 @@ struct scene {
     actors.clear();
     subject = nullptr;
     d.run();
-    for (auto name : {"a", "b"})
-      if (auto pid = serving(name); pid > 0) ::kill(pid, SIGKILL);
+    blocking.finish();
+    while (auto pid = find_process(lasting_program)) ::kill(pid, SIGKILL);
     log().set_level(level);
   }
 
@@ -180,7 +183,7 @@ TEST_CASE("a network is on the host when it is on record, and neither if it cann
   CHECK(s.host.has("a"));
   CHECK(s.is_recorded("a"));
   s.host.set([&] {
-    s.host.program = {"/bin/sleep", "1000"};
+    s.host.program = s.lasting_program;
     s.host.failing = {"check_free"};
   });
   CHECK(s.end_of(s.create("b")) == "No check_free");
@@ -208,7 +211,7 @@ TEST_CASE("of two networks that want one thing at the same moment one is refused
 
 TEST_CASE("a network that is removed while it is being applied does not come back") {
   scene s;
-  s.host.program = {"/bin/sleep", "1000"};
+  s.host.program = s.lasting_program;
   REQUIRE(s.end_of(s.create("a")) == "done");
   s.until([&] { return lives(s.serving("a")); });
   auto served = s.serving("a");
@@ -227,7 +230,7 @@ TEST_CASE("a network that is removed while it is being applied does not come bac
 
 TEST_CASE("what serves a network and ends is started again, each time later, and a warning says so") {
   scene s;
-  s.host.program = {"/bin/sleep", "1000"};
+  s.host.program = s.lasting_program;
   REQUIRE(s.end_of(s.create("a")) == "done");
   s.until([&] { return lives(s.serving("a")); });
   s.host.set([&] { s.host.program = {"/bin/false"}; });
@@ -240,7 +243,7 @@ TEST_CASE("what serves a network and ends is started again, each time later, and
   CHECK(s.warning().count == 2);
   s.d.advance(std::chrono::milliseconds{1});
   s.until([&] { return s.warning().count == 3; });
-  s.host.set([&] { s.host.program = {"/bin/sleep", "1000"}; });
+  s.host.set([&] { s.host.program = s.lasting_program; });
   REQUIRE(s.end_of(s.update("a", {{"user.x", "y"}})) == "done");
   s.until([&] { return lives(s.serving("a")); });
   CHECK_FALSE(s.warning().over);
@@ -249,7 +252,7 @@ TEST_CASE("what serves a network and ends is started again, each time later, and
 
 TEST_CASE("a new actor takes over the process that serves its network") {
   scene s;
-  s.host.program = {"/bin/sleep", "1000"};
+  s.host.program = s.lasting_program;
   REQUIRE(s.end_of(s.create("a")) == "done");
   s.until([&] { return lives(s.serving("a")); });
   auto first = s.serving("a");
@@ -263,7 +266,7 @@ TEST_CASE("a new actor takes over the process that serves its network") {
 
 TEST_CASE("a card is known to its network before that is applied, and until its instance goes") {
   scene s;
-  s.host.program = {"/bin/sleep", "1000"};
+  s.host.program = s.lasting_program;
   REQUIRE(s.end_of(s.create("a")) == "done");
   s.host.applying.close();
   s.begin_again();
