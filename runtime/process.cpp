@@ -1,6 +1,7 @@
 #include "runtime/process.hpp"
 
 #include "runtime/base/io.hpp"
+#include "runtime/base/pid_namespace.hpp"
 
 #include <filesystem>
 #include <fstream>
@@ -23,9 +24,10 @@ pid_t find_process(const std::vector<std::string>& command) {
   std::error_code failed;
   for (auto& entry : std::filesystem::directory_iterator{"/proc", failed}) {
     auto name = entry.path().filename().string();
-    if (name.find_first_not_of("0123456789") == name.npos &&
-        without_folder(read_whole_file(entry.path() / "cmdline").value_or("")) == wanted)
-      return static_cast<pid_t>(std::stol(name));
+    if (name.find_first_not_of("0123456789") != name.npos ||
+        without_folder(read_whole_file(entry.path() / "cmdline").value_or("")) != wanted)
+      continue;
+    if (auto pid = static_cast<pid_t>(std::stol(name)); !is_in_child_pid_namespace(pid)) return pid;
   }
   return 0;
 }

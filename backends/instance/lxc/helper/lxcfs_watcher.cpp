@@ -5,6 +5,7 @@
 #include "messages/config_map.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
+#include "runtime/base/pid_namespace.hpp"
 
 #include <algorithm>
 #include <array>
@@ -113,6 +114,7 @@ void lxcfs_watcher::look_for_servers() {
     auto pid = std::stoi(name);
     // One that has ended and whose parent does not care would tell of its end again and again.
     if (read_small(entry.path() / "comm") != "lxcfs\n" || !read_proc(pid).alive()) continue;
+    if (is_in_child_pid_namespace(pid)) continue;
     unique_fd process{static_cast<int>(::syscall(SYS_pidfd_open, pid, 0))};
     if (process) servers_.push_back(std::move(process));
   }
