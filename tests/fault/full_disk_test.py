@@ -28,27 +28,24 @@ class Standalone(ClusterTest):
     def resize(self, size, **more):
         return self.server.host.run("sh", "-c", f'mount -o remount,size={size} "$0"', self.server.dir / "database", **more)
 
-    def fill_disk(self):
-        """The write-ahead log is preallocated, so commits go on for a while."""
+    def has_failed_to_store(self, what):
+        return f"Cannot store {what}" in (self.server.home / "trouped.out").read_text()
+
+    def fill_disk(self, name):
+        """The write-ahead log is preallocated, so commits go on for a while. Commands in that instance fill its rest:
+        their results are small and local, whereas a cluster's changes all wait behind the first that does not fit."""
         eventually(lambda: self.resize('$(($(df -k --output=used "$0" | tail -1)))k', check=False).returncode == 0, "a full disk")
         self.addCleanup(self.resize, "2G")
-        for size in (20_000, 500, 4):
-            while self.server.outcome("PATCH", "/1.0", {"config": {"user.filler": os.urandom(size).hex()}})[0] == 200:
-                pass
+        while self.server.outcome("PATCH", "/1.0", {"config": {"user.filler": os.urandom(20_000).hex()}})[0] == 200:
+            pass
+
+        def run_command():
+            self.server.must("POST", f"/1.0/instances/{name}/exec", {"command": ["true"]})
+            return self.has_failed_to_store("the result of operation")
+        eventually(run_command, "a full log")
 
     def running_operations(self, at):
         return at.get("/1.0/operations").get("running", [])
-
-    def begin_command(self, name):
-        """Returns the client, whose command ends with its input, and the operation, which all members show."""
-        before = set(self.running_operations(self.server))
-        client = self.enterContext(subprocess.Popen(["lxc", "exec", name, "--", "sh", "-c", "echo started; cat"], env=self.server.env, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
-        self.addCleanup(client.kill)
-        self.assertEqual(client.stdout.readline(), b"started\n")
-        operation, = set(self.running_operations(self.server)) - before
-        for one in self.cluster:
-            eventually(lambda: operation in self.running_operations(one), f"the command at {one.member}")
-        return client, operation
 
     def stored_events(self):
         with EventStream(self.server.dir, 60, since="beginning", filter=">", type="lifecycle,operation") as stream:
@@ -60,16 +57,17 @@ class Standalone(ClusterTest):
     def test_a_result_and_a_state_are_stored_later(self):
         server, name = self.server, self.server.name("c")
         server.create(name, server.member if len(self.cluster.members) > 1 else None, start=True)
-        filler, filler_operation = self.begin_command(name)
-        _, operation = self.begin_command(name)
+        command = subprocess.Popen(["lxc", "exec", name, "--", "sh", "-c", "echo started; cat"], env=server.env, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.addCleanup(command.communicate)
+        self.assertEqual(command.stdout.readline(), b"started\n")
+        for one in self.cluster:
+            operation, = eventually(lambda: len(self.running_operations(one)) == 1 and self.running_operations(one), f"the command at {one.member}")
         init = server.get(f"/1.0/instances/{name}/state")["pid"]
 
-        self.fill_disk()
-        filler.stdin.close()  # a command's result is smaller than a change of the config, so the log may have room for one
-        eventually(lambda: server.get(filler_operation)["status"] != "Running", "the end of the first command")
+        self.fill_disk(name)
         os.kill(init, signal.SIGKILL)
         for what in (f"the result of operation {operation.split('/')[-1]}", "the state of instance"):
-            eventually(lambda: f"Cannot store {what}" in (server.home / "trouped.out").read_text(), f"a failure to store {what}")
+            eventually(lambda: self.has_failed_to_store(what), f"a failure to store {what}")
         self.assertNotEqual(server.get(operation)["status"], "Running")
 
         self.resize("2G")
