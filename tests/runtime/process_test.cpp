@@ -43,7 +43,7 @@ void end_child(pid_t child) {
 
 } // namespace
 
-TEST_CASE("a process is found by its arguments, in whichever folder its program lies") {
+TEST_CASE("a process is found by its arguments, whatever the directory of its program") {
   auto length = "4321." + std::to_string(::getpid());
   auto child = start_sleep(length);
   CHECK(find_process({"/usr/lib/after/sleep", length}) == child);
