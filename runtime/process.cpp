@@ -27,7 +27,7 @@ pid_t find_process(const std::vector<std::string>& command) {
     if (name.find_first_not_of("0123456789") != name.npos ||
         without_folder(read_whole_file(entry.path() / "cmdline").value_or("")) != wanted)
       continue;
-    if (auto pid = static_cast<pid_t>(std::stol(name)); !is_in_child_pid_namespace(pid)) return pid;
+    if (auto pid = static_cast<pid_t>(std::stol(name)); is_in_own_pid_namespace(pid)) return pid;
   }
   return 0;
 }

@@ -1,4 +1,5 @@
 #include "runtime/base/io.hpp"
+#include "runtime/base/pid_namespace.hpp"
 #include "runtime/process.hpp"
 #include "tests/support/catch.hpp"
 #include "tests/support/provided.hpp"
@@ -60,5 +61,6 @@ TEST_CASE("a process in a container is not taken for the helper whose command li
   auto helper = start_sleep(length);
   CHECK(find_process({"sleep", length}) == helper);
   end_child(guest);
+  CHECK_FALSE(is_in_own_pid_namespace(guest)); // it can end during a search
   end_child(helper);
 }

@@ -114,7 +114,7 @@ void lxcfs_watcher::look_for_servers() {
     auto pid = std::stoi(name);
     // One that has ended and whose parent does not care would tell of its end again and again.
     if (read_small(entry.path() / "comm") != "lxcfs\n" || !read_proc(pid).alive()) continue;
-    if (is_in_child_pid_namespace(pid)) continue;
+    if (!is_in_own_pid_namespace(pid)) continue;
     unique_fd process{static_cast<int>(::syscall(SYS_pidfd_open, pid, 0))};
     if (process) servers_.push_back(std::move(process));
   }
