@@ -40,19 +40,10 @@ answers<void> cancel_live_operation(const live_ptr& op) {
 
 } // namespace
 
-caf::behavior live_operation(caf::event_based_actor* self, services& with, operation_record record, caf::actor owner,
-                             bool known) {
+caf::behavior live_operation(caf::event_based_actor* self, services& with, operation_record record, caf::actor owner) {
   auto op = running_operation::make_data(self, with, std::move(record));
   op->owner = std::move(owner);
   op->cancel_asked = state_of(op->record) == live_state::CANCELLING;
-  if (!known) {
-    batch begin;
-    add_writes(begin, op->record, journal_running);
-    add_index(begin, op->record, {});
-    begin.events.push_back(operation_event(op->record));
-    // This commit is not awaited: it matters only after a crash, and the operation's end is committed after it.
-    propose_quietly(self, with, begin);
-  }
   return envelope_handlers([op](const finish_live& last) { finish_live_operation(op, last); },
                            [op](const cancel_operation&) { return cancel_live_operation(op); },
                            [op](const operation_progress& progress) {

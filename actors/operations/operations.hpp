@@ -74,6 +74,10 @@ struct await_operation {
   static constexpr auto patience = std::chrono::seconds::max();
   std::string id;
 };
+/// Answered when the database has every operation whose start was acknowledged before. A list of operations asks first.
+struct await_listed {
+  using reply_type = void;
+};
 /// Answered with the record as it is now, steps and progress included; error not_found.
 struct find_operation : command<mail::FindOperation, message<schema::Operation>> {
   explicit find_operation(const std::string& id) : command{[&](auto m) { m.setId(id); }} {}
@@ -102,9 +106,8 @@ caf::behavior operation(caf::event_based_actor* self, services& with, operation_
 /// Takes up an unfinished operation from the journal: undoes it before the commit, completes it after. An operation
 /// actor of before may still have its commit on the way: the journal's row decides which of the two wins.
 caf::behavior operation_recovery(caf::event_based_actor* self, services& with, std::string id);
-/// One running live operation; `known`: its beginning is on disk already.
-caf::behavior live_operation(caf::event_based_actor* self, services& with, operation_record record, caf::actor owner,
-                             bool known = false);
+/// One running live operation. The caller stores its start (`live_starts`).
+caf::behavior live_operation(caf::event_based_actor* self, services& with, operation_record record, caf::actor owner);
 
 /// INTERNAL, operation -> operations: this is over; the body is the record that was committed.
 using operation_over = envelope<schema::Operation, void>;

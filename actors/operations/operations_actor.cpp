@@ -5,6 +5,7 @@
 #include "actors/messaging/commit.hpp"
 #include "actors/messaging/settle_store.hpp"
 #include "actors/operations/helper_steps.hpp"
+#include "actors/operations/live_starts.hpp"
 #include "actors/operations/operation_claims.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/operations/pins.hpp"
@@ -35,6 +36,7 @@ struct operations_data {
   caf::event_based_actor* self;
   request_claims claims;
   unstored_results unstored;
+  live_starts starts;
   child_set running;
   std::map<std::string, std::vector<std::function<void(const operation_record&)>>> waiting;
   std::set<std::pair<std::string, std::string>> unfinished; // an entity, an operation that left something there
@@ -67,11 +69,11 @@ void recover(const operations_ptr& all, const std::string& id) {
   all->running.start(id, start, record ? entity_of(*record) : "");
 }
 
-void begin_again(const operations_ptr& all, const operation_record& record, bool known) {
+void run_live(const operations_ptr& all, const operation_record& record, const caf::actor& owner = {}) {
   all->running.start(
       id_of(record),
-      [&with = all->with, record, known](caf::event_based_actor* actor) {
-        return live_operation(actor, with, record, nullptr, known);
+      [&with = all->with, record, owner](caf::event_based_actor* actor) {
+        return live_operation(actor, with, record, owner);
       },
       entity_of(record));
 }
@@ -84,7 +86,7 @@ bool outlives_us(const operation_record& record) {
 
 void take_up(const operations_ptr& all, const std::string& id) {
   auto record = stored(all, id);
-  record&& outlives_us(*record) ? begin_again(all, *record, true) : recover(all, id);
+  record&& outlives_us(*record) ? run_live(all, *record) : recover(all, id);
 }
 
 // What a crash left: each is finished by an operation actor of its own.
@@ -184,25 +186,17 @@ operation_record begin(const operations_ptr& all, const begin_live& request) {
   auto [id, location] = new_operation_id(all->with);
   auto record = make_record(request, id, location);
   if (all->running.find(request.head->parent)) all->parents.emplace(id, request.head->parent);
-  all->running.start(
-      id,
-      [&with = all->with, record, owner = request.owner](caf::event_based_actor* actor) {
-        return live_operation(actor, with, record, owner);
-      },
-      entity_of(record));
+  all->starts.store(record);
+  run_live(all, record, request.owner);
   return record;
 }
 
-// Lists read the database, and a client may list or revoke a token as soon as it has it.
+// A token is looked up in the database, and a client may use it as soon as it has it.
 answers<operation_record> begin_listed(const operations_ptr& all, const begin_live& request) {
   auto record = begin(all, request);
   if (request.type != schema::Operation::Class::TOKEN) return record;
   auto promise = promise_of(all->self);
-  auto proposed = [all, promise, record](const outcome<operation_record>&) {
-    ask<void>(all->self, all->with.find(role::store), settle_store{},
-              [promise, record](const outcome<void>&) { promise.deliver(record); });
-  };
-  ask<operation_record>(all->self, all->running.find(id_of(record)), find_operation{id_of(record)}, proposed);
+  all->starts.when_stored([promise, record] { promise.deliver(record); });
   return promise;
 }
 
@@ -308,7 +302,7 @@ void trim(const operations_ptr& all) {
 
 caf::behavior operations(caf::event_based_actor* self, services& with) {
   auto all = std::make_shared<operations_data>(
-      operations_data{with, self, {with, self}, {with, self}, {self, with, "operation"}});
+      operations_data{with, self, {with, self}, {with, self}, {with, self}, {self, with, "operation"}});
   all->running.supervise([all](const std::string& id, bool) { child_down(all, id); });
   self->attach_functor([all] { all->waiting.clear(); }); // they refer to us
   recover_all(all);
@@ -321,7 +315,9 @@ caf::behavior operations(caf::event_based_actor* self, services& with) {
         if (auto child = all->running.find(last->getId())) send(self, child, last);
       },
       [all](const resume_live& request) {
-        if (!all->running.find(id_of(request.record))) begin_again(all, request.record, false);
+        if (all->running.find(id_of(request.record))) return;
+        all->starts.store(request.record);
+        run_live(all, request.record);
       },
       [self, all](const operation_progress& progress) {
         if (auto child = all->running.find(progress->getId())) send(self, child, progress);
@@ -331,6 +327,11 @@ caf::behavior operations(caf::event_based_actor* self, services& with) {
       [all](const claim_request& request) { return all->claims.take(request); },
       [all](const release_claim& gone) { all->claims.release(gone); },
       [all](const await_operation& request) { return await(all, request.id); },
+      [self, all](await_listed) -> reply_promise<void> {
+        auto promise = promise_of(self);
+        all->starts.when_stored([promise] { promise.deliver(); });
+        return promise;
+      },
       [all](const find_operation& request) { return find(all, request); },
       [all](const cancel_operation& request) { return cancel(all, request); },
       [all](const result_unstored& result) { all->unstored.keep(result); },

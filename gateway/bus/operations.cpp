@@ -81,7 +81,9 @@ kj::Promise<void> begin(const call_ptr& c, const std::optional<place>& thing, ro
   });
 }
 
-kj::Promise<void> list_operations(const call_ptr& c) {
+namespace {
+
+kj::Promise<void> list_stored_operations(const call_ptr& c) {
   auto params = c->params<bus::Operations::ListParams>();
   using results = bus::Operations::ListResults;
   return reply_from_blocking_thread(
@@ -110,6 +112,13 @@ kj::Promise<void> list_operations(const call_ptr& c) {
           out.setNext(found.next);
         });
       });
+}
+
+} // namespace
+
+kj::Promise<void> list_operations(const call_ptr& c) {
+  auto stored = ask<void>(c->at, role::operations, await_listed{}).catch_([](kj::Exception&&) {}); // as in REST
+  return stored.then([c] { return list_stored_operations(c); });
 }
 
 kj::Promise<void> view_operation(const call_ptr& c) {

@@ -144,7 +144,11 @@ void await_end(const rest_request& from);
 } // namespace
 
 void get_operations(const rest_request& from) {
-  reply_from_blocking_thread(from, [from] { return list_operations(from); });
+  // The list does not fail with the actor: what the database has is still worth showing.
+  auto list = [from](const outcome<void>&) {
+    reply_from_blocking_thread(from, [from] { return list_operations(from); });
+  };
+  ask<void>(from, role::operations, list, await_listed{});
 }
 
 void get_operation(const rest_request& from) {

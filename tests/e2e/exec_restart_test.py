@@ -133,6 +133,14 @@ class Restarts(DaemonTest):
         self.assertEqual(self.end_of(operation), ("Success", 7))
         self.assertEqual(self.daemon.request("POST", f"{operation}/attach", {})[0], 400)
 
+    def test_a_command_is_listed_as_soon_as_it_is_accepted(self):
+        """The reply to an exec does not wait for the commit of its operation."""
+        for query in ("", f"?entity=instance/default/{self.c}", "?all=1") * 30:
+            operation, secrets = self.begin("true")
+            self.assertIn(operation, self.daemon.get(f"/1.0/operations{query}").get("running", []), query)
+            self.connect(operation, secrets)
+            self.assertEqual(self.end_of(operation), ("Success", 0))
+
     def test_pipes_go_on_with_the_same_secrets(self):
         operation, secrets = self.begin("sh", "-c", f"trap 'echo caught' USR1; echo one; echo two >&2; {self.WAIT} echo three; touch /root/done; cat; exit 5")
         here = self.connect(operation, secrets)
