@@ -1,6 +1,7 @@
 #include "actors/messaging/warnings.hpp"
 
 #include "actors/messaging/commit.hpp"
+#include "actors/messaging/warning_update.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/location.hpp"
 #include "runtime/base/uuid.hpp"
@@ -29,24 +30,42 @@ bool is_open(const std::optional<warning_record>& warning) {
   return warning && warning->read([](auto w) { return w.getStatus(); }) != status::RESOLVED;
 }
 
-/// `action`: of the event that tells of it; empty: there is none.
-void commit(const services& with, const snapshot& records, const std::string& key, std::string_view action,
-            const warning_record& to) {
-  batch change;
-  if (!action.empty()) change.events.push_back(event_of(to, action));
-  change.conditions.push_back(unchanged(records, table::warnings, key)); // seen by two at once, it counts once
-  change.writes.push_back(put(table::warnings, key, to));
-  post(with.find(role::store), propose{change});
+warning_record seen_again(const warning_record& known, schema::Warning::Reader now) {
+  return changed(known, [&](schema::Warning::Builder w) {
+    if (w.getStatus() == status::RESOLVED) w.setStatus(status::NEW);
+    w.setCount(w.getCount() + 1);
+    w.setLastSeenAt(now.getFirstSeenAt());
+    w.setLastMessage(now.getLastMessage());
+  });
 }
 
 } // namespace
 
+batch plan_warning(const snapshot& records, const std::string& key, std::span<const warning_update> updates) {
+  auto warning = load<schema::Warning>(records, table::warnings, key);
+  batch out;
+  bool has_changed = false;
+  for (auto& update : updates) {
+    bool was_open = is_open(warning);
+    if (update.raised)
+      warning = update.raised->read([&](auto now) { return seen_again(warning.value_or(*update.raised), now); });
+    else if (was_open)
+      warning = changed(*warning, [](schema::Warning::Builder w) { w.setStatus(status::RESOLVED); });
+    has_changed |= was_open || update.raised;
+    // A repetition is no event: there may be many in a second.
+    if (was_open != is_open(warning))
+      out.events.push_back(event_of(*warning, was_open ? "warning-resolved" : "warning-raised"));
+  }
+  if (!has_changed) return out;
+  out.conditions.push_back(unchanged(records, table::warnings, key)); // a user may acknowledge or delete it
+  out.writes.push_back(put(table::warnings, key, *warning));
+  return out;
+}
+
 void raise_warning(const services& with, const warning_kind& kind, const std::string& project, const std::string& url,
                    const std::string& message) {
   auto records = with.db.read();
-  auto key = key_of(kind, project, url);
-  auto known = load<schema::Warning>(records, table::warnings, key);
-  auto fresh = warning_record::make([&](schema::Warning::Builder w) {
+  auto first = warning_record::make([&](schema::Warning::Builder w) {
     w.setUuid(make_uuid_v4());
     w.setLocation(own_name(records, own_location(records)));
     w.setProject(project);
@@ -54,30 +73,18 @@ void raise_warning(const services& with, const warning_kind& kind, const std::st
     w.setSeverity(kind.severity);
     w.setEntityUrl(url);
     w.setFirstSeenAt(now_ns());
+    w.setLastMessage(message);
   });
-  // What is only seen again is no event: that may be many times a second.
-  commit(with, records, key, is_open(known) ? "" : "warning-raised",
-         changed(known.value_or(fresh), [&](schema::Warning::Builder w) {
-           if (w.getStatus() == status::RESOLVED) w.setStatus(status::NEW);
-           w.setCount(w.getCount() + 1);
-           w.setLastSeenAt(now_ns());
-           w.setLastMessage(message);
-         }));
+  post(with.find(role::store), warning_update{key_of(kind, project, url), first});
 }
 
 void resolve_warning(const services& with, const warning_kind& kind, const std::string& project,
                      const std::string& url) {
-  auto records = with.db.read();
-  auto key = key_of(kind, project, url);
-  auto known = load<schema::Warning>(records, table::warnings, key);
-  if (!is_open(known)) return;
-  commit(with, records, key, "warning-resolved",
-         changed(*known, [](schema::Warning::Builder w) { w.setStatus(status::RESOLVED); }));
+  post(with.find(role::store), warning_update{key_of(kind, project, url)});
 }
 
 void resolve_warnings(const services& with, const warning_kind& kind, const std::string& url_prefix) {
-  auto keys = keys_of(with.db.read(), table::warnings, key_of(kind, "", url_prefix));
-  for (auto& key : keys) resolve_warning(with, kind, "", key.substr(kind.type.size() + 1));
+  post(with.find(role::store), warning_update{.key = key_of(kind, "", url_prefix), .is_prefix = true});
 }
 
 std::vector<std::string> open_warnings(const snapshot& records, const warning_kind& kind) {

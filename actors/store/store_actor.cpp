@@ -13,6 +13,7 @@
 #include "actors/store/pending_arrivals.hpp"
 #include "actors/store/permission_upkeep.hpp"
 #include "actors/store/references.hpp"
+#include "actors/store/warning_writer.hpp"
 #include "messages/time.hpp"
 
 #include <algorithm>
@@ -23,7 +24,7 @@ namespace {
 
 struct pending {
   std::shared_ptr<const batch> what;
-  sure_promise promise;
+  std::function<void(const outcome<void>&)> then;
 };
 
 struct flush {};        // INTERNAL: after everything that was in the mailbox when the first batch arrived
@@ -222,11 +223,10 @@ void begin_membership(caf::event_based_actor* self, store_state& state, bool res
 void commit_as_member(caf::event_based_actor* self, store_state& state) {
   for (auto& one : std::exchange(state.waiting, {})) {
     state.unanswered.insert(++state.proposals);
-    state.member->change(*one.what, [self, &state, one, number = state.proposals](outcome<committed> done) {
+    state.member->change(*one.what, [self, &state, one, number = state.proposals](const outcome<committed>& done) {
       state.unanswered.erase(number);
-      if (!done) return one.promise.deliver(done.error());
-      note_writes(self, state, one.what->writes, false);
-      one.promise.deliver(std::make_shared<const committed>(std::move(*done)));
+      if (done) note_writes(self, state, one.what->writes, false);
+      one.then(done.map([](auto&&) {}));
     });
   }
   settle_member(self, state);
@@ -276,14 +276,14 @@ void commit_alone(caf::event_based_actor* self, store_state& state) {
   bool entered = false;
   for (size_t i = 0; i < waiting.size(); ++i) {
     if (!results[i]) {
-      waiting[i].promise.deliver(results[i].error());
+      waiting[i].then(tl::unexpected{results[i].error()});
       continue;
     }
     entered |= enters_cluster(*waiting[i].what);
     note_writes(self, state, waiting[i].what->writes, false);
     auto done = std::make_shared<const committed>(std::move(*results[i]));
     if (!done->events.empty()) send(self, events, done);
-    waiting[i].promise.deliver();
+    waiting[i].then({});
   }
   tell_ovn(self, state);
   if (entered) begin_membership(self, state, false);
@@ -309,6 +309,12 @@ void flush_soon(caf::event_based_actor* self, store_state& state) {
   if (!std::exchange(state.flushing, true)) send(self, self, flush{});
 }
 
+void enqueue(caf::event_based_actor* self, store_state& state, batch what,
+             std::function<void(const outcome<void>&)> then) {
+  flush_soon(self, state);
+  state.waiting.push_back({std::make_shared<const batch>(std::move(what)), std::move(then)});
+}
+
 answers<void> answer_of(const outcome<void>& done) { return done ? answers<void>{} : done.error(); }
 
 template <class Request>
@@ -323,13 +329,15 @@ caf::behavior store_actor(caf::event_based_actor* self, services& with) {
   auto state = std::make_shared<store_state>(store_state{with, {}, read_retention(with)});
   if (bool is_member = is_clustered(with.db.read()); is_member) begin_membership(self, *state, true);
   send(self, self, trim{true});
+  auto warnings = std::make_shared<warning_writer>(
+      with.db, [self, state](batch what, auto then) { enqueue(self, *state, std::move(what), std::move(then)); });
   return handlers{
       [self, state](const propose& request) -> reply_promise<void> {
         auto promise = promise_of(self);
-        flush_soon(self, *state);
-        state->waiting.push_back({std::make_shared<const batch>(decode(*request)), promise});
+        enqueue(self, *state, decode(*request), [promise](const outcome<void>& done) { answer(promise, done); });
         return promise;
       },
+      [warnings](const warning_update& update) { warnings->add(update); },
       [self, state](flush) {
         state->flushing = false;
         commit_all(self, *state);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "actors/messaging/commit.hpp"
+#include "actors/messaging/warning_update.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/operations/operations.hpp"
 #include "actors/records/records.hpp"
@@ -140,6 +141,7 @@ struct stage {
             pass_on(self, what, answer);
           return answer;
         },
+        [this, self](const warning_update& update) { send(self, real_store, update); },
         [](const resume& next) { next.run(); },
         // Lets the first proposal that waits go on, or the last.
         [this, self](bool first) {

@@ -3,6 +3,8 @@
 #include "actors/messaging/warnings.hpp"
 #include "tests/actors/saga_stage.hpp"
 
+#include <random>
+
 using namespace troupe;
 using namespace std::chrono_literals;
 
@@ -133,6 +135,36 @@ TEST_CASE("a new stall watch resolves the warnings of an earlier daemon") {
   stall_watch watch{f.with};
   f.d.run();
   CHECK(f.warnings_in_force(warnings::actor_stalled).empty());
+}
+
+TEST_CASE("the last update of a warning counts, also if earlier ones are not committed yet") {
+  family f;
+  std::mt19937 random{35};
+  const names urls{"/1.0/actors/a", "/1.0/actors/b", "/1.0/other"};
+  std::set<std::string> open;
+  std::map<std::string, int64_t> raised;
+  for (int round = 0; round < 100; ++round) {
+    for (auto left = random() % 6; left > 0; --left) {
+      const auto& url = urls[random() % urls.size()];
+      if (auto action = random() % 5; action < 2) {
+        raise_warning(f.with, warnings::actor_stalled, "", url, "late");
+        open.insert(url);
+        ++raised[url];
+      } else if (action < 4) {
+        resolve_warning(f.with, warnings::actor_stalled, "", url);
+        open.erase(url);
+      } else {
+        resolve_warnings(f.with, warnings::actor_stalled, "/1.0/actors/");
+        std::erase_if(open, [](auto& each) { return each.starts_with("/1.0/actors/"); });
+      }
+    }
+    f.d.run();
+    REQUIRE(open_warnings(f.with.db.read(), warnings::actor_stalled) == names{open.begin(), open.end()});
+  }
+  std::map<std::string, int64_t> counted;
+  for (auto& one : all_warnings(f.with.db.read()))
+    one.record.read([&](auto w) { counted[text(w.getEntityUrl())] = w.getCount(); });
+  CHECK(counted == raised);
 }
 
 TEST_CASE("a trace shows an unknown enum value as its number") {
