@@ -168,6 +168,16 @@ bool is_forced_stop(const saga& what) {
   return what.kind == "instance.stop" && !what.before.empty() && get(what.before[0].args, "force") == "true";
 }
 
+// A client can read the end of a recovery from the database before the operation's actor has reported it here.
+std::optional<std::string> unfinished_of(const operations_ptr& all, const std::string& entity) {
+  for (auto at = all->unfinished.lower_bound({entity, ""}); at != all->unfinished.end() && at->first == entity; ++at) {
+    auto records = all->with.db.read();
+    auto record = load<schema::Operation>(records, table::operations, at->second);
+    if (!record || !is_settled(*record) || records.get(table::journal, at->second)) return at->second;
+  }
+  return std::nullopt;
+}
+
 answers<operation_record> begin_or_refuse(const operations_ptr& all, const begin_saga& request) {
   auto plan = request.what();
   auto& what = *plan;
@@ -176,9 +186,8 @@ answers<operation_record> begin_or_refuse(const operations_ptr& all, const begin
   all->unstored.store_all(); // or a restart would undo those operations again, on top of this one
   if (all->running.all().size() >= running_max)
     return error{fault::busy, "Too many operations are running; try again later"};
-  if (auto at = all->unfinished.lower_bound({what.entity, ""});
-      at != all->unfinished.end() && at->first == what.entity && !is_forced_stop(what))
-    return refuse_until_settled(all, at->second);
+  if (auto before = unfinished_of(all, what.entity); before && !is_forced_stop(what))
+    return refuse_until_settled(all, *before);
   return hand_over(all->self, begin(all, plan), request);
 }
 

@@ -282,6 +282,23 @@ TEST_CASE("Where something was left behind nothing new begins before that was tr
     CHECK(s.err_of(*first) == "No do volume.clone"); // the reason stays the first one
     CHECK(s.end_of(*second) == state::SUCCEEDED);
   }
+  SECTION("a client that has read the end of the recovery from the database is not refused") {
+    s.failing.clear();
+    s.store_held = true;
+    s.crash();
+    auto ends_recovery = [](const batch& what) {
+      return std::ranges::any_of(what.writes, [](auto& w) { return w.where == table::journal && !w.value; });
+    };
+    while (!s.proposals.empty() && !ends_recovery(decode(*s.proposals.front().what))) s.let_one_proposal_go();
+    REQUIRE_FALSE(s.proposals.empty());
+    post(s.real_store, s.proposals.front().what); // the operation's actor gets no answer
+    s.d.run();
+    REQUIRE(state_of(s.stored(*first)) == state::ROLLED_BACK);
+    s.store_held = false;
+    auto second = s.begin(s.make({"pool.create"}));
+    REQUIRE(second);
+    CHECK(s.end_of(*second) == state::SUCCEEDED);
+  }
   SECTION("but for a forced stop, which may be what it takes") {
     auto stop = s.make({"instance.halt"});
     stop.kind = "instance.stop";
