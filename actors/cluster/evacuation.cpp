@@ -25,19 +25,7 @@ void evacuate_instance(const job_ptr& job, const planned_move& one, const job_th
   run_move(job, move, then);
 }
 
-void bring_back(const job_ptr& job, const planned_move& one, const job_then& then) {
-  job->tell(evacuation_progress, "Restoring \"" + one.key + '"');
-  if (one.what == planned_move::action::start) return start_after_move(job, one.key, then);
-  auto owner = other_owner(job->with.db.read(), one.key);
-  if (one.to.empty() && !one.reason.empty()) log().warn("The instance {} does not return: {}", one.key, one.reason);
-  if (one.to.empty() || owner == 0) return then({});
-  // This restore has begun it before a restart.
-  if (auto move = find_move(job->with.db.read(), one.key))
-    if (auto [to, operation] = move->read([](auto m) {
-          return std::pair{m.getTo(), text(m.getOperation())};
-        });
-        to == one.to.front().id)
-      return await_at(job, member_in_id(operation), operation, then);
+void ask_for_return(const job_ptr& job, const planned_move& one, member_id owner, const job_then& then) {
   auto slash = one.key.find('/');
   auto request =
       request_about(job->head_in(one.key.substr(0, slash)), one.key.substr(slash + 1), [&](request_builder ask) {
@@ -46,6 +34,23 @@ void bring_back(const job_ptr& job, const planned_move& one, const job_then& the
         back.setLive(one.what == planned_move::action::live_migrate);
       });
   run_at(job, owner, request, then, true);
+}
+
+void bring_back(const job_ptr& job, const planned_move& one, const job_then& then) {
+  job->tell(evacuation_progress, "Restoring \"" + one.key + '"');
+  if (one.what == planned_move::action::start) return start_after_move(job, one.key, then);
+  auto owner = other_owner(job->with.db.read(), one.key);
+  if (one.to.empty() && !one.reason.empty()) log().warn("The instance {} does not return: {}", one.key, one.reason);
+  if (one.to.empty() || owner == 0) return then({});
+  auto move = find_move(job->with.db.read(), one.key);
+  if (!move || move->read([](auto m) { return m.getTo(); }) != one.to.front().id)
+    return ask_for_return(job, one, owner, then);
+  // This restore has begun the move before a restart, which may have broken it.
+  auto operation = move->read([](auto m) { return text(m.getOperation()); });
+  await_at(job, member_in_id(operation), operation, [job, one, then](const outcome<void>& done) {
+    auto still_at = done || job->is_cancelled ? 0 : other_owner(job->with.db.read(), one.key);
+    still_at == 0 ? then(done) : ask_for_return(job, one, still_at, then);
+  });
 }
 
 void restore_instance(const job_ptr& job, const planned_move& one, const job_then& then) {

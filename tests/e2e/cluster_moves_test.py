@@ -51,6 +51,9 @@ class Moves(ClusterTest):
     def restart_when_killed(self, killed):
         killed.process.wait(60)
         killed.start()
+        self.await_operations()
+
+    def await_operations(self):
         self.cluster.await_online()
         eventually(lambda: not any("running" in one.get("/1.0/operations") for one in self.cluster), "the end of all operations")
 
@@ -190,6 +193,26 @@ class Moves(ClusterTest):
         self.begin(self.m2, "/1.0/cluster/members/m2/state", {"action": "restore"})
         self.restart_when_killed(self.m2)
         self.assertEqual((self.shown(), self.m1.members()["m2"]["status"]), (before, "Online"))
+
+    def test_a_restore_repeats_a_move_that_its_own_crash_has_broken(self):
+        """The source is paused, so the broken move has not ended yet when the restore is resumed."""
+        self.m1.create(self.name, "m2")
+        self.m1.must("POST", "/1.0/cluster/members/m2/state", {"action": "evacuate"})
+        source, = (one for one in self.cluster if self.name in one.volumes())
+        source.must("POST", "/internal/faults", {"arm": "instance.depart/undoing=stop"})
+        self.m2.must("POST", "/internal/faults", {"arm": "instance.arrive/accepted=kill"})
+        self.begin(self.m2, "/1.0/cluster/members/m2/state", {"action": "restore"})
+        self.m2.process.wait(60)
+        eventually(lambda: "T" in read_process(source.process.pid, "stat").split()[2], "the pause of the source")
+        log = self.m2.home / "trouped.out"
+        earlier = log.read_text().count("Resuming the operation")
+        try:
+            self.m2.start()
+            eventually(lambda: log.read_text().count("Resuming the operation") > earlier, "the resumed restore")
+        finally:
+            source.process.send_signal(signal.SIGCONT)
+        self.await_operations()
+        self.assertEqual((self.shown(), self.m1.members()["m2"]["status"]), ({self.name: ("m2", "Stopped")}, "Online"))
 
     def test_plans_change_nothing(self):
         self.m1.create(self.name, "m2", start=True, config=QUICK_STOP)
