@@ -27,6 +27,7 @@ constexpr std::chrono::milliseconds members_period{500}, answer_time{1000};
 constexpr std::chrono::milliseconds handover_pause{20}; // the store does not tell when a change of voters is agreed on
 constexpr std::chrono::seconds departure_patience{30}, handover_patience{3}, health_period{2};
 constexpr std::chrono::seconds shutdown_time{5}; // after which a member that has announced its shutdown counts again
+constexpr char not_leader[] = "This member is not the leader";
 
 struct announced_shutdown {
   cluster_view::clock::time_point since;
@@ -81,7 +82,7 @@ void note_health(batch& into, const members_data& me, const snapshot& records, c
 void answer_handovers(members_data& me, const cluster_view::standing& now, bool is_settled) {
   std::erase_if(me.handovers, [&](auto& waiting) {
     if (!now.leads())
-      waiting.second.deliver(error{fault::unavailable, "This member is not the leader"});
+      waiting.second.deliver(error{fault::unavailable, not_leader});
     else if (is_settled || !now.votes.contains(waiting.first) || !now.votes.at(waiting.first))
       waiting.second.deliver();
     return !waiting.second.pending();
@@ -145,8 +146,9 @@ void ask_to_be_relieved(const members_ptr& me, const sure_promise& promise, bool
   if (leader == 0) return is_first ? promise.deliver() : again();
   auto answered = [me, promise, again, leader](const outcome<void>& done) {
     auto now = me->with.cluster->now();
-    bool has_changed = leader == now.self || leader != now.leader;
-    if (!done && done.error().code == fault::unavailable && has_changed) return again();
+    // A new leader announces itself to the others before its own actors learn that it leads.
+    bool is_changing = !done && (leader != now.leader || done.error().message == not_leader);
+    if (is_changing && done.error().code == fault::unavailable) return again();
     if (promise.pending()) promise.deliver();
   };
   if (leader == me->with.cluster->now().self)
