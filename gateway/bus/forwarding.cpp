@@ -65,7 +65,7 @@ kj::Promise<void> run_where_it_belongs(const method_facts& method, const call_pt
       write_json(out, c->context.getParams());
       return out;
     };
-  if (!is_caught_up && names_unknown_thing(records, asked))
+  if (!is_caught_up && needs_latest_records(records, asked))
     return called_back([&](auto then) { cluster_door::of(c->with())->after_catching_up(then); }).then([&method, c] {
       return run_where_it_belongs(method, c, true);
     });

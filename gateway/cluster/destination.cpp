@@ -232,8 +232,9 @@ outcome<member_id> destination_of(const services& with, const snapshot& records,
   return member->online ? found : fail(fault::unavailable, "Cluster member \"" + member->name + "\" is offline");
 }
 
-bool names_unknown_thing(const snapshot& records, const routed_request& request) {
+bool needs_latest_records(const snapshot& records, const routed_request& request) {
   auto& names = request.names;
+  if (request.method == "POST" && request.pattern == "/1.0/instances") return true;
   if (is_below(request, instance_pattern)) return !records.get(table::instances, in_project(request.project, names[0]));
   return is_below(request, volume_pattern) && names[1] == "custom" &&
          !custom_volume(records, request.project, names[0], names[2]);

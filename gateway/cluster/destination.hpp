@@ -19,8 +19,9 @@ struct routed_request {
 /// The member of the cluster that serves it, which may be this one. fault::unavailable: that member is offline.
 outcome<member_id> destination_of(const services& with, const snapshot& records, const routed_request& request);
 
-/// It is about an instance or a volume that this member does not know. Another one may have made it a moment ago.
-bool names_unknown_thing(const snapshot& records, const routed_request& request);
+/// The request may refer to something that another member has created a moment ago: it is about an unknown instance or
+/// volume, or it creates an instance, whose profiles, image, networks and placement group can all be that new.
+bool needs_latest_records(const snapshot& records, const routed_request& request);
 
 /// Where a copy is to go after it was made beside its original; 0: it stays there.
 outcome<member_id> destination_of_copy(const snapshot& records, const header& head, schema::CreateInstance::Reader post,

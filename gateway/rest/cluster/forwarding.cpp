@@ -45,7 +45,7 @@ void find_member_for(const rest_request& one, const route& row, const serve_here
                        head,       one.project, std::string{one.http->parameter("target")}};
   asked.measures = one.recursion() > 0;
   asked.body = [&] { return json_text_of(*one.http); };
-  if (!is_caught_up && names_unknown_thing(records, asked))
+  if (!is_caught_up && needs_latest_records(records, asked))
     return cluster_door::of(one.with())->after_catching_up([one, &row, here] {
       find_member_for(one, row, here, true);
     });
