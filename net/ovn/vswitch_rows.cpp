@@ -10,7 +10,7 @@
 namespace troupe {
 namespace {
 
-constexpr char mappings_key[] = "ovn-bridge-mappings", index_key[] = "troupe-ifindex";
+constexpr char mappings_key[] = "ovn-bridge-mappings", index_key[] = "troupe-ifindex", bridge_key[] = "troupe-bridge";
 
 std::string vswitch_prefix(const std::string& daemon_id) { return "troupe_" + daemon_id + '_'; }
 
@@ -27,7 +27,8 @@ public:
     auto& root = has_.only_row(vswitch::root.name);
     if (root.number("cur_cfg") < root.number("next_cfg")) removed_ = wanted_.removed;
     adopt_foreign_rows();
-    for (auto& [name, port] : wanted_.nics) add_port(wanted_.integration_bridge, name, {{"iface-id", port}});
+    for (auto& [name, port] : wanted_.nics)
+      add_port(wanted_.integration_bridge, name, {{"iface-id", port}, {bridge_key, wanted_.integration_bridge}});
     for (auto& uplink : wanted_.uplinks)
       if (!uplink.port.empty()) add_uplink_bridge(uplink);
     to.reconcile(has_, rows_);
@@ -52,8 +53,12 @@ private:
     auto index = wanted_.indexes.find(name);
     auto* known = has_.find(vswitch::interface.name, rows_.prefix + "interface_" + name);
     if (index != wanted_.indexes.end() && index->second != 0) ids[index_key] = std::to_string(index->second);
-    auto known_index = known ? known->at("external_ids", index_key) : "";
-    bool is_replaced = wanted_.replaced.contains(name) || (!known_index.empty() && known_index != get(ids, index_key));
+    auto has_changed = [&](const char* key) {
+      auto before = known ? known->at("external_ids", key) : "";
+      return !before.empty() && before != get(ids, key);
+    };
+    // ovn-controller claims a new Interface row, but does not notice one that moves to its bridge.
+    bool is_replaced = wanted_.replaced.contains(name) || has_changed(index_key) || has_changed(bridge_key);
     if (removed_.contains(name) || (known && is_replaced)) return;
     auto interface =
         rows_.add(vswitch::interface, "interface_" + name, {{{"name", name}, {"type", type}, {"external_ids", ids}}});

@@ -82,9 +82,11 @@ class SingleServerTest(OvnTest):
         _, guest = self.furnish_tenant()
         chassis = self.chassis[self.daemon.member]
         port, = (name for name in chassis.vsctl("list-ports", "br-int").split() if name in chassis.own_rows())
-        for name in ("br-other", "br-int"):
+        for old, name in (("br-int", "br-other"), ("br-other", "br-int")):
             self.use_integration_bridge(name)
             eventually(lambda name=name: name in chassis.vsctl("list-br").split() and port in chassis.vsctl("list-ports", name).split(), f"the NIC's port on {name}", WAIT_SECONDS)
+            chassis.vsctl("del-br", old)
+            chassis.appctl("fdb/flush")  # the uplink's bridge has learned the router's MAC address behind the old bridge
             self.await_reply(self.outside, "198.51.100.9", 80, "a")
 
     def test_requests_fail_while_the_database_is_away(self):
