@@ -1,5 +1,6 @@
 """Backups of a cluster's database, and members that start from an old copy of theirs."""
 
+import os
 import shutil
 import signal
 import unittest
@@ -32,11 +33,16 @@ class OldCopies(ClusterTest):
     bare = True
 
     def check_events_pass(self, word):
+        """A member's events stay in its own log until it has skipped the numbers that it used before, so each try emits new ones."""
         for one in self.cluster:
             one.lxc("profile", "create", f"{word}-{one.member}")
         wanted = {f"/1.0/profiles/{word}-{one.member}" for one in self.cluster}
-        for one in self.cluster:
-            eventually(lambda: wanted <= {frame["metadata"].get("source") for some in one.events().values() for _, frame in some}, f"all events at {one.member}")
+
+        def have_arrived():
+            for one in self.cluster:
+                one.must("PATCH", f"/1.0/profiles/{word}-{one.member}", {"description": os.urandom(8).hex()})
+            return all(wanted <= {frame["metadata"].get("source") for some in one.events().values() for _, frame in some} for one in self.cluster)
+        eventually(have_arrived, "events of all members at each member")
 
     def test_one_member(self):
         leader = self.cluster.leader()

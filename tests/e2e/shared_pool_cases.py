@@ -60,6 +60,7 @@ class SharedPoolCases:
 
     def switch_off(self, lost):
         lost.turn("stop", self.name, force=True)
+        eventually(lambda: any((one["name"], one["status"]) == (self.name, "Stopped") for one in self.second.get("/1.0/instances?recursion=1")), "the report of the stop")
         lost.kill()
         eventually(lambda: self.second.members()[lost.member]["status"] == "Offline", "its being offline")
 
