@@ -96,16 +96,19 @@ class Rules(Scheduling):
         self.assertEqual(sorted(self.m1.locations().values()), ["m1", "m2", "m3"], results)
         self.assertEqual(sum('placement group "apart"' in error for _, error in results), 6, results)
 
-    def test_a_member_that_lags_creates_an_instance_in_a_new_group(self):
+    def test_a_member_that_lags_knows_a_new_group(self):
         leader = self.cluster.leader()
         late = next(one for one in self.cluster if one is not leader)
-        for number in range(5):
+        for number in range(6):
             late.process.send_signal(signal.SIGSTOP)
             try:
                 leader.must("POST", "/1.0/placement-groups", {"name": f"g{number}", "config": {"policy": "spread", "rigor": "strict"}})
             finally:
                 late.process.send_signal(signal.SIGCONT)
-            late.create(f"c{number}", late.member, config={"placement.group": f"g{number}"})
+            if number % 2:
+                late.create(f"c{number}", late.member, config={"placement.group": f"g{number}"})
+            else:
+                late.must("PATCH", f"/1.0/placement-groups/g{number}", {"description": "changed"})
         self.cluster.await_online()
 
     def test_contradictions_are_refused_on_every_path(self):

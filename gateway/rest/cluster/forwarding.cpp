@@ -36,6 +36,12 @@ void pass_on_request(const rest_request& one, member_id to) {
   });
 }
 
+// A change is validated against this member's records, which may lack what the client has just created through
+// another member. Requests to an instance, such as commands and file transfers, do not pay for that.
+bool changes_resources(const route& row) {
+  return row.method != "GET" && row.pattern.starts_with("/1.0") && !row.pattern.starts_with("/1.0/instances/");
+}
+
 void find_member_for(const rest_request& one, const route& row, const serve_here& here, bool is_caught_up) try {
   auto records = one.with().db.read();
   auto head = *one.head;
@@ -45,7 +51,7 @@ void find_member_for(const rest_request& one, const route& row, const serve_here
                        head,       one.project, std::string{one.http->parameter("target")}};
   asked.measures = one.recursion() > 0;
   asked.body = [&] { return json_text_of(*one.http); };
-  if (!is_caught_up && needs_latest_records(records, asked))
+  if (!is_caught_up && (changes_resources(row) || needs_latest_records(records, asked)))
     return cluster_door::of(one.with())->after_catching_up([one, &row, here] {
       find_member_for(one, row, here, true);
     });
