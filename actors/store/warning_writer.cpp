@@ -1,9 +1,22 @@
 #include "actors/store/warning_writer.hpp"
 
+#include "runtime/log.hpp"
+
 #include <set>
 #include <utility>
 
 namespace troupe {
+namespace {
+
+// A damaged record must not end the store for everybody.
+batch plan_unless_damaged(store& db, const std::string& key, std::span<const warning_update> updates) try {
+  return plan_warning(db.read(), key, updates);
+} catch (const std::exception& e) {
+  log().error("Cannot update the warning {}: {}", key, e.what());
+  return {};
+}
+
+} // namespace
 
 // Ends exactly once, also if its commit is never answered.
 struct warning_writer::pending_commit {
@@ -44,7 +57,7 @@ void warning_writer::add_to(const std::string& key, const warning_update& update
 
 void warning_writer::commit_next(const std::string& key) {
   auto& updates = unstored_.at(key);
-  auto change = plan_warning(db_.read(), key, updates);
+  auto change = plan_unless_damaged(db_, key, updates);
   if (change.writes.empty()) return void(unstored_.erase(key));
   auto pending = std::make_shared<pending_commit>(weak_from_this(), key, std::ssize(updates));
   propose_(std::move(change),

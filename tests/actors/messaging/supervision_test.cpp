@@ -1,6 +1,7 @@
 #include "actors/messaging/child_set.hpp"
 #include "actors/messaging/stall_watch.hpp"
 #include "actors/messaging/warnings.hpp"
+#include "actors/records/location.hpp"
 #include "tests/actors/saga_stage.hpp"
 
 #include <random>
@@ -165,6 +166,17 @@ TEST_CASE("the last update of a warning counts, also if earlier ones are not com
   for (auto& one : all_warnings(f.with.db.read()))
     one.record.read([&](auto w) { counted[text(w.getEntityUrl())] = w.getCount(); });
   CHECK(counted == raised);
+}
+
+TEST_CASE("a damaged warning does not stop the store") {
+  family f;
+  auto key = std::string{warnings::actor_stalled.type} + "//1.0/damaged";
+  post(f.real_store, propose{batch{{}, {{table::warnings, key, std::string(16, '\xff')}}}});
+  f.d.run();
+  raise_warning(f.with, warnings::actor_stalled, "", "/1.0/damaged", "late");
+  raise_warning(f.with, warnings::actor_stalled, "", "/1.0/sound", "late");
+  f.d.run();
+  CHECK(has_open_warning(f.with.db.read(), own_location(f.with.db.read()), warnings::actor_stalled, "/1.0/sound"));
 }
 
 TEST_CASE("a trace shows an unknown enum value as its number") {
