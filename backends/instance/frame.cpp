@@ -4,6 +4,7 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
+#include <endian.h>
 #include <sys/socket.h>
 
 namespace troupe {
@@ -59,7 +60,7 @@ void take_descriptors(msghdr& header, std::vector<unique_fd>& into) {
 outcome<void> send_frame(int socket, std::string_view bytes, std::span<const int> fds) {
   if (bytes.size() > frame_bytes_max || fds.size() > frame_fds_max)
     return fail(fault::too_large, "The request to the helper is too large");
-  uint32_t length = static_cast<uint32_t>(bytes.size());
+  uint32_t length = htole32(static_cast<uint32_t>(bytes.size())); // a guest's agent may be big-endian
   // Both by one call: whoever waits wakes once.
   std::array<iovec, 2> parts{{{&length, sizeof length}, {const_cast<char*>(bytes.data()), bytes.size()}}};
   msghdr header{};
@@ -105,6 +106,7 @@ outcome<frame> receive_frame(int socket) {
   auto got = static_cast<size_t>(n);
   if (auto rest = receive_all(socket, reinterpret_cast<char*>(&length) + got, sizeof length - got); !rest)
     return tl::unexpected{rest.error()};
+  length = le32toh(length);
   if (length > frame_bytes_max) return fail(fault::too_large, "A message of the helper is too large");
   result.bytes.resize(length);
   if (auto body = receive_all(socket, result.bytes.data(), length); !body) return tl::unexpected{body.error()};
