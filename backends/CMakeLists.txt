@@ -14,21 +14,8 @@ target_sources(troupe-lxc PRIVATE ${lxc_helper})
 target_link_libraries(troupe-lxc PRIVATE troupe_messages PkgConfig::lxc cap::cap seccomp)
 target_link_options(troupe-lxc PRIVATE -Wl,-z,now) # symbols are found once, not by each fork anew
 
-# Our program inside virtual machines: static, because any Linux must run it. The tree that it serves is its own root.
-file(GLOB agent_guest CONFIGURE_DEPENDS instance/agent/guest/*.cpp)
-add_executable(troupe-agent ${agent_guest} instance/agent/line.cpp instance/agent/streams.cpp instance/frame.cpp
-  instance/helper/answer.cpp instance/helper/confined.cpp instance/helper/file_service.cpp instance/helper/sftp.cpp)
-add_dependencies(troupe-agent troupe_messages)
-target_link_libraries(troupe-agent PRIVATE troupe_flags $<TARGET_FILE:troupe_messages>)
-foreach(lib capnp-rpc capnp kj-async kj)
-  find_library(${lib}_static lib${lib}.a REQUIRED)
-  target_link_libraries(troupe-agent PRIVATE ${${lib}_static})
-endforeach()
-target_compile_options(troupe-agent PRIVATE -Os -ffunction-sections)
-target_link_options(troupe-agent PRIVATE -s -Wl,--gc-sections)
-if(NOT TROUPE_SANITIZE) # which has no static form
-  target_link_options(troupe-agent PRIVATE -static)
-endif()
+add_subdirectory(instance/agent)
+
 # The config drive's format is one object of the static libarchive; the shared one would drag its many libraries in.
 find_library(archive_static libarchive.a REQUIRED)
 target_link_libraries(troupe_backends PUBLIC ${archive_static} z)
@@ -37,7 +24,7 @@ target_link_libraries(troupe_backends PUBLIC ${archive_static} z)
 set_source_files_properties(instance/qemu/qemu_host.cpp PROPERTIES
   COMPILE_DEFINITIONS "TROUPE_HOST_ARCHITECTURE=\"${CMAKE_SYSTEM_PROCESSOR}\"")
 file(GLOB qemu_helper CONFIGURE_DEPENDS instance/qemu/helper/*.cpp)
-add_executable(troupe-qemu instance/qemu/main_troupe_qemu.cpp instance/lxc/proc_facts.cpp image/helper/report.cpp
+add_executable(troupe-qemu instance/qemu/main_troupe_qemu.cpp instance/qemu/vfio_nodes.cpp instance/lxc/proc_facts.cpp image/helper/report.cpp
   instance/helper/user_namespace.cpp helper/confinement.cpp
   ${CMAKE_SOURCE_DIR}/messages/error.cpp ${qemu_helper})
 add_dependencies(troupe-qemu troupe_messages) # schemas that headers include

@@ -1,6 +1,7 @@
 #include "gateway/host_clearing.hpp"
 
 #include "actors/cloud/member_share.hpp"
+#include "actors/devices/hardware.hpp"
 #include "actors/instances/instance_fence.hpp"
 #include "actors/networks/host_services.hpp"
 #include "actors/networks/networks.hpp"
@@ -82,6 +83,7 @@ void end_guard(const state_dir& dir) {
 
 outcome<void> clear_host(services& with) {
   first_failure out;
+  release_unused_hardware(with.dir, with.containers, with.machines);
   end_guard(with.dir);
   auto records = with.db.read();
   for (auto& network : all_networks(records, with.dir.networks)) out.note(clear_network(with.io, with.dir, network));
@@ -101,6 +103,7 @@ outcome<void> clear_host_by_traces(const state_dir& dir, instance_driver& contai
   stop_all(keys, {&machines, &containers});
   for (auto& key : keys)
     for (auto* driver : {&machines, &containers}) driver->sweep(key);
+  release_unused_hardware(dir, containers, machines);
   end_guard(dir);
   loop io{"io"};
   for (auto& name : folders_in(dir.networks)) // only bridges have one

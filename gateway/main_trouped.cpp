@@ -11,6 +11,7 @@
 #include "actors/cluster/news.hpp"
 #include "actors/daemon/scheduler.hpp"
 #include "actors/daemon/server.hpp"
+#include "actors/devices/hardware.hpp"
 #include "actors/events/event_log.hpp"
 #include "actors/events/sinks.hpp"
 #include "actors/images/images.hpp"
@@ -309,6 +310,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   machines->listen([&with](const machine_news& told) { post(with.find(role::instances), vm_event{told}); });
 
   auto found = adopt_running_instances(with);
+  release_unused_hardware(with.dir, *containers, *machines);
 
   equipment has{with};
   if (config.clear_host) has.cloud.stop();

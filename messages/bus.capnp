@@ -449,6 +449,8 @@ interface Instance extends(Handle(Instance)) {
   # To another server: its streams are websockets, to `to.target` or, without that, for who brings the secrets.
   move           @41 (target :Text, live :Bool) -> InstanceChange;   # to another member of the cluster, or to an @GROUP
   diagnoseNetwork @42 () -> (findings :List(NetStatus.NetworkFinding)) $reads;
+  uefiVariables  @43 () -> (variables :Inst.UefiVariables, etag :Text) $reads;
+  setUefiVariables @44 (variables :Inst.UefiVariables, etag :Text);   # replaces all; the VM must be stopped
 }
 struct Sending { operation @0 :Operation; secrets @1 :List(Json.KeyValue) $Json.map; }
 struct BackupView { spec @0 :Bak.BackupSpec; size @1 :UInt64; etag @2 :Text; }   # size: bytes

@@ -23,9 +23,10 @@ struct MemberSpec {
   format        @7 :UInt32;               # of cluster.mdb: the newest that its daemon knows
   witness      @13 :Bool;                 # it only votes, and has no instances, pools, networks or images
   ovnChassis   @14 :Bool;                 # the role ovn-chassis
+  cpuFeatures  @15 :List(Text);           # that a VM can have there; reported only while one of its groups needs them
 }
 
-struct MemberGroup { description @0 :Text; }
+struct MemberGroup { description @0 :Text; config @1 :List(Json.KeyValue); }
 struct MemberPart {
   type     @0 :Text;
   config   @1 :List(Json.KeyValue);
@@ -65,6 +66,7 @@ struct InstanceMove {
   caller    @11 :Caller;                  # whose permissions those changes need
   resumed   @12 :UInt8;                   # how often
   failure   @13 :Text;                    # why the transfer failed
+  stopsLate @14 :Bool;                    # the running container is stopped during the transfer, not before it
   struct Caller { username @0 :Text; protocol @1 :Text; address @2 :Text; level @3 :Text; projects @4 :List(Text); groups @5 :List(Text); }
 }
 
@@ -126,7 +128,13 @@ struct ClusterJoinToken { serverName @0 :Text; fingerprint @1 :Text; addresses @
 struct ClusterMemberPost { serverName @0 :Text; }
 struct ClusterMemberStatePost { action @0 :Text; mode @1 :Text; }
 struct ClusterCertificatePut { clusterCertificate @0 :Text; clusterCertificateKey @1 :Text; }
-struct ClusterGroup { name @0 :Text; description @1 :Text; members @2 :List(Text); }
+struct ClusterGroup {
+  name        @0 :Text;
+  description @1 :Text;
+  members     @2 :List(Text);
+  config      @3 :List(Json.KeyValue) $Json.map;
+  cpuFeatures @4 :List(Text) $Json.omitEmpty;   # of its common CPU model; ignored in requests
+}
 struct Placement {
   chosen  @0 :Text;                       # empty: no member would get the instance
   members @1 :List(Candidate);
@@ -187,6 +195,7 @@ struct InstanceArrival {
   live @2 :Bool;
   lastUsedAt @3 :Int64;
   shared @4 :Bool;   # the volumes are on a shared pool, and are taken instead of received
+  disks @5 :List(Text);   # devices whose custom volumes are sent with the running VM
 }
 struct InstanceTakeover { name @0 :Text; stopped @1 :Bool; }   # stopped: it is not started, even if it was running
 

@@ -182,6 +182,17 @@ struct RenameInstance {
   project           @6 :Text;
   allowInconsistent @7 :Bool;
   target            @8 :InstancePostTarget $Json.nullable;
+  stopLate          @9 :Bool $Json.omitEmpty;   # a running container is sent in rounds, and stopped before the last
+}
+struct UefiVariables {
+  variables @0 :List(Entry) $Json.map;
+  struct Entry { name @0 :Text; variable @1 :Variable; }   # name: NAME-GUID
+  struct Variable {
+    data      @0 :Text;   # hexadecimal digits, as are `timestamp` and `digest`
+    attr      @1 :UInt32;
+    timestamp @2 :Text;
+    digest    @3 :Text;   # of the certificate that may change an authenticated variable
+  }
 }
 struct InstancePostTarget {
   certificate @0 :Text;

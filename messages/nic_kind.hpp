@@ -6,7 +6,7 @@
 
 namespace troupe {
 
-enum class nic_kind : uint8_t { bridged, p2p, routed, macvlan, physical, ipvlan, ovn, nested };
+enum class nic_kind : uint8_t { bridged, p2p, routed, macvlan, physical, ipvlan, ovn, nested, sriov };
 
 struct nic_traits {
   nic_kind kind;
@@ -25,6 +25,7 @@ inline constexpr nic_traits all_nic_traits[] = {
     {nic_kind::ipvlan, "ipvlan", "ipvlan", false, false},
     {nic_kind::ovn, "ovn", "veth", true, true},
     {nic_kind::nested, "ovn", "", false, true}, // a VLAN of an OVN NIC, which the guest creates
+    {nic_kind::sriov, "sriov", "phys", false, true},
 };
 
 constexpr const nic_traits& traits_of(nic_kind kind) { return all_nic_traits[static_cast<size_t>(kind)]; }

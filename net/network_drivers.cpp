@@ -2,6 +2,7 @@
 #include "net/macvlan/macvlan_driver.hpp"
 #include "net/ovn/ovn_driver.hpp"
 #include "net/physical/physical_driver.hpp"
+#include "net/sriov/sriov_driver.hpp"
 
 #include <array>
 
@@ -9,10 +10,7 @@ namespace troupe {
 
 std::span<const network_driver* const> network_drivers() {
   static const std::array rows{
-      &bridges(),
-      &macvlans(),
-      &ovn_networks(),
-      &physicals(),
+      &bridges(), &macvlans(), &ovn_networks(), &physicals(), &sriov_networks(),
   };
   return rows;
 }

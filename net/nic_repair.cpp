@@ -104,7 +104,7 @@ bool has_host_link(const nic_link& nic, bool of_vm) {
 } // namespace
 
 std::vector<std::string> links_of_nic(const nic_link& nic, bool of_vm) {
-  if (nic.what == nic_kind::physical) return {};
+  if (nic.what == nic_kind::physical || nic.what == nic_kind::sriov) return {};
   std::vector<std::string> out{nic.parent, nic.vlan.of, has_host_link(nic, of_vm) ? nic.host_name : ""};
   std::erase(out, "");
   return out;
@@ -112,7 +112,7 @@ std::vector<std::string> links_of_nic(const nic_link& nic, bool of_vm) {
 
 outcome<nic_repair> repair_nic(const nic_link& nic, pid_t leader, nic_indexes& known) {
   nic_repair out;
-  if (nic.what == nic_kind::physical) return out;
+  if (nic.what == nic_kind::physical || nic.what == nic_kind::sriov) return out;
   auto socket = TRY(netlink::open_route_socket());
   if (has_host_link(nic, leader == 0))
     out.is_gone = !TRY(repair_host_end(socket.get(), nic, leader, known.host_end, out.changes));

@@ -16,7 +16,7 @@ namespace {
 
 using netlink::link_ptr;
 
-constexpr int tap_flags = IFF_TAP | IFF_NO_PI | IFF_VNET_HDR;
+constexpr int tap_flags = IFF_TAP | IFF_NO_PI | IFF_VNET_HDR | IFF_MULTI_QUEUE;
 
 outcome<void> connect(const nic_link& nic) {
   auto socket = TRY(netlink::open_route_socket());
@@ -53,18 +53,37 @@ outcome<int> make_macvtap(const nic_link& nic) {
   return rtnl_link_get_ifindex(made.get());
 }
 
+outcome<unique_fd> open_macvtap_queue(int index) {
+  auto path = "/dev/tap" + std::to_string(index);
+  unique_fd tap{open(path.c_str(), O_RDWR | O_CLOEXEC)};
+  if (!tap) return fail_errno(errno, "Cannot open " + path);
+  ifreq request{};
+  request.ifr_flags = static_cast<short>(tap_flags);
+  if (ioctl(tap.get(), TUNSETIFF, &request) != 0) return fail_errno(errno, "Cannot use " + path);
+  return tap;
+}
+
+outcome<unique_fd> open_tun(const nic_link& nic, int flags) {
+  unique_fd tap{open("/dev/net/tun", O_RDWR | O_CLOEXEC)};
+  if (!tap) return fail_errno(errno, "Cannot open /dev/net/tun");
+  ifreq request{};
+  if (nic.host_name.size() >= sizeof request.ifr_name)
+    return fail(fault::invalid, "An interface name can have at most 15 characters: " + nic.host_name);
+  nic.host_name.copy(request.ifr_name, nic.host_name.size());
+  request.ifr_flags = static_cast<short>(flags);
+  if (ioctl(tap.get(), TUNSETIFF, &request) == 0) return tap;
+  if (errno == EBUSY || errno == EINVAL)
+    return fail(fault::already_exists, "The interface " + nic.host_name + " already exists");
+  return fail_errno(errno, "Cannot create the interface " + nic.host_name);
+}
+
 /// One that a machine left which ended while nobody looked goes first.
 outcome<unique_fd> open_macvtap(const nic_link& nic) {
   static_cast<void>(remove_link(nic.host_name, nic.mark));
   auto index = TRY(make_macvtap(nic));
   auto finish = [&]() -> outcome<unique_fd> {
     TRY(mark_link(nic.host_name, nic.mark));
-    auto path = "/dev/tap" + std::to_string(index);
-    unique_fd tap{open(path.c_str(), O_RDWR | O_CLOEXEC)};
-    if (!tap) return fail_errno(errno, "Cannot open " + path);
-    ifreq request{};
-    request.ifr_flags = static_cast<short>(tap_flags);
-    if (ioctl(tap.get(), TUNSETIFF, &request) != 0) return fail_errno(errno, "Cannot use " + path);
+    auto tap = TRY(open_macvtap_queue(index));
     TRY(connect(nic));
     return tap;
   };
@@ -84,21 +103,15 @@ std::string macvtap_name(const std::string& hwaddr) {
 
 outcome<unique_fd> open_tap(const nic_link& nic) {
   if (nic.what == nic_kind::macvlan) return open_macvtap(nic);
-  unique_fd tap{open("/dev/net/tun", O_RDWR | O_CLOEXEC)};
-  if (!tap) return fail_errno(errno, "Cannot open /dev/net/tun");
-  ifreq request{};
-  if (nic.host_name.size() >= sizeof request.ifr_name)
-    return fail(fault::invalid, "An interface name can have at most 15 characters: " + nic.host_name);
-  nic.host_name.copy(request.ifr_name, nic.host_name.size());
-  request.ifr_flags = static_cast<short>(tap_flags | IFF_TUN_EXCL);
-  if (ioctl(tap.get(), TUNSETIFF, &request) != 0) {
-    if (errno == EBUSY || errno == EINVAL)
-      return fail(fault::already_exists, "The interface " + nic.host_name + " already exists");
-    return fail_errno(errno, "Cannot create the interface " + nic.host_name);
-  }
+  auto tap = TRY(open_tun(nic, tap_flags | IFF_TUN_EXCL));
   TRY(mark_link(nic.host_name, nic.mark));
   TRY(connect(nic));
   return tap;
+}
+
+outcome<unique_fd> open_tap_queue(const nic_link& nic) {
+  if (nic.what != nic_kind::macvlan) return open_tun(nic, tap_flags);
+  return open_macvtap_queue(TRY(get_link(nic.host_name)).index);
 }
 
 } // namespace troupe

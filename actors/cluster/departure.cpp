@@ -2,9 +2,11 @@
 
 #include "actors/cluster/volume_journey.hpp"
 #include "actors/instances/instance_relocation.hpp"
+#include "actors/instances/migrating_disks.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/shared_pools.hpp"
 #include "actors/storage/volume_transfer.hpp"
 #include "runtime/base/text.hpp"
 
@@ -45,11 +47,16 @@ outcome<void> send_to_member(const services& with, const step_act& departure,
     arrive.setLive(live);
     arrive.setLastUsedAt(last_used);
     arrive.setShared(is_shared);
+    std::vector<std::string> disks;
+    for (auto& disk : departing_disks(departure.step())) disks.push_back(disk.first);
+    fill(arrive.initDisks(static_cast<unsigned>(disks.size())), disks);
   });
   if (!arrival) return tl::unexpected{arrival.error()};
   if (is_shared) return job.await(to->id, *arrival);
   arrives(to->id, operation_in(*arrival));
-  return push_to_member(job, job.self(), {.name = name, .live = live}, to->id, *arrival);
+  return push_to_member(job, job.self(),
+                        {.name = name, .live = live, .stop_late = is_true(departure.arg("stops_late"))}, to->id,
+                        *arrival);
 }
 
 void clear_after_departure(const departure_site& me, const saga_step& step, const std::string& key,
@@ -62,6 +69,11 @@ void clear_after_departure(const departure_site& me, const saga_step& step, cons
   bool may_be_last = !records.get(table::instances, key) && !find_member(records, member_at(get(step.args, "to")));
   bool is_taken = is_true(get(step.args, "shared")) || records.get(table::counters, takeover_note(key));
   if (may_be_last || is_taken) std::erase_if(steps, [](auto& one) { return one.kind == "volume.destroy"; });
+  for (auto& [device, disk] : departing_disks(step)) {
+    auto record = load<schema::VolumeSpec>(records, table::custom_volumes, departing_key(disk));
+    if (may_be_last || is_taken || (record && member_of(*record) != member_at(get(step.args, "to")))) continue;
+    std::ranges::move(steps_after_volume_departure(records, disk), std::back_inserter(steps));
+  }
   perform_steps(me.self, me.with, std::move(steps), [me, key, then](const outcome<void>& done) {
     done ? commit(me.self, me.with, {{}, {erase(table::statuses, key)}}, then) : then(done);
   });

@@ -120,7 +120,7 @@ struct running_move : std::enable_shared_from_this<running_move> {
   }
 
   void stop(const spec_record& spec) {
-    if (move.read([](auto m) { return m.getLive() || !m.getStarts(); })) return transfer(spec);
+    if (move.read([](auto m) { return m.getLive() || m.getStopsLate() || !m.getStarts(); })) return transfer(spec);
     stop_for_move(job, key_of(spec), [me = shared_from_this()](const outcome<void>& done) {
       done ? me->enter(move_phase::TRANSFERRING) : me->retry_or_give_up(done.error());
     });
@@ -249,6 +249,7 @@ move_record new_move(const snapshot& records, schema::InstanceSpec::Reader insta
     m.setPhase(move_phase::STOPPING);
     m.setLive(live && runs);
     m.setStarts(runs && !live);
+    m.setStopsLate(runs && can_stop_late(records, instance, to));
   });
 }
 

@@ -5,8 +5,8 @@
 #include "actors/cluster/instance_move.hpp"
 #include "actors/cluster/member_change.hpp"
 #include "actors/cluster/placement.hpp"
-#include "actors/config/instance_kinds.hpp"
 #include "actors/instances/instance_relocation.hpp"
+#include "actors/instances/migrating_disks.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/leases.hpp"
@@ -50,14 +50,14 @@ outcome<member_facts> check_move(const snapshot& records, const move_to_member& 
   if (is_running_here(records, in_project(view(is.getProject()), request.name))) {
     if (!other_changes(is, post).empty())
       return fail(fault::wrong_state, "Cannot change the name, pool or project of a running instance; stop it first");
-    if (auto good = post.getLive() ? check_live_move(is.getType(), expand(records, is)) : outcome<void>{}; !good)
-      return tl::unexpected{good.error()};
+    if (post.getLive()) TRY(disks_for_member(records, is));
     if (!post.getLive() && is.getEphemeral())
       return fail(fault::wrong_state,
                   "Cannot move a running ephemeral instance: the move stops it, which would delete it");
   }
   auto wish = wish_of(records, is);
   wish.target = request.target;
+  wish.model.moves_live = post.getLive() && is_running_here(records, in_project(view(is.getProject()), request.name));
   if (post.getProject().size() > 0)
     if (auto good = check_may_target(records, request.request.head->who, text(post.getProject())); !good)
       return tl::unexpected{good.error()};

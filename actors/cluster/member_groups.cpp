@@ -1,9 +1,11 @@
 #include "actors/cluster/member_groups.hpp"
 
 #include "actors/cluster/member_change.hpp"
+#include "actors/records/cpu_model.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
+#include "messages/config_key.hpp"
 #include "runtime/base/text.hpp"
 
 namespace troupe {
@@ -14,11 +16,17 @@ using group_verb = member_group_change::verb;
 struct group_facts {
   std::string name, description; // no name: there is no such group
   std::vector<std::string> members;
+  config_map config = {};
+};
+
+constexpr config_key group_keys[] = {
+    {cpu_model_key, forms::text, "host", "", {.choices = "host common"}},
+    {"user.*", forms::text, "", ""},
 };
 
 group_facts read_group(const shown_group& group) {
   return group.read([](auto g) {
-    return group_facts{text(g.getName()), text(g.getDescription()), to_vector(g.getMembers())};
+    return group_facts{text(g.getName()), text(g.getDescription()), to_vector(g.getMembers()), to_map(g.getConfig())};
   });
 }
 
@@ -26,8 +34,11 @@ group_facts group_after(const group_facts& before, const member_group_change& re
   auto given = read_group(request.body);
   if (request.what == group_verb::remove) return {};
   if (request.what == group_verb::create) return given;
-  if (request.what == group_verb::rename) return {given.name, before.description, before.members};
+  if (request.what == group_verb::rename) return {given.name, before.description, before.members, before.config};
   given.name = before.name;
+  // Clients that know no config of groups must not remove it.
+  if (request.what == group_verb::patch || !request.body.read([](auto body) { return body.hasConfig(); }))
+    given.config.insert(before.config.begin(), before.config.end());
   if (request.what == group_verb::patch)
     request.body.read([&](schema::ClusterGroup::Reader body) {
       if (!body.hasDescription()) given.description = before.description;
@@ -58,6 +69,8 @@ outcome<void> check_group_change(const snapshot& records, group_verb what, const
   }
   for (auto& name : after.members)
     if (auto member = member_named(records, name); !member) return fail(fault::invalid, member.error().message);
+  for (auto& [key, value] : after.config)
+    if (auto good = check_entry({.owner = "cluster group", .keys = group_keys}, key, value); !good) return good;
   return check_text("description", after.description);
 }
 
@@ -102,7 +115,15 @@ outcome<shown_group> find_member_group(const snapshot& records, const std::strin
     if (is_in_group(one, name)) names.push_back(one.name);
   return shown_group::make([&](schema::ClusterGroup::Builder g) {
     g.setName(name);
-    record->read([&](auto r) { g.setDescription(r.getDescription()); });
+    auto config = record->read([&](auto r) {
+      g.setDescription(r.getDescription());
+      return to_map(r.getConfig());
+    });
+    fill(g.initConfig(static_cast<unsigned>(config.size())), config);
+    if (get(config, cpu_model_key) == "common") {
+      auto features = common_cpu_of(records, {name}).features;
+      fill(g.initCpuFeatures(static_cast<unsigned>(features.size())), features);
+    }
     fill(g.initMembers(static_cast<unsigned>(names.size())), names);
   });
 }
@@ -114,13 +135,17 @@ outcome<batch> plan_member_group(const snapshot& records, const header& head, co
   if (!request.etag.empty() && request.etag != etag_of(found->bytes()))
     return fail(fault::precondition, "The cluster group was changed in the meantime (ETag does not match)");
   auto before = read_group(*found), after = group_after(before, request);
+  std::erase_if(after.config, [](auto& entry) { return entry.second.empty(); });
   if (auto good = check_group_change(records, request.what, before, after); !good) return tl::unexpected{good.error()};
   batch out{{}, {}, {member_group_event(head, request.what, before, after)}};
   mark_roster(out, records);
   if (!before.name.empty() && before.name != after.name) out.writes.push_back(erase(table::member_groups, before.name));
   if (!after.name.empty())
-    out.writes.push_back(put(table::member_groups, after.name,
-                             message<schema::MemberGroup>::make([&](auto g) { g.setDescription(after.description); })));
+    out.writes.push_back(put(table::member_groups, after.name, message<schema::MemberGroup>::make([&](auto g) {
+                               g.setDescription(after.description);
+                               if (!after.config.empty())
+                                 fill(g.initConfig(static_cast<unsigned>(after.config.size())), after.config);
+                             })));
   for (auto& one : all_members(records))
     if (auto good = regroup(out, one, before, after); !good) return tl::unexpected{good.error()};
   return out;

@@ -40,7 +40,11 @@ outcome<void> push_to_member(const member_job& job, member_id from, const pushed
     static_cast<void>(job.ask(at, operation_in(begun), [](request_builder ask) { ask.setCancelOperation(); }));
   };
   auto sending = job.ask(from, what.name, [&](request_builder ask) {
-    if (what.pool.empty()) return address(ask.initSendInstance()).setLive(what.live);
+    if (what.pool.empty()) {
+      auto post = address(ask.initSendInstance());
+      post.setLive(what.live);
+      return post.setStopLate(what.stop_late);
+    }
     ask.setPool(what.pool);
     auto volume = ask.initSendVolume();
     volume.setSnapshot(what.snapshot);

@@ -29,7 +29,7 @@ struct member_job {
 /// An instance, or with `pool` a custom volume or its snapshot.
 struct pushed_data {
   std::string name, pool = {}, snapshot = {};
-  bool live = false, volume_only = false;
+  bool live = false, volume_only = false, stop_late = false;
 };
 
 /// Has the member `from` send the data into `arrival`, an operation of the member `to` that waits for a push migration,

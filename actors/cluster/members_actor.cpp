@@ -10,6 +10,8 @@
 #include "actors/messaging/member_requests.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "actors/records/cpu_model.hpp"
+#include "backends/instance/vm_accelerators.hpp"
 #include "messages/json_read.hpp"
 #include "messages/percent.hpp"
 #include "runtime/base/uuid.hpp"
@@ -48,6 +50,7 @@ struct members_data {
   cluster_view::clock::time_point health_checked_at = {};
   lease_watch leases = {};
   size_t next_asked = 0;
+  std::optional<std::vector<std::string>> cpu_features = {}; // of this host; empty while QEMU is being asked
   bool ticking = false, writing = false, changing_duty = false, rechecking = false, is_access_stale = false;
 };
 using members_ptr = std::shared_ptr<members_data>;
@@ -302,6 +305,29 @@ void answer_departures(const members_ptr& me, const snapshot& records) {
   });
 }
 
+// They are read once for each start of the daemon: the CPU, its microcode and QEMU may have changed.
+void note_cpu_features(batch& into, const members_ptr& me, const snapshot& records) {
+  auto self = find_member(records, own_member(records));
+  if (!self || groups_with_cpu_model(records, *self).empty()) return;
+  if (!me->cpu_features) {
+    me->cpu_features.emplace();
+    auto read = [&driver = me->with.machines]() -> outcome<std::vector<std::string>> {
+      auto* host = vm_accelerators::of(driver);
+      auto all = host ? host->cpu_features() : std::vector<std::string>{};
+      return all.empty() ? std::vector<std::string>{no_cpu_features} : all;
+    };
+    return on_blocking_thread(me->self, me->with, read, [me](const outcome<std::vector<std::string>>& found) {
+      me->cpu_features = found ? std::optional{*found} : std::nullopt;
+      if (found) look_after_members(me);
+    });
+  }
+  auto& own = *me->cpu_features;
+  if (own.empty() || own == self->record.read([](auto m) { return to_vector(m.getCpuFeatures()); })) return;
+  change_member(into, *self, [&](schema::MemberSpec::Builder m) {
+    fill(m.initCpuFeatures(static_cast<unsigned>(own.size())), own);
+  });
+}
+
 void write_upkeep(const members_ptr& me, const snapshot& records, const cluster_view::standing& now) {
   if (me->writing) return;
   batch change;
@@ -309,6 +335,7 @@ void write_upkeep(const members_ptr& me, const snapshot& records, const cluster_
   if (now.leads()) me->leases.revoke_expired(change, records, cluster_view::clock::now());
   if (change.writes.empty()) note_own_version(change, records, own_format(me->with));
   if (change.writes.empty()) note_own_address(change, records);
+  if (change.writes.empty()) note_cpu_features(change, me, records);
   drop_told_addresses(change, records);
   drop_ended_invitations(change, *me, records);
   if (change.writes.empty()) return;

@@ -4,8 +4,8 @@
 #include "actors/cluster/placement.hpp"
 #include "actors/cluster/placement_records.hpp"
 #include "actors/config/device_options.hpp"
-#include "actors/config/instance_kinds.hpp"
 #include "actors/instances/instance_relocation.hpp"
+#include "actors/instances/migrating_disks.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 
@@ -30,10 +30,17 @@ std::pair<move_action, std::string> evacuation_action(const snapshot& records, s
   std::string mode{asked.empty() ? get(effective.config, "cluster.evacuate", "auto") : asked};
   auto reason = (asked.empty() ? "cluster.evacuate is " : "The requested action is ") + mode;
   if (mode == "stop") return {move_action::stop, reason};
-  if (mode == "auto" && is_bound_to_host(records, instance)) return {move_action::stop, host_bound};
+  auto disks = disks_for_member(records, instance);
+  bool is_live = mode != "migrate" && disks && (disks->empty() || is_shown_running(records, instance));
+  auto goes_along = [](auto& entry) {
+    return is_custom_disk(entry.second) || device_type_of(entry.second).can_migrate(entry.second);
+  };
+  if (mode == "auto" && !(is_live && std::ranges::all_of(effective.devices, goes_along)) &&
+      is_bound_to_host(records, instance))
+    return {move_action::stop, host_bound};
   if (auto may = check_may_depart(records, instance); mode == "auto" && !may)
     return {move_action::stop, may.error().message};
-  if (mode != "migrate" && check_live_move(instance.getType(), effective)) return {move_action::live_migrate, reason};
+  if (is_live) return {move_action::live_migrate, reason};
   if (instance.getEphemeral() && is_shown_running(records, instance))
     return {move_action::stop, "The stop that a move needs deletes an ephemeral instance"};
   return {move_action::migrate, reason};

@@ -66,6 +66,8 @@ std::string refusal_by_needs(const snapshot& records, const member_facts& member
   if (!wish.architecture.empty() && !runs_containers_of(architecture, wish.architecture))
     return "is " + architecture + ", not " + std::string{canonical_architecture(wish.architecture)};
   std::set<std::string> coming;
+  for (auto& [name, device] : wish.devices)
+    if (wish.model.moves_live && is_custom_disk(device)) coming.insert(volume_key_of(records, wish.project, device));
   for (auto& [key, volume] : wish.following)
     if (!holder_of(records, member.id, place_of(volume).pool).empty()) coming.insert(key);
   if (auto good = check_volumes_at(records, wish.project, wish.devices, member.location(), coming); !good)
@@ -150,6 +152,7 @@ placement_wish wish_of(const snapshot& records, const std::string& project, sche
     });
   auto effective = expand(records, project, post.hasProfiles() ? to_vector(post.getProfiles()) : profiles, config,
                           to_map(post.getDevices()));
+  if (is_true(get(effective.config, "boot.emulation"))) out.architecture.clear();
   out.model = instance_model_of(type, effective, 0);
   out.devices = std::move(effective.devices);
   out.following = following_volumes(records, project, "", out.devices);
@@ -159,7 +162,7 @@ placement_wish wish_of(const snapshot& records, const std::string& project, sche
 placement_wish wish_of(const snapshot& records, schema::InstanceSpec::Reader instance) {
   auto effective = expand(records, instance);
   return {.project = effective.project,
-          .architecture = text(instance.getArchitecture()),
+          .architecture = is_true(get(effective.config, "boot.emulation")) ? "" : text(instance.getArchitecture()),
           .devices = effective.devices,
           .following = following_volumes(records, instance),
           .model = instance_model_of(instance.getType(), effective, member_at(view(instance.getLocation())))};

@@ -5,6 +5,7 @@
 #include "actors/config/instance_kinds.hpp"
 #include "actors/config/server_keys.hpp"
 #include "actors/instances/instance_relocation.hpp"
+#include "actors/instances/migrating_disks.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/move_records.hpp"
 #include "runtime/base/text.hpp"
@@ -50,7 +51,7 @@ private:
     spec->read([&](schema::InstanceSpec::Reader s) {
       if (member_at(view(s.getLocation())) != id) return;
       auto effective = expand_(s);
-      bool moves_live = check_live_move(s.getType(), effective).has_value();
+      bool moves_live = check_live_move(s.getType(), effective) && disks_for_member(records_, s);
       if (auto* why = obstacle(s, effective, moves_live)) return void(++out_.unmovable[why]);
       auto& equipped = equipped_[equipment_of(s, effective.devices)];
       if (!equipped) equipped = std::make_shared<std::vector<bool>>(placer_.equipped_for(wish_of(records_, s)));

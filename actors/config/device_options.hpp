@@ -72,7 +72,10 @@ public:
   virtual outcome<void> validate_live(const device_ref&, const config_map& /*other*/) const { return {}; }
   /// False if the device needs something that only this host has.
   virtual bool can_migrate(const config_map&) const { return false; }
+  /// False if a VM with the device cannot migrate while it runs.
   virtual bool can_migrate_live(const config_map&) const { return true; }
+  /// True if a VM gets hardware of the host, whose state QEMU cannot save.
+  virtual bool is_passthrough(const config_map&) const { return false; }
 
   // The steps of a start, in order. Each is run for all devices before the next.
   /// Looks up the host's hardware, before volumes are mounted.
@@ -80,8 +83,12 @@ public:
   virtual outcome<void> add_to(const host_device&, boot_plan&) const { return {}; }
   /// Sets up the host, before the driver starts the instance.
   virtual outcome<void> prepare(const placed_device&) const { return {}; }
+  /// Takes hardware away from the host, and adds it to the plan. `release_hardware` gives it back.
+  virtual outcome<void> take_hardware(const host_device&, boot_plan&) const { return {}; }
   /// Takes over what the driver created. Also runs for an instance that a restarted daemon adopts.
   virtual outcome<void> claim(const placed_device&) const { return {}; }
+  /// Sets up the inside of the instance, which runs.
+  virtual outcome<void> set_up_inside(const host_device&) const { return {}; }
   /// Whether a process on the host serves the device. `start_helper` starts or adopts it, and returns when it is ready.
   virtual bool has_helper(const config_map&) const { return false; }
   virtual outcome<std::shared_ptr<child>> start_helper(const host_device&, std::function<void()> /*ended*/) const {

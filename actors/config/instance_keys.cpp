@@ -13,7 +13,8 @@ constexpr std::string_view lowlevel = "restricted.containers.lowlevel", nesting 
                            vm_lowlevel = "restricted.virtual-machines.lowlevel";
 
 // Why keys are refused.
-constexpr std::string_view no_stateful = no_container_states, no_nvidia = "the NVIDIA runtime is not supported",
+constexpr std::string_view no_stateful = no_container_states,
+                           no_nvidia = "add a gpu device with a CDI name instead, such as id=nvidia.com/gpu=all",
                            no_scheduling = "it would let an instance monopolize the host's CPUs",
                            no_bpf_calls = "BPF programs of instances are not loaded into the host's kernel",
                            no_bpf = "BPF is not delegated", no_oci = "OCI images are not supported",
@@ -38,6 +39,9 @@ bool is_member_list(std::string_view value) {
 }
 
 constexpr value_form placement_group_name{"string", "the name of a placement group", is_placement_name};
+constexpr value_form hotplug_size{"string", "true, false or a size", [](std::string_view value) {
+                                    return is_well_formed(forms::boolean, value) || is_well_formed(forms::size, value);
+                                  }};
 constexpr value_form member_list{"string", "MEMBER, @GROUP, !MEMBER or !@GROUP, separated by commas", is_member_list};
 
 // clang-format off
@@ -53,6 +57,8 @@ constexpr config_key instance_rows[] = {
      "Start order at host boot: the highest first, equal priorities in parallel", live},
     {"boot.debug_edk2", forms::boolean, "", "Debug the firmware",
      refused("the distribution's firmware is built without debug output")},
+    {"boot.emulation", forms::boolean, "false", "Allow a VM of another architecture than the host's; QEMU emulates it",
+     restricted(vm_lowlevel)},
     {"boot.host_shutdown_action", forms::text, "", "What to do at host shutdown", refused(of_incus)},
     {"boot.host_shutdown_timeout", forms::whole, "30", "Seconds that the instance has to stop at host shutdown",
      {.rule = lowlevel}},
@@ -72,10 +78,10 @@ constexpr config_key instance_rows[] = {
      "How rebalancing may move the instance: only by live migration, also with a restart, or never",
      {.tenant_safe = true, .choices = "live restart never"}},
     {"environment.*", forms::text, "", "Environment variable for exec, and for init from the next start", live},
-    {"image.*", forms::text, "", "Property of the image that the instance was created from", live},
+    {"image.*", forms::text, "", "Property of the image that the instance was created from. image.os=Windows prepares a VM for Windows", live},
     {"limits.cpu", forms::cpus, "", "Number of CPUs, or a set of them (0-3,7)", live},
     {"limits.cpu.allowance", forms::allowance, "100%", "Share of CPU time: 50% (soft) or 25ms/100ms (hard)", live},
-    {"limits.cpu.nodes", forms::cpus, "", "NUMA nodes that provide the instance's memory", live},
+    {"limits.cpu.nodes", forms::cpus, "", "NUMA nodes that provide the instance's memory, and that a VM's vCPUs run on", live},
     {"limits.cpu.pin_strategy", forms::text, "none", "auto pins each vCPU to the least used host CPU",
      {.when = applies::at_restart, .tenant_safe = true, .choices = "none auto"}},
     {"limits.cpu.priority", forms::level, "10", "CPU weight under contention, 0 to 10", live},
@@ -101,7 +107,8 @@ constexpr config_key instance_rows[] = {
     {"limits.memory.enforce", forms::text, "hard",
      "hard always enforces the memory limit; soft only when the host is short of memory",
      {.tenant_safe = true, .choices = "hard soft"}},
-    {"limits.memory.hotplug", forms::text, "", "Memory hot-plug", refused(vm_option)},
+    {"limits.memory.hotplug", hotplug_size, "",
+     "Whether limits.memory can grow while the VM runs, or up to which size. If unset, true from 1GiB on", next_start},
     {"limits.memory.hugepages", forms::boolean, "false",
      "Back the memory with the host's huge pages, allocated at the start", {.when = applies::at_restart}},
     {"limits.memory.oom_priority", forms::integer, "", "Priority for the OOM killer", refused(of_incus)},
@@ -136,8 +143,10 @@ constexpr config_key instance_rows[] = {
      restricted(lowlevel)},
     {"raw.lxc", forms::lines, "", "Lines added to the liblxc configuration", restricted(lowlevel)},
     {"raw.qemu", forms::line, "", "Arguments added to QEMU's command line", restricted(vm_lowlevel)},
-    {"raw.qemu.*", forms::text, "", "QEMU's own configuration",
-     refused("QEMU is started without a configuration file; use raw.qemu to add arguments")},
+    {"raw.qemu.conf", forms::text, "", "Changes of QEMU's options, in the format of its configuration file",
+     restricted(vm_lowlevel)},
+    {"raw.qemu.qmp.*", forms::text, "", "QMP commands", refused(of_incus)},
+    {"raw.qemu.scriptlet", forms::text, "", "A script that configures QEMU", refused(of_incus)},
     {"raw.seccomp", forms::lines, "", "The complete seccomp policy, in liblxc's format", restricted(lowlevel)},
     {"security.agent.metrics", forms::boolean, "true",
      "Whether the agent is asked for the instance's state; /1.0/metrics never asks it", live},

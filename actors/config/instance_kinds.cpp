@@ -1,6 +1,7 @@
 #include "actors/config/instance_kinds.hpp"
 
 #include "actors/config/device_options.hpp"
+#include "backends/instance/qemu/config_overrides.hpp"
 #include "messages/try.hpp"
 
 namespace troupe {
@@ -8,11 +9,12 @@ namespace {
 
 // Patterns of the keys that only one type of instance has.
 constexpr std::string_view container_keys =
-    "limits.cpu.allowance limits.cpu.nodes limits.cpu.priority limits.disk.priority limits.hugepages.* limits.kernel.* "
+    "limits.cpu.allowance limits.cpu.priority limits.disk.priority limits.hugepages.* limits.kernel.* "
     "limits.memory.enforce limits.memory.swap* limits.processes linux.* nvidia.* raw.apparmor raw.idmap raw.lxc "
     "raw.seccomp security.idmap.* security.nesting security.privileged security.protection.shift security.syscalls.*";
 constexpr std::string_view vm_keys =
-    "agent.nic_config boot.debug_edk2 boot.mode boot.profile limits.cpu.pin_strategy limits.max_bus_ports "
+    "agent.nic_config boot.debug_edk2 boot.emulation boot.mode boot.profile limits.cpu.pin_strategy "
+    "limits.max_bus_ports "
     "limits.memory.hotplug limits.memory.hugepages migration.stateful raw.qemu* security.agent.metrics security.csm "
     "security.iommu security.secureboot security.sev* smbios11.*";
 
@@ -47,6 +49,7 @@ outcome<void> check_kind(schema::InstanceType type, const expansion& effective) 
     return fail(fault::invalid, what);
   }
   for (auto& [name, device] : effective.devices) TRY(check_device_for({name, device}, type, effective));
+  TRY(qemu::parse_overrides(get(effective.config, "raw.qemu.conf")));
   return check_boot_profile(effective);
 }
 
@@ -63,7 +66,7 @@ outcome<void> check_live_move(schema::InstanceType type, const expansion& effect
   if (!is_true(get(effective.config, "migration.stateful")))
     return fail(fault::invalid, "Live migration requires migration.stateful=true; stop the VM, or use --stateless");
   for (auto& [name, device] : effective.devices)
-    if (!device_type_of(device).can_migrate_live(device))
+    if (auto& of = device_type_of(device); !of.can_migrate_live(device) || of.is_passthrough(device))
       return fail(fault::unsupported,
                   "Live migration does not support device \"" + name + "\"; detach it, or stop the VM");
   return {};

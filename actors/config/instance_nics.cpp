@@ -6,6 +6,7 @@
 #include "net/acl/acl.hpp"
 #include "net/rates.hpp"
 #include "net/tap.hpp"
+#include "net/virtual_function.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/base/uuid.hpp"
 
@@ -102,7 +103,7 @@ std::vector<std::string> allowed_sources(const nic_facts& nic, const std::string
 // What the card lies on: its parent, or a VLAN of it.
 std::string parent_of(const nic_facts& nic) {
   auto vlan = get(nic.config, "vlan");
-  return nic.kind == nic_kind::bridged || nic.kind == nic_kind::nested || vlan.empty()
+  return nic.kind == nic_kind::bridged || nic.kind == nic_kind::nested || nic.kind == nic_kind::sriov || vlan.empty()
              ? nic.bridge
              : nic.bridge + "." + std::string{vlan};
 }
@@ -138,7 +139,9 @@ nic_plan plan_of(const nic_facts& nic) {
                 nic.hwaddr,
                 nic.mtu,
                 nic.kind};
+  if (nic.kind == nic_kind::sriov) plan.parent = function_name(nic.hwaddr);
   plan.device = nic.device;
+  plan.bus = get(nic.config, "io.bus");
   plan.addresses = inner_addresses(nic);
   plan.gateways = inner_gateways(nic);
   if (nic.kind == nic_kind::ipvlan) plan.mode = option_of(nic.config, "mode");

@@ -73,7 +73,7 @@ constexpr config_key project_rows[] = {
     {"restricted.devices.gpu", forms::text, "block", "GPU devices", block_or_allow},
     {"restricted.devices.infiniband", forms::text, "block", "Infiniband devices", {.choices = "block"}},
     {"restricted.devices.nic", forms::text, "managed", "NICs", {.choices = "managed block allow"}},
-    {"restricted.devices.pci", forms::text, "block", "PCI devices", {.choices = "block"}},
+    {"restricted.devices.pci", forms::text, "block", "PCI devices", block_or_allow},
     {"restricted.devices.proxy", forms::text, "block", "Proxy devices", block_or_allow},
     {"restricted.devices.unix-block", forms::text, "block", "Block devices of the host", block_or_allow},
     {"restricted.devices.unix-char", forms::text, "block", "Character devices of the host", block_or_allow},
@@ -97,7 +97,7 @@ constexpr config_key project_rows[] = {
 constexpr key_table project_table{
     .owner = "project", .keys = project_rows, .unsupported = "backups. features. images. limits. replica. restricted."};
 constexpr std::string_view unsupported_project_values =
-    "restricted.containers.interception=full restricted.devices.infiniband=allow restricted.devices.pci=allow";
+    "restricted.containers.interception=full restricted.devices.infiniband=allow";
 
 } // namespace
 

@@ -11,7 +11,6 @@ namespace {
 constexpr device_kind_spec inert_kinds[] = {
     {"none", "", "Masks a device of a profile"},
     {"infiniband", "restricted.devices.infiniband", "An InfiniBand adapter", "InfiniBand is not supported"},
-    {"pci", "restricted.devices.pci", "A PCI device", vm_option, no_vfio},
 };
 
 // The kinds that do nothing, or are refused.
@@ -45,7 +44,9 @@ std::span<const device_kind> device_kinds() {
     ADD_DEVICE_TYPE(proxy_type);
     ADD_DEVICE_TYPE(unix_type);
     ADD_DEVICE_TYPE(hotplug_type);
+    ADD_DEVICE_TYPE(gpu_type);
     ADD_DEVICE_TYPE(tpm_type);
+    ADD_DEVICE_TYPE(pci_type);
     add_kinds(out, the_inert_device);
     return out;
   }();

@@ -30,7 +30,9 @@ constexpr config_key disk_options[] = {
     {"ceph.user_name", ceph_name, "admin", "The user for a Ceph source, without \"client.\""},
     {"initial.*", forms::text, "", "Root disk only: settings of the root volume, applied when it is created",
      {.when = applies::in_place}},
-    {"io.bus", forms::text, "virtio-scsi", "VMs: the disk controller", {.choices = "virtio-scsi virtio-blk nvme"}},
+    {"io.bus", forms::text, "virtio-scsi",
+     "VMs: the disk controller. With image.vm_devices=emulated, the default is sata for disks and usb for CDs",
+     {.choices = "virtio-scsi virtio-blk nvme sata usb"}},
     {"io.cache", forms::text, "none", "VMs: the host's cache mode", {.choices = "none writeback unsafe"}},
     {"io.threads", forms::whole, "0", "VMs: additional threads that serve a shared directory"},
     {"limits.max", disk_rate, "", "Sets both limits.read and limits.write", {.when = applies::in_place}},
@@ -146,28 +148,6 @@ Plan with_rates(const device_ref& it, Plan plan) {
 // A VM's disk without a path, or its root disk.
 bool is_drive(const host_device& it) { return it.change.is_vm() && !is_folder(it.config); }
 
-drive_plan drive_of(const host_device& it) {
-  auto& places = it.change.places;
-  drive_plan plan{.device = it.name};
-  if (is_root(it.config)) {
-    plan.file = places.volumes.root.disk;
-  } else if (is_attached_by_daemon(it.config)) {
-    auto volume = places.volumes.find(it.config);
-    plan.file = volume ? volume->where.disk : missing_path(it);
-    if (volume && volume->content == "iso") plan.kind = drive_kind::cdrom;
-    plan.shared = volume && volume->shared;
-  } else {
-    plan.file = it.get("source");
-    plan.beneath = allowed_directory(plan.file, places.rules);
-    if (lower(plan.file).ends_with(".iso")) plan.kind = drive_kind::cdrom;
-  }
-  plan.readonly = it.is("readonly") || plan.kind == drive_kind::cdrom;
-  plan.bus = option_of(it.config, "io.bus");
-  plan.cache = option_of(it.config, "io.cache");
-  plan.boot_priority = static_cast<int>(it.number("boot.priority"));
-  return with_rates(it, std::move(plan));
-}
-
 // False for a built-in drive, which the driver attaches itself, and for an optional drive without its source.
 bool needs_attaching(const host_device& it) {
   return !is_built_in_drive(it.config) && (is_required(it.config) || access(drive_of(it).file.c_str(), F_OK) == 0);
@@ -228,7 +208,10 @@ public:
   }
 
   bool can_migrate(const config_map& disk) const override { return is_root(disk) || is_built_in_drive(disk); }
-  bool can_migrate_live(const config_map& disk) const override { return can_migrate(disk); }
+  // QEMU cannot save the state of virtio-fs or NVMe.
+  bool can_migrate_live(const config_map& disk) const override {
+    return !is_folder(disk) && get(disk, "io.bus") != "nvme" && !is_ceph_disk(disk);
+  }
 
   outcome<void> add_to(const host_device& it, boot_plan& plan) const override {
     if (is_folder(it.config)) plan.mounts.push_back(mount_of(it));
@@ -265,6 +248,28 @@ constexpr disk_device the_disk_device{disk_kinds, disk_options};
 } // namespace
 
 const device_type& disk_type = the_disk_device;
+
+drive_plan drive_of(const host_device& it) {
+  auto& places = it.change.places;
+  drive_plan plan{.device = it.name};
+  if (is_root(it.config)) {
+    plan.file = places.volumes.root.disk;
+  } else if (is_attached_by_daemon(it.config)) {
+    auto volume = places.volumes.find(it.config);
+    plan.file = volume ? volume->where.disk : missing_path(it);
+    if (volume && volume->content == "iso") plan.kind = drive_kind::cdrom;
+    plan.shared = volume && volume->shared;
+  } else {
+    plan.file = it.get("source");
+    plan.beneath = allowed_directory(plan.file, places.rules);
+    if (lower(plan.file).ends_with(".iso")) plan.kind = drive_kind::cdrom;
+  }
+  plan.readonly = it.is("readonly") || plan.kind == drive_kind::cdrom;
+  plan.bus = it.get("io.bus");
+  plan.cache = option_of(it.config, "io.cache");
+  plan.boot_priority = static_cast<int>(it.number("boot.priority"));
+  return with_rates(it, std::move(plan));
+}
 
 disk_places disk_places_of(const snapshot& records, std::string_view project) {
   return {project_config(records, project), home_of(records, project, feature::volumes)};

@@ -12,7 +12,6 @@ namespace troupe {
 
 // Reasons for refusals that several types share.
 inline constexpr std::string_view incus_option = "it is an option of Incus",
-                                  no_vfio = "passthrough needs VFIO, which QEMU's sandbox does not allow",
                                   no_vm_nodes =
                                       "a VM cannot use the host's device nodes; attach a block device as a disk";
 
@@ -67,6 +66,9 @@ const config_map& device_in(const expansion& in, const std::string& name);
 void end_forwarder(const forwarder_ptr& process);
 /// Stops the TPMs of a container that no longer runs. Blocks.
 void end_tpms(services& with, const std::string& key, const device_map& devices);
+
+/// The drive of a VM's disk device without a path, or of its root disk.
+drive_plan drive_of(const host_device& it);
 
 /// After `prepare_host`: gives routed NICs their parents' MTU and, with `probe`, checks that their addresses are free.
 outcome<void> prepare_routed_nics(boot_plan& plan, const host_change& change, bool probe);

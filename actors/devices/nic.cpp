@@ -1,4 +1,5 @@
-#include "actors/devices/host_device.hpp"
+#include "actors/devices/hardware.hpp"
+#include "actors/devices/passed_nic.hpp"
 #include "actors/records/names.hpp"
 #include "net/cidr.hpp"
 #include "net/links.hpp"
@@ -49,12 +50,12 @@ constexpr device_kind_spec nic_kinds[] = {
     {"nic-bridged", "restricted.devices.nic", "A veth pair with one end in a bridge"},
     {"nic-macvlan", "restricted.devices.nic", "A macvlan interface on a host interface"},
     {"nic-p2p", "restricted.devices.nic", "A veth pair with one end on the host"},
-    {"nic-physical", "restricted.devices.nic", "A host interface that is moved into the instance", "", no_vfio},
+    {"nic-physical", "restricted.devices.nic",
+     "A host interface that is moved into a container, or passed through to a VM"},
     {"nic-routed", "restricted.devices.nic", "A veth pair, with the instance's addresses routed by the host"},
     {"nic-ipvlan", "restricted.devices.nic", "An ipvlan interface, which shares the MAC address of a host interface",
      "", "a VM's NIC needs its own MAC address; use nictype macvlan or routed"},
-    {"nic-sriov", "restricted.devices.nic", "An SR-IOV virtual function",
-     "SR-IOV is not supported; use nictype physical with a virtual function that exists on the host"},
+    {"nic-sriov", "restricted.devices.nic", "A free SR-IOV virtual function of a host interface"},
     {"nic-ovn", "restricted.devices.nic", "A veth pair with one end in an OVN network"},
 };
 
@@ -78,10 +79,12 @@ constexpr config_key nic_options[] = {
     {"host_name", forms::interface_name, "", "Name of the host-side interface. If unset, one is generated and kept",
      {.kinds = "nic-bridged nic-ovn nic-p2p nic-routed"}},
     {"hwaddr", forms::hwaddr, "", "MAC address. If unset, one is generated and kept",
-     {.kinds = "nic-bridged nic-macvlan nic-ovn nic-p2p nic-routed"}},
+     {.kinds = "nic-bridged nic-macvlan nic-ovn nic-p2p nic-routed nic-sriov"}},
     {"hwaddr", forms::hwaddr, "", "MAC address",
      {.kinds = "nic-ipvlan", .refused = "the NIC has the MAC address of the host interface"}},
     {"hwaddr", forms::hwaddr, "", "MAC address while the instance has the interface", {.kinds = "nic-physical"}},
+    {"io.bus", forms::text, "virtio", "VMs: the NIC's model. With image.vm_devices=emulated, the default is e1000e",
+     {.kinds = "nic-bridged nic-macvlan nic-ovn nic-p2p nic-routed", .choices = "virtio e1000e"}},
     {"ipv4.address", forms::ipv4, "", "Static IP address, assigned by DHCP. With filtering, none blocks IPv4",
      bridged_live},
     {"ipv4.address", forms::ipv4, "", "Static IP address, assigned by DHCP. If unset, the network allocates one", ovn},
@@ -131,14 +134,15 @@ constexpr config_key nic_options[] = {
     {"mtu", nic_mtu, "", "MTU. If unset, the parent's", {.kinds = own_mac}},
     {"mtu", nic_mtu, "", "MTU. If unset, the parent's", ipvlan},
     {"mtu", nic_mtu, "", "MTU while the instance has the interface", {.kinds = "nic-physical"}},
+    {"mtu", nic_mtu, "", "Containers: MTU. If unset, the driver's", {.kinds = "nic-sriov"}},
     {"name", forms::interface_name, "", "Interface name in the instance. If unset, eth0, eth1, …"},
     {"nested", forms::text, "", "Another OVN NIC of the instance, on which this one is a VLAN that the guest creates", ovn},
     {"network", forms::text, "", "A managed network; replaces nictype and parent",
-     {.kinds = "nic-bridged nic-macvlan nic-ovn nic-physical"}},
-    {"nictype", forms::text, "", "Type of the NIC", {.choices = "bridged ipvlan macvlan p2p physical routed"}},
+     {.kinds = "nic-bridged nic-macvlan nic-ovn nic-physical nic-sriov"}},
+    {"nictype", forms::text, "", "Type of the NIC", {.choices = "bridged ipvlan macvlan p2p physical routed sriov"}},
     {"parent", forms::interface_name, "", "The host's bridge or interface", {.kinds = "nic-bridged nic-routed"}},
     {"parent", forms::interface_name, "", "The host interface",
-     {.required = true, .kinds = "nic-ipvlan nic-macvlan nic-physical"}},
+     {.required = true, .kinds = "nic-ipvlan nic-macvlan nic-physical nic-sriov"}},
     {"queue.tx.length", forms::whole, "", "Transmit queue length of the host-side interface", veths_live},
     {"security.acls", forms::acl_list, "",
      "ACLs in addition to the network's. Any security.acls option turns on IPv4 and IPv6 filtering", bridged_live},
@@ -156,11 +160,14 @@ constexpr config_key nic_options[] = {
      "Allow only ipv6.address and ipv6.routes as source. A managed bridge allocates the address if it is unset",
      bridged_live},
     {"security.mac_filtering", forms::boolean, "false", "Allow only the NIC's own MAC address as source", bridged_live},
+    {"security.mac_filtering", forms::boolean, "false", "Allow only the NIC's own MAC address as source (spoof check)",
+     {.kinds = "nic-sriov"}},
     {"security.port_isolation", forms::boolean, "false", "Block traffic to other isolated ports of the bridge",
      bridged_live},
     {"vlan", forms::text, "", "Untagged VLAN of the bridge port, or none", bridged},
     {"vlan", forms::text, "", "VLAN", {.kinds = "nic-p2p", .refused = no_vlan}},
     {"vlan", vlan_id, "", "VLAN ID on the parent interface", {.kinds = on_vlans}},
+    {"vlan", vlan_id, "", "VLAN ID that the parent adds to the NIC's traffic", {.kinds = "nic-sriov"}},
     {"vlan", vlan_id, "", "VLAN ID of a nested NIC", ovn},
     {"vlan.tagged", vlan_ids, "", "Tagged VLANs of the bridge port", bridged},
     {"attached", forms::boolean, "", "Whether the device is attached", {.refused = incus_option}},
@@ -190,7 +197,7 @@ outcome<void> check_ipvlan(const device_ref& it) {
 outcome<void> check_vlan(const device_ref& it) {
   auto vlan = it.get("vlan");
   if (it.is("gvrp") && vlan.empty()) return it.bad("\"gvrp\" needs \"vlan\"");
-  if (vlan.empty()) return {};
+  if (vlan.empty() || it.get("nictype") == "sriov") return {};
   if (it.has("network") || it.get("nictype") == "bridged") {
     if (vlan == "none" || is_vlan(vlan)) return {};
     return it.bad("\"vlan\" takes a number from 1 to 4094, or none");
@@ -219,6 +226,7 @@ outcome<void> prepare_routed(nic_plan& plan, const nic_link& link, bool probe) {
 
 outcome<void> add_tap(nic_plan& plan, const nic_link& link) {
   auto tap = TRY(open_tap(link));
+  plan.add_queue = [link] { return open_tap_queue(link); };
   plan.offloads = !needs_checksums(link);
   plan.queues = {std::make_shared<unique_fd>(std::move(tap))};
   return {};
@@ -231,6 +239,19 @@ outcome<void> plug_tap(const host_device& it, const nic_link& link) {
   TRY(add_tap(plan, link));
   TRY(settle_nic(link));
   return it.driver().plug(it.change.who, plan);
+}
+
+bool is_host_hardware(const config_map& nic) { return has_word("physical sriov", get(nic, "nictype")); }
+bool is_vm_hardware(const host_device& it) { return it.change.is_vm() && is_host_hardware(it.config); }
+
+// From here on a virtual function is like any interface of the host that is moved into a container.
+outcome<nic_link> take_function(const host_device& it) {
+  auto nic = nic_of(it);
+  TRY(take_function_for_container(it, nic));
+  auto link = link_for(it);
+  link.what = nic_kind::physical;
+  link.parent = plan_of(nic).parent;
+  return link;
 }
 
 class nic_device final : public device_type {
@@ -264,9 +285,24 @@ public:
   }
 
   bool can_migrate(const config_map& nic) const override { return get(nic, "nictype") != "physical"; }
+  bool is_passthrough(const config_map& nic) const override { return is_host_hardware(nic); }
+
+  outcome<void> validate_for(const device_ref& it, schema::InstanceType type, const expansion&) const override {
+    if (type == schema::InstanceType::CONTAINER || it.get("nictype") != "physical") return {};
+    return it.forbid({"hwaddr", "mtu", "vlan"},
+                     "cannot be set for a NIC that is passed through to a VM; set it in the guest");
+  }
 
   outcome<void> add_to(const host_device& it, boot_plan& plan) const override {
-    if (auto nic = nic_of(it); nic.kind != nic_kind::nested) plan.nics.push_back(plan_of(nic));
+    if (auto nic = nic_of(it); nic.kind != nic_kind::nested && !is_vm_hardware(it)) plan.nics.push_back(plan_of(nic));
+    return {};
+  }
+
+  outcome<void> take_hardware(const host_device& it, boot_plan& plan) const override {
+    if (is_vm_hardware(it))
+      plan.pci.push_back(TRY(take_nic_for_vm(it, nic_of(it))));
+    else if (it.get("nictype") == "sriov")
+      TRY(take_function(it));
     return {};
   }
 
@@ -288,7 +324,9 @@ public:
   outcome<void> plug(const host_device& it) const override {
     auto link = link_for(it);
     if (link.what == nic_kind::nested) return {};
+    if (is_vm_hardware(it)) return it.named(it.driver().plug(it.change.who, TRY(take_nic_for_vm(it, nic_of(it)))));
     if (it.change.is_vm()) return plug_tap(it, link);
+    if (link.what == nic_kind::sriov) link = TRY(take_function(it));
     auto done = plug_nic(link, it.change.who.leader);
     if (done && !it.change.repair) done = probe_neighbors(link);
     if (done) done = settle_nic(link);
@@ -300,6 +338,8 @@ public:
   outcome<void> unplug(const host_device& it) const override {
     auto link = link_for(it);
     if (link.what == nic_kind::nested) return {};
+    if (is_vm_hardware(it)) return unplug_from_vm(it);
+    if (link.what == nic_kind::sriov) return release_hardware(it);
     bool vm = it.change.is_vm();
     unsettle_nic(link);
     TRY(vm ? it.driver().unplug(it.change.who, plan_of(nic_of(it))) : unplug_nic(link, it.change.who.leader));

@@ -19,6 +19,15 @@ public:
   outcome<void> refresh(const host_device& it) const override;
 
 protected:
+  /// Of `find_nodes`, those that this instance can have. `at_once`: the device is being started or added, and must
+  /// report a node that it cannot have; otherwise the host's hardware has changed.
+  virtual outcome<std::vector<node_plan>> nodes_for(const host_device& it, bool /*at_once*/) const {
+    return find_nodes(it);
+  }
+  virtual outcome<void> plug_node(const host_device& it, const node_plan& node) const;
+  virtual outcome<void> unplug_node(const host_device& it, const node_plan& node) const;
+  static outcome<void> check_hexadecimal_ids(const device_ref& it);
+
   /// A node with the device's owner and mode.
   static node_plan node_for(const device_ref& it, std::string_view path, char type, uint32_t major, uint32_t minor) {
     return {it.name, std::string{path}, type, major, minor, it.number("mode", 8), it.number("uid"), it.number("gid")};

@@ -162,7 +162,6 @@ public:
   }
 
   bool can_migrate(const config_map&) const override { return true; }
-  bool can_migrate_live(const config_map&) const override { return false; }
 
   outcome<void> add_to(const host_device& it, boot_plan& plan) const override {
     if (!it.change.is_vm()) return {};

@@ -5,6 +5,7 @@
 #include "actors/records/architecture.hpp"
 #include "actors/records/image_records.hpp"
 #include "actors/records/project_homes.hpp"
+#include "backends/instance/qemu/architectures.hpp"
 #include "messages/architecture_table.hpp"
 
 #include <sys/utsname.h>
@@ -62,6 +63,12 @@ std::string architecture_of_original(const snapshot& records, const std::string&
   return spec ? spec->read(of) : "";
 }
 
+const char* emulation_hint(std::string_view architecture, schema::InstanceType type) {
+  bool can_emulate =
+      type == schema::InstanceType::VIRTUAL_MACHINE && qemu::find_architecture(canonical_architecture(architecture));
+  return can_emulate ? "; set boot.emulation=true to emulate it" : "";
+}
+
 } // namespace
 
 std::string host_architecture() {
@@ -70,24 +77,25 @@ std::string host_architecture() {
   return host.machine;
 }
 
-outcome<std::string> runnable_architecture(std::string_view name, schema::InstanceType type) {
+outcome<std::string> runnable_architecture(std::string_view name, schema::InstanceType type, bool emulated) {
   auto host = host_architecture();
   std::string wanted{canonical_architecture(name)};
   bool container = type == schema::InstanceType::CONTAINER;
-  if (container ? runs_containers_of(host, wanted) : wanted == host) return wanted;
+  if (container ? runs_containers_of(host, wanted) : wanted == host || (emulated && qemu::find_architecture(wanted)))
+    return wanted;
   return fail(fault::invalid, "Architecture \"" + wanted.substr(0, 100) + "\" does not run on this host (" + host +
-                                  (container ? ")" : ") in a VM"));
+                                  (container ? ")" : ") in a VM") + emulation_hint(wanted, type));
 }
 
 outcome<std::string> choose_architecture(const snapshot& records, const std::string& project,
                                          schema::CreateInstance::Reader post, schema::InstanceType type,
-                                         const chosen_image& image) {
+                                         const chosen_image& image, bool emulated) {
   auto sent = view(post.getArchitecture());
-  auto requested = names_architecture(sent) ? runnable_architecture(sent, type) : host_architecture();
+  auto requested = names_architecture(sent) ? runnable_architecture(sent, type, emulated) : host_architecture();
   auto of_source = view(post.getSource().getType()) == "copy"
                        ? architecture_of_original(records, project, post.getSource())
                        : image.architecture;
-  return !requested || !names_architecture(of_source) ? requested : runnable_architecture(of_source, type);
+  return !requested || !names_architecture(of_source) ? requested : runnable_architecture(of_source, type, emulated);
 }
 
 // What a new virtual machine's root disk has at least where nothing is set, as LXD's.
@@ -106,7 +114,7 @@ saga_step make_volume_step(schema::InstanceType type, const std::string& pool, c
 }
 
 outcome<chosen_image> choose_image(const snapshot& records, const std::string& project,
-                                   schema::InstanceSource::Reader source, schema::InstanceType type) {
+                                   schema::InstanceSource::Reader source, schema::InstanceType type, bool emulated) {
   auto home = home_of(records, project, feature::images);
   auto elsewhere = place_of(records, project, source, type);
   auto image = elsewhere ? find_answered(records, home, *elsewhere) : find_ours(records, home, source);
@@ -115,10 +123,11 @@ outcome<chosen_image> choose_image(const snapshot& records, const std::string& p
     if (i.getType() != type)
       return fail(fault::invalid, "The image is for a " + std::string{word_of(i.getType())} + ", not for a " +
                                       std::string{word_of(type)});
-    auto architecture = runnable_architecture(view(i.getArchitecture()), type);
+    auto architecture = runnable_architecture(view(i.getArchitecture()), type, emulated);
     if (!architecture)
       return fail(fault::invalid, "The image is for another architecture (" +
-                                      std::string{canonical_architecture(view(i.getArchitecture()))} + ")");
+                                      std::string{canonical_architecture(view(i.getArchitecture()))} + ")" +
+                                      emulation_hint(view(i.getArchitecture()), type));
     chosen_image chosen{text(i.getFingerprint()), {}, profiles_of_image(records, project, i), {}, *architecture};
     for (auto& [key, value] : to_map(i.getProperties()))
       if (auto name = "image." + key; find_instance_key(name)) chosen.properties.emplace(name, value);

@@ -19,7 +19,8 @@ struct chosen_image {
 /// That an alias, a fingerprint or the unique beginning of one stands for, in the images of `project`; for such
 /// instances that this host can run. One of another server is known once that was asked (find_remote_image).
 outcome<chosen_image> choose_image(const snapshot& records, const std::string& project,
-                                   schema::InstanceSource::Reader source, schema::InstanceType type);
+                                   schema::InstanceSource::Reader source, schema::InstanceType type,
+                                   bool emulated = false);
 
 /// The question that has to be answered before `choose_image` knows the image; nothing: it is one of ours.
 std::optional<find_remote_image> question_about(const snapshot& records, const std::shared_ptr<const header>& head,
@@ -33,12 +34,14 @@ saga_step make_volume_step(schema::InstanceType type, const std::string& pool, c
 std::string host_architecture();
 
 /// The canonical name of the architecture, or fault::invalid if this host cannot run such an instance.
-outcome<std::string> runnable_architecture(std::string_view name, schema::InstanceType type);
+/// `emulated`: the instance has boot.emulation=true.
+outcome<std::string> runnable_architecture(std::string_view name, schema::InstanceType type, bool emulated = false);
+inline bool is_emulated(const config_map& config) { return is_true(get(config, "boot.emulation")); }
 
 /// The architecture of a new instance: that of its image or its original, else the requested one, else the host's.
 /// The caller has checked that the client may read the original.
 outcome<std::string> choose_architecture(const snapshot& records, const std::string& project,
                                          schema::CreateInstance::Reader post, schema::InstanceType type,
-                                         const chosen_image& image);
+                                         const chosen_image& image, bool emulated);
 
 } // namespace troupe

@@ -1,6 +1,7 @@
 #include "actors/instances/host_change.hpp"
 
 #include "actors/config/instance_firewall.hpp"
+#include "actors/devices/hardware.hpp"
 #include "backends/instance/machine_states.hpp"
 
 #include <algorithm>
@@ -108,9 +109,17 @@ outcome<void> prepare_host(const expansion& effective, const std::string& table)
   return {};
 }
 
+outcome<void> take_hardware(services& with, host_change what, boot_plan& plan) {
+  release_hardware_of(what.table); // what could not be given back after its last stop
+  for (auto& [name, device] : what.to.devices)
+    TRY(device_type_of(device).take_hardware({with, what, what.to, name}, plan));
+  return {};
+}
+
 outcome<forwarders> complete_host(services& with, host_change what) {
   for (auto& [name, device] : what.to.devices) TRY(device_type_of(device).claim({{name, device}, what.to, what.table}));
   TRY(adjust_inner_ends(what));
+  for (auto& [name, device] : what.to.devices) TRY(device_type_of(device).set_up_inside({with, what, what.to, name}));
   forwarders out;
   for (auto& [name, device] : what.to.devices) {
     if (!has_forwarder(device)) continue;
@@ -128,6 +137,7 @@ outcome<forwarders> complete_host(services& with, host_change what) {
 void clear_host_of(const expansion& last, const std::string& table) {
   if (has_rules(last)) static_cast<void>(apply_rules_of({}, table));
   for (auto& [name, device] : last.devices) device_type_of(device).release({{name, device}, last, table});
+  release_hardware_of(table);
 }
 
 outcome<forwarder_ptr> start_forwarder(services& with, const live_instance& who, const std::string& name,

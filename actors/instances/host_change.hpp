@@ -18,6 +18,8 @@ outcome<host_now> change_host(services& with, host_change what);
 
 /// Prepares the devices and applies the firewall rules, before the driver starts the instance.
 outcome<void> prepare_host(const expansion& effective, const std::string& table);
+/// Takes the host's hardware that the devices need. `clear_host_of` gives it back, also after an error.
+outcome<void> take_hardware(services& with, host_change what, boot_plan& plan);
 /// After the start: claims the devices, and starts or adopts their helper processes.
 outcome<forwarders> complete_host(services& with, host_change what);
 /// Removes the firewall rules and releases the devices of an instance that no longer runs.

@@ -5,6 +5,7 @@
 #include "actors/instances/nesting_root.hpp"
 #include "actors/instances/volume_ids.hpp"
 #include "actors/messaging/warnings.hpp"
+#include "actors/records/cpu_model.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/records/project_homes.hpp"
 #include "backends/image/image_store.hpp"
@@ -170,6 +171,7 @@ outcome<planned_boot> make_boot_plan(services& with, const spec_record& spec, ro
     std::sort(plan.mounts.begin(), plan.mounts.end(), [](auto& a, auto& b) { return a.path < b.path; });
     if (vm) {
       plan.uuid = get(effective.config, "volatile.uuid");
+      if (is_true(get(effective.config, "migration.stateful"))) plan.cpu_features = TRY(cpu_features_here(records));
       plan.seed = seed_of(s, told.config);
       plan.seed["preparation"] = preparation_of(effective, files);
     }

@@ -2,6 +2,7 @@
 #include "actors/config/id_exceptions.hpp"
 #include "actors/config/instance_nics.hpp"
 #include "actors/config/volatile_keys.hpp"
+#include "actors/config/windows_preset.hpp"
 #include "actors/images/instance_image.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/instances/instance_adapt.hpp"
@@ -15,8 +16,10 @@
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
 #include "backends/instance/lxc/lxc_config.hpp"
+#include "backends/instance/qemu/guest_hardware.hpp"
 #include "messages/architecture_table.hpp"
 #include "runtime/base/text.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
@@ -33,10 +36,11 @@ struct spec_change {
 };
 
 // A snapshot from before a rebuild can have another architecture than its instance.
-outcome<void> check_architecture(schema::InstanceSpec::Reader is, const std::string& wanted, bool restores) {
+outcome<void> check_architecture(schema::InstanceSpec::Reader is, const std::string& wanted, bool restores,
+                                 bool emulated) {
   if (wanted == canonical_architecture(view(is.getArchitecture()))) return {};
   if (!restores) return fail(fault::invalid, "The architecture of an instance cannot be changed");
-  return runnable_architecture(wanted, is.getType()).map([](const std::string&) {});
+  return runnable_architecture(wanted, is.getType(), emulated).map([](const std::string&) {});
 }
 
 spec_change read_change(const instance_data& me, schema::InstanceSpec::Reader is, schema::UpdateInstance::Reader put) {
@@ -189,9 +193,14 @@ outcome<std::shared_ptr<saga>> plan_change(const instance_data& me, const envelo
         return fail(fault::invalid, "\"stateful\" cannot be set directly; use a stateful stop");
       if (auto good = check_volatile_names(to_map(put.getConfig())); !good) return tl::unexpected{good.error()};
       auto to = read_change(me, is, put);
-      if (auto good = check_architecture(is, to.architecture, restores); !good) return tl::unexpected{good.error()};
+      if (auto good = check_architecture(is, to.architecture, restores, is_emulated(to.wanted.config)); !good)
+        return tl::unexpected{good.error()};
       if (auto good = check_text("description", to.description); !good) return tl::unexpected{good.error()};
       to.wanted.carried_over = restores;
+      if (me.is_machine() && restores) to.wanted.config[qemu::generation_key] = make_uuid_v4();
+      if (me.is_machine() && !restores && down && !is.getStateful() && !qemu::is_windows(expand(records, is).config))
+        add_windows_preset(expand(records, me.project, to.wanted.profiles, to.wanted.config, to.wanted.devices),
+                           to.wanted.config, to.wanted.devices);
       auto it = admit(records, request.head->who, std::move(to.wanted));
       if (!it) return tl::unexpected{it.error()};
       auto& before = *it->before;

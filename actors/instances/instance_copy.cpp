@@ -8,6 +8,7 @@
 #include "actors/records/instance_records.hpp"
 #include "actors/records/location.hpp"
 #include "actors/storage/pools.hpp"
+#include "backends/instance/qemu/guest_hardware.hpp"
 #include "messages/may_read.hpp"
 #include "runtime/base/uuid.hpp"
 
@@ -145,6 +146,7 @@ outcome<refreshing> begin_refresh(const instance_data& me, const std::shared_ptr
   out.record = changed(*spec, [](schema::InstanceSpec::Builder b) {
     auto config = to_map(b.asReader().getConfig());
     config["volatile.apply_template"] = "copy";
+    if (b.getType() == schema::InstanceType::VIRTUAL_MACHINE) config[qemu::generation_key] = make_uuid_v4();
     fill(b.initConfig(static_cast<unsigned>(config.size())), config);
     b.setStateful(false);
   });

@@ -2,11 +2,13 @@
 #include "actors/config/instance_nics.hpp"
 #include "actors/config/instance_types.hpp"
 #include "actors/config/volatile_keys.hpp"
+#include "actors/config/windows_preset.hpp"
 #include "actors/images/images.hpp"
 #include "actors/images/instance_image.hpp"
 #include "actors/instances/instance_copy.hpp"
 #include "actors/instances/instance_receive.hpp"
 #include "actors/instances/instances.hpp"
+#include "actors/instances/migrating_disks.hpp"
 #include "actors/instances/recorded_idmap.hpp"
 #include "actors/projects/instance_admission.hpp"
 #include "actors/records/instance_records.hpp"
@@ -15,6 +17,7 @@
 #include "actors/records/network_records.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_options.hpp"
+#include "backends/instance/qemu/guest_hardware.hpp"
 #include "messages/rights.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"
@@ -95,6 +98,19 @@ std::string sent_uuid(schema::CreateInstance::Reader post) {
   return is_uuid(sent) ? std::string{sent} : "";
 }
 
+// Only a VM's matter here. Its profiles are not validated yet.
+expansion effective_of(const snapshot& records, const instance_draft& wanted) {
+  if (wanted.type == schema::InstanceType::CONTAINER) return {};
+  return expand(records, wanted.project, wanted.profiles, wanted.config, wanted.devices);
+}
+
+void prepare_new_guest(const snapshot& records, const chosen_image& image, instance_draft& wanted) {
+  if (wanted.type == schema::InstanceType::CONTAINER) return;
+  auto effective = effective_of(records, wanted);
+  effective.config.insert(image.properties.begin(), image.properties.end());
+  add_windows_preset(effective, wanted.config, wanted.devices);
+}
+
 // Completes the draft: a copy has its original's type and settings, and a request without profiles gets those of the
 // original or the image.
 outcome<beginning> find_beginning(const snapshot& records, const header& head, schema::CreateInstance::Reader post,
@@ -102,13 +118,15 @@ outcome<beginning> find_beginning(const snapshot& records, const header& head, s
   beginning out;
   auto source = post.getSource();
   auto type = view(source.getType());
+  auto emulated = [&] { return is_emulated(effective_of(records, wanted).config); };
+  if (!post.hasProfiles()) wanted.profiles = {"default"};
   if (type == "image") {
-    auto image = choose_image(records, head.project, source, wanted.type);
+    auto image = choose_image(records, head.project, source, wanted.type, emulated());
     if (!image) return tl::unexpected{image.error()};
     out.image = std::move(*image);
     out.base_image = out.image.fingerprint;
   }
-  if (!post.hasProfiles()) wanted.profiles = type == "image" ? out.image.profiles : std::vector<std::string>{"default"};
+  if (!post.hasProfiles() && type == "image") wanted.profiles = out.image.profiles;
   if (type == "copy") {
     auto from = find_original(records, head, source);
     if (!from) return tl::unexpected{from.error()};
@@ -130,7 +148,7 @@ outcome<beginning> find_beginning(const snapshot& records, const header& head, s
     out.uuid = sent_uuid(post);
     out.moves = !out.uuid.empty() && !source.getRefresh(); // a refresh keeps the UUID, and the source
   }
-  auto architecture = choose_architecture(records, head.project, post, wanted.type, out.image);
+  auto architecture = choose_architecture(records, head.project, post, wanted.type, out.image, emulated());
   if (!architecture) return tl::unexpected{architecture.error()};
   out.architecture = std::move(*architecture);
   bool has_state = out.from ? out.from->stateful : out.comes && !out.live;
@@ -149,6 +167,8 @@ config_map config_of(schema::CreateInstance::Reader post, const admitted_instanc
   if (!from.base_image.empty()) config["volatile.base_image"] = from.base_image;
   if (from.from) record_disk_idmap(config, from.from->disk_idmap);
   config["volatile.uuid"] = from.uuid.empty() ? make_uuid_v4() : from.uuid;
+  if (auto sent = to_map(post.getConfig()); from.moves && is_uuid(get(sent, qemu::generation_key)))
+    config[qemu::generation_key] = sent[qemu::generation_key];
   if (!from.image.fingerprint.empty()) config["volatile.apply_template"] = "create";
   if (from.from || (from.comes && !from.live)) config["volatile.apply_template"] = "copy";
   settle_volatile(it.wanted().name, config, with_ports(it.records, it.effective));
@@ -238,6 +258,7 @@ outcome<std::shared_ptr<saga>> make_saga(const envelope<schema::CreateInstance>&
     receive_running(*plan, whom, volume, spec);
   else
     copy_at_rest(*plan, from.from ? from.from->runs : std::nullopt, volume);
+  add_created_disks(*plan, it);
   if (starts && !from.live) plan->after.push_back(start_step(whom));
   plan->commit.conditions.push_back(absent(table::instances, record));
   plan->commit.writes = {put(table::instances, record, spec), put(table::statuses, record, status_record{})};
@@ -262,6 +283,8 @@ outcome<std::shared_ptr<saga>> plan_instance(const services& with, const envelop
     if (auto good = check_request(post, records, *wanted); !good) return tl::unexpected{good.error()};
     auto from = find_beginning(records, head, post, *wanted);
     if (!from) return tl::unexpected{from.error()};
+    if (!restored && !from->from && !from->comes) prepare_new_guest(records, from->image, *wanted);
+    if (from->live) wanted->arriving_disks = TRY(disks_to_create(records, head.who, *wanted));
     auto it = admit(records, head.who, std::move(*wanted));
     if (!it) return tl::unexpected{it.error()};
     if (from->from) TRY(adopt_options(records, it->root("pool"), from->from->notes.config));

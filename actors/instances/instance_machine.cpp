@@ -57,6 +57,7 @@ void update_kvm_warnings(const instance_ptr& me, const machine_news& told) {
 void on_machine_news(const instance_ptr& me, const machine_news& told) {
   if (told.what == "kvm" || told.what == "no-kvm" || told.what == "resumed-emulated")
     return update_kvm_warnings(me, told);
+  if (told.what == "foreign") return; // it says nothing about KVM
   if (told.what == "stopped" && me->now == instance_state::RUNNING) return see_why_it_stands(me);
   if (told.what == "resumed") return resolve_warning(me->with, stands_still, me->project, me->url());
   auto row = std::find_if(std::begin(rows), std::end(rows), [&](auto& r) { return r.what == told.what; });

@@ -2,6 +2,7 @@
 #include "actors/instances/instance_backup.hpp"
 #include "actors/instances/instance_copy.hpp"
 #include "actors/instances/instance_snapshot.hpp"
+#include "actors/instances/pool_change.hpp"
 #include "actors/projects/allowed_members.hpp"
 #include "actors/projects/instance_admission.hpp"
 #include "actors/records/instance_records.hpp"
@@ -194,7 +195,9 @@ outcome<std::shared_ptr<saga>> plan_rename(const instance_data& me, const envelo
     auto m = read_move(me, *spec, post);
     auto& head = *request.head;
     bool moves = m.changes_pool() || m.changes_project();
-    if (!is_down(me))
+    bool live = me.is_machine() && post.getLive() && m.changes_pool() && !m.changes_key() &&
+                (me.now == instance_state::RUNNING || me.now == instance_state::FROZEN);
+    if (!is_down(me) && !live)
       return fail(fault::wrong_state, moves ? "A running instance cannot be moved; stop it first"
                                             : "Renaming of running instance not allowed");
     auto it = admit_move(records, m, *spec, head.who, own_member(records));
@@ -207,8 +210,10 @@ outcome<std::shared_ptr<saga>> plan_rename(const instance_data& me, const envelo
     auto notes = notes_of(*spec);
     auto options = m.changes_pool() ? TRY(adopt_options(records, m.to.pool, notes.config)) : config_map{};
     move_root(*plan, m, it->root("size"), options);
+    if (live) plan->before.back().args.emplace("empty_disk", "true");
     move_records(*plan, m, *it, with_notes(*spec, notes));
     move_snapshots(*plan, m, *it);
+    if (live) add_pool_change(*plan, me, m.to.pool);
     tell(*plan, m, head);
     if (m.changes_key()) {
       move_backups(*plan, records, me, m.to.project, m.to.name);

@@ -9,6 +9,7 @@
 #include "actors/instances/instance_undo.hpp"
 #include "actors/instances/lxcfs.hpp"
 #include "actors/instances/nic_upkeep.hpp"
+#include "actors/instances/pool_change.hpp"
 #include "actors/instances/recorded_idmap.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/warnings.hpp"
@@ -153,6 +154,7 @@ boot_outcome boot_now(services& with, const spec_record& spec, const root_mount&
   // The source of a live migration still answers for the addresses.
   if (ready) ready = prepare_routed_nics(plan, behind, !request.arriving);
   if (ready) ready = make_taps(plan, behind);
+  if (ready) ready = take_hardware(with, behind, plan);
   if (!ready) {
     clear_host_of(behind.to, behind.table);
     return tl::unexpected{ready.error()};
@@ -393,6 +395,10 @@ step_promise perform(const instance_ptr& me, const step_act& act) {
         if (!done) return promise.deliver(done.error());
         promise.deliver(step_done{result_with(me, "")});
       });
+    else if (kind == "instance.mirror")
+      mirror_to_pool(me, act, promise);
+    else if (kind == "instance.switch")
+      switch_to_pool(me, act, promise);
     else if (kind == "instance.adapt")
       change_devices(me, act.step(), promise);
     else if (kind == "instance.follow" && is_true(act.arg("disks")))

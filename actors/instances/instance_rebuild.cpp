@@ -39,7 +39,8 @@ outcome<std::shared_ptr<saga>> plan_rebuild(const instance_data& me, const envel
     if (type != "image" && type != "none")
       return fail(fault::invalid, "The source type of a rebuild must be \"image\" or \"none\"");
     outcome<chosen_image> image = chosen_image{};
-    if (type == "image") image = choose_image(records, me.project, post.getSource(), me.type);
+    bool emulated = spec->read([&](auto is) { return is_emulated(expand(records, is).config); });
+    if (type == "image") image = choose_image(records, me.project, post.getSource(), me.type, emulated);
     if (!image) return tl::unexpected{image.error()};
     if (me.type == schema::InstanceType::VIRTUAL_MACHINE) image->properties.emplace("image.vm_layout", "lxd");
     return spec->read([&](schema::InstanceSpec::Reader is) -> outcome<std::shared_ptr<saga>> {

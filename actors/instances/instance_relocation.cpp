@@ -2,6 +2,8 @@
 
 #include "actors/instances/instance_receive.hpp"
 #include "actors/instances/instance_status.hpp"
+#include "actors/instances/migrating_disks.hpp"
+#include "actors/records/cluster_features.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/move_records.hpp"
@@ -39,7 +41,9 @@ void add_arrival_steps(saga& plan, const to_instance& whom, const spec_record& s
   plan.resources = resources_of(type, whom.project, whom.name);
   plan.after.push_back(settle_step(whom, pool, live));
   plan.after.back().args.emplace("same", "true");
-  live ? receive_running(plan, whom, receive, spec) : plan.before.push_back(receive);
+  if (!live) return plan.before.push_back(receive);
+  receive_running(plan, whom, receive, spec);
+  std::swap(plan.after.front(), plan.after.back()); // the commit decides, so the VM need not wait for its sender
 }
 
 // As steps name them; the instance's own comes first.
@@ -71,6 +75,15 @@ saga_step replaced_step(const to_instance& whom, const std::string& by) {
 void add_following_volumes(saga& plan, const snapshot& records, const spec_record& spec) {
   for (auto& [key, volume] : spec.read([&](auto s) { return following_volumes(records, s); }))
     add_volume_taking(plan, records, volume);
+}
+
+// A live migration that was interrupted goes on as a move of the stopped VM, which takes no local volumes along.
+outcome<void> check_volumes_follow(const snapshot& records, const spec_record& spec, const volumes_by_key& following,
+                                   member_id to) {
+  std::set<std::string> keys;
+  for (auto& entry : following) keys.insert(entry.first);
+  auto effective = spec.read([&](auto s) { return expand(records, s); });
+  return check_volumes_at(records, effective.project, effective.devices, location_of_member(to), keys);
 }
 
 void add_evictions(saga& plan, const snapshot& records, member_id lost, const spec_record& spec) {
@@ -113,6 +126,13 @@ bool was_running(const snapshot& records, member_id on, const std::string& key, 
 
 } // namespace
 
+bool can_stop_late(const snapshot& records, schema::InstanceSpec::Reader instance, member_id to) {
+  constexpr uint32_t rounds_format = 14;
+  return instance.getType() == schema::InstanceType::CONTAINER && all_members_have_format(records, rounds_format) &&
+         !can_take_volumes(records, own_member(records), to, text(instance.getPool())) &&
+         following_volumes(records, instance).empty();
+}
+
 outcome<void> check_may_depart(const snapshot& records, schema::InstanceSpec::Reader instance) {
   for (auto& [key, volume] : following_volumes(records, instance)) TRY(check_no_backups(records, volume));
   if (backups_of(records, view(instance.getProject()), view(instance.getName())).empty()) return {};
@@ -125,23 +145,29 @@ outcome<std::shared_ptr<saga>> plan_departure(const instance_data& me, const dep
   if (!spec) return fail(fault::not_found, "Instance not found");
   if (auto good = spec->read([&](auto s) { return check_may_depart(records, s); }); !good)
     return tl::unexpected{good.error()};
-  if (!is_down(me) && !me.is_machine()) return fail(fault::wrong_state, "Instance is running");
+  bool live = !is_down(me) && me.is_machine(), stops_late = !is_down(me) && !live;
+  if (stops_late && !spec->read([&](auto s) { return can_stop_late(records, s, request->getTo()); }))
+    return fail(fault::wrong_state, "Instance is running");
+  auto disks = live ? TRY(spec->read([&](auto s) { return disks_for_member(records, s); })) : migrating_disks{};
+  auto following = live ? volumes_by_key{} : spec->read([&](auto s) { return following_volumes(records, s); });
+  if (!live) TRY(check_volumes_follow(records, *spec, following, request->getTo()));
   auto plan = instance_saga(me, request.head, "instance.depart", "Sending instance to another member");
   auto pool = spec->read([](auto s) { return text(s.getPool()); });
   auto volumes = all_volumes(records, {me.project, me.name}, me.type);
   bool is_shared = is_down(me) && can_take_volumes(records, own_member(records), request->getTo(), pool);
-  if (is_down(me)) plan->before.push_back(step_of(me, "instance.close"));
+  if (!live) plan->before.push_back(step_of(me, "instance.close"));
   if (is_shared) plan->before.push_back(release_step(pool, me.volume()));
-  for (auto& [key, volume] : spec->read([&](auto s) { return following_volumes(records, s); }))
-    plan->before.push_back(release_step(volume));
+  for (auto& [key, volume] : following) plan->before.push_back(release_step(volume));
   plan->before.push_back(step_of(me, "instance.depart",
                                  {{"to", location_of_member(request->getTo())},
-                                  {"live", is_down(me) ? "" : "true"},
-                                  {"wakes", me.now == instance_state::RUNNING ? "true" : ""},
+                                  {"live", live ? "true" : ""},
+                                  {"wakes", live && me.now == instance_state::RUNNING ? "true" : ""},
                                   {"type", std::string{word_of(me.type)}},
                                   {"pool", pool},
                                   {"volumes", volumes}}));
   if (is_shared) plan->before.back().args.emplace("shared", "true");
+  if (stops_late) plan->before.back().args.emplace("stops_late", "true");
+  add_departing_disks(plan->before.back(), records, disks);
   return plan;
 }
 
@@ -178,13 +204,15 @@ outcome<std::shared_ptr<saga>> plan_arrival(const services& with, const envelope
     plan->may_cancel = !arrival.getShared();
     auto status = status_record::make([&](auto s) { s.setLastUsedAt(arrival.getLastUsedAt()); });
     commit_arrival(*plan, records, whom, *spec, status, "instance-migrated");
-    add_following_volumes(*plan, records, before);
+    if (!arrival.getLive()) add_following_volumes(*plan, records, before);
     arrival.getShared() ? add_volume_takeover(*plan, records, whom, *spec)
                         : add_arrival_steps(*plan, whom, *spec, effective, arrival.getLive());
     plan->commit.conditions.push_back({table::counters, departure_mark(key), text(arrival.getMark())});
     plan->admit = [before](const snapshot& now) {
       return before.read([&](auto s) { return check_may_depart(now, s); }).map([] { return batch{}; });
     };
+    if (arrival.getLive())
+      TRY(before.read([&](auto s) { return add_arriving_disks(*plan, records, s, to_vector(arrival.getDisks())); }));
     return plan;
   });
 }

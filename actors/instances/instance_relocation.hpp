@@ -18,6 +18,8 @@ struct depart_instance : command<mail::DepartInstance, operation_record> {
       : command{[&](auto m) { m.setTo(to); }, std::move(by)} {}
 };
 outcome<std::shared_ptr<saga>> plan_departure(const instance_data& me, const depart_instance& request);
+/// Whether a running container can be sent to that member in rounds, and be stopped only before the last one.
+bool can_stop_late(const snapshot& records, schema::InstanceSpec::Reader instance, member_id to);
 /// What would keep the instance on its member, also if it were stopped.
 outcome<void> check_may_depart(const snapshot& records, schema::InstanceSpec::Reader instance);
 /// What is left to do on the old member when the instance has gone. `departure`: its step "instance.depart".

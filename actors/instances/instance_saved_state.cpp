@@ -73,6 +73,12 @@ outcome<void> check_savable(const instance_data& me, schema::InstanceSpec::Reade
   if (!is_true(get(expand(me.with.db.read(), is).config, "migration.stateful")))
     return fail(fault::invalid, "Saving the state of a virtual machine requires migration.stateful=true");
   for (auto& [name, device] : me.live.devices)
+    if (device_type_of(device).is_passthrough(device))
+      return fail(
+          fault::unsupported,
+          "Device \"" + name +
+              "\": the state of a VM cannot be saved while it has hardware of the host; remove the device first");
+  for (auto& [name, device] : me.live.devices)
     if (is_folder(device))
       return fail(fault::unsupported, "Device \"" + name +
                                           "\": the state of a virtual machine cannot be saved while it shares a host "

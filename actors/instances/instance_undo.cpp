@@ -1,9 +1,11 @@
 #include "actors/instances/instance_undo.hpp"
 
+#include "actors/devices/hardware.hpp"
 #include "actors/instances/instance_adapt.hpp"
 #include "actors/instances/instance_files.hpp"
 #include "actors/instances/instance_saved_state.hpp"
 #include "actors/instances/instance_status.hpp"
+#include "actors/instances/pool_change.hpp"
 #include "actors/messaging/ask.hpp"
 #include "messages/try.hpp"
 
@@ -52,9 +54,11 @@ void take_back_boot(const instance_ptr& me, bool arrived, const undo_promise& pr
   ++me->clearing;
   on_blocking_thread(
       me->self, me->with,
-      [&with = me->with, &driver = me->driver(), id = me->id(), key = me->key(), arrived] {
+      [&with = me->with, &driver = me->driver(), id = me->id(), key = me->key(), table = table_of(*me), arrived] {
         auto recorded = arrived ? std::nullopt : load<schema::InstanceStatus>(with.db.read(), table::statuses, id);
-        return end_what_is_not_recorded(driver, key, recorded.value_or(status_record{}));
+        auto ended = end_what_is_not_recorded(driver, key, recorded.value_or(status_record{}));
+        if (ended.value_or(false)) release_hardware_of(table);
+        return ended;
       },
       [me, promise](const outcome<bool>& ended) {
         end_undo(me, ended.map([](bool) {}), promise, [&] {
@@ -85,6 +89,7 @@ void take_back(const instance_ptr& me, const saga_step& step, const std::string&
   if (kind == "instance.adapt") return take_back_devices(me, step, promise);
   if (kind == "instance.release") return promise.deliver();
   if (kind == "instance.close") return open_files(me, promise);
+  if (kind == "instance.mirror") return undo_mirror(me, step, promise);
   if (kind == "instance.hold")
     return release_disks(me, operation, holds_still(step),
                          [promise](const outcome<void>& done) { answer(promise, done); });

@@ -22,6 +22,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/members.hpp"
 #include "actors/records/names.hpp"
+#include "backends/instance/machine_states.hpp"
 #include "runtime/base/uuid.hpp"
 #include "runtime/host_events.hpp"
 
@@ -366,6 +367,13 @@ caf::behavior instances(caf::event_based_actor* self, services& with) {
         return in_turn(all->self, all->with, step, [all, step](const auto& promise) {
           forget_expected(all, {step.operation(), internal_header(), step.step()}, promise);
         });
+      },
+      [all](const step_interrupt& step) { // only that of "instance.mirror" comes here
+        auto stop = [&driver = all->with.machines, key = instance_key(step.arg("project"), step.arg("name"))] {
+          if (auto* states = machine_states::of(driver)) states->stop_mirror(key, false);
+          return outcome<void>{};
+        };
+        on_blocking_thread(all->self, all->with, stop, [](const outcome<void>&) {});
       },
       [all](const operation_ended& over) {
         auto at = all->creating.find(over.id());

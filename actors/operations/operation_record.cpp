@@ -181,7 +181,7 @@ operation_record with_progress_text(const operation_record& record, const operat
 
 operation_record with_progress(const operation_record& from, size_t step, const operation_progress& progress) {
   return changed(from, [&](schema::Operation::Builder op) {
-    if (step >= op.getSteps().size()) return;
+    if (step >= op.getSteps().size() || progress->getUnit().size() == 0) return;
     auto row = op.getSteps()[static_cast<unsigned>(step)];
     row.setUnit(progress->getUnit());
     row.setDone(progress->getDone());

@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
+#include <nlohmann/json.hpp>
 #include <set>
 
 namespace troupe {
@@ -50,6 +51,7 @@ public:
     if (step.kind == "volume.replace") add_change(step, "volume", pin_kind::write);
     if (step.kind == "volume.rename") add_change(step, "from", pin_kind::freeze); // writers are known by the old name
     if (step.kind == "volume.release") add_release(step);
+    if (step.kind == "instance.depart") add_departing_volumes(step);
     if (step.kind.starts_with("files.")) add_file_move(step);
     for (auto [kind, key] : file_steps)
       if (step.kind == kind) add(key, pin_kind::write, saga_end);
@@ -104,6 +106,12 @@ private:
     auto volume = volume_pin(get(step.args, "pool"), get(step.args, argument));
     if (auto instance = pinned_instance(volume); !instance.empty()) without_sessions_.push_back(std::move(instance));
     add(volume, kind, saga_end);
+  }
+
+  // The custom volumes that go with a running VM.
+  void add_departing_volumes(const saga_step& step) {
+    for (auto& disk : nlohmann::json::parse(get(step.args, "disks", "{}")))
+      for (auto& volume : words_of(disk.value("volumes", ""))) add_removal(volume_pin(disk.value("pool", ""), volume));
   }
 
   // Nothing may read or write the volume until the other member has it.

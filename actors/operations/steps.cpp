@@ -1,5 +1,6 @@
 #include "actors/operations/saga.hpp"
 
+#include "messages/pool_change.capnp.h"
 #include "messages/resource_kinds.hpp"
 
 #include <algorithm>
@@ -52,6 +53,10 @@ constexpr step_kind rows[] = {
     {"instance.wake", role::instances}, // it goes on from a saved state (after the commit)
     {"instance.hold", role::instances, "let the instance write to its disks"},
     {"instance.release", role::instances}, // it may write to its disks again; nothing to undo
+    {"instance.mirror", role::instances, "stop copying the disk, and resume the VM", cuts,
+     capnp::typeId<mail::PoolChangeStep>()},
+    {"instance.switch", role::instances, "", false,
+     capnp::typeId<mail::PoolChangeStep>()}, // to that copy (after the commit)
     {"instance.adapt", role::instances, "restore the instance's previous configuration"},
     {"instance.receive", role::doors, "destroy the volumes", cuts}, // with depart and settle: also of custom volumes
     {"instance.depart", role::moves,

@@ -1,6 +1,7 @@
 #include "actors/projects/instance_admission.hpp"
 
 #include "actors/config/config_keys.hpp"
+#include "actors/config/instance_kinds.hpp"
 #include "actors/config/volume_content.hpp"
 #include "actors/projects/device_conflicts.hpp"
 #include "actors/projects/policy.hpp"
@@ -31,6 +32,7 @@ resolved_instance resolve(const snapshot& records, const instance_draft& wanted,
   if (replaced) out.before = replaced->read([&](auto spec) { return expand(records, spec); });
   out.is_snapshot = wanted.name.empty();
   out.carried_over = wanted.carried_over;
+  out.arriving_disks = wanted.arriving_disks;
   return out;
 }
 
@@ -97,6 +99,15 @@ outcome<void> judge_request(const principal& who, const instance_draft& wanted, 
   return seen ? check_volumes_at(it.records, wanted.project, it.effective.devices, own_location(it.records)) : seen;
 }
 
+// Their volumes do not exist yet, and are validated when the sender has described them.
+outcome<void> check_with_arriving_disks(const resolved_instance& it) {
+  if (it.arriving_disks.empty()) return check_expanded(it.records, it.project, it.type, it.effective);
+  auto others = it.effective;
+  expansion disks;
+  for (auto& name : it.arriving_disks) disks.devices.insert(others.devices.extract(name));
+  return check_kind(it.type, disks).and_then([&] { return check_expanded(it.records, it.project, it.type, others); });
+}
+
 // ---- at the commit
 
 outcome<batch> admit_again(const snapshot& now, const instance_draft& wanted, const project_use& granted) {
@@ -116,8 +127,7 @@ resolved_instance resolve(const snapshot& records, const instance_draft& wanted)
 }
 
 outcome<project_use> judge(const resolved_instance& it) {
-  if (auto good = check_expanded(it.records, it.project, it.type, it.effective); !good)
-    return tl::unexpected{good.error()};
+  if (auto good = check_with_arriving_disks(it); !good) return tl::unexpected{good.error()};
   auto use = judge(it.project, it.type, it.effective);
   if (!use || it.is_snapshot) return use;
   if (auto group = placement_group_key(it.project.name, it.effective.config);

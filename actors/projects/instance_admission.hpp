@@ -15,9 +15,10 @@ struct instance_draft {
   std::vector<std::string> profiles;
   config_map config;
   device_map devices;
-  std::string replaces = {};               // PROJECT/NAME of the record whose place it takes
-  bool snapshots = false, backups = false; // whether it brings some into the project
-  bool carried_over = false;               // its settings come from a copy, migration, backup or snapshot
+  std::string replaces = {};                    // PROJECT/NAME of the record whose place it takes
+  bool snapshots = false, backups = false;      // whether it brings some into the project
+  bool carried_over = false;                    // its settings come from a copy, migration, backup or snapshot
+  std::vector<std::string> arriving_disks = {}; // devices whose custom volumes are received with it
 };
 
 /// A draft with all that one snapshot of the database knows of it, looked up once. Judges and planners read this
@@ -29,7 +30,8 @@ struct resolved_instance {
   expansion effective = {};             // with the profiles applied
   std::optional<expansion> before = {}; // the same of the record whose place it takes
   bool is_snapshot = false;
-  bool carried_over = false; // as in the draft
+  bool carried_over = false; // these two are as in the draft
+  std::vector<std::string> arriving_disks = {};
 
   /// An option of its root disk: "pool", "size". Only after `judge`, which finds out that there is one.
   std::string root(std::string_view option) const { return std::string{get(*root_disk(effective.devices), option)}; }

@@ -69,6 +69,12 @@ constexpr cluster_feature cluster_features[] = {
     {13, "A placement rule", table::profiles, has_placement_keys<schema::ProfileSpec>},
     {13, "This scheduler setting", table::config,
      [](auto& one) { return matches_key("cluster.overcommit. cluster.rebalance. cluster.failover_reserve", one.key); }},
+    {14, "The network type sriov", table::networks,
+     [](auto& one) {
+       return message<schema::NetworkSpec>::from_bytes(*one.value).read([](auto n) { return n.getType() == "sriov"; });
+     }},
+    {14, "The config of a cluster group", table::member_groups,
+     [](auto& one) { return !config_in(message<schema::MemberGroup>::from_bytes(*one.value)).empty(); }},
     {9, "core.bgp_asn", table::config, [](auto& one) { return one.key == "core.bgp_asn"; }},
 };
 

@@ -52,7 +52,10 @@ void copy_from_pool(const pool_ptr& me, const step_act& act, const step_promise&
     run_step(me, act, promise, [other, stop](const volume_work& at, const saga_step& step) -> outcome<void> {
       if (!other) return tl::unexpected{other.error()};
       return make_limited(at, step, [&](auto& volume, auto& request) {
-        return copy_between(**other, volume_named(get(step.args, "from")), at.driver, volume, request, stop.get());
+        auto from = volume_named(get(step.args, "from"));
+        if (is_true(get(step.args, "empty_disk")))
+          return copy_with_empty_disk(**other, from, at.driver, volume, request);
+        return copy_between(**other, from, at.driver, volume, request, stop.get());
       });
     });
   };

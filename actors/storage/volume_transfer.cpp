@@ -102,6 +102,33 @@ saga_step receive_volume_step(const volume_place& where, const std::string& cont
   return step;
 }
 
+saga_step receive_described_volume(const volume_place& where) {
+  auto step = receive_into(where, "block", {}, true);
+  step.args.emplace("described", "true");
+  return step;
+}
+
+outcome<described_volume> plan_described_volume(const snapshot& records, const step_act& act,
+                                                const nlohmann::json& description) {
+  auto post = changed(TRY(message_from<schema::VolumesPost>(description)), [&](schema::VolumesPost::Builder wanted) {
+    wanted.setName(std::string{act.arg("name")});
+    auto source = wanted.initSource();
+    source.setType("migration");
+    source.setMode("push");
+  });
+  auto plan = TRY(plan_of(records, create_volume{std::string{act.arg("pool")}, {post, act.head}}));
+  // The VM's creation holds the only claim that an operation can have.
+  if (plan->claim)
+    return fail(fault::unsupported, "A live migration cannot create storage volumes in a project that limits them");
+  if (plan->admit) TRY(plan->admit(records));
+  auto step = plan->before.front();
+  if (get(step.args, "volume") != act.arg("volume"))
+    return fail(fault::invalid, "The other server sends a volume that is not a disk");
+  step.args["series"] = act.arg("series"); // the undo has the journal's
+  if (get(step.args, "content") != "iso") step.args["mirrored"] = act.arg("mirrored");
+  return described_volume{std::move(step), std::move(plan->commit)};
+}
+
 void settle_received_volume(saga& plan, const snapshot& records, const volume_place& where) {
   plan.may_cancel = true;
   plan.after.push_back(transfer_step("instance.settle", where, {{"volumes", snapshot_volumes(records, where)}}));
@@ -246,22 +273,29 @@ outcome<std::shared_ptr<saga>> plan_volume_arrival(const snapshot& records, cons
   if (own_volume(records, where.key())) return fail(fault::wrong_state, "No other member has the storage volume");
   auto plan = volume_saga(where, head, "volume.move", "Receiving storage volume from another member");
   if (request.is_shared) return add_shared_arrival(*plan, records, record, request.departure).map([&] { return plan; });
-  auto config = record.read([](auto v) { return to_map(v.getConfig()); });
-  plan->before.push_back(receive_into(where, content_of(record), config, true));
-  plan->before.back().args.emplace("same", "true");
+  plan->before.push_back(add_moved_volume(*plan, records, record));
   settle_received_volume(*plan, records, where);
-  plan->commit.conditions = {unchanged(records, table::custom_volumes, where.key()),
-                             {table::counters, departure_mark(where.key()), request.departure}};
-  plan->commit.writes.push_back(
-      put(table::custom_volumes, where.key(), changed(record, [&](auto v) { v.setLocation(own_location(records)); })));
-  auto from = shown_location(records, location_in(table::custom_volumes, record.bytes()));
-  add_volume_event(*plan, where, "storage-volume-updated", {{"from", from}, {"to", own_name(records, {})}});
-  also_admit(*plan, [record, count = snapshots_of(records, where).size()](const snapshot& now) -> outcome<batch> {
-    TRY(check_volume_may_depart(now, record));
-    if (snapshots_of(now, place_of(record)).size() == count) return batch{};
-    return fail(fault::busy, "The snapshots of the storage volume have changed meanwhile; try again");
+  plan->commit.conditions.push_back({table::counters, departure_mark(where.key()), request.departure});
+  also_admit(*plan, [record](const snapshot& now) {
+    return check_volume_may_depart(now, record).map([] { return batch{}; });
   });
   return plan;
+}
+
+saga_step add_moved_volume(saga& plan, const snapshot& records, const volume_record& record) {
+  auto where = place_of(record);
+  plan.commit.conditions.push_back(unchanged(records, table::custom_volumes, where.key()));
+  plan.commit.writes.push_back(
+      put(table::custom_volumes, where.key(), changed(record, [&](auto v) { v.setLocation(own_location(records)); })));
+  auto from = shown_location(records, location_in(table::custom_volumes, record.bytes()));
+  add_volume_event(plan, where, "storage-volume-updated", {{"from", from}, {"to", own_name(records, {})}});
+  also_admit(plan, [where, count = snapshots_of(records, where).size()](const snapshot& now) -> outcome<batch> {
+    if (snapshots_of(now, where).size() == count) return batch{};
+    return fail(fault::busy, "The snapshots of the storage volume have changed meanwhile; try again");
+  });
+  auto step = receive_into(where, content_of(record), config_in(record), true);
+  step.args.emplace("same", "true");
+  return step;
 }
 
 std::vector<saga_step> steps_after_volume_departure(const snapshot& records, const saga_step& departure) {

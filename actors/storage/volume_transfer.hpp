@@ -18,6 +18,15 @@ volume_place transferred_volume(const saga_step& step);
 /// Receives what another server sends for the volume at `where`, as a volume with that config.
 saga_step receive_volume_step(const volume_place& where, const std::string& content, const config_map& config,
                               schema::VolumesPost::Reader post);
+/// The same for a disk that the sender describes only when the step runs.
+saga_step receive_described_volume(const volume_place& where);
+struct described_volume {
+  saga_step step; // with all arguments
+  batch commit;
+};
+/// Validates the description of that step's volume as its creation would be.
+outcome<described_volume> plan_described_volume(const snapshot& records, const step_act& act,
+                                                const nlohmann::json& description);
 /// Ends a plan with such a step: the volumes of replaced snapshots are destroyed, and the sender is told of the
 /// success.
 void settle_received_volume(saga& plan, const snapshot& records, const volume_place& where);
@@ -47,6 +56,8 @@ outcome<void> check_volume_may_depart(const snapshot& records, const volume_reco
 /// The two sagas of a move to another member.
 outcome<std::shared_ptr<saga>> plan_volume_departure(const snapshot& records, const move_volume& request);
 outcome<std::shared_ptr<saga>> plan_volume_arrival(const snapshot& records, const create_volume& request);
+/// Adds the volume's change of member to the commit of an arrival, and returns the step that receives it.
+saga_step add_moved_volume(saga& plan, const snapshot& records, const volume_record& record);
 /// What is left to do on the old member when the volume has gone.
 std::vector<saga_step> steps_after_volume_departure(const snapshot& records, const saga_step& departure);
 

@@ -38,6 +38,20 @@ struct nic_plan {
   bool offloads = true;                   // false: a VM computes its checksums itself
   /// A virtual machine's end of the tap, one for each queue; the kernel drops the tap with the last of them.
   std::vector<std::shared_ptr<unique_fd>> queues = {};
+  /// Opens another queue of that tap. Empty: the NIC has only `queues`.
+  std::function<outcome<unique_fd>()> add_queue = {};
+  std::string bus = {}; // of a VM: "virtio" or "e1000e"; empty: the VM's default
+};
+
+/// A PCI or mediated device of the host that is bound to VFIO, for a VM.
+struct pci_plan {
+  struct function {
+    std::string name;   // its address on the host, or the UUID of a mediated device
+    uint32_t group = 0; // of the IOMMU
+  };
+  std::string device;                   // its name in the configuration
+  std::vector<function> functions = {}; // they share a slot in the guest; unplugging needs none
+  bool is_nic = false;
 };
 
 /// A directory or file of the host, or a new tmpfs, that appears inside.
@@ -61,7 +75,7 @@ struct disk_limit {
   std::string device = {}; // of a virtual machine, whose disk becomes as large as the file is
 };
 
-/// A device node that appears inside, and may be used.
+/// A device node that appears in a container, and may be used. For a VM it is the node of a USB device.
 struct node_plan {
   std::string device, path;
   char type = 'c'; // or 'b'
@@ -78,7 +92,7 @@ struct drive_plan {
   drive_kind kind = drive_kind::disk;
   bool readonly = false;
   bool shared = false;             // other machines may write it at the same time
-  std::string bus = "virtio-scsi"; // or virtio-blk, nvme
+  std::string bus = "virtio-scsi"; // or virtio-blk, nvme, sata, usb; empty: the VM's default
   std::string cache = "none";      // or writeback, unsafe
   int boot_priority = 0;           // the highest first; 0: after all that have one
   uint64_t read_bytes = 0, read_ops = 0, write_bytes = 0, write_ops = 0; // a second; 0: no limit
@@ -124,6 +138,8 @@ struct boot_plan {
   std::vector<drive_plan> drives; // the root disk is one of them
   std::optional<tpm_plan> tpm;
   std::map<std::string, std::string> seed; // text files for its config drive by their paths: "user-data"
+  std::vector<pci_plan> pci;
+  std::vector<std::string> cpu_features; // the most that its vCPUs may have; empty: all of the host's
 };
 
 /// A started instance: the processes that prove it is alive.
@@ -278,6 +294,8 @@ public:
   virtual outcome<void> unplug(const live_instance&, const drive_plan&) { return no_machine(); }
   virtual outcome<void> plug(const live_instance&, const nic_plan&) { return no_machine(); }
   virtual outcome<void> unplug(const live_instance&, const nic_plan&) { return no_machine(); }
+  virtual outcome<void> plug(const live_instance&, const pci_plan&) { return no_machine(); }
+  virtual outcome<void> unplug(const live_instance&, const pci_plan&) { return no_machine(); }
   /// A connection to its screen, which speaks "spice" or "vnc" until it is closed.
   virtual outcome<unique_fd> display(const std::string&, std::string_view /*protocol*/) { return no_machine(); }
   /// A picture of its screen, as a PNG file.

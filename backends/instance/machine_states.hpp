@@ -2,6 +2,8 @@
 
 #include "backends/instance/instance_driver.hpp"
 
+#include <set>
+
 namespace troupe {
 
 /// What no two machines may have in common, though they go on from the same state.
@@ -9,6 +11,34 @@ struct machine_identity {
   std::string name, uuid;         // host name; also its machine-id
   std::string entropy;            // random bytes in hexadecimal digits, for the guest's own random numbers
   std::vector<std::string> cards; // devices
+};
+
+/// The stream of a disk other than the root disk during a live migration. It goes both ways.
+struct disk_connection {
+  std::string device;
+  unique_fd stream;
+};
+
+/// The state of the memory transfer of a live migration.
+struct memory_progress {
+  uint64_t remaining = 0, dirty_rate = 0; // bytes; bytes a second that the guest changes
+  uint64_t expected_downtime = 0;         // ms, if the VM were paused now
+  uint64_t throttle = 0;                  // percent of its CPU time that the guest loses, so that the transfer ends
+};
+
+struct send_options {
+  std::string root = "root";               // the device of the root disk
+  std::vector<disk_connection> disks = {}; // that the target has asked for
+  std::function<void(const memory_progress&)> progress = {};
+  std::function<void()> paused = {}; // the guest has just stopped running
+};
+
+/// The move of a running VM to a volume of another pool, which has a copy of its files and a disk of the same size.
+struct volume_change {
+  root_mount from, to; // only `mirror_volume` needs `from`
+  drive_plan root;     // in `to`, as is the TPM's state
+  std::optional<tpm_plan> tpm;
+  id_range ids;
 };
 
 /// What only virtual machines can: to be written down while they run, and to go on from there. Thread-safe; every call
@@ -43,22 +73,33 @@ public:
 
   /// What a machine is made of, for who receives it.
   virtual outcome<std::string> describe(const std::string& key) = 0;
-  /// Sends the content of its root disk, then its memory and devices. It runs on until the last instant, without KVM
+  /// Sends the content of its disks, then its memory and devices. It runs on until the last instant, without KVM
   /// until the disk is there. On success it stands still until whoever asked knows what became of it. On error it goes
   /// on; also if this process dies, once another one has found it.
   using moved_bytes = std::function<void(uint64_t)>; // since the last call
-  virtual outcome<void> send(const std::string& key, unique_fd disk, unique_fd memory, const moved_bytes& moved) = 0;
+  virtual outcome<void> send(const std::string& key, unique_fd disk, unique_fd memory, const moved_bytes& moved,
+                             const send_options& more = {}) = 0;
   /// One that is on its way here.
   struct arrival {
     std::string description;
-    /// Called when its QEMU waits for both streams: they have to come from the sender now.
-    std::function<outcome<void>(unique_fd disk, unique_fd memory)> ready;
+    /// Called when its QEMU waits for the streams: they have to come from the sender now.
+    std::function<outcome<void>(unique_fd disk, unique_fd memory, std::vector<disk_connection> more)> ready;
+    std::set<std::string> received = {}; // devices whose volumes were created for it, and are to be filled
   };
   /// The next `start_arriving` of that machine is this one; without `ready`: none is on its way any more.
   virtual void expect(const std::string& key, arrival what) = 0;
   /// As `start_from`, with what is expected. Its root disk is there, as large as the sender's, and its content does not
   /// count. Returns when all has come; then it stands still. `not_found`: nothing is expected.
   virtual outcome<boot_result> start_arriving(const boot_plan& plan) = 0;
+
+  /// Copies the root disk of a running VM to another volume, pauses the VM, and makes that volume equal to its own.
+  /// The VM still uses its own, and may be paused after an error too.
+  virtual outcome<void> mirror_volume(const std::string& key, const volume_change& change,
+                                      const moved_bytes& moved) = 0;
+  /// Makes a `mirror_volume` that runs fail. With `clear` it also removes what one has left when its daemon died.
+  virtual void stop_mirror(const std::string& key, bool clear) = 0;
+  /// Has the paused VM use the other volume from now on. May be repeated.
+  virtual outcome<void> switch_volume(const std::string& key, const volume_change& change) = 0;
 
 protected:
   ~machine_states() = default;

@@ -17,6 +17,8 @@ public:
   virtual std::string_view host_accelerator() const = 0;
   /// The accelerator of the VM with this QEMU process. Empty: the process has ended. Does not wait for QEMU.
   virtual std::string_view accelerator_of(pid_t qemu) const = 0;
+  /// The CPU features that a VM can have on this host; empty: they are not known. Blocks.
+  virtual std::vector<std::string> cpu_features() const { return {}; }
 
 protected:
   ~vm_accelerators() = default;

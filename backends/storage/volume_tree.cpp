@@ -81,4 +81,15 @@ outcome<void> copy_between(storage_driver& from, const volume_id& source, storag
   return to.fill_volume(target, fill, request);
 }
 
+outcome<void> copy_with_empty_disk(storage_driver& from, const volume_id& source, storage_driver& to,
+                                   const volume_id& target, volume_request request) {
+  auto root = TRY(from.use(source));
+  request.is_vm = true;
+  auto fill = [&](new_volume& into) -> outcome<void> {
+    TRY(copy_files(root, into.directory(), nested_subvolumes::flatten));
+    return into.create_disk(TRY(root_disk_size(root.disk))).map([](auto&&) {});
+  };
+  return to.fill_volume(target, fill, request);
+}
+
 } // namespace troupe

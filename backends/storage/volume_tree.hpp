@@ -25,5 +25,8 @@ outcome<void> pass_on_idmap(const root_mount& from, const new_volume& into, cons
 /// Copies a volume from one pool to another. What exists in `to` already stays; a crash leaves nothing that is visible.
 outcome<void> copy_between(storage_driver& from, const volume_id& source, storage_driver& to, const volume_id& target,
                            volume_request request = {}, const cancel_token* stop = nullptr);
+/// The same for a VM's volume, whose disk gets its size but not its content.
+outcome<void> copy_with_empty_disk(storage_driver& from, const volume_id& source, storage_driver& to,
+                                   const volume_id& target, volume_request request);
 
 } // namespace troupe

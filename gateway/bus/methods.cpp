@@ -176,6 +176,8 @@ constexpr row rows[] = {
     {"Instance.console", "POST /1.0/instances/{name}/console", sit_at_console},
     {"Instance.screen", "POST /1.0/instances/{name}/console", sit_at_screen},
     {"Instance.screenshot", "GET /1.0/instances/{name}/console", screenshot},
+    {"Instance.uefiVariables", "GET /1.0/instances/{name}/uefi-vars", view_uefi_variables},
+    {"Instance.setUefiVariables", "PUT /1.0/instances/{name}/uefi-vars", set_uefi_variables},
     {"Instance.metadata", "GET /1.0/instances/{name}/metadata", navigate},
     {"Metadata.view", "GET /1.0/instances/{name}/metadata", view_metadata},
     {"Metadata.update", "PUT /1.0/instances/{name}/metadata", update_metadata},

@@ -178,6 +178,9 @@ kj::Promise<void> sit_at_console(const call_ptr& c);
 kj::Promise<void> sit_at_screen(const call_ptr& c);
 kj::Promise<void> screenshot(const call_ptr& c);
 kj::Promise<void> connect_sftp(const call_ptr& c);
+// uefi_variables.cpp
+kj::Promise<void> view_uefi_variables(const call_ptr& c);
+kj::Promise<void> set_uefi_variables(const call_ptr& c);
 // metadata.cpp
 kj::Promise<void> view_metadata(const call_ptr& c);
 kj::Promise<void> update_metadata(const call_ptr& c);

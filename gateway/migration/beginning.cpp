@@ -53,7 +53,8 @@ offered_snapshot offer_of_custom(schema::VolumeSnapshotSpec::Reader is) {
           .expires_at = is.getExpiresAt()};
 }
 
-outcome<outgoing> gather_custom(const services& with, const sending& what) {
+// `is_attached`: it is sent with its running VM.
+outcome<outgoing> gather_custom(const services& with, const sending& what, bool is_attached = false) {
   auto records = with.db.read();
   volume_place where{what.project, what.pool, what.name};
   auto record = TRY(find_volume(records, where));
@@ -69,7 +70,8 @@ outcome<outgoing> gather_custom(const services& with, const sending& what) {
     return out;
   }
   auto content = content_of(record);
-  TRY(check_of_one_moment(records, where, content, where.pool));
+  out.is_attached = is_attached;
+  if (!is_attached) TRY(check_of_one_moment(records, where, content, where.pool));
   out.volume = volume_named(where.volume(content));
   out.runs = is_concurrent_pool(records, where.pool) || !running_users(records, where).empty();
   out.departs = records.get(table::counters, departure_mark(where.key())).has_value();
@@ -78,6 +80,19 @@ outcome<outgoing> gather_custom(const services& with, const sending& what) {
   for (auto& each : out.custom_snapshots)
     out.snapshots.emplace_back(each.read(offer_of_custom), volume_named(volume_of(each)));
   return out;
+}
+
+outcome<outgoing> gather_attached(const services& with, const sending& vm, const device_map& devices,
+                                  const std::string& name) {
+  auto device = devices.find(name);
+  if (device == devices.end() || !is_custom_disk(device->second))
+    return fail(fault::invalid, "The other server expects a custom volume that the VM does not have");
+  volume_place where{home_of(with.db.read(), vm.project, feature::volumes), std::string{get(device->second, "pool")},
+                     std::string{get(device->second, "source")}};
+  if (!may_read(vm.who, volume_entity(vm.project, where)))
+    return fail(fault::forbidden, "Device \"" + name + "\": sending its volume requires permission to read it");
+  return gather_custom(with, {.project = where.project, .name = where.name, .with_snapshots = true, .pool = where.pool},
+                       true);
 }
 
 template <class Post>
@@ -113,7 +128,12 @@ outcome<sending> sending_of(const header& head, const std::string& name, schema:
   auto to = target_of(post, post.getLive());
   if (!to) return tl::unexpected{to.error()};
   bool with_snapshots = !post.getInstanceOnly() && !post.getContainerOnly();
-  return sending{head.project, name, {}, post.getLive(), with_snapshots, post.getAllowInconsistent(), std::move(*to)};
+  sending out{head.project, name, {}, post.getLive(), with_snapshots, post.getAllowInconsistent(), std::move(*to)};
+  out.stop_late = post.getStopLate();
+  out.who = head.who;
+  if (out.stop_late && !head.who.may("can_update_state", {"instance", head.project, name}))
+    return fail(fault::forbidden, "Stopping the instance requires permission to change its state");
+  return out;
 }
 
 outcome<sending> sending_of(const header& head, const std::string& name, const std::string& snapshot,
@@ -162,11 +182,19 @@ outcome<outgoing> gather(const services& with, const sending& what) {
   out.departs = records.get(table::counters, departure_mark(key)).has_value();
   out.runs = runs && what.snapshot.empty();
   out.allow_inconsistent = what.may_change;
-  out.may_pause = what.may_pause && !what.live;
+  out.stops_late = what.stop_late && out.runs && !out.is_machine();
+  if (out.stops_late && spec->read([](auto s) { return s.getEphemeral(); }))
+    return fail(fault::wrong_state,
+                "Cannot move a running ephemeral instance: the move stops it, which would delete it");
+  out.may_pause = what.may_pause && !what.live && !out.stops_late;
   if (what.live && runs && what.snapshot.empty()) {
     if (auto good = spec->read([&](auto is) { return check_live_move(out.type, expand(records, is)); }); !good)
       return tl::unexpected{good.error()};
     out.runner = &with.driver(out.type);
+    out.devices = spec->read([&](auto is) { return expand(records, is).devices; });
+    out.volume_of = [&with, what, devices = out.devices](const std::string& device) {
+      return gather_attached(with, what, devices, device);
+    };
   }
   auto pool = spec->read([](auto s) { return text(s.getPool()); });
   out.volume = volume_named(volume_word(out.type, instance_key(what.project, what.name)));

@@ -18,6 +18,8 @@ struct sending {
   std::optional<transfer_link::remote> to = {}; // none: the other server connects to us
   bool may_pause = false;                       // a running instance, if the target reports a move
   std::string pool = {};                        // of a custom volume; `project` is then the one that holds it
+  bool stop_late = false;                       // a running container is stopped during the transfer
+  principal who = {};                           // must be able to read the custom volumes of a running VM
 };
 outcome<sending> sending_of(const header& head, const std::string& name, schema::RenameInstance::Reader post);
 outcome<sending> sending_of(const header& head, const std::string& name, const std::string& snapshot,

@@ -2,6 +2,7 @@
 #include "actors/records/instance_records.hpp"
 #include "actors/storage/volume_transfer.hpp"
 #include "gateway/migration/volume_receiver.hpp"
+#include "messages/json_read.hpp"
 #include "messages/try.hpp"
 
 #include <nlohmann/json.hpp>
@@ -21,6 +22,26 @@ transfer_notes notes_in_index(const nlohmann::json& index) {
 
 std::string name_of_taken(const snapshot_record& taken) {
   return taken.read([](auto s) { return text(s.getName()); });
+}
+
+outcome<batch> receive_known_volume(transfer_link& from, store& db, storage_driver& driver, const step_act& act,
+                                    const std::string& rsync, const transfer_progress& progress) {
+  volume_work at{db, std::string{act.arg("pool")}, driver, act.operation()};
+  volume_receiver receiver{from, at, act.step(), rsync, act.head->who};
+  auto offers = TRY(receiver.read_offer()).snapshots;
+  auto kept = TRY(validate_volume_offer(db.read(), act.step(), offers));
+  std::vector<std::string> wanted;
+  for (auto& offer : offers)
+    if (!kept.contains(offer.name)) wanted.push_back(offer.name);
+  auto index = TRY(receiver.answer(wanted));
+  if (auto common = TRY(receiver.find_common(kept)))
+    for (size_t i = *common; i < offers.size(); ++i) kept.erase(offers[i].name);
+  static const nlohmann::json none;
+  auto list = "/config/VolumeSnapshots"_json_pointer;
+  auto& described = index.contains(list) ? index[list] : none;
+  auto snapshots = TRY(plan_received_snapshots(db.read(), act, offers, kept, described));
+  TRY(receiver.receive(snapshots.volumes, progress));
+  return std::move(snapshots.commit);
 }
 
 } // namespace
@@ -55,24 +76,19 @@ outcome<received> receive_instance(transfer_link& from, store& db, storage_drive
                   receiver.idmap_of("")};
 }
 
+// A volume that follows a running VM begins with its description, which a member of the same cluster does not need.
 outcome<batch> receive_custom_volume(transfer_link& from, store& db, storage_driver& driver, const step_act& act,
                                      const std::string& rsync, const transfer_progress& progress) {
-  volume_work at{db, std::string{act.arg("pool")}, driver, act.operation()};
-  volume_receiver receiver{from, at, act.step(), rsync, act.head->who};
-  auto offers = TRY(receiver.read_offer()).snapshots;
-  auto kept = TRY(validate_volume_offer(db.read(), act.step(), offers));
-  std::vector<std::string> wanted;
-  for (auto& offer : offers)
-    if (!kept.contains(offer.name)) wanted.push_back(offer.name);
-  auto index = TRY(receiver.answer(wanted));
-  if (auto common = TRY(receiver.find_common(kept)))
-    for (size_t i = *common; i < offers.size(); ++i) kept.erase(offers[i].name);
-  static const nlohmann::json none;
-  auto list = "/config/VolumeSnapshots"_json_pointer;
-  auto& described = index.contains(list) ? index[list] : none;
-  auto snapshots = TRY(plan_received_snapshots(db.read(), act, offers, kept, described));
-  TRY(receiver.receive(snapshots.volumes, progress));
-  return std::move(snapshots.commit);
+  constexpr size_t description_bytes_max = 1 << 20;
+  auto said = act.arg("device").empty() ? "" : TRY(from.data().receive_part(header_time, description_bytes_max));
+  if (!is_true(act.arg("described"))) return receive_known_volume(from, db, driver, act, rsync, progress);
+  auto description = parse_json_text(said);
+  if (!description) return fail(fault::invalid, "The other server's description of a volume cannot be parsed");
+  auto [step, commit] = TRY(plan_described_volume(db.read(), act, *description));
+  auto snapshots = TRY(receive_known_volume(from, db, driver, {act.operation(), act.head, step}, rsync, progress));
+  std::ranges::move(snapshots.conditions, std::back_inserter(commit.conditions));
+  std::ranges::move(snapshots.writes, std::back_inserter(commit.writes));
+  return std::move(commit);
 }
 
 outcome<void> undo_receiving(const store& db, storage_driver& driver, const step_undo& undo) {

@@ -17,7 +17,7 @@ namespace {
 constexpr size_t read_bytes = 64 << 10;
 constexpr size_t complaint_max = 4096;
 constexpr std::chrono::seconds rsync_end_timeout{30}; // for the other side's end behind that of our rsync
-constexpr int exit_vanished = 24, exit_has_attributes = 3;
+constexpr int exit_partial = 23, exit_vanished = 24, exit_has_attributes = 3;
 
 /// The helper: ends with this object.
 class helper {
@@ -202,6 +202,7 @@ outcome<void> check_exit(const std::string& what, const helper_end& end) {
 outcome<void> rsync_session::run(way which, unique_fd tree, message_channel& over) const {
   return run_helper(*this, which == way::send ? "send" : "receive", options, std::move(tree), over)
       .and_then([this](const helper_end& end) {
+        if (is_preliminary && (end.code == exit_vanished || end.code == exit_partial)) return outcome<void>{};
         return end.code == exit_vanished && on_vanished ? on_vanished() : check_exit("rsync", end);
       });
 }

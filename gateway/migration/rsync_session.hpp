@@ -12,6 +12,7 @@ struct rsync_session {
   std::function<void(uint64_t bytes)> moved; // now and then, with what it was since the last call
   /// Decides whether files that vanished while they were read fail the run. Empty: they do.
   std::function<outcome<void>()> on_vanished = {};
+  bool is_preliminary = false; // another run follows, so files that could not be sent are no error
 
   /// Blocks. `tree`: a directory, or a mount without a place; it is sent, or becomes what is sent. backend_failed.
   outcome<void> run(way which, unique_fd tree, message_channel& over) const;

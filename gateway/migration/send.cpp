@@ -1,5 +1,6 @@
 #include "gateway/migration/transfer.hpp"
 
+#include "actors/config/device_options.hpp"
 #include "backends/instance/sockets.hpp"
 #include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/pool_layout.hpp"
@@ -7,6 +8,8 @@
 #include "backends/storage/tpm_state.hpp"
 #include "backends/storage/volume_tree.hpp"
 #include "gateway/migration/disk_session.hpp"
+#include "gateway/migration/disk_streams.hpp"
+#include "gateway/migration/rounds.hpp"
 #include "gateway/migration/stream_session.hpp"
 #include "messages/json.hpp"
 #include "messages/try.hpp"
@@ -31,7 +34,7 @@ struct sent_volume {
 outcome<std::vector<sent_volume>> volumes_for_streams(const outgoing& what) {
   auto* streams = what.driver->streams();
   std::vector<sent_volume> out;
-  if (!streams || what.live()) return out;
+  if (!streams || what.live() || what.stops_late || what.is_attached) return out;
   bool are_fixed = layout_of(what.kind()).is_instance; // custom snapshots that an older release took are writable
   for (auto& [offer, id] : what.snapshots)
     out.push_back({offer.name, TRY(are_fixed ? what.driver->use(id) : what.driver->use_copy(id))});
@@ -56,6 +59,7 @@ outcome<transfer_header> offer_of(const outgoing& what, bool has_streams) {
   out.by_disk = layout_of(what.kind()).has_disk;
   out.index_version = index_version_max;
   out.confirmed = true;
+  out.rounds = what.stops_late;
   out.idmap = TRY(idmap_of(what, what.volume));
   for (auto& [offer, volume] : what.snapshots) {
     out.snapshot_names.push_back(offer.name);
@@ -138,6 +142,13 @@ public:
     });
   }
 
+  /// For a container that is stopped before the last round.
+  outcome<void> send_in_rounds(const root_mount& volume, const rsync_session& session) {
+    TRY(send_rounds(volume, session, has_base_ ? std::vector<std::string>{"--checksum"} : std::vector<std::string>{},
+                    data_, report_.stop));
+    return session.send_manifest(TRY(open_volume_mount(volume)), false, data_);
+  }
+
 private:
   outcome<void> report_loss(const rsync_session& session, unique_fd tree) {
     if (has_lost_) return {};
@@ -156,7 +167,7 @@ private:
 
 /// A running container is sent from a snapshot where its pool has them, unless that would lack nested subvolumes.
 outcome<void> send_container(const outgoing& what, tree_sender& trees, rsync_session session) {
-  if (!what.runs) return trees.send(what.driver->use(what.volume), std::move(session), false);
+  if (!what.runs || what.stops_late) return trees.send(what.driver->use(what.volume), std::move(session), false);
   auto* streams = what.driver->streams();
   bool is_whole =
       what.driver->traits().mounts || (streams && streams->check(TRY(what.driver->use(what.volume)), nullptr));
@@ -256,25 +267,52 @@ outcome<void> send_by_rsync(const outgoing& what, const transfer_header& answer,
     if (!sent) return sent;
   }
   session.moved = [&](uint64_t bytes) { progress(what.name, bytes); };
+  if (answer.rounds && what.stops_late) return trees.send_in_rounds(TRY(what.driver->use(what.volume)), session);
+  if (what.stops_late) TRY(report.stop());
   if (!has_disk) return send_container(what, trees, session);
+  if (what.is_attached && answer.mirrors) return {};
   if (what.live()) session.on_vanished = [] { return outcome<void>{}; }; // its disk and memory follow in another way
-  bool as_it_is = what.live() || !what.driver->traits().snapshots;       // else it may run
+  bool as_it_is = what.live() || what.is_attached || !what.driver->traits().snapshots; // else it may run
   return send_machine_volume(what.kind(), as_it_is ? what.driver->use(what.volume) : what.driver->use_copy(what.volume),
                              session, features.sparse_disk, !what.live(), data);
 }
 
+bool is_further_disk(const device_map::value_type& device) {
+  return get(device.second, "type") == "disk" && !device_type_of(device.second).can_migrate(device.second);
+}
+
+// The target gets no disk that it could not name by the VM's configuration.
+outcome<void> connect_disks(transfer_link& to, const outgoing& what, const std::vector<std::string>& devices,
+                            send_options& into) {
+  std::vector<unique_fd> ours;
+  for (auto& device : devices) {
+    auto at = what.devices.find(device);
+    if (at == what.devices.end() || !is_further_disk(*at) || ours.size() == disk_streams_max)
+      return fail(fault::invalid, "The other server asks for a disk that cannot be sent");
+    auto ends = TRY(make_socket_pair());
+    ours.push_back(std::move(ends.ours));
+    into.disks.push_back({device, std::move(ends.theirs)});
+  }
+  to.join_disks(std::move(ours), {});
+  return {};
+}
+
 /// The other server has the machine's QEMU waiting; then it gets all that makes it this one.
-outcome<void> send_running(transfer_link& to, const outgoing& what, loop& on, const transfer_progress& progress) {
-  auto waits = to.control().receive(start_time);
-  if (!waits) return tl::unexpected{waits.error()};
-  if (auto good = decode_verdict(waits->data); !good) return good;
-  auto disk = make_socket_pair(), memory = make_socket_pair();
-  if (!disk) return tl::unexpected{disk.error()};
-  if (!memory) return tl::unexpected{memory.error()};
-  to.join(on, std::move(disk->ours), std::move(memory->ours), true);
+outcome<void> send_running(transfer_link& to, const outgoing& what, const transfer_header& answer, loop& on,
+                           const send_report& report) {
+  auto waits = TRY(to.control().receive(start_time));
+  TRY(decode_verdict(waits.data));
+  send_options more{.progress = report.memory, .paused = report.paused};
+  for (auto& [name, device] : what.devices)
+    if (is_root(device)) more.root = name;
+  if (answer.mirrors) TRY(connect_disks(to, what, disks_in_verdict(waits.data), more));
+  auto disk = TRY(make_socket_pair());
+  auto memory = TRY(make_socket_pair());
+  to.join(on, std::move(disk.ours), std::move(memory.ours), true);
   return machine_states::of(*what.runner)
-      ->send(instance_key(what.project, what.name), std::move(disk->theirs), std::move(memory->theirs),
-             [&](uint64_t bytes) { progress(what.name, bytes); });
+      ->send(
+          instance_key(what.project, what.name), std::move(disk.theirs), std::move(memory.theirs),
+          [&](uint64_t bytes) { report.progress(what.name, bytes); }, more);
 }
 
 /// Who has sent a running machine has it stand still until he knows.
@@ -287,10 +325,9 @@ outcome<void> await_verdict(transfer_link& to, const outgoing& what) {
   return verdict;
 }
 
-} // namespace
-
-outcome<void> send_instance(transfer_link& to, const outgoing& what, const std::string& rsync, loop& on,
-                            const send_report& report) {
+/// The offer, the snapshots and the volume itself. Returns the answer to the offer.
+outcome<transfer_header> send_volumes(transfer_link& to, const outgoing& what, const std::string& rsync,
+                                      const send_report& report) {
   auto& control = to.control();
   auto offer = TRY(offer_of(what, !TRY(volumes_for_streams(what)).empty()));
   if (!control.send(encode(offer))) return fail(fault::backend_failed, "The other server has closed the connection");
@@ -302,13 +339,16 @@ outcome<void> send_instance(transfer_link& to, const outgoing& what, const std::
       !offer.streams.empty() && answer->streams == offer.streams && (!answer->refresh || offer.streams == "zfs");
   if (!by_streams && (!answer->streams.empty() || !(offer.by_disk ? answer->by_disk : answer->by_rsync)))
     return fail(fault::unsupported, "The other server does not support rsync");
+  if (what.live() && !answer->mirrors && std::ranges::any_of(what.devices, is_further_disk))
+    return fail(fault::unsupported, "The other server cannot receive a running VM that has more disks than its root "
+                                    "disk; upgrade it, or stop the VM");
   if (answer->moves) TRY(report.moves());
   if (bool may_be_lxd = !answer->confirmed;
       may_be_lxd && (what.volume.kind == "containers" || what.volume.kind == "virtual-machines"))
     TRY(what.driver->use(what.volume).and_then([](auto&& volume) { return link_tpm_states(volume.written()); }));
   if (what.custom && !answer->confirmed && offer.idmap != "[]") report.idmap_lost(offer.idmap);
   if (answer->index_version > 0)
-    if (auto sent = send_index(to.data(), index_of(what, offer)); !sent) return sent;
+    if (auto sent = send_index(to.data(), index_of(what, offer)); !sent) return tl::unexpected{sent.error()};
   // The copy is taken only now, after a move has paused the instance.
   auto volumes = by_streams ? TRY(volumes_for_streams(what)) : std::vector<sent_volume>{};
   if (by_streams && volumes.empty())
@@ -317,7 +357,30 @@ outcome<void> send_instance(transfer_link& to, const outgoing& what, const std::
                          : send_by_rsync(what, *answer, rsync, to.data(), report);
   if (sent && answer->confirmed && !to.accept())
     return fail(fault::backend_failed, "The other server has closed the connection");
-  if (sent && what.live()) sent = send_running(to, what, on, report.progress);
+  return sent.and_then([&] { return answer; });
+}
+
+outcome<void> send_attached_volume(transfer_link& to, const outgoing& volume, const std::string& rsync,
+                                   const send_report& report) {
+  auto description = volume.custom->read([](schema::VolumeSpec::Reader is) {
+    return nlohmann::json{{"description", text(is.getDescription())},
+                          {"content_type", text(is.getContentType())},
+                          {"config", to_map(is.getConfig())}};
+  });
+  if (!to.data().send(description.dump()) || !to.data().end_part())
+    return fail(fault::backend_failed, "The other server has closed the connection");
+  return send_volumes(to, volume, rsync, report).map([](auto&&) {});
+}
+
+} // namespace
+
+outcome<void> send_instance(transfer_link& to, const outgoing& what, const std::string& rsync, loop& on,
+                            const send_report& report) {
+  auto sent = send_volumes(to, what, rsync, report).and_then([&](const transfer_header& answer) -> outcome<void> {
+    if (!what.live()) return {};
+    for (auto& device : answer.volumes) TRY(send_attached_volume(to, TRY(what.volume_of(device)), rsync, report));
+    return send_running(to, what, answer, on, report);
+  });
   report.all_read();
   return sent ? await_verdict(to, what) : sent;
 }

@@ -49,6 +49,11 @@ struct outgoing {
   bool allow_inconsistent = false; // then files may vanish while they are read
   bool may_pause = false;          // a running instance, if the target reports a move
   bool departs = false;            // to another member: the records say where it goes on
+  bool stops_late = false;         // a running container, before the last of its rounds
+  bool is_attached = false;        // a custom volume that is sent with its running VM
+  device_map devices = {};         // of a VM that runs on the way
+  /// The custom volume of one of those devices.
+  std::function<outcome<outgoing>(const std::string& device)> volume_of = {};
   bool is_machine() const { return type == schema::InstanceType::VIRTUAL_MACHINE; }
   backup_kind kind() const { return kind_of_volume(volume, is_machine()); }
   bool live() const { return runner != nullptr; }
@@ -61,6 +66,9 @@ struct send_report {
   std::function<void()> all_read;        // the volumes are not read any more
   std::function<void()> attributes_lost; // the other server cannot receive the trusted.* attributes that the files have
   std::function<void(const std::string& idmap)> idmap_lost; // nor the ID map of a shifted custom volume
+  std::function<outcome<void>()> stop;                      // see `outgoing::stops_late`
+  std::function<void(const memory_progress&)> memory;
+  std::function<void()> paused; // a running VM, for good
 };
 
 /// Both block until the transfer is over, as far as the data goes. `rsync`: the helper's path. `on`: what a running

@@ -1,9 +1,11 @@
 #include "gateway/migration/transfer_link.hpp"
 
+#include "gateway/migration/disk_streams.hpp"
 #include "gateway/migration/wire.hpp"
 
 #include <cerrno>
 #include <cstring>
+#include <thread>
 
 namespace troupe {
 namespace {
@@ -14,7 +16,11 @@ constexpr std::chrono::seconds last_words{2};
 } // namespace
 
 outcome<void> transfer_link::connect(websocket_dialer& dialer) {
-  if (to_) {
+  bool has_dialed = [this] { // for an earlier volume
+    std::lock_guard guard{lock_};
+    return is_complete();
+  }();
+  if (to_ && !has_dialed) {
     for (auto& [name, secret] : to_->secrets) {
       auto socket = dialer.dial(to_->where, secret);
       if (!socket) return tl::unexpected{socket.error()};
@@ -49,6 +55,24 @@ void transfer_link::join(loop& on, unique_fd disk, unique_fd memory, bool sends)
   fd_pump::start(on, std::move(memory), machine_["memory"], sends ? way::to_socket : way::from_socket, {});
 }
 
+void transfer_link::join_disks(std::vector<unique_fd> disks, report_sink on_report) {
+  std::lock_guard guard{lock_};
+  if (why_) return;
+  reports_ = !on_report;
+  if (reports_ && disks.empty()) return;
+  if (reports_) on_report = [](auto&, auto&) {};
+  disk_thread_ = std::make_shared<cancel_token>();
+  std::thread{[over = data_, disks = std::move(disks), stop = disk_thread_,
+               on_report = std::move(on_report)]() mutable {
+    pump_disk_streams(*over, std::move(disks), *stop, on_report);
+  }}.detach();
+}
+
+void transfer_link::report(const std::string& key, const std::string& text) {
+  std::lock_guard guard{lock_};
+  if (reports_ && !why_) send_disk_report(*data_, key, text);
+}
+
 void transfer_link::on_end(std::function<void()> call) {
   {
     std::lock_guard guard{lock_};
@@ -68,6 +92,7 @@ void transfer_link::end(error why) {
     std::lock_guard guard{lock_};
     machine.swap(machine_);
     if (!why_) why_ = std::move(why);
+    if (disk_thread_) disk_thread_->cancel();
     control = control_;
     data = data_;
     told = std::exchange(on_end_, nullptr);
@@ -79,9 +104,9 @@ void transfer_link::end(error why) {
   for (auto& [name, socket] : machine) socket->close();
 }
 
-bool transfer_link::accept() {
+bool transfer_link::accept(const std::vector<std::string>& disks) {
   std::lock_guard guard{lock_};
-  return control_ && control_->is_open() && control_->send(encode_verdict(std::nullopt));
+  return control_ && control_->is_open() && control_->send(encode_verdict(std::nullopt, disks));
 }
 
 void transfer_link::refuse(const error& why) {

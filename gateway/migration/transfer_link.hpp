@@ -1,5 +1,6 @@
 #pragma once
 
+#include "backends/cancel_token.hpp"
 #include "gateway/migration/message_channel.hpp"
 #include "gateway/migration/websocket_dial.hpp"
 #include "gateway/streams/live_streams.hpp"
@@ -24,6 +25,9 @@ public:
     std::map<std::string, std::string> secrets; // by the streams' names
   };
   transfer_link(std::optional<remote> to, bool live) : to_{std::move(to)}, live_{live} {}
+  ~transfer_link() override {
+    if (disk_thread_) disk_thread_->cancel();
+  }
 
   /// Blocks until all are there: 10 seconds at most.
   outcome<void> connect(websocket_dialer& dialer);
@@ -32,9 +36,15 @@ public:
   message_channel& data() { return *data_; }
   /// Joins QEMU's ends with the streams "disk" and "memory", until one of them ends.
   void join(loop& on, unique_fd disk, unique_fd memory, bool sends);
+  using report_sink = std::function<void(const std::string& key, const std::string& text)>;
+  /// Joins those of the other disks with the stream "fs", which has nothing else from then on (disk_streams.hpp). A
+  /// thread does that until the link ends. `on_report` is called on it; empty: this is the sender.
+  void join_disks(std::vector<unique_fd> disks, report_sink on_report);
+  /// Passes progress on to the receiver, once the sender has joined the disks.
+  void report(const std::string& key, const std::string& text);
 
   /// Our last word on the control stream, if that is there.
-  bool accept(); // false: nobody is there any more to hear it
+  bool accept(const std::vector<std::string>& disks = {}); // false: nobody is there any more to hear it
   void refuse(const error& why);
   /// Ends it; the first reason given stays.
   void end(error why);
@@ -60,6 +70,8 @@ private:
   std::map<std::string, std::shared_ptr<websocket>> machine_; // "disk" and "memory"
   std::optional<error> why_;
   std::function<void()> on_end_;
+  std::shared_ptr<cancel_token> disk_thread_;
+  bool reports_ = false;
 };
 
 } // namespace troupe

@@ -2,7 +2,9 @@
 
 #include "actors/config/volume_content.hpp"
 #include "actors/instances/instance.hpp"
+#include "actors/instances/migrating_disks.hpp"
 #include "actors/instances/recorded_idmap.hpp"
+#include "actors/messaging/commit.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operation_record.hpp"
@@ -10,7 +12,11 @@
 #include "actors/records/instance_records.hpp"
 #include "actors/records/names.hpp"
 #include "actors/storage/volume_transfer.hpp"
+#include "gateway/migration/disk_streams.hpp"
+#include "gateway/migration/progress.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/text.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <caf/scoped_actor.hpp>
 #include <caf/send.hpp>
@@ -22,21 +28,11 @@ namespace {
 
 constexpr size_t running_max = 8; // each takes a blocking thread for as long as it lasts
 constexpr std::chrono::seconds offer_time{10}, end_time{60};
-constexpr std::chrono::milliseconds tell_every{500};
 // After a move the client deletes the instance. Writes wait this much longer, so that they usually come after that.
 // A write that comes earlier makes the deletion fail (move_guard.hpp), if the target has said that this is a move.
 constexpr std::chrono::seconds delete_time{2};
 constexpr warning_kind attributes_lost{"Extended attributes were not migrated", schema::Warning::Severity::MODERATE};
 constexpr warning_kind idmap_lost{"The ID map of a volume was not migrated", schema::Warning::Severity::MODERATE};
-
-std::string amount(double bytes) {
-  static constexpr const char* units[] = {"B", "kB", "MB", "GB", "TB"};
-  size_t unit = 0;
-  for (; bytes >= 1000 && unit + 1 < std::size(units); ++unit) bytes /= 1000;
-  char out[32];
-  std::snprintf(out, sizeof out, "%.2f%s", bytes, units[unit]);
-  return out;
-}
 
 /// Else both would run, with the same address and each with a disk of its own.
 bool has_ended_there(transfer_link& sender) {
@@ -55,6 +51,37 @@ instance_state state_of_source(const snapshot& records, const outgoing& what) {
 outcome<void> change_state(services& with, const outgoing& what, const char* action, bool force = false) {
   auto request = change_to(what.project, action, -1, force);
   return run_operation_and_wait(with, role::instances, letter_to_instance{{what.project, what.name}, request});
+}
+
+/// A departure is an operation of the instance itself, and a stop would wait for it. So only the step is done.
+outcome<void> halt_for_departure(services& with, const outgoing& what, int64_t timeout, bool force) {
+  saga_step step{"instance.halt",
+                 {{"project", what.project},
+                  {"name", what.name},
+                  {"action", "stop"},
+                  {"timeout", std::to_string(timeout)},
+                  {"force", force ? "true" : "false"}}};
+  auto head = change_to(what.project, "stop").head;
+  auto done = TRY(read_answer<step_done>(
+      ask_and_wait(with.system, with.find(role::instances), step_act{make_uuid_v7(), head, step})));
+  return read_answer<void>(ask_and_wait(with.system, with.find(role::store), propose{decode(done->getMore())}));
+}
+
+/// Asks the container to shut down, and kills it after boot.host_shutdown_timeout.
+outcome<void> stop_container(services& with, const outgoing& what) {
+  auto spec = load<schema::InstanceSpec>(with.db.read(), table::instances, in_project(what.project, what.name));
+  if (!spec) return fail(fault::not_found, "Instance not found");
+  auto config = spec->read([&](auto s) { return expand(with.db.read(), s).config; });
+  auto timeout = parse_number<int64_t>(get(config, "boot.host_shutdown_timeout", "30")).value_or(0);
+  outcome<void> done;
+  for (bool force : {false, true}) {
+    if (state_of_source(with.db.read(), what) == instance_state::STOPPED) return {};
+    auto request = letter_to_instance{{what.project, what.name}, change_to(what.project, "stop", timeout, force)};
+    done = what.departs ? halt_for_departure(with, what, timeout, force)
+                        : run_operation_and_wait(with, role::instances, request);
+    if (done) break;
+  }
+  return done;
 }
 
 // No instance starts with a volume that was at rest.
@@ -162,6 +189,7 @@ void transfers::forget(const std::string& operation) {
     if (at == links_.end()) return;
     link = std::move(at->second);
     links_.erase(at);
+    reporters_.erase(operation);
   }
   link->close();
 }
@@ -170,25 +198,14 @@ void transfers::cancel(const std::string& operation) {
   if (auto link = find(operation)) link->end({fault::cancelled, "The operation was cancelled"});
 }
 
-transfer_progress transfers::report_to(const std::string& operation) const {
-  using clock = std::chrono::steady_clock;
-  struct state {
-    std::string part;
-    uint64_t bytes = 0, all = 0;
-    clock::time_point begun, told;
-  };
-  return [this, operation, now = std::make_shared<state>()](const std::string& part, uint64_t bytes) {
-    auto time = clock::now();
-    if (now->part != part) *now = {part, 0, now->all, time, time};
-    now->bytes += bytes;
-    now->all += bytes;
-    if (time - now->told < tell_every) return;
-    now->told = time;
-    auto took = std::chrono::duration<double>(time - now->begun).count();
-    auto text = part + ": " + amount(static_cast<double>(now->bytes)) + " (" +
-                amount(static_cast<double>(now->bytes) / took) + "/s)";
-    post(with_.find(role::operations), operation_progress{operation, "fs_progress", text, "bytes", now->all, 0});
-  };
+std::shared_ptr<transfer_reporter> transfers::reporter_of(const std::string& operation) {
+  std::lock_guard guard{lock_};
+  auto link = links_.find(operation);
+  if (link == links_.end())
+    return std::make_shared<transfer_reporter>(with_, operation, std::weak_ptr<transfer_link>{});
+  auto& reporter = reporters_[operation];
+  if (!reporter) reporter = std::make_shared<transfer_reporter>(with_, operation, link->second);
+  return reporter;
 }
 
 outcome<pins_ptr> transfers::pin_source(const send_order& order) const {
@@ -229,8 +246,27 @@ outcome<void> transfers::send_pinned(const std::string& operation, transfer_link
     // What the guest writes from now on would be deleted with the source.
     return change_state(with_, what, "freeze").map([&] { paused = true; });
   };
-  send_report report{report_to(operation), moves, [&] { pins->release(pin_kind::read); }, warn, warn_of_idmap};
+  auto reporter = reporter_of(operation);
+  bool stopped = false;
+  auto stop = [&] {
+    reporter->note_pause();
+    stopped = true;
+    return stop_container(with_, what);
+  };
+  send_report report{reporter->of_bytes(),
+                     moves,
+                     [&] { pins->release(pin_kind::read); },
+                     warn,
+                     warn_of_idmap,
+                     stop,
+                     [&](const memory_progress& now) { reporter->show_memory(what.name, now); },
+                     [&] { reporter->note_pause(); }};
   auto sent = send_instance(to, what, rsync_, with_.io, report);
+  if (sent) reporter->show_downtime();
+  // A move between members starts it itself, wherever it is.
+  if (auto again = stopped && !sent && !what.departs ? change_state(with_, what, "start") : outcome<void>{}; !again)
+    sent =
+        fail(sent.error().code, sent.error().message + "; the instance did not start again: " + again.error().message);
   if (paused && !sent) paused = !change_state(with_, what, "unfreeze");
   if (guarded) tell_instance(move_ended{sent.has_value(), paused});
   if (sent) post(with_.find(role::operations), keep_pins{pins, delete_time});
@@ -289,11 +325,12 @@ outcome<step_result> transfers::receive(const step_act& act, storage_driver& dri
     return tl::unexpected{why};
   };
   if (is_custom_transfer(act.step())) {
-    auto snapshots = receive_custom_volume(*link, with_.db, driver, act, rsync_, report_to(act.operation()));
+    auto snapshots =
+        receive_custom_volume(*link, with_.db, driver, act, rsync_, reporter_of(act.operation())->of_bytes());
     if (!snapshots) return refuse(snapshots.error());
     return step_result{std::move(*snapshots)};
   }
-  auto came = receive_instance(*link, with_.db, driver, act, rsync_, report_to(act.operation()));
+  auto came = receive_instance(*link, with_.db, driver, act, rsync_, reporter_of(act.operation())->of_bytes());
   if (!came) return refuse(came.error());
   if (!came->machine.empty()) expect(act, link, std::move(came->machine));
   step_result out;
@@ -308,13 +345,27 @@ outcome<step_result> transfers::receive(const step_act& act, storage_driver& dri
 
 /// The rest comes when its QEMU is there, which is the next step.
 void transfers::expect(const step_act& act, const std::shared_ptr<transfer_link>& from, std::string machine) {
-  auto ready = [this, from](unique_fd disk, unique_fd memory) -> outcome<void> {
+  auto ready = [this, from, reporter = reporter_of(act.operation())](
+                   unique_fd disk, unique_fd memory, std::vector<disk_connection> more) -> outcome<void> {
+    if (more.size() > disk_streams_max)
+      return fail(fault::too_large, "The virtual machine has too many disks for a live migration");
+    std::vector<std::string> devices;
+    std::vector<unique_fd> streams;
+    for (auto& each : more) {
+      devices.push_back(each.device);
+      streams.push_back(std::move(each.stream));
+    }
     from->join(with_.io, std::move(disk), std::move(memory), false);
-    if (from->accept()) return {};
+    from->join_disks(std::move(streams),
+                     [reporter, inside = enter()](auto& key, auto& text) { reporter->take_report(key, text); });
+    if (from->accept(devices)) return {};
     return fail(fault::backend_failed, "The other server has closed the connection");
   };
+  std::set<std::string> created;
+  for (auto& [device, is_mirrored] : following_disks(act.step()))
+    if (is_mirrored) created.insert(device);
   machine_states::of(with_.driver(schema::InstanceType::VIRTUAL_MACHINE))
-      ->expect(key_in(act.step()), {std::move(machine), ready});
+      ->expect(key_in(act.step()), {std::move(machine), ready, std::move(created)});
 }
 
 // The link is still there unless the daemon was started anew: then its end tells the sender.
@@ -345,9 +396,13 @@ outcome<void> transfers::settle(const step_act& act, storage_driver& driver) {
   static_cast<void>(driver.empty_trash());
   auto link = find(act.operation());
   bool live = act.arg("live") == "true";
+  auto reporter = reporter_of(act.operation());
+  bool is_member = act.arg("same") == "true"; // then the VM runs already
+  if (is_member) reporter->show_downtime();
   bool heard = link && link->accept() && (!live || has_ended_there(*link));
+  if (!is_member) reporter->show_downtime();
   if (link) forget(act.operation());
-  return live && act.arg("same") != "true" ? check_heard(act, heard) : outcome<void>{};
+  return live && !is_member ? check_heard(act, heard) : outcome<void>{};
 }
 
 /// A sender who has not heard of the success lets his machine go on. Then this one must not, unless somebody has seen

@@ -18,6 +18,8 @@ struct send_order {
   std::optional<volume_record> custom = {};                      // instead of an instance
 };
 
+class transfer_reporter;
+
 /// The migrations under way in this daemon, by operation. Thread-safe.
 class transfers {
 public:
@@ -42,7 +44,7 @@ private:
   std::shared_ptr<void> enter();
   std::shared_ptr<transfer_link> await_link(const std::string& operation);
   std::shared_ptr<transfer_link> find(const std::string& operation);
-  transfer_progress report_to(const std::string& operation) const;
+  std::shared_ptr<transfer_reporter> reporter_of(const std::string& operation);
   outcome<pins_ptr> pin_source(const send_order& order) const;
   outcome<void> send_now(const std::string& operation, transfer_link& to, const send_order& order);
   outcome<void> send_pinned(const std::string& operation, transfer_link& to, const outgoing& what,
@@ -57,7 +59,8 @@ private:
   std::mutex lock_; // guards all below
   std::condition_variable offered_, left_;
   std::map<std::string, std::shared_ptr<transfer_link>> links_;
-  size_t running_ = 0, inside_ = 0; // transfers; calls under way, which we outlive
+  std::map<std::string, std::shared_ptr<transfer_reporter>> reporters_; // of those links
+  size_t running_ = 0, inside_ = 0;                                     // transfers; calls under way, which we outlive
   bool stopped_ = false;
 };
 

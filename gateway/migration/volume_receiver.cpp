@@ -1,11 +1,13 @@
 #include "gateway/migration/volume_receiver.hpp"
 
+#include "actors/instances/migrating_disks.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/pool_layout.hpp"
 #include "backends/storage/root_disk.hpp"
 #include "backends/transfer/received_volume.hpp"
 #include "gateway/migration/disk_session.hpp"
+#include "gateway/migration/rounds.hpp"
 #include "gateway/migration/stream_session.hpp"
 #include "messages/json_read.hpp"
 #include "messages/try.hpp"
@@ -67,7 +69,8 @@ volume_receiver::volume_receiver(transfer_link& from, const volume_work& at, sag
     : from_{from}, at_{at}, step_{std::move(step)}, rsync_{std::move(rsync)},
       volume_{volume_named(get(step_.args, "volume"))}, kind_{kind_of_volume(volume_, false)},
       may_stream_{is_true(get(step_.args, "same")) || may_supply_streams(who, at.driver.traits())},
-      is_refresh_{step_.args.contains("base")}, is_live_{is_true(get(step_.args, "live"))} {}
+      is_refresh_{step_.args.contains("base")}, is_live_{is_true(get(step_.args, "live"))},
+      is_mirrored_{is_live_ || is_true(get(step_.args, "mirrored"))} {}
 
 outcome<void> volume_receiver::check_offer() const {
   bool has_disk = offer_.disk_size > 0 || offer_.by_disk;
@@ -115,6 +118,9 @@ outcome<nlohmann::json> volume_receiver::answer(const std::vector<std::string>& 
   out.refresh = is_refresh_;
   out.confirmed = offer_.confirmed;
   out.moves = is_true(get(step_.args, "moves"));
+  out.rounds = offer_.rounds && offer_.confirmed && kind_ == backup_kind::container;
+  out.mirrors = is_mirrored_;
+  for (auto& disk : following_disks(step_)) out.volumes.push_back(disk.first);
   out.index_version = std::min(offer_.index_version, index_version_max);
   out.snapshot_names = wanted;
   for (auto& name : wanted)
@@ -175,9 +181,15 @@ outcome<void> volume_receiver::receive_streams(const std::vector<incoming_volume
 
 // Equal size and time do not prove equal content. --checksum needs the sender's cooperation; --ignore-times does not,
 // but writes every file again. With either, only the blocks that differ are sent.
-outcome<void> volume_receiver::fill_tree(new_volume& into, rsync_session session) const {
-  if (base_) session.options.emplace_back(offer_.confirmed ? "--checksum" : "--ignore-times");
-  TRY(session.run(rsync_session::way::receive, TRY(open_directory(into.directory())), from_.data()));
+outcome<void> volume_receiver::fill_tree(new_volume& into, rsync_session session, bool in_rounds) const {
+  std::vector<std::string> compare;
+  if (base_) compare.emplace_back(offer_.confirmed ? "--checksum" : "--ignore-times");
+  if (in_rounds) {
+    TRY(receive_rounds(into.directory(), session, compare, from_.data()));
+  } else {
+    session.options.insert(session.options.end(), compare.begin(), compare.end());
+    TRY(session.run(rsync_session::way::receive, TRY(open_directory(into.directory())), from_.data()));
+  }
   return offer_.confirmed ? session.apply_manifest(TRY(open_directory(into.directory())), from_.data())
                           : outcome<void>{};
 }
@@ -207,8 +219,9 @@ outcome<void> volume_receiver::receive_plain(const incoming_volume& volume, cons
   request.base = base_;
   auto begun = TRY(at_.driver.begin_volume(into, request));
   if (!begun) return fail(fault::already_exists, "The volume " + into.kind + '/' + into.name + " already exists");
-  bool has_disk = layout_of(kind_).has_disk;
-  TRY(has_disk ? fill_with_disk(*begun, session, is_live_ && volume.snapshot.empty()) : fill_tree(*begun, session));
+  bool has_disk = layout_of(kind_).has_disk, is_current = volume.snapshot.empty();
+  bool in_rounds = is_current && offer_.rounds && offer_.confirmed && kind_ == backup_kind::container;
+  TRY(has_disk ? fill_with_disk(*begun, session, is_mirrored_ && is_current) : fill_tree(*begun, session, in_rounds));
   if (kind_ != backup_kind::disk) TRY(settle_received(begun->directory(), kind_, volume.idmap));
   TRY(begun->publish());
   if (!has_disk) base_ = into;
@@ -217,7 +230,7 @@ outcome<void> volume_receiver::receive_plain(const incoming_volume& volume, cons
 
 outcome<void> volume_receiver::apply_size() const {
   auto bytes = volume_request_of(step_).size;
-  if (bytes == 0 || is_live_) return {}; // the disk of a running VM grows at its next start
+  if (bytes == 0 || is_mirrored_) return {}; // the disk of a running VM grows at its next start
   if (kind_ == backup_kind::disk)
     if (auto has = TRY(root_disk_size(TRY(at_.driver.use(volume_)).disk)); has >= bytes)
       return check_disk_fits(has, bytes);

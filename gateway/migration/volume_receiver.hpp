@@ -17,7 +17,8 @@ struct incoming_volume {
 /// come in the order in which they stand here.
 class volume_receiver {
 public:
-  /// `step` has the arguments volume and name, and may have size, base, snapshots, live, moves, same and options.
+  /// `step` has the arguments volume and name, and may have size, base, snapshots, live, disks, mirrored, moves, same
+  /// and options.
   volume_receiver(transfer_link& from, const volume_work& at, saga_step step, std::string rsync, const principal& who);
 
   /// Reads and validates the sender's offer. The keys that say how IDs are stored are taken out of its snapshots.
@@ -39,7 +40,7 @@ private:
   outcome<void> check_offer() const;
   outcome<void> receive_streams(const std::vector<incoming_volume>& volumes, const transfer_progress& progress);
   outcome<void> receive_plain(const incoming_volume& volume, const volume_id& into, const transfer_progress& progress);
-  outcome<void> fill_tree(new_volume& into, rsync_session session) const;
+  outcome<void> fill_tree(new_volume& into, rsync_session session, bool in_rounds) const;
   outcome<void> fill_with_disk(new_volume& into, const rsync_session& session, bool runs) const;
   outcome<void> apply_size() const;
   std::string title_of(const incoming_volume& volume) const;
@@ -50,7 +51,7 @@ private:
   const std::string rsync_;
   const volume_id volume_;
   const backup_kind kind_;
-  const bool may_stream_, is_refresh_, is_live_;
+  const bool may_stream_, is_refresh_, is_live_, is_mirrored_;
   transfer_header offer_;
   config_map idmaps_; // by snapshot
   bool by_streams_ = false;

@@ -143,6 +143,9 @@ std::string encode(const transfer_header& header) {
   out.set_refresh(header.refresh);
   if (header.confirmed) out.set_confirmed(true);
   if (header.moves) out.set_moves(true);
+  if (header.rounds) out.set_rounds(true);
+  if (header.mirrors) out.set_mirrors(true);
+  for (auto& device : header.volumes) out.add_volumes(device);
   out.set_index_version(header.index_version);
   return out.SerializeAsString();
 }
@@ -177,6 +180,9 @@ outcome<transfer_header> decode_header(std::string_view bytes) {
   out.refresh = in.refresh();
   out.confirmed = in.confirmed();
   out.moves = in.moves();
+  out.rounds = in.rounds();
+  out.mirrors = in.mirrors();
+  out.volumes.assign(in.volumes().begin(), in.volumes().end());
   out.idmap = read_idmap(in);
   out.index_version = in.index_version();
   return out;
@@ -193,11 +199,18 @@ rsync_features common(const transfer_header& theirs) {
           ours.sparse_disk && theirs.features.sparse_disk};
 }
 
-std::string encode_verdict(const std::optional<error>& why) {
+std::string encode_verdict(const std::optional<error>& why, const std::vector<std::string>& disks) {
   wire::Verdict out;
+  for (auto& device : disks) out.add_disks(device);
   out.set_success(!why);
   out.set_message(why ? why->message : "");
   return out.SerializeAsString();
+}
+
+std::vector<std::string> disks_in_verdict(std::string_view bytes) {
+  wire::Verdict in;
+  if (!in.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return {};
+  return {in.disks().begin(), in.disks().end()};
 }
 
 outcome<void> decode_verdict(std::string_view bytes) {

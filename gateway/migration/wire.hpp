@@ -31,6 +31,8 @@ struct transfer_header {
   std::string idmap = "[]"; // how the IDs of a container's files are stored, as in volatile.last_state.idmap
   bool compressed_streams = false;
   unsigned index_version = 0;
+  bool rounds = false, mirrors = false; // see migration.proto, as for `volumes`
+  std::vector<std::string> volumes = {};
 };
 
 constexpr unsigned index_version_max = 1;
@@ -42,7 +44,8 @@ outcome<transfer_header> decode_header(std::string_view bytes);
 rsync_features common(const transfer_header& theirs);
 
 /// The last word on the control stream; no error: all is well.
-std::string encode_verdict(const std::optional<error>& why);
+std::string encode_verdict(const std::optional<error>& why, const std::vector<std::string>& disks = {});
+std::vector<std::string> disks_in_verdict(std::string_view bytes);
 /// Their verdict as ours: what they complain of, told as from them.
 outcome<void> decode_verdict(std::string_view bytes);
 

@@ -71,6 +71,8 @@ constexpr route own_routes[] = {
     {"GET", "/1.0/instances/{name}/metadata/templates", access::project, get_templates},
     {"POST", "/1.0/instances/{name}/metadata/templates", access::project, post_template, false, false},
     {"DELETE", "/1.0/instances/{name}/metadata/templates", access::project, delete_template, false, false},
+    {"GET", "/1.0/instances/{name}/uefi-vars", access::project, get_uefi_variables},
+    {"PUT", "/1.0/instances/{name}/uefi-vars", access::project, put_uefi_variables, false, false},
     {"GET", "/1.0/instances/{name}/console", access::project, get_instance_console},
     {"POST", "/1.0/instances/{name}/console", access::project, post_console, false, false},
     {"DELETE", "/1.0/instances/{name}/console", access::project, delete_instance_console, false, false},

@@ -123,6 +123,9 @@ void put_instance_state(const rest_request&);
 void get_instance_console(const rest_request&);
 void delete_instance_console(const rest_request&);
 void post_console(const rest_request&);
+// uefi_variables.cpp
+void get_uefi_variables(const rest_request&);
+void put_uefi_variables(const rest_request&);
 // logs.cpp
 void get_instance_logs(const rest_request&);
 void get_instance_log(const rest_request&);

@@ -334,21 +334,31 @@ constexpr std::string_view extensions[] = {
     "network_address_set",                // of Incus
     "network_load_balancer_health_check", // of Incus
     "network_load_balancer_state",        // of Incus
-    "troupe_network_doctor",              // ours: see docs/how-to/firewalls.md
-    "troupe_acl_decision",                // ours: see docs/how-to/network-acls.md
-    "troupe_event_cursor",                // ours: see docs/reference/events.md
-    "troupe_operation_history",           // ours: see docs/reference/operations.md
-    "troupe_sinks",                       // ours: see docs/how-to/sinks.md
-    "troupe_exec_attach",                 // ours: see docs/how-to/instances.md
-    "troupe_figures",                     // ours: see docs/reference/metrics.md
-    "troupe_image_catalog",               // ours: see docs/how-to/images.md
-    "troupe_portable_cursor",             // ours: see docs/reference/events.md
-    "troupe_event_history",               // ours: see docs/reference/events.md
-    "troupe_volume_url",                  // ours: see docs/how-to/volumes.md
-    "troupe_actors",                      // ours: see docs/reference/actors.md
-    "troupe_resource_kinds",              // ours: see docs/reference/resource-kinds.md
-    "troupe_cloud",                       // ours: see docs/how-to/cloud.md
-    "troupe_browser_login",               // ours: see docs/how-to/authentication.md
+    "instances_uefi_vars",
+    "instance_generation_id",
+    "network_type_sriov",
+    "network_sriov",
+    "migration_vm_live",
+    "gpu_mdev",
+    "gpu_sriov",
+    "gpu_cdi",
+    "pci_device_type",
+    "troupe_move_rounds",
+    "troupe_network_doctor",    // ours: see docs/how-to/firewalls.md
+    "troupe_acl_decision",      // ours: see docs/how-to/network-acls.md
+    "troupe_event_cursor",      // ours: see docs/reference/events.md
+    "troupe_operation_history", // ours: see docs/reference/operations.md
+    "troupe_sinks",             // ours: see docs/how-to/sinks.md
+    "troupe_exec_attach",       // ours: see docs/how-to/instances.md
+    "troupe_figures",           // ours: see docs/reference/metrics.md
+    "troupe_image_catalog",     // ours: see docs/how-to/images.md
+    "troupe_portable_cursor",   // ours: see docs/reference/events.md
+    "troupe_event_history",     // ours: see docs/reference/events.md
+    "troupe_volume_url",        // ours: see docs/how-to/volumes.md
+    "troupe_actors",            // ours: see docs/reference/actors.md
+    "troupe_resource_kinds",    // ours: see docs/reference/resource-kinds.md
+    "troupe_cloud",             // ours: see docs/how-to/cloud.md
+    "troupe_browser_login",     // ours: see docs/how-to/authentication.md
 };
 
 std::string os_release(std::string_view key) {

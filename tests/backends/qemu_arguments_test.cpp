@@ -34,6 +34,11 @@ std::string value_of(const words& all, const std::string& option) {
   return at == all.end() ? "" : *(at + 1);
 }
 
+std::string boot_memory(const words& all) {
+  auto option = value_of(all, "-m");
+  return option.substr(0, option.find(','));
+}
+
 /// "driver,name=value,..." with values as they were; a comma within one is doubled.
 json device_of(const std::string& text) {
   json out;
@@ -116,7 +121,7 @@ TEST_CASE("the configuration decides the machine", "[qemu]") {
     CHECK(value_of(made->words, "-accel") == each.accel);
     CHECK(value_of(made->words, "-cpu") == (each.kvm ? "host" : "max"));
     CHECK(value_of(made->words, "-smp").starts_with(each.cpus));
-    CHECK(value_of(made->words, "-m") == each.memory);
+    CHECK(boot_memory(made->words) == each.memory);
     CHECK((value_of(made->words, "-machine").find("smm=on") != std::string::npos) == each.smm);
     CHECK(value_of(made->words, "-uuid") == plan.uuid);
     CHECK(value_of(made->words, "-sandbox").starts_with("on,"));
@@ -134,7 +139,7 @@ TEST_CASE("values that no machine can have are refused", "[qemu]") {
       {"limits.cpu", "0", fault::invalid},       {"limits.cpu", "9-10", fault::invalid},
       {"limits.cpu", "many", fault::invalid},    {"limits.memory", "1MiB", fault::invalid},
       {"limits.memory", "much", fault::invalid}, {"limits.memory", "-5", fault::invalid},
-      {"raw.qemu", "-name 'x", fault::invalid},  {"raw.qemu.conf", "[device \"x\"]", fault::unsupported},
+      {"raw.qemu", "-name 'x", fault::invalid},  {"raw.qemu.conf", "[device \"x\"]", fault::invalid},
   };
   for (const auto& each : rows) {
     auto plan = world.plan();
@@ -339,15 +344,15 @@ TEST_CASE("KVM is used where the probe passes, and only a refusal leads to emula
   REQUIRE(offered);
   CHECK(offered->kvm == probed.has_value());
   CHECK(here.accelerator() == (probed ? "kvm" : "tcg"));
-  CHECK(accelerator_news("vm1", *offered).what == (probed ? "kvm" : "no-kvm"));
-  CHECK(accelerator_news("vm1", *offered).detail == (probed ? "" : probed.error().message));
+  CHECK(accelerator_news(world.plan(), *offered).what == (probed ? "kvm" : "no-kvm"));
+  CHECK(accelerator_news(world.plan(), *offered).detail == (probed ? "" : probed.error().message));
 
   machine_layout saved;
   saved.emulated = true;
   auto resumed = here.offer(world.plan(), &saved);
   REQUIRE(resumed);
   CHECK_FALSE(resumed->kvm);
-  CHECK(accelerator_news("vm1", *resumed).what == (probed ? "resumed-emulated" : "no-kvm"));
+  CHECK(accelerator_news(world.plan(), *resumed).what == (probed ? "resumed-emulated" : "no-kvm"));
 }
 
 TEST_CASE("the firmware's variables are kept, and made anew for another choice of secure boot", "[qemu]") {
@@ -413,7 +418,7 @@ TEST_CASE("a machine has huge pages whole", "[qemu]") {
     auto made = make_command(plan, here, ends());
     INFO(each.memory);
     REQUIRE(made.has_value() == (*each.size != 0));
-    if (made) CHECK(value_of(made->words, "-m") == each.size);
+    if (made) CHECK(boot_memory(made->words) == each.size);
     if (!made) CHECK(made.error().message.find("huge pages") != std::string::npos);
   }
 }

@@ -108,7 +108,7 @@ TEST_CASE("what stands in QEMU's place has its descriptors and nothing else", "[
   INFO(said);
   CHECK(said.find("BAD") == std::string::npos);
   CHECK(said.find("pid 1\n") != std::string::npos);
-  CHECK(said.find("devices: null\n") != std::string::npos);
+  CHECK(said.find("devices: null vfio\n") != std::string::npos);
   CHECK(said.find("own\n") != std::string::npos);
   CHECK(said.find("etc") == said.find("etc/passwd"));
 

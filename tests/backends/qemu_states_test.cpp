@@ -59,8 +59,8 @@ public:
     plan_.drives[0].file = volume / "root.img";
     auto& states = states_of(world);
     auto told = std::move(what.ready);
-    what.ready = [this, told](unique_fd disk, unique_fd memory) -> outcome<void> {
-      if (auto good = told ? told({}, {}) : outcome<void>{}; !good) return good;
+    what.ready = [this, told](unique_fd disk, unique_fd memory, auto&&) -> outcome<void> {
+      if (auto good = told ? told({}, {}, {}) : outcome<void>{}; !good) return good;
       std::lock_guard hold{lock_};
       disk_ = std::move(disk);
       memory_ = std::move(memory);
@@ -199,9 +199,8 @@ TEST_CASE("a virtual machine whose move fails goes on where it was, and nothing 
   auto& states = states_of(world);
   auto description = *states.describe("vm1");
   SECTION("nobody sends it") {
-    receiving there{world, {description, [](unique_fd, unique_fd) -> outcome<void> {
-                              return fail(fault::cancelled, "Not any more");
-                            }}};
+    receiving there{world,
+                    {description, [](auto&&...) -> outcome<void> { return fail(fault::cancelled, "Not any more"); }}};
     there.join();
     REQUIRE_FALSE(there.result);
     CHECK(there.result.error().message == "Not any more");
@@ -292,12 +291,12 @@ TEST_CASE("a layout says whether the VM was emulated, also one of an older relea
 TEST_CASE("a machine fits its state with the same devices in the same kind of place", "[qemu]") {
   auto layout = parse_layout(good_layout);
   REQUIRE(layout);
-  CHECK(check_fit(*layout, {{"dev-root", true}, {"dev-eth0", false}}));
+  CHECK(check_fit(*layout, {{"dev-root", ""}, {"dev-eth0", "port"}}));
   for (auto& devices :
-       std::vector<std::map<std::string, bool>>{{{"dev-root", true}},
-                                                {{"dev-root", false}, {"dev-eth0", false}},
-                                                {{"dev-root", true}, {"dev-eth0", true}},
-                                                {{"dev-root", true}, {"dev-eth0", false}, {"dev-x", true}}})
+       std::vector<std::map<std::string, std::string>>{{{"dev-root", ""}},
+                                                       {{"dev-root", "port"}, {"dev-eth0", "port"}},
+                                                       {{"dev-root", ""}, {"dev-eth0", ""}},
+                                                       {{"dev-root", ""}, {"dev-eth0", "port"}, {"dev-x", ""}}})
     CHECK(check_fit(*layout, devices).error().code == fault::wrong_state);
 }
 

@@ -159,7 +159,7 @@ class FoundDevicesTest(DaemonTest):
             self.remove("card")
             self.assertEqual("".join(self.node(path) for path in first + second), "")
         self.assertNotEqual(self.add("card", "gpu", "gputype=mig", check=False).returncode, 0)
-        self.assertIn("only whole GPUs", self.add("card", "gpu", "mdev=x", check=False).stderr)
+        self.assertIn("for virtual machines only", self.add("card", "gpu", "gputype=mdev", "mdev=x", check=False).stderr)
 
     def test_tenants_get_them_only_if_their_project_says_so(self):
         project = self.daemon.name("p")

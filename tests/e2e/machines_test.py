@@ -142,7 +142,7 @@ class Machines(MachineTest):
         self.assertGreater(state["memory"]["usage"], 1 << 20)
 
     def test_what_is_not_there_yet_says_so(self):
-        for words in (("set", self.vm, "raw.qemu.conf", "[x]"), ("set", self.vm, "security.sev", "true"),
+        for words in (("set", self.vm, "security.sev", "true"),
                       ("device", "add", self.vm, "p", "proxy", "listen=tcp:127.0.0.1:1", "connect=tcp:127.0.0.1:2")):
             said = self.daemon.lxc("config", *words, check=False)
             self.assertNotEqual(said.returncode, 0, words)

@@ -143,7 +143,7 @@ class ParentNetworksTest(DaemonTest):
         self.assertIn("lab", self.refused("network", "edit", "up", stdin=f"config: {{parent: {a}}}\n"))
         daemon.lxc("network", "edit", "up", stdin=f"config: {{parent: {c}}}\ndescription: edited\n")
         self.assertEqual(daemon.get("/1.0/networks/up")["config"], {"parent": c})
-        self.assertIn("not supported", self.refused("network", "create", "new", "--type=sriov"))
+        self.assertIn("parent", self.refused("network", "create", "new", "--type=sriov"))
 
     def test_networks_on_a_vlan(self):
         """In tests/host/kernel_features_test.py; where the kernel knows no VLANs a network says so when it is made."""

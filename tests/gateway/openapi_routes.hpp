@@ -172,6 +172,8 @@ inline const std::vector<group> groups = {
         {"GET /metadata/templates", "List the templates, or download one", "", "[string] binary", "path"},
         {"POST /metadata/templates", "Write a template", "binary", "done", "path"},
         {"DELETE /metadata/templates", "Delete a template", "", "done", "path"},
+        {"GET /uefi-vars", "Get a VM's UEFI variables", "", "UefiVariables"},
+        {"PUT /uefi-vars", "Replace a stopped VM's UEFI variables", "UefiVariables", "done", "If-Match"},
         {"GET /console", "Download the console log", "", "binary"},
         {"POST /console", "Attach to the console", "InstanceConsole", "async"},
         {"DELETE /console", "Clear the console log"},

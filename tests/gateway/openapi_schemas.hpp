@@ -57,12 +57,12 @@ inline std::vector<capnp::StructSchema> named_structs() {
       s::ImageExportPost, s::ImageAliasesPost, s::ImageAliasPut, s::ImageAliasRename, s::ImageMetadata, s::InstanceSpec,
       s::SnapshotSpec, s::CreateInstance, s::UpdateInstance, s::SnapshotsPost, s::SnapshotPut, s::SnapshotPost,
       s::RetainedSnapshot, s::RebuildInstance, s::ChangeInstanceState, s::RenameInstance, s::ExecInstance,
-      s::InstanceConsole, s::InstanceState, s::Rename, s::NetworkLease, s::NetworkState, s::NetworkAclDecision,
-      s::NetworkLoadBalancerState, s::NetworkFinding, s::Operation, s::OperationDetails, s::OperationPlan, s::Server,
-      s::Server::Environment, s::ServerPut, s::SinkStatus, s::DeadLetter, s::PoolSpec, s::PoolsPost, s::PoolPut,
-      s::VolumeSpec, s::VolumesPost, s::VolumePut, s::VolumePost, s::PoolResources, s::VolumeState,
-      s::VolumeSnapshotSpec, s::VolumeSnapshotsPost, s::VolumeSnapshotPut, s::VolumeSnapshotPost, s::Warning,
-      s::WarningPut, s::Cloud, s::CloudPost, s::CloudPlan, s::CloudInventory>();
+      s::InstanceConsole, s::InstanceState, s::UefiVariables, s::Rename, s::NetworkLease, s::NetworkState,
+      s::NetworkAclDecision, s::NetworkLoadBalancerState, s::NetworkFinding, s::Operation, s::OperationDetails,
+      s::OperationPlan, s::Server, s::Server::Environment, s::ServerPut, s::SinkStatus, s::DeadLetter, s::PoolSpec,
+      s::PoolsPost, s::PoolPut, s::VolumeSpec, s::VolumesPost, s::VolumePut, s::VolumePost, s::PoolResources,
+      s::VolumeState, s::VolumeSnapshotSpec, s::VolumeSnapshotsPost, s::VolumeSnapshotPut, s::VolumeSnapshotPost,
+      s::Warning, s::WarningPut, s::Cloud, s::CloudPost, s::CloudPlan, s::CloudInventory>();
 }
 
 /// An object that a handler composes. `parts`: the structs whose fields it has, and further fields as NAME:TYPE.

@@ -135,7 +135,8 @@ TEST_CASE("Requests about instances have LXD's fields") {
       {"restore_disk_volumes_mode"});
   check_names<schema::ChangeInstanceState>({"action", "timeout", "force", "stateful"});
   check_names<schema::RenameInstance>({"name", "migration", "live", "instance_only", "container_only", "target", "pool",
-                                       "project", "allow_inconsistent"});
+                                       "project", "allow_inconsistent"},
+                                      {"stop_late"});
   check_names<schema::InstancePostTarget>({"certificate", "operation", "secrets"});
   check_names<schema::ExecInstance>({"command", "wait-for-websocket", "interactive", "environment", "width", "height",
                                      "record-output", "user", "group", "cwd"});

@@ -3,12 +3,15 @@
 namespace troupe::qemu {
 namespace {
 
+// The architecture's own algorithm for pointer authentication makes an emulated boot three times as long.
+constexpr const char* arm_tcg_cpu = "max,pauth-impdef=on";
+
 constexpr architecture architectures[] = {
     {"x86_64", "/usr/bin/qemu-system-x86_64", "q35,usb=off", "host", "max", "pci", "pcie.0", true, "isa-serial",
      "virtio-vga", "pvpanic-pci", "tpm-crb", "OVMF_CODE_4M.fd", "OVMF_VARS_4M.fd", "OVMF_CODE_4M.secboot.fd",
      "OVMF_VARS_4M.ms.fd", "/usr/share/OVMF", true, "qboot.rom"},
-    {"aarch64", "/usr/bin/qemu-system-aarch64", "virt,gic-version=max,usb=off", "host", "max", "pci", "pcie.0", true,
-     nullptr, "virtio-gpu-pci", nullptr, "tpm-tis-device", "AAVMF_CODE.fd", "AAVMF_VARS.fd", "AAVMF_CODE.ms.fd",
+    {"aarch64", "/usr/bin/qemu-system-aarch64", "virt,gic-version=max,usb=off", "host", arm_tcg_cpu, "pci", "pcie.0",
+     true, nullptr, "virtio-gpu-pci", nullptr, "tpm-tis-device", "AAVMF_CODE.fd", "AAVMF_VARS.fd", "AAVMF_CODE.ms.fd",
      "AAVMF_VARS.ms.fd", "/usr/share/AAVMF", false},
     {"ppc64le", "/usr/bin/qemu-system-ppc64", "pseries,usb=off", "host", "max", "pci", "pci.0", false, "spapr-vty",
      "VGA", nullptr, "tpm-spapr", nullptr, nullptr, nullptr, nullptr, nullptr, false},

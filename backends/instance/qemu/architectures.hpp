@@ -25,6 +25,9 @@ struct architecture {
   const char* firmware_folder;
   bool smm;                      // what guards the variables is system management mode
   const char* starter = nullptr; // starts a kernel that QEMU has loaded, in the firmware's place; of micro machines
+
+  bool is_x86() const { return name == "x86_64"; }
+  bool is_pci() const { return std::string_view{bus} == "pci"; }
 };
 
 /// nullptr: machines of that architecture are not known.

@@ -1,10 +1,12 @@
 #include "backends/instance/qemu/firmware.hpp"
 
 #include "backends/host/replace_file.hpp"
+#include "backends/instance/qemu/direct_boot.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
 #include <cerrno>
 #include <fcntl.h>
-#include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -29,26 +31,40 @@ bool write_choice(int fd, const std::string& choice) {
 }
 
 /// Complete before it has its name.
-outcome<void> make_variables(const std::string& source, const std::string& target, const std::string& choice) {
-  unique_fd from{::open(source.c_str(), O_RDONLY | O_CLOEXEC)};
-  struct stat st {};
-  if (!from || ::fstat(from.get(), &st) < 0) return fail_errno(errno, "Cannot open the firmware's template " + source);
+outcome<void> write_variables(std::string_view content, const std::string& target, const std::string& choice) {
   auto fresh = target + ".new";
-  unique_fd to{::open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600)};
-  if (!to) return fail_errno(errno, "Cannot create " + fresh);
-  for (off_t left = st.st_size; left > 0;) {
-    auto n = ::sendfile(to.get(), from.get(), nullptr, static_cast<size_t>(left));
-    if (n <= 0) return fail_errno(n < 0 ? errno : EIO, "Cannot write " + fresh);
-    left -= n;
-  }
+  ::unlink(fresh.c_str());
+  auto to = TRY(open_path(fresh, O_WRONLY | O_CREAT | O_EXCL));
+  TRY(write_all(to.get(), content, fresh));
   if (!write_choice(to.get(), choice)) return fail_errno(errno, "Cannot mark " + fresh);
   if (::fsync(to.get()) < 0 || ::rename(fresh.c_str(), target.c_str()) < 0)
     return fail_errno(errno, "Cannot write " + target);
   return sync_folder_of(target);
 }
 
+// On the first byte, which QEMU does not lock.
+bool lock_variables(const unique_fd& file, short type, int command) {
+  struct flock lock {};
+  lock.l_type = type;
+  lock.l_whence = SEEK_SET;
+  lock.l_len = 1;
+  return ::fcntl(file.get(), command, &lock) == 0;
+}
+
+/// Waits for a change from outside, which replaces the file. Sets errno if it fails.
 unique_fd open_variables(const std::string& path) {
-  return unique_fd{::open(path.c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW)};
+  for (struct stat facts{};;) {
+    unique_fd file{::open(path.c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW)};
+    if (!file || !lock_variables(file, F_RDLCK, F_OFD_SETLKW) || ::fstat(file.get(), &facts) != 0 || facts.st_nlink > 0)
+      return file;
+  }
+}
+
+outcome<std::string> content_of_variables(const unique_fd& file) {
+  constexpr off_t bytes_max = 64 << 20; // AAVMF's
+  if (struct stat facts{}; ::fstat(file.get(), &facts) != 0 || !S_ISREG(facts.st_mode) || facts.st_size > bytes_max)
+    return fail(fault::corrupt, "The VM's file nvram has no UEFI variable store");
+  return read_all(file.get(), "the UEFI variables");
 }
 
 /// Variables that came from elsewhere may be of another build, whose size does not fit.
@@ -83,7 +99,7 @@ outcome<machine_firmware> open_firmware(const architecture& arch, bool secure, c
   if (!out.code && errno == ENOENT)
     return fail(fault::unsupported, "The firmware " + base + code + " is not installed");
   if (!out.code) return fail_errno(errno, "Cannot open the firmware " + base + code);
-  auto path = volume + "/nvram";
+  auto path = nvram_path(volume);
   out.variables = open_variables(path);
   if (!out.variables && errno != ENOENT) return fail_errno(errno, "Cannot open " + path);
   if (out.variables) {
@@ -92,10 +108,41 @@ outcome<machine_firmware> open_firmware(const architecture& arch, bool secure, c
     bool foreign = made_for.empty() && fits(out.variables, base + choice);
     if (made_for == choice || (foreign && write_choice(out.variables.get(), choice))) return out;
   }
-  if (auto made = make_variables(base + choice, path, choice); !made) return tl::unexpected{made.error()};
+  TRY(write_variables(TRY(read_whole_file(base + choice)), path, choice));
   out.variables = open_variables(path);
   if (!out.variables) return fail_errno(errno, "Cannot open " + path);
   return out;
+}
+
+outcome<unique_fd> open_nvram(const std::string& volume) {
+  if (auto file = open_variables(nvram_path(volume))) return file;
+  return fail_errno(errno, "Cannot open " + nvram_path(volume));
+}
+
+namespace {
+
+// A running VM keeps its variables when its boot mode is changed, so they are not created again under it.
+outcome<unique_fd> open_current_variables(const std::string& architecture, const config_map& config,
+                                          const std::string& volume) {
+  auto* arch = find_architecture(architecture);
+  auto mode = arch ? TRY(boot_mode_of(config, *arch)) : boot_mode::bios;
+  if (mode == boot_mode::bios || is_micro(config)) return fail(fault::unsupported, "The VM does not boot by UEFI");
+  if (auto file = open_variables(nvram_path(volume)); file && !lock_variables(file, F_WRLCK, F_OFD_SETLK)) return file;
+  return std::move(TRY(open_firmware(*arch, mode == boot_mode::secure, "", volume)).variables);
+}
+
+} // namespace
+
+outcome<std::string> read_nvram(const std::string& architecture, const config_map& config, const std::string& volume) {
+  return open_current_variables(architecture, config, volume).and_then(content_of_variables);
+}
+
+outcome<void> change_nvram(const std::string& architecture, const config_map& config, const std::string& volume,
+                           const std::function<outcome<std::string>(std::string)>& change) {
+  auto file = TRY(open_current_variables(architecture, config, volume));
+  if (!lock_variables(file, F_WRLCK, F_OFD_SETLK))
+    return fail(fault::wrong_state, "The UEFI variables are in use; they can be changed only while the VM is stopped");
+  return write_variables(TRY(change(TRY(content_of_variables(file)))), nvram_path(volume), read_choice(file.get()));
 }
 
 } // namespace troupe::qemu

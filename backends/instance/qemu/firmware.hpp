@@ -5,6 +5,7 @@
 #include "messages/error.hpp"
 #include "messages/unique_fd.hpp"
 
+#include <functional>
 #include <string>
 
 namespace troupe::qemu {
@@ -27,5 +28,16 @@ inline constexpr std::string_view firmware_string_prefix = "smbios11.";
 /// `folder`: where both are, if not where the architecture says.
 outcome<machine_firmware> open_firmware(const architecture& arch, bool secure, const std::string& folder,
                                         const std::string& volume);
+
+inline constexpr const char* nvram_node = "nvram"; // in QEMU
+inline std::string nvram_path(const std::string& volume) { return volume + "/nvram"; }
+/// Opens existing variables for QEMU. They cannot be changed from outside as long as the file is open.
+outcome<unique_fd> open_nvram(const std::string& volume);
+
+/// The content of a VM's `nvram`, which is created if needed. `unsupported`: the VM does not boot by UEFI.
+outcome<std::string> read_nvram(const std::string& architecture, const config_map& config, const std::string& volume);
+/// Replaces that content with what `change` makes of it, in one step. `wrong_state`: QEMU has it open.
+outcome<void> change_nvram(const std::string& architecture, const config_map& config, const std::string& volume,
+                           const std::function<outcome<std::string>(std::string)>& change);
 
 } // namespace troupe::qemu

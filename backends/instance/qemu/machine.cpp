@@ -39,8 +39,6 @@ std::string detail_of(const json& data) {
   return text_of(data, "action");
 }
 
-std::string last_part(const std::string& path) { return path.substr(path.rfind('/') + 1); }
-
 error named(const std::string& device, error why) {
   why.message = "Device \"" + device + "\": " + why.message;
   return why;
@@ -71,8 +69,9 @@ outcome<std::shared_ptr<machine>> machine::open(socket_loop& loop, std::string k
   };
   auto qmp = qmp_client::open(loop, std::move(socket), heard);
   auto console = std::make_shared<machine_console>(loop, qmp, directory + "/console");
-  return std::shared_ptr<machine>{new machine{process, std::move(qmp), std::move(console), std::move(jobs),
-                                              std::move(gone), make_qemu_agent(directory + "/" + qemu_agent_name)}};
+  return std::shared_ptr<machine>{new machine{process, read_guest_hardware(directory), std::move(qmp),
+                                              std::move(console), std::move(jobs), std::move(gone),
+                                              make_qemu_agent(directory + "/" + qemu_agent_name)}};
 }
 
 std::shared_ptr<basic_agent> machine::anybody_inside() {
@@ -97,33 +96,53 @@ outcome<hardware_layout> machine::hardware() {
   });
 }
 
-/// Asks for what is plugged in where, not for what the guest has found of it. Empty: there are no ports, and QEMU finds
-/// a place.
+/// Asks for what is plugged in where, not for what the guest has found of it.
+outcome<std::set<std::string>> machine::taken_places() {
+  std::set<std::string> taken;
+  for (const auto& each : TRY(qmp->call("qom-list", {{"path", peripherals}})))
+    if (auto name = text_of(each, "name"); name.starts_with("dev-") || name.starts_with("usb-"))
+      taken.insert(TRY(place_of(*qmp, name)));
+  return taken;
+}
+
+/// Empty: there are no ports, and QEMU finds a place.
 outcome<std::string> machine::free_port(port_use use) {
   auto layout = TRY(hardware());
-  auto list = TRY(qmp->call("qom-list", {{"path", peripherals}}));
+  auto taken = TRY(taken_places());
   int ports = 0;
-  std::set<std::string> taken;
-  for (const auto& each : list) {
-    auto name = text_of(each, "name");
-    if (name.starts_with(port_prefix)) ++ports;
-    if (!name.starts_with("dev-")) continue;
-    auto bus = TRY(qmp->call("qom-get", {{"path", std::string{peripherals} + "/" + name}, {"property", "parent_bus"}}));
-    if (bus.is_string()) taken.insert(last_part(bus.get<std::string>()));
-  }
+  for (const auto& each : TRY(qmp->call("qom-list", {{"path", peripherals}})))
+    ports += text_of(each, "name").starts_with(port_prefix);
   if (ports == 0) return std::string{};
   for (int port : port_order(layout, use, ports))
     if (!taken.contains(port_name(port))) return port_name(port);
   return fail(fault::unsupported, "The virtual machine has no free slot for another device");
 }
 
-outcome<void> machine::add(const drive_plan& drive) {
+// A USB drive is connected only when it has its medium.
+outcome<void> machine::add_drive_devices(const drive_plan& drive) {
+  bool usb = drive.bus == "usb";
+  auto place = usb                 ? TRY(free_place_on(drive.bus, guest, TRY(taken_places())))
+               : needs_port(drive) ? TRY(free_port(port_use::other))
+                                   : "";
+  if (auto thread = io_thread_of(drive, guest.arch()); !thread.is_null()) {
+    qmp->post("object-del", {{"id", thread["id"]}});
+    TRY(qmp->call("object-add", thread));
+  }
+  for (auto& device : TRY(drive_devices(drive, guest.arch(), place, std::nullopt)))
+    TRY(qmp->call("device_add", device));
+  auto path = std::string{peripherals} + "/" + device_id(drive.device);
+  return usb ? only_success(qmp->call("qom-set", {{"path", path}, {"property", "attached"}, {"value", true}}))
+             : outcome<void>{};
+}
+
+outcome<void> machine::add(const drive_plan& plan) {
+  auto drive = on_bus(plan, guest);
   auto there = TRY(has(device_id(drive.device)));
   if (there) return {};
-  auto port = needs_port(drive) ? free_port(port_use::other) : outcome<std::string>{std::string{}};
-  if (!port) return tl::unexpected{named(drive.device, port.error())};
-  auto device = TRY(drive_device(drive, *port, std::nullopt));
-  auto file = TRY(open_drive(drive));
+  if (drive.bus == "sata")
+    return tl::unexpected{named(drive.device, {fault::wrong_state, "a SATA drive cannot be added to a running VM; "
+                                                                   "stop it, or set io.bus to usb or nvme"})};
+  auto file = TRY(open_drive(drive, guest.disk_mark));
   auto set = qmp->call("add-fd", json::object(), file.fd.get());
   if (!set) return tl::unexpected{named(drive.device, set.error())};
   auto number = number_of(*set, "fdset-id", -1);
@@ -133,32 +152,37 @@ outcome<void> machine::add(const drive_plan& drive) {
   auto path = "/dev/fdset/" + std::to_string(number);
   auto done = only_success(qmp->call("object-add", limit_object(drive)))
                   .and_then([&] { return only_success(qmp->call("blockdev-add", drive_backend(drive, file, path))); })
-                  .and_then([&] { return only_success(qmp->call("device_add", device)); });
+                  .and_then([&] { return add_drive_devices(drive); });
   qmp->post("remove-fd", {{"fdset-id", number}}); // the block node has its own
   if (done) return {};
-  qmp->post("blockdev-del", {{"node-name", drive_node(drive.device)}});
-  qmp->post("object-del", {{"id", limit_group(drive.file)}});
+  static_cast<void>(remove(drive));
   return tl::unexpected{named(drive.device, done.error())};
 }
 
-outcome<void> machine::remove_device(const std::string& device) {
+outcome<void> machine::remove_device(const std::string& device, const std::vector<std::string>& inner) {
+  std::set<std::string> all{inner.begin(), inner.end()};
+  all.insert(device);
   {
     std::lock_guard hold{deletions_->lock};
-    deletions_->awaited.insert(device);
+    deletions_->awaited.insert(all.begin(), all.end());
   }
   auto asked = qmp->call("device_del", {{"id", device}});
-  if (!asked && asked.error().code == fault::not_found) return {};
-  bool pending = !asked && asked.error().message.find("in the process of unplug") != std::string::npos;
-  if (!asked && !pending) return tl::unexpected{asked.error()};
+  bool pending = asked || asked.error().message.find("in the process of unplug") != std::string::npos;
   std::unique_lock hold{deletions_->lock};
-  if (deletions_->changed.wait_for(hold, guest_patience, [&] { return !deletions_->awaited.contains(device); }))
-    return {};
-  deletions_->awaited.erase(device);
-  return fail(fault::timed_out, "The guest does not release the device");
+  auto are_gone = [&] { return std::ranges::none_of(all, [&](auto& id) { return deletions_->awaited.contains(id); }); };
+  if (pending && deletions_->changed.wait_for(hold, guest_patience, are_gone)) return {};
+  for (auto& id : all) deletions_->awaited.erase(id);
+  if (pending) return fail(fault::timed_out, "The guest does not release the device");
+  return asked.error().code == fault::not_found ? outcome<void>{} : tl::unexpected{asked.error()};
 }
 
 outcome<void> machine::remove(const drive_plan& drive) {
-  if (auto done = remove_device(device_id(drive.device)); !done)
+  if (place_of(*qmp, device_id(drive.device)).value_or("").starts_with(sata_prefix))
+    return tl::unexpected{
+        named(drive.device, {fault::wrong_state, "a SATA drive cannot be removed from a running VM; stop it first"})};
+  std::vector<std::string> medium;
+  if (TRY(has(usb_medium_id(drive.device)))) medium.push_back(usb_medium_id(drive.device));
+  if (auto done = remove_device(device_id(drive.device), medium); !done)
     return tl::unexpected{named(drive.device, done.error())};
   auto nodes = qmp->call("query-named-block-nodes", {{"flat", true}});
   if (!nodes) return tl::unexpected{named(drive.device, nodes.error())};
@@ -168,11 +192,27 @@ outcome<void> machine::remove(const drive_plan& drive) {
     if (!done) return tl::unexpected{named(drive.device, done.error())};
   }
   qmp->post("object-del", {{"id", limit_group(drive.file)}});
+  if (auto thread = io_thread_of(drive, guest.arch()); !thread.is_null())
+    qmp->post("object-del", {{"id", thread["id"]}});
   return {};
 }
 
+outcome<void> machine::press_power_button() {
+  using clock = std::chrono::steady_clock;
+  constexpr std::chrono::milliseconds between_presses{500};
+  constexpr std::chrono::seconds forgotten_after{5}; // the stop was cancelled
+  auto again = fail(fault::busy, "The power button must be pressed once more");
+  auto since = clock::now() - first_press_.load();
+  if (guest.windows && since < between_presses) return again;
+  TRY(qmp->call("system_powerdown"));
+  if (!guest.windows || since < forgotten_after) return {};
+  first_press_ = clock::now();
+  return again;
+}
+
 outcome<void> machine::have_processors(unsigned count) {
-  auto slots = TRY(qmp->call("query-hotpluggable-cpus"));
+  auto hotpluggable = qmp->call("query-hotpluggable-cpus"); // QEMU adds none to an aarch64 VM
+  auto slots = hotpluggable ? *hotpluggable : TRY(qmp->call("query-cpus-fast"));
   std::vector<json> free; // the last first, as QEMU tells them
   for (const auto& slot : slots)
     if (!slot.contains("qom-path")) free.push_back(slot);
@@ -208,10 +248,11 @@ outcome<void> machine::limit(const disk_limit& disk) {
   return {};
 }
 
-outcome<void> machine::add(const nic_plan& nic) {
-  const auto& name = name_of(nic);
+outcome<void> machine::add(const nic_plan& plan) {
+  const auto& name = name_of(plan);
   auto there = TRY(has(device_id(name)));
   if (there) return {};
+  auto nic = TRY(with_queues(on_bus(plan, guest), guest.arch(), TRY(qmp->call("query-cpus-fast")).size()));
   if (nic.queues.empty())
     return fail(fault::unsupported, "Device \"" + name + "\": virtual machines do not support this NIC type");
   auto port = free_port(port_use::nic);
@@ -227,9 +268,8 @@ outcome<void> machine::add(const nic_plan& nic) {
     if (auto passed = pass(taps, "queue", *queue); !passed) return tl::unexpected{named(name, passed.error())};
   for (const auto& each : vhost)
     if (auto passed = pass(vhosts, "vhost", each); !passed) return tl::unexpected{named(name, passed.error())};
-  auto pci = qmp->call("query-pci");
   auto done = only_success(qmp->call("netdev_add", nic_backend_object(nic, taps, vhosts))).and_then([&] {
-    return only_success(qmp->call("device_add", nic_device(nic, pci ? "pci" : "ccw", *port, true)));
+    return only_success(qmp->call("device_add", nic_device(nic, guest.arch().bus, *port, true)));
   });
   if (done) return {};
   qmp->post("netdev_del", {{"id", nic_backend(name)}});
@@ -253,9 +293,8 @@ outcome<void> machine::add(machine_share share, hardware_layout layout) {
   if (!passed) return tl::unexpected{named(name, passed.error())};
   json address{{"type", "fd"}, {"data", {{"str", backend}}}};
   json socket{{"type", "socket"}, {"data", {{"addr", address}, {"server", false}}}};
-  auto pci = qmp->call("query-pci");
   auto done = only_success(qmp->call("chardev-add", {{"id", backend}, {"backend", socket}})).and_then([&] {
-    return only_success(qmp->call("device_add", share_device(share.plan, layout, pci ? "pci" : "ccw", *port)));
+    return only_success(qmp->call("device_add", share_device(share.plan, layout, guest.arch().bus, *port)));
   });
   if (done) return {};
   qmp->post("chardev-remove", {{"id", backend}});

@@ -1,12 +1,12 @@
 #include "backends/instance/qemu/machine_arguments.hpp"
 
-#include "backends/instance/image_requirements.hpp"
 #include "backends/instance/lxc/lxc_config.hpp"
+#include "backends/instance/qemu/command_line.hpp"
+#include "backends/instance/qemu/config_overrides.hpp"
 #include "backends/instance/qemu/direct_boot.hpp"
 #include "backends/instance/qemu/firmware.hpp"
 #include "backends/instance/qemu/helper/start_order.hpp"
-#include "backends/instance/qemu/machine_devices.hpp"
-#include "backends/instance/qemu/machine_layout.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -17,7 +17,7 @@ namespace troupe::qemu {
 namespace {
 
 constexpr uint64_t memory_default = 1ULL << 30, memory_min = 64ULL << 20; // bytes
-constexpr unsigned cpus_max = 255;
+constexpr uint32_t usb_major = 189;
 constexpr int console_bytes = 1 << 20;
 constexpr int ports_on_slot = 8, first_port_slot = 16;
 
@@ -32,179 +32,37 @@ std::span<const built_in_cd> cds_of(hardware_layout hardware) {
   return {built_in_cds, hardware == hardware_layout::legacy ? 2 : std::size(built_in_cds)};
 }
 
-std::string doubled_commas(std::string text) {
-  for (size_t at = 0; (at = text.find(',', at)) != std::string::npos; at += 2) text.insert(at, ",");
-  return text;
-}
-
-/// Words and descriptors grow together.
-class command_line {
-public:
-  command_line(const architecture& arch, const machine_host& host, hardware_layout chosen)
-      : hardware{chosen}, arch_{arch}, layout_{host.layout}, first_{host.first_descriptor} {
-    out.words.push_back(arch.program);
-  }
-
-  void add(std::string option) { out.words.push_back(std::move(option)); }
-  void add(std::string option, std::string value) {
-    add(std::move(option));
-    add(std::move(value));
-  }
-  void add_json(std::string option, const json& value) { add(std::move(option), value.dump()); }
-  /// In QEMU's older form: it makes all of those before the first that comes as JSON, and raw.qemu may have some, which
-  /// are to come after ours.
-  void add_device(const json& device) {
-    auto text = device["driver"].get<std::string>();
-    for (const auto& [name, value] : device.items()) {
-      if (name == "driver") continue;
-      text += "," + name + "=";
-      if (value.is_string()) text += doubled_commas(value.get<std::string>());
-      if (value.is_boolean()) text += value == true ? "on" : "off";
-      if (value.is_number()) text += value.dump();
-    }
-    add("-device", std::move(text));
-  }
-
-  /// The descriptor's number in QEMU.
-  std::string give(unique_fd fd) {
-    out.descriptors.push_back(std::move(fd));
-    return std::to_string(first_ + static_cast<int>(out.descriptors.size()) - 1);
-  }
-  /// A path by which QEMU opens the descriptor.
-  std::string give_as_file(unique_fd fd) {
-    auto set = std::to_string(++sets_);
-    add("-add-fd", "fd=" + give(std::move(fd)) + ",set=" + set);
-    return "/dev/fdset/" + set;
-  }
-
-  /// A virtio device (or another one, by its whole name) that stays for ever.
-  void add_fixed(std::string driver, json properties) {
-    if (driver.ends_with('-')) driver += arch_.bus;
-    properties["driver"] = driver;
-    if (arch_.root && !properties.contains("bus")) properties["bus"] = arch_.root;
-    add_device(properties);
-  }
-  /// Where a device is plugged in that may go; empty: QEMU finds a place.
-  std::string port_for(const std::string& device, port_use use = port_use::other) {
-    if (layout_) return layout_->places.at(device);
-    for (int port : port_order(hardware, use, ports))
-      if (ports_taken_.insert(port).second) return port_name(port);
-    return {};
-  }
-  const machine_layout* layout() const { return layout_; }
-
-  const architecture& arch() const { return arch_; }
-  machine_command out;
-  const hardware_layout hardware;
-  int ports = 0; // added so far
-
-private:
-  const architecture& arch_;
-  const machine_layout* layout_;
-  int first_, sets_ = 0;
-  std::set<int> ports_taken_;
-};
-
 struct not_built {
   const char* key;
   const char* harmless; // the value that asks for nothing
 };
 constexpr not_built not_built_keys[] = {
-    {"security.sev", "false"},       {"security.sev.policy.es", "false"}, {"raw.qemu.conf", ""},
-    {"security.sev.session.dh", ""}, {"security.sev.session.data", ""},
+    {"security.sev", "false"},
+    {"security.sev.policy.es", "false"},
+    {"security.sev.session.dh", ""},
+    {"security.sev.session.data", ""},
 };
 
 outcome<void> check(const boot_plan& plan) {
   for (auto [key, harmless] : not_built_keys)
     if (auto value = get(plan.config, key); !value.empty() && value != harmless)
       return fail(fault::unsupported, std::string{key} + " is not supported for virtual machines");
-  if (!plan.nodes.empty())
-    return fail(fault::unsupported, "Device \"" + plan.nodes[0].device + "\" is not supported for virtual machines");
+  for (auto& node : plan.nodes)
+    if (node.major != usb_major)
+      return fail(fault::unsupported, "Device \"" + node.device + "\" is not supported for virtual machines");
   return {};
 }
 
-outcome<void> add_kernel(command_line& to, const std::string& volume) {
-  if (!to.arch().starter) return fail(fault::unsupported, "boot.profile=micro is not supported on this architecture");
-  auto kernel = find_kernel(volume);
-  if (!kernel) return tl::unexpected{kernel.error()};
-  to.add("-bios", to.arch().starter);
-  for (auto& word : kernel->words) to.add(std::move(word));
-  to.out.boot = std::move(kernel->folder);
-  return {};
-}
-
-constexpr uint64_t aligned_to = 2 << 20; // bytes; where huge pages are larger this does no harm
-
-/// A file, because who serves folders to a machine has its memory as well, and one may come at any time.
-json memory_of(const boot_plan& plan, uint64_t bytes) {
-  json backend{{"qom-type", "memory-backend-file"}, {"id", "memory"}, {"size", bytes}, {"share", true}};
-  if (!is_true(get(plan.config, "limits.memory.hugepages"))) {
-    backend["mem-path"] = memory_folder;
-    backend["align"] = aligned_to; // else the kernel shows them as small ones
-    return backend;
-  }
-  backend["qom-type"] = "memory-backend-memfd";
-  backend["hugetlb"] = backend["prealloc"] = true; // else it would die when the host has no more of them
-  return backend;
-}
-
-outcome<void> add_machine(command_line& to, const boot_plan& plan, const machine_host& host) {
-  auto memory = machine_memory(plan.config, host);
-  auto cpus = machine_processors(plan.config, host);
-  if (!memory) return tl::unexpected{memory.error()};
-  if (!cpus) return tl::unexpected{cpus.error()};
-  const auto& arch = to.arch();
-  auto mode = boot_mode_of(plan.config, arch);
-  if (!mode) return tl::unexpected{mode.error()};
-  bool micro = is_micro(plan.config), uefi = *mode != boot_mode::bios && !micro,
-       secure = *mode == boot_mode::secure && !micro;
-  if (auto met = check_vm_requirements(plan.config, secure); !met && !host.layout) return met;
-  std::string machine = arch.machine;
-  if (auto* was = host.layout) {
-    machine.replace(0, machine.find(','), was->type);
-    memory = was->memory;
-    cpus->count = was->cpus;
-  }
-  machine += ",memory-backend=memory";
-  if (uefi) machine += ",pflash0=firmware,pflash1=nvram";
-  if (arch.smm) machine += secure ? ",smm=on" : ",smm=off";
-  auto count = std::to_string(cpus->count);
-  // Emulated processors that enter system management mode at the same time hang, and so does one that comes later.
-  bool in_turn = !host.kvm && secure && arch.smm;
-  // Others come while it runs: so many as the host has.
-  auto here = in_turn ? 0 : static_cast<unsigned>(std::min<size_t>(host.cpus.size(), cpus_max));
-  auto most = std::to_string(host.layout ? host.layout->cpus_most : std::max(cpus->count, here));
-  to.add("-machine", machine);
-  to.add("-accel", host.kvm ? "kvm" : in_turn ? "tcg,thread=single" : "tcg,thread=multi");
-  auto same = host.layout ? same_processor(host.layout->processor, host.processor) : outcome<std::string>{""};
-  if (!same) return tl::unexpected{same.error()};
-  to.add("-cpu", (host.kvm ? arch.kvm_cpu : arch.tcg_cpu) + *same);
-  to.add("-smp", "cpus=" + count + ",maxcpus=" + most + ",sockets=1,cores=" + most + ",threads=1");
-  to.add("-m", "size=" + std::to_string(*memory >> 20) + "M");
-  to.add_json("-object", memory_of(plan, *memory));
-  to.add("-rtc", "base=utc");
-  if (arch.smm) {
-    to.add("-global", "ICH9-LPC.disable_s3=1"); // nobody could wake it
-    to.add("-global", "ICH9-LPC.disable_s4=1");
-    if (secure) to.add("-global", "driver=cfi.pflash01,property=secure,value=on");
-  }
-  if (micro) return add_kernel(to, plan.root.path);
-  if (!uefi) return {};
-  auto firmware = open_firmware(arch, secure, host.firmware_folder, plan.root.path);
-  if (!firmware) return tl::unexpected{firmware.error()};
-  auto flash = [&to](const char* node, unique_fd file, bool readonly) {
-    json bottom{{"driver", "file"}, {"filename", to.give_as_file(std::move(file))}, {"read-only", readonly}};
-    to.add_json("-blockdev", json{{"driver", "raw"}, {"node-name", node}, {"read-only", readonly}, {"file", bottom}});
-  };
-  flash("firmware", std::move(firmware->code), true);
-  flash("nvram", std::move(firmware->variables), false);
-  return {};
+template <class T>
+outcome<T> of_device(const std::string& device, outcome<T> result) {
+  if (!result) result.error().message = "Device \"" + device + "\": " + result.error().message;
+  return result;
 }
 
 /// Ports come in eights, the functions of one slot; each but the first devices' is free.
 void add_ports(command_line& to, int count, bool micro) {
   // Port N must get bus N + 1, and the micro profile's firmware numbers the buses from the last address to the first.
-  const bool reversed = micro && to.hardware == hardware_layout::lxd;
+  const bool reversed = micro && to.arch().starter && to.hardware == hardware_layout::lxd;
   for (int i = 0; to.arch().ports && i < count; ++i) {
     auto slot = first_port_slot + i / ports_on_slot;
     json port{{"driver", "pcie-root-port"},
@@ -229,27 +87,26 @@ void add_console(command_line& to) {
     to.add("-serial", "chardev:console");
 }
 
-/// Reachable by sockets only that QMP is given (add_client); SPICE insists on an address, which nobody else sees.
-void add_screen(command_line& to, const machine_host& host) {
-  to.add("-display", "none");
-  to.add_fixed(to.arch().display, {{"id", "screen"}});
-  to.add_fixed("virtio-keyboard-", json::object());
-  to.add_fixed("virtio-tablet-", json::object());
-  to.add("-vnc", "none");
-  if (to.arch().smm && host.spice) to.add("-spice", "unix=on,addr=/run/spice,disable-ticketing=on");
-}
-
 /// A serial port with a name; `socket` is where QEMU listens for who talks to it, or empty: nobody does.
 void add_port(command_line& to, const std::string& id, const std::string& name, unique_fd socket) {
-  to.add("-chardev",
-         socket ? "socket,id=" + id + ",server=on,wait=off,fd=" + to.give(std::move(socket)) : "null,id=" + id);
-  to.add_device(json{{"driver", "virtserialport"}, {"id", id}, {"bus", "channels.0"}, {"chardev", id}, {"name", name}});
+  to.add_serial_port(id, name, socket ? "socket,server=on,wait=off,fd=" + to.give(std::move(socket)) : "null");
 }
 
-void add_fixed_devices(command_line& to, machine_ends& ends) {
-  to.add_fixed("virtio-scsi-", {{"id", "scsi"}});
+// QEMU has such threads for virtio-ccw only under KVM.
+bool has_scsi_thread(const command_line& to, const boot_plan& plan, const machine_host& host) {
+  bool may_migrate = to.layout() || is_true(get(plan.config, "migration.stateful"));
+  return to.arch().is_pci() && (host.qemu_major >= safe_io_threads_since || !may_migrate);
+}
+
+void add_fixed_devices(command_line& to, machine_ends& ends, bool with_scsi_thread) {
+  json scsi{{"id", "scsi"}};
+  if (with_scsi_thread) {
+    scsi["iothread"] = scsi_io_thread;
+    to.add_json("-object", json{{"qom-type", "iothread"}, {"id", scsi["iothread"]}});
+  }
+  to.add_fixed("virtio-scsi-", scsi);
   to.add_json("-object", json{{"qom-type", "rng-builtin"}, {"id", "random"}});
-  to.add_fixed("virtio-rng-", {{"rng", "random"}});
+  to.add_fixed("virtio-rng-", {{"id", "rng"}, {"rng", "random"}});
   to.add_fixed("virtio-balloon-", {{"id", "balloon"}});
   to.add_fixed("virtio-serial-", {{"id", "channels"}});
   if (to.arch().watcher) to.add_fixed(to.arch().watcher, json::object());
@@ -285,19 +142,23 @@ std::vector<const drive_plan*> boot_order(const std::vector<drive_plan>& drives)
   return order;
 }
 
-outcome<void> add_drive(command_line& to, const drive_plan& plan, std::optional<int> boot_index,
-                        const char* identity = nullptr) {
-  auto file = open_drive(plan);
-  if (!file) return tl::unexpected{file.error()};
-  auto path = to.give_as_file(std::move(file->fd));
-  to.add_json("-object", limit_object(plan));
-  to.add_json("-blockdev", drive_backend(plan, *file, path));
+outcome<std::string> place_for(command_line& to, const drive_plan& plan) {
   auto id = device_id(plan.device);
-  auto device = drive_device(plan, needs_port(plan) ? to.port_for(id) : "", boot_index);
-  if (!device) return tl::unexpected{device.error()};
-  if (to.layout() && !needs_port(plan)) (*device)["scsi-id"] = std::stoi(to.port_for(id));
-  if (identity != nullptr) (*device)["device_id"] = identity;
-  to.add_device(*device);
+  if (needs_port(plan)) return to.port_for(id);
+  if (plan.bus != "virtio-scsi") return of_device(plan.device, to.place_on(plan.bus, id));
+  return to.layout() ? to.layout()->places.at(id) : "";
+}
+
+outcome<void> add_drive(command_line& to, const drive_plan& plan, std::optional<int> boot_index, bool takes_over,
+                        const char* identity = nullptr) {
+  auto file = TRY(open_drive(plan, to.guest().disk_mark, takes_over));
+  auto path = to.give_as_file(std::move(file.fd));
+  to.add_json("-object", limit_object(plan));
+  if (auto thread = io_thread_of(plan, to.arch()); !thread.is_null()) to.add_json("-object", thread);
+  to.add_json("-blockdev", drive_backend(plan, file, path));
+  auto devices = TRY(drive_devices(plan, to.arch(), TRY(place_for(to, plan)), boot_index));
+  if (identity != nullptr) devices.back()["device_id"] = identity;
+  for (auto& device : devices) to.add_device(device);
   return {};
 }
 
@@ -310,15 +171,21 @@ outcome<void> add_seed(command_line& to, const std::string& seed) {
   for (const auto& cd : cds_of(to.hardware)) {
     drive.device = cd.device;
     drive.file = seed.substr(0, seed.rfind('/') + 1) + cd.file;
-    if (auto done = add_drive(to, drive, std::nullopt, cd.identity); !done) return done;
+    if (auto done = add_drive(to, drive, std::nullopt, false, cd.identity); !done) return done;
   }
   return {};
 }
 
-outcome<void> add_nic(command_line& to, const nic_plan& plan, bool kvm) {
-  if (plan.queues.empty())
-    return fail(fault::unsupported, "Device \"" + name_of(plan) + "\": virtual machines do not support this NIC type");
-  auto id = device_id(name_of(plan));
+size_t queues_for(const command_line& to, const std::string& id) {
+  if (!to.layout()) return to.out.cpus;
+  return to.layout()->queues.contains(id) ? to.layout()->queues.at(id) : 1;
+}
+
+outcome<void> add_nic(command_line& to, const nic_plan& given, bool kvm) {
+  if (given.queues.empty())
+    return fail(fault::unsupported, "Device \"" + name_of(given) + "\": virtual machines do not support this NIC type");
+  auto id = device_id(name_of(given));
+  auto plan = TRY(of_device(name_of(given), with_queues(on_bus(given, to.guest()), to.arch(), queues_for(to, id))));
   const bool vhost_ready = !to.layout() || to.layout()->vhost_ready.contains(id);
   auto vhost = open_vhost_net(plan, kvm && vhost_ready);
   if (!vhost) return tl::unexpected{vhost.error()};
@@ -349,33 +216,70 @@ outcome<void> add_tpm(command_line& to, unique_fd socket) {
   return {};
 }
 
-outcome<void> add_changing_devices(command_line& to, const boot_plan& plan, bool kvm, machine_ends& ends) {
-  auto& seed = ends.seed;
-  auto others =
-      ends.shares.size() + static_cast<size_t>(std::count_if(plan.drives.begin(), plan.drives.end(), needs_port));
-  auto spare = is_micro(plan.config) ? micro_spare_ports : spare_ports;
-  auto ports = port_count(to.hardware, static_cast<int>(plan.nics.size()), static_cast<int>(others) + spare);
-  add_ports(to, to.layout() ? to.layout()->ports : ports, is_micro(plan.config));
-  int boot_index = is_micro(plan.config) ? 1 : 0; // there the kernel is the first
-  for (auto* drive : boot_order(plan.drives))
-    if (auto done = add_drive(to, *drive, boot_index++); !done) return done;
-  if (auto done = add_seed(to, seed); !done) return done;
-  for (const auto& nic : plan.nics)
-    if (auto done = add_nic(to, nic, kvm); !done) return done;
-  for (auto& share : ends.shares) add_share(to, share);
+outcome<void> add_pci(command_line& to, const pci_plan& plan) {
+  auto port = to.port_for(device_id(plan.device), plan.is_nic ? port_use::nic : port_use::other);
+  for (auto& device : TRY(of_device(plan.device, pci_devices(plan, to.arch(), port)))) to.add_device(device);
+  return {};
+}
+
+outcome<void> add_usb(command_line& to, const node_plan& usb) {
+  auto place = TRY(to.place_on("usb", usb_host_id(usb)));
+  to.add_device(usb_host_device(usb, place, to.give_as_file(TRY(open_usb_node(usb)))));
+  return {};
+}
+
+// NICs of both kinds get their ports in the order of their names, because guests name them after the port.
+outcome<void> add_nics(command_line& to, const boot_plan& plan, bool kvm) {
+  auto pci = plan.pci.begin();
+  for (const auto& nic : plan.nics) {
+    for (; pci != plan.pci.end() && pci->device < name_of(nic); ++pci) TRY(add_pci(to, *pci));
+    TRY(add_nic(to, nic, kvm));
+  }
+  for (; pci != plan.pci.end(); ++pci) TRY(add_pci(to, *pci));
   return {};
 }
 
 /// A state is of these devices, or it is not taken.
-outcome<void> check_layout(const boot_plan& plan, const machine_host& host, const machine_ends& ends) {
-  if (!host.layout) return {};
-  std::map<std::string, bool> devices;
-  for (const auto& drive : plan.drives) devices.emplace(device_id(drive.device), !needs_port(drive));
+outcome<void> check_layout(const command_line& to, const boot_plan& plan, const std::vector<drive_plan>& drives,
+                           const machine_ends& ends) {
+  if (!to.layout()) return {};
+  std::string port = to.arch().ports ? port_prefix : any_place;
+  std::map<std::string, std::string> devices;
+  for (const auto& drive : drives)
+    devices.emplace(device_id(drive.device), needs_port(drive)     ? port
+                                             : drive.bus == "sata" ? sata_prefix
+                                             : drive.bus == "usb"  ? usb_prefix
+                                                                   : "");
   if (!ends.seed.empty())
-    for (const auto& cd : cds_of(host.layout->hardware)) devices.emplace(device_id(cd.device), true);
-  for (const auto& nic : plan.nics) devices.emplace(device_id(name_of(nic)), false);
-  for (const auto& share : ends.shares) devices.emplace(device_id(share.plan.device), false);
-  return check_fit(*host.layout, devices);
+    for (const auto& cd : cds_of(to.hardware)) devices.emplace(device_id(cd.device), "");
+  for (const auto& nic : plan.nics) devices.emplace(device_id(name_of(nic)), port);
+  for (const auto& share : ends.shares) devices.emplace(device_id(share.plan.device), port);
+  // No state has these.
+  for (const auto& pci : plan.pci) devices.emplace(device_id(pci.device), "host");
+  for (const auto& usb : plan.nodes) devices.emplace(device_id(usb.device), "host");
+  return check_fit(*to.layout(), devices);
+}
+
+outcome<void> add_changing_devices(command_line& to, const boot_plan& plan, const machine_host& host,
+                                   machine_ends& ends) {
+  std::vector<drive_plan> drives;
+  for (auto& drive : plan.drives) drives.push_back(on_bus(drive, to.guest()));
+  TRY(check_layout(to, plan, drives, ends));
+  bool micro = is_micro(plan.config);
+  auto passed_nics = std::ranges::count(plan.pci, true, &pci_plan::is_nic);
+  auto others =
+      std::ssize(ends.shares) + std::ranges::count_if(drives, needs_port) + std::ssize(plan.pci) - passed_nics;
+  auto ports = port_count(to.hardware, static_cast<int>(std::ssize(plan.nics) + passed_nics),
+                          static_cast<int>(others) + (micro ? micro_spare_ports : spare_ports));
+  add_ports(to, to.layout() ? to.layout()->ports : ports, micro);
+  int boot_index = micro ? 1 : 0; // there the kernel is the first
+  for (auto* drive : boot_order(drives))
+    TRY(add_drive(to, *drive, boot_index++, host.shared_disks.contains(drive->device)));
+  TRY(add_seed(to, ends.seed));
+  TRY(add_nics(to, plan, host.kvm));
+  for (auto& share : ends.shares) add_share(to, share);
+  for (auto& usb : plan.nodes) TRY(of_device(usb.device, add_usb(to, usb)));
+  return {};
 }
 
 } // namespace
@@ -410,6 +314,11 @@ outcome<machine_cpus> machine_processors(const config_map& config, const machine
     if (std::find(host.cpus.begin(), host.cpus.end(), cpu) == host.cpus.end())
       return fail(fault::invalid, "limits.cpu names CPU " + std::to_string(cpu) + ", which this host does not have");
   return machine_cpus{static_cast<unsigned>(set.size()), std::string{text}};
+}
+
+cpu_placement placement_of(const config_map& config, const machine_cpus& cpus, const machine_host& host) {
+  return place_cpus(cpus.count, lxc::parse_cpu_list(cpus.pinned), lxc::parse_cpu_list(get(config, "limits.cpu.nodes")),
+                    host.topology);
 }
 
 outcome<std::vector<std::string>> split_words(std::string_view text) {
@@ -447,7 +356,7 @@ outcome<machine_command> make_command(const boot_plan& plan, const machine_host&
   if (auto good = check(plan); !good) return tl::unexpected{good.error()};
   auto raw = split_words(get(plan.config, "raw.qemu"));
   if (!raw) return tl::unexpected{raw.error()};
-  if (auto fits = check_layout(plan, host, ends); !fits) return tl::unexpected{fits.error()};
+  auto overrides = TRY(parse_overrides(get(plan.config, "raw.qemu.conf")));
   auto hardware = hardware_for(plan, host.layout);
   if (!hardware) return tl::unexpected{hardware.error()};
   command_line to{*arch, host, *hardware};
@@ -459,16 +368,18 @@ outcome<machine_command> make_command(const boot_plan& plan, const machine_host&
   for (auto& [key, value] : plan.config)
     if (key.starts_with(firmware_string_prefix))
       to.add("-smbios", "type=11,value=" + doubled_commas(key.substr(firmware_string_prefix.size()) + "=" + value));
-  if (auto done = add_machine(to, plan, host); !done) return tl::unexpected{done.error()};
+  TRY(add_board(to, plan, host));
   add_console(to);
-  add_fixed_devices(to, ends);
+  add_fixed_devices(to, ends, has_scsi_thread(to, plan, host));
   if (is_micro(plan.config))
     to.add("-display", "none");
   else
     add_screen(to, host);
   if (to.hardware == hardware_layout::lxd) add_lxd_devices(to, ends);
   if (auto done = add_tpm(to, std::move(ends.tpm)); !done) return tl::unexpected{done.error()};
-  if (auto done = add_changing_devices(to, plan, host.kvm, ends); !done) return tl::unexpected{done.error()};
+  add_desktop(to, host);
+  TRY(add_changing_devices(to, plan, host, ends));
+  TRY(apply_overrides(to.out.words, overrides));
   for (auto& word : *raw) to.add(std::move(word));
   if (host.layout) to.add("-S");
   if (host.layout) to.add("-incoming", "defer");

@@ -1,9 +1,10 @@
 #pragma once
 
-#include "backends/instance/instance_driver.hpp"
+#include "backends/instance/qemu/guest_hardware.hpp"
 
 #include <nlohmann/json.hpp>
 #include <optional>
+#include <set>
 #include <string>
 
 namespace troupe::qemu {
@@ -28,17 +29,46 @@ struct drive_file {
   bool block = false;  // a block device
   bool direct = false; // used without the host's cache
 };
-outcome<drive_file> open_drive(const drive_plan& plan);
+/// `in_use`: another VM has it, unless this one `takes_over` from that. A `mark` other than 0 is a lock that lasts as
+/// long as the file is open. The target of a live migration recognizes the source's own file by it.
+outcome<drive_file> open_drive(const drive_plan& plan, uint32_t mark = 0, bool takes_over = false);
+bool has_disk_mark(const unique_fd& file, uint32_t mark);
+
+// The controllers that drives and USB devices can be on, and how the names of their places begin.
+constexpr const char *usb_controller = "qemu_usb", *usb_bus = "qemu_usb.0"; // as in LXD, for raw.qemu
+constexpr const char *port_prefix = "port", *sata_prefix = "ide.", *usb_prefix = "usb", *any_place = "any";
+constexpr int sata_ports = 6, usb_ports = 15, first_free_usb_port = 6;
+/// The first place on "sata" or "usb" that is not `taken`. `unsupported`: there is none.
+outcome<std::string> free_place_on(const std::string& bus, const guest_hardware& guest,
+                                   const std::set<std::string>& taken);
 
 /// QEMU's object of the file's bounds, with none set if the plan has none.
 json limit_object(const drive_plan& plan);
 json limit_values(uint64_t read_bytes, uint64_t read_ops, uint64_t write_bytes, uint64_t write_ops);
 /// The drive below the device; `path` is how QEMU opens the file. Its content is never taken for another format.
 json drive_backend(const drive_plan& plan, const drive_file& file, const std::string& path);
-/// The device. `port`: what it is plugged into; unused by those on the SCSI controller, which need none.
-outcome<json> drive_device(const drive_plan& plan, const std::string& port, std::optional<int> boot_index);
-bool needs_port(const drive_plan& plan);
+/// The device, and for USB a second one that is plugged into it. `plan`: with its bus (`on_bus`). `place`: see
+/// `place_of`; empty: QEMU finds one.
+outcome<std::vector<json>> drive_devices(const drive_plan& plan, const architecture& arch, const std::string& place,
+                                         std::optional<int> boot_index);
+inline bool needs_port(const drive_plan& plan) { return plan.bus == "virtio-blk" || plan.bus == "nvme"; }
+inline std::string usb_medium_id(const std::string& device) { return part_name("medium-", device); }
+/// The thread that serves a drive apart from QEMU's main loop; null if it has none of its own.
+json io_thread_of(const drive_plan& plan, const architecture& arch);
 
+constexpr size_t functions_max = 8;
+/// The id of one function of a PCI device of the host.
+std::string function_id(const std::string& device, size_t function);
+/// All its functions, in order.
+outcome<std::vector<json>> pci_devices(const pci_plan& plan, const architecture& arch, const std::string& port);
+inline std::string usb_host_id(const node_plan& usb) { return "usb-" + std::to_string(usb.minor); }
+outcome<unique_fd> open_usb_node(const node_plan& usb);
+/// `path`: by which QEMU opens the node.
+json usb_host_device(const node_plan& usb, const std::string& place, const std::string& path);
+
+constexpr unsigned nic_queues_max = 16;
+/// The NIC with a queue for each of so many vCPUs, as far as it can have several. `plan`: with its bus.
+outcome<nic_plan> with_queues(nic_plan plan, const architecture& arch, size_t cpus);
 /// `bus`: as in the table of architectures. A `vhost_ready` NIC offers the guest only features that vhost-net has in
 /// every kernel, so its state can be loaded on hosts with and without vhost-net. Only NICs in states of older releases
 /// are not.

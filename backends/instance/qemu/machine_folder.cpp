@@ -3,6 +3,9 @@
 #include "backends/instance/agent/seed_drive.hpp"
 #include "backends/instance/qemu/helper/start_order.hpp"
 #include "backends/instance/qemu/launch.hpp"
+#include "backends/instance/qemu/vfio_nodes.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
 #include <cerrno>
 #include <unistd.h>
@@ -15,10 +18,19 @@ outcome<void> make_link(const std::string& to, const std::string& path) {
                                                   : fail_errno(errno, "Cannot create the link " + path);
 }
 
+outcome<void> write_vfio_list(const boot_plan& plan, const std::string& directory) {
+  std::string lines, path = directory + '/' + vfio_list;
+  for (auto& device : plan.pci)
+    for (auto& function : device.functions) lines += function.name + ' ' + std::to_string(function.group) + '\n';
+  if (lines.empty()) return {};
+  return write_all(TRY(open_path(path, O_WRONLY | O_CREAT | O_TRUNC)).get(), lines, path);
+}
+
 } // namespace
 
 outcome<machine_ends> fill_folder(const boot_plan& plan, hardware_layout hardware, const std::string& directory,
                                   const parts& with, const std::string& agent) {
+  TRY(write_vfio_list(plan, directory));
   machine_ends ends;
   auto qmp = listen_in(directory, "qmp");
   if (!qmp) return tl::unexpected{qmp.error()};

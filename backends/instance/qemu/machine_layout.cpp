@@ -1,6 +1,7 @@
 #include "backends/instance/qemu/machine_layout.hpp"
 
 #include "backends/instance/qemu/machine_arguments.hpp"
+#include "backends/instance/qemu/machine_memory.hpp"
 #include "backends/instance/qemu/qmp_values.hpp"
 #include "messages/json_read.hpp"
 #include "messages/try.hpp"
@@ -22,16 +23,6 @@ outcome<json> property(qmp_client& of, const std::string& path, const char* name
   return of.call("qom-get", {{"path", path}, {"property", name}});
 }
 
-outcome<std::string> place_of(qmp_client& of, const std::string& device) {
-  auto path = std::string{peripherals} + "/" + device;
-  auto bus = TRY(property(of, path, "parent_bus"));
-  auto name = bus.is_string() ? bus.get<std::string>() : std::string{};
-  name.erase(0, name.rfind('/') + 1);
-  if (name != layout_scsi_bus) return name;
-  auto id = TRY(property(of, path, "scsi-id"));
-  return id.dump();
-}
-
 bool is_number(std::string_view text, int64_t most) {
   return !text.empty() && text.size() <= 3 && text.find_first_not_of("0123456789") == std::string_view::npos &&
          std::stoll(std::string{text}) <= most;
@@ -39,8 +30,11 @@ bool is_number(std::string_view text, int64_t most) {
 
 bool is_place(const std::string& place, int ports) {
   if (is_number(place, scsi_id_max)) return true;
-  std::string_view prefix{port_prefix};
-  return place.starts_with(prefix) && is_number(std::string_view{place}.substr(prefix.size()), ports - 1);
+  auto is_one_of = [&](std::string_view prefix, int last) {
+    return place.starts_with(prefix) && is_number(std::string_view{place}.substr(prefix.size()), last);
+  };
+  return is_one_of(port_prefix, ports - 1) || is_one_of(sata_prefix, sata_ports - 1) ||
+         is_one_of(usb_prefix, usb_ports) || place == any_place;
 }
 
 bool is_word(std::string_view word, std::string_view marks) {
@@ -51,10 +45,89 @@ bool is_word(std::string_view word, std::string_view marks) {
 }
 bool is_type(std::string_view type) { return is_word(type, "-._"); }
 
+outcome<void> read_cpus(qmp_client& of, machine_layout& into) {
+  auto slots = of.call("query-hotpluggable-cpus"); // those that are in use have a path
+  auto cpus = slots ? *slots : TRY(of.call("query-cpus-fast"));
+  into.cpus_most = static_cast<unsigned>(cpus.size());
+  for (const auto& slot : cpus) {
+    if (!slot.contains("qom-path")) continue;
+    ++into.cpus_now;
+    if (!text_of(slot, "qom-path").starts_with(peripherals)) ++into.cpus;
+  }
+  return {};
+}
+
+outcome<void> read_dimms(qmp_client& of, machine_layout& into) {
+  for (const auto& each : TRY(of.call("query-memory-devices"))) {
+    auto& dimm = member_of(each, "data");
+    auto slot = static_cast<size_t>(number_of(dimm, "slot"));
+    if (slot >= dimm_slots || text_of(dimm, "id") != dimm_device(into.guest, slot)["id"]) continue; // of raw.qemu
+    into.dimms.resize(std::max(into.dimms.size(), slot + 1));
+    into.dimms[slot] = {static_cast<uint64_t>(number_of(dimm, "size")), static_cast<uint64_t>(number_of(dimm, "addr"))};
+  }
+  return {};
+}
+
+outcome<void> read_disks(qmp_client& of, machine_layout& into) {
+  constexpr std::string_view node_prefix = "drive-";
+  for (const auto& node : TRY(of.call("query-named-block-nodes", {{"flat", true}})))
+    if (auto name = text_of(node, "node-name"); name.starts_with(node_prefix))
+      into.disks[std::string{device_prefix} + name.substr(node_prefix.size())] = {
+          static_cast<uint64_t>(number_of(member_of(node, "image"), "virtual-size")), member_of(node, "ro") == true};
+  return {};
+}
+
+void read_nic(qmp_client& of, const std::string& name, machine_layout& into) {
+  auto value = [&](const char* key) {
+    return property(of, std::string{peripherals} + "/" + name, key).value_or(json{});
+  };
+  if (value("netdev").is_null()) return;
+  if (value("queue_reset") == false) into.vhost_ready.insert(name);
+  if (auto vectors = value("vectors"); value("mq") == true && vectors.is_number_unsigned())
+    into.queues[name] = vectors.get<unsigned>() / 2 - 1;
+}
+
+json json_of_sizes(const machine_layout& layout) {
+  json out{{"dimms", json::array()}, {"queues", layout.queues}, {"disks", json::object()}};
+  for (auto& dimm : layout.dimms) out["dimms"].push_back({{"size", dimm.size}, {"address", dimm.address}});
+  for (auto& [id, disk] : layout.disks) out["disks"][id] = {{"size", disk.size}, {"readonly", disk.readonly}};
+  return out;
+}
+
+bool parse_sizes(const json& in, machine_layout& into) {
+  for (const auto& dimm : member_of(in, "dimms")) {
+    auto size = number_of(dimm, "size"), address = number_of(dimm, "address");
+    if (size <= 0 || size > memory_max || address <= 0 || into.dimms.size() == dimm_slots) return false;
+    into.dimms.push_back({static_cast<uint64_t>(size), static_cast<uint64_t>(address)});
+  }
+  for (const auto& [nic, count] : member_of(in, "queues").items()) {
+    if (!count.is_number_unsigned() || count < 1 || count > nic_queues_max) return false;
+    into.queues[nic] = count.get<unsigned>();
+  }
+  for (const auto& [id, disk] : member_of(in, "disks").items())
+    into.disks[id] = {static_cast<uint64_t>(number_of(disk, "size")), member_of(disk, "readonly") == true};
+  // A state must not get more memory than it declares.
+  uint64_t memory = 0, cpus = 0;
+  for (auto& node : into.guest.nodes) memory += node.memory, cpus += node.cpus;
+  return into.guest.nodes.empty() || (memory == into.memory && cpus == into.cpus_most);
+}
+
 } // namespace
 
-outcome<machine_layout> read_layout(qmp_client& of) {
+outcome<std::string> place_of(qmp_client& of, const std::string& device) {
+  auto path = std::string{peripherals} + "/" + device;
+  auto bus = TRY(property(of, path, "parent_bus"));
+  auto name = bus.is_string() ? bus.get<std::string>() : std::string{};
+  name.erase(0, name.rfind('/') + 1);
+  if (name == layout_scsi_bus) return TRY(property(of, path, "scsi-id")).dump();
+  if (name.starts_with(port_prefix) || name.starts_with(sata_prefix)) return name;
+  auto port = name == usb_bus ? TRY(property(of, path, "port")) : json{};
+  return port.is_string() ? usb_prefix + port.get<std::string>() : any_place;
+}
+
+outcome<machine_layout> read_layout(qmp_client& of, const guest_hardware& guest) {
   machine_layout out;
+  out.guest = guest;
   auto type = TRY(property(of, "/machine", "type"));
   if (type.is_string()) out.type = type.get<std::string>();
   if (out.type.ends_with(type_ending)) out.type.resize(out.type.size() - type_ending.size());
@@ -62,13 +135,9 @@ outcome<machine_layout> read_layout(qmp_client& of) {
   out.uuid = text_of(uuid, "UUID");
   auto memory = TRY(of.call("query-memory-size-summary"));
   out.memory = static_cast<uint64_t>(number_of(memory, "base-memory"));
-  auto cpus = TRY(of.call("query-hotpluggable-cpus")); // one in each slot; those that are there have a path
-  out.cpus_most = static_cast<unsigned>(cpus.size());
-  for (const auto& slot : cpus) {
-    if (!slot.contains("qom-path")) continue;
-    ++out.cpus_now;
-    if (!text_of(slot, "qom-path").starts_with(peripherals)) ++out.cpus;
-  }
+  TRY(read_cpus(of, out));
+  TRY(read_dimms(of, out));
+  TRY(read_disks(of, out));
   auto list = TRY(of.call("qom-list", {{"path", peripherals}}));
   for (const auto& each : list) {
     auto name = text_of(each, "name");
@@ -77,9 +146,7 @@ outcome<machine_layout> read_layout(qmp_client& of) {
     if (!name.starts_with(device_prefix)) continue;
     auto place = TRY(place_of(of, name));
     out.places[name] = place;
-    auto path = std::string{peripherals} + "/" + name;
-    if (property(of, path, "netdev") && property(of, path, "queue_reset").value_or(json{}) == false)
-      out.vhost_ready.insert(name);
+    read_nic(of, name, out);
   }
   auto kvm = TRY(of.call("query-kvm"));
   out.emulated = member_of(kvm, "enabled") != true;
@@ -88,19 +155,21 @@ outcome<machine_layout> read_layout(qmp_client& of) {
 }
 
 std::string to_text(const machine_layout& layout) {
-  return json{{"type", layout.type},
-              {"uuid", layout.uuid},
-              {"memory", layout.memory},
-              {"cpus", layout.cpus},
-              {"cpus_now", layout.cpus_now},
-              {"cpus_most", layout.cpus_most},
-              {"ports", layout.ports},
-              {"places", layout.places},
-              {"processor", layout.processor},
-              {"emulated", layout.emulated},
-              {"vhost_ready", layout.vhost_ready},
-              {"hardware", layout.hardware == hardware_layout::lxd ? "lxd" : "legacy"}}
-      .dump(-1, ' ', false, json::error_handler_t::replace);
+  json out{{"type", layout.type},
+           {"uuid", layout.uuid},
+           {"memory", layout.memory},
+           {"cpus", layout.cpus},
+           {"cpus_now", layout.cpus_now},
+           {"cpus_most", layout.cpus_most},
+           {"ports", layout.ports},
+           {"places", layout.places},
+           {"processor", layout.processor},
+           {"emulated", layout.emulated},
+           {"vhost_ready", layout.vhost_ready},
+           {"hardware", layout.hardware == hardware_layout::lxd ? "lxd" : "legacy"},
+           {"guest", json_of(layout.guest)}};
+  out.update(json_of_sizes(layout));
+  return out.dump(-1, ' ', false, json::error_handler_t::replace);
 }
 
 outcome<machine_layout> parse_layout(std::string_view text) {
@@ -136,6 +205,10 @@ outcome<machine_layout> parse_layout(std::string_view text) {
   auto hardware = hardware_layout_named(text_of(*in, "hardware"));
   if (!hardware) return no_layout();
   out.hardware = *hardware;
+  auto guest = guest_hardware_in(member_of(*in, "guest"));
+  if (!guest) return no_layout();
+  out.guest = std::move(*guest);
+  if (!parse_sizes(*in, out)) return no_layout();
   // Older releases did not record the accelerator. On x86 only KVM provides the kvmclock feature.
   const auto& emulated = member_of(*in, "emulated");
   out.emulated =
@@ -143,15 +216,16 @@ outcome<machine_layout> parse_layout(std::string_view text) {
   return out;
 }
 
-outcome<void> check_fit(const machine_layout& layout, const std::map<std::string, bool>& devices) {
+outcome<void> check_fit(const machine_layout& layout, const std::map<std::string, std::string>& devices) {
   auto differs = [](const std::string& device) {
     return fail(fault::wrong_state, "The saved state does not fit any more: device \"" +
                                         device.substr(device_prefix.size()) +
                                         "\" has changed. Revert the change, or start without the state");
   };
-  for (const auto& [device, on_scsi] : devices) {
+  for (const auto& [device, prefix] : devices) {
     auto place = layout.places.find(device);
-    if (place == layout.places.end() || place->second.starts_with(port_prefix) == on_scsi) return differs(device);
+    if (place == layout.places.end() || place->second.substr(0, place->second.find_first_of("0123456789")) != prefix)
+      return differs(device);
   }
   for (const auto& [device, place] : layout.places)
     if (!devices.contains(device)) return differs(device);

@@ -22,9 +22,20 @@ std::vector<pid_t> threads_of(pid_t process) {
   return out;
 }
 
+std::string thread_name(pid_t process, pid_t thread) {
+  return lxc::read_small("/proc/" + std::to_string(process) + "/task/" + std::to_string(thread) + "/comm");
+}
+
+bool set_affinity(pid_t thread, const std::vector<int>& cpus) {
+  cpu_set_t set;
+  CPU_ZERO(&set);
+  for (int cpu : cpus) CPU_SET(static_cast<size_t>(cpu), &set);
+  return ::sched_setaffinity(thread, sizeof set, &set) == 0;
+}
+
 /// By the name that QEMU gives it: "CPU 0/KVM", or "ALL CPUs/TCG" where they are emulated by one.
 bool is_processor(pid_t process, pid_t thread) {
-  auto name = lxc::read_small("/proc/" + std::to_string(process) + "/task/" + std::to_string(thread) + "/comm");
+  auto name = thread_name(process, thread);
   return name.starts_with("CPU ") || name.starts_with("ALL CPUs");
 }
 
@@ -55,11 +66,19 @@ outcome<void> pin_processors(pid_t process, const std::vector<int>& cpus, const 
   if (processors.size() > load.size()) return {}; // some would share one while others wait
   for (auto thread : processors) {
     auto least = std::min_element(load.begin(), load.end(), [](auto& a, auto& b) { return a.second < b.second; });
-    cpu_set_t set;
-    CPU_ZERO(&set);
-    CPU_SET(static_cast<size_t>(least->first), &set);
-    if (::sched_setaffinity(thread, sizeof set, &set) < 0) return fail_errno(errno, "Cannot pin a vCPU");
+    if (!set_affinity(thread, {least->first})) return fail_errno(errno, "Cannot pin a vCPU");
     ++least->second;
+  }
+  return {};
+}
+
+outcome<void> apply_placement(pid_t process, const cpu_placement& placement, const std::vector<int>& cpus) {
+  for (auto thread : threads_of(process)) {
+    size_t number = 0;
+    if (std::sscanf(thread_name(process, thread).c_str(), "CPU %zu/", &number) != 1) continue;
+    bool is_placed = number < placement.allowed.size();
+    if (!set_affinity(thread, is_placed ? placement.allowed[number] : cpus) && is_placed)
+      return fail_errno(errno, "Cannot pin vCPU " + std::to_string(number));
   }
   return {};
 }

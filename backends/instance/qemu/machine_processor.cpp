@@ -56,6 +56,7 @@ abilities read_abilities(qmp_client& of) {
   auto out = abilities_in(*answer);
   for (const auto& name : property("unavailable-features")) // the model has them, this machine does not
     if (name.is_string()) out.erase(name.get<std::string>());
+  std::erase_if(out, [&](auto& name) { return property(name.c_str()) == false; }); // turned off when it started
   return out;
 }
 
@@ -86,16 +87,21 @@ abilities probe_abilities(const architecture& arch, bool kvm) {
 
 outcome<std::string> same_processor(const abilities& had, const abilities& here) {
   if (had.empty() || here.empty()) return std::string{};
-  std::string missing, surplus;
+  std::string missing;
   int count = 0;
   for (const auto& each : had)
     if (each != never_used && !here.contains(each) && ++count <= names_max) missing += (count > 1 ? ", " : "") + each;
   if (count > names_max) missing += " and " + std::to_string(count - names_max) + " more";
   if (count > 0)
     return fail(fault::unsupported, "The virtual machine cannot resume on this host's CPU, which lacks " + missing);
+  return without_other_features(had, here);
+}
+
+std::string without_other_features(const abilities& allowed, const abilities& here) {
+  std::string out;
   for (const auto& each : here)
-    if (!had.contains(each) && each.find('=') == std::string::npos) surplus += "," + each + "=off";
-  return surplus;
+    if (!allowed.empty() && !allowed.contains(each) && each.find('=') == std::string::npos) out += "," + each + "=off";
+  return out;
 }
 
 } // namespace troupe::qemu

@@ -20,5 +20,7 @@ abilities probe_abilities(const architecture& arch, bool kvm);
 /// What has to follow the processor's model so that a machine which `had` one finds the same `here`: ",avx512f=off".
 /// `unsupported`, with what is missing: it cannot.
 outcome<std::string> same_processor(const abilities& had, const abilities& here);
+/// The same for a VM that boots, and may have no feature beyond `allowed`. Empty: it may have all.
+std::string without_other_features(const abilities& allowed, const abilities& here);
 
 } // namespace troupe::qemu

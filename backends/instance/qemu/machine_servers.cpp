@@ -3,6 +3,8 @@
 #include "backends/instance/qemu/helper/start_order.hpp"
 #include "backends/instance/qemu/launch.hpp"
 #include "backends/instance/sockets.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
 #include <cerrno>
 #include <fcntl.h>
@@ -20,10 +22,10 @@ outcome<unique_fd> start_tpm(const share_host& host, const tpm_plan& plan, const
   if (!folder) return refused(fail_errno(errno, "cannot open " + plan.folder).value());
   auto sockets = make_socket_pair();
   if (!sockets) return refused(sockets.error());
-  std::vector<std::string> command{"/usr/bin/swtpm", "socket",
-                                   "--tpm2",         "--terminate",
-                                   "--tpmstate",     "dir=/shared,mode=0600",
-                                   "--ctrl",         "type=unixio,clientfd=" + std::to_string(first_descriptor)};
+  std::vector<std::string> command{tpm_program,  "socket",
+                                   "--tpm2",     "--terminate",
+                                   "--tpmstate", "dir=/shared,mode=0600",
+                                   "--ctrl",     "type=unixio,clientfd=" + std::to_string(first_descriptor)};
   auto flags = hand_over_directory(folder, ids);
   if (!flags) return refused(flags.error());
   auto done = start_server(host, command, *flags, ids, std::move(folder), std::move(sockets->theirs));
@@ -43,6 +45,14 @@ outcome<void> start_servers(machine_ends& ends, const share_host& host, const bo
   auto tpm = start_tpm(host, *plan.tpm, plan.ids);
   if (!tpm) return tl::unexpected{tpm.error()};
   ends.tpm = std::move(*tpm);
+  return {};
+}
+
+outcome<void> move_tpm(const share_host& host, const tpm_plan& plan, const id_range& ids, pid_t process) {
+  auto directory = TRY(open_path(plan.folder, O_PATH | O_DIRECTORY | O_NOFOLLOW));
+  auto mounts = TRY(open_path("/proc/" + std::to_string(process) + "/ns/mnt", O_RDONLY));
+  auto flags = TRY(hand_over_directory(directory, ids));
+  TRY(start_server(host, {tpm_program}, flags, ids, std::move(directory), std::move(mounts), "reshare"));
   return {};
 }
 

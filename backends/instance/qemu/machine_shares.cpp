@@ -60,7 +60,8 @@ std::vector<std::string> command_of(const mount_plan& plan) {
 } // namespace
 
 outcome<unique_fd> start_server(const share_host& host, const std::vector<std::string>& command,
-                                const std::string& flags, const id_range& ids, unique_fd folder, unique_fd socket) {
+                                const std::string& flags, const id_range& ids, unique_fd folder, unique_fd socket,
+                                const char* verb) {
   if (::access(command[0].c_str(), X_OK) < 0)
     return fail(fault::unsupported, "the program " + command[0] + " is not installed");
   auto maps = maps_of(ids, "");
@@ -71,7 +72,7 @@ outcome<unique_fd> start_server(const share_host& host, const std::vector<std::s
   if (!printed) return tl::unexpected{printed.error()};
   helper_call::order what;
   what.noun = "start of " + command[0];
-  what.words = {host.helper, "share", flags, maps->uids, std::to_string(host.groups.size())};
+  what.words = {host.helper, verb, flags, maps->uids, std::to_string(host.groups.size())};
   what.words.insert(what.words.end(), host.groups.begin(), host.groups.end());
   what.words.insert(what.words.end(), command.begin(), command.end());
   what.descriptors.push_back({std::move(folder), directory_descriptor});

@@ -19,6 +19,7 @@ constexpr seconds stop_patience{60};            // its disks get what is on the 
 constexpr seconds stall_patience{120};          // without a byte
 constexpr milliseconds look_every{500}, settle_every{5};
 constexpr int settle_looks = 2000;
+constexpr int downtime_limit = 200; // ms. QEMU's default is 300, and the target's commit adds to ours
 
 struct still_row {
   std::string_view status, halted; // QEMU's word, and why it stopped by itself
@@ -37,9 +38,13 @@ error why_not(machine& it) {
   return {fault::backend_failed, "The virtual machine's state was not transferred" + (why.empty() ? "" : ": " + why)};
 }
 
-int64_t bytes_moved(machine& it) {
-  auto said = it.qmp->call("query-migrate");
-  return said ? number_of(member_of(*said, "ram"), "transferred") : -1;
+memory_progress progress_in(const json& said) {
+  auto number = [](const json& from, const char* name) {
+    return static_cast<uint64_t>(std::max<int64_t>(number_of(from, name), 0));
+  };
+  auto& ram = member_of(said, "ram");
+  return {number(ram, "remaining"), number(ram, "dirty-pages-rate") * number(ram, "page-size"),
+          number(said, "expected-downtime"), number(said, "cpu-throttle-percentage")};
 }
 
 /// QEMU tells of the end of a migration a moment before it obeys again, and has no event for that.
@@ -54,7 +59,7 @@ outcome<void> await_settled(machine& it) {
 }
 
 outcome<void> write_header(machine& it, const unique_fd& to) {
-  auto layout = read_layout(*it.qmp);
+  auto layout = read_layout(*it.qmp, it.guest);
   if (!layout) return tl::unexpected{layout.error()};
   auto text = to_text(*layout) + "\n";
   if (text.size() > header_bytes) return fail(fault::unsupported, "The virtual machine has too many devices");
@@ -90,27 +95,35 @@ outcome<void> only_success(outcome<json> answer) {
   return {};
 }
 
-outcome<void> prepare_migration(machine& it, const unique_fd& stream, bool live) {
+outcome<void> prepare_migration(machine& it, const unique_fd& stream, migration_end end) {
+  bool live = end == migration_end::live_source;
   it.jobs->forget(job_watch::migration);
   auto capabilities = json::array();
-  for (auto [name, state] : {std::pair{"events", true}, {"pause-before-switchover", live}, {"auto-converge", live}})
+  for (auto [name, state] : {std::pair{"events", true},
+                             {"pause-before-switchover", live},
+                             {"auto-converge", live},
+                             {"late-block-activate", end == migration_end::sharing_target}})
     capabilities.push_back({{"capability", name}, {"state", state}});
   return only_success(it.qmp->call("migrate-set-capabilities", {{"capabilities", capabilities}}))
       .and_then([&] {
-        return only_success(it.qmp->call("migrate-set-parameters", {{"max-bandwidth", bandwidth}}));
+        return only_success(
+            it.qmp->call("migrate-set-parameters", {{"max-bandwidth", bandwidth}, {"downtime-limit", downtime_limit}}));
       })
       .and_then([&] {
         return only_success(it.qmp->call("getfd", {{"fdname", memory_stream}}, stream.get()));
       });
 }
 
-outcome<void> await_migration(machine& it, std::string_view before, const machine_states::moved_bytes& moved) {
+outcome<void> await_migration(machine& it, std::string_view before, const machine_states::moved_bytes& moved,
+                              const std::function<void(const memory_progress&)>& progress) {
   int64_t known = -1;
   auto since = std::chrono::steady_clock::now();
   for (;;) {
     auto state = it.jobs->await(job_watch::migration, {"completed", "failed", "cancelled", before}, look_every);
     auto now = std::chrono::steady_clock::now();
-    if (auto bytes = bytes_moved(it); bytes != known) {
+    auto said = it.qmp->call("query-migrate").value_or(json{});
+    if (progress && (state.empty() || state == before)) progress(progress_in(said));
+    if (auto bytes = number_of(member_of(said, "ram"), "transferred", -1); bytes != known) {
       if (moved && bytes > known) moved(static_cast<uint64_t>(bytes - std::max<int64_t>(known, 0)));
       known = bytes;
       since = now;
@@ -130,7 +143,7 @@ outcome<void> stand_still(machine& it) { return only_success(it.qmp->call("stop"
 outcome<void> save_state(machine& it, const unique_fd& to) {
   return stand_still(it)
       .and_then([&] { return write_header(it, to); })
-      .and_then([&] { return prepare_migration(it, to, false); })
+      .and_then([&] { return prepare_migration(it, to, migration_end::plain); })
       .and_then([&] {
         return only_success(it.qmp->call("migrate", {{"uri", std::string{"fd:"} + memory_stream}}));
       })
@@ -148,7 +161,7 @@ outcome<machine_layout> read_header(const unique_fd& from) {
 }
 
 outcome<void> load_state(machine& it, const unique_fd& from) {
-  return prepare_migration(it, from, false)
+  return prepare_migration(it, from, migration_end::plain)
       .and_then([&] {
         return only_success(it.qmp->call("migrate-incoming", {{"uri", std::string{"fd:"} + memory_stream}}));
       })

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "backends/instance/machine_states.hpp"
+#include "backends/instance/qemu/arriving_disks.hpp"
 #include "backends/instance/qemu/machine.hpp"
 #include "backends/instance/qemu/machine_layout.hpp"
 
@@ -25,18 +26,20 @@ outcome<machine_layout> read_header(const unique_fd& from);
 /// For a machine that was started for it; then it stands still.
 outcome<void> load_state(machine& it, const unique_fd& from);
 
-// Moves of machines that run: QEMU's root disk is mirrored to the other QEMU, as a network block device; then the
+// Moves of machines that run: the disks are mirrored to the other QEMU, as network block devices; then the
 // memory follows, and for its last part the machine stops here.
 using machine_arrival = machine_states::arrival;
 outcome<void> send_machine(machine& it, const unique_fd& disk, const unique_fd& memory,
-                           const machine_states::moved_bytes& moved);
+                           const machine_states::moved_bytes& moved, const send_options& more);
 /// For a machine that was started for it, in its `directory`.
-outcome<void> receive_machine(machine& it, const std::string& directory, const machine_arrival& from);
+outcome<void> receive_machine(machine& it, const std::string& directory, const machine_arrival& from,
+                              const arriving_disks& disks);
 
 /// The state that a VM resumes from instead of booting.
 struct origin {
   machine_layout layout;
   std::function<outcome<void>(machine&)> load;
+  std::set<std::string> shared_disks = {}; // that the VM's source still has open
 
   outcome<void> operator()(machine& it) const {
     return first_status(it)
@@ -50,11 +53,17 @@ outcome<void> go_on(machine& it);
 
 // What both kinds of conversation are made of.
 inline constexpr const char* memory_stream = "state"; // the descriptor's name in QEMU
-/// Has QEMU tell of migrations, and gives it the descriptor. `live`: it asks before it stops the machine for good.
-outcome<void> prepare_migration(machine& it, const unique_fd& stream, bool live);
+enum class migration_end : uint8_t {
+  plain,
+  live_source,    // QEMU waits after it has paused the VM, and slows down a guest that changes memory too fast
+  sharing_target, // QEMU locks the disks only when the VM resumes, so that until then the source can resume instead
+};
+/// Has QEMU report migrations, and gives it the descriptor.
+outcome<void> prepare_migration(machine& it, const unique_fd& stream, migration_end end);
 /// Until it has come to one of the ends, of which "completed" is the good one, or to the state `before`. `timed_out`:
 /// nothing has moved for some time.
-outcome<void> await_migration(machine& it, std::string_view before = {}, const machine_states::moved_bytes& moved = {});
+outcome<void> await_migration(machine& it, std::string_view before = {}, const machine_states::moved_bytes& moved = {},
+                              const std::function<void(const memory_progress&)>& progress = {});
 outcome<void> only_success(outcome<json> answer);
 
 } // namespace troupe::qemu

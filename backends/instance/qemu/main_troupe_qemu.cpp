@@ -2,6 +2,7 @@
 //   troupe-qemu probe              does /dev/kvm run virtual machines?
 //   troupe-qemu start ORDER...     reports once QEMU has been executed
 //   troupe-qemu share ORDER...     the same for who serves a folder to a machine
+//   troupe-qemu reshare ORDER...   gives such a program another directory
 // The report (descriptor 1) is as in image/helper/report.hpp.
 
 #include "backends/image/helper/report.hpp"
@@ -21,6 +22,7 @@
 #include <fcntl.h>
 #include <sched.h>
 #include <string_view>
+#include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -30,9 +32,6 @@ using namespace troupe::qemu;
 
 namespace {
 
-/// Users of their own: far above any range that is mapped or handed out, and no two machines that run share one, as no
-/// two processes share their number.
-constexpr uid_t first_identity = 0xff000000;
 constexpr size_t sentence_max = 1000;
 
 int tell(const outcome<void>& how) {
@@ -74,8 +73,8 @@ outcome<void> note_process(pid_t pid) {
 /// In the process that becomes the program; returns only on failure.
 error become_program(const start_order& order, pid_t own_pid, const shared_folder& folder) {
   for (int fd : {directory_descriptor, output_descriptor}) ::fcntl(fd, F_SETFD, FD_CLOEXEC);
-  auto confined = enter_sandbox({order.command[0], order.kvm, order.boot, first_identity + static_cast<uid_t>(own_pid),
-                                 folder.mount.get(), folder.users.get(), folder.mount ? -1 : directory_descriptor});
+  auto confined = enter_sandbox({order.command[0], order.kvm, order.boot, identity_of(own_pid), folder.mount.get(),
+                                 folder.users.get(), folder.mount ? -1 : directory_descriptor});
   if (!confined) return confined.error();
   if (::dup2(output_descriptor, 1) < 0 || ::dup2(output_descriptor, 2) < 0)
     return fail_errno(errno, "Cannot set the program's output").value();
@@ -136,6 +135,14 @@ outcome<void> start(int count, char** words, bool shares) {
   return await_execution(failure->read.get(), child);
 }
 
+outcome<void> reshare(int count, char** words) {
+  auto directory = TRY(open_shared(TRY(read_order(count, words, true))));
+  if (::setns(first_descriptor, CLONE_NEWNS) != 0) return fail_errno(errno, "Cannot enter the program's sandbox");
+  ::umount2("/shared", MNT_DETACH); // an earlier attempt may have done that
+  if (::move_mount(directory.mount.get(), "", AT_FDCWD, "/shared", MOVE_MOUNT_F_EMPTY_PATH) == 0) return {};
+  return fail_errno(errno, "Cannot replace the program's directory");
+}
+
 } // namespace
 
 int main(int argc, char** argv) {
@@ -143,5 +150,6 @@ int main(int argc, char** argv) {
   std::string_view verb = argc > 1 ? argv[1] : "";
   if (verb == "probe") return tell(probe_kvm());
   if (verb == "start" || verb == "share") return tell(start(argc - 2, argv + 2, verb == "share"));
+  if (verb == "reshare") return tell(reshare(argc - 2, argv + 2));
   return 2;
 }

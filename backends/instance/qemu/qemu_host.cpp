@@ -7,20 +7,36 @@
 #include "backends/instance/qemu/launch.hpp"
 #include "backends/instance/qemu/machine_layout.hpp"
 #include "backends/storage/run_program.hpp"
+#include "runtime/base/text.hpp"
 
+#include <fstream>
 #include <sstream>
 #include <sys/stat.h>
 
 namespace troupe::qemu {
 namespace {
 
-constexpr const char* emulator = "qemu-system-" TROUPE_HOST_ARCHITECTURE;
+constexpr std::string_view own_architecture = TROUPE_HOST_ARCHITECTURE;
 constexpr std::chrono::seconds first_probe_wait{2}; // requests for the server's info wait no longer for the probe
+
+std::string emulator() {
+  auto* arch = find_architecture(own_architecture);
+  return arch ? arch->program : "/usr/bin/qemu-system-" + std::string{own_architecture};
+}
+
+/// From "address sizes : 46 bits physical, 48 bits virtual", which only x86 has.
+unsigned read_address_bits() {
+  std::ifstream in{"/proc/cpuinfo"};
+  unsigned bits = 0;
+  for (std::string line; std::getline(in, line);)
+    if (std::sscanf(line.c_str(), "address sizes : %u", &bits) == 1) return bits;
+  return machine_host{}.address_bits;
+}
 
 /// Another one after each upgrade. Empty: there is none.
 std::string identity_of_program() {
   struct stat found {};
-  if (::stat((std::string{"/usr/bin/"} + emulator).c_str(), &found) != 0) return {};
+  if (::stat(emulator().c_str(), &found) != 0) return {};
   std::string out;
   for (auto each : {int64_t(found.st_ino), found.st_size, found.st_mtim.tv_sec, found.st_mtim.tv_nsec})
     out += std::to_string(each) + ":";
@@ -29,7 +45,7 @@ std::string identity_of_program() {
 
 /// From "QEMU emulator version 7.2.22 (Debian ...)". Empty: it is not installed, or has no SPICE.
 std::string ask_version(bool with_spice) {
-  std::vector<std::string> words{emulator, "--version"};
+  std::vector<std::string> words{emulator(), "--version"};
   if (with_spice) words.insert(words.begin() + 1, {"-spice", "disable-ticketing=on"});
   auto said = run_program(std::move(words));
   if (!said) return {};
@@ -55,7 +71,8 @@ qemu_host::saying qemu_host::ask(const std::string& kept) {
 }
 
 qemu_host::qemu_host(std::string helper, const std::string& directory)
-    : helper_{std::move(helper)}, said_{std::async(std::launch::async, ask, directory + "/.qemu-version")},
+    : helper_{std::move(helper)}, address_bits_{std::async(std::launch::deferred, read_address_bits)},
+      said_{std::async(std::launch::async, ask, directory + "/.qemu-version")},
       first_probe_due_{std::chrono::steady_clock::now() + first_probe_wait},
       first_probe_{std::async(std::launch::async, [this] {
         if (!identity_of_program().empty()) static_cast<void>(check_kvm()); // each start of a VM reports its own result
@@ -91,8 +108,23 @@ abilities qemu_host::processor(const architecture& arch, bool kvm) const {
   return known;
 }
 
+abilities qemu_host::cpu_features() const {
+  auto* arch = find_architecture(own_architecture);
+  return arch ? processor(*arch, check_kvm().has_value()) : abilities{};
+}
+
+outcome<std::string> qemu_host::agent_for(const std::string& architecture, const std::string& own) {
+  if (architecture == own_architecture || own.empty()) return own;
+  auto path = own.substr(0, own.rfind('/') + 1) + "../agents/" + architecture;
+  if (::access(path.c_str(), R_OK) == 0) return path;
+  return fail(fault::unsupported,
+              "The agent for " + architecture + " guests is missing (" + path + "); install the package troupe-agents");
+}
+
 machine_host qemu_host::measures() const {
   machine_host out;
+  out.topology = topology_.get();
+  out.address_bits = address_bits_.get();
   out.memory = facts.memory;
   out.cpus = facts.cpus;
   if (facts.huge_page > 0) out.huge_page = facts.huge_page;
@@ -101,7 +133,11 @@ machine_host qemu_host::measures() const {
 
 outcome<machine_host> qemu_host::offer(const boot_plan& plan, const machine_layout* layout) const {
   auto out = measures();
-  auto kvm = plan.architecture == TROUPE_HOST_ARCHITECTURE
+  bool is_known = find_architecture(plan.architecture) != nullptr; // else the command line is refused
+  if (is_known && plan.architecture != own_architecture && !is_true(get(plan.config, "boot.emulation")))
+    return fail(fault::invalid,
+                "A VM of the architecture " + plan.architecture + " runs on this host only with boot.emulation=true");
+  auto kvm = plan.architecture == own_architecture
                  ? check_kvm()
                  : fail(fault::unsupported, "KVM does not run guests of the architecture " + plan.architecture);
   if (!kvm && kvm.error().code != fault::unsupported)
@@ -111,12 +147,16 @@ outcome<machine_host> qemu_host::offer(const boot_plan& plan, const machine_layo
   out.first_descriptor = first_descriptor;
   out.spice = !is_micro(plan.config) && spice();
   out.layout = layout;
-  if (auto* architecture = find_architecture(plan.architecture); architecture != nullptr && layout != nullptr)
+  out.qemu_major = parse_number<int>(version().substr(0, version().find('.'))).value_or(0);
+  if (auto* architecture = find_architecture(plan.architecture);
+      architecture != nullptr && architecture->is_x86() && (layout != nullptr || !plan.cpu_features.empty()))
     out.processor = processor(*architecture, out.kvm);
   return out;
 }
 
-machine_news accelerator_news(const std::string& key, const machine_host& host) {
+machine_news accelerator_news(const boot_plan& plan, const machine_host& host) {
+  auto& key = plan.key;
+  if (plan.architecture != own_architecture) return {key, "foreign", ""};
   if (!host.no_kvm_reason.empty()) return {key, "no-kvm", host.no_kvm_reason};
   return {key, host.kvm ? "kvm" : "resumed-emulated", ""};
 }

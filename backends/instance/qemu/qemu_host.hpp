@@ -28,6 +28,11 @@ public:
   /// See vm_accelerators::host_accelerator.
   std::string_view accelerator() const;
 
+  /// The CPU features that a VM of the host's architecture can have. Blocks.
+  abilities cpu_features() const;
+  /// The agent for guests of that architecture, given the path of the one for the host's.
+  static outcome<std::string> agent_for(const std::string& architecture, const std::string& own);
+
   const lxc::host_facts facts = lxc::read_host();
 
 private:
@@ -41,6 +46,10 @@ private:
   abilities processor(const architecture& arch, bool kvm) const; // asked until it is known
 
   const std::string helper_;
+  // Read when the first VM needs them.
+  const std::shared_future<std::vector<host_cpu>> topology_ =
+      std::async(std::launch::deferred, [] { return read_host_cpus(); });
+  const std::shared_future<unsigned> address_bits_;
   std::shared_future<saying> said_;
   enum class kvm_support : uint8_t { unknown, works, missing };
   mutable std::atomic<kvm_support> kvm_{kvm_support::unknown};
@@ -51,7 +60,8 @@ private:
   const std::shared_future<void> first_probe_; // last: its thread uses the members above
 };
 
-/// Reports how a VM was started: "kvm"; "no-kvm", with the reason; or "resumed-emulated" on a host with KVM.
-machine_news accelerator_news(const std::string& key, const machine_host& host);
+/// Reports how a VM was started: "kvm"; "no-kvm", with the reason; "resumed-emulated" on a host with KVM; or
+/// "foreign" for a guest of another architecture.
+machine_news accelerator_news(const boot_plan& plan, const machine_host& host);
 
 } // namespace troupe::qemu

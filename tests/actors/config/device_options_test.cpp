@@ -73,7 +73,7 @@ TEST_CASE("Each device type says whether its instance can move to another host")
            {nic({{"nictype", "physical"}, {"parent", "eth0"}}), false, true},
            {proxy({{"nat", "true"}}), false, true},
            {{{"type", "usb"}}, false, true},
-           {{{"type", "tpm"}}, true, false},
+           {{{"type", "tpm"}}, true, true},
        }) {
     INFO(get(config, "type") << ' ' << get(config, "source") << get(config, "nictype"));
     CHECK(device_type_of(config).can_migrate(config) == stopped);
@@ -132,7 +132,7 @@ TEST_CASE("Nics: each kind has options of its own") {
   CHECK(device(nic({{"nictype", "p2p"}, {"ipv4.routes", "10.0.0.0/24,10.1.0.0/16"}})) == fine);
   CHECK(device(nic({})) == fault::invalid);
   CHECK(device(nic({{"nictype", "telepathic"}})) == fault::invalid);
-  CHECK(device(nic({{"nictype", "sriov"}, {"parent", "eth0"}})) == fault::unsupported);
+  CHECK(device(nic({{"nictype", "sriov"}, {"parent", "eth0"}})) == fine);
   CHECK(device(nic({{"network", "br0"}, {"parent", "br0"}})) == fault::invalid);
   CHECK(device(nic({{"nictype", "bridged"}})) == fault::invalid);
   CHECK(device(nic({{"nictype", "macvlan"}})) == fault::invalid);

@@ -71,7 +71,7 @@ TEST_CASE("a card says nothing that its network decides, or that its kind does n
   CHECK(s.refusal_of({{"network", "br0"}, {"mtu", "1300"}}).empty());
   constexpr auto machine = schema::InstanceType::VIRTUAL_MACHINE;
   CHECK(s.refusal_of({{"network", "up"}}, machine).empty());
-  CHECK(has(s.refusal_of({{"network", "lab"}}, machine), "VFIO"));
+  CHECK(has(s.refusal_of({{"network", "lab"}, {"hwaddr", "00:16:3e:00:00:01"}}, machine), "passed through"));
 }
 
 TEST_CASE("an instance has a link of the host once") {

@@ -2,11 +2,14 @@
 
 #include "backends/helper/confinement.hpp"
 #include "backends/instance/qemu/helper/start_order.hpp"
+#include "backends/instance/qemu/vfio_nodes.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
 #include <fcntl.h>
 #include <grp.h>
 #include <sched.h>
+#include <sstream>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
@@ -45,6 +48,18 @@ outcome<unique_fd> private_tmpfs(const sandbox_plan& plan, bool for_guest_memory
   return mount;
 }
 
+/// With the devices that the VM boots with. The daemon adds others while it runs.
+outcome<unique_fd> vfio_tmpfs(const sandbox_plan& plan) {
+  auto mount = TRY(new_mount("tmpfs", {{"size", "64k"}, {"mode", "0755"}}, MOUNT_ATTR_NOSUID | MOUNT_ATTR_NOEXEC));
+  unique_fd list{plan.run_directory < 0 ? -1 : openat(plan.run_directory, vfio_list, O_RDONLY | O_CLOEXEC)};
+  if (!list) return mount;
+  std::istringstream lines(TRY(read_all(list.get(), vfio_list)));
+  uint32_t group = 0;
+  for (std::string name; lines >> name >> group;) TRY(expose_vfio_device(mount.get(), name, group, plan.identity));
+  TRY(allow_locked_memory(0));
+  return mount;
+}
+
 outcome<std::vector<mount_point>> sandbox_mounts(const sandbox_plan& plan, const unique_fd& root) {
   auto mounts = TRY(copy_host_paths(root, {std::begin(readable), std::end(readable)}));
   auto add = [&](const std::string& path, outcome<unique_fd> created) {
@@ -57,6 +72,7 @@ outcome<std::vector<mount_point>> sandbox_mounts(const sandbox_plan& plan, const
   TRY(add("/run", private_tmpfs(plan, false)));
   if (plan.shared < 0) {
     TRY(add(memory_folder, private_tmpfs(plan, true)));
+    TRY(add(vfio_directory, vfio_tmpfs(plan)));
   } else {
     TRY(add("/proc", new_mount("proc", {}, data_attributes))); // of the PID namespace whose first process this is
     mounts.push_back({"/shared", unique_fd{fcntl(plan.shared, F_DUPFD_CLOEXEC, 0)}});
