@@ -31,7 +31,7 @@ struct argument {
   kind what;
   const char* help;
   const char* fallback = "";
-  const char* choices = ""; // "table json": it takes nothing else
+  const char* choices = ""; // "table json": it takes nothing else; a flag may have one of them after "="
 };
 
 /// Where a command works if no remote is typed.

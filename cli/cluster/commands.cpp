@@ -65,6 +65,9 @@ constexpr argument roles_arguments[] = {arg::member, {"ROLES", required_position
 constexpr argument groups_arguments[] = {arg::member, {"GROUPS", required_positional, "groups (comma-separated)"}};
 constexpr argument group_arguments[] = {arg::group};
 constexpr argument group_create_arguments[] = {arg::group, {"-d,--description", text, "description"}};
+constexpr argument group_key_arguments[] = {arg::group, {"KEY", required_positional, "name of the key"}, arg::property};
+constexpr argument group_set_arguments[] = {
+    arg::group, {"SETTINGS", words, "KEY=VALUE; KEY= removes the key"}, arg::property};
 constexpr argument group_rename_arguments[] = {arg::group, arg::new_name};
 constexpr argument rebalance_arguments[] = {
     arg::remote,
@@ -158,6 +161,10 @@ constexpr command table[] = {
     {"cluster group create", "Create a group", group_create_arguments, of_group<create_member_group>},
     {"cluster group edit", "Edit a group in an editor, or from YAML on stdin", group_arguments,
      of_group<edit_resource>},
+    {"cluster group get", "Print a configuration key of a group", group_key_arguments, of_group<get_key>},
+    {"cluster group set", "Set configuration keys of a group", group_set_arguments, of_group<set_keys>,
+     "    troupe cluster group set default instances.vm.cpu.model=common\n"},
+    {"cluster group unset", "Unset a configuration key of a group", group_key_arguments, of_group<unset_key>},
     {"cluster group rename", "Rename a group", group_rename_arguments, of_group<rename_resource>},
     {"cluster group delete", "Delete a group", group_arguments, of_group<delete_resource>},
     {"cluster group add", "Add a member to groups", groups_arguments, of_member<add_to_groups>},

@@ -13,7 +13,8 @@ constexpr yaml_field member_fields[] = {{"config", yaml_shape::map},
                                         {"failure_domain", yaml_shape::text},
                                         {"groups", yaml_shape::list},
                                         {"roles", yaml_shape::list}};
-constexpr yaml_field group_fields[] = {{"description", yaml_shape::text}, {"members", yaml_shape::list}};
+constexpr yaml_field group_fields[] = {
+    {"config", yaml_shape::map}, {"description", yaml_shape::text}, {"members", yaml_shape::list}};
 
 constexpr column member_columns[] = {
     {'n', "NAME", [](const json& one) { return text_of(one, "server_name"); }},

@@ -23,7 +23,8 @@ constexpr argument vm_arg{"--vm", kind::flag, "a VM instead of a container"};
 constexpr argument empty_arg{"--empty", kind::flag, "create the instance without an image"};
 constexpr argument image_arg{"IMAGE", kind::positional, "ubuntu:24.04, images:debian/12, or an image on the server"};
 constexpr argument name_arg{"NAME", kind::positional, "name, or REMOTE:NAME (default: a generated name)"};
-constexpr argument console_arg{"--console", kind::flag, "attach to the console afterwards"};
+constexpr argument console_arg{
+    "--console", kind::flag, "attach to the console afterwards; --console=vga shows a VM's screen", "", "console vga"};
 constexpr argument wait_arg{"--wait", kind::text,
                             "wait for this state afterwards: running, agent (accepts commands), ...", "",
                             states_to_wait_for};
@@ -93,7 +94,10 @@ constexpr argument exec_arguments[] = {instance_arg,    {"COMMAND", kind::comman
 constexpr argument shell_arguments[] = {
     instance_arg, {"USER", kind::positional, "user to log in as (default: root)"}, environment_arg};
 
-constexpr argument console_arguments[] = {instance_arg, {"--show-log", kind::flag, "print the console log instead"}};
+constexpr argument console_arguments[] = {
+    instance_arg,
+    {"-t,--type", kind::text, "console: the serial console; vga: a VM's screen", "console", "console vga"},
+    {"--show-log", kind::flag, "print the console log instead"}};
 constexpr argument logs_arguments[] = {instance_arg,
                                        {"FILE", kind::positional, "name of a log file (default: the console log)"},
                                        {"--list", kind::flag, "list the log files"}};
@@ -156,12 +160,9 @@ constexpr argument copy_arguments[] = {source_arg,
                                        transfer_arg,
                                        member_arg};
 constexpr argument move_arguments[] = {
-    source_arg,        target_arg,
-    config_arg,        device_arg,
-    profile_arg,       no_profiles_arg,
-    storage_arg,       target_project_arg,
-    instance_only_arg, transfer_arg,
-    member_arg,        {"--stateless", kind::flag, "with --target: restart a VM instead of migrating it live"}};
+    source_arg,        target_arg,      config_arg,  device_arg,
+    profile_arg,       no_profiles_arg, storage_arg, target_project_arg,
+    instance_only_arg, transfer_arg,    member_arg,  {"--stateless", kind::flag, "do not migrate a VM live"}};
 constexpr argument rename_arguments[] = {source_arg, {"TARGET", kind::required_positional, "new name"}};
 
 constexpr const char* about_filters =
@@ -204,7 +205,10 @@ constexpr command table[] = {
      "    tar c . | troupe exec web -- tar x -C /srv\n"},
     {"shell", "Log in to an instance", shell_arguments, run_shell,
      "    troupe shell web\n    troupe shell web ubuntu\n"},
-    {"console", "Attach to an instance's console", console_arguments, run_console},
+    {"console", "Attach to an instance's console", console_arguments, run_console,
+     "    troupe console web\n    troupe console desktop --type=vga\n\n"
+     "The screen opens in remote-viewer (package virt-viewer) or spicy. Without them, the command\n"
+     "prints the address of a socket for another SPICE client, and serves it until Ctrl-C.\n"},
     {"logs", "Print an instance's console log or another of its logs", logs_arguments, run_logs},
     {"file pull", "Download files from instances", pull_arguments, run_file_pull,
      "    troupe file pull web/etc/hosts .\n"
@@ -228,7 +232,9 @@ constexpr command table[] = {
      "    troupe copy web/before-upgrade old\n"
      "    troupe copy web office:\n"},
     {"move", "Move an instance to another name, pool, project or server", move_arguments, run_move,
-     "    troupe move web --storage fast\n    troupe move web office:\n    troupe move web --target m2\n"},
+     "    troupe move web --storage fast\n    troupe move web office:\n    troupe move web --target m2\n\n"
+     "A running VM with migration.stateful=true keeps running. A running container that moves to\n"
+     "another server is copied while it runs, stopped for the last changes, and started there.\n"},
     {"rename", "Rename an instance or snapshot", rename_arguments, run_rename},
     {"delete", "Delete instances or their snapshots", delete_arguments, run_delete,
      "    troupe delete web --force\n    troupe delete web/before-upgrade\n"},

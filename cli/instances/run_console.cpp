@@ -23,12 +23,15 @@ outcome<void> print_file(const server& at, const std::string& target) {
 
 } // namespace
 
-outcome<void> open_console(const remote& on, const std::string& instance) {
+outcome<void> open_console(const remote& on, const std::string& instance, std::string_view type) {
+  bool is_screen = type == "vga";
   auto size = size_of_terminal();
   http_call post{.method = "POST", .target = on.url("/1.0/instances/" + percent_encoded(instance) + "/console")};
   post.headers.emplace_back("Content-Type", "application/json");
-  post.body.emplace_back(json{{"type", "console"}, {"width", size.width}, {"height", size.height}}.dump());
+  post.body.emplace_back(
+      json{{"type", is_screen ? "vga" : "console"}, {"width", size.width}, {"height", size.height}}.dump());
   auto begun = TRY(on.at.request(post));
+  if (is_screen) return show_screen(on, begun, instance);
   std::cerr << "To detach from the console, press Ctrl-a q.\n";
   auto tied = tie_streams(on, begun, {true, true, true});
   std::cerr << '\n';
@@ -40,7 +43,8 @@ outcome<void> open_console(const remote& on, const std::string& instance) {
 
 outcome<void> run_console(const invocation& call) {
   auto found = TRY(find_remote(call, call.text("INSTANCE")));
-  if (!call.flag("--show-log")) return open_console(found.on, found.name);
+  if (!call.flag("--show-log")) return open_console(found.on, found.name, call.text("--type"));
+  if (call.text("--type") == "vga") return call.misuse("--show-log applies only to the serial console");
   return print_file(found.on.at, found.on.url("/1.0/instances/" + percent_encoded(found.name) + "/console"));
 }
 

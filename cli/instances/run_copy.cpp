@@ -113,8 +113,9 @@ json whole_of(const json& instance, bool moves) {
   return whole;
 }
 
+/// `options` are fields of the request to another server.
 outcome<void> copy(const invocation& call, const interrupt& stop, const copy_plan& plan, const json& instance,
-                   bool moves) {
+                   bool moves, json options = json::object()) {
   auto body = TRY(changes_of(call, instance));
   body["name"] = plan.name;
   bool instance_only = call.flag("--instance-only");
@@ -132,7 +133,8 @@ outcome<void> copy(const invocation& call, const interrupt& stop, const copy_pla
     return fail(fault::unsupported, "--refresh is supported only between pools and projects of one server; use lxc");
   auto whole = whole_of(instance, moves);
   whole.merge_patch(body);
-  return copy_between(plan.from, plan.source, plan.to, stop, whole, call.text("--mode"), instance_only);
+  options["instance_only"] = instance_only;
+  return copy_between(plan.from, plan.source, plan.to, stop, whole, call.text("--mode"), options);
 }
 
 /// What only a copy, or a move to another server, can change on its way.
@@ -142,9 +144,9 @@ outcome<void> want_no_changes(const invocation& call) {
   return call.flag("--no-profiles") ? call.misuse(std::string{"--no-profiles"} + refused_change) : outcome<void>{};
 }
 
-/// The server stops any other running instance for the move, and starts it again.
-bool can_move_live(const json& instance) {
-  return instance.value("type", "") == "virtual-machine" && instance.value("status", "") == "Running" &&
+bool moves_live(const invocation& call, const json& instance) {
+  return !call.flag("--stateless") && instance.value("type", "") == "virtual-machine" &&
+         instance.value("status", "") == "Running" &&
          is_true(instance.value("/expanded_config/migration.stateful"_json_pointer, ""));
 }
 
@@ -160,28 +162,57 @@ outcome<void> move_here(const invocation& call, const interrupt& stop, const cop
     if (!pool.empty()) body["pool"] = pool;
     if (other_project) body["project"] = plan.to.project;
   }
-  if (call.flag("--target")) {
-    auto instance = TRY(look_at_source(plan, stop));
-    body["live"] = !call.flag("--stateless") && can_move_live(instance);
-  }
+  // To another member, the server stops any other running instance, and starts it again.
+  if (call.flag("--target") || !pool.empty()) body["live"] = moves_live(call, TRY(look_at_source(plan, stop)));
   return do_task(plan.from, stop, "Moving " + plan.source, "POST",
                  plan.from.targeted(call).url("/1.0/instances/" + percent_encoded(plan.source)), body)
       .map([](auto&&) {});
 }
 
+outcome<void> start_instance(const remote& on, const interrupt& stop, const std::string& name) {
+  auto url = on.url("/1.0/instances/" + percent_encoded(name) + "/state");
+  return do_task(on, stop, "Starting " + name, "PUT", url, {{"action", "start"}}).map([](auto&&) {});
+}
+
+outcome<void> delete_instance(const remote& on, const interrupt& stop, const std::string& name, const char* doing) {
+  return do_task(on, stop, doing, "DELETE", on.url("/1.0/instances/" + percent_encoded(name)), nullptr).map([](auto&&) {
+  });
+}
+
+/// Whether the source can send a running container in rounds, and stop it before the last one.
+outcome<bool> stops_late(const copy_plan& plan, const interrupt& stop, const json& instance) {
+  if (instance.value("type", "") != "container" || instance.value("status", "") != "Running") return false;
+  auto extensions = TRY(plan.from.at.until(stop).get("/1.0")).value("api_extensions", json::array());
+  return std::find(extensions.begin(), extensions.end(), "troupe_move_rounds") != extensions.end();
+}
+
+/// A container that does not start at the target runs at the source again.
+outcome<void> start_moved(const interrupt& stop, const copy_plan& plan) {
+  auto started = start_instance(plan.to, stop, plan.name);
+  if (started) return {};
+  auto undone = delete_instance(plan.to, stop, plan.name, "Deleting the copy").and_then([&] {
+    return start_instance(plan.from, stop, plan.source);
+  });
+  return fail(started.error().code, "The instance did not start on the other server: " + started.error().message +
+                                        (undone ? "; it runs on the source again"
+                                                : "; it is stopped on the source: " + undone.error().message));
+}
+
 /// To another server: a copy, after which the old one goes. What would keep it from going is found out first.
 outcome<void> move_away(const invocation& call, const interrupt& stop, const copy_plan& plan) {
   auto instance = TRY(look_at_source(plan, stop));
-  if (instance.value("status", "") != "Stopped")
+  bool live = moves_live(call, instance), restarts = TRY(stops_late(plan, stop, instance));
+  if (instance.value("status", "") != "Stopped" && !live && !restarts)
     return fail(fault::wrong_state,
                 plan.source + " must be stopped before it moves to another server: troupe stop " + call.text("SOURCE"));
   auto config = instance.value("expanded_config", json::object());
   if (auto kept = config.value("security.protection.delete", ""); kept == "true" || kept == "1")
     return fail(fault::wrong_state, plan.source + " is protected by security.protection.delete, so it cannot be moved");
-  TRY(copy(call, stop, plan, instance, true));
-  return do_task(plan.from, stop, "Deleting the source instance", "DELETE",
-                 plan.from.url("/1.0/instances/" + percent_encoded(plan.source)), nullptr)
-      .map([](auto&&) {});
+  auto options = json::object();
+  if (live || restarts) options[live ? "live" : "stop_late"] = true;
+  TRY(copy(call, stop, plan, instance, true, options));
+  if (restarts) TRY(start_moved(stop, plan));
+  return delete_instance(plan.from, stop, plan.source, "Deleting the source instance");
 }
 
 outcome<void> rename_snapshot(const invocation& call, const interrupt& stop, const copy_plan& plan) {

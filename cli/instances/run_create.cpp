@@ -77,7 +77,7 @@ outcome<void> run_launch(const invocation& call) {
   TRY(wait_as_asked(call, stop, made));
   if (!call.flag("--console")) return {};
   stop.let_go();
-  return open_console(made.on, made.name);
+  return open_console(made.on, made.name, call.text("--console"));
 }
 
 } // namespace troupe

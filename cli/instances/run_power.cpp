@@ -53,7 +53,7 @@ outcome<void> change_power(const invocation& call, const power_verb& verb) {
   TRY(wait_for_all(call, stop, targets, timeout));
   if (auto told = report(call, targets, verb.done); !told || !call.flag("--console")) return told;
   stop.let_go();
-  return open_console(targets.front().on, targets.front().name);
+  return open_console(targets.front().on, targets.front().name, call.text("--console"));
 }
 
 } // namespace

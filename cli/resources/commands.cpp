@@ -18,6 +18,9 @@ constexpr argument instance{"INSTANCE", kind::required_positional, "name, or REM
 constexpr argument profile{"PROFILE", kind::required_positional, "name, or REMOTE:NAME"};
 constexpr argument network{"NETWORK", kind::required_positional, "name, or REMOTE:NAME"};
 constexpr argument project{"PROJECT", kind::required_positional, "name, or REMOTE:NAME"};
+constexpr argument uefi_variable{"VARIABLE", kind::required_positional, "NAME-GUID"};
+constexpr argument uefi_settings{"SETTINGS", kind::required_words,
+                                 "NAME-GUID=DATA, with the data in hexadecimal digits"};
 constexpr argument device{"DEVICE", kind::required_positional, "name of the device"};
 constexpr argument any_device{"DEVICE", kind::positional,
                               "name of the device (default: that of the network or volume)"};
@@ -207,6 +210,14 @@ constexpr command table[] = {
      of_instance<unset_device_key>},
     {"config device override", "Override a device from a profile for one instance", device_set_arguments<arg::instance>,
      of_instance<override_device>, "    troupe config device override web root size=20GiB\n"},
+    {"config uefi show", "Show the UEFI variables of a VM", one_arguments<arg::instance>, run_uefi_show},
+    {"config uefi edit", "Edit the UEFI variables in an editor, or from YAML on stdin", one_arguments<arg::instance>,
+     run_uefi_edit},
+    {"config uefi get", "Show a UEFI variable", one_arguments<arg::instance, arg::uefi_variable>, run_uefi_get},
+    {"config uefi set", "Set UEFI variables of a stopped VM", one_arguments<arg::instance, arg::uefi_settings>,
+     run_uefi_set, "    troupe config uefi set vm1 Timeout-8be4df61-93ca-11d2-aa0d-00e098032b8c=0500\n"},
+    {"config uefi unset", "Remove a UEFI variable of a stopped VM", one_arguments<arg::instance, arg::uefi_variable>,
+     run_uefi_unset},
 
     {"profile copy", "Copy a profile", profile_copy_arguments, run_profile_copy},
     {"profile add", "Add a profile to an instance", profile_of_instance_arguments, run_profile_add},

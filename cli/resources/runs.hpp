@@ -11,6 +11,12 @@ outcome<void> run_config_get(const invocation& call);
 outcome<void> run_config_set(const invocation& call);
 outcome<void> run_config_unset(const invocation& call);
 
+outcome<void> run_uefi_show(const invocation& call);
+outcome<void> run_uefi_edit(const invocation& call);
+outcome<void> run_uefi_get(const invocation& call);
+outcome<void> run_uefi_set(const invocation& call);
+outcome<void> run_uefi_unset(const invocation& call);
+
 outcome<void> run_profile_copy(const invocation& call);
 outcome<void> run_profile_add(const invocation& call);
 outcome<void> run_profile_remove(const invocation& call);

@@ -86,8 +86,7 @@ outcome<void> copy_between(const remote& from, const remote& to, const interrupt
 }
 
 outcome<void> copy_between(const remote& from, const std::string& name, const remote& to, const interrupt& stop,
-                           const json& wanted, const std::string& mode, bool instance_only) {
-  json options{{"instance_only", instance_only}};
+                           const json& wanted, const std::string& mode, const json& options) {
   return copy_between(from, to, stop, {name, path_of(name), "/1.0/instances", wanted, options}, mode);
 }
 

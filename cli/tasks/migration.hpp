@@ -19,8 +19,8 @@ struct server_copy {
 /// Mode "pull": the target fetches it; "push": the source sends it; "": whichever way there is.
 outcome<void> copy_between(const remote& from, const remote& to, const interrupt& stop, server_copy what,
                            const std::string& mode);
-/// The same for an instance, or for INSTANCE/SNAPSHOT.
+/// The same for an instance, or for INSTANCE/SNAPSHOT. `options` are those of `server_copy`.
 outcome<void> copy_between(const remote& from, const std::string& name, const remote& to, const interrupt& stop,
-                           const nlohmann::json& wanted, const std::string& mode, bool instance_only);
+                           const nlohmann::json& wanted, const std::string& mode, const nlohmann::json& options);
 
 } // namespace troupe

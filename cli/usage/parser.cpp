@@ -102,7 +102,8 @@ private:
       }
       return set(*option, has_value ? value : words_[at_++]);
     }
-    if (is_long && has_value && value != "true" && value != "false") return refuse(name + " takes no value");
+    if (is_long && has_value && value != "true" && value != "false")
+      return *option->choices ? set(*option, value) : refuse(name + " takes no value");
     if (!is_long && has_value) { // "-rp" is "-r -p"
       set(*option, "true");
       return take_option("-" + word.substr(2));
@@ -114,7 +115,7 @@ private:
     auto name = long_name(option);
     if (name == "--help") out_.wants_help = true;
     if (name == "--version") out_.wants_version = true;
-    check_choice(option, name, value);
+    if (takes_value(option) || (!value.empty() && value != "true")) check_choice(option, name, value);
     if (option.what == kind::number && !value.empty() && !is_number(value))
       refuse(name + " must be a whole number, not \"" + value + "\"");
     if (option.what == kind::texts)

@@ -23,6 +23,10 @@ tl::unexpected<error> syntax_error(const char* place, const YAML::Exception& pro
   return fail(fault::invalid, place + std::to_string(problem.mark.line + 1) + ": " + problem.msg);
 }
 
+bool is_number_field(std::string_view path) {
+  return path == "entries.ttl" || (path.starts_with("variables.") && path.ends_with(".attr"));
+}
+
 } // namespace
 
 tl::unexpected<error> typed_yaml::wrong(const YAML::Node& node, const std::string& sentence) const {
@@ -74,8 +78,8 @@ outcome<json> typed_yaml::value(const YAML::Node& node, yaml_shape form, const s
   if (depth > depth_max) return wrong(node, "The value of " + what + " is nested too deeply");
   auto inner = form == yaml_shape::any ? form : form == yaml_shape::map_of_maps ? yaml_shape::map : yaml_shape::text;
   if (form == yaml_shape::any && node.IsNull()) return json{};
-  if (form == yaml_shape::any && node.IsScalar() && what == "entries.ttl")
-    if (auto seconds = parse_number<uint64_t>(node.Scalar())) return json(*seconds);
+  if (form == yaml_shape::any && node.IsScalar() && is_number_field(what))
+    if (auto number = parse_number<uint64_t>(node.Scalar())) return json(*number);
   if (form == yaml_shape::any)
     form = node.IsMap() ? yaml_shape::map : node.IsSequence() ? yaml_shape::list : yaml_shape::text;
   if (form == yaml_shape::map || form == yaml_shape::map_of_maps) {

@@ -31,11 +31,11 @@ TEST_CASE("a move without a target stays on the source's server", "[cli][move]")
   REQUIRE(both.troupe({"move", "office:web", "--storage", "fast"}).code == 0);
   CHECK(both.here.seen().empty());
   auto seen = both.office.seen();
-  REQUIRE(seen.size() == 1);
-  CHECK(json::parse(seen[0].body)["pool"] == "fast");
+  REQUIRE(seen.size() == 2); // the first one asks whether it can move live
+  CHECK(json::parse(seen[1].body)["pool"] == "fast");
   REQUIRE(both.troupe({"move", "office:web", "--target-project", "p"}).code == 0);
   CHECK(both.here.seen().empty());
-  CHECK(json::parse(both.office.seen().at(1).body)["project"] == "p");
+  CHECK(json::parse(both.office.seen().at(2).body)["project"] == "p");
 }
 
 TEST_CASE("what would leave two instances is refused before anything is copied", "[cli][move]") {
