@@ -16,6 +16,7 @@ const kinds: [label: string, name: string, begins: Config][] = [
   ["Proxy (port forward)", "port", { type: "proxy" }],
   ["GPU", "gpu", { type: "gpu" }],
   ["USB device", "usb", { type: "usb" }],
+  ["PCI device", "pci", { type: "pci" }],
   ["TPM", "tpm", { type: "tpm" }],
   ["Character device", "char", { type: "unix-char" }],
   ["Block device", "block", { type: "unix-block" }],
@@ -31,6 +32,7 @@ const usualOptions: Record<string, string[]> = {
   "unix-block": ["source", "path"],
   "unix-hotplug": ["vendorid", "productid"],
   tpm: ["path"],
+  pci: ["address"],
 };
 
 // The server's help calls some kinds by other names than their configuration does.
@@ -47,7 +49,8 @@ function useSuggestions(project: string, networks: Network[]): Record<string, st
     parent: names(networks.filter(({ type }) => type !== "ovn")),
     pool: names(usePools(project).data),
     source: names(useVolumes(project).data),
-    nictype: ["bridged", "macvlan", "routed", "ipvlan", "p2p", "physical"],
+    nictype: ["bridged", "macvlan", "routed", "ipvlan", "p2p", "physical", "sriov"],
+    gputype: ["physical", "mdev", "sriov"],
     listen: ["tcp:0.0.0.0:8080"],
     connect: ["tcp:127.0.0.1:80"],
   };

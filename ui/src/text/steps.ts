@@ -19,6 +19,8 @@ const words: Record<string, string> = {
   "instance.forget": "Remove the instance's logs and DHCP leases",
   "instance.freeze": "Pause the instance",
   "instance.halt": "Stop the instance",
+  "instance.mirror": "Copy the running VM's disk",
+  "instance.switch": "Switch the VM to the copy",
   "instance.hold": "Suspend the instance's writes",
   "instance.receive": "Receive the instance",
   "instance.release": "Resume the instance's writes",

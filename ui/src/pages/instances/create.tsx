@@ -19,14 +19,38 @@ import { rootDisk } from "./facts";
 import { SetUpNotice } from "./set_up";
 import { type Origin, useOrigin } from "./source";
 
-const blank = { name: "", cpu: "", memory: "", disk: "", pool: "", network: "", user: "root", keys: "", target: "" };
+const blank = {
+  name: "",
+  cpu: "",
+  memory: "",
+  disk: "",
+  pool: "",
+  network: "",
+  user: "root",
+  keys: "",
+  target: "",
+  os: "",
+};
+/** What the installer of Windows 11 requires. */
+const windowsSizes = { cpu: "2", memory: "4GiB", disk: "64GiB" };
+const systems: Option[] = [
+  ["", "Linux, or another with virtio drivers"],
+  ["Windows", "Windows"],
+];
 type Typed = typeof blank;
 
-function configOf({ cpu, memory, user, keys }: Typed, more: Config): Config {
+function withSystem(typed: Typed, os: string): Typed {
+  const { cpu, memory, disk } = os === "Windows" ? windowsSizes : blank;
+  const [typedCpu, typedMemory, typedDisk] = [typed.cpu.trim(), typed.memory.trim(), typed.disk.trim()];
+  return { ...typed, os, cpu: typedCpu || cpu, memory: typedMemory || memory, disk: typedDisk || disk };
+}
+
+function configOf({ cpu, memory, user, keys, os }: Typed, more: Config): Config {
   const ssh = sshKeys(keys).map((key, at) => [`cloud-init.ssh-keys.key${at + 1}`, `${user.trim() || "root"}:${key}`]);
   return withoutEmpty({
     "limits.cpu": cpu.trim(),
     "limits.memory": typedSize(memory),
+    "image.os": os,
     ...Object.fromEntries(ssh),
     ...more,
   });
@@ -81,6 +105,10 @@ function CreateForm({ project }: { project: string }) {
   const made = typeof origin === "string" || origin instanceof File ? undefined : origin;
   const name = values.name.trim() || (made ? proposedName(made) : "");
   const isCopy = made?.source.type === "copy";
+  const isEmptyVm = made?.type === "virtual-machine" && made.source.type === "none";
+  const wanted = withSystem(values, isEmptyVm ? values.os : "");
+  const vmSizes = wanted.os === "Windows" ? windowsSizes : { cpu: "1", memory: "1GiB", disk: "10GiB" };
+  const sizes = made?.type === "virtual-machine" ? vmSizes : { cpu: "all", memory: "no limit", disk: "no limit" };
 
   const jobs = (): Job[] | string => {
     if (origin instanceof File) return [[instanceImport(origin, project, name, values.pool)]];
@@ -89,9 +117,9 @@ function CreateForm({ project }: { project: string }) {
     if (clustered.value && before.length > 0 && !members.includes(values.target))
       return "Choose the member: the ISO image must be on the same member.";
     const given = source.type === "copy" ? devicesOfSource(source.source) : givenBy(chosenProfiles.value, profiles);
-    const chosen = isCopy ? { ...blank, pool: values.pool } : values;
+    const chosen = isCopy ? { ...blank, pool: values.pool } : wanted;
     const devices = isCopy && !values.pool ? {} : devicesOf(chosen, given, pools[0]?.name ?? "");
-    const config = configOf(values, more.value);
+    const config = configOf(wanted, more.value);
     const starts = start.value && (source.type !== "none" || type === "virtual-machine");
     const wish = {
       name,
@@ -125,22 +153,13 @@ function CreateForm({ project }: { project: string }) {
       onDone={(watched) => watched && go(then)}
     >
       {fields}
+      {isEmptyVm && <SelectField label="Operating system" of={field("os")} options={systems} />}
       <TextField label="Name" of={field("name")} placeholder={name || "From the backup"} />
       {!(origin instanceof File) && (
         <div class="row">
-          <TextField label="CPUs" of={field("cpu")} placeholder={made?.type === "virtual-machine" ? "1" : "all"} />
-          <TextField
-            label="Memory"
-            of={field("memory")}
-            placeholder={made?.type === "virtual-machine" ? "1GiB" : "no limit"}
-          />
-          {!isCopy && (
-            <TextField
-              label="Disk"
-              of={field("disk")}
-              placeholder={made?.type === "virtual-machine" ? "10GiB" : "no limit"}
-            />
-          )}
+          <TextField label="CPUs" of={field("cpu")} placeholder={sizes.cpu} />
+          <TextField label="Memory" of={field("memory")} placeholder={sizes.memory} />
+          {!isCopy && <TextField label="Disk" of={field("disk")} placeholder={sizes.disk} />}
         </div>
       )}
       <div class="row">

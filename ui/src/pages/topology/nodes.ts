@@ -6,7 +6,13 @@ import { idOf, type TreeNode } from "./tree";
 
 // The text and the link of each kind of node.
 
-const typeNames: Record<string, string> = { ovn: "OVN", bridge: "Bridge", physical: "Physical", macvlan: "macvlan" };
+const typeNames: Record<string, string> = {
+  ovn: "OVN",
+  bridge: "Bridge",
+  physical: "Physical",
+  macvlan: "macvlan",
+  sriov: "SR-IOV",
+};
 const subnetKeys = ["ipv4.address", "ipv6.address", "ipv4.gateway", "ipv6.gateway"];
 
 const present = (texts: (string | false | undefined)[]) => texts.filter((text): text is string => Boolean(text));
