@@ -75,6 +75,9 @@ troupe_script(host_storage_test 21600 ${CMAKE_CURRENT_SOURCE_DIR}/host/storage_t
 troupe_script(host_ceph_test 14400 ${CMAKE_CURRENT_SOURCE_DIR}/host/ceph_test.py)
 troupe_script(host_cloud_test 14400 ${CMAKE_CURRENT_SOURCE_DIR}/host/cloud_test.py)
 troupe_script(host_nfs_test 5400 ${CMAKE_CURRENT_SOURCE_DIR}/host/nfs_test.py)
+troupe_script(host_passthrough_test 7200 ${CMAKE_CURRENT_SOURCE_DIR}/host/passthrough_test.py)
+troupe_script(host_arm64_test 5400 ${CMAKE_CURRENT_SOURCE_DIR}/host/arm64_test.py)
+set_tests_properties(e2e_host_arm64_test e2e_host_passthrough_test PROPERTIES RUN_SERIAL TRUE LABELS long)
 set_tests_properties(e2e_host_smoke_test PROPERTIES RUN_SERIAL TRUE)
 set_tests_properties(e2e_host_ceph_test e2e_host_cloud_test e2e_host_kvm_test e2e_host_kernel_features_test e2e_host_network_test e2e_host_nfs_test e2e_host_ovn_test e2e_host_storage_test PROPERTIES RUN_SERIAL TRUE LABELS long)
 # These cut or freeze Ceph. Meanwhile the sync() of any container on the machine would hang, so they run alone.
@@ -87,6 +90,8 @@ set_tests_properties(acl_rule_sets PROPERTIES ENVIRONMENT TROUPE_ROUNDS=10000 LA
 troupe_script(ovn_acl_rule_sets 3600 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/ovn_acl_test.py TROUPE_ROUNDS=200)
 troupe_script(ovn_launches 3600 ${CMAKE_CURRENT_SOURCE_DIR}/fault/ovn_faults_test.py TROUPE_ROUNDS=1000)
 set_tests_properties(e2e_ovn_acl_rule_sets e2e_ovn_launches PROPERTIES LABELS long)
+troupe_script(vm_migration_rounds 3600 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/vm_live_migration_test.py TROUPE_ROUNDS=20)
+set_tests_properties(e2e_vm_migration_rounds e2e_vm_architectures_test e2e_vm_windows_test PROPERTIES LABELS long)
 # Hundreds of kills, in parts.
 foreach(part RANGE 1 4)
   troupe_script(saga_kill_test_${part} 900 ${CMAKE_CURRENT_SOURCE_DIR}/fault/saga_kill_test.py TROUPE_PART=${part}/4)
@@ -96,7 +101,7 @@ endforeach()
 set(cost 1000)
 foreach(name e2e_host_smoke_test e2e_cloud_init_test e2e_saga_kill_test_1 e2e_ui_test e2e_package_test e2e_machine_devices_test backends e2e_saga_kill_test_2
     e2e_cluster_members_test e2e_cluster_healing_test e2e_cluster_moves_test e2e_cluster_upkeep_test e2e_cluster_shared_test e2e_cluster_backup_test e2e_cluster_client_test e2e_cluster_events_test
-    e2e_saga_kill_test_3 e2e_ui_machine_test e2e_ui_access_test e2e_machines_test e2e_machine_migration_test e2e_snapshots_test e2e_saga_kill_test_4 e2e_ansible_test
+    e2e_saga_kill_test_3 e2e_ui_machine_test e2e_ui_access_test e2e_machines_test e2e_machine_migration_test e2e_vm_live_migration_test e2e_vm_hardware_test e2e_snapshots_test e2e_saga_kill_test_4 e2e_ansible_test
     e2e_migration_test e2e_volume_migration_test e2e_machine_images_test e2e_warm_test e2e_volumes_test e2e_machine_state_test e2e_micro_test e2e_oidc_test
     e2e_migration_streams_test e2e_misbehaving_test gateway e2e_install_test e2e_backups_test persist e2e_trust_test e2e_power_cut_test
     e2e_remote_images_test e2e_lifecycle_test e2e_actor_kill_test e2e_keys_test e2e_bus_tls_test e2e_devices_test e2e_sinks_test

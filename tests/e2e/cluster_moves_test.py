@@ -128,9 +128,15 @@ class Moves(ClusterTest):
 
     def test_a_machine_moves_while_it_runs(self):
         take_image(self.m1, "busybox", "--vm")
+        self.m1.troupe("cluster", "group", "set", "default", "instances.vm.cpu.model=common")
+        self.addCleanup(self.m1.troupe, "cluster", "group", "unset", "default", "instances.vm.cpu.model")
+        eventually(lambda: "sse2" in self.m1.get("/1.0/cluster/groups/default").get("cpu_features", []), "the common CPU model")
+        self.m1.lxc("storage", "volume", "create", "default", "data", "--type=block", "size=8MiB", "--target", "m2")
         self.m1.lxc("launch", "busybox-vm", self.name, "--vm", "--target", "m2", "-c", "limits.memory=256MiB", "-c", "migration.stateful=true", "-c", "boot.profile=micro")
         await_agent(self.m1, self.name)
-        self.m1.exec(self.name, "sh", "-c", "echo kept >/run/in-memory")
+        self.m1.lxc("config", "device", "add", self.name, "data", "disk", "pool=default", "source=data", "io.bus=virtio-blk")
+        eventually(lambda: self.m1.exec(self.name, "test", "-b", "/dev/vda", check=False).returncode == 0, "the second disk")
+        self.m1.exec(self.name, "sh", "-c", "echo kept >/run/in-memory; dd if=/run/in-memory of=/dev/vda conv=fsync")
         self.m1.lxc("move", self.name, "--target", "m3")
         await_agent(self.m1, self.name)
         self.assertEqual(self.m1.exec(self.name, "cat", "/run/in-memory").stdout, "kept\n")
@@ -141,6 +147,11 @@ class Moves(ClusterTest):
             await_agent(self.m1, self.name)
             self.assertEqual(self.m1.exec(self.name, "cat", "/run/in-memory").stdout, "kept\n", moment)
             self.assertEqual((self.m1.locations(), other.volumes("virtual-machines")), ({self.name: owner.member}, set()), moment)
+            self.assertEqual(self.m1.exec(self.name, "sh", "-c", "dd if=/dev/vda bs=4k count=1 iflag=direct | head -c 5").stdout, "kept\n", moment)
+            self.assertEqual([each["location"] for each in self.m1.get("/1.0/storage-pools/default/volumes/custom?recursion=1")], [owner.member], moment)
+            self.assertEqual((len(owner.volumes("disks")), other.volumes("disks")), (1, set()), moment)
+        self.m1.delete(self.name)
+        self.m1.lxc("storage", "volume", "delete", "default", "data")
 
     def test_it_runs_on_one_member_whichever_is_killed_whenever(self):
         self.m1.create(self.name, "m2", start=True, config=QUICK_STOP)

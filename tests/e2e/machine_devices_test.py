@@ -291,7 +291,8 @@ from=$(now); dd {words} 2>/dev/null; echo $(($(now) - from))""")) / 100
             eventually(lambda: self.cards() == before, f"the end of the {kind} card")
             run("ip", "addr", "flush", "dev", far)
         self.assertEqual(taps(), had)
-        for options, why in ((["nic", "nictype=physical", f"parent={near}"], "VFIO"), (["usb", "vendorid=1234"], "USB bus"), (["gpu"], "VFIO"),
+        for options, why in ((["nic", "nictype=physical", f"parent={near}"], "is not a PCI device"), (["usb", "vendorid=1234", "required=true"], "no such usb device"),
+                             (["gpu", "vendorid=fffe"], "no such gpu device"),
                              (["unix-char", "source=/dev/null"], "device nodes"), (["proxy", "listen=tcp:127.0.0.1:1", "connect=tcp:127.0.0.1:2"], "nat=true")):
             self.assertIn(why, device("add", "other", *options, check=False).stderr)
 

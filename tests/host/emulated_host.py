@@ -3,19 +3,45 @@
 Commands reach it through QEMU's guest agent. Its disk is not written: each host starts from the same state."""
 
 import base64
+import dataclasses
 import itertools
 import json
 import os
+import platform
 import socket
 import subprocess
 import time
 
 from host_image import make_disk
+from small_guests import sysroot
 from troupe_e2e import eventually, run
 
 BOOT_SECONDS, COMMAND_SECONDS = 400, 600
-CPU = "max,la57=off,erms=off"  # five-level paging and string instructions are slow to emulate
-KERNEL_OPTIONS = "root=/dev/vda rw console=ttyS0 mitigations=off init_on_alloc=0 quiet loglevel=4 random.trust_cpu=on cryptomgr.notests tsc=reliable no_timer_check systemd.default_timeout_start_sec=900"
+CPU = "max,la57=off,erms=off,fsrm=off"  # five-level paging and string instructions are slow to emulate; Linux hangs with fsrm but no erms
+KERNEL_OPTIONS = "root=/dev/vda rw mitigations=off init_on_alloc=0 quiet loglevel=4 random.trust_cpu=on cryptomgr.notests tsc=reliable no_timer_check systemd.default_timeout_start_sec=900"
+
+
+@dataclasses.dataclass
+class Board:
+    """QEMU with the options that choose the host's hardware."""
+
+    command: tuple = ("qemu-system-x86_64", "-cpu", CPU, "-M", "q35")
+    kernel_options: str = "console=ttyS0"
+    memory_mib: int = 4096
+
+
+ARM64_BOARD = Board(("qemu-system-aarch64", "-cpu", "cortex-a72", "-M", "virt"), "console=ttyAMA0")
+
+
+def iommu_board(*devices):
+    """With an IOMMU, and these words for QEMU. Debian 12's QEMU has no SR-IOV NIC, so the one of its backports is unpacked."""
+    command = ["qemu-system-x86_64"]
+    if platform.freedesktop_os_release()["VERSION_ID"] == "12":
+        root = sysroot("qemu-backports", "amd64", *(f"{name}/bookworm-backports" for name in ("qemu-system-x86", "qemu-system-common", "qemu-system-data", "seabios"))) / "usr"
+        libraries = root / "lib/x86_64-linux-gnu"
+        command = ["env", f"LD_LIBRARY_PATH={libraries}", f"QEMU_MODULE_DIR={libraries}/qemu", root / "bin/qemu-system-x86_64", "-L", root / "share/qemu", "-L", root / "share/seabios"]
+    # With more memory the registers of the VFs are mapped above 4 GiB, and there QEMU 10.0.2's do not reach their PF.
+    return Board((*command, "-cpu", CPU, "-M", "q35", "-device", "intel-iommu,intremap=on,caching-mode=on", *devices), "console=ttyS0 intel_iommu=on iommu=pt", 2560)
 
 
 class EmulatedHost:
@@ -25,7 +51,7 @@ class EmulatedHost:
 
     `disks`: the number of blank disks of 8 GiB, which are /dev/vdc and the following."""
 
-    def __init__(self, image, payload, work, cpus, slow_clock, disks):
+    def __init__(self, image, payload, work, cpus, slow_clock, disks, board):
         self.work, self.numbers = work, itertools.count(1)
         make_disk(work / "payload.img", "4G", payload)
         blank = [work / f"blank{number}.img" for number in range(disks)]
@@ -33,8 +59,8 @@ class EmulatedHost:
             run("truncate", "--size", "8G", file)
         drives = [word for file in (image / "root.img", work / "payload.img", *blank) for word in ("-drive", f"file={file},if=virtio,format=raw,cache=unsafe,snapshot=on")]
         # All CPUs share one thread: boots with a thread for each have hung now and then.
-        command = ["qemu-system-x86_64", "-accel", "tcg,thread=single,tb-size=1024", "-cpu", CPU, "-M", "q35", "-smp", str(cpus), "-m", "4096", "-nodefaults",
-                   "-display", "none", "-kernel", image / "vmlinuz", "-initrd", image / "initrd.img", "-append", KERNEL_OPTIONS, *drives,
+        command = [*board.command, "-accel", "tcg,thread=single,tb-size=1024", "-smp", str(cpus), "-m", str(board.memory_mib), "-nodefaults",
+                   "-display", "none", "-kernel", image / "vmlinuz", "-initrd", image / "initrd.img", "-append", f"{KERNEL_OPTIONS} {board.kernel_options}", *drives,
                    "-device", "virtio-rng-pci", "-serial", f"file:{work / 'console.log'}", "-device", "virtio-serial-pci",
                    "-chardev", "socket,id=agent,fd=0", "-device", "virtserialport,chardev=agent,name=org.qemu.guest_agent.0"]
         command += ["-icount", "shift=0"] if slow_clock else []

@@ -81,7 +81,7 @@ def _build(packages, variant, into):
             (work / "files" / name).parent.mkdir(parents=True, exist_ok=True)
             (work / "files" / name).write_text(text)
         tree, made = work / "root", work / "made"
-        run("mmdebstrap", "--variant=minbase", "--include=" + ",".join(packages), f"--setup-hook=sync-in {work / 'files'} /",
+        run("mmdebstrap", "--variant=minbase", *["--architectures=arm64"] * (variant == "arm64"), "--include=" + ",".join(packages), f"--setup-hook=sync-in {work / 'files'} /",
             platform.freedesktop_os_release()["VERSION_CODENAME"], tree, env={**os.environ, "INITRD": "No"}, timeout=BUILD_SECONDS)
         if variant in ZFS_SUITES:
             _add_zfs(tree, variant)
@@ -96,9 +96,12 @@ def _build(packages, variant, into):
 def host_image(dependencies, variant="plain"):
     """A directory with root.img, vmlinuz and initrd.img. It is built once for each recipe, which replaces the variant's one before.
 
-    The variants of ZFS_SUITES also have LVM and LXD. Those of FOR_VARIANTS have their packages; both firewalls are off."""
+    The variants of ZFS_SUITES also have LVM and LXD. Those of FOR_VARIANTS have their packages; both firewalls are off.
+    The variant "arm64" has only what containers need. Building it runs arm64 programs, by qemu-user-static and binfmt_misc."""
     has_zfs = variant in ZFS_SUITES
     packages = sorted({*SYSTEM, *FOR_TESTS, *dependencies, *(FOR_STORAGE if has_zfs else FOR_VARIANTS.get(variant, ()))})
+    if variant == "arm64":
+        packages = sorted({*(name.replace("amd64", "arm64") for name in SYSTEM), *dependencies})
     recipe = repr((packages, FILES, FINISH, has_zfs and ADD_ZFS, platform.freedesktop_os_release()["VERSION_ID"]))
     image = CACHE / f"{variant}.{hashlib.sha256(recipe.encode()).hexdigest()[:16]}"
     CACHE.mkdir(parents=True, exist_ok=True)

@@ -12,7 +12,7 @@ import unittest
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / "tests/e2e"))
 
-from emulated_host import EmulatedHost
+from emulated_host import Board, EmulatedHost
 from host_image import BUILD_SECONDS, host_image
 from kept_images import KEPT
 from troupe_e2e import BIN, Daemon, has_failed, require_root, run
@@ -45,6 +45,11 @@ class RealHostTest(unittest.TestCase):
     slow_clock = False  # see EmulatedHost
     disks = 0
     packages = ("troupe", "troupe-client")
+    build = BIN.parent  # what the packages are made of
+
+    @classmethod
+    def board(cls, work):
+        return Board()
 
     @classmethod
     def prepare(cls, daemon, work, payload):
@@ -58,13 +63,13 @@ class RealHostTest(unittest.TestCase):
         work = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory(dir="/var/tmp")))
         payload = work / "payload"
         with timed("packages and images"):
-            run(ROOT / "packaging/build", BIN.parent, payload / "packages", timeout=BUILD_SECONDS)
+            run(ROOT / "packaging/build", cls.build, payload / "packages", timeout=BUILD_SECONDS)
             packages = [next((payload / "packages").rglob(f"{name}_*.deb")) for name in cls.packages]
             cls._fill(work, payload)
         with timed("the host's disk"):
             image = host_image(set().union(*map(dependencies, packages)), cls.variant)
         with timed("boot"):
-            cls.host = EmulatedHost(image, payload, work, cls.cpus, cls.slow_clock, cls.disks)
+            cls.host = EmulatedHost(image, payload, work, cls.cpus, cls.slow_clock, cls.disks, cls.board(work))
             cls.addClassCleanup(cls.host.close)
             cls.host.await_boot()
         with timed("installation"):

@@ -1,0 +1,48 @@
+"""The arm64 packages on an emulated arm64 Debian host. They must have been built: ./dev package arm64."""
+
+import pathlib
+import shutil
+import unittest
+
+from real_host import BIN, RealHostTest  # first: it extends the module path
+from emulated_host import ARM64_BOARD
+from small_guests import sysroot
+from troupe_e2e import require
+
+
+class Arm64Test(RealHostTest):
+    variant = "arm64"
+    build = BIN.parents[1] / "arm64"
+
+    @classmethod
+    def setUpClass(cls):
+        require((cls.build / "bin/trouped").exists(), "./dev package arm64")
+        require(pathlib.Path("/proc/sys/fs/binfmt_misc/qemu-aarch64").exists(), "qemu-user-static, registered with binfmt_misc")
+        super().setUpClass()
+
+    @classmethod
+    def board(cls, work):
+        return ARM64_BOARD
+
+    @classmethod
+    def prepare(cls, daemon, work, payload):
+        shutil.copy(sysroot("busybox-armhf", "armhf", "busybox-static") / "bin/busybox", payload / "busybox32")
+
+    def test_1_a_container_runs_a_command(self):
+        self.host.run("troupe init --auto; troupe image build busybox; troupe launch busybox first")
+        self.assertEqual(self.host.run("troupe exec first -- uname -m"), "aarch64")
+        self.assertEqual(self.host.run("echo text | troupe file push - first/root/file; troupe exec first -- cat /root/file"), "text")
+        self.assertIn("lxd-", self.host.run("troupe exec first -- cat /proc/1/attr/current").replace("troupe-", "lxd-"))
+        self.host.run("troupe snapshot create first one; troupe export first /root/first.tar.gz; troupe delete -f first")
+        self.assertEqual(self.host.run("troupe -q import /root/first.tar.gz; troupe -q start first; troupe exec first -- cat /root/file"), "text")
+
+    def test_2_a_32_bit_container(self):
+        self.host.run("""mkdir -p /root/small/rootfs; cd /root/small/rootfs; mkdir bin sbin etc proc sys dev root; cp /mnt/busybox32 bin/busybox
+                         ln -s ../bin/busybox sbin/init; echo ::ctrlaltdel:/bin/true >etc/inittab; cd ..
+                         printf 'architecture: armhf\\ncreation_date: 1\\n' >metadata.yaml; tar -cf ../small.tar .
+                         troupe image import ../small.tar --alias small; troupe launch small small""")
+        self.assertEqual(self.host.run("troupe exec small -- busybox uname -m"), "armv8l")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
