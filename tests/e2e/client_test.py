@@ -162,6 +162,7 @@ class Instances:
             self.addCleanup(self.here, "delete", "-f", target, check=False)
             run(TROUPE, "copy", self.name("copy1"), f"office:{target}", "--mode", mode, env=both)
             self.assertEqual(self.daemon.get(f"/1.0/instances/{target}")["config"]["user.copied"], "yes")
+        self.here("pause", name)
         self.refused("move", name, f"office:{name}m", said="must be stopped", env=both)
         self.assertEqual(self.daemon.request("GET", f"/1.0/instances/{name}m")[0], 404)
         self.here("stop", "-f", name)

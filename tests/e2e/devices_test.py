@@ -780,6 +780,7 @@ class DevicesTest(DaemonTest):
                   "unix-char": {"type": "unix-char", "source": "/dev/null", "path": "/evil"}, "unix-block": {"type": "unix-block", "path": "/evil", "required": "false"},
                   "usb": {"type": "usb"}, "unix-hotplug": {"type": "unix-hotplug", "vendorid": "0000"}, "gpu": {"type": "gpu"},
                   "nic-macvlan": {"type": "nic", "nictype": "macvlan", "parent": "no-such-link"}, "nic-physical": {"type": "nic", "nictype": "physical", "parent": "no-such-link"},
+                  "nic-sriov": {"type": "nic", "nictype": "sriov", "parent": "no-such-link"}, "pci": {"type": "pci", "address": "ffff:ff:1f.7"},
                   "nic-bridged": {"type": "nic", "nictype": "bridged", "parent": self.daemon.bridge}, "nic-p2p": {"type": "nic", "nictype": "p2p"},
                   "nic-routed": {"type": "nic", "nictype": "routed", "ipv4.address": "10.1.2.3"},
                   "nic-ipvlan": {"type": "nic", "nictype": "ipvlan", "parent": "no-such-link", "ipv4.address": "10.1.2.3"}, "tpm": {"type": "tpm", "path": "/dev/evil"}}

@@ -63,6 +63,9 @@ WORDS = {
 LEFT_OUT = {
     r"^\./dev ": "CI runs it",
     r"\b(images|images2|mirror|far|office):": "remote_images, image_tree, migration: needs another server",
+    r"--type=sriov|network=fast": "host/passthrough_test: needs the hardware",
+    r"cluster group (set|show) ": "cluster_moves: needs a cluster",
+    r"\bw1\b": "vm_windows: needs an installer's ISO",
     r"remote add|--server |oidc\.issuer|image copy ubuntu:": "the same",
     r"\bv1\b|--vm\b|--type=iso": "machines, machine_state: needs a virtual machine",
     r"image (refresh|serve)": "remote_images, image_tree",

@@ -88,7 +88,7 @@ class Images(Machine):
         self.assertEqual(inside("ls", "/sys/class/net").split(), ["lan0", "lo"])
         self.assertIn("io.test=a, b", inside("strings", "/sys/firmware/dmi/tables/DMI"))
         ports = inside("sh", "-c", "cat /sys/class/virtio-ports/*/name").split()
-        self.assertEqual(sorted(ports), ["com.canonical.lxd", "org.linuxcontainers.incus", "org.linuxcontainers.lxd", "org.qemu.guest_agent.0", "troupe.agent.0"])
+        self.assertEqual(sorted(ports), ["com.canonical.lxd", "com.redhat.spice.0", "org.linuxcontainers.incus", "org.linuxcontainers.lxd", "org.qemu.guest_agent.0", "troupe.agent.0"])
         self.assertEqual(inside("ls", "/sys/block").count("sr"), 3)  # the config drive and the two agent CDs
         pid = self.daemon.get(f"/1.0/instances/{name}/state")["pid"]
         threads = [task for task in pathlib.Path(f"/proc/{pid}/task").iterdir() if re.search("/(TCG|KVM)", (task / "comm").read_text())]

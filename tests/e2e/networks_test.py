@@ -221,8 +221,9 @@ class MachineOnParentTest(MachineTest):
         run("ip", "link", "set", far, "up")
         self.daemon.lxc("network", "create", "up", "--type=macvlan", f"parent={near}")
         self.daemon.lxc("network", "create", "lab", "--type=physical", f"parent={far}")
-        refused = self.daemon.lxc("init", "busybox-vm", self.daemon.name("no"), "--vm", "--network", "lab", check=False)
-        self.assertIn("not supported for virtual machines", refused.stderr)
+        refused = self.daemon.lxc("launch", "busybox-vm", self.daemon.name("no"), "--vm", "--network", "lab", check=False)
+        self.assertIn("is not a PCI device", refused.stderr)
+        self.daemon.delete(self.daemon.name("no"), check=False)
         vm = self.daemon.launch("vm", "busybox-vm", "--vm", "--network", "up", "-c", "boot.profile=micro", "-c", "limits.memory=256MiB")
         self.wait_for_agent(vm)
         address = self.daemon.get(f"/1.0/instances/{vm}")["config"]["volatile.eth0.hwaddr"]

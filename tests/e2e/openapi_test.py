@@ -73,7 +73,7 @@ class Responses(DaemonTest):
             for path, item in DOCUMENT["paths"].items():
                 parent, _, last = path.rpartition("/")
                 is_below = "{" not in last and re.fullmatch(re.sub(r"{\w+}", "[^/]+", parent), url)
-                if is_below and "200" in item.get("get", {}).get("responses", {}) and last not in ("files", "image-catalog", "acl-decision"):
+                if is_below and "200" in item.get("get", {}).get("responses", {}) and last not in ("files", "image-catalog", "acl-decision", "uefi-vars"):
                     for query in ("", "?recursion=1", "?recursion=2"):
                         self.check("GET", f"{url}/{last}{query}")
 
@@ -107,6 +107,12 @@ class Responses(DaemonTest):
                 url = f"/1.0/{collection}/two"
             self.check("DELETE", url)
             self.check("GET", url, succeeds=False)
+
+    def test_uefi_variables(self):
+        url = f"/1.0/instances/{self.daemon.name('uefi')}"
+        self.check("POST", "/1.0/instances", {"name": self.daemon.name("uefi"), "type": "virtual-machine", "source": {"type": "none"}})
+        self.check("PUT", f"{url}/uefi-vars", self.check("GET", f"{url}/uefi-vars")["metadata"])
+        self.check("DELETE", url)
 
     def test_instances_and_volumes(self):
         name = self.daemon.name("api")

@@ -123,7 +123,7 @@ class Passthrough(DaemonTest):
         usb_disk = lambda: self.inside(name, "for disk in /dev/sd?; do head -c 16 $disk | grep USB || :; done")
         self.assertEqual(eventually(usb_disk, "the USB disk", 120), "on the USB disk")
         pid = self.daemon.get(f"/1.0/instances/{name}/state")["pid"]
-        groups = lambda: len([each for each in pathlib.Path(f"/proc/{pid}/root/dev/vfio").iterdir() if each.name != "vfio"])
+        groups = lambda: len([each for each in pathlib.Path(f"/proc/{pid}/root/dev/vfio").iterdir() if each.name.isdigit()])
         self.assertEqual(groups(), 2)
 
         self.daemon.lxc("config", "device", "remove", name, "stick")
