@@ -4,6 +4,7 @@
 #include "actors/projects/policy.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/member_parts.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
 #include "actors/storage/volume_options.hpp"
