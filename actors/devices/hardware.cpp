@@ -6,6 +6,7 @@
 #include "runtime/base/text.hpp"
 
 #include <nlohmann/json.hpp>
+#include <unistd.h>
 
 namespace troupe {
 namespace {
@@ -135,7 +136,9 @@ outcome<void> check_iommu_group(const host_device& it, const device_claims& take
 
 outcome<device_claim> claim_of_free_function(const host_device& it, const device_claims& taken,
                                              const pci_device& physical, const std::string& parent) {
+  bool creates = ::access((physical.path + "/virtfn0").c_str(), F_OK) != 0;
   auto functions = TRY(pci_bus{}.virtual_functions(physical));
+  if (creates) await_udev(); // else the claim would restore the kernel's temporary name of an interface
   for (size_t number = 0; number < functions.size(); ++number) {
     if (taken.find("pci", functions[number].address)) continue;
     auto claim = claim_of_function(it, taken, functions[number], parent, number);

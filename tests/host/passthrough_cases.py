@@ -49,6 +49,7 @@ class Passthrough(DaemonTest):
             cls.daemon.lxc("network", "create", f"vfs{number}", "--type=sriov", f"parent={parent}")
             name = cls.daemon.launch("first", "busybox", "-n", f"vfs{number}")  # its start creates the virtual functions
             cls.daemon.delete(name)
+        eventually(lambda: not cls.hardware()[-1], "the release of the first functions")
         cls.before = cls.hardware()
 
     @classmethod
