@@ -164,9 +164,13 @@ class Machines(Pair):
         more = self.far.home / "more.img"
         more.touch()
         os.truncate(more, 1 << 20)
-        self.far.lxc("config", "device", "add", self.vm, "more", "disk", f"source={more}")
+        self.far.lxc("config", "device", "add", self.vm, "more", "disk", f"source={more}", "io.bus=nvme")
         self.assertIn("\"more\"", self.lxc("move", f"far:{self.vm}", f"near:{self.vm}", check=False).stderr)
         self.assertEqual(self.far.status(self.vm), "Running")
+        before = self.count(self.far)
+        self.far.lxc("config", "device", "set", self.vm, "more", "io.bus=virtio-scsi")
+        self.lxc("move", f"far:{self.vm}", f"near:{self.vm}")  # both servers see the same file
+        self.assert_it_runs(self.near, before)
 
 
 class Streams(Pair):

@@ -32,7 +32,7 @@ class Arm64Test(RealHostTest):
         self.host.run("troupe init --auto; troupe image build busybox; troupe launch busybox first")
         self.assertEqual(self.host.run("troupe exec first -- uname -m"), "aarch64")
         self.assertEqual(self.host.run("echo text | troupe file push - first/root/file; troupe exec first -- cat /root/file"), "text")
-        self.assertIn("lxd-", self.host.run("troupe exec first -- cat /proc/1/attr/current").replace("troupe-", "lxd-"))
+        self.assertIn("troupe-", self.host.run("troupe exec first -- cat /proc/1/attr/current"))
         self.host.run("troupe snapshot create first one; troupe export first /root/first.tar.gz; troupe delete -f first")
         self.assertEqual(self.host.run("troupe -q import /root/first.tar.gz; troupe -q start first; troupe exec first -- cat /root/file"), "text")
 
