@@ -95,5 +95,7 @@ class Pair(unittest.TestCase):
                       for each in (pool / kind).iterdir())
 
     def assert_nothing_came(self, name, before):
+        """Also waits for the target's rollback, which keeps the name reserved."""
+        eventually(lambda: not self.far.get("/1.0/operations").get("running"), "the end of the target's operation")
         self.assertFalse(self.is_there(name))
         eventually(lambda: self.volumes(self.far) == before, "the end of what had come")
