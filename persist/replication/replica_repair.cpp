@@ -83,13 +83,17 @@ bool replica::contradicts_applied(schema::RaftMessage::Reader said) const {
 }
 
 // libraft refuses entries from before its log, and the leader would then go further and further back. The leader of the
-// marker's term has the marker's entry, so it can continue from there.
+// marker's term has the marker's entry, so it can continue from there. A later leader may have been restored from a
+// copy. It gets an acknowledgement only for the entries of earlier terms that it has sent, which commits nothing.
 bool replica::answers_from_marker(uint64_t leader, schema::RaftMessage::Reader said) {
-  if (!said.isAppend() || said.getTerm() != marker_.term || said.getTerm() != engine_->term()) return false;
-  if (said.getAppend().getPrevious() >= std::min(marker_.index, first_)) return false;
+  if (!said.isAppend() || said.getTerm() != engine_->term()) return false;
+  auto append = said.getAppend();
+  if (append.getPrevious() >= std::min(marker_.index, first_) || append.getPreviousTerm() > marker_.term) return false;
+  uint64_t sent = append.getPrevious();
+  for (auto entry : append.getEntries()) sent += entry.getTerm() <= marker_.term ? 1 : 0;
   say(leader, raft_message::make([&](schema::RaftMessage::Builder m) {
-        m.setTerm(marker_.term);
-        m.initAppended().setLast(marker_.index);
+        m.setTerm(said.getTerm());
+        m.initAppended().setLast(said.getTerm() == marker_.term ? marker_.index : std::min(sent, marker_.index));
       }));
   return true;
 }

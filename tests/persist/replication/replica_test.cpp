@@ -1,5 +1,7 @@
 #include "tests/persist/replication/cluster_world.hpp"
 
+#include <numeric>
+
 using namespace troupe;
 using namespace troupe::test;
 
@@ -87,8 +89,10 @@ TEST_CASE("a change that no store takes is refused, and holds up nobody", "[repl
 }
 
 TEST_CASE("no acknowledged change is lost and none is made twice, whatever happens", "[replication]") {
-  unsigned first = from_environment("TROUPE_SEED", std::random_device{}() % 1000000);
-  for (unsigned seed = first; seed < first + from_environment("TROUPE_ROUNDS", 12); ++seed) {
+  std::vector<unsigned> seeds(from_environment("TROUPE_ROUNDS", 12));
+  std::iota(seeds.begin(), seeds.end(), from_environment("TROUPE_SEED", std::random_device{}() % 1000000));
+  seeds.push_back(17051); // a new leader sends entries that most members have trimmed already
+  for (unsigned seed : seeds) {
     INFO("TROUPE_SEED=" << seed);
     uint64_t count = 3 + 2 * (seed % 2);
     cluster_world world{seed, count, {.trim_after = 5 + seed % 40, .trailing = seed % 60}};
