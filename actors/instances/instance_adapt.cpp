@@ -421,6 +421,7 @@ void follow_devices(const instance_ptr& me) {
   bool any = std::any_of(devices.begin(), devices.end(), [](auto& entry) { return is_found(entry.second); });
   if (!any || !is_up(*me)) return;
   adapt(me, me->live, false, {}, [me, before = devices](outcome<void> done) {
+    if (!done && done.error().code == fault::wrong_state) return; // the instance has just ended
     if (!done) return warn_not_applied(me, "Cannot hot-plug a host device", done.error());
     if (before == me->live.devices) return;
     record_state(me, "");
