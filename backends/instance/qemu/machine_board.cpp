@@ -98,6 +98,12 @@ json memory_of_node(const command_line& to, const boot_plan& plan, const machine
   return backend;
 }
 
+// Loading a state allocates every page. If the source is paused for the whole transfer, that is better done before.
+bool allocates_early(const machine_host& host, uint64_t bytes) {
+  constexpr uint64_t bytes_max = uint64_t{8} << 30; // QEMU does not answer until it has allocated them
+  return host.layout && must_pause_for_memory(host.kvm, host.qemu_major) && bytes <= bytes_max;
+}
+
 void add_memory(command_line& to, const boot_plan& plan, const machine_host& host, uint64_t bytes) {
   auto& guest = to.guest();
   auto hotplug = ",slots=" + std::to_string(dimm_slots) + ",maxmem=" + std::to_string(guest.memory_max >> 20) + "M";
@@ -106,6 +112,7 @@ void add_memory(command_line& to, const boot_plan& plan, const machine_host& hos
   for (size_t node = 0; node < std::max<size_t>(guest.nodes.size(), 1); ++node) {
     auto backend = memory_of_node(to, plan, host, node);
     backend["size"] = guest.nodes.empty() ? bytes : guest.nodes[node].memory;
+    if (allocates_early(host, bytes)) backend["prealloc"] = true;
     to.add_json("-object", backend);
     if (guest.nodes.empty()) break;
     auto cpus = std::to_string(first) + "-" + std::to_string(first + guest.nodes[node].cpus - 1);

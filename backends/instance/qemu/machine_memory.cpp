@@ -55,6 +55,11 @@ json memory_backend(const config_map& config, const std::string& id, uint64_t by
   return backend;
 }
 
+bool must_pause_for_memory(bool kvm, int64_t qemu_major) {
+  constexpr int64_t first_correct_version = 9;
+  return !kvm && qemu_major < first_correct_version;
+}
+
 json dimm_device(const guest_hardware& guest, size_t slot) {
   auto id = "dimm" + std::to_string(slot);
   return {{"driver", "pc-dimm"},

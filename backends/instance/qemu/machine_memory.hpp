@@ -21,4 +21,8 @@ outcome<uint64_t> hotplug_limit(const config_map& config, const machine_host& ho
 /// Gives a running VM the memory that limits.memory says: by adding a module, and by the balloon.
 outcome<void> resize_memory(machine& it, const config_map& config, const machine_host& host);
 
+/// Whether a live migration must pause the VM before it sends any memory. QEMU before 9.0 misses some writes of an
+/// emulated vCPU: in one of some hundred migrations a page arrives as it was before, and the guest crashes.
+bool must_pause_for_memory(bool kvm, int64_t qemu_major);
+
 } // namespace troupe::qemu

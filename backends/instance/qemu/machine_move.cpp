@@ -1,5 +1,6 @@
 #include "backends/instance/qemu/disk_mirror.hpp"
 #include "backends/instance/qemu/launch.hpp"
+#include "backends/instance/qemu/machine_memory.hpp"
 #include "backends/instance/qemu/machine_state.hpp"
 #include "backends/instance/qemu/qmp_values.hpp"
 #include "backends/instance/sockets.hpp"
@@ -28,22 +29,47 @@ outcome<void> start_sending_disk(machine& it, size_t number, const std::string& 
   return start_mirror(it, number, device);
 }
 
-/// QEMU before 9.0 misses some writes of an emulated vCPU while memory is sent: in one of some hundred migrations a
-/// page arrives as it was before, and the guest crashes.
-outcome<bool> must_pause_for_memory(machine& it) {
-  constexpr int64_t first_correct_version = 9;
-  if (member_of(TRY(it.qmp->call("query-kvm")), "enabled") == true) return false;
-  return number_of(member_of(TRY(it.qmp->call("query-version")), "qemu"), "major") < first_correct_version;
+outcome<bool> pauses_before_sending(machine& it) {
+  bool kvm = member_of(TRY(it.qmp->call("query-kvm")), "enabled") == true;
+  return must_pause_for_memory(kvm, number_of(member_of(TRY(it.qmp->call("query-version")), "qemu"), "major"));
 }
+
+/// QEMU pauses the VM as soon as it expects to send the remaining memory within the downtime limit. The limit therefore
+/// starts low, and rises only while repeated passes over the memory do not get below it.
+class downtime_limit {
+public:
+  explicit downtime_limit(machine& it) : it_{it} { apply(); }
+
+  void follow(const memory_progress& now) {
+    if (now.passes <= passes_ || limit_ms_ == last_ms) return;
+    passes_ = now.passes;
+    limit_ms_ = std::min(limit_ms_ * factor, last_ms);
+    apply();
+  }
+
+private:
+  static constexpr int first_ms = 10, factor = 3, last_ms = 200;
+
+  void apply() { it_.qmp->post("migrate-set-parameters", {{"downtime-limit", limit_ms_}}); }
+
+  machine& it_;
+  int limit_ms_ = first_ms;
+  uint64_t passes_ = 3; // the first passes shrink the remainder at any limit
+};
 
 outcome<void> send_memory(machine& it, const unique_fd& memory, const machine_states::moved_bytes& moved,
                           const send_options& more) {
   auto paused = [&] { more.paused ? more.paused() : void(); };
-  bool pauses_first = TRY(must_pause_for_memory(it));
+  bool pauses_first = TRY(pauses_before_sending(it));
   TRY(prepare_migration(it, memory, migration_end::live_source));
+  downtime_limit limit{it};
+  auto progress = [&](const memory_progress& now) {
+    if (more.progress) more.progress(now);
+    limit.follow(now);
+  };
   if (pauses_first) TRY(stand_still(it).map(paused));
   TRY(it.qmp->call("migrate", {{"uri", std::string{"fd:"} + memory_stream}}));
-  TRY(await_migration(it, "pre-switchover", moved, more.progress));
+  TRY(await_migration(it, "pre-switchover", moved, progress));
   if (!pauses_first) paused();
   TRY(finish_mirrors(it, 1 + more.disks.size()));
   TRY(it.qmp->call("migrate-continue", {{"state", "pre-switchover"}}));

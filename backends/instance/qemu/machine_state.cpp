@@ -19,7 +19,6 @@ constexpr seconds stop_patience{60};            // its disks get what is on the 
 constexpr seconds stall_patience{120};          // without a byte
 constexpr milliseconds look_every{500}, settle_every{5};
 constexpr int settle_looks = 2000;
-constexpr int downtime_limit = 200; // ms. QEMU's default is 300, and the target's commit adds to ours
 
 struct still_row {
   std::string_view status, halted; // QEMU's word, and why it stopped by itself
@@ -44,7 +43,7 @@ memory_progress progress_in(const json& said) {
   };
   auto& ram = member_of(said, "ram");
   return {number(ram, "remaining"), number(ram, "dirty-pages-rate") * number(ram, "page-size"),
-          number(said, "expected-downtime"), number(said, "cpu-throttle-percentage")};
+          number(said, "expected-downtime"), number(said, "cpu-throttle-percentage"), number(ram, "dirty-sync-count")};
 }
 
 /// QEMU tells of the end of a migration a moment before it obeys again, and has no event for that.
@@ -106,8 +105,7 @@ outcome<void> prepare_migration(machine& it, const unique_fd& stream, migration_
     capabilities.push_back({{"capability", name}, {"state", state}});
   return only_success(it.qmp->call("migrate-set-capabilities", {{"capabilities", capabilities}}))
       .and_then([&] {
-        return only_success(
-            it.qmp->call("migrate-set-parameters", {{"max-bandwidth", bandwidth}, {"downtime-limit", downtime_limit}}));
+        return only_success(it.qmp->call("migrate-set-parameters", {{"max-bandwidth", bandwidth}}));
       })
       .and_then([&] {
         return only_success(it.qmp->call("getfd", {{"fdname", memory_stream}}, stream.get()));
