@@ -42,6 +42,7 @@ TEST_CASE("raw.qemu.conf changes, adds and removes options", "[qemu]") {
   CHECK(overridden("[global]\n[global][1]")->size() == 5);
   CHECK(overridden("[device \"new\"]\ndriver = \"edu\"\nname = \"a,b\"")->back() == "id=new,driver=edu,name=a,,b");
   CHECK(overridden("\xef\xbb\xbf# saved on Windows\r\n[ memory ]\r\n\tslots=2\r\n")->at(2) == "size=1G,slots=2");
+  CHECK(overridden("[device \"new\"] # why\na = \"#;\" ; why\nb = x#y")->back() == "id=new,a=#;,b=x#y");
 }
 
 TEST_CASE("a mistake in raw.qemu.conf is named", "[qemu]") {

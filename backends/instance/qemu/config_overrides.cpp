@@ -82,6 +82,16 @@ outcome<override_section> parse_heading(std::string_view line) {
   return out;
 }
 
+/// A comment can follow a section's name or a quoted value. In a value without quotes, # and ; are text.
+std::string_view without_comment(std::string_view line) {
+  for (auto at = line.find_first_of("#;"); at != line.npos; at = line.find_first_of("#;", at + 1)) {
+    auto before = trimmed(line.substr(0, at));
+    bool is_complete = before.ends_with('"') || (before.starts_with('[') && before.ends_with(']'));
+    if (is_complete && std::ranges::count(before, '"') % 2 == 0) return before;
+  }
+  return line;
+}
+
 outcome<void> parse_override_line(std::string_view line, std::vector<override_section>& into) {
   if (line.empty() || line.front() == '#' || line.front() == ';') return {};
   if (line.front() == '[') return parse_heading(line).map([&](auto&& section) { into.push_back(section); });
@@ -155,7 +165,7 @@ outcome<std::vector<override_section>> parse_overrides(std::string_view text) {
   std::vector<override_section> out;
   size_t number = 0;
   for (auto line : split(text, '\n'))
-    if (auto good = (++number, parse_override_line(trimmed(line), out)); !good)
+    if (auto good = (++number, parse_override_line(without_comment(trimmed(line)), out)); !good)
       return fail(fault::invalid, "raw.qemu.conf, line " + std::to_string(number) + ": " + good.error().message);
   return out;
 }
