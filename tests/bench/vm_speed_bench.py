@@ -1,15 +1,18 @@
 """Disk and network throughput of a VM, and its downtime in a live migration, beside hand-tuned plain QEMU with the same guest.
 
-Both guests run a shell on a TCP port, and are measured in turns. Downtime is the longest gap between answers to ping."""
+Both guests run a shell on a TCP port, and are measured in turns. Downtime is the longest gap between answers to ping.
+Troupe always encrypts a migration, so plain QEMU migrates both without and with TLS."""
 
+import concurrent.futures
 import contextlib
+import itertools
 import json
 import os
-import re
-import signal
+import select
 import socket
 import statistics
 import subprocess
+import threading
 import time
 
 from bench_client import report, say
@@ -18,7 +21,10 @@ from pair_e2e import Pair
 from small_guests import KERNEL_OPTIONS, micro_image
 from troupe_e2e import eventually, run
 
-ROUNDS = int(os.environ.get("BENCH_ROUNDS", "9"))
+ROUNDS = int(os.environ.get("BENCH_ROUNDS", "15"))
+# Troupe's VMs can get more vCPUs while they run. That makes an emulated vCPU slower, so plain QEMU must allow it too.
+CPUS = os.environ.get("BENCH_SMP", f"1,maxcpus={len(os.sched_getaffinity(0))}")
+PING_SECONDS = 0.005
 MIB, DISK_MIB, NETWORK_MIB, SMALL_BLOCKS = 1 << 20, 256, 64, 2000
 OURS, PLAIN = 200, 201  # the last byte of each guest's MAC address and IP address
 HAS_KVM = os.access("/dev/kvm", os.W_OK)
@@ -47,30 +53,48 @@ def answers(address):
         return exchange(address, 23, b"echo\n")
 
 
-def throughput(address):
-    """MiB/s of each load."""
+def throughput(addresses, reverse):
+    """For each load, MiB/s of each guest."""
     loads = {name: (23, f"{command} 2>/dev/null && echo\n".encode(), size) for name, (command, size) in DISK_LOADS.items()}
     loads["network_out"] = (23, f"dd if=/dev/zero bs=1M count={NETWORK_MIB} 2>/dev/null\n".encode(), NETWORK_MIB)
     loads["network_in"] = (24, bytes(NETWORK_MIB * MIB), NETWORK_MIB)
-    out = {}
+    out = {name: [0] * len(addresses) for name in loads}
     for name, (port, data, size) in loads.items():
-        began = time.perf_counter()
-        assert exchange(address, port, data) or port == 24, name
-        out[name] = size / (time.perf_counter() - began)
+        for number, address in sorted(enumerate(addresses), reverse=reverse):
+            began = time.perf_counter()
+            assert exchange(address, port, data) or port == 24, name
+            out[name][number] = size / (time.perf_counter() - began)
     return out
+
+
+def ping(address, stop):
+    """The times of the answers. The program ping would spin at this interval, and take a CPU from the migration."""
+    echo_request, times = bytes.fromhex("0800f7ff00000000"), []
+    with socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_ICMP) as icmp:
+        icmp.connect((address, 0))
+        while not stop.is_set():
+            icmp.send(echo_request)
+            due = time.perf_counter() + PING_SECONDS
+            while (left := due - time.perf_counter()) > 0 and select.select([icmp], [], [], left)[0]:
+                icmp.recv(MIB)
+                times.append(time.perf_counter())
+    return times
 
 
 def downtime(address, migrate):
     """In milliseconds."""
-    with subprocess.Popen(["ping", "-n", "-D", "-i", "0.005", address], stdout=(log := open(Pair.folder / "ping", "w+"))) as ping, log:
-        migrate()
-        eventually(lambda: answers(address), "the migrated guest")
-        exchange(address, 23, b"usleep 100000\n")
-        ping.send_signal(signal.SIGINT)
-        ping.wait()
-        log.seek(0)
-        times = [float(found) for found in re.findall(r"^\[([\d.]+)\] 64 bytes", log.read(), re.M)]
-    return max(after - before for before, after in zip(times, times[1:])) * 1000
+    exchange(address, 23, b"usleep 500000\n")  # the guest catches up after a pause
+    stop = threading.Event()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        pings = pool.submit(ping, address, stop)
+        try:
+            exchange(address, 23, b"usleep 100000\n")
+            migrate()
+            eventually(lambda: answers(address), "the migrated guest")
+            exchange(address, 23, b"usleep 100000\n")
+        finally:
+            stop.set()
+    return max(after - before for before, after in itertools.pairwise(pings.result())) * 1000
 
 
 class PlainQemu:
@@ -86,8 +110,9 @@ class PlainQemu:
         with theirs:
             self.process = subprocess.Popen(
                 ["qemu-system-x86_64", "-nodefaults", "-display", "none", "-M", "q35", *(("-accel", "kvm", "-cpu", "host") if HAS_KVM else ("-accel", "tcg,thread=multi", "-cpu", "max")),
-                 "-m", "256", "-kernel", boot / "kernel", "-initrd", boot / "initrd", "-append", f"{KERNEL_OPTIONS} plain", "-object", "iothread,id=io",
-                 "-blockdev", f"driver=file,node-name=disk,filename={disk},aio=io_uring,cache.direct=on,discard=unmap", "-device", "virtio-blk-pci,drive=disk,iothread=io",
+                 "-smp", CPUS, "-m", "256", "-object", f"tls-creds-psk,id=server,endpoint=server,dir={work}", "-object", f"tls-creds-psk,id=client,endpoint=client,dir={work}",
+                 "-kernel", boot / "kernel", "-initrd", boot / "initrd", "-append", f"{KERNEL_OPTIONS} plain", "-object", "iothread,id=io",
+                 "-blockdev", f"driver=file,node-name=disk,filename={disk},aio=io_uring,cache.direct=on,discard=unmap", "-device", "virtio-blk-pci,drive=disk,iothread=io,share-rw=on",
                  "-netdev", f"tap,id=net,ifname={self.tap},script=no,downscript=no,vhost={'on' if HAS_KVM else 'off'}",
                  "-device", f"virtio-net-pci,netdev=net,romfile=,mac=00:16:3e:00:00:{PLAIN:x}", "-chardev", "socket,id=qmp,fd=0", "-mon", "qmp,mode=control", *more], stdin=theirs)
         self.lines, self.events = ours.makefile("rw"), []
@@ -110,14 +135,15 @@ class PlainQemu:
         while not any(each["event"] == name and each.get("data", {}).get("status") == status for each in self.events):
             self.events.append(json.loads(self.lines.readline()))
 
-    def migrate_to(self, target, pauses_first):
+    def migrate_to(self, target, pauses_first, encrypts):
         """As QEMU's manual describes it for disks that are not shared."""
         nbd, memory = {"host": "127.0.0.1", "port": str(free_port())}, f"tcp:127.0.0.1:{free_port()}"
         target.call("nbd-server-start", {"addr": {"type": "inet", "data": nbd}})
         target.call("block-export-add", {"type": "nbd", "id": "disk", "node-name": "disk", "writable": True})
         for side, more in ((self, ("pause-before-switchover", "auto-converge")), (target, ())):
             side.call("migrate-set-capabilities", {"capabilities": [{"capability": name, "state": True} for name in ("events", *more)]})
-        self.call("migrate-set-parameters", {"max-bandwidth": 1 << 40})
+        self.call("migrate-set-parameters", {"max-bandwidth": 1 << 40, "tls-creds": "client" * encrypts})
+        target.call("migrate-set-parameters", {"tls-creds": "server" * encrypts})
         target.call("migrate-incoming", {"uri": memory})
         self.call("blockdev-add", {"driver": "nbd", "node-name": "far", "server": {"type": "inet", **nbd}, "export": "disk", "discard": "unmap"})
         self.events.clear()
@@ -133,6 +159,7 @@ class PlainQemu:
         target.await_event("MIGRATION", "completed")
         target.call("nbd-server-stop")
         target.call("cont")
+        self.process.kill()
 
 
 def start_ours(near, name):
@@ -155,28 +182,35 @@ def measure(stack):
     for daemon in Pair.daemons:
         stack.callback(daemon.delete, name, check=False)
     start_ours(near, name)
+    (Pair.folder / "keys.psk").write_text(f"qemu:{os.urandom(32).hex()}\n")
     plain = [PlainQemu(Pair.folder, 0, near.bridge, Pair.folder / "boot")]
     stack.callback(lambda: [each.close() for each in plain])
     ours_at, plain_at = (f"{near.subnet}.{last}" for last in (OURS, PLAIN))
     eventually(lambda: answers(ours_at) and answers(plain_at), "both guests", 300)
     say("throughput")
-    rounds = [(throughput(ours_at), throughput(plain_at)) for _ in range(ROUNDS + 1)][1:]  # the first one allocates the disks
+    rounds = [throughput((ours_at, plain_at), number % 2) for number in range(ROUNDS + 1)][1:]  # the first one allocates the disks
     say("downtime")
     for address in (ours_at, plain_at):
         exchange(address, 23, f"blkdiscard /dev/vda; {WRITE_LOAD}\n".encode())
     version = plain[0].call("query-version")["qemu"]
     pauses_first = version["major"] < 9 and not HAS_KVM  # as Troupe does, because such a QEMU can corrupt the guest's memory
-    gaps, places = [], [("near", near), ("far", Pair.far)]
-    for number in range(1, ROUNDS + 1):
-        (source, here), (target, _) = places
+    gaps, places, numbers = {False: [], True: []}, [("near", near), ("far", Pair.far)], itertools.cycle((1, 0))
+    for _ in range(ROUNDS):
+        (source, here), (target, there) = places
+        plain[0].call("stop")  # only the measured guest takes CPU time
         ours = downtime(ours_at, lambda: Pair.client.lxc("move", f"{source}:{name}", f"{target}:{name}"))
+        there.lxc("pause", name)
+        plain[0].call("cont")
         here.lxc("storage", "volume", "delete", "default", "data")
         places.reverse()
-        plain.append(PlainQemu(Pair.folder, number % 2, near.bridge, Pair.folder / "boot", "-incoming", "defer"))
-        gaps.append((ours, downtime(plain_at, lambda: plain[0].migrate_to(plain[1], pauses_first))))
-        plain.pop(0).close()
-    return {"bench": "vm_speed", "qemu": "{major}.{minor}".format(**version), "kvm": HAS_KVM, "paused_for_all_memory": pauses_first, "downtime_ms": compare(gaps),
-            "mib_per_second": {load: compare([(ours[load], theirs[load]) for ours, theirs in rounds]) for load in rounds[0][0]}}
+        for encrypts, pairs in gaps.items():
+            plain.append(PlainQemu(Pair.folder, next(numbers), near.bridge, Pair.folder / "boot", "-incoming", "defer"))
+            pairs.append((ours, downtime(plain_at, lambda: plain[0].migrate_to(plain[1], pauses_first, encrypts))))
+            plain.pop(0).close()
+        there.lxc("start", name)
+    return {"bench": "vm_speed", "qemu": "{major}.{minor}".format(**version), "kvm": HAS_KVM, "paused_for_all_memory": pauses_first,
+            "downtime_ms": compare(gaps[False]), "downtime_ms_both_with_tls": compare(gaps[True]),
+            "mib_per_second": {load: compare([each[load] for each in rounds]) for load in rounds[0]}}
 
 
 def main():
