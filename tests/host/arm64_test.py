@@ -18,6 +18,7 @@ class Arm64Test(RealHostTest):
     def setUpClass(cls):
         require((cls.build / "bin/trouped").exists(), "./dev package arm64")
         require(pathlib.Path("/proc/sys/fs/binfmt_misc/qemu-aarch64").exists(), "qemu-user-static, registered with binfmt_misc")
+        require(shutil.which("arch-test") and shutil.which("qemu-system-aarch64"), "the packages arch-test and qemu-system-arm")
         super().setUpClass()
 
     @classmethod
@@ -32,7 +33,8 @@ class Arm64Test(RealHostTest):
         self.host.run("troupe init --auto; troupe image build busybox; troupe launch busybox first")
         self.assertEqual(self.host.run("troupe exec first -- uname -m"), "aarch64")
         self.assertEqual(self.host.run("echo text | troupe file push - first/root/file; troupe exec first -- cat /root/file"), "text")
-        self.assertIn("troupe-", self.host.run("troupe exec first -- cat /proc/1/attr/current"))
+        pid = self.host.run("troupe list first -c p -f csv")  # inside its policy namespace, a container is "unconfined"
+        self.assertIn("(enforce)", self.host.run(f"cat /proc/{pid}/attr/current"))
         self.host.run("troupe snapshot create first one; troupe export first /root/first.tar.gz; troupe delete -f first")
         self.assertEqual(self.host.run("troupe -q import /root/first.tar.gz; troupe -q start first; troupe exec first -- cat /root/file"), "text")
 
