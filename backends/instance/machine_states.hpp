@@ -24,7 +24,7 @@ struct memory_progress {
   uint64_t remaining = 0, dirty_rate = 0; // bytes; bytes a second that the guest changes
   uint64_t expected_downtime = 0;         // ms, if the VM were paused now
   uint64_t throttle = 0;                  // percent of its CPU time that the guest loses, so that the transfer ends
-  uint64_t passes = 0;                    // over the memory that have begun
+  uint64_t passes = 0;                    // iterations over the guest's memory so far
 };
 
 struct send_options {

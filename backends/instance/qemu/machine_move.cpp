@@ -35,7 +35,7 @@ outcome<bool> pauses_before_sending(machine& it) {
 }
 
 /// QEMU pauses the VM as soon as it expects to send the remaining memory within the downtime limit. The limit therefore
-/// starts low, and rises only while repeated passes over the memory do not get below it.
+/// starts low, and rises only while the migration does not converge.
 class downtime_limit {
 public:
   explicit downtime_limit(machine& it) : it_{it} { apply(); }
