@@ -23,7 +23,7 @@ from troupe_e2e import eventually, run
 
 ROUNDS = int(os.environ.get("BENCH_ROUNDS", "15"))
 # Troupe's VMs can get more vCPUs while they run. That makes an emulated vCPU slower, so plain QEMU must allow it too.
-CPUS = os.environ.get("BENCH_SMP", f"1,maxcpus={len(os.sched_getaffinity(0))}")
+CPUS = f"1,maxcpus={len(os.sched_getaffinity(0))}"
 PING_SECONDS = 0.005
 MIB, DISK_MIB, NETWORK_MIB, SMALL_BLOCKS = 1 << 20, 256, 64, 2000
 OURS, PLAIN = 200, 201  # the last byte of each guest's MAC address and IP address
