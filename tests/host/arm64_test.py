@@ -35,8 +35,8 @@ class Arm64Test(RealHostTest):
         self.assertEqual(self.host.run("echo text | troupe file push - first/root/file; troupe exec first -- cat /root/file"), "text")
         pid = self.host.run("troupe list first -c p -f csv")  # inside its policy namespace, a container is "unconfined"
         self.assertIn("(enforce)", self.host.run(f"cat /proc/{pid}/attr/current"))
-        self.host.run("troupe snapshot create first one; troupe export first /root/first.tar.gz; troupe delete -f first")
-        self.assertEqual(self.host.run("troupe -q import /root/first.tar.gz; troupe -q start first; troupe exec first -- cat /root/file"), "text")
+        self.host.run("troupe snapshot create first one; troupe copy first/one second; troupe delete -f first")
+        self.assertEqual(self.host.run("troupe start second >/dev/null; troupe exec second -- cat /root/file"), "text")
 
     def test_2_a_32_bit_container(self):
         self.host.run("""mkdir -p /root/small/rootfs; cd /root/small/rootfs; mkdir bin sbin etc proc sys dev root; cp /mnt/busybox32 bin/busybox
