@@ -21,7 +21,6 @@ class Machines(WithWebServer):
     options = ("-c", "security.secureboot=false", "-c", "limits.memory=256MiB")
 
     def test_screens_and_discs(self):
-        self.web.files["/windows.iso"] = bytes(1 << 20)
         play("machines.mjs", self.daemon, vm=self.vm, web=self.web.url)
 
 

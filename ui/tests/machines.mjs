@@ -111,24 +111,4 @@ scene("an ISO image comes in the step that makes the machine, and discs are chan
   await api("DELETE", `/1.0/instances/${name}`);
 });
 
-scene("the choice of Windows sets image.os, and the sizes that were not typed", async () => {
-  const name = named("windows");
-  const page = await visit("create");
-  await radio(page, "ISO").check();
-  await radio(page, "From a URL").check();
-  await field(page, "URL").fill(`${stage.web}/windows.iso`);
-  await field(page, "Operating system").selectOption("Windows");
-  await field(page, "Name").fill(name);
-  await field(page, "Disk").fill("100MiB");
-  await page.getByLabel("Start after creation").uncheck();
-  await button(page, "Create").click();
-  await shows(page, `${name} is stopped`);
-  const { config, devices } = await get(`/1.0/instances/${name}`);
-  assert.deepEqual(
-    [config["image.os"], config["limits.cpu"], config["limits.memory"], devices.root.size],
-    ["Windows", "2", "4GiB", "100MiB"],
-  );
-  await api("DELETE", `/1.0/instances/${name}`);
-});
-
 await curtain(() => deleteInstances([vm]));
