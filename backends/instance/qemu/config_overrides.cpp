@@ -164,7 +164,7 @@ outcome<std::vector<override_section>> parse_overrides(std::string_view text) {
   if (text.starts_with(byte_order_mark)) text.remove_prefix(byte_order_mark.size());
   std::vector<override_section> out;
   size_t number = 0;
-  for (auto line : split(text, '\n'))
+  for (auto line : split(text, text.find('\n') == text.npos ? '\r' : '\n'))
     if (auto good = (++number, parse_override_line(without_comment(trimmed(line)), out)); !good)
       return fail(fault::invalid, "raw.qemu.conf, line " + std::to_string(number) + ": " + good.error().message);
   return out;
