@@ -2,6 +2,7 @@
 
 #include "backends/instance/qemu/config_overrides.hpp"
 #include "backends/instance/qemu/cpu_placement.hpp"
+#include "backends/instance/qemu/machine_memory.hpp"
 #include "backends/instance/qemu/uefi_variables.hpp"
 #include "runtime/base/io.hpp"
 
@@ -42,6 +43,7 @@ TEST_CASE("raw.qemu.conf changes, adds and removes options", "[qemu]") {
   CHECK(overridden("[global]\n[global][1]")->size() == 5);
   CHECK(overridden("[device \"new\"]\ndriver = \"edu\"\nname = \"a,b\"")->back() == "id=new,driver=edu,name=a,,b");
   CHECK(overridden("\xef\xbb\xbf# saved on Windows\r\n[ memory ]\r\n\tslots=2\r\n")->at(2) == "size=1G,slots=2");
+  CHECK(overridden("# lone CRs\r[memory]\rslots=2\r")->at(2) == "size=1G,slots=2");
   CHECK(overridden("[device \"new\"] # why\na = \"#;\" ; why\nb = x#y")->back() == "id=new,a=#;,b=x#y");
 }
 
@@ -106,4 +108,16 @@ TEST_CASE("a variable store that a guest has damaged is read within its bounds",
     for (auto& [name, variable] : all.value_or(uefi_variables{})) bytes += variable.data.size();
     CHECK((all ? bytes < image.size() : all.error().code == fault::corrupt));
   }
+}
+
+TEST_CASE("The downtime limit rises only with further passes of a migration") {
+  downtime_limit limit;
+  std::vector<int> limits;
+  for (uint64_t passes : {1U, 3U, 4U, 4U, 40U, 41U, 42U}) {
+    int before = limit.milliseconds();
+    bool has_risen = limit.follow(passes);
+    CHECK(has_risen == (limit.milliseconds() > before));
+    limits.push_back(limit.milliseconds());
+  }
+  CHECK(limits == std::vector{10, 10, 30, 30, 90, 200, 200});
 }

@@ -60,6 +60,14 @@ bool must_pause_for_memory(bool kvm, int64_t qemu_major) {
   return !kvm && qemu_major < first_correct_version;
 }
 
+bool downtime_limit::follow(uint64_t passes) {
+  constexpr int factor = 3, highest = 200;
+  if (passes <= passes_ || milliseconds_ == highest) return false;
+  passes_ = passes;
+  milliseconds_ = std::min(milliseconds_ * factor, highest);
+  return true;
+}
+
 json dimm_device(const guest_hardware& guest, size_t slot) {
   auto id = "dimm" + std::to_string(slot);
   return {{"driver", "pc-dimm"},

@@ -25,4 +25,17 @@ outcome<void> resize_memory(machine& it, const config_map& config, const machine
 /// emulated vCPU: in one of some hundred migrations a page arrives as it was before, and the guest crashes.
 bool must_pause_for_memory(bool kvm, int64_t qemu_major);
 
+/// QEMU pauses a migrating VM as soon as it expects to send the remaining memory within the downtime limit. The limit
+/// therefore starts low, and rises only while the migration does not converge.
+class downtime_limit {
+public:
+  int milliseconds() const { return milliseconds_; }
+  /// Takes the number of QEMU's passes over the memory. Returns whether the limit has risen.
+  bool follow(uint64_t passes);
+
+private:
+  int milliseconds_ = 10;
+  uint64_t passes_ = 3; // the first passes shrink the remainder at any limit
+};
+
 } // namespace troupe::qemu

@@ -34,38 +34,20 @@ outcome<bool> pauses_before_sending(machine& it) {
   return must_pause_for_memory(kvm, number_of(member_of(TRY(it.qmp->call("query-version")), "qemu"), "major"));
 }
 
-/// QEMU pauses the VM as soon as it expects to send the remaining memory within the downtime limit. The limit therefore
-/// starts low, and rises only while the migration does not converge.
-class downtime_limit {
-public:
-  explicit downtime_limit(machine& it) : it_{it} { apply(); }
-
-  void follow(const memory_progress& now) {
-    if (now.passes <= passes_ || limit_ms_ == last_ms) return;
-    passes_ = now.passes;
-    limit_ms_ = std::min(limit_ms_ * factor, last_ms);
-    apply();
-  }
-
-private:
-  static constexpr int first_ms = 10, factor = 3, last_ms = 200;
-
-  void apply() { it_.qmp->post("migrate-set-parameters", {{"downtime-limit", limit_ms_}}); }
-
-  machine& it_;
-  int limit_ms_ = first_ms;
-  uint64_t passes_ = 3; // the first passes shrink the remainder at any limit
-};
+outcome<void> set_downtime_limit(machine& it, const downtime_limit& limit) {
+  return only_success(it.qmp->call("migrate-set-parameters", {{"downtime-limit", limit.milliseconds()}}));
+}
 
 outcome<void> send_memory(machine& it, const unique_fd& memory, const machine_states::moved_bytes& moved,
                           const send_options& more) {
   auto paused = [&] { more.paused ? more.paused() : void(); };
   bool pauses_first = TRY(pauses_before_sending(it));
   TRY(prepare_migration(it, memory, migration_end::live_source));
-  downtime_limit limit{it};
+  downtime_limit limit;
+  TRY(set_downtime_limit(it, limit));
   auto progress = [&](const memory_progress& now) {
     if (more.progress) more.progress(now);
-    limit.follow(now);
+    return limit.follow(now.passes) ? set_downtime_limit(it, limit) : outcome<void>{};
   };
   if (pauses_first) TRY(stand_still(it).map(paused));
   TRY(it.qmp->call("migrate", {{"uri", std::string{"fd:"} + memory_stream}}));
