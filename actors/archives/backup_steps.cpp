@@ -98,7 +98,7 @@ outcome<step_done> pack_backup(const services& with, const step_act& act, const 
   auto project = get(step.args, "project"), name = get(step.args, "name");
   auto spec = load<schema::InstanceSpec>(with.db.read(), table::instances, in_project(project, name));
   if (!spec) return fail(fault::not_found, "Instance not found");
-  auto driver = TRY(driver_of_pool(with, get(step.args, "pool")));
+  auto driver = TRY(await_driver(with, get(step.args, "pool")));
   auto parts = TRY(parts_of(with, *driver, act, *spec));
   auto size = TRY(write_backup(with, step, std::move(parts), progress, stop));
   step_result result;
@@ -112,7 +112,7 @@ outcome<step_done> unpack_import(const services& with, const step_act& act, cons
   auto started = input_of<started_import>(act);
   if (!started) return fail(fault::internal, "The uploaded file no longer exists");
   auto& index = *started->what.index;
-  auto driver = TRY(driver_of_pool(with, act.arg("pool")));
+  auto driver = TRY(await_driver(with, act.arg("pool")));
   unpack_order order{*started->what.file, index.what.kind(), index.optimized, started->volumes};
   if (auto beside = TRY(unpack_volumes(with, *driver, act, order, progress, stop)))
     TRY(check_same(index.what, TRY(parse_backup_description(*beside))));

@@ -277,8 +277,8 @@ found_things find_in_recorded(const services& with, const wanted_pools& pools) {
   found_things out;
   for (auto& pool : pools) {
     auto name = name_of(pool);
-    auto driver = read_answer<driver_reply>(ask_and_wait(with.system, with.find(role::pools), borrow_driver{name}));
-    auto found = driver ? find_lost_things(with.db, name, *driver->handle) : tl::unexpected{driver.error()};
+    auto driver = await_driver(with, name);
+    auto found = driver ? find_lost_things(with.db, name, **driver) : tl::unexpected{driver.error()};
     if (found)
       append(out, std::move(*found));
     else

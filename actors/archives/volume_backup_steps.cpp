@@ -52,7 +52,7 @@ outcome<step_done> pack_volume(const services& with, const step_act& act, const 
   volume_place of{std::string{get(args, "project")}, std::string{get(args, "pool")}, std::string{get(args, "name")}};
   auto record = find_volume(records, of);
   if (!record) return tl::unexpected{record.error()};
-  auto driver = driver_of_pool(with, of.pool);
+  auto driver = await_driver(with, of.pool);
   if (!driver) return tl::unexpected{driver.error()};
   auto snapshots = is_true(get(args, "volume_only")) ? std::vector<volume_snapshot>{} : snapshots_of(records, of);
   auto kind = is_disk(content_of(*record)) ? backup_kind::disk : backup_kind::volume;
@@ -81,7 +81,7 @@ outcome<step_done> unpack_volume(const services& with, const step_act& act, cons
                                  const cancel_token& stop) {
   auto from = input_of<started_volume_import>(act);
   if (!from) return fail(fault::internal, "The uploaded file no longer exists");
-  auto driver = driver_of_pool(with, act.arg("pool"));
+  auto driver = await_driver(with, act.arg("pool"));
   if (!driver) return tl::unexpected{driver.error()};
   TRY(unpack_volumes(with, **driver, act, {*from->file, from->kind, from->is_optimized, from->volumes}, progress,
                      stop));

@@ -284,7 +284,7 @@ std::string taken_key(const saga_step& step) {
 }
 
 outcome<void> on_shared_volumes(const services& with, const saga_step& step) {
-  auto driver = driver_of_pool(with, get(step.args, "pool"));
+  auto driver = await_driver(with, get(step.args, "pool"));
   if (!driver) return tl::unexpected{driver.error()};
   auto* shared = (*driver)->shared();
   if (!shared) return fail(fault::unsupported, "The instance's storage pool is not shared");

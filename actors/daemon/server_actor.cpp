@@ -9,7 +9,6 @@
 #include "actors/messaging/ask.hpp"
 #include "actors/networks/networks.hpp"
 #include "actors/records/members.hpp"
-#include "actors/storage/pools.hpp"
 #include "actors/storage/server_files.hpp"
 #include "messages/try.hpp"
 #include "net/bgp/bgp.hpp"
@@ -116,18 +115,6 @@ void begin(caf::event_based_actor* self, services& with, const change_server_con
   ask_for(promise, self, with.find(role::operations), begin_saga{*plan});
 }
 
-// Runs the work of a files step when its two pools are up: after a restart they may still be opening. A pool that
-// cannot be opened fails the work itself.
-void with_pools(caf::event_based_actor* self, services& with, const saga_step& step,
-                std::function<outcome<void>()> work, std::function<void(const outcome<void>&)> then) {
-  auto after_pool = [self, &with, step](std::string_view argument, std::function<void()> next) {
-    ask<driver_reply>(self, with.find(role::pools), borrow_driver{server_volume(get(step.args, argument)).pool},
-                      [next](const outcome<driver_ptr>&) { next(); });
-  };
-  auto run = [self, &with, work, then] { on_blocking_thread(self, with, work, then); };
-  after_pool("from", [after_pool, run] { after_pool("to", run); });
-}
-
 } // namespace
 
 caf::behavior server(caf::event_based_actor* self, services& with) {
@@ -136,13 +123,13 @@ caf::behavior server(caf::event_based_actor* self, services& with) {
       [self, &with](const step_act& act) {
         return in_turn(self, with, act, [self, &with, act](const step_promise& promise) {
           auto work = [&with, act] { return do_files_step(with, act.operation(), act.step()); };
-          with_pools(self, with, act.step(), work, [promise](auto& done) { answer_step(promise, done); });
+          on_blocking_thread(self, with, work, [promise](const auto& done) { answer_step(promise, done); });
         });
       },
       [self, &with](const step_undo& undo) {
         return in_turn(self, with, undo, [self, &with, undo](const undo_promise& promise) {
           auto work = [&with, undo] { return undo_files_step(with, undo.operation(), undo.step()); };
-          with_pools(self, with, undo.step(), work, [promise](auto& done) { answer(promise, done); });
+          on_blocking_thread(self, with, work, [promise](const auto& done) { answer(promise, done); });
         });
       },
       [self, &with](const change_server_config& request) -> answers<operation_record> {

@@ -44,7 +44,7 @@ outcome<tpm_directory> directory_of(services& with, const std::string& key, cons
   auto records = with.db.read();
   auto spec = load<schema::InstanceSpec>(records, table::instances, id_of_key(records, key));
   if (!spec) return fail(fault::not_found, "Instance not found");
-  auto driver = TRY(driver_of_pool(with, spec->read([](auto s) { return text(s.getPool()); })));
+  auto driver = TRY(await_driver(with, spec->read([](auto s) { return text(s.getPool()); })));
   auto volume = TRY(driver->use(volume_named(key)));
   auto path = TRY(prepare_tpm_directory(volume.written(), name));
   return tpm_directory{std::move(volume), path};

@@ -114,7 +114,7 @@ outcome<packed_archive> pack_within(uint64_t room, std::vector<archive_part> par
 outcome<image_facts> pack_image(services& with, const publish_image& request, const origin& from,
                                 const std::string& compressed, image_upload& into, const progress_sink& progress,
                                 cancel_token* stop) {
-  auto driver = driver_of_pool(with, from.pool);
+  auto driver = await_driver(with, from.pool);
   if (!driver) return tl::unexpected{driver.error()};
   TRY((*driver)->check_exportable(volume_named(from.volume)));
   auto root = (*driver)->use(volume_named(from.volume));

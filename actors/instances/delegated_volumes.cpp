@@ -20,7 +20,7 @@ constexpr const char* zfs_device = "/dev/zfs";
 outcome<std::string> dataset_of_disk(const services& with, const std::string& project, const config_map& disk,
                                      const std::string& key) {
   std::string pool{get(disk, "pool")};
-  auto driver = driver_of_pool(with, pool);
+  auto driver = await_driver(with, pool);
   if (!driver || !(*driver)->traits().mounts) return {}; // a required disk has failed the start already
   if (is_root(disk)) return (*driver)->delegate_volume({"containers", key});
   volume_place place{home_of(with.db.read(), project, feature::volumes), pool, std::string{get(disk, "source")}};

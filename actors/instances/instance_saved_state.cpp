@@ -147,7 +147,7 @@ void save_machine(const instance_ptr& me, step_promise promise) {
        config = me->live.config](const root_mount& root) -> outcome<void> {
         auto* states = machine_states::of(driver);
         if (!states) return fail(fault::unsupported, "The state of containers cannot be saved");
-        auto pool = TRY(driver_of_pool(with, spec->read([](auto s) { return text(s.getPool()); })));
+        auto pool = TRY(await_driver(with, spec->read([](auto s) { return text(s.getPool()); })));
         qemu::machine_host host;
         host.memory = static_cast<uint64_t>(sysconf(_SC_PHYS_PAGES)) * static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
         TRY(pool->reserve_files(volume_named(volume), TRY(qemu::machine_memory(config, host))));

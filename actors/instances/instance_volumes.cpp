@@ -47,7 +47,7 @@ outcome<disk_volume> lend(const services& with, const volume_place& place, const
   disk_volume out;
   out.content = record ? content_of(*record) : is_folder(device) ? "filesystem" : "block";
   out.shared = is_true(get(config, "security.shared"));
-  auto driver = TRY(driver_of_pool(with, place.pool));
+  auto driver = TRY(await_driver(with, place.pool));
   // A volume that is being moved to another pool would lose what the instance writes.
   pin writes{volume_pin(place.pool, place.volume(out.content)), pin_kind::write};
   auto pinned = TRY(take_pins_and_wait(with, {{writes}, "Attaching storage volume", {}}));

@@ -42,7 +42,7 @@ struct moving_vm {
   machine_states& states() const { return *machine_states::of(with.machines); }
 
   outcome<root_mount> volume_in(const std::string& pool) const {
-    return driver_of_pool(with, pool).and_then([&](auto&& driver) { return driver->use(volume); });
+    return await_driver(with, pool).and_then([&](auto&& driver) { return driver->use(volume); });
   }
 
   outcome<volume_change> change_to(const std::string& pool) const {

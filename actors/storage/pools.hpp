@@ -40,8 +40,11 @@ struct borrow_driver : command<mail::AcquireDriver, driver_reply> {
   explicit borrow_driver(const std::string& pool) : command{[&](auto m) { m.setPool(pool); }} {}
 };
 
-/// The same for who is on a blocking thread already, and cannot wait: its calls fail while the pool is not up.
+/// The same for a blocking thread. Waits for the first attempt to open the pool, which follows the daemon's start.
 /// not_found: there is no such pool.
+outcome<driver_ptr> await_driver(const services& with, std::string_view pool);
+
+/// Does not wait, so the driver's calls fail if the pool is still being opened. For its traits, and optional values.
 outcome<driver_ptr> driver_of_pool(const services& with, std::string_view pool);
 
 /// A pool that there is already and that has no record: it gets one, as of a new pool whose config is `request`'s.

@@ -270,6 +270,12 @@ driver_ptr make_driver(const services& with, const std::string& pool, const std:
   return make_storage_driver(driver, std::move(place), config);
 }
 
+outcome<driver_ptr> await_driver(const services& with, std::string_view pool) {
+  // The answer is not needed: the driver outlives a pool's actor that has failed.
+  ask_and_wait(with.system, with.find(role::pools), borrow_driver{std::string{pool}});
+  return driver_of_pool(with, pool);
+}
+
 outcome<driver_ptr> driver_of_pool(const services& with, std::string_view pool) {
   auto driver = with.pools->find(pool);
   if (!driver) return fail(fault::not_found, "Storage pool not found");

@@ -38,7 +38,7 @@ outcome<files_place> open_place(const services& with, std::string_view key, std:
   const char* name = key == images_volume_key ? "images" : "backups";
   if (value.empty()) return files_place{fs::path{with.dir.path} / name};
   auto where = server_volume(value);
-  auto root = driver_of_pool(with, where.pool).and_then([&](const driver_ptr& driver) {
+  auto root = await_driver(with, where.pool).and_then([&](const driver_ptr& driver) {
     return driver->use(volume_named(where.volume("filesystem")));
   });
   if (!root) return unreachable(key, value, root.error().message);

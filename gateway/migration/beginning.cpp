@@ -62,6 +62,7 @@ outcome<outgoing> gather_custom(const services& with, const sending& what, bool 
   TRY(check_not_server_volume(record));
   outgoing out;
   out.driver = TRY(driver_of_pool(with, what.pool));
+  out.pool = what.pool;
   out.project = what.project;
   out.name = what.name;
   out.custom = record;
@@ -217,6 +218,7 @@ outcome<outgoing> gather(const services& with, const sending& what) {
   auto driver = driver_of_pool(with, pool);
   if (!driver) return tl::unexpected{driver.error()};
   out.driver = std::move(*driver);
+  out.pool = pool;
   if (out.is_machine() && runs && !out.live() && what.snapshot.empty() && !out.driver->traits().snapshots)
     return fail(fault::wrong_state, "The disk of a running virtual machine cannot be sent from a storage pool without "
                                     "native snapshots; stop it, or send a snapshot");
@@ -273,6 +275,7 @@ migration_secrets send(door_context& context, const principal& who, const operat
   order.custom = out.custom;
   order.gather = [what, live, parts = out.parts](const services& with) {
     return gather(with, what).and_then([&](outgoing&& now) -> outcome<outgoing> {
+      TRY(await_driver(with, now.pool));
       now.parts = parts; // the target has the settings that the client read before
       if (now.live() == live) return std::move(now);
       return fail(fault::wrong_state, "The virtual machine has stopped or started in the meantime");

@@ -36,6 +36,7 @@ inline std::string idmap_key(backup_kind kind) {
 /// What a source sends, all of it found before the first byte.
 struct outgoing {
   driver_ptr driver;
+  std::string pool;
   std::string project, name; // of the instance or custom volume
   schema::InstanceType type = schema::InstanceType::CONTAINER;
   instance_driver* runner = nullptr; // of a virtual machine that runs on the way; null: it does not

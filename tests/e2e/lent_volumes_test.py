@@ -1,6 +1,8 @@
 """Containers on a pool whose volumes are mounted only while they are used, as on LVM and ZFS. The driver is in tests/loops."""
 
+import concurrent.futures
 import contextlib
+import fcntl
 import glob
 import os
 import pathlib
@@ -51,6 +53,19 @@ class LentVolumesTest(DaemonTest):
         self.daemon.stop(signal.SIGKILL)
         self.daemon.start()
 
+    def during_slow_start(self, *calls):
+        """Makes the calls while a new daemon is still opening the pool, and returns their results."""
+        with concurrent.futures.ThreadPoolExecutor() as threads:
+            files = os.open(self.daemon.dir / "disks/default", os.O_RDONLY)
+            try:
+                fcntl.flock(files, fcntl.LOCK_EX)
+                self.new_daemon()
+                results = [threads.submit(call) for call in calls]
+                concurrent.futures.wait(results, timeout=1)
+            finally:
+                os.close(files)
+            return [each.result() for each in results]
+
     def leader(self, name):
         return self.daemon.get(f"/1.0/instances/{name}/state")["pid"]
 
@@ -68,8 +83,8 @@ class LentVolumesTest(DaemonTest):
 
         self.daemon.lxc("config", "set", "storage.images_volume", "default/after")
         self.check_idle()
-        self.new_daemon()
-        self.assertEqual(self.daemon.request("GET", self.daemon.get("/1.0/images")[0] + "/export")[0], 200)
+        export = self.daemon.get("/1.0/images")[0] + "/export"
+        self.assertEqual(self.during_slow_start(lambda: self.daemon.request("GET", export)[0]), [200])
         self.daemon.lxc("config", "unset", "storage.images_volume")
         self.daemon.lxc("storage", "volume", "delete", "default", "after")
         self.check_idle()
@@ -156,6 +171,20 @@ class LentVolumesTest(DaemonTest):
         self.assertEqual(self.read(name, "/srv/data/file"), "mine")
         self.daemon.delete(name)
         self.check_idle()
+
+    def test_requests_wait_for_a_pool_that_is_being_opened(self):
+        name, data = self.daemon.name("c6"), self.daemon.name("waits")
+        self.daemon.lxc("init", "busybox", name)
+        self.addCleanup(self.daemon.delete, name, check=False)
+        self.daemon.lxc("storage", "volume", "create", "default", data)
+        self.addCleanup(self.daemon.lxc, "storage", "volume", "delete", "default", data, check=False)
+        instance, volume = self.daemon.home / "instance.tar.gz", self.daemon.home / "volume.tar.gz"
+        self.during_slow_start(lambda: self.daemon.lxc("export", name, instance),
+                               lambda: self.daemon.lxc("storage", "volume", "export", "default", data, volume),
+                               lambda: self.daemon.lxc("publish", name, "--alias", "published"))
+        self.daemon.lxc("image", "delete", "published")
+        self.assertIn("backup/container/rootfs/bin/busybox", run("tar", "-tf", instance).stdout.split())
+        self.assertIn("backup/index.yaml", run("tar", "-tf", volume).stdout.split())
 
     def test_volumes_go_to_other_pools_and_into_backups(self):
         name = self.daemon.launch("c5")

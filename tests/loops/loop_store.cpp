@@ -9,6 +9,7 @@
 #include "runtime/base/io.hpp"
 
 #include <filesystem>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
@@ -40,7 +41,9 @@ public:
     return open(config, mount_point);
   }
 
+  // A test delays this call by locking the directory of the files.
   outcome<void> open(const config_map&, const std::string& mount_point) override {
+    if (auto files = open_directory(files_)) flock(files->get(), LOCK_SH);
     if (is_mount_point(mount_point)) return {};
     return bind_mount(catalog_, mount_point);
   }
