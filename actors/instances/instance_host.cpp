@@ -5,6 +5,7 @@
 #include "actors/instances/instance_status.hpp"
 #include "actors/instances/instance_volumes.hpp"
 #include "actors/instances/lxcfs.hpp"
+#include "actors/instances/migrated_vm.hpp"
 #include "actors/instances/nic_upkeep.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/warnings.hpp"
@@ -142,14 +143,17 @@ void end_clearing(const instance_ptr& me) {
 
 void on_monitor_ended(const instance_ptr& me, uint64_t life) {
   if (life != me->life) return;
-  bool unasked = !me->halting.pending(), fenced = unasked && fence_of(me->with.dir).has_ended(me->key());
+  bool unasked = !me->halting.pending() && !has_migrated(me->status);
+  bool fenced = unasked && fence_of(me->with.dir).has_ended(me->key());
   set_gone_down(me, fenced);
   settle_down(me);
   auto action = me->halt_forced ? "instance-stopped" : "instance-shutdown";
   if (unasked)
     record_unasked(me, "instance-shutdown", end_of(*me));
-  else
+  else if (me->halting.pending())
     me->halting.deliver(step_done{result_with(me, *me->halted_by, action)});
+  else
+    record_unasked(me, "instance-stopped");
   me->halting = {};
   me->halt_forced = false;
   if (!fenced) follow_end(me, unasked);
@@ -242,6 +246,13 @@ void restore(const instance_ptr& me, const status_record& recorded) {
   }
   me->now = state;
   if (monitor > 0 && alive.monitor_pidfd && process_start_time(monitor) == started) {
+    if (has_migrated(recorded)) {
+      me->halt_forced = true;
+      watch(me, alive);
+      return kill_migrated(me, [me](const outcome<void>& killed) {
+        if (!killed) log().error("Instance {}: {}", me->id(), killed.error().message);
+      });
+    }
     enter(me, state == instance_state::FROZEN ? instance_state::FROZEN : instance_state::RUNNING);
     watch(me, alive);
     borrow_again(me);

@@ -8,6 +8,7 @@
 #include "actors/instances/instance_status.hpp"
 #include "actors/instances/instance_undo.hpp"
 #include "actors/instances/lxcfs.hpp"
+#include "actors/instances/migrated_vm.hpp"
 #include "actors/instances/nic_upkeep.hpp"
 #include "actors/instances/pool_change.hpp"
 #include "actors/instances/recorded_idmap.hpp"
@@ -354,6 +355,17 @@ void change_freezer(const instance_ptr& me, const step_act& step, bool freeze, s
       });
 }
 
+void wake(const instance_ptr& me, const step_act& step, const step_promise& promise) {
+  // A migrated VM is usually resumed before this step of its saga. It may have been paused or saved again since.
+  if (step.arg("arrived") == "true" && !me->changed_by.empty() && me->changed_by != step.operation())
+    return promise.deliver(step_done{});
+  wake_machine(me, [me, promise, operation = step.operation()](const outcome<void>& done) {
+    if (!done) return promise.deliver(done.error());
+    me->changed_by = operation;
+    promise.deliver(step_done{result_with(me, "")});
+  });
+}
+
 // ---- changes of what runs
 
 void change_devices(const instance_ptr& me, const saga_step& step, step_promise promise) {
@@ -377,6 +389,8 @@ step_promise perform(const instance_ptr& me, const step_act& act) {
       boot(me, act, promise);
     else if (kind == "instance.halt")
       halt(me, act, promise);
+    else if (kind == "instance.abandon")
+      abandon_migrated(me, promise);
     else if (kind == "instance.freeze")
       change_freezer(me, act, true, promise);
     else if (kind == "instance.thaw")
@@ -391,10 +405,7 @@ step_promise perform(const instance_ptr& me, const step_act& act) {
       release_disks(me, act.operation(), holds_still(act.step()),
                     [promise](const outcome<void>& done) { answer_step(promise, done); });
     else if (kind == "instance.wake")
-      wake_machine(me, [me, promise](const outcome<void>& done) {
-        if (!done) return promise.deliver(done.error());
-        promise.deliver(step_done{result_with(me, "")});
-      });
+      wake(me, act, promise);
     else if (kind == "instance.mirror")
       mirror_to_pool(me, act, promise);
     else if (kind == "instance.switch")

@@ -130,6 +130,7 @@ void receive_running(saga& plan, const to_instance& whom, saga_step receive, con
   plan.before.push_back({"instance.expect", who});
   plan.before.push_back(std::move(receive));
   plan.before.push_back({"instance.boot", boot});
+  who.emplace("arrived", "true");
   plan.after.push_back({"instance.wake", who});
 }
 

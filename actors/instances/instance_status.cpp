@@ -9,6 +9,8 @@
 namespace troupe {
 namespace {
 
+constexpr const char* migrated_reason = "migrated";
+
 const header& internal_head(const std::string& project) {
   static thread_local header head;
   head = {};
@@ -44,9 +46,10 @@ void store_status_again(const instance_ptr& me) {
   });
 }
 
-// Nobody waits for this commit. If it fails, as on a full disk, it is repeated with the status of that time.
-void store_status(const instance_ptr& me, const batch& change) {
-  commit(me->self, me->with, change, [me, change](const outcome<void>& done) {
+// If this commit fails, as on a full disk, it is repeated with the status of that time. `then` follows the first try.
+void store_status(const instance_ptr& me, const batch& change, std::function<void(const outcome<void>&)> then = {}) {
+  commit(me->self, me->with, change, [me, change, then = std::move(then)](const outcome<void>& done) {
+    if (then) then(done);
     if (done) return;
     log().error("Cannot store the state of instance {} yet: {}", me->id(), done.error().message);
     keep_unstored(me, change);
@@ -85,6 +88,8 @@ bool move(const instance_ptr& me, trigger on) {
 
 status_record status_now(const instance_ptr& me, const boot_result* alive) {
   return changed(me->status, [&](schema::InstanceStatus::Builder status) {
+    if (me->now != instance_state::STOPPING && view(status.getReason().asReader()) == migrated_reason)
+      status.setReason("");
     status.setState(me->now);
     if (alive || me->now == instance_state::STOPPED) status.setReady(false);
     status.setBootId(boot_id());
@@ -110,6 +115,16 @@ void set_gone_down(const instance_ptr& me, bool is_so) {
 
 bool has_gone_down(const status_record& status) {
   return status.read([](auto s) { return s.getGoneDown(); });
+}
+
+void record_migrated(const instance_ptr& me, std::function<void(const outcome<void>&)> then) {
+  me->status = changed(status_now(me), [](schema::InstanceStatus::Builder s) { s.setReason(migrated_reason); });
+  store_status(me, result_with(me, "").more, std::move(then));
+}
+
+bool has_migrated(const status_record& status) {
+  return status.read(
+      [](auto s) { return s.getState() == instance_state::STOPPING && view(s.getReason()) == migrated_reason; });
 }
 
 step_result result_with(const instance_ptr& me, std::string_view action) {

@@ -1,6 +1,7 @@
 #include "actors/instances/instance_waves.hpp"
 
 #include "actors/config/config_keys.hpp"
+#include "actors/instances/instance_status.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/location.hpp"
 #include "messages/far_time.hpp"
@@ -79,8 +80,9 @@ const std::string& boot_id() {
 std::set<std::string> cut_off(const snapshot& records) {
   std::set<std::string> out;
   records.scan(table::statuses, "", [&](std::string_view key, std::string_view bytes) {
-    message<schema::InstanceStatus>::from_bytes(bytes).read([&](schema::InstanceStatus::Reader status) {
-      bool ran = status.getState() != schema::InstanceStatus::State::STOPPED && status.getMonitor() > 0;
+    auto record = status_record::from_bytes(bytes);
+    record.read([&](schema::InstanceStatus::Reader status) {
+      bool ran = status.getState() != instance_state::STOPPED && status.getMonitor() > 0 && !has_migrated(record);
       if (ran && status.getBootId().size() && view(status.getBootId()) != boot_id()) out.insert(std::string{key});
     });
     return true;

@@ -302,6 +302,7 @@ outcome<void> send_running(transfer_link& to, const outgoing& what, const transf
                            const send_report& report) {
   auto waits = TRY(to.control().receive(start_time));
   TRY(decode_verdict(waits.data));
+  if (answer.awaits_stop) report.stop_awaited();
   send_options more{.progress = report.memory, .paused = report.paused};
   for (auto& [name, device] : what.devices)
     if (is_root(device)) more.root = name;

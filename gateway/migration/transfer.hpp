@@ -69,7 +69,8 @@ struct send_report {
   std::function<void(const std::string& idmap)> idmap_lost; // nor the ID map of a shifted custom volume
   std::function<outcome<void>()> stop;                      // see `outgoing::stops_late`
   std::function<void(const memory_progress&)> memory;
-  std::function<void()> paused; // a running VM, for good
+  std::function<void()> paused;       // a running VM, for good
+  std::function<void()> stop_awaited; // see `awaits_stop` in migration.proto
 };
 
 /// Both block until the transfer is over, as far as the data goes. `rsync`: the helper's path. `on`: what a running

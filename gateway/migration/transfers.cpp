@@ -5,6 +5,7 @@
 #include "actors/instances/migrating_disks.hpp"
 #include "actors/instances/recorded_idmap.hpp"
 #include "actors/messaging/commit.hpp"
+#include "actors/messaging/settle_store.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operation_record.hpp"
@@ -53,18 +54,45 @@ outcome<void> change_state(services& with, const outgoing& what, const char* act
   return run_operation_and_wait(with, role::instances, letter_to_instance{{what.project, what.name}, request});
 }
 
-/// A departure is an operation of the instance itself, and a stop would wait for it. So only the step is done.
+/// Without an operation, which would wait for other operations of the instance, such as its departure. Blocks.
+outcome<void> run_one_step(services& with, const saga_step& step) {
+  step_act act{make_uuid_v7(), change_to(std::string{get(step.args, "project")}, "stop").head, step};
+  auto more =
+      decode(TRY(read_answer<step_done>(ask_and_wait(with.system, with.find(role::instances), act)))->getMore());
+  if (more.writes.empty() && more.events.empty()) return {};
+  return read_answer<void>(ask_and_wait(with.system, with.find(role::store), propose{more}));
+}
+
 outcome<void> halt_for_departure(services& with, const outgoing& what, int64_t timeout, bool force) {
-  saga_step step{"instance.halt",
-                 {{"project", what.project},
+  config_map args{{"project", what.project},
                   {"name", what.name},
                   {"action", "stop"},
                   {"timeout", std::to_string(timeout)},
-                  {"force", force ? "true" : "false"}}};
-  auto head = change_to(what.project, "stop").head;
-  auto done = TRY(read_answer<step_done>(
-      ask_and_wait(with.system, with.find(role::instances), step_act{make_uuid_v7(), head, step})));
-  return read_answer<void>(ask_and_wait(with.system, with.find(role::store), propose{decode(done->getMore())}));
+                  {"force", force ? "true" : "false"}};
+  return run_one_step(with, {"instance.halt", args});
+}
+
+/// It may have ended already: by a signal, or because its move between members has stopped it.
+outcome<void> stop_migrated_vm(services& with, const outgoing& what) {
+  auto done = change_state(with, what, "stop", true);
+  if (!done) ask_and_wait(with.system, with.find(role::store), settle_store{});
+  return state_of_source(with.db.read(), what) == instance_state::STOPPED ? outcome<void>{} : done;
+}
+
+/// Ends the paused VM here, and confirms that to the target. Without the confirmation, it stays paused there.
+outcome<void> hand_over_vm(services& with, transfer_link& to, const outgoing& what, bool is_stop_awaited) {
+  bool confirms_early = is_stop_awaited && !what.departs;
+  saga_step abandon{"instance.abandon", {{"project", what.project}, {"name", what.name}}};
+  auto ended = confirms_early ? run_one_step(with, abandon) : stop_migrated_vm(with, what);
+  ended ? static_cast<void>(to.accept()) : to.refuse(ended.error());
+  return ended && confirms_early ? stop_migrated_vm(with, what) : ended;
+}
+
+/// Resumes the VM ahead of the saga's own step, which reports a failure, and waits until its source has stopped.
+void resume_and_await_source(services& with, const step_act& act, transfer_link& source) {
+  saga_step wake{"instance.wake",
+                 {{"project", std::string{act.arg("project")}}, {"name", std::string{act.arg("name")}}}};
+  if (run_one_step(with, wake)) static_cast<void>(source.control().receive(end_time));
 }
 
 /// Asks the container to shut down, and kills it after boot.host_shutdown_timeout.
@@ -223,7 +251,7 @@ outcome<pins_ptr> transfers::pin_source(const send_order& order) const {
 }
 
 outcome<void> transfers::send_pinned(const std::string& operation, transfer_link& to, const outgoing& what,
-                                     const pins_ptr& pins) {
+                                     const pins_ptr& pins, std::function<void()> stop_awaited) {
   auto url = what.custom ? place_of(*what.custom).url() : "/1.0/instances/" + what.name;
   auto warn_of_idmap = [&](const std::string& idmap) {
     raise_warning(with_, idmap_lost, what.project, url,
@@ -260,7 +288,8 @@ outcome<void> transfers::send_pinned(const std::string& operation, transfer_link
                      warn_of_idmap,
                      stop,
                      [&](const memory_progress& now) { reporter->show_memory(what.name, now); },
-                     [&] { reporter->note_pause(); }};
+                     [&] { reporter->note_pause(); },
+                     std::move(stop_awaited)};
   auto sent = send_instance(to, what, rsync_, with_.io, report);
   if (sent) reporter->show_downtime();
   // A move between members starts it itself, wherever it is.
@@ -283,22 +312,13 @@ outcome<void> transfers::send_now(const std::string& operation, transfer_link& t
     to.refuse(what.error());
     return tl::unexpected{what.error()};
   }
-  auto sent = send_pinned(operation, to, *what, std::exchange(*pins, nullptr));
+  bool is_stop_awaited = false;
+  auto sent = send_pinned(operation, to, *what, std::exchange(*pins, nullptr), [&] { is_stop_awaited = true; });
   if (sent && !what->live()) return sent;
-  if (sent) {
-    auto ended = end_here(*what);
-    ended ? static_cast<void>(to.accept()) : to.refuse(ended.error()); // it goes on there, or stands still at both ends
-    return ended;
-  }
+  if (sent) return hand_over_vm(with_, to, *what, is_stop_awaited);
   auto why = to.explain(sent.error());
   to.refuse(why);
   return tl::unexpected{why};
-}
-
-/// It runs elsewhere now; what is left of it here stands still. Who moves it may have ended it already.
-outcome<void> transfers::end_here(const outgoing& what) {
-  auto done = change_state(with_, what, "stop", true);
-  return state_of_source(with_.db.read(), what) == instance_state::STOPPED ? outcome<void>{} : done;
 }
 
 void transfers::send(const std::string& operation, std::shared_ptr<transfer_link> to, send_order order) {
@@ -401,6 +421,7 @@ outcome<void> transfers::settle(const step_act& act, storage_driver& driver) {
   if (is_member) reporter->show_downtime();
   bool heard = link && link->accept() && (!live || has_ended_there(*link));
   if (!is_member) reporter->show_downtime();
+  if (heard && live && !is_member) resume_and_await_source(with_, act, *link);
   if (link) forget(act.operation());
   return live && !is_member ? check_heard(act, heard) : outcome<void>{};
 }

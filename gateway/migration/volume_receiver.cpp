@@ -120,6 +120,7 @@ outcome<nlohmann::json> volume_receiver::answer(const std::vector<std::string>& 
   out.moves = is_true(get(step_.args, "moves"));
   out.rounds = offer_.rounds && offer_.confirmed && kind_ == backup_kind::container;
   out.mirrors = is_mirrored_;
+  out.awaits_stop = is_live_;
   for (auto& disk : following_disks(step_)) out.volumes.push_back(disk.first);
   out.index_version = std::min(offer_.index_version, index_version_max);
   out.snapshot_names = wanted;

@@ -145,6 +145,7 @@ std::string encode(const transfer_header& header) {
   if (header.moves) out.set_moves(true);
   if (header.rounds) out.set_rounds(true);
   if (header.mirrors) out.set_mirrors(true);
+  if (header.awaits_stop) out.set_awaits_stop(true);
   for (auto& device : header.volumes) out.add_volumes(device);
   out.set_index_version(header.index_version);
   return out.SerializeAsString();
@@ -182,6 +183,7 @@ outcome<transfer_header> decode_header(std::string_view bytes) {
   out.moves = in.moves();
   out.rounds = in.rounds();
   out.mirrors = in.mirrors();
+  out.awaits_stop = in.awaits_stop();
   out.volumes.assign(in.volumes().begin(), in.volumes().end());
   out.idmap = read_idmap(in);
   out.index_version = in.index_version();

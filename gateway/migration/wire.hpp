@@ -31,8 +31,9 @@ struct transfer_header {
   std::string idmap = "[]"; // how the IDs of a container's files are stored, as in volatile.last_state.idmap
   bool compressed_streams = false;
   unsigned index_version = 0;
-  bool rounds = false, mirrors = false; // see migration.proto, as for `volumes`
+  bool rounds = false, mirrors = false; // see migration.proto, as for the members below
   std::vector<std::string> volumes = {};
+  bool awaits_stop = false;
 };
 
 constexpr unsigned index_version_max = 1;

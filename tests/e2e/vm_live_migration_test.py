@@ -2,6 +2,8 @@
 
 TROUPE_ROUNDS is the number of migrations between the servers. Every second one comes after an attempt that fails."""
 
+import contextlib
+import ctypes
 import os
 import signal
 import unittest
@@ -31,6 +33,20 @@ CHECKSUMS = f"{HOLD}; md5sum <root; md5sum <data; for file in /boot/load /dev/vd
 EXTEND_PCR = r"printf '\200\2\0\0\0\101\0\0\1\202\0\0\0\20\0\0\0\11\100\0\0\11\0\0\0\0\0\0\0\0\1\0\13" + "A" * 32 + "' >/run/extend; exec 3<>/dev/tpm0; cat /run/extend >&3; head -c 19 <&3 >/dev/null"
 READ_PCR = "cat /sys/class/tpm/tpm0/pcr-sha256/16"
 FAULTS = ("instance.boot/acted=kill", "instance.receive/acted=kill", "committing=kill", "instance.boot/acted=fail", None)  # None: the sender is killed
+
+
+@contextlib.contextmanager
+def exit_delayed(pid):
+    """A process has not ended while one of its threads waits for a tracer. A VM with much memory exits as slowly."""
+    ptrace_seize, wait_for_threads = 0x4206, 0x40000000
+    thread = min(each for each in map(int, os.listdir(f"/proc/{pid}/task")) if each != pid)
+    libc = ctypes.CDLL(None, use_errno=True)
+    assert libc.ptrace(ptrace_seize, thread, None, None) == 0, os.strerror(ctypes.get_errno())
+    try:
+        yield
+    finally:
+        os.kill(pid, signal.SIGKILL)
+        os.waitpid(thread, wait_for_threads)
 
 
 class WithTroupe(Pair):
@@ -131,7 +147,23 @@ class BusyVm(WithTroupe):
             self.assertEqual(len(there.get("/1.0/storage-pools/default/volumes/custom/data/snapshots")), 1)
             here.lxc("storage", "volume", "delete", "default", "data")
 
-    def test_2_between_pools(self):
+    def test_2_the_source_dies_after_its_confirmation(self):
+        here, there = self.here, self.far if self.here is self.near else self.near
+        qemu = int(self.qemu_processes()[0])
+        with exit_delayed(qemu):
+            moving = self.client.popen("move", *(f"{'near' if each is self.near else 'far'}:{self.vm}" for each in (here, there)))
+            eventually(lambda: self.is_there(self.vm, there) and there.status(self.vm) == "Running", "the VM on the target", 300)
+            self.assertEqual((here.status(self.vm), moving.poll()), ("Stopping", None))
+            here.stop(signal.SIGKILL)
+            moving.communicate()
+            here.start()
+        type(self).here = there
+        eventually(lambda: here.status(self.vm) == "Stopped", "the end of the source")
+        self.assert_intact()
+        here.delete(self.vm)
+        here.lxc("storage", "volume", "delete", "default", "data")
+
+    def test_3_between_pools(self):
         self.here.lxc("storage", "create", "other", "dir")
         self.here.lxc("snapshot", self.vm, "one")
         pid = self.qemu_processes()

@@ -1,4 +1,6 @@
 #include "actors/events/event_log.hpp"
+#include "actors/instances/instance_status.hpp"
+#include "actors/instances/instance_waves.hpp"
 #include "actors/instances/instances.hpp"
 #include "actors/messaging/commit.hpp"
 #include "actors/networks/networks.hpp"
@@ -243,6 +245,47 @@ TEST_CASE("An instance's actor that fails is rebuilt, and goes on watching what 
     s.driver.end_all();
     s.until([&] { return s.now() == instance_state::STOPPED; });
     CHECK(s.told("instance-shutdown"));
+  }
+}
+
+TEST_CASE("The source of a live migration does not run again after a crash") {
+  scene s;
+  auto store = [&](table where, const auto& record) {
+    batch change{{}, {put(where, "default/c1", record)}};
+    REQUIRE(s.db->commit(std::span{&change, 1}).front());
+  };
+  auto spec = *load<schema::InstanceSpec>(s.db->read(), table::instances, "default/c1");
+  store(table::instances, changed(spec, [](schema::InstanceSpec::Builder b) {
+          fill(b.initConfig(1), config_map{{"boot.autorestart", "true"}});
+        }));
+  REQUIRE(s.run("start") == state::SUCCEEDED);
+  auto running = s.status();
+  s.driver.set_failing({"kill"}); // as if the crash came before the signal
+  saga_step abandon{"instance.abandon", {{"project", "default"}, {"name", "c1"}}};
+  auto done = s.send_step(step_act{"o", std::make_shared<header>(), abandon});
+  s.until([&] { return done->has_value(); });
+  CHECK_FALSE(**done);
+  REQUIRE(has_migrated(s.status()));
+  s.driver.set_failing({});
+
+  SECTION("of the host") {
+    auto starts_with_host = [&](const status_record& status) {
+      store(table::statuses, changed(status, [](schema::InstanceStatus::Builder b) { b.setBootId("earlier"); }));
+      return cut_off(s.db->read()).contains("default/c1");
+    };
+    CHECK_FALSE(starts_with_host(s.status()));
+    CHECK(starts_with_host(running));
+  }
+  SECTION("of its actor, or of its process") {
+    if (GENERATE(true, false))
+      caf::anon_send_exit(caf::actor_cast<caf::actor>(std::exchange(s.instance, nullptr)), caf::exit_reason::kill);
+    else
+      s.driver.end_all();
+    s.until([&] { return s.told("instance-stopped"); });
+    CHECK(s.now() == instance_state::STOPPED);
+    CHECK(s.status().read([](auto r) { return text(r.getReason()); }).empty());
+    CHECK(s.run("start") == state::SUCCEEDED); // refused if it had been restarted
+    CHECK(s.driver.starts == 2);
   }
 }
 
