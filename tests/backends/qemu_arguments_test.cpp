@@ -119,6 +119,7 @@ TEST_CASE("the configuration decides the machine", "[qemu]") {
     REQUIRE(made);
     CHECK(made->words[0] == "/usr/bin/qemu-system-x86_64");
     CHECK(value_of(made->words, "-accel") == each.accel);
+    CHECK(devices_with(made->words, "id", "channels").at(0).contains("ioeventfd") == !each.kvm);
     CHECK(value_of(made->words, "-cpu") == (each.kvm ? "host" : "max"));
     CHECK(value_of(made->words, "-smp").starts_with(each.cpus));
     CHECK(boot_memory(made->words) == each.memory);

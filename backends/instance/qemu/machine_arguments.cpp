@@ -98,7 +98,7 @@ bool has_scsi_thread(const command_line& to, const boot_plan& plan, const machin
   return to.arch().is_pci() && (host.qemu_major >= safe_io_threads_since || !may_migrate);
 }
 
-void add_fixed_devices(command_line& to, machine_ends& ends, bool with_scsi_thread) {
+void add_fixed_devices(command_line& to, machine_ends& ends, bool with_scsi_thread, bool kvm) {
   json scsi{{"id", "scsi"}};
   if (with_scsi_thread) {
     scsi["iothread"] = scsi_io_thread;
@@ -108,7 +108,11 @@ void add_fixed_devices(command_line& to, machine_ends& ends, bool with_scsi_thre
   to.add_json("-object", json{{"qom-type", "rng-builtin"}, {"id", "random"}});
   to.add_fixed("virtio-rng-", {{"id", "rng"}, {"rng", "random"}});
   to.add_fixed("virtio-balloon-", {{"id", "balloon"}});
-  to.add_fixed("virtio-serial-", {{"id", "channels"}});
+  // Without KVM, each disk interrupt passes through QEMU's main loop, which would poll an eventfd for each of 64
+  // queues.
+  json serial{{"id", "channels"}};
+  if (!kvm && to.arch().is_pci()) serial["ioeventfd"] = false;
+  to.add_fixed("virtio-serial-", serial);
   if (to.arch().watcher) to.add_fixed(to.arch().watcher, json::object());
   add_port(to, "agent", "troupe.agent.0", std::move(ends.agent));
   add_port(to, qemu_agent_name, "org.qemu.guest_agent.0", std::move(ends.qemu_agent));
@@ -370,7 +374,7 @@ outcome<machine_command> make_command(const boot_plan& plan, const machine_host&
       to.add("-smbios", "type=11,value=" + doubled_commas(key.substr(firmware_string_prefix.size()) + "=" + value));
   TRY(add_board(to, plan, host));
   add_console(to);
-  add_fixed_devices(to, ends, has_scsi_thread(to, plan, host));
+  add_fixed_devices(to, ends, has_scsi_thread(to, plan, host), host.kvm);
   if (is_micro(plan.config))
     to.add("-display", "none");
   else
