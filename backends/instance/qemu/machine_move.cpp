@@ -45,9 +45,9 @@ outcome<void> send_memory(machine& it, const unique_fd& memory, const machine_st
   TRY(prepare_migration(it, memory, migration_end::live_source));
   downtime_limit limit;
   TRY(set_downtime_limit(it, limit));
-  auto progress = [&](const memory_progress& now) {
+  auto progress = [&](const memory_progress& now, bool is_last) {
     if (more.progress) more.progress(now);
-    return limit.follow(now.passes) ? set_downtime_limit(it, limit) : outcome<void>{};
+    return !is_last && limit.follow(now.passes) ? set_downtime_limit(it, limit) : outcome<void>{};
   };
   if (pauses_first) TRY(stand_still(it).map(paused));
   TRY(it.qmp->call("migrate", {{"uri", std::string{"fd:"} + memory_stream}}));

@@ -114,14 +114,14 @@ outcome<void> prepare_migration(machine& it, const unique_fd& stream, migration_
 }
 
 outcome<void> await_migration(machine& it, std::string_view before, const machine_states::moved_bytes& moved,
-                              const std::function<outcome<void>(const memory_progress&)>& progress) {
+                              const std::function<outcome<void>(const memory_progress&, bool is_last)>& progress) {
   int64_t known = -1;
   auto since = std::chrono::steady_clock::now();
   for (;;) {
     auto state = it.jobs->await(job_watch::migration, {"completed", "failed", "cancelled", before}, look_every);
     auto now = std::chrono::steady_clock::now();
     auto said = it.qmp->call("query-migrate").value_or(json{});
-    if (progress && (state.empty() || state == before)) TRY(progress(progress_in(said)));
+    if (progress && (state.empty() || state == before)) TRY(progress(progress_in(said), !state.empty()));
     if (auto bytes = number_of(member_of(said, "ram"), "transferred", -1); bytes != known) {
       if (moved && bytes > known) moved(static_cast<uint64_t>(bytes - std::max<int64_t>(known, 0)));
       known = bytes;

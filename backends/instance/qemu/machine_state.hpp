@@ -63,7 +63,7 @@ outcome<void> prepare_migration(machine& it, const unique_fd& stream, migration_
 /// Until it has come to one of the ends, of which "completed" is the good one, or to the state `before`. `timed_out`:
 /// nothing has moved for some time. An error of `progress` is returned, and the migration goes on until `go_on`.
 outcome<void> await_migration(machine& it, std::string_view before = {}, const machine_states::moved_bytes& moved = {},
-                              const std::function<outcome<void>(const memory_progress&)>& progress = {});
+                              const std::function<outcome<void>(const memory_progress&, bool is_last)>& progress = {});
 outcome<void> only_success(outcome<json> answer);
 
 } // namespace troupe::qemu
