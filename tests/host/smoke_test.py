@@ -50,6 +50,11 @@ class SmokeTest(RealHostTest):
         self.assertIn("(enforce)", self.host.run(f"cat /proc/{self.get('/1.0/instances/a/state')['pid']}/attr/current"))
         self.lxc("delete -f b")
 
+    def test_2_then_a_snapshot_is_copied(self):
+        self.assertEqual(self.get("/1.0/storage-pools/default")["driver"], "btrfs")
+        self.host.run("echo then | troupe file push - a/root/age; troupe snapshot create a one; echo now | troupe file push - a/root/age")
+        self.assertEqual(self.host.run("troupe copy -q a/one old; troupe file pull old/root/age -; troupe delete -q old"), "then")
+
     def test_3_a_public_vm_image_runs_under_kvm(self):
         self.lxc("launch ubuntu:24.04 v --vm -c boot.profile=micro -c limits.memory=384MiB")  # kvm_cases.py boots it by UEFI, which takes minutes here
         state = self.get("/1.0/instances/v/state")

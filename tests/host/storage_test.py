@@ -1,4 +1,4 @@
-"""Runs the cases of the drivers zfs and lvm in emulated hosts that have them."""
+"""Runs the cases of the drivers zfs, lvm and btrfs in emulated Debian hosts."""
 
 import unittest
 
@@ -7,7 +7,7 @@ from real_host import RealHostTest
 HOUR = 3600
 
 
-class WithZfs(RealHostTest):
+class WithStorage(RealHostTest):
     cpus = 1
 
     @classmethod
@@ -20,12 +20,22 @@ class WithZfs(RealHostTest):
                 self.run_inside(f"host/{file}.py", *classes.split(), seconds=HOUR)
 
 
+class Btrfs(WithStorage):
+    """The ordinary tests run on the build machine's kernel, whose btrfs may differ from Debian's."""
+
+    def test_btrfs(self):
+        for file, cases in (("snapshots", "OnBtrfs"), ("migration_streams", "BtrfsToBtrfs"), ("copies", "CopiesTest"), ("quota", "OnBtrfs"),
+                            ("volumes", "OnBtrfs"), ("backups", "OnBtrfs")):
+            with self.subTest(file):
+                self.run_inside(f"e2e/{file}_test.py", cases, seconds=HOUR)
+
+
 class ZfsCases:
     def test_zfs(self):
         self.run_cases(storage_cases="OnZfs OnZvols", pool_cases="ZfsPools", lxd_storage_cases="OnZfs VolumesOnZfs", storage_fault_cases="OnZfs")
 
 
-class StableHost(ZfsCases, WithZfs):
+class StableHost(ZfsCases, WithStorage):
     """Debian 12's own ZFS is 2.1, which has no idmapped mounts."""
 
     variant = "zfs"
@@ -44,7 +54,7 @@ class StableHost(ZfsCases, WithZfs):
         self.run_cases(storage_cases=both, pool_cases="LvmPools", lxd_storage_cases="OnLvm VolumesOnLvm", storage_fault_cases=both)
 
 
-class BackportsHost(ZfsCases, WithZfs):
+class BackportsHost(ZfsCases, WithStorage):
     variant = "zfs-backports"
 
     def test_delegation(self):

@@ -109,7 +109,8 @@ outcome<void> make_flat_snapshot(int source, const std::string& target, bool rea
 std::string subvolume_uuid(const std::string& path) {
   unique_fd volume{open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
   btrfs_ioctl_get_subvol_info_args info{};
-  if (!volume || !is_subvolume(volume.get()) || ioctl(volume.get(), BTRFS_IOC_GET_SUBVOL_INFO, &info) != 0) return {};
+  // Linux 6.1 reports success as 1.
+  if (!volume || !is_subvolume(volume.get()) || ioctl(volume.get(), BTRFS_IOC_GET_SUBVOL_INFO, &info) < 0) return {};
   std::string out;
   for (size_t i = 0; i < sizeof info.uuid; ++i) {
     if (i == 4 || i == 6 || i == 8 || i == 10) out += '-';
