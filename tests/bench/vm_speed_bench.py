@@ -25,7 +25,8 @@ ROUNDS = int(os.environ.get("BENCH_ROUNDS", "15"))
 # Troupe's VMs can get more vCPUs while they run. That makes an emulated vCPU slower, so plain QEMU must allow it too.
 CPUS = f"1,maxcpus={len(os.sched_getaffinity(0))}"
 PING_SECONDS = 0.005
-MIB, DISK_MIB, NETWORK_MIB, SMALL_BLOCKS = 1 << 20, 256, 64, 2000
+# The host's speed drifts within seconds, so each load is short, and the guests take many turns.
+TURNS, MIB, DISK_MIB, LOAD_MIB, NETWORK_MIB, SMALL_BLOCKS = 4 * ROUNDS, 1 << 20, 256, 64, 16, 500
 OURS, PLAIN = 200, 201  # the last byte of each guest's MAC address and IP address
 HAS_KVM = os.access("/dev/kvm", os.W_OK)
 GUEST = """
@@ -34,8 +35,8 @@ nc -ll -p 23 -e sh &
 nc -ll -p 24 -e dd of=/dev/null bs=1M &
 grep -qw plain /proc/cmdline && exec init
 """
-DISK_LOADS = {"disk_write": (f"dd if=/dev/zero of=/dev/vda bs=1M count={DISK_MIB} oflag=direct", DISK_MIB),
-              "disk_read": (f"dd if=/dev/vda of=/dev/null bs=1M count={DISK_MIB} iflag=direct", DISK_MIB),
+DISK_LOADS = {"disk_write": (f"dd if=/dev/zero of=/dev/vda bs=1M count={LOAD_MIB} oflag=direct", LOAD_MIB),
+              "disk_read": (f"dd if=/dev/vda of=/dev/null bs=1M count={LOAD_MIB} iflag=direct", LOAD_MIB),
               "disk_read_4k": (f"dd if=/dev/vda of=/dev/null bs=4k count={SMALL_BLOCKS} iflag=direct", SMALL_BLOCKS / 256)}
 WRITE_LOAD = "(while :; do dd if=/dev/urandom of=/dev/vda bs=64k count=4 oflag=direct; usleep 50000; done) </dev/null >/dev/null 2>&1 &"
 
@@ -188,7 +189,7 @@ def measure(stack):
     ours_at, plain_at = (f"{near.subnet}.{last}" for last in (OURS, PLAIN))
     eventually(lambda: answers(ours_at) and answers(plain_at), "both guests", 300)
     say("throughput")
-    rounds = [throughput((ours_at, plain_at), number % 2) for number in range(ROUNDS + 1)][1:]  # the first one allocates the disks
+    rounds = [throughput((ours_at, plain_at), number % 2) for number in range(TURNS + 1)][1:]  # the first one allocates the disks
     say("downtime")
     for address in (ours_at, plain_at):
         exchange(address, 23, f"blkdiscard /dev/vda; {WRITE_LOAD}\n".encode())
