@@ -309,6 +309,7 @@ void ask_to_stop(const instance_ptr& me, bool first, std::chrono::milliseconds p
 }
 
 void halt(const instance_ptr& me, const step_act& step, step_promise promise) {
+  if (step.arg("action") == "abandon") return abandon_migrated(me, promise);
   // It has ended since this was asked for, or the step is repeated after a crash.
   if (step.arg("action") == "stop" && is_down(*me)) return promise.deliver(step_done{result_with(me, "")});
   bool force = step.arg("force") == "true";
@@ -389,8 +390,6 @@ step_promise perform(const instance_ptr& me, const step_act& act) {
       boot(me, act, promise);
     else if (kind == "instance.halt")
       halt(me, act, promise);
-    else if (kind == "instance.abandon")
-      abandon_migrated(me, promise);
     else if (kind == "instance.freeze")
       change_freezer(me, act, true, promise);
     else if (kind == "instance.thaw")

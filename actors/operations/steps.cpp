@@ -46,8 +46,7 @@ constexpr step_kind rows[] = {
     {"instance.expect", role::instances, "stop expecting the instance"}, // one that runs comes from another server
     {"instance.find", role::instances}, // whether one whose record was lost runs; nothing to undo
     {"instance.boot", role::instances, "kill the instance"},
-    {"instance.halt", role::instances},    // down, gracefully or not; nothing to undo
-    {"instance.abandon", role::instances}, // the source of a live migration; never journaled
+    {"instance.halt", role::instances}, // down, gracefully or not; nothing to undo
     {"instance.freeze", role::instances, "unfreeze the instance"},
     {"instance.thaw", role::instances, "freeze the instance"},
     {"instance.save", role::instances, "resume the instance and discard its saved state"},

@@ -261,7 +261,7 @@ TEST_CASE("The source of a live migration does not run again after a crash") {
   REQUIRE(s.run("start") == state::SUCCEEDED);
   auto running = s.status();
   s.driver.set_failing({"kill"}); // as if the crash came before the signal
-  saga_step abandon{"instance.abandon", {{"project", "default"}, {"name", "c1"}}};
+  saga_step abandon{"instance.halt", {{"project", "default"}, {"name", "c1"}, {"action", "abandon"}}};
   auto done = s.send_step(step_act{"o", std::make_shared<header>(), abandon});
   s.until([&] { return done->has_value(); });
   CHECK_FALSE(**done);
