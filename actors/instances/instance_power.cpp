@@ -16,6 +16,7 @@
 #include "actors/messaging/warnings.hpp"
 #include "actors/projects/device_conflicts.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/network_records.hpp"
 #include "actors/storage/pools.hpp"
 #include "backends/storage/ids/disk_ids.hpp"
 #include "messages/far_time.hpp"
