@@ -30,7 +30,7 @@ bool must_pause_for_memory(bool kvm, int64_t qemu_major);
 class downtime_limit {
 public:
   int milliseconds() const { return milliseconds_; }
-  /// Takes the number of QEMU's passes over the memory. Returns whether the limit has risen.
+  /// `passes` is QEMU's count of pre-copy iterations. Returns whether the limit has risen.
   bool follow(uint64_t passes);
 
 private:
