@@ -12,7 +12,7 @@ SCRIPT = pathlib.Path(__file__).resolve().parents[1] / "support/deadline.py"
 
 
 def run(seconds, *command):
-    return subprocess.run([sys.executable, SCRIPT, str(seconds), *command], capture_output=True, text=True, timeout=120)
+    return subprocess.run([sys.executable, SCRIPT, str(seconds), *command], capture_output=True, text=True, timeout=120, start_new_session=True)
 
 
 class DeadlineTest(unittest.TestCase):
@@ -26,6 +26,19 @@ class DeadlineTest(unittest.TestCase):
         done = run(600, "sh", "-c", "sleep 600 & echo $!")
         os.kill(int(done.stdout), signal.SIGKILL)
         self.assertEqual(done.returncode, 0)
+
+    def test_a_test_that_stops_its_process_group_is_reported(self):
+        done = run(2, sys.executable, "-c", "import os, signal\ndef careless_case():\n os.kill(0, signal.SIGSTOP)\ncareless_case()")
+        self.assertEqual(done.returncode, 124)
+        self.assertIn("in careless_case", done.stdout)
+
+    def test_an_interrupt_reaches_the_test(self):
+        script = "import signal\ntry:\n print(flush=True)\n signal.pause()\nexcept KeyboardInterrupt:\n exit(3)"
+        with subprocess.Popen([sys.executable, SCRIPT, "60", sys.executable, "-c", script], stdout=subprocess.PIPE,
+                              preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)) as runner:
+            runner.stdout.readline()
+            runner.send_signal(signal.SIGINT)
+            self.assertEqual(runner.wait(), 3)
 
     def test_a_hanging_test_is_described_and_killed(self):
         script = "import subprocess\ndef hanging_case():\n child = subprocess.Popen(['sleep', '601'])\n print(child.pid, flush=True)\n child.wait()\nhanging_case()"

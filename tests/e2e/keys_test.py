@@ -298,7 +298,7 @@ class KeysTest(DaemonTest):
         pid = lambda: self.daemon.get(f"/1.0/instances/{name}/state")["pid"]
         before = pid()
         os.kill(before, signal.SIGKILL)
-        eventually(lambda: self.daemon.status(name) == "Running" and pid() != before, "its return")
+        self.daemon.await_restart(name, before)
         self.daemon.turn("stop", name, force=True)  # which somebody asked for
         self.assertEqual(self.daemon.status(name), "Stopped")
         self.daemon.lxc("delete", "--force", name)

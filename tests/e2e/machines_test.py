@@ -206,8 +206,7 @@ class Machines(MachineTest):
         self.daemon.lxc("start", self.vm)
         before = self.pid(self.vm)
         os.kill(before, signal.SIGKILL)
-        eventually(lambda: self.daemon.status(self.vm) == "Running" and self.pid(self.vm) != before, "its return")
-        os.kill(self.pid(self.vm), signal.SIGSTOP)
+        os.kill(self.daemon.await_restart(self.vm, before), signal.SIGSTOP)
         self.assertNotEqual(self.daemon.lxc("config", "set", self.vm, "limits.memory=256MiB", check=False).returncode, 0)  # nor can it be undone
         self.daemon.lxc("stop", "-f", self.vm)
         self.assertEqual(self.daemon.status(self.vm), "Stopped")

@@ -71,9 +71,16 @@ def relay_output(test, seconds):
     return False
 
 
+def signal_group(leader, number):
+    with contextlib.suppress(ProcessLookupError):
+        os.killpg(leader, number)
+
+
 def main(seconds, *command):
-    test = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env={**os.environ, "PYTHONFAULTHANDLER": "1"})
-    signal.signal(signal.SIGINT, lambda *_: None)  # Ctrl-C reaches the test too, which then cleans up
+    # In a session of its own: a test that signals its process group must not stop this process or ctest.
+    test = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env={**os.environ, "PYTHONFAULTHANDLER": "1"}, start_new_session=True)
+    for forwarded in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):  # the test then cleans up
+        signal.signal(forwarded, lambda number, _: signal_group(test.pid, number))
     if relay_output(test, float(seconds)):
         status = test.wait()
         return status if status >= 0 else 128 - status
@@ -83,6 +90,7 @@ def main(seconds, *command):
         describe(pid)
     print_backtraces(test.pid)
     test.send_signal(signal.SIGABRT)  # Catch2 prints the running case and its seed, and Python its stack
+    test.send_signal(signal.SIGCONT)
     relay_output(test, GRACE_SECONDS)
     for pid in tree:
         with contextlib.suppress(ProcessLookupError):
