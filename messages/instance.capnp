@@ -43,7 +43,7 @@ struct InstanceStatus {
   monitor     @3 :Int32;       # liblxc's monitor process
   monitorStart @4 :UInt64;     # start time (clock ticks) of the monitor: tells it from a later process of the same pid
   bootedAt    @5 :Int64;
-  reason      @6 :Text;        # why it is in `error`; "migrated" while the source of a live migration stops
+  reason      @6 :Text;        # why it is in `error`; "migrated" from the end of a live migration until its next start
   nics        @7 :List(Nic);
   bootId      @8 :Text;        # boot id of the host when this was written
   ready       @15 :Bool;        # the instance has said so itself (guest API); until its init ends

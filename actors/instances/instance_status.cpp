@@ -88,8 +88,8 @@ bool move(const instance_ptr& me, trigger on) {
 
 status_record status_now(const instance_ptr& me, const boot_result* alive) {
   return changed(me->status, [&](schema::InstanceStatus::Builder status) {
-    if (me->now != instance_state::STOPPING && view(status.getReason().asReader()) == migrated_reason)
-      status.setReason("");
+    bool runs_again = me->now != instance_state::STOPPING && me->now != instance_state::STOPPED;
+    if (runs_again && view(status.getReason().asReader()) == migrated_reason) status.setReason("");
     status.setState(me->now);
     if (alive || me->now == instance_state::STOPPED) status.setReady(false);
     status.setBootId(boot_id());
@@ -123,8 +123,7 @@ void record_migrated(const instance_ptr& me, std::function<void(const outcome<vo
 }
 
 bool has_migrated(const status_record& status) {
-  return status.read(
-      [](auto s) { return s.getState() == instance_state::STOPPING && view(s.getReason()) == migrated_reason; });
+  return status.read([](auto s) { return view(s.getReason()) == migrated_reason; });
 }
 
 step_result result_with(const instance_ptr& me, std::string_view action) {

@@ -23,7 +23,7 @@ status_record status_now(const instance_ptr& me, const boot_result* alive = null
 void set_gone_down(const instance_ptr& me, bool is_so);
 bool has_gone_down(const status_record& status);
 
-/// Commits the mark of a stopping VM that runs on another server now (migrated_vm.hpp). The next state removes it.
+/// Commits the mark of a stopping VM that runs on another server now (migrated_vm.hpp). Its next start removes it.
 void record_migrated(const instance_ptr& me, std::function<void(const outcome<void>&)> then);
 bool has_migrated(const status_record& status);
 

@@ -50,6 +50,8 @@ std::vector<wave> waves_to_start(const snapshot& records, const std::set<std::st
     auto wish = get(config, "boot.autostart");
     if (wish.empty() ? !ran.contains(key) : !is_true(wish)) return;
     if (is_true(get(config, "security.protection.start"))) return;
+    auto status = load<schema::InstanceStatus>(records, table::statuses, key);
+    if (status && has_migrated(*status)) return;
     auto& mine = all[number(config, "boot.autostart.priority", 0)];
     mine.members.emplace_back(key, 0);
     mine.pause = std::max(mine.pause, bounded_wait(number(config, "boot.autostart.delay", 0)));

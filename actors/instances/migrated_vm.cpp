@@ -18,7 +18,7 @@ void abandon_migrated(const instance_ptr& me, const step_promise& promise) {
 }
 
 void kill_migrated(const instance_ptr& me, std::function<void(const outcome<void>&)> then) {
-  if (!has_migrated(me->status)) return then({}); // QEMU has ended meanwhile
+  if (me->now != instance_state::STOPPING) return then({}); // QEMU has ended meanwhile
   auto leader = me->status.read([](auto s) { return s.getLeader(); });
   on_blocking_thread(
       me->self, me->with, [&driver = me->driver(), key = me->key(), leader] { return driver.kill(key, leader); },

@@ -83,7 +83,8 @@ outcome<void> stop_migrated_vm(services& with, const outgoing& what) {
 outcome<void> hand_over_vm(services& with, transfer_link& to, const outgoing& what, bool is_stop_awaited) {
   bool confirms_early = is_stop_awaited && !what.departs;
   saga_step abandon{"instance.halt", {{"project", what.project}, {"name", what.name}, {"action", "abandon"}}};
-  auto ended = confirms_early ? run_one_step(with, abandon) : stop_migrated_vm(with, what);
+  auto ended = what.departs ? outcome<void>{} : run_one_step(with, abandon);
+  if (ended && !confirms_early) ended = stop_migrated_vm(with, what);
   ended ? static_cast<void>(to.accept()) : to.refuse(ended.error());
   return ended && confirms_early ? stop_migrated_vm(with, what) : ended;
 }

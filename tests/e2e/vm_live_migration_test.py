@@ -159,6 +159,17 @@ class BusyVm(WithTroupe):
             here.start()
         type(self).here = there
         eventually(lambda: here.status(self.vm) == "Stopped", "the end of the source")
+        # The container starts last, so it shows that the autostart has passed the VM.
+        here.lxc("config", "set", self.vm, "boot.autostart=true", "boot.autostart.priority=1")
+        last = here.name("last")
+        if here is self.far:
+            here.add_busybox()
+        here.lxc("init", "busybox", last, "-c", "boot.autostart=true")
+        here.stop()
+        here.start()
+        eventually(lambda: here.status(last) == "Running", "the autostart")
+        self.assertEqual(here.status(self.vm), "Stopped")
+        here.delete(last)
         self.assert_intact()
         here.delete(self.vm)
         here.lxc("storage", "volume", "delete", "default", "data")

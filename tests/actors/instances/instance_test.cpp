@@ -283,8 +283,9 @@ TEST_CASE("The source of a live migration does not run again after a crash") {
       s.driver.end_all();
     s.until([&] { return s.told("instance-stopped"); });
     CHECK(s.now() == instance_state::STOPPED);
-    CHECK(s.status().read([](auto r) { return text(r.getReason()); }).empty());
+    CHECK(waves_to_start(s.db->read(), {"default/c1"}).empty());
     CHECK(s.run("start") == state::SUCCEEDED); // refused if it had been restarted
+    CHECK(waves_to_start(s.db->read(), {"default/c1"}).size() == 1);
     CHECK(s.driver.starts == 2);
   }
 }
