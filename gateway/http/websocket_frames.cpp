@@ -70,7 +70,11 @@ struct websocket_frames::machine {
   uint8_t opcode = 0; // of the frame under way
 
   static void frame_starts(wslay_event_context_ptr, const wslay_event_on_frame_recv_start_arg* frame, void* data) {
-    of(data).opcode = frame->opcode;
+    constexpr uint64_t reserved_max = 64 << 10; // the length is only the peer's claim
+    auto& self = of(data);
+    self.opcode = frame->opcode;
+    if (self.message.empty() && !wslay_is_ctrl_frame(self.opcode))
+      self.message.reserve(std::min(frame->payload_length, reserved_max));
   }
 
   /// wslay would join the fragments in memory of its own and bound only each of them; we join, and bound the whole.

@@ -76,24 +76,6 @@ constexpr verb_row verbs[] = {
     {send_verb::end, 0},
 };
 
-constexpr std::array<uint32_t, 256> castagnoli() {
-  std::array<uint32_t, 256> out{};
-  for (uint32_t i = 0; i < out.size(); ++i) {
-    uint32_t sum = i;
-    for (int bit = 0; bit < 8; ++bit) sum = sum & 1 ? sum >> 1 ^ 0x82f63b78 : sum >> 1;
-    out[i] = sum;
-  }
-  return out;
-}
-
-// The kernel's: from 0, and not inverted.
-uint32_t sum_of(const char* data, size_t size) {
-  static constexpr auto table = castagnoli();
-  uint32_t sum = 0;
-  for (size_t i = 0; i < size; ++i) sum = table[(sum ^ static_cast<unsigned char>(data[i])) & 0xff] ^ sum >> 8;
-  return sum;
-}
-
 template <class Number>
 Number number_at(const char* data) {
   Number out;
@@ -101,6 +83,46 @@ Number number_at(const char* data) {
   if constexpr (sizeof out == 2) return le16toh(out);
   if constexpr (sizeof out == 4) return le32toh(out);
   if constexpr (sizeof out == 8) return le64toh(out);
+}
+
+/// Row N has the CRC-32C of each byte that is followed by N zeros.
+constexpr auto castagnoli() {
+  std::array<std::array<uint32_t, 256>, 8> out{};
+  for (uint32_t i = 0; i < 256; ++i) {
+    uint32_t sum = i;
+    for (auto& row : out) {
+      for (int bit = 0; bit < 8; ++bit) sum = sum & 1 ? sum >> 1 ^ 0x82f63b78 : sum >> 1;
+      row[i] = sum;
+    }
+  }
+  return out;
+}
+
+#ifdef __x86_64__
+[[gnu::target("sse4.2")]] uint32_t sum_by_cpu(const char* data, size_t size) {
+  uint64_t sum = 0;
+  for (; size >= 8; data += 8, size -= 8) sum = __builtin_ia32_crc32di(sum, number_at<uint64_t>(data));
+  for (; size > 0; ++data, --size)
+    sum = __builtin_ia32_crc32qi(static_cast<uint32_t>(sum), static_cast<uint8_t>(*data));
+  return static_cast<uint32_t>(sum);
+}
+#endif
+
+// The kernel's: from 0, and not inverted. Eight bytes are taken at once, because every byte of a transfer passes here.
+uint32_t sum_of(const char* data, size_t size) {
+#ifdef __x86_64__
+  if (__builtin_cpu_supports("sse4.2")) return sum_by_cpu(data, size);
+#endif
+  static constexpr auto table = castagnoli();
+  uint32_t sum = 0;
+  for (; size >= 8; data += 8, size -= 8) {
+    auto word = number_at<uint64_t>(data) ^ sum;
+    sum = 0;
+#pragma GCC unroll 8
+    for (size_t i = 0; i < 8; ++i) sum ^= table[7 - i][word >> 8 * i & 0xff];
+  }
+  for (size_t i = 0; i < size; ++i) sum = table[0][(sum ^ static_cast<unsigned char>(data[i])) & 0xff] ^ sum >> 8;
+  return sum;
 }
 
 tl::unexpected<error> broken(const char* how) {
