@@ -10,6 +10,7 @@ namespace troupe {
 namespace {
 
 constexpr uint64_t message_bytes_max = 64 << 20;
+constexpr size_t read_ahead_bytes = 128 << 10; // wslay asks for 4 KiB at a time
 
 } // namespace
 
@@ -17,17 +18,19 @@ constexpr uint64_t message_bytes_max = 64 << 20;
 struct websocket_callbacks {
   static ssize_t receive(wslay_event_context_ptr ctx, uint8_t* data, size_t size, int, void* self) {
     auto& of = *static_cast<websocket*>(self);
-    if (!of.early_.empty()) {
-      auto count = std::min(size, of.early_.size());
-      std::copy_n(of.early_.begin(), count, data);
-      of.early_.erase(0, count);
-      return static_cast<ssize_t>(count);
+    if (of.unread_.empty()) {
+      of.input_.resize(read_ahead_bytes);
+      auto got = of.stream_->receive(of.input_.data(), of.input_.size());
+      if (got <= 0) {
+        bool later = got < 0 && (errno == EAGAIN || errno == EINTR);
+        wslay_event_set_error(ctx, later ? WSLAY_ERR_WOULDBLOCK : WSLAY_ERR_CALLBACK_FAILURE);
+        return -1;
+      }
+      of.unread_ = {of.input_.data(), static_cast<size_t>(got)};
     }
-    auto got = of.stream_->receive(data, size);
-    if (got > 0) return got;
-    bool later = got < 0 && (errno == EAGAIN || errno == EINTR);
-    wslay_event_set_error(ctx, later ? WSLAY_ERR_WOULDBLOCK : WSLAY_ERR_CALLBACK_FAILURE);
-    return -1;
+    auto count = of.unread_.copy(reinterpret_cast<char*>(data), size);
+    of.unread_.remove_prefix(count);
+    return static_cast<ssize_t>(count);
   }
 
   static ssize_t send(wslay_event_context_ptr ctx, const uint8_t* data, size_t size, int, void* self) {
@@ -59,7 +62,7 @@ outcome<std::unique_ptr<websocket>> websocket::open(const http_client& http, con
 }
 
 websocket::websocket(std::unique_ptr<connection> stream, std::string early, taker take)
-    : stream_{std::move(stream)}, early_{std::move(early)}, take_{std::move(take)} {
+    : stream_{std::move(stream)}, input_{std::move(early)}, unread_{input_}, take_{std::move(take)} {
   using calls = websocket_callbacks;
   static constexpr wslay_event_callbacks all = {calls::receive, calls::send, calls::mask, nullptr,
                                                 nullptr,        nullptr,     calls::take};

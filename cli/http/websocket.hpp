@@ -26,7 +26,7 @@ public:
   /// What to poll for; 0: it has ended.
   short wants() const;
   /// True if `work` has something to do without any poll.
-  bool is_ready() const { return !early_.empty() || stream_->holds_input(); }
+  bool is_ready() const { return !unread_.empty() || stream_->holds_input(); }
   /// Reads and writes what is possible now. False: the connection is gone, or was closed in order.
   bool work();
 
@@ -41,7 +41,8 @@ private:
 
   friend struct websocket_callbacks; // of wslay
   std::unique_ptr<connection> stream_;
-  std::string early_; // arrived together with the handshake
+  std::string input_;       // at first, what has arrived together with the handshake
+  std::string_view unread_; // its part that wslay has not taken
   taker take_;
   wslay_event_context* context_ = nullptr;
 };
