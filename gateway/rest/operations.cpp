@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <map>
+#include <nlohmann/json.hpp>
 
 namespace troupe {
 namespace {
@@ -164,6 +165,19 @@ void wait_operation(const rest_request& from) {
 
 namespace {
 
+// lxd-migrate reads the secrets of its push from the operation again. They only allow sending the new instance.
+void show_running(const rest_request& from, const operation_record& live) {
+  if (live.read([](auto op) { return view(op.getKind()) != "instance.create"; }))
+    return reply_sync(from, shown(from, live));
+  auto with_secrets = [from, text = shown(from, live)](const live_streams::secret_map& secrets) {
+    if (secrets.empty()) return reply_sync(from, text);
+    auto operation = nlohmann::json::parse(text);
+    for (auto& [stream, secret] : secrets) operation["metadata"][stream] = secret;
+    reply_sync(from, operation.dump());
+  };
+  from.context.streams.unused_secrets(from.parameter(0), from.head->who.username, with_secrets);
+}
+
 // What runs is asked of its actor, which knows more than the store.
 void show_operation(const rest_request& from) {
   auto record = load<schema::Operation>(from.with().db.read(), table::operations, from.parameter(0));
@@ -172,7 +186,7 @@ void show_operation(const rest_request& from) {
       from, role::operations,
       [from](const outcome<operation_record>& live) {
         if (live)
-          reply_sync(from, shown(from, *live));
+          show_running(from, *live);
         else
           reply_error(from, live.error());
       },

@@ -77,6 +77,14 @@ void live_streams::cancel(uint64_t timer) {
   on_.post([d = data_, timer] { d->timers.erase(timer); });
 }
 
+void live_streams::unused_secrets(const std::string& operation, const std::string& user,
+                                  std::function<void(secret_map)> then) {
+  on_.post([d = data_, operation, user, then = std::move(then)] {
+    auto at = d->open.find(operation);
+    then(at != d->open.end() && at->second.owner == user ? at->second.secrets : secret_map{});
+  });
+}
+
 void live_streams::open(const std::string& operation, const std::string& owner,
                         std::map<std::string, std::string> secrets, std::vector<std::string> required,
                         std::shared_ptr<stream_set> streams, std::chrono::seconds within) {

@@ -74,6 +74,8 @@ public:
   using secret_map = std::map<std::string, std::string>;
   void attach(const std::string& operation, const std::string& user, window_size size,
               std::function<void(outcome<secret_map>)> then);
+  /// The secrets of the streams that are not connected yet; none unless they were opened for `user`.
+  void unused_secrets(const std::string& operation, const std::string& user, std::function<void(secret_map)> then);
   /// For who brings his streams along: those that the seat has are connected, the others closed. `then(names of the
   /// seat's streams)`.
   using socket_map = std::map<std::string, std::shared_ptr<websocket>>;

@@ -68,6 +68,14 @@ class BtrfsToDir(Copies, Kills, Pulls, Pair):
         self.near.request("DELETE", reply["operation"])
         eventually(lambda: self.near.get(reply["operation"])["status"] == "Cancelled", "its end")
 
+    def test_only_its_sender_can_read_the_secrets_of_a_push_again(self):
+        _, envelope = self.far.request("POST", "/1.0/instances", {"name": self.name("pushed"), "source": {"type": "migration", "mode": "push"}})
+        url, secret = envelope["operation"], envelope["metadata"]["metadata"]["control"]
+        self.assertEqual(self.far.get(url)["metadata"]["control"], secret)
+        self.assertNotIn(secret, self.lxc("query", f"far:{url}").stdout)
+        self.far.request("DELETE", url)
+        self.far.get(f"{url}/wait")
+
     def test_the_bus_begins_them(self):
         def call(daemon, path, *options, **params):
             return json.loads(daemon.troupe("bus", "call", path, json.dumps(params), *options).stdout)
