@@ -1,6 +1,7 @@
 #pragma once
 
 #include "backends/instance/lxc/cgroup_counters.hpp"
+#include "backends/instance/qemu/dirty_bitmaps.hpp"
 #include "backends/instance/qemu/file_writings.hpp"
 #include "backends/instance/qemu/helper/start_order.hpp"
 #include "backends/instance/qemu/machine_group.hpp"
@@ -20,7 +21,7 @@
 namespace troupe::qemu {
 
 /// The driver. Its longer methods are in qemu_driver.cpp.
-class driver final : public instance_driver, public machine_states, public vm_accelerators {
+class driver final : public instance_driver, public machine_states, public vm_accelerators, public disk_changes {
 public:
   driver(qemu_place place, parts with)
       : place_{std::move(place)}, parts_{std::move(with)}, host_{place_.helper, place_.directory}, cgroups_{
@@ -152,6 +153,18 @@ public:
   outcome<void> mirror_volume(const std::string& key, const volume_change& change, const moved_bytes& moved) override;
   void stop_mirror(const std::string& key, bool clear) override;
   outcome<void> switch_volume(const std::string& key, const volume_change& change) override;
+  outcome<void> record_changes(const vm_disk& disk, const std::string& bitmap, uint64_t granularity) override {
+    return with_machine(disk.key, [&](machine& m) { return add_bitmap(m, disk.device, bitmap, granularity); });
+  }
+  outcome<std::vector<disk_range>> recorded_changes(const vm_disk& disk, const std::string& bitmap) override {
+    auto it = running(disk.key);
+    if (!it) return tl::unexpected{it.error()};
+    return read_bitmap(**it, directory_of(disk.key), disk.device, bitmap);
+  }
+  void forget_changes(const vm_disk& disk, const std::string& prefix, const std::string& kept) override {
+    if (auto it = running(disk.key)) remove_bitmaps(**it, disk.device, prefix, kept);
+  }
+
   outcome<void> hold_writes(const std::string& key) override {
     auto agent = anybody_in(key);
     return agent ? (*agent)->hold_writes(hold_max) : tl::unexpected{agent.error()};
