@@ -1,5 +1,5 @@
 troupe_library(backends USES troupe_base CapnProto::capnp-rpc PkgConfig::yaml
-  btrfsutil::btrfsutil cap::cap Threads::Threads)
+  btrfsutil::btrfsutil cap::cap xxhash::xxhash Threads::Threads)
 troupe_compile_fast(troupe_backends)
 troupe_prelude(troupe_backends messages/prelude.hpp)
 set_source_files_properties(storage/storage_drivers_here.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON) # tests link their own
@@ -82,6 +82,11 @@ file(GLOB transfer_helper CONFIGURE_DEPENDS transfer/helper/*.cpp)
 add_executable(troupe-rsync transfer/main_troupe_rsync.cpp helper/confinement.cpp ${CMAKE_SOURCE_DIR}/messages/error.cpp
   ${transfer_helper})
 target_link_libraries(troupe-rsync PRIVATE troupe_flags)
+
+# Shows volumes to restic, and disks as pieces.
+add_executable(troupe-restic backup/main_troupe_restic.cpp backup/helper/piece_server.cpp)
+target_link_libraries(troupe-restic PRIVATE archive_helper PkgConfig::fuse)
+target_link_options(troupe-restic PRIVATE -Wl,--gc-sections)
 
 # Makes the daemon's calls of libzfs_core, which it loads at run time.
 add_executable(troupe-zfs storage/zfs/main_troupe_zfs.cpp instance/frame.cpp)

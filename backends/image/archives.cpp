@@ -114,6 +114,18 @@ private:
   unique_fd disk_;
 };
 
+outcome<helper_call::order> packer(std::vector<archive_part>& parts, const compression& how, unique_fd archive) {
+  auto program = TRY(helper_program("troupe-pack"));
+  helper_call::order what;
+  what.noun = "packer";
+  what.words = {program, std::to_string(getpid()), std::to_string(unpack_limits{}.bytes_max), how.algorithm,
+                std::to_string(how.level)};
+  what.descriptors.push_back({std::move(archive), archive_at});
+  int next = first_part;
+  for (auto& each : parts) TRY(add_part(what, each, next));
+  return what;
+}
+
 outcome<std::string> run(helper_call::order what, const progress_sink& progress, const cancel_token* stop) {
   auto call = TRY(helper_call::start(std::move(what)));
   auto found = TRY(call.wait(progress, stop));
@@ -184,28 +196,27 @@ outcome<unique_fd> pack_disk(const root_mount& volume, const std::string& spool,
 
 outcome<packed_archive> pack_archive(std::vector<archive_part> parts, const compression& how, const unique_fd& into,
                                      const progress_sink& progress, const cancel_token* stop) {
-  auto program = TRY(helper_program("troupe-pack"));
   packed_archive out;
   sha256_sum sum;
-  helper_call::order what;
-  what.noun = "packer";
-  what.words = {program, std::to_string(getpid()), std::to_string(unpack_limits{}.bytes_max), how.algorithm,
-                std::to_string(how.level)};
   auto ends = TRY(make_pipe());
+  auto what = TRY(packer(parts, how, std::move(ends.write)));
   what.output = std::move(ends.read);
-  what.descriptors.push_back({std::move(ends.write), archive_at});
   static_cast<void>(fcntl(what.output.get(), F_SETPIPE_SZ, pipe_bytes)); // a smaller one does as well
   what.take = [&](std::string_view bytes) {
     sum.add(bytes);
     out.size += bytes.size();
     return write_all(into.get(), bytes, "the archive");
   };
-  int next = first_part;
-  for (auto& each : parts) TRY(add_part(what, each, next));
   TRY(run(std::move(what), progress, stop));
   if (fsync(into.get()) != 0) return fail_errno(errno, "Cannot write the archive to disk");
   out.sha256 = sum.hex();
   return out;
+}
+
+outcome<void> stream_archive(std::vector<archive_part> parts, const compression& how, int socket,
+                             const progress_sink& progress, const cancel_token* stop) {
+  auto archive = TRY(same_as(socket, archive_at));
+  return run(TRY(packer(parts, how, std::move(archive.ours))), progress, stop).map([](auto&&) {});
 }
 
 outcome<std::string> read_backup_index(const unique_fd& archive, const cancel_token* stop) {

@@ -49,6 +49,10 @@ struct packed_archive {
 outcome<packed_archive> pack_archive(std::vector<archive_part> parts, const compression& how, const unique_fd& into,
                                      const progress_sink& progress, const cancel_token* stop);
 
+/// The same into a socket, which the packer writes to directly.
+outcome<void> stream_archive(std::vector<archive_part> parts, const compression& how, int socket,
+                             const progress_sink& progress, const cancel_token* stop);
+
 /// index.yaml of a backup, as it is; the rest stays unread.
 outcome<std::string> read_backup_index(const unique_fd& archive, const cancel_token* stop);
 

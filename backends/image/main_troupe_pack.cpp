@@ -13,6 +13,7 @@
 
 #include <cerrno>
 #include <clocale>
+#include <csignal>
 #include <deque>
 #include <unistd.h>
 #include <utility>
@@ -98,6 +99,7 @@ outcome<void> pack(order& what, report& told) {
 outcome<void> run(int count, char** words) {
   auto what = TRY(parse_order(count, words));
   TRY(confinement::die_with(what.parent));
+  std::signal(SIGPIPE, SIG_IGN);       // a client that has gone fails the write
   std::setlocale(LC_CTYPE, "C.UTF-8"); // names in archives
   auto roots = TRY(confine(std::move(what.trees), tree_access::read, what.bytes_max));
   auto root = roots.begin();

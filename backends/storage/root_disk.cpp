@@ -24,8 +24,9 @@ outcome<unique_fd> open_disk(const std::string& path, int flags) {
   return disk;
 }
 
-// Writes the runs of blocks that are not all zeros.
-outcome<void> write_sparse(const unique_fd& target, std::string_view data, uint64_t at) {
+} // namespace
+
+outcome<void> write_nonzero(int target, std::string_view data, uint64_t at) {
   constexpr size_t block = 4096;
   auto is_zero = [&](size_t from) {
     auto piece = data.substr(from, block);
@@ -33,12 +34,10 @@ outcome<void> write_sparse(const unique_fd& target, std::string_view data, uint6
   };
   for (size_t begin = 0, end = 0; begin < data.size(); begin = end + block) {
     for (end = begin; end < data.size() && !is_zero(end);) end += block;
-    TRY(write_all(target.get(), data.substr(begin, end - begin), "the disk", at + begin));
+    TRY(write_all(target, data.substr(begin, end - begin), "the disk", at + begin));
   }
   return {};
 }
-
-} // namespace
 
 outcome<unique_fd> make_root_disk(int directory) {
   unique_fd disk{openat(directory, root_disk_name, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600)};
@@ -73,7 +72,7 @@ outcome<void> copy_disk(const unique_fd& source, const unique_fd& target, const 
     if (data > 0) at = static_cast<uint64_t>(data);
     auto got = pread(source.get(), buffer.data(), std::min<uint64_t>(buffer.size(), size - at), static_cast<off_t>(at));
     if (got <= 0) return fail_errno(got < 0 ? errno : EIO, "Cannot read the disk");
-    TRY(write_sparse(target, {buffer.data(), static_cast<size_t>(got)}, at));
+    TRY(write_nonzero(target.get(), {buffer.data(), static_cast<size_t>(got)}, at));
     at += static_cast<uint64_t>(got);
   }
   return {};

@@ -21,6 +21,8 @@ bool has_root_disk(const std::string& volume) noexcept;
 
 /// Of an open file or block device, in bytes.
 outcome<uint64_t> disk_size(const unique_fd& disk);
+/// Writes at that offset of a disk that reads as zeros, and skips blocks of zeros.
+outcome<void> write_nonzero(int target, std::string_view data, uint64_t at);
 /// Copies into a disk that reads as zeros and is large enough. Zeros are not written.
 outcome<void> copy_disk(const unique_fd& source, const unique_fd& target, const cancel_token* stop = nullptr);
 

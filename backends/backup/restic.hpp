@@ -1,0 +1,50 @@
+#pragma once
+
+#include "backends/cancel_token.hpp"
+#include "messages/config_map.hpp"
+#include "messages/error.hpp"
+
+#include <chrono>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace troupe {
+
+/// All that restic needs to use a repository.
+struct restic_repository {
+  std::string cache;                     // a directory of the daemon's
+  config_map environment = {};           // RESTIC_REPOSITORY, RESTIC_PASSWORD, credentials and proxies
+  std::vector<std::string> options = {}; // global options
+  std::string certificate = {};          // PEM; empty: the host's authorities
+};
+
+/// A word of troupe-restic (main_troupe_restic.cpp), with its descriptors.
+struct restic_mount {
+  std::string word;
+  unique_fd first, second = {};
+};
+
+struct restic_call {
+  std::vector<std::string> arguments;
+  std::string directory = "restore"; // names the working directory, and so the path of a snapshot
+  const std::vector<restic_mount>* mounts = nullptr;
+  /// Gets each line of both outputs, and none is kept. An error interrupts restic, and is the result.
+  std::function<outcome<void>(std::string_view line)> take_line = {};
+  int output = -1; // gets the standard output instead
+  std::optional<std::chrono::seconds> patience = {};
+};
+
+/// Runs restic to its end and returns its standard output. Waits up to an hour for a locked repository, and removes
+/// stale locks. Errors: `invalid` for a wrong password, `not_found` if there is no repository or it cannot be reached,
+/// `unsupported` if restic is not installed.
+outcome<std::string> run_restic(const restic_repository& repository, const restic_call& call, const cancel_token& stop);
+
+/// Whether the installed restic has at least that version.
+bool restic_is_at_least(int minor, int patch, const cancel_token& stop);
+
+/// An unnamed file with that content, positioned at its start.
+outcome<unique_fd> memory_file(std::string_view content);
+
+} // namespace troupe
