@@ -18,6 +18,7 @@
 #include "actors/instances/adoption.hpp"
 #include "actors/instances/instances.hpp"
 #include "actors/instances/lxcfs.hpp"
+#include "actors/jobs/jobs.hpp"
 #include "actors/messaging/commit.hpp"
 #include "actors/messaging/stall_watch.hpp"
 #include "actors/messaging/supervised_actor.hpp"
@@ -41,6 +42,7 @@
 #include "gateway/guest_api/guest_door.hpp"
 #include "gateway/guest_api/syscall_door.hpp"
 #include "gateway/host_clearing.hpp"
+#include "gateway/migration/job_peers.hpp"
 #include "gateway/migration/transfers.hpp"
 #include "gateway/rest_door.hpp"
 #include "gateway/trust/door.hpp"
@@ -136,6 +138,7 @@ struct equipment {
   blocking_pool cluster_threads{moves_max}, lease_threads{2};
   attached_ports ovn_ports;
   cloud::cloud_host cloud;
+  job_host jobs;
 };
 
 supervisor_spec parts(services& with, equipment& has) {
@@ -165,7 +168,10 @@ supervisor_spec parts(services& with, equipment& has) {
       part("lease", role::lease, with,
            [&has](auto* self, services& known) { return lease(self, known, has.lease_threads); }),
       part("operations", role::operations, with, operations),
-      part("scheduler", role::scheduler, with, scheduler),
+      part("scheduler", role::scheduler, with,
+           [&has](auto* self, services& known) {
+             return scheduler(self, known, job_scheduling(self, known, has.jobs));
+           }),
       part("sinks", role::sinks, with,
            [&has](auto* self, services& known) { return sinks(self, known, has.sink_threads); }),
       part("members", role::members, with, members),
@@ -314,6 +320,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
 
   equipment has{with};
   if (config.clear_host) has.cloud.stop();
+  has.jobs.is_stopping = config.clear_host;
   auto cluster = config.clear_host
                      ? nullptr
                      : cluster_door::open(with, has.cluster_threads, [&with] { return measure_running(with); });
@@ -330,7 +337,8 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   tell_of_losses(with, lost, found);
   lxcfs_follower::of(*containers)->follow_lxcfs(tell_of_lxcfs(with));
   outcome<void> listening;
-  std::optional<rest_door> rest; // outlives the blocking work of its requests
+  std::optional<rest_door> rest;  // outlives the blocking work of its requests
+  std::optional<job_peers> peers; // and that of the jobs
   if (config.clear_host) {
     log().info("Stopping all instances, and removing networks and mounts from the host");
     stop_instances(with);
@@ -343,6 +351,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
     bus_door bus{door.context(), [&door](const std::string& user, int64_t until) { door.trusts(user, until); }};
     has.guests.open_for_running(!found.unknown.empty());
     door.open();
+    has.jobs.peers = &peers.emplace(door.context());
     listening = bus.listen(with.dir.bus_socket);
     if (listening) has.listeners.apply();
     if (listening) listening = door.listen(with.dir.unix_socket);
@@ -359,6 +368,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
       notify_stopping();
       if (with.cluster->now().self != 0) ask_and_wait(system, with.find(role::members), give_up_vote{});
     }
+    has.jobs.is_stopping = true;
     door.stop_listening();
     cluster->close();
     bus.stop_listening();
@@ -376,6 +386,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   system.await_all_actors_done();
   has.cloud.stop();
   has.cloud.threads.finish();
+  has.jobs.threads.finish();
   with.pools->finish();
   blocking.finish(); // its work uses the services, and would keep the mounts of clear_host busy
   auto ended = config.clear_host && !gave_up ? clear_host(with) : listening;

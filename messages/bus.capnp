@@ -24,6 +24,7 @@ using Fwd = import "network_forward.capnp";
 using Id = import "identity.capnp";
 using Img = import "image.capnp";
 using Inst = import "instance.capnp";
+using Job = import "job.capnp";
 using Net = import "network.capnp";
 using NetStatus = import "network_status.capnp";
 using Ovn = import "network_ovn.capnp";
@@ -103,6 +104,8 @@ interface Bus extends(Handle(Bus)) {
   trace        @19 (resource :Text) -> (trace :Trace) $reads;   # "instance/default/c1"; empty: all messages
   diagnoseNetworks @20 (network :Text) -> (findings :List(NetStatus.NetworkFinding)) $reads;   # of this host; empty: all
   cloud        @21 () -> (cloud :Cloud) $reads;
+  backupJobs   @22 () -> (jobs :BackupJobs) $reads;
+  replicationJobs @23 () -> (jobs :ReplicationJobs) $reads;
 }
 interface Trace {
   # Dropping it ends the trace.
@@ -127,6 +130,36 @@ interface Warning extends(Handle(Warning)) {
   view   @0 () -> Warn.Warning $reads;
   update @1 Warn.WarningPut -> ();   # the status: new or acknowledged
   delete @2 ();
+}
+
+struct JobView { spec @0 :Job.JobSpec; etag @1 :Text; }
+interface BackupJobs extends(Handle(BackupJobs)) $resource("backup_job") {
+  list   @0 Page -> (items :List(JobView), next :Text) $reads;
+  get    @1 (name :Text) -> (job :BackupJob) $reads;
+  create @2 Job.JobsPost -> (job :BackupJob, operation :Operation);
+}
+interface BackupJob extends(Handle(BackupJob)) $resource("backup_job") {
+  view         @0 () -> JobView $reads;
+  update       @1 (body :Job.JobPut, guard :Guard) -> (operation :Operation);
+  delete       @2 () -> (operation :Operation);
+  state        @3 () -> (items :List(Job.JobState)) $reads;   # of each cluster member
+  start        @4 Job.JobStatePost -> (operation :Operation);
+  backups      @5 () -> (items :List(Job.StoredBackup)) $reads;   # all in its repository, oldest first
+  restore      @6 (backup :Text, as :Job.StoredBackupPost) -> (operation :Operation);
+  deleteBackup @7 (backup :Text) -> (operation :Operation);
+  readFile     @8 (backup :Text, path :Text, to :ByteStream) -> (directory :Bool) $reads;   # a directory comes as a tar archive
+}
+interface ReplicationJobs extends(Handle(ReplicationJobs)) $resource("replication_job") {
+  list   @0 Page -> (items :List(JobView), next :Text) $reads;
+  get    @1 (name :Text) -> (job :ReplicationJob) $reads;
+  create @2 Job.JobsPost -> (job :ReplicationJob, operation :Operation);
+}
+interface ReplicationJob extends(Handle(ReplicationJob)) $resource("replication_job") {
+  view   @0 () -> JobView $reads;
+  update @1 (body :Job.JobPut, guard :Guard) -> (operation :Operation);
+  delete @2 () -> (operation :Operation);
+  state  @3 () -> (items :List(Job.JobState)) $reads;
+  start  @4 Job.JobStatePost -> (operation :Operation);
 }
 
 struct SinkView {
@@ -451,6 +484,7 @@ interface Instance extends(Handle(Instance)) {
   diagnoseNetwork @42 () -> (findings :List(NetStatus.NetworkFinding)) $reads;
   uefiVariables  @43 () -> (variables :Inst.UefiVariables, etag :Text) $reads;
   setUefiVariables @44 (variables :Inst.UefiVariables, etag :Text);   # replaces all; the VM must be stopped
+  export         @45 (options :Bak.BackupsPost, to :ByteStream);   # packs a backup into the stream, and stores none
 }
 struct Sending { operation @0 :Operation; secrets @1 :List(Json.KeyValue) $Json.map; }
 struct BackupView { spec @0 :Bak.BackupSpec; size @1 :UInt64; etag @2 :Text; }   # size: bytes
@@ -757,6 +791,7 @@ interface Volume extends(Handle(Volume)) {
   exportBackup   @15 (backup :Text, to :ByteStream) -> (size :UInt64) $reads;   # answered when all is sent
   send           @16 (to :Stor.VolumePost, snapshot :Text) -> Sending;   # to another server, as Instance.send
   relocate       @17 (target :Text) -> (operation :Operation);           # to another member of the cluster
+  export         @18 (options :Bak.VolumeBackupsPost, to :ByteStream);   # as Instance.export
 }
 struct VolumeBackupView { spec @0 :Bak.VolumeBackupSpec; size @1 :UInt64; etag @2 :Text; }   # size: bytes
 struct VolumeSnapshotView { spec @0 :VolSnap.VolumeSnapshotSpec; etag @1 :Text; }

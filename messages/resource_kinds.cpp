@@ -66,6 +66,11 @@ constexpr resource_kind kind_rows[] = {
     {.type = "placement_group", .title = "Placement group", .url = "/1.0/placement-groups/{name}",
      .table = "placement_groups", .feature = "always", .tenants_may_change = true, .renamable = true,
      .since_format = 13, .command = "placement-group", .columns = "name description config used_by"},
+    {.type = "backup_job", .title = "Backup job", .url = "/1.0/backup-jobs/{name}", .table = "backup_jobs",
+     .access = permissions::administrators, .since_format = 15, .command = "backup-job"},
+    {.type = "replication_job", .title = "Replication job", .url = "/1.0/replication-jobs/{name}",
+     .table = "replication_jobs", .access = permissions::administrators, .since_format = 15,
+     .command = "replication-job"},
 };
 
 constexpr resource_kind pool_row{.type = "storage_pool", .title = "Storage pool", .url = "/1.0/storage-pools/{name}",

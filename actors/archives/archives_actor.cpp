@@ -1,5 +1,6 @@
 #include "actors/archives/archives.hpp"
 #include "actors/archives/labels.hpp"
+#include "actors/archives/repository_step.hpp"
 
 #include "actors/operations/operations.hpp"
 #include "actors/storage/backup_files.hpp"
@@ -31,6 +32,7 @@ constexpr archive_act acts[] = {
     {"backup.unpack", unpack_import, "create_instance_from_backup_progress", "Unpacking: "},
     {"backup.forget", forget},
     {"volume.pack", pack_volume, "create_backup_progress", "Packing: "},
+    {"repository.store", store_in_repository, "create_backup_progress", "Storing: "},
     {"volume.unpack", unpack_volume, "create_volume_from_backup_progress", "Unpacking: "},
 };
 
@@ -68,6 +70,9 @@ void take_back(const archives_ptr& me, const saga_step& step, undo_promise promi
 
 caf::behavior archives(caf::event_based_actor* self, services& with) {
   auto me = std::make_shared<archives_data>(archives_data{with, self, {}});
+  self->attach_functor([me] { // the daemon's stop waits for the blocking threads
+    for (auto& [operation, stop] : me->working) stop->cancel();
+  });
   handlers steps{
       [me](const step_act& act) {
         return in_turn(me->self, me->with, act, [me, act](const auto& promise) { perform(me, act, promise); });

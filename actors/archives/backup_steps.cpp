@@ -100,6 +100,8 @@ outcome<step_done> pack_backup(const services& with, const step_act& act, const 
   if (!spec) return fail(fault::not_found, "Instance not found");
   auto driver = TRY(await_driver(with, get(step.args, "pool")));
   auto parts = TRY(parts_of(with, *driver, act, *spec));
+  if (auto download = input_of<download_stream>(act))
+    return stream_backup(act, *download, std::move(parts), progress, stop);
   auto size = TRY(write_backup(with, step, std::move(parts), progress, stop));
   step_result result;
   auto record = record_of(step, size);
@@ -113,7 +115,7 @@ outcome<step_done> unpack_import(const services& with, const step_act& act, cons
   if (!started) return fail(fault::internal, "The uploaded file no longer exists");
   auto& index = *started->what.index;
   auto driver = TRY(await_driver(with, act.arg("pool")));
-  unpack_order order{*started->what.file, index.what.kind(), index.optimized, started->volumes};
+  unpack_order order{*started->what.file, index.what.kind(), index.optimized, started->volumes, started->what.source};
   if (auto beside = TRY(unpack_volumes(with, *driver, act, order, progress, stop)))
     TRY(check_same(index.what, TRY(parse_backup_description(*beside))));
   TRY(limit_imported(*driver, act, order.volumes.back().id));

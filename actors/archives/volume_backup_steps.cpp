@@ -69,6 +69,8 @@ outcome<step_done> pack_volume(const services& with, const step_act& act, const 
   });
   auto parts = TRY(optimized ? pack_streams(with, **driver, kind, volumes) : pack_trees(**driver, kind, volumes));
   parts.insert(parts.begin(), text_part("backup/index.yaml", std::move(index))); // first: readers look no further
+  if (auto download = input_of<download_stream>(act))
+    return stream_backup(act, *download, std::move(parts), progress, stop);
   auto size = write_backup(with, act.step(), std::move(parts), progress, stop);
   if (!size) return tl::unexpected{size.error()};
   step_result result;
@@ -83,8 +85,8 @@ outcome<step_done> unpack_volume(const services& with, const step_act& act, cons
   if (!from) return fail(fault::internal, "The uploaded file no longer exists");
   auto driver = await_driver(with, act.arg("pool"));
   if (!driver) return tl::unexpected{driver.error()};
-  TRY(unpack_volumes(with, **driver, act, {*from->file, from->kind, from->is_optimized, from->volumes}, progress,
-                     stop));
+  TRY(unpack_volumes(with, **driver, act, {*from->file, from->kind, from->is_optimized, from->volumes, from->source},
+                     progress, stop));
   TRY(limit_imported_volume(**driver, from->volumes.back().id, act.arg("size")));
   return step_done{};
 }

@@ -389,11 +389,11 @@ std::shared_ptr<const header> head_in(std::string_view project) {
   return head;
 }
 
-caf::behavior scheduler(caf::event_based_actor* self, services& with) {
+caf::behavior scheduler(caf::event_based_actor* self, services& with, handlers jobs) {
   auto me = std::make_shared<agenda>(agenda{with, self, {}, {}, 0, 0, {}, {}});
   self->attach_functor([me] { me->events.reset(); });
   subscribe(me);
-  return handlers{
+  handlers own{
       [me](const agenda_due& due) {
         if (due.alarm == me->alarm) serve_due(me);
       },
@@ -402,6 +402,7 @@ caf::behavior scheduler(caf::event_based_actor* self, services& with) {
         if (lost.reader == me->reader) subscribe(me);
       },
   };
+  return std::move(own).with(std::move(jobs));
 }
 
 } // namespace troupe

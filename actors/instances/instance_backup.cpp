@@ -5,6 +5,7 @@
 #include "actors/instances/instance_saved_state.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/records/instance_records.hpp"
+#include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
 #include "actors/storage/backup_index.hpp"
@@ -29,7 +30,7 @@ std::shared_ptr<saga> new_backup_saga(const instance_data& me, const std::shared
   plan->entity = "instance/" + me.id();
   plan->resources = {{"instances", {url_of_in("instances", me.project, me.name)}},
                      {"backups", {"/1.0/backups/" + name}}}; // clients cut the name off the end, or off this beginning
-  plan->owner = me.self;
+  if (me.self) plan->owner = me.self;
   return plan;
 }
 
@@ -108,6 +109,14 @@ outcome<std::shared_ptr<saga>> plan_backup(const instance_data& me, const envelo
       return plan;
     });
   });
+}
+
+outcome<std::shared_ptr<saga>> plan_backup(services& with, const std::string& name,
+                                           const envelope<schema::BackupsPost>& request) {
+  instance_data unserved{with, nullptr, request.head->project, name};
+  TRY(check_not_elsewhere(with.db.read(), unserved.id()));
+  unserved.type = type_of(with.db.read(), unserved.project, name);
+  return plan_backup(unserved, request);
 }
 
 outcome<std::shared_ptr<saga>> plan_backup_change(const instance_data& me, const change_backup& request) {

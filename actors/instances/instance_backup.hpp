@@ -18,6 +18,9 @@ struct change_backup : command<mail::ChangeBackup, operation_record> {
 };
 
 outcome<std::shared_ptr<saga>> plan_backup(const instance_data& me, const envelope<schema::BackupsPost>& request);
+/// The same without the instance's actor: a backup changes nothing of its instance.
+outcome<std::shared_ptr<saga>> plan_backup(services& with, const std::string& name,
+                                           const envelope<schema::BackupsPost>& request);
 outcome<std::shared_ptr<saga>> plan_backup_change(const instance_data& me, const change_backup& request);
 
 /// What becomes of the backups when their instance goes, or gets another name.

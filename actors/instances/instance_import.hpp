@@ -28,6 +28,7 @@ struct import_backup {
   std::string name, pool;                                // instead of those of the backup; empty: as it says
   device_map devices;                                    // over those of the backup
   std::shared_ptr<const found_instance> found = nullptr; // instead of a file
+  restore_source source = {};                            // the same
 };
 
 /// What the step "backup.unpack" has to do.

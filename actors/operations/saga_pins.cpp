@@ -46,7 +46,7 @@ public:
 
   void add(const saga_step& step, size_t number, size_t commit) {
     if (step.kind == "volume.copy") add_source(step, number);
-    if (step.kind == "backup.pack" || step.kind == "volume.pack") add(entity_, pin_kind::read, commit);
+    if (step.kind.ends_with(".pack") || step.kind == "repository.store") add(entity_, pin_kind::read, commit);
     if (step.kind == "instance.boot") add(instance_of(step), pin_kind::write, saga_end);
     if (step.kind == "volume.replace") add_change(step, "volume", pin_kind::write);
     if (step.kind == "volume.rename") add_change(step, "from", pin_kind::freeze); // writers are known by the old name

@@ -1,5 +1,6 @@
 #include "actors/operations/saga.hpp"
 
+#include "messages/job.capnp.h"
 #include "messages/pool_change.capnp.h"
 #include "messages/resource_kinds.hpp"
 
@@ -73,7 +74,8 @@ constexpr step_kind rows[] = {
     {"backup.unpack", role::archives, "", cuts}, // into volumes that the saga has made
     {"backup.forget", role::archives},           // remove the file (after the commit)
     {"volume.pack", role::archives, "remove the backup file", cuts},
-    {"volume.unpack", role::archives, "", cuts}, // as an instance's
+    {"volume.unpack", role::archives, "", cuts},                                             // as an instance's
+    {"repository.store", role::archives, "", cuts, capnp::typeId<schema::RepositoryStep>()}, // a complete backup stays
     {"network.make", role::networks, "take the network down"},
     {"network.apply", role::networks, "", false,
      capnp::typeId<mail::NetworkStep>()}, // bridge, firewall, dnsmasq (after the commit)
@@ -97,6 +99,7 @@ constexpr std::string_view sagas[] = {
     "backup.create",
     "backup.delete",
     "backup.rename",
+    "backup.store",
     "certificate.create",
     "certificate.delete",
     "certificate.update",

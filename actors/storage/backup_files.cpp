@@ -40,6 +40,32 @@ outcome<uint64_t> write_backup(const services& with, const saga_step& step, std:
   return packed.size;
 }
 
+outcome<step_done> stream_backup(const step_act& act, const download_stream& to, std::vector<archive_part> parts,
+                                 const progress_sink& progress, const cancel_token& stop) {
+  TRY(stream_archive(std::move(parts), TRY(parse_compression(act.arg("compression"))), to.fd(), progress, &stop));
+  to.finish();
+  return step_done{};
+}
+
+outcome<std::shared_ptr<unique_fd>> stream_instead(saga& plan) {
+  if (plan.head->plan || !plan.head->request_id.empty())
+    return fail(fault::unsupported, "A streamed export supports neither plans nor an Idempotency-Key");
+  auto download = TRY(make_download());
+  auto created = plan.commit.events.front();
+  plan.commit = {};
+  created.read([&](schema::Event::Reader event) {
+    auto kind = text(event.getKind());
+    plan.commit.events.push_back(lifecycle_event(*plan.head, kind, view(event.getEntity()), kind + "-exported",
+                                                 plan.resources.front().second.front()));
+  });
+  plan.description = "Exporting";
+  plan.resources.pop_back();
+  plan.admit = nullptr;
+  plan.owner = nullptr;
+  plan.input = download.writer;
+  return download.reader;
+}
+
 outcome<unique_fd> open_backup(const services& with, std::string_view file) {
   auto place = TRY(locate_files(with, backups_volume_key));
   unique_fd opened{open((place.path + '/').append(file).c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC)};

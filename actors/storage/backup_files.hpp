@@ -2,6 +2,7 @@
 
 #include "actors/storage/pools.hpp"
 #include "backends/cancel_token.hpp"
+#include "backends/download_stream.hpp"
 #include "backends/image/archives.hpp"
 
 namespace troupe {
@@ -12,6 +13,11 @@ namespace troupe {
 /// Packs the parts into the file and puts it on disk. Returns its size in bytes.
 outcome<uint64_t> write_backup(const services& with, const saga_step& step, std::vector<archive_part> parts,
                                const progress_sink& progress, const cancel_token& stop);
+/// Packs them into a download instead. The step then adds no record.
+outcome<step_done> stream_backup(const step_act& act, const download_stream& to, std::vector<archive_part> parts,
+                                 const progress_sink& progress, const cancel_token& stop);
+/// Turns the saga that creates a backup into one that streams it, and stores nothing. Returns the download's reader.
+outcome<std::shared_ptr<unique_fd>> stream_instead(saga& plan);
 /// To read from, as it is downloaded.
 outcome<unique_fd> open_backup(const services& with, std::string_view file);
 /// It goes, if it is there.

@@ -53,7 +53,10 @@ outcome<description_text> unpack_trees(const volume_work& at, const volume_reque
       targets.push_back({backup_tree(order.kind, each->snapshot), volume.get()});
       begun.push_back(std::move(volume));
     }
-    description = TRY(unpack_backup(order.kind, order.file, targets, progress, &stop));
+    if (order.source)
+      TRY(order.source(order.kind, *begun.front(), stop));
+    else
+      description = TRY(unpack_backup(order.kind, order.file, targets, progress, &stop));
     for (auto& each : order.volumes) {
       if (!layout_of(order.kind).has_disk)
         TRY(write_disk_idmap(begun.back()->directory(), order.kind == backup_kind::volume, each.idmap));

@@ -22,11 +22,15 @@ outcome<void> read_idmaps(storage_driver& driver, backup_kind kind, std::vector<
 outcome<std::vector<archive_part>> pack_streams(const services& with, storage_driver& driver, backup_kind kind,
                                                 const std::vector<backup_volume>& volumes);
 
+/// Fills the one volume of an import, instead of an archive.
+using restore_source = std::function<outcome<void>(backup_kind kind, new_volume& into, const cancel_token& stop)>;
+
 struct unpack_order {
   const unique_fd& file;
   backup_kind kind;
   bool is_optimized = false;
   std::vector<backup_volume> volumes;
+  restore_source source = {};
 };
 /// Creates the volumes for the step's operation, with the step's size and options. Returns the instance's backup.yaml.
 outcome<std::optional<std::string>> unpack_volumes(const services& with, storage_driver& driver, const step_act& act,

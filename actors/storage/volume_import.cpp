@@ -87,8 +87,11 @@ outcome<plan_ptr> plan_of(const snapshot& records, const import_volume_backup& r
   work.kind = "volume.import";
   work.description = "Restoring backup of storage volume";
   work.may_cancel = true;
-  started_volume_import begun{
-      request.file, is_disk(*content) ? backup_kind::disk : backup_kind::volume, request.index->optimized, {}};
+  started_volume_import begun{request.file,
+                              is_disk(*content) ? backup_kind::disk : backup_kind::volume,
+                              request.index->optimized,
+                              {},
+                              request.source};
   if (begun.is_optimized) TRY(check_optimized_import(records, request.head->who, of.pool, request.index->backend));
   work.before.front().args.emplace("deferred", "true");
   if (auto done = add_snapshots(work, records, request, of, *content, begun); !done)

@@ -14,6 +14,7 @@ struct import_volume_backup {
   /// Instead of a file: the volume lies in the pool already, without a record. As steps name volumes: its own, then its
   /// snapshots', in the order of the index.
   std::vector<std::string> found = {};
+  restore_source source = {}; // also instead of a file
 };
 /// What the step "volume.unpack" has to do.
 struct started_volume_import {
@@ -21,6 +22,7 @@ struct started_volume_import {
   backup_kind kind;
   bool is_optimized = false;
   std::vector<backup_volume> volumes;
+  restore_source source = {};
 };
 /// Judged as the creation of that volume.
 outcome<std::shared_ptr<saga>> plan_of(const snapshot& records, const import_volume_backup& request);

@@ -8,6 +8,7 @@
 #include "actors/config/server_keys.hpp"
 #include "actors/messaging/settle_store.hpp"
 #include "actors/ovn/ovn.hpp"
+#include "actors/records/job_records.hpp"
 #include "actors/records/ovn_records.hpp"
 #include "actors/store/member_store.hpp"
 #include "actors/store/pending_arrivals.hpp"
@@ -162,6 +163,7 @@ void note_writes(caf::event_based_actor* self, store_state& state, const std::ve
   for (auto& each : writes) {
     if (is_on_labels(each.where)) noted.emplace(each.where, each.key);
     if (concerns_ovn(each.where)) state.for_ovn.which.emplace(each.where, each.key);
+    if (is_job_table(each.where)) send(self, state.with.find(role::scheduler), records_changed{});
     state.configured |= each.where == table::config;
     if (state.member) note_for_cluster(state, each, elsewhere);
   }

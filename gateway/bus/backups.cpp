@@ -1,4 +1,5 @@
 #include "actors/instances/instance_backup.hpp"
+#include "actors/operations/operation_record.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/storage/backup_files.hpp"
 #include "backends/image/image_files.hpp"
@@ -115,7 +116,30 @@ kj::Promise<void> send_backup(const call_ptr& c, std::string name, bus::ByteStre
   });
 }
 
+kj::Promise<void> send_packed(const call_ptr& c, const std::shared_ptr<saga>& plan, bus::ByteStream::Client to) {
+  auto reader = value_of(stream_instead(*plan));
+  return ask<operation_record>(c->at, role::operations, begin_saga{plan})
+      .then([c, reader, to = kj::mv(to)](operation_record&& begun) mutable {
+        // The stream breaks if the operation fails, and the operation has the reason.
+        auto explain = [c, reader, id = id_of(begun)](kj::Exception&& broken) {
+          shutdown(reader->get(), SHUT_RDWR);
+          return ask<operation_record>(c->at, role::operations, await_operation{id})
+              .then([broken = kj::mv(broken)](operation_record&& ended) mutable {
+                check_success(ended);
+                kj::throwFatalException(kj::mv(broken));
+              });
+        };
+        return send_stream(c->at, reader, kj::mv(to)).catch_(kj::mv(explain));
+      });
+}
+
 } // namespace
+
+kj::Promise<void> stream_instance(const call_ptr& c) {
+  auto params = c->params<bus::Instance::ExportParams>();
+  auto post = copy_of<schema::BackupsPost>(params.getOptions());
+  return send_packed(c, value_of(plan_backup(c->with(), c->at.name(), {post, c->at.head})), params.getTo());
+}
 
 kj::Promise<void> list_backups(const call_ptr& c) {
   auto records = c->with().db.read();
@@ -208,6 +232,15 @@ kj::Promise<void> back_up_volume_(const call_ptr& c) {
   auto post = copy_of<schema::VolumeBackupsPost>(c->params<schema::VolumeBackupsPost>());
   volume_place_at(c, c->with().db.read());
   return begin(c, std::nullopt, role::pools, back_up_volume{c->at.name(0), c->at.name(2), {post, c->at.head}});
+}
+
+kj::Promise<void> stream_volume(const call_ptr& c) {
+  auto params = c->params<bus::Volume::ExportParams>();
+  auto records = c->with().db.read();
+  volume_place_at(c, records);
+  back_up_volume request{
+      c->at.name(0), c->at.name(2), {copy_of<schema::VolumeBackupsPost>(params.getOptions()), c->at.head}};
+  return send_packed(c, value_of(plan_of(records, request)), params.getTo());
 }
 
 kj::Promise<void> rename_volume_backup(const call_ptr& c) {

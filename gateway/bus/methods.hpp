@@ -94,6 +94,13 @@ kj::Promise<void> delete_member_group(const call_ptr& c);
 kj::Promise<void> view_sink_state(const call_ptr& c);
 kj::Promise<void> list_dead_letters(const call_ptr& c);
 kj::Promise<void> forget_dead_letters(const call_ptr& c);
+// jobs.cpp
+kj::Promise<void> view_job_state(const call_ptr& c);
+kj::Promise<void> start_job(const call_ptr& c);
+kj::Promise<void> list_job_backups(const call_ptr& c);
+kj::Promise<void> restore_job_backup(const call_ptr& c);
+kj::Promise<void> delete_job_backup(const call_ptr& c);
+kj::Promise<void> read_job_file(const call_ptr& c);
 // certificates.cpp
 kj::Promise<void> list_certificates(const call_ptr& c);
 kj::Promise<void> view_certificate(const call_ptr& c);
@@ -166,6 +173,8 @@ kj::Promise<void> back_up_volume_(const call_ptr& c);
 kj::Promise<void> rename_volume_backup(const call_ptr& c);
 kj::Promise<void> delete_volume_backup_(const call_ptr& c);
 kj::Promise<void> export_volume_backup_(const call_ptr& c);
+kj::Promise<void> stream_instance(const call_ptr& c);
+kj::Promise<void> stream_volume(const call_ptr& c);
 kj::Promise<void> import_volume(const call_ptr& c);
 kj::Promise<void> import_instance(const call_ptr& c);
 // exec.cpp

@@ -1,6 +1,7 @@
 #include "gateway/cluster/destination.hpp"
 
 #include "actors/cluster/placement_records.hpp"
+#include "actors/jobs/job_status.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/cluster_features.hpp"
@@ -169,6 +170,11 @@ outcome<member_id> to_rebalancer(const routing& it) {
   return is_known && !it.reads() ? it.if_online(it.with.cluster->now().leader) : this_member;
 }
 
+outcome<member_id> to_replica_holder(const routing& it) {
+  auto job = find_job(it.records, "replication_job", it.request.names[0]);
+  return job && !it.reads() ? members_of_job(it.records, *job).front() : this_member;
+}
+
 // The first row that a route's pattern begins with counts. What has no row is served where it is asked.
 struct destination_row {
   std::string_view pattern;
@@ -193,6 +199,9 @@ constexpr destination_row destination_rows[] = {
     {"/1.0/actors", to_target},
     {"/1.0/figures", to_target},
     {"/1.0/sinks", to_target},
+    {"/1.0/backup-jobs", to_target},
+    {"/1.0/replication-jobs/{name}/state", to_replica_holder},
+    {"/1.0/replication-jobs", to_target},
     {"/1.0/events/subscriptions", to_target},
 };
 

@@ -1,5 +1,6 @@
 #include "gateway/rest/backup_download.hpp"
 
+#include "actors/operations/operation_record.hpp"
 #include "actors/storage/backup_files.hpp"
 
 #include <sys/stat.h>
@@ -26,6 +27,22 @@ void send_backup(const rest_request& from, const std::string& file, const std::s
     from.answer.send(file_response(std::move(*opened), shown));
   });
   if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});
+}
+
+bool wants_backup_stream(const rest_request& from) { return from.http->header("Accept") == "application/octet-stream"; }
+
+void send_backup_stream(const rest_request& from, const outcome<std::shared_ptr<saga>>& plan) {
+  auto reader = plan.and_then([](auto& work) { return stream_instead(*work); });
+  if (!reader) return reply_error(from, reader.error());
+  auto begun = [from, reader = *reader](const outcome<operation_record>& record) {
+    if (!record) return reply_error(from, record.error());
+    http_response out;
+    out.headers.emplace_back("Content-Type", "application/octet-stream");
+    out.headers.emplace_back("Location", "/1.0/operations/" + id_of(*record));
+    out.body.emplace_back(pipe_stream{std::move(*reader)});
+    from.answer.send(std::move(out));
+  };
+  ask<operation_record>(from, role::operations, begun, begin_saga{*plan});
 }
 
 } // namespace troupe

@@ -42,6 +42,8 @@ void get_backups(const rest_request& from) {
 void post_backups(const rest_request& from) {
   auto body = body_of<schema::BackupsPost>(from);
   if (!body) return reply_error(from, body.error());
+  if (wants_backup_stream(from))
+    return send_backup_stream(from, plan_backup(from.with(), from.parameter(0), {*body, from.head}));
   ask_async(from, role::instances,
             letter_to_instance{backup_owner(from), envelope<schema::BackupsPost>{*body, from.head}});
 }

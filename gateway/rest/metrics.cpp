@@ -1,5 +1,6 @@
 #include "actors/cluster/health.hpp"
 #include "actors/instances/instances.hpp"
+#include "actors/jobs/job_status.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/location.hpp"
 #include "actors/storage/pools.hpp"
@@ -206,6 +207,7 @@ private:
     std::filesystem::directory_iterator files{"/proc/self/fd", none};
     out_.add(metric::daemon_open_files, static_cast<double>(std::distance(begin(files), end(files))));
     measure_actors();
+    measure_jobs(with_.db.read());
     if (is_clustered(with_.db.read()))
       cluster_health(with_.db.read(), *with_.cluster).read([&](auto health) { measure_cluster(health); });
     for (auto& [name, lag] : lags_)
@@ -225,6 +227,23 @@ private:
       if (!one.getMeasured()) continue;
       out_.add(metric::cluster_member_lag, static_cast<double>(one.getLag()), {{"member", name}});
       out_.add(metric::cluster_member_clock_skew, static_cast<double>(one.getClockSkewMs()) / 1e3, {{"member", name}});
+    }
+  }
+
+  // The label is not "job", which Prometheus sets itself.
+  void measure_jobs(const snapshot& records) {
+    for (auto& job : all_jobs(records)) {
+      if (!runs_here(records, job)) continue;
+      auto type = job.is_backup() ? "backup" : "replication";
+      shown_job_state(records, job, own_member(records)).read([&](schema::JobState::Reader state) {
+        out_.add(metric::job_overdue, state.getOverdue() ? 1 : 0, {{"type", type}, {"name", job.name}});
+        for (auto [action, result] : {std::pair{"run", state.getRun()}, {"verify", state.getVerify()}}) {
+          if (action[0] == 'v' && !job.is_backup()) continue;
+          const metric_labels labels{{"type", type}, {"name", job.name}, {"action", action}};
+          out_.add(metric::job_last_success, static_cast<double>(seconds_of_time(result.getSucceededAt())), labels);
+          out_.add(metric::job_failed, result.getError().size() > 0 ? 1 : 0, labels);
+        }
+      });
     }
   }
 

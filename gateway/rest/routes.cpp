@@ -1,6 +1,7 @@
 #include "gateway/rest/routes.hpp"
 
 #include "gateway/rest/cluster/routes.hpp"
+#include "gateway/rest/jobs.hpp"
 #include "gateway/rest/needs.hpp"
 #include "gateway/rest/overviews.hpp"
 #include "gateway/rest/page_routes.hpp"
@@ -132,6 +133,14 @@ constexpr route own_routes[] = {
     {"GET", "/1.0/network-acls/{name}/log", access::project, get_acl_log},
     {"GET", "/1.0/network-doctor", access::admin, get_network_findings},
     {"GET", "/1.0/instances/{name}/network-doctor", access::admin, get_instance_findings},
+    {"GET", "/1.0/backup-jobs/{name}/state", access::admin, get_job_state},
+    {"POST", "/1.0/backup-jobs/{name}/state", access::admin, post_job_state, false, false},
+    {"GET", "/1.0/backup-jobs/{name}/backups", access::admin, get_stored_backups},
+    {"DELETE", "/1.0/backup-jobs/{name}/backups/{backup}", access::admin, delete_stored_backup, false, false},
+    {"POST", "/1.0/backup-jobs/{name}/backups/{backup}/restore", access::admin, post_stored_backup, false, false},
+    {"GET", "/1.0/backup-jobs/{name}/backups/{backup}/files", access::admin, get_stored_file},
+    {"GET", "/1.0/replication-jobs/{name}/state", access::admin, get_job_state},
+    {"POST", "/1.0/replication-jobs/{name}/state", access::admin, post_job_state, false, false},
     {"GET", "/1.0/sinks/{name}/state", access::admin, get_sink_state},
     {"GET", "/1.0/sinks/{name}/dead-letters", access::admin, get_dead_letters},
     {"DELETE", "/1.0/sinks/{name}/dead-letters", access::admin, delete_dead_letters_},

@@ -57,7 +57,9 @@ void post_volume_backups(const rest_request& from) {
   if (!has_backups(from)) return;
   auto body = body_of<schema::VolumeBackupsPost>(from);
   if (!body) return reply_error(from, body.error());
-  ask_async(from, role::pools, back_up_volume{from.parameter(0), from.parameter(2), {*body, from.head}});
+  back_up_volume request{from.parameter(0), from.parameter(2), {*body, from.head}};
+  if (wants_backup_stream(from)) return send_backup_stream(from, plan_of(from.with().db.read(), request));
+  ask_async(from, role::pools, request);
 }
 
 void get_volume_backup(const rest_request& from) {

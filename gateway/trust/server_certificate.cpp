@@ -52,10 +52,9 @@ outcome<void> write_file(const std::string& path, const std::string& text, mode_
 
 bool is_there(const std::string& path) { return access(path.c_str(), F_OK) == 0; }
 
-} // namespace
-
-outcome<key_pair> load_or_make_server_certificate(const std::string& folder, const std::string& host_name) {
-  auto certificate = folder + "/server.crt", key = folder + "/server.key";
+template <class Make>
+outcome<key_pair> load_or_make_pair(const std::string& stem, Make make) {
+  auto certificate = stem + ".crt", key = stem + ".key";
   bool have_certificate = is_there(certificate), have_key = is_there(key);
   if (have_certificate && have_key) {
     auto certificate_text = TRY(read_whole_file(certificate));
@@ -64,10 +63,21 @@ outcome<key_pair> load_or_make_server_certificate(const std::string& folder, con
   }
   if (have_certificate)
     return fail(fault::wrong_state, certificate + " exists without its key: restore the key, or remove both");
-  auto made = TRY(make_server_keys(host_name, "P-384")); // a key alone is what a crash of the lines below leaves
+  auto made = TRY(make()); // a key alone is what a crash of the lines below leaves
   TRY(write_file(key, made.key, 0600));
   TRY(write_file(certificate, made.certificate, 0644));
   return made;
+}
+
+} // namespace
+
+outcome<key_pair> load_or_make_server_certificate(const std::string& folder, const std::string& host_name) {
+  return load_or_make_pair(folder + "/server", [&] { return make_server_keys(host_name, "P-384"); });
+}
+
+outcome<key_pair> load_or_make_replication_certificate(const std::string& folder, const std::string& host_name) {
+  return load_or_make_pair(folder + "/replication",
+                           [&] { return make_self_signed(options_for("replication@" + host_name, "clientAuth", "")); });
 }
 
 outcome<key_pair> make_member_certificate() { return make_server_keys("member", "P-256"); }

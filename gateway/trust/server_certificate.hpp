@@ -11,6 +11,9 @@ namespace troupe {
 /// would lock out every client. Blocks on files.
 outcome<key_pair> load_or_make_server_certificate(const std::string& folder, const std::string& host_name);
 
+/// The same for FOLDER/replication.crt and .key, with which replication jobs are clients of their sources.
+outcome<key_pair> load_or_make_replication_certificate(const std::string& folder, const std::string& host_name);
+
 /// A new one that a member of a cluster shows to the others. EC P-256: a new leader shakes hands with all of them.
 outcome<key_pair> make_member_certificate();
 

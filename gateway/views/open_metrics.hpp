@@ -67,6 +67,9 @@ enum class metric : uint8_t {
   cluster_member_lag,
   cluster_member_clock_skew,
   cluster_certificate_expiry,
+  job_last_success,
+  job_failed,
+  job_overdue,
   subscription_lag,
 };
 

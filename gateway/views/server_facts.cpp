@@ -349,6 +349,9 @@ constexpr std::string_view extensions[] = {
     "troupe_event_cursor",      // ours: see docs/reference/events.md
     "troupe_operation_history", // ours: see docs/reference/operations.md
     "troupe_sinks",             // ours: see docs/how-to/sinks.md
+    "troupe_backup_jobs",       // ours: see docs/how-to/backup-jobs.md
+    "troupe_replication_jobs",  // ours: see docs/how-to/replication.md
+    "troupe_export_stream",     // ours: see docs/how-to/backups.md
     "troupe_exec_attach",       // ours: see docs/how-to/instances.md
     "troupe_figures",           // ours: see docs/reference/metrics.md
     "troupe_image_catalog",     // ours: see docs/how-to/images.md

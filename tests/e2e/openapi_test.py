@@ -92,6 +92,8 @@ class Responses(DaemonTest):
             "network-address-sets": {"addresses": ["192.0.2.1"]},
             "network-zones": {},
             "placement-groups": {"config": {"policy": "spread", "rigor": "strict"}},
+            "backup-jobs": {"config": {"repository": "/mnt/backups", "password": "secret"}},
+            "replication-jobs": {"config": {"source.address": "127.0.0.1:9", "source.fingerprint": "0" * 64}},
             "auth/groups": {"permissions": [{"entity_type": "server", "url": "/1.0", "entitlement": "viewer"}]},
             "auth/identity-provider-groups": {},
         }
@@ -102,7 +104,7 @@ class Responses(DaemonTest):
             self.check("GET", f"/1.0/{collection}?recursion=1")
             self.read_all(url)
             self.check("PATCH", url, {})
-            if collection not in ("sinks", "network-zones"):
+            if collection not in ("sinks", "network-zones", "backup-jobs", "replication-jobs"):
                 self.check("POST", url, {"name": "two"})
                 url = f"/1.0/{collection}/two"
             self.check("DELETE", url)

@@ -15,6 +15,8 @@ BUS_PATHS = {
     "storage_pool": (None, None, "project(default).pools.get({})"),
     "project": ("projects", "createProject", "project({})"),
     "sink": ("sinks", "createSink", "sink({})"),
+    "backup_job": ("backupJobs.list", "backupJobs.create", "backupJobs.get({})"),
+    "replication_job": ("replicationJobs.list", "replicationJobs.create", "replicationJobs.get({})"),
     "group": ("auth.groups.list", "auth.groups.create", "auth.groups.get({})"),
     "identity_provider_group": ("auth.providerGroups.list", "auth.providerGroups.create", "auth.providerGroups.get({})"),
 }

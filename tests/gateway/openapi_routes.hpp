@@ -242,6 +242,18 @@ inline const std::vector<group> groups = {
         {"GET /network-doctor", "Check the networks of a server", "", "[NetworkFinding]", "network target"},
         {"GET /instances/{name}/network-doctor", "Check an instance's NICs and their networks", "", "[NetworkFinding]"},
     }},
+    {"backup-jobs", "/1.0/backup-jobs/{name}", {
+        {"GET /state", "Get a backup job's state on each cluster member", "", "[JobState]"},
+        {"POST /state", "Run a backup job, or verify its repository", "JobStatePost", "async", "target"},
+        {"GET /backups", "List the backups in a job's repository", "", "[StoredBackup]", "target"},
+        {"DELETE /backups/{backup}", "Delete a backup from the repository", "", "async", "target"},
+        {"POST /backups/{backup}/restore", "Restore an instance, a volume or the configuration", "StoredBackupPost", "async", "target"},
+        {"GET /backups/{backup}/files", "Download a file from a backup, or a directory as a tar archive", "", "binary", "path target"},
+    }},
+    {"replication-jobs", "/1.0/replication-jobs/{name}", {
+        {"GET /state", "Get a replication job's state", "", "[JobState]"},
+        {"POST /state", "Run a replication job, or fail over to its replicas", "JobStatePost", "async"},
+    }},
     {"sinks", "/1.0/sinks/{name}", {
         {"GET /state", "Get a sink's delivery state", "", "SinkState"},
         {"GET /dead-letters", "List the events that a sink could not deliver", "", "[DeadLetter]"},

@@ -10,6 +10,7 @@
 #include "messages/identity.capnp.h"
 #include "messages/image.capnp.h"
 #include "messages/instance.capnp.h"
+#include "messages/job.capnp.h"
 #include "messages/json_plan.hpp"
 #include "messages/network.capnp.h"
 #include "messages/network_acl.capnp.h"
@@ -59,10 +60,11 @@ inline std::vector<capnp::StructSchema> named_structs() {
       s::RetainedSnapshot, s::RebuildInstance, s::ChangeInstanceState, s::RenameInstance, s::ExecInstance,
       s::InstanceConsole, s::InstanceState, s::UefiVariables, s::Rename, s::NetworkLease, s::NetworkState,
       s::NetworkAclDecision, s::NetworkLoadBalancerState, s::NetworkFinding, s::Operation, s::OperationDetails,
-      s::OperationPlan, s::Server, s::Server::Environment, s::ServerPut, s::SinkStatus, s::DeadLetter, s::PoolSpec,
-      s::PoolsPost, s::PoolPut, s::VolumeSpec, s::VolumesPost, s::VolumePut, s::VolumePost, s::PoolResources,
-      s::VolumeState, s::VolumeSnapshotSpec, s::VolumeSnapshotsPost, s::VolumeSnapshotPut, s::VolumeSnapshotPost,
-      s::Warning, s::WarningPut, s::Cloud, s::CloudPost, s::CloudPlan, s::CloudInventory>();
+      s::OperationPlan, s::Server, s::Server::Environment, s::ServerPut, s::SinkStatus, s::DeadLetter, s::JobState,
+      s::JobResult, s::JobStatePost, s::StoredBackup, s::StoredBackupPost, s::PoolSpec, s::PoolsPost, s::PoolPut,
+      s::VolumeSpec, s::VolumesPost, s::VolumePut, s::VolumePost, s::PoolResources, s::VolumeState,
+      s::VolumeSnapshotSpec, s::VolumeSnapshotsPost, s::VolumeSnapshotPut, s::VolumeSnapshotPost, s::Warning,
+      s::WarningPut, s::Cloud, s::CloudPost, s::CloudPlan, s::CloudInventory>();
 }
 
 /// An object that a handler composes. `parts`: the structs whose fields it has, and further fields as NAME:TYPE.
@@ -117,6 +119,8 @@ inline const std::map<std::string_view, std::string> added_fields = {
     {"network_load_balancer", "location:string"},
     {"network_peer", "status:string"},
     {"storage_bucket", "s3_url:string location:string"},
+    {"backup_job", "state:[JobState]"},
+    {"replication_job", "state:[JobState]"},
     {"sink", "secrets:[string] state:SinkState"},
     {"group", "identities:{[string]} identity_provider_groups:[string]"},
 };

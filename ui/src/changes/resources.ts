@@ -27,6 +27,8 @@ const spellings: Record<string, Spelling> = {
     lxc: (config, body) => [`${body.driver}`, ...pairs(config)],
   },
   sink: { get: "sink", create: "createSink" },
+  backup_job: { get: "backupJobs.get", create: "backupJobs.create" },
+  replication_job: { get: "replicationJobs.get", create: "replicationJobs.create" },
   group: { get: "auth.groups.get", create: "auth.groups.create" },
   identity_provider_group: { get: "auth.providerGroups.get", create: "auth.providerGroups.create" },
 };

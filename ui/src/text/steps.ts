@@ -40,6 +40,7 @@ const words: Record<string, string> = {
   "pool.destroy": "Destroy the pool",
   "pool.grow": "Grow the pool",
   "pool.vacate": "Remove unpacked images from the pool",
+  "repository.store": "Store in the repository",
   "sink.apply": "Start or stop the delivery",
   "volume.clone": "Clone the image",
   "volume.copy": "Copy the volume",

@@ -1,0 +1,68 @@
+#include "actors/config/value_forms.hpp"
+#include "actors/jobs/job_status.hpp"
+#include "messages/try.hpp"
+
+namespace troupe {
+namespace {
+
+// restic's other backends need programs or credentials that have no keys here.
+constexpr value_form repository_form{
+    "string", "an absolute path, or a location that starts with sftp:, s3: or rest:", [](std::string_view v) {
+      return v.starts_with('/') || v.starts_with("sftp:") || v.starts_with("s3:") || v.starts_with("rest:");
+    }};
+constexpr auto& kept_count = forms::range<0, 100000>;
+
+constexpr config_key backup_job_keys[] = {
+    {"certificate", forms::lines, "",
+     "PEM certificate of the S3 or REST server, or of its CA. If unset, the host's CAs"},
+    {"configuration", forms::boolean, "true", "Whether the configuration of the server or cluster is backed up too"},
+    {"host", forms::line, "",
+     "Name of this server or cluster in the repository. If unset, the host name when the job is created"},
+    {"instances", forms::line, "", "Patterns of instance names, separated by commas. A pattern with ! excludes"},
+    {"keep.daily", kept_count, "", "Keep the last backup of this many days"},
+    {"keep.hourly", kept_count, "", "Keep the last backup of this many hours"},
+    {"keep.last", kept_count, "", "Keep this many of the latest backups"},
+    {"keep.monthly", kept_count, "", "Keep the last backup of this many months"},
+    {"keep.weekly", kept_count, "", "Keep the last backup of this many weeks"},
+    {"keep.yearly", kept_count, "", "Keep the last backup of this many years"},
+    {"limits.upload", forms::size, "", "Bytes per second that are sent to the repository"},
+    {"match", forms::line, "", "Select only what has user.KEY, or user.KEY=VALUE"},
+    {"password",
+     forms::lines,
+     "",
+     "Encrypts the repository. Nothing can be restored without it",
+     {.required = true, .secret = true}},
+    {"projects", forms::line, "", "Patterns of project names. If unset, all projects"},
+    {"repository", repository_form, "", "Location of the restic repository", {.required = true}},
+    {"s3.access_key", forms::line, "", "Access key ID of an S3 repository"},
+    {"s3.region", forms::line, "", "Region of an S3 repository"},
+    {"s3.secret_key", forms::lines, "", "Secret access key of an S3 repository", {.secret = true}},
+    {"schedule", forms::times, "", "When backups are made. Separate several schedules by a comma and a space"},
+    {"schedule.grace", forms::span, "6H", "How long after a scheduled time the job is overdue"},
+    {"sftp.command", forms::line, "", "Command that connects to the SFTP server. If unset, ssh with root's keys"},
+    {"verify.boot", forms::boolean, "false",
+     "Whether a verification restores each instance, and boots it without a network"},
+    {"verify.data", forms::range<0, 100>, "10", "Percentage of the stored data that a verification reads"},
+    {"verify.schedule", forms::times, "", "When the repository is verified"},
+    {"volumes", forms::line, "", "Patterns of custom volumes, as NAME or POOL/NAME"},
+};
+
+outcome<void> validate_backup_job(resource_change& change) {
+  auto config = to_map(change.after.asReader().as<schema::JobSpec>().getConfig());
+  auto before = to_map(change.before.as<schema::JobSpec>().getConfig());
+  TRY(trim_secrets(backup_job_keys, config));
+  config.emplace("host", get(before, "host", change.with.server_name));
+  return settle_job_config(change, config);
+}
+
+} // namespace
+
+resource_hooks backup_job_hooks() {
+  auto hooks = common_job_hooks();
+  hooks.example = R"({"name": "nightly", "config": {"repository": "/mnt/backups/troupe", "password": "change me"}})";
+  hooks.keys = backup_job_keys;
+  hooks.validate = validate_backup_job;
+  return hooks;
+}
+
+} // namespace troupe

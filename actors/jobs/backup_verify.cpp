@@ -1,0 +1,126 @@
+#include "actors/events/subscription.hpp"
+#include "actors/jobs/backups.hpp"
+#include "actors/jobs/job_selection.hpp"
+#include "actors/messaging/ask.hpp"
+#include "actors/operations/helper_steps.hpp"
+#include "actors/records/location.hpp"
+#include "messages/config_key.hpp"
+#include "runtime/base/text.hpp"
+#include "runtime/base/uuid.hpp"
+
+#include <poll.h>
+
+namespace troupe {
+namespace {
+
+constexpr std::chrono::milliseconds container_trial{5'000}, vm_boot_patience{600'000};
+
+// What a guest needs to boot. Nothing here reaches the host, the network or another instance's volumes.
+constexpr std::string_view verification_keys =
+    "image. agent. environment. cloud-init. user. limits.memory limits.cpu limits.processes security.nesting "
+    "security.privileged security.secureboot security.csm security.idmap.isolated security.idmap.size";
+
+backup_index isolated_index(const snapshot& records, const backup_index& index, const std::string& project,
+                            const std::string& job) {
+  auto out = index;
+  out.what.instance = changed(index.what.instance, [&](schema::InstanceSpec::Builder spec) {
+    auto was = spec.asReader();
+    auto [config, devices, home] =
+        expand(records, project, to_vector(was.getProfiles()), to_map(was.getConfig()), to_map(was.getDevices()));
+    std::erase_if(config, [](auto& entry) { return !matches_key(verification_keys, entry.first); });
+    std::erase_if(devices, [](auto& entry) { return !is_root(entry.second) && get(entry.second, "type") != "tpm"; });
+    config.insert_or_assign("boot.autostart", "false");
+    config.insert_or_assign(verification_key, job);
+    spec.initProfiles(0);
+    spec.setEphemeral(false);
+    fill(spec.initConfig(count(config)), config);
+    fill(spec.initDevices(count(devices)), devices);
+  });
+  return out;
+}
+
+/// A VM has booted when its agent answers, and a container when it still runs after some seconds.
+outcome<void> boot_restored(job_run& run, const std::string& name, bool is_vm) {
+  constexpr uint32_t credits = 1000;
+  auto stopped = std::make_shared<cancel_token>(), answered = std::make_shared<cancel_token>();
+  open_subscription wanted;
+  wanted.filter.subjects = {"default.instance." + name + ".>"};
+  wanted.filter.types = {"lifecycle"};
+  wanted.deliver = [stopped, answered](const delivery& what) {
+    if (what.what != delivery::kind::event) return;
+    auto action = what.event.read([](auto event) { return text(event.getAction()); });
+    if (action == "instance-agent-started") answered->cancel();
+    if (has_word("instance-shutdown instance-stopped instance-panicked", action)) stopped->cancel();
+  };
+  wanted.ended = [](const error&) {};
+  auto events = TRY(read_answer<subscription_ptr>(ask_and_wait(run.with.system, run.with.find(role::events), wanted)));
+  events->grant(credits);
+  auto start = change_to("default", "start");
+  start.head = run.head_in("default");
+  TRY(run.perform(role::instances, letter_to_instance{{"default", name}, start}));
+  pollfd watched[] = {{stopped->fd(), POLLIN, 0}, {answered->fd(), POLLIN, 0}, {run.stop.fd(), POLLIN, 0}};
+  poll(watched, 3, static_cast<int>((is_vm ? vm_boot_patience : container_trial).count()));
+  if (stopped->cancelled()) return fail(fault::backend_failed, "The restored instance stopped during its boot");
+  if (is_vm && !answered->cancelled()) return fail(fault::timed_out, "The agent of the restored VM did not start");
+  return {};
+}
+
+outcome<void> try_backup(job_run& run, const stored_backup& backup) {
+  auto request = TRY(instance_import_of(run, TRY(read_stored_index(run, backup.id)), "default"));
+  request.name = verification_prefix + random_hex(6);
+  request.index = std::make_shared<const backup_index>(
+      isolated_index(run.with.db.read(), *request.index, backup.of.project, run.job.name));
+  TRY(run.perform(role::instances, request));
+  auto booted = boot_restored(run, request.name, request.index->what.is_machine());
+  auto deleted = delete_verifications(run);
+  return booted ? deleted : booted;
+}
+
+outcome<void> boot_latest_backups(job_run& run) {
+  std::map<std::string, stored_backup> latest;
+  for (auto& backup : TRY(list_backups(repository_of(run), run.stop)))
+    if (backup.of.job == run.job.name && backup.of.host == run.setting("host") && backup.of.pool.empty())
+      latest[in_project(backup.of.project, backup.of.name)] = backup;
+  size_t booted = 0;
+  auto selected = select_for_backup(run.with.db.read(), run.job);
+  for (auto& key : selected.instances) {
+    if (!latest.contains(key) || run.stop.cancelled()) continue;
+    run.show("Booting the backup of " + key);
+    auto done = try_backup(run, latest[key]);
+    booted += done ? 1 : 0;
+    run.note("Instance " + key, done);
+  }
+  run.metadata["booted"] = std::to_string(booted);
+  return run.result();
+}
+
+} // namespace
+
+outcome<void> delete_verifications(job_run& run) {
+  std::vector<std::string> names;
+  each_own_instance(run.with.db.read(), in_project("default", verification_prefix), [&](auto&, auto spec) {
+    if (get(to_map(spec.getConfig()), verification_key) == run.job.name) names.push_back(text(spec.getName()));
+  });
+  for (auto& name : names) {
+    auto ask_instance = [&](auto request) {
+      return run_operation_and_wait(run.with, role::instances, letter_to_instance{{"default", name}, request});
+    };
+    static_cast<void>(ask_instance(change_to("default", "stop", -1, true))); // it may not run
+    TRY(ask_instance(delete_instance{run.head_in("default")}));
+  }
+  return {};
+}
+
+outcome<void> verify_backups(job_run& run) {
+  TRY(delete_verifications(run));
+  auto has_stored = [&](const snapshot& records) {
+    return stored_job_state(records, run.job, own_member(records)).read([](auto s) { return s.hasRepository(); });
+  };
+  if (is_clustered(run.with.db.read()) && !has_stored(run.with.db.read())) return {};
+  TRY(open_repository(repository_of(run), run.stop));
+  run.show("Checking the repository");
+  TRY(check_repository(repository_of(run), parse_number<int>(run.setting("verify.data")).value_or(0), run.stop));
+  return is_true(run.setting("verify.boot")) ? boot_latest_backups(run) : outcome<void>{};
+}
+
+} // namespace troupe

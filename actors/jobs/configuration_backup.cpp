@@ -1,0 +1,205 @@
+#include "actors/config/server_keys.hpp"
+#include "actors/daemon/server.hpp"
+#include "actors/jobs/backups.hpp"
+#include "actors/records/members.hpp"
+#include "actors/resources/hooks.hpp"
+#include "actors/store/restore_plan.hpp"
+#include "backends/backup/stored_volume.hpp"
+#include "backends/host/replace_file.hpp"
+#include "messages/json_read.hpp"
+#include "messages/sink.capnp.h"
+#include "runtime/base/io.hpp"
+#include "runtime/base/text.hpp"
+
+#include <list>
+#include <nlohmann/json.hpp>
+
+namespace troupe {
+namespace {
+
+// The files of the backup, beside its index. The second has the member's own keys, and the server's certificate.
+constexpr const char *database_file = "backup/cluster.backup", *server_file = "backup/server.json";
+constexpr const char* certificate_files[] = {"server.key", "server.crt"}; // the certificate makes the pair count
+
+/// The config with which a pool is created on this host.
+config_map new_pool_config(config_map config, const std::string& name) {
+  auto source = std::string{get(config, "volatile.initial_source", get(config, "source"))};
+  std::erase_if(config,
+                [](auto& entry) { return entry.first.starts_with("volatile.") || entry.first == "source.wipe"; });
+  config.erase("source");
+  bool was_chosen_by_server = source.ends_with("/disks/" + name + ".img") || source.ends_with("/storage-pools/" + name);
+  if (!was_chosen_by_server && !source.empty()) config["source"] = source;
+  return config;
+}
+
+class configuration_restorer {
+public:
+  configuration_restorer(job_run& run, const cluster_backup& backup) : run_{run}, backup_{backup} {}
+
+  // One resource may need another, in either order, so what has failed is tried again while anything succeeds.
+  outcome<void> restore(const nlohmann::json& server) {
+    add_pools();
+    for (auto& kind : resource_kinds())
+      if (kind.lineage().front()->type != "storage_pool") add_resources(kind);
+    for (auto [where, noun] : {std::pair{table::certificates, "certificate "}, {table::identities, "identity "}})
+      for (auto& [key, bytes] : backup_.records_of(where)) add_record(noun + key, {where, key, bytes});
+    if (!is_clustered(records())) add_certificate(server);
+    add_server_keys(server);
+    std::vector<std::string> created;
+    auto succeeds = [&](missing_part& part) {
+      if ((part.result = part.create())) created.push_back(part.title);
+      return part.result.has_value();
+    };
+    while (!run_.stop.cancelled() && parts_.remove_if(succeeds) > 0) continue;
+    for (auto& part : parts_) run_.note("Cannot restore the " + part.title, part.result);
+    run_.metadata["created"] = nlohmann::json(created).dump();
+    run_.metadata["missing"] = nlohmann::json(data_missing_from(records(), backup_)).dump();
+    return run_.result();
+  }
+
+private:
+  struct missing_part {
+    std::string title;
+    std::function<outcome<void>()> create;
+    outcome<void> result = {};
+  };
+
+  snapshot records() const { return run_.with.db.read(); }
+
+  outcome<void> request(role whom, question<operation_record> what) const {
+    return run_.perform(whom, std::move(what)).map([](auto&&) {});
+  }
+
+  void add_pools() {
+    for (auto& [name, bytes] : backup_.records_of(table::pools)) {
+      if (records().get(table::pools, name)) continue;
+      auto post = message<schema::PoolSpec>::from_bytes(bytes).read([](schema::PoolSpec::Reader was) {
+        return message<schema::PoolsPost>::make([&](schema::PoolsPost::Builder pool) {
+          pool.setName(was.getName());
+          pool.setDescription(was.getDescription());
+          pool.setDriver(was.getDriver());
+          auto config = new_pool_config(to_map(was.getConfig()), text(was.getName()));
+          fill(pool.initConfig(count(config)), config);
+        });
+      });
+      parts_.push_back({"storage pool " + name, [this, post] {
+                          return request(role::pools, envelope<schema::PoolsPost>{post, run_.head_in("default")});
+                        }});
+    }
+  }
+
+  /// The server creates the project default, and each project's profile default. Whether that one is still untouched.
+  static bool is_untouched_default(const resource_id& id, std::string_view now) {
+    if (id.names.back() != "default") return false;
+    if (id.kind->type == "profile")
+      return message<schema::ProfileSpec>::from_bytes(now).read(
+          [](auto profile) { return profile.getConfig().size() == 0 && profile.getDevices().size() == 0; });
+    return id.kind->type == "project" && message<schema::ProjectSpec>::from_bytes(now).read([](auto project) {
+      return std::ranges::all_of(to_map(project.getConfig()),
+                                 [](auto& key) { return key.first.starts_with("features."); });
+    });
+  }
+
+  static std::string with_secrets_in_config(const std::string& sink) {
+    auto merged = changed(message<schema::SinkSpec>::from_bytes(sink), [](schema::SinkSpec::Builder spec) {
+      auto config = to_map(spec.asReader().getConfig());
+      config.merge(to_map(spec.asReader().getSecrets()));
+      fill(spec.initConfig(count(config)), config);
+    });
+    return std::string{merged.bytes()};
+  }
+
+  outcome<void> create_resource(const resource_id& id, const std::string& bytes) const {
+    bool exists = records().get(id.place().first, id.key()).has_value();
+    auto names = id.names;
+    if (!exists) names.pop_back();
+    auto stored = id.kind->type == "sink" ? with_secrets_in_config(bytes) : bytes;
+    return request(role::resources, read_spec(*id.kind, stored, [&](capnp::DynamicStruct::Reader spec) {
+                     return change_resource{run_.head_in(id.kind->in_project() ? id.project : "default"),
+                                            *id.kind,
+                                            exists ? change_verb::UPDATE : change_verb::CREATE,
+                                            {.names = names, .body = spec}};
+                   }));
+  }
+
+  void add_resources(const resource_kind& kind) {
+    for (auto& [key, bytes] : backup_.records_of(table_of(kind))) {
+      auto id = resource_id::of_key(kind, key);
+      auto now = unchanged(records(), table_of(kind), key).value;
+      if (now && (!is_untouched_default(id, *now) || is_untouched_default(id, bytes))) continue;
+      parts_.push_back({kind.noun() + ' ' + key, [this, id, &was = bytes] { return create_resource(id, was); }});
+    }
+  }
+
+  void add_record(const std::string& title, const write& record) {
+    if (records().get(record.where, record.key)) return;
+    parts_.push_back({title, [this, record] {
+                        return run_.commit([&](const snapshot&) { return batch{{}, {record}}; });
+                      }});
+  }
+
+  // A server that has its own certificate keeps it: clients may know it already.
+  void add_certificate(const nlohmann::json& server) {
+    auto directory = run_.with.dir.path + '/';
+    if (!server.contains("server.crt") || access((directory + "server.crt").c_str(), F_OK) == 0) return;
+    parts_.push_back({"server certificate", [directory, &server]() -> outcome<void> {
+                        for (auto* file : certificate_files) {
+                          TRY(replace_file(directory + file, server.value(file, "")));
+                          if (fsync(TRY(open_path(directory + file, O_RDONLY)).get()) != 0)
+                            return fail_errno(errno, "Cannot write " + directory + file);
+                        }
+                        return sync_folder(directory);
+                      }});
+  }
+
+  void add_server_keys(const nlohmann::json& server) {
+    auto keys = is_clustered(records()) ? config_map{} : server.value("config", config_map{});
+    keys.insert(backup_.records_of(table::config).begin(), backup_.records_of(table::config).end());
+    for (auto& [key, value] : keys) {
+      auto* row = find_server_key(key);
+      if (!row || key.starts_with("cluster.") || records().get(table_of_server_key(key), key)) continue;
+      if (key == "core.trust_password") { // stored as a hash
+        add_record("server key " + key, {table::config, key, value});
+        continue;
+      }
+      change_server_config change{run_.head_in("default"), {{key, value}}, true};
+      parts_.push_back({"server key " + key, [this, change] { return request(role::server, change); }});
+    }
+  }
+
+  job_run& run_;
+  const cluster_backup& backup_;
+  std::list<missing_part> parts_;
+};
+
+} // namespace
+
+outcome<void> store_configuration(job_run& run) {
+  run.show("The configuration");
+  nlohmann::json server{{"config", nlohmann::json::object()}};
+  run.with.db.read().scan(table::member_config, "", [&](std::string_view key, std::string_view value) {
+    server["config"][std::string{key}] = value;
+    return true;
+  });
+  for (auto* file : certificate_files)
+    if (auto content = read_whole_file(run.with.dir.path + '/' + file)) server[file] = *content;
+  std::vector<restic_mount> files;
+  files.push_back(TRY(text_mount("backup/index.yaml", "type: server\n")));
+  files.push_back(TRY(text_mount(database_file, encode_cluster_backup(run.with.db.read()))));
+  files.push_back(TRY(text_mount(server_file, server.dump(2))));
+  backup_identity of{.host = run.setting("host"), .job = run.job.name, .type = "server"};
+  return store_backup(repository_of(run), of, files, UINT64_MAX, nullptr, run.stop).map([](auto&&) {});
+}
+
+outcome<void> restore_configuration(job_run& run, const std::string& id) try {
+  auto read = [&](const char* file) {
+    return read_from_backup(repository_of(run), id, '/' + std::string{file}, run.stop);
+  };
+  auto backup = TRY(decode_cluster_backup(TRY(read(database_file))));
+  auto server = TRY(parse_json_text(TRY(read(server_file))));
+  return configuration_restorer{run, backup}.restore(server);
+} catch (const kj::Exception& damage) {
+  return fail(fault::corrupt, std::string{"The backup has a damaged record: "} + damage.getDescription().cStr());
+}
+
+} // namespace troupe

@@ -1,0 +1,32 @@
+#pragma once
+
+#include "actors/messaging/member_calls.hpp"
+#include "actors/operations/operations.hpp"
+#include "messages/storage.capnp.h"
+
+#include <atomic>
+
+namespace troupe {
+
+/// What replication needs of the gateway. The calls block.
+class replication_peers {
+public:
+  /// A REST request to a server with that certificate, as a client with this server's own. Returns the `metadata`.
+  virtual outcome<std::string> call(const std::string& address, const std::string& fingerprint,
+                                    const member_rest_request& request) = 0;
+  /// Begin the creation or refresh of an instance or volume whose source is another server.
+  virtual outcome<operation_record> receive(const envelope<schema::CreateInstance>& request) = 0;
+  virtual outcome<operation_record> receive(const std::string& pool, const envelope<schema::VolumesPost>& request) = 0;
+
+protected:
+  ~replication_peers() = default;
+};
+
+/// What jobs need beside the services. It outlives the actors.
+struct job_host {
+  blocking_pool threads{32};
+  std::atomic<replication_peers*> peers = nullptr; // null until the gateway is open
+  std::atomic<bool> is_stopping = false;           // no scheduled run starts, and none counts as failed
+};
+
+} // namespace troupe

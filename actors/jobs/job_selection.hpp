@@ -1,0 +1,27 @@
+#pragma once
+
+#include "actors/records/instance_records.hpp"
+#include "actors/records/job_records.hpp"
+#include "actors/records/volume_records.hpp"
+
+namespace troupe {
+
+/// Whether the name matches a comma-separated list of shell patterns. One that starts with "!" excludes. A list that
+/// only excludes, or is empty, matches all other names.
+bool matches_names(std::string_view patterns, const std::string& name);
+
+/// Whether the job's keys `projects`, `instances` and `match` select an instance with that expanded config.
+bool selects_instance(const config_map& job, const std::string& project, const std::string& name,
+                      const config_map& config);
+
+struct backup_selection {
+  std::vector<std::string> instances, volumes; // the keys of their records
+};
+/// What a backup job stores on this server or member.
+backup_selection select_for_backup(const snapshot& records, const job_record& job);
+
+/// An instance that a verification has restored. It is in the project default.
+inline constexpr const char *verification_prefix = "verify-", *verification_key = "user.troupe.verification";
+bool is_verification(schema::InstanceSpec::Reader instance);
+
+} // namespace troupe

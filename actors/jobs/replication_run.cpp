@@ -1,0 +1,285 @@
+#include "actors/instances/instance.hpp"
+#include "actors/jobs/job_selection.hpp"
+#include "actors/jobs/replication.hpp"
+#include "actors/jobs/replication_source.hpp"
+#include "actors/records/leases.hpp"
+#include "actors/records/location.hpp"
+#include "actors/records/project_homes.hpp"
+#include "messages/json_read.hpp"
+#include "messages/percent.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/text.hpp"
+
+namespace troupe {
+namespace {
+
+// The keys of a replica. Those that end in "job" hold the job's name.
+constexpr const char *replica_job_key = "user.troupe.replica.job", *replica_status_key = "user.troupe.replica.status",
+                     *replica_time_key = "user.troupe.replica.updated_at",
+                     *failed_over_key = "user.troupe.failover.job", *start_protection = "security.protection.start";
+constexpr std::string_view member_replica_suffix = "-replica"; // names are unique in a cluster
+constexpr int source_stop_seconds = 120;
+
+std::string in_url(const std::string& project, const std::string& path) {
+  return path + "?project=" + percent_encoded(project);
+}
+
+/// An instance as the source shows it.
+struct source_instance {
+  nlohmann::json shown;
+  std::string project = shown.value("project", "default"), name = shown.value("name", "");
+
+  std::string url(const std::string& below = "") const {
+    return in_url(project, "/1.0/instances/" + percent_encoded(name) + below);
+  }
+  bool runs() const { return shown.value("status", "") != "Stopped"; }
+  device_map expanded_devices() const { return shown.value("expanded_devices", device_map{}); }
+};
+
+config_map config_of_replica(const spec_record& spec) {
+  return spec.read([](auto s) { return to_map(s.getConfig()); });
+}
+
+outcome<void> update_replica(job_run& run, const std::string& project, const std::string& name,
+                             const nlohmann::json& put) {
+  auto body = TRY(message_from<schema::UpdateInstance>(put));
+  envelope<schema::UpdateInstance> request{body, run.head_in(project)};
+  return run.perform(role::instances, letter_to_instance{{project, name}, request}).map([](auto&&) {});
+}
+
+class replicator {
+public:
+  replicator(job_run& run, replication_source source) : run_{run}, source_{std::move(source)} {}
+
+  outcome<std::vector<source_instance>> selected() const {
+    std::vector<source_instance> out;
+    for (auto& shown : TRY(source_.call("GET", "/1.0/instances?recursion=1&all-projects=true"))) {
+      source_instance one{shown};
+      auto config = shown.value("expanded_config", config_map{});
+      if (!config.contains(replica_job_key) && !config.contains(verification_key) && !is_covered_by_cluster(one) &&
+          selects_instance(run_.job.config, one.project, one.name, config))
+        out.push_back(std::move(one));
+    }
+    return out;
+  }
+
+  std::string replica_name(const source_instance& of) const {
+    return of.name + std::string{source_.is_own_cluster() ? member_replica_suffix : ""};
+  }
+
+  /// `status`: that decides whether a failover starts the replica.
+  outcome<void> replicate(const source_instance& of, const std::string& status) {
+    TRY(address(of));
+    auto key = in_project(of.project, replica_name(of));
+    TRY(check_not_elsewhere(run_.with.db.read(), key));
+    auto before = own_instance(run_.with.db.read(), key);
+    auto had = before ? config_of_replica(*before) : config_map{};
+    if (get(had, failed_over_key) == run_.job.name) {
+      if (!of.runs()) return {};
+      return fail(fault::wrong_state, "It has failed over to this server, but also runs on the source");
+    }
+    if (before && get(had, replica_job_key) != run_.job.name)
+      return fail(fault::already_exists, "An instance of that name exists here, and is not a replica of this job");
+    auto started_at = to_rfc3339(now_seconds() * second_ns);
+    for (auto& [name, device] : of.expanded_devices())
+      if (is_custom_disk(device) && !source_.is_own_cluster()) TRY(pull_volume(of.project, device));
+    auto body = settings_of(of);
+    body["config"][replica_status_key] = status;
+    body["config"][replica_time_key] = started_at;
+    auto post = body;
+    post.update({{"name", replica_name(of)}, {"type", of.shown.value("type", "")}});
+    post["source"] = TRY(source_.offer(of.url()));
+    post["source"]["refresh"] = before.has_value();
+    auto request = TRY(message_from<schema::CreateInstance>(post));
+    TRY(run_.await(TRY(TRY(peers())->receive({request, run_.head_in(of.project)}))));
+    auto after = before ? own_instance(run_.with.db.read(), key) : std::nullopt;
+    if (!after) return {};
+    for (auto& [name, value] : config_of_replica(*after)) // a refresh keeps the old settings
+      if (name.starts_with("volatile.")) body["config"].emplace(name, value);
+    return update_replica(run_, of.project, replica_name(of), body);
+  }
+
+  /// Stops the instance for good, and replicates it.
+  outcome<void> hand_over(const source_instance& of) {
+    TRY(address(of));
+    if (of.shown.value("ephemeral", false)) return fail(fault::unsupported, "It is ephemeral: a stop would delete it");
+    if (of.runs()) TRY(source_.change("PUT", of.url("/state"), {{"action", "stop"}, {"timeout", source_stop_seconds}}));
+    auto done = replicate(of, of.shown.value("status", "")).and_then([&] {
+      return source_.call("PATCH", of.url(), {{"config", {{start_protection, "true"}}}});
+    });
+    // LXD 5.0 lacks that key.
+    if (!done && done.error().message.find(start_protection) != std::string::npos)
+      done = source_.call("PATCH", of.url(), {{"config", {{"boot.autostart", "false"}}}});
+    if (done) return {};
+    bool runs_again = of.runs() && source_.change("PUT", of.url("/state"), {{"action", "start"}});
+    return fail(done.error().code, done.error().message + (runs_again ? "; it runs on the source again" : ""));
+  }
+
+  outcome<void> address(const source_instance& of) {
+    return source_.is_own_cluster() ? source_.choose_member(of.shown.value("location", "")) : outcome<void>{};
+  }
+
+private:
+  outcome<replication_peers*> peers() const {
+    if (auto* found = run_.host.peers.load()) return found;
+    return fail(fault::busy, "The server is starting or stopping");
+  }
+
+  /// It is on this member, or on a pool from which any member can take it over.
+  bool is_covered_by_cluster(const source_instance& of) const {
+    if (!source_.is_own_cluster()) return false;
+    auto devices = of.expanded_devices();
+    auto* root = root_disk(devices);
+    auto records = run_.with.db.read();
+    return of.shown.value("location", "") == run_.setting("member") ||
+           (root && !holder_of(records, own_member(records), std::string{get(*root, "pool")}).empty());
+  }
+
+  // Within one cluster the replica needs MAC addresses of its own.
+  nlohmann::json settings_of(const source_instance& of) const {
+    auto config = of.shown.value("config", config_map{});
+    std::erase_if(config, [&](auto& entry) {
+      bool is_kept = entry.first == "volatile.base_image" || entry.first == "volatile.cloud-init.instance-id" ||
+                     (entry.first.ends_with(".hwaddr") && !source_.is_own_cluster());
+      return entry.first == failed_over_key || (entry.first.starts_with("volatile.") && !is_kept);
+    });
+    config[replica_job_key] = run_.job.name;
+    config[start_protection] = "true";
+    auto devices = of.shown.value("devices", device_map{});
+    if (auto pool = run_.setting("pool"); !pool.empty())
+      for (auto& [name, device] : of.expanded_devices())
+        if (is_root(device) || (is_custom_disk(device) && !source_.is_own_cluster()))
+          (devices[name] = device)["pool"] = pool;
+    return {{"architecture", of.shown.value("architecture", "")},
+            {"description", of.shown.value("description", "")},
+            {"profiles", of.shown.value("profiles", std::vector<std::string>{})},
+            {"config", config},
+            {"devices", devices}};
+  }
+
+  outcome<void> pull_volume(const std::string& project, const config_map& device) {
+    std::string from{get(device, "pool")}, name{split(get(device, "source"), '/').front()};
+    auto pool = run_.setting("pool").empty() ? from : run_.setting("pool");
+    auto head = run_.head_in(project);
+    auto before = find_volume(run_.with.db.read(), place_of(run_.with.db.read(), *head, pool, name));
+    if (before && get(before->read([](auto v) { return to_map(v.getConfig()); }), replica_job_key) != run_.job.name)
+      return fail(fault::already_exists, "The volume \"" + name + "\" exists here, and is not a replica of this job");
+    auto url =
+        in_url(project, "/1.0/storage-pools/" + percent_encoded(from) + "/volumes/custom/" + percent_encoded(name));
+    auto shown = TRY(source_.call("GET", url));
+    auto config = shown.value("config", config_map{});
+    std::erase_if(config, [](auto& entry) { return entry.first.starts_with("volatile."); });
+    config[replica_job_key] = run_.job.name;
+    nlohmann::json post{
+        {"name", name}, {"type", "custom"}, {"content_type", shown.value("content_type", "")}, {"config", config}};
+    post["source"] = TRY(source_.offer(url));
+    post["source"]["refresh"] = before.has_value();
+    auto request = TRY(message_from<schema::VolumesPost>(post));
+    return run_.await(TRY(TRY(peers())->receive(pool, {request, head}))).map([](auto&&) {});
+  }
+
+  job_run& run_;
+  replication_source source_;
+};
+
+/// Its volumes are no replicas any more, so that no run overwrites them.
+outcome<void> release_volumes(job_run& run, const std::string& project, const device_map& devices) {
+  for (auto& entry : devices) {
+    if (!is_custom_disk(entry.second)) continue;
+    TRY(run.commit([&](const snapshot& records) -> outcome<batch> {
+      auto where = place_of(records, *run.head_in(project), std::string{get(entry.second, "pool")},
+                            std::string{split(get(entry.second, "source"), '/').front()});
+      auto released = changed(TRY(find_volume(records, where)), [](schema::VolumeSpec::Builder volume) {
+        auto config = to_map(volume.asReader().getConfig());
+        config.erase(replica_job_key);
+        fill(volume.initConfig(count(config)), config);
+      });
+      return batch{{unchanged(records, table::custom_volumes, where.key())},
+                   {put(table::custom_volumes, where.key(), released)}};
+    }));
+  }
+  return {};
+}
+
+outcome<void> promote_replica(job_run& run, const std::string& project, const std::string& name) {
+  auto spec = own_instance(run.with.db.read(), in_project(project, name));
+  if (!spec) return fail(fault::not_found, "Instance not found");
+  TRY(release_volumes(run, project, spec->read([&](auto s) { return expand(run.with.db.read(), s).devices; })));
+  auto config = config_of_replica(*spec);
+  bool starts = get(config, replica_status_key) != "Stopped";
+  for (auto* key : {replica_job_key, replica_status_key, start_protection}) config.erase(key);
+  config[failed_over_key] = run.job.name;
+  TRY(update_replica(run, project, name, spec->read([&](schema::InstanceSpec::Reader s) {
+    return nlohmann::json{{"architecture", text(s.getArchitecture())},
+                          {"description", text(s.getDescription())},
+                          {"profiles", to_vector(s.getProfiles())},
+                          {"config", config},
+                          {"devices", to_map(s.getDevices())}};
+  })));
+  if (!starts) return {};
+  auto start = change_to(project, "start");
+  start.head = run.head_in(project);
+  return run.perform(role::instances, letter_to_instance{{project, name}, start}).map([](auto&&) {});
+}
+
+std::vector<to_instance> replicas_of(const job_run& run, const std::string& patterns) {
+  std::vector<to_instance> out;
+  each_own_instance(run.with.db.read(), "", [&](auto&, schema::InstanceSpec::Reader spec) {
+    auto name = text(spec.getName());
+    bool has_suffix = run.setting("source.address").empty() && name.ends_with(member_replica_suffix);
+    auto original = name.substr(0, name.size() - (has_suffix ? member_replica_suffix.size() : 0));
+    if (get(to_map(spec.getConfig()), replica_job_key) == run.job.name && matches_names(patterns, original))
+      out.push_back({text(spec.getProject()), name});
+  });
+  return out;
+}
+
+} // namespace
+
+outcome<void> run_replication(job_run& run) {
+  replicator work{run, TRY(replication_source::connect(run))};
+  size_t replicated = 0;
+  for (auto& one : TRY(work.selected())) {
+    if (run.stop.cancelled()) break;
+    auto title = "Instance " + in_project(one.project, one.name);
+    run.show(title);
+    auto done = work.replicate(one, one.shown.value("status", ""));
+    replicated += done ? 1 : 0;
+    run.note(title, done);
+  }
+  run.metadata["replicated"] = std::to_string(replicated);
+  return run.result();
+}
+
+outcome<void> fail_over_replicas(job_run& run, const message<schema::JobStatePost>& request) {
+  auto replicas = replicas_of(run, request.read([](auto post) { return joined(to_vector(post.getInstances()), ","); }));
+  if (replicas.empty()) return fail(fault::not_found, "The job has no such replica");
+  std::optional<replicator> work;
+  std::vector<source_instance> sources;
+  if (!request.read([](auto post) { return post.getForce(); })) {
+    auto source = replication_source::connect(run);
+    if (source || source.error().code != fault::unavailable) sources = TRY(work.emplace(run, TRY(source)).selected());
+  }
+  auto results = nlohmann::json::array();
+  for (auto& replica : replicas) {
+    auto title = "Instance " + in_project(replica.project, replica.name);
+    run.show(title);
+    auto original = std::ranges::find_if(
+        sources, [&](auto& one) { return one.project == replica.project && work->replica_name(one) == replica.name; });
+    bool is_reachable = original != sources.end() && work->address(*original);
+    auto done = (is_reachable ? work->hand_over(*original) : outcome<void>{}).and_then([&] {
+      return promote_replica(run, replica.project, replica.name);
+    });
+    run.note(title, done);
+    auto spec = own_instance(run.with.db.read(), in_project(replica.project, replica.name));
+    if (!done || !spec) continue;
+    results.push_back({{"project", replica.project},
+                       {"name", replica.name},
+                       {"source_stopped", is_reachable},
+                       {"data_from", config_of_replica(*spec)[replica_time_key]}});
+  }
+  run.metadata["failed_over"] = results.dump();
+  return run.result();
+}
+
+} // namespace troupe

@@ -1,0 +1,83 @@
+#include "actors/jobs/replication_source.hpp"
+
+#include "messages/json_read.hpp"
+#include "messages/percent.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/text.hpp"
+#include "runtime/listen_address.hpp"
+
+#include <future>
+
+namespace troupe {
+
+outcome<replication_source> replication_source::connect(job_run& run) {
+  replication_source out{run};
+  if (run.setting("source.address").empty()) {
+    TRY(out.choose_member(run.setting("member")));
+    out.certificate_ = cluster_certificate(run.with.db.read());
+    return out;
+  }
+  outcome<nlohmann::json> about;
+  for (auto& address : TRY(parse_listen_addresses(run.setting("source.address"), default_https_port))) {
+    out.address_ = address.text;
+    if ((about = out.call("GET", "/1.0")) || about.error().code != fault::unavailable) break;
+  }
+  if (TRY(about).value("auth", "") != "trusted") {
+    auto token = std::string{trimmed(run.setting("source.token"))};
+    // LXD 5.0 takes a token as the password.
+    auto added =
+        out.call("POST", "/1.0/certificates", {{"type", "client"}, {"password", token}, {"trust_token", token}});
+    if (!added)
+      return fail(fault::forbidden,
+                  "The source does not trust this server; set a new source.token (" + added.error().message + ')');
+    about = out.call("GET", "/1.0");
+  }
+  out.certificate_ = TRY(about).value("/environment/certificate"_json_pointer, "");
+  return out;
+}
+
+outcome<void> replication_source::choose_member(const std::string& name) {
+  member_ = TRY(member_named(run_->with.db.read(), name));
+  if (!member_.online) return fail(fault::unavailable, "Cluster member \"" + name + "\" is offline");
+  return {};
+}
+
+outcome<nlohmann::json> replication_source::call(const char* method, const std::string& target,
+                                                 const nlohmann::json& body) const {
+  if (run_->stop.cancelled()) return fail(fault::cancelled, "The operation was cancelled");
+  member_rest_request request{method, target, body.is_null() ? "" : body.dump()};
+  if (is_own_cluster()) {
+    auto result = std::make_shared<std::promise<outcome<std::string>>>();
+    call_member_by_rest(run_->with, member_.id, request,
+                        [result](outcome<std::string> json) { result->set_value(std::move(json)); });
+    return result->get_future().get().and_then(parse_json_text);
+  }
+  auto* peers = run_->host.peers.load();
+  if (!peers) return fail(fault::busy, "The server is starting or stopping");
+  auto answer = peers->call(address_, run_->setting("source.fingerprint"), request);
+  if (!answer && answer.error().code == fault::unavailable)
+    return fail(fault::unavailable, "The source does not answer at " + address_ + ", or has another certificate");
+  return answer.and_then(parse_json_text);
+}
+
+outcome<void> replication_source::change(const char* method, const std::string& target,
+                                         const nlohmann::json& body) const {
+  constexpr int succeeded = 200; // lower codes mean that it runs
+  auto operation = TRY(call(method, target, body));
+  auto wait = "/1.0/operations/" + percent_encoded(operation.value("id", "")) + "/wait?timeout=5";
+  while (operation.value("status_code", succeeded) < succeeded) operation = TRY(call("GET", wait));
+  if (operation.value("status_code", 0) == succeeded) return {};
+  return fail(fault::backend_failed, operation.value("err", "The source's operation has failed"));
+}
+
+outcome<nlohmann::json> replication_source::offer(const std::string& url) const {
+  auto operation = TRY(call("POST", url, {{"migration", true}}));
+  auto server = "https://" + (is_own_cluster() ? member_.address : address_);
+  return nlohmann::json{{"type", "migration"},
+                        {"mode", "pull"},
+                        {"operation", server + "/1.0/operations/" + percent_encoded(operation.value("id", ""))},
+                        {"secrets", operation.value("metadata", config_map{})},
+                        {"certificate", certificate_}};
+}
+
+} // namespace troupe

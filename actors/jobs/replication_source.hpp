@@ -1,0 +1,36 @@
+#pragma once
+
+#include "actors/jobs/job_run.hpp"
+#include "actors/records/members.hpp"
+
+#include <nlohmann/json.hpp>
+
+namespace troupe {
+
+/// The REST API from which a replication job pulls: another server, or the other members of this cluster. It may be an
+/// LXD, and is untrusted. All calls block; `unavailable` means that it does not answer.
+class replication_source {
+public:
+  /// Finds the address that answers, and redeems the job's token if the source does not trust this server yet.
+  static outcome<replication_source> connect(job_run& run);
+
+  bool is_own_cluster() const { return address_.empty(); }
+  /// Of this cluster: sends the next requests to that member.
+  outcome<void> choose_member(const std::string& name);
+
+  /// Returns the `metadata` of the response. `body`: null for none.
+  outcome<nlohmann::json> call(const char* method, const std::string& target, const nlohmann::json& body = {}) const;
+  /// The same for a request that begins an operation, and waits for its success.
+  outcome<void> change(const char* method, const std::string& target, const nlohmann::json& body) const;
+  /// Has the source offer the instance or volume at that URL. Returns the `source` of the request that pulls it.
+  outcome<nlohmann::json> offer(const std::string& url) const;
+
+private:
+  explicit replication_source(job_run& run) : run_{&run} {}
+
+  job_run* run_;
+  std::string address_, certificate_;
+  member_facts member_;
+};
+
+} // namespace troupe
