@@ -47,6 +47,7 @@ void progress::amount(uint64_t done_bytes, uint64_t total_bytes) {
   auto now = std::chrono::steady_clock::now();
   if (!live_ || now < next_draw_) return;
   next_draw_ = now + redraw_every;
+  if (total_bytes == 0 && done_bytes > 0) return draw(step_ + " " + human_size(done_bytes)); // of an unknown total
   auto percent = total_bytes ? done_bytes * 100 / total_bytes : 100;
   draw(step_ + " " + std::to_string(percent) + "% of " + human_size(total_bytes));
 }

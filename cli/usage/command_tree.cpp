@@ -2,6 +2,7 @@
 
 #include "cli/cloud/runs.hpp"
 #include "cli/cluster/runs.hpp"
+#include "cli/jobs/commands.hpp"
 #include "cli/remote/runs.hpp"
 #include "cli/resources/bucket_commands.hpp"
 #include "cli/resources/standard_commands.hpp"
@@ -30,6 +31,7 @@ constexpr group_line group_lines[] = {
     {"auth identity-provider-group", "Map identity provider groups to local groups"},
     {"auth identity-provider-group group", "Manage the groups of a mapping"},
     {"auth permission", "List the available permissions"},
+    {"backup", "List and restore the backups of a job"},
     {"bus", "Call and describe the message bus"},
     {"cloud", "Set up and run a cluster with Ceph and OVN"},
     {"cloud disk", "Add and remove the disks of Ceph"},
@@ -100,6 +102,7 @@ std::span<const section> sections() {
     std::vector<command> written{resource_commands().begin(), resource_commands().end()};
     std::ranges::copy(network_commands(), std::back_inserter(written));
     std::ranges::copy(bucket_commands(), std::back_inserter(written));
+    std::ranges::copy(job_commands(), std::back_inserter(written));
     auto rows = with_standard_commands(written, command_kinds());
     for (auto other : {server_commands(), cluster_commands()})
       std::erase_if(rows,

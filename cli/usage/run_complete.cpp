@@ -18,13 +18,14 @@ namespace {
 constexpr unsigned patience_seconds = 2; // then nothing is completed: nobody waits for that
 
 /// The collection that has the names for an argument; empty if there is none.
-std::string_view collection_of(const std::string& argument) {
+std::string_view collection_of(const std::string& argument, const resource_kind* own) {
   static const std::map<std::string_view, std::string_view> others{
       {"INSTANCE", "/1.0/instances"},      {"SOURCE", "/1.0/instances"},
       {"IMAGE", "/1.0/images/aliases"},    {"SINK", "/1.0/sinks"},
       {"--storage", "/1.0/storage-pools"}, {"--target-project", "/1.0/projects"},
       {"MEMBER", "/1.0/cluster/members"},  {"--target", "/1.0/cluster/members"}};
   if (auto at = others.find(argument); at != others.end()) return at->second;
+  if (argument == "JOB") return own ? own->collection() : "/1.0/backup-jobs";
   for (auto* kind : command_kinds())
     if (kind->parent.empty() && (argument == argument_of(*kind) || argument == "--" + kind->event_prefix()))
       return kind->collection();
@@ -71,7 +72,7 @@ void offer_values(const invocation& call, const argument& of, const std::string&
   for (auto each : split_nonempty(of.choices, ' ')) offer(std::string{each}, typed);
   if (std::find(std::begin(files), std::end(files), name) != std::end(files)) std::cout << ":files\n";
   if (name == "REMOTE") offer_remotes(typed, true, of.what == argument::kind::positional ? ":" : "");
-  if (auto path = collection_of(name); !path.empty()) {
+  if (auto path = collection_of(name, call.kind); !path.empty()) {
     offer_all(complete_name(call, path, typed), typed);
     if (!is_option(of) && name != "SINK") offer_remotes(typed, name == "IMAGE", ":");
   }

@@ -1,0 +1,102 @@
+#include "cli/base/interrupt.hpp"
+#include "cli/jobs/commands.hpp"
+#include "cli/jobs/stored_backups.hpp"
+#include "cli/list/local_time.hpp"
+#include "cli/list/text.hpp"
+#include "cli/resources/kinds.hpp"
+#include "cli/tasks/task.hpp"
+#include "runtime/base/uuid.hpp"
+
+#include <iostream>
+
+namespace troupe {
+
+using nlohmann::json;
+
+namespace {
+
+/// Restores the configuration, and the instances and volumes that it lists.
+class server_recovery {
+public:
+  server_recovery(stored_backups backups, const interrupt& stop) : backups_{std::move(backups)}, stop_{stop} {
+    for (auto& one : backups_.all) {
+      auto type = text_of(one, "type");
+      auto title =
+          (type == "custom" ? "storage volume " : "instance ") + text_of(one, "project") + '/' + subject_of_backup(one);
+      latest_[type == "server" ? "" : title] = one;
+    }
+  }
+
+  // A profile may need a volume, and a group's permissions an instance, so the configuration comes after each.
+  outcome<void> run() {
+    if (!latest_.contains(""))
+      return fail(fault::not_found, "The repository has no backup of a server's configuration");
+    std::cout << "Restoring the server as of " << local_time(text_of(latest_[""], "created_at")) << '\n';
+    TRY(restore_configuration());
+    for (auto* kind : {"storage volume ", "instance "}) {
+      for (auto& title : missing_)
+        if (title.starts_with(kind)) TRY(restore(title));
+      TRY(restore_configuration());
+    }
+    for (auto& title : missing_)
+      if (!latest_.contains(title)) std::cout << "Not in the repository: " << printable(title) << '\n';
+    if (!configuration_error_.empty()) failures_.push_back(configuration_error_);
+    if (failures_.empty()) return {};
+    return fail(fault::backend_failed, joined(failures_, "; ") + ". Remove the cause, and run the command again");
+  }
+
+private:
+  // A failed operation has the lists too.
+  outcome<void> restore_configuration() {
+    http_call post{"POST", backups_.url(latest_[""], "/restore"), {{"Content-Type", "application/json"}}, {"{}"}};
+    auto daemon = backups_.on.at.until(stop_);
+    auto operation = TRY(daemon.get(text_of(TRY(daemon.request(post)), "operation") + "/wait"));
+    configuration_error_ = text_of(operation, "err");
+    auto& lists = operation["metadata"];
+    if (!lists.contains("missing")) return fail(fault::backend_failed, configuration_error_);
+    for (auto& created : lists["created"]) std::cout << "Created " << printable(created.get<std::string>()) << '\n';
+    missing_ = lists["missing"].get<std::vector<std::string>>();
+    return {};
+  }
+
+  outcome<void> restore(const std::string& title) {
+    if (!latest_.contains(title)) return {};
+    auto done = do_task(backups_.on, stop_, "Restoring " + title, "POST", backups_.url(latest_[title], "/restore"),
+                        json::object());
+    if (done)
+      std::cout << "Restored " << printable(title) << " as of " << local_time(text_of(latest_[title], "created_at"))
+                << '\n';
+    else
+      failures_.push_back("Cannot restore the " + title + ": " + done.error().message);
+    return stop_.check();
+  }
+
+  stored_backups backups_;
+  const interrupt& stop_;
+  std::map<std::string, json> latest_; // by their titles in the list "missing"; "": the configuration
+  std::vector<std::string> missing_, failures_;
+  std::string configuration_error_;
+};
+
+outcome<void> recover_through(const invocation& call, const remote& on, const std::string& job, const interrupt& stop) {
+  auto backups = TRY(stored_backups::list(call, on, job));
+  TRY(backups.keep_until(call));
+  TRY(backups.check_one_host());
+  return server_recovery{std::move(backups), stop}.run();
+}
+
+} // namespace
+
+outcome<void> run_backup_recover(const invocation& call) {
+  auto config = TRY(read_pairs(call.words));
+  auto on = TRY(find_remote(call, "")).on;
+  auto job = "recovery-" + random_hex(4);
+  interrupt stop;
+  TRY(on.at.change("POST", "/1.0/backup-jobs",
+                   {{"name", job}, {"description", "Of troupe backup recover"}, {"config", config}}));
+  auto done = recover_through(call, on, job, stop);
+  auto deleted = on.at.change("DELETE", "/1.0/backup-jobs/" + job, nullptr);
+  return done ? deleted.map([](auto&&) {}) : done;
+}
+
+} // namespace troupe
