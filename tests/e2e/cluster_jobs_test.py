@@ -1,0 +1,57 @@
+"""Backup jobs and replication jobs in a cluster with local pools."""
+
+import unittest
+
+from cluster_e2e import ClusterTest
+from jobs_e2e import BackupJob
+from troupe_e2e import eventually
+
+
+class Jobs(ClusterTest):
+    @classmethod
+    def furnish(cls):
+        cls.names = [cls.cluster[0].name(f"c{number}") for number in (1, 2, 3)]
+        for name, member in zip(cls.names, ("m1", "m2", "m3")):
+            cls.cluster[0].create(name, member, start=True)
+            cls.cluster[0].lxc("file", "push", "-", f"{name}/root/file", stdin=member)
+
+    def read(self, name):
+        return self.cluster[0].lxc_out("file", "pull", f"{name}/root/file", "-")
+
+    def test_1_each_member_stores_its_instances_in_one_repository(self):
+        first = self.cluster[0]
+        job = BackupJob(first, "all", {"configuration": "true", "keep.last": "1"})
+        self.cluster[1].troupe("backup-job", "run", job.name)
+        self.assertEqual(sorted(one["name"] for one in job.backups()), ["", *self.names])
+        self.assertEqual([(one["location"], one["run"]["error"]) for one in first.get(f"{job.url}/state")], [("m1", ""), ("m2", ""), ("m3", "")])
+        restored = first.name("restored")
+        job.restore(self.names[2], restored, "--target", "m2")
+        self.assertEqual((first.locations()[restored], self.read(restored)), ("m2", "m3"))
+        self.assertEqual(first.troupe("backup", "pull", job.name, self.names[1], "/root/file", "-", "--target", "m3").stdout, "m2")
+        first.delete(restored)
+
+    def test_2_an_export_is_streamed_through_another_member(self):
+        first, archive = self.cluster[0], self.cluster[0].home / "streamed.tar.gz"
+        first.troupe("export", self.names[1], archive)
+        first.troupe("import", archive, first.name("imported"), "--target", "m3")
+        self.assertEqual((first.locations()[first.name("imported")], self.read(first.name("imported"))), ("m3", "m2"))
+        first.delete(first.name("imported"))
+
+    def test_3_a_member_takes_over_from_replicas(self):
+        first, _, third = self.cluster[0], self.cluster[1], self.cluster[2]
+        first.troupe("replication-job", "create", "standby", "member=m2")
+        first.troupe("replication-job", "run", "standby")
+        replicas = {name: member for name, member in first.locations().items() if name.endswith("-replica")}
+        self.assertEqual(replicas, {f"{self.names[0]}-replica": "m2", f"{self.names[2]}-replica": "m2"})
+        first.lxc("file", "push", "-", f"{self.names[0]}/root/file", stdin="last")
+        self.assertIn("no data was lost", first.troupe("replication-job", "failover", "standby", self.names[0]).stdout)
+        self.assertEqual((first.status(self.names[0]), self.read(f"{self.names[0]}-replica")), ("Stopped", "last"))
+        third.turn("stop", self.names[2], force=True)
+        third.kill()
+        eventually(lambda: first.members()["m3"]["status"] == "Offline", "that m3 is offline")
+        self.assertIn("has the data of", first.troupe("replication-job", "failover", "standby", self.names[2]).stdout)
+        self.assertEqual(first.exec(f"{self.names[2]}-replica", "cat", "/root/file").stdout, "m3")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
