@@ -20,6 +20,7 @@ for name in ("install", "upgrade", "disaster-recovery"):  # their commands chang
 BEFORE = {
     "README.md": ["lxc launch busybox first", "lxc init busybox c1"],
     "docs/how-to/backups.md": ["lxc init busybox c1", "lxc storage create fast dir", "lxc storage volume create default data"],
+    "docs/how-to/backup-jobs.md": ["lxc init busybox c1", "lxc storage volume create default data", "echo secret >password.txt"],
     "docs/how-to/networks.md": ["lxc init busybox c1"],
     "docs/how-to/network-acls.md": ["lxc init busybox db", "lxc network acl create postgres"],
     "docs/how-to/port-forwarding.md": ["lxc launch busybox c1"],
@@ -53,6 +54,7 @@ WORDS = {
     "-- bash": "-- sh",
     "storage set default size 20GiB": "storage set default size 3GiB",
     "/srv/images": "images",
+    "/mnt/backups/troupe": "$PWD/repository",
     "/var/lib/troupe": "$LXD_DIR",
     "https://example.org/events": "http://127.0.0.1:9/",
     "nats://10.0.0.5": "nats://127.0.0.1:9",
@@ -71,6 +73,7 @@ LEFT_OUT = {
     r"image (refresh|serve)": "remote_images, image_tree",
     r"launch cloud ": "cloud_init",
     r"core\.metrics_address": "metrics: it sets the key with a free port",
+    r"backup-job verify|backup recover": "backup_jobs",
     r"--destination-target": "volume_migration: needs a cluster",
     r"operation attach": "exec_restart",
     r"^troupe ui\b": "ui_relay, browser_login: it serves until it is ended, or needs a listener",
