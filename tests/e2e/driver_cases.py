@@ -8,6 +8,7 @@ import random
 import signal
 import tarfile
 
+from jobs_e2e import BackupJob
 from troupe_e2e import eventually
 
 INSTANCES, POOL = "/1.0/instances", "/1.0/storage-pools/default"
@@ -176,6 +177,25 @@ class Api:
 
 class DriverCases(Api):
     volume_size = ""  # the pool's own volume.size
+
+    def test_a_backup_job_stores_and_restores_each_kind_of_volume(self):
+        container, files, disk = self.create(), self.volume(), disk_content(7)
+        self.attach(container, files)
+        self.daemon.turn("start", container)
+        self.daemon.exec(container, "sh", "-c", "echo kept | tee /root/file >/data/file; chown 5:6 /root/file /data/file")
+        vm = self.vm_with(disk)
+        job = BackupJob(self.daemon, container, {"instances": f"{container},{vm}"})
+        self.addCleanup(job.delete)
+        job.run()
+        restored = {files: self.volume(None), container: self.fresh("c"), vm: self.fresh("v")}
+        for backup in job.backups():
+            self.must("POST", f"{job.url}/backups/{backup['id']}/restore", {"name": restored[backup["name"]]})
+        self.attach(restored[container], restored[files])
+        self.daemon.turn("start", restored[container])
+        shown = self.daemon.exec(restored[container], "sh", "-c", "cat /root/file /data/file; stat -c %u:%g /root/file /data/file").stdout
+        self.assertEqual(shown.split(), ["kept", "kept", "5:6", "5:6"])
+        self.assert_disks(f"{INSTANCES}/{restored[vm]}", disk)
+        self.daemon.delete(container)
 
     def test_a_container_runs_and_outlives_the_daemon(self):
         name = self.create(start=True)
