@@ -295,7 +295,7 @@ class KeysTest(DaemonTest):
     @proves("boot.autorestart")
     def test_it_comes_back_after_an_end_of_its_own(self):
         name = self.daemon.launch("again", "busybox", "-c", "boot.autorestart=true")
-        before = self.pid(name)
+        before = self.leader(name)
         os.kill(before, signal.SIGKILL)
         self.daemon.await_restart(name, before)
         self.daemon.turn("stop", name, force=True)  # which somebody asked for
