@@ -23,18 +23,7 @@ constexpr error_hint error_hints[] = {
 
 /// Commands of `lxc` that this client lacks, and that work with the daemon.
 constexpr std::string_view lxc_commands[] = {
-    "alias",
-    "config metadata",
-    "config template",
-    "export",
-    "file mount",
-    "import",
-    "publish",
-    "rebuild",
-    "warning",
-    "storage volume export",
-    "storage volume import",
-    "storage volume info",
+    "alias", "config metadata", "config template", "file mount", "publish", "rebuild", "warning", "storage volume info",
 };
 
 struct renamed_command {

@@ -87,10 +87,9 @@ TEST_CASE("commands of lxc are answered with what to type instead", "[cli][usage
   auto [words, hint] = GENERATE(table<std::vector<std::string>, std::string>({
       {{"init", "busybox", "c1"}, "troupe create"},
       {{"init", "--vm", "busybox"}, "troupe create"},
-      {{"export", "c1"}, "lxc export"},
       {{"publish", "c1"}, "lxc publish"},
       {{"warning", "list"}, "lxc warning"},
-      {{"storage", "volume", "export", "p", "v"}, "lxc storage volume export"},
+      {{"storage", "volume", "info", "p", "v"}, "lxc storage volume info"},
       {{"operation", "delete", "1"}, "troupe operation cancel"},
   }));
   auto ended = run_troupe(words);

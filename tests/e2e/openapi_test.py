@@ -92,7 +92,7 @@ class Responses(DaemonTest):
             "network-address-sets": {"addresses": ["192.0.2.1"]},
             "network-zones": {},
             "placement-groups": {"config": {"policy": "spread", "rigor": "strict"}},
-            "backup-jobs": {"config": {"repository": "/mnt/backups", "password": "secret"}},
+            "backup-jobs": {"config": {"repository": str(self.daemon.home / "repository"), "password": "secret"}},
             "replication-jobs": {"config": {"source.address": "127.0.0.1:9", "source.fingerprint": "0" * 64}},
             "auth/groups": {"permissions": [{"entity_type": "server", "url": "/1.0", "entitlement": "viewer"}]},
             "auth/identity-provider-groups": {},
@@ -101,6 +101,8 @@ class Responses(DaemonTest):
             url = f"/1.0/{collection}/one"
             self.check("POST", f"/1.0/{collection}?plan=true", {"name": "one", **body})
             self.check("POST", f"/1.0/{collection}", {"name": "one", **body})
+            if collection == "backup-jobs":
+                self.check("POST", f"{url}/state", {"action": "run"})
             self.check("GET", f"/1.0/{collection}?recursion=1")
             self.read_all(url)
             self.check("PATCH", url, {})
