@@ -205,8 +205,12 @@ class ProgramsTest(HttpsTest):
             async with contextlib.aclosing(client.events(">", since="beginning", durable=name)) as events:
                 async for event in events:
                     seen.append(event.cursor)
-                    if len(seen) == count:
+                    if len(seen) == count:  # an acknowledgement that is still on its way may be lost with the connection
+                        eventually(lambda: stored_cursors() == [seen[-2]], "the acknowledgement")
                         return seen
+
+        def stored_cursors():
+            return [one["acknowledged"] for one in self.daemon.get("/1.0/events/subscriptions?recursion=1") if one["name"] == name]
 
         async def go():
             first = await read(5)
