@@ -23,7 +23,7 @@ class ChangedBlocks(MachineTest):
         return disk
 
     def scribble(self, at, count=1):
-        self.daemon.exec(self.vm, "sh", "-c", f"until [ -b /dev/sdb ]; do sleep 0.2; done; dd if=/dev/urandom of=/dev/sdb bs=1M seek={at} count={count} conv=fsync")
+        self.daemon.exec(self.vm, "sh", "-c", f"until head -c 1 /dev/sdb >/dev/null; do sleep 0.2; done; dd if=/dev/urandom of=/dev/sdb bs=1M seek={at} count={count} conv=fsync")
 
     def assert_backed_up(self):
         """Returns the metadata of the backup."""
