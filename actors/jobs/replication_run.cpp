@@ -260,22 +260,27 @@ outcome<void> fail_over_replicas(job_run& run, const message<schema::JobStatePos
     auto source = replication_source::connect(run);
     if (source || source.error().code != fault::unavailable) sources = TRY(work.emplace(run, TRY(source)).selected());
   }
-  auto results = nlohmann::json::array();
+  // Instances may share a volume, so all sources are stopped and replicated before any replica is promoted.
+  std::vector<std::pair<to_instance, bool>> ready; // and whether its source was stopped
   for (auto& replica : replicas) {
     auto title = "Instance " + in_project(replica.project, replica.name);
     run.show(title);
     auto original = std::ranges::find_if(
         sources, [&](auto& one) { return one.project == replica.project && work->replica_name(one) == replica.name; });
     bool is_reachable = original != sources.end() && work->address(*original);
-    auto done = (is_reachable ? work->hand_over(*original) : outcome<void>{}).and_then([&] {
-      return promote_replica(run, replica.project, replica.name);
-    });
+    auto done = is_reachable ? work->hand_over(*original) : outcome<void>{};
     run.note(title, done);
+    if (done) ready.emplace_back(replica, is_reachable);
+  }
+  auto results = nlohmann::json::array();
+  for (auto& [replica, is_source_stopped] : ready) {
+    auto done = promote_replica(run, replica.project, replica.name);
+    run.note("Instance " + in_project(replica.project, replica.name), done);
     auto spec = own_instance(run.with.db.read(), in_project(replica.project, replica.name));
     if (!done || !spec) continue;
     results.push_back({{"project", replica.project},
                        {"name", replica.name},
-                       {"source_stopped", is_reachable},
+                       {"source_stopped", is_source_stopped},
                        {"data_from", config_of_replica(*spec)[replica_time_key]}});
   }
   run.metadata["failed_over"] = results.dump();

@@ -65,6 +65,20 @@ class Replication(Pair):
         self.far.turn("start", name)
         self.assertEqual(self.far.exec(name, "cat", "/root/file", "/data/table").stdout, "newer\nnewer\n")
 
+    def test_instances_that_share_a_volume_fail_over_together(self):
+        for daemon in self.daemons:
+            self.addCleanup(daemon.lxc, "storage", "volume", "delete", "default", "common", check=False)
+        names = [self.stopped("pair-a"), self.stopped("pair-b")]
+        self.near.lxc("storage", "volume", "create", "default", "common")
+        for name in names:
+            self.near.lxc("storage", "volume", "attach", "default", "common", name, "/data")
+            self.near.turn("start", name)
+        self.job("pair-*")
+        self.replicate()
+        self.near.exec(names[1], "sh", "-c", "echo last >/data/table")
+        self.assertEqual(self.fail_over().count("no data was lost"), 2)
+        self.assertEqual([(self.near.status(name), self.far.exec(name, "cat", "/data/table").stdout) for name in names], [("Stopped", "last\n")] * 2)
+
     def test_a_failover_from_a_dead_source(self):
         name, idle = self.stopped("app"), self.stopped("app-idle")
         self.near.turn("start", name)
