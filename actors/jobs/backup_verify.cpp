@@ -1,6 +1,7 @@
 #include "actors/events/subscription.hpp"
 #include "actors/jobs/backups.hpp"
 #include "actors/jobs/job_selection.hpp"
+#include "actors/jobs/job_status.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/records/location.hpp"
@@ -94,6 +95,14 @@ outcome<void> boot_latest_backups(job_run& run) {
   return run.result();
 }
 
+/// This member has stored nothing, and another has.
+bool is_left_to_other_members(const snapshot& records, const job_record& job) {
+  auto has_stored = [&](member_id member) {
+    return stored_job_state(records, job, member).read([](auto s) { return s.hasRepository(); });
+  };
+  return !has_stored(own_member(records)) && std::ranges::any_of(members_of_job(records, job), has_stored);
+}
+
 } // namespace
 
 outcome<void> delete_verifications(job_run& run) {
@@ -113,10 +122,7 @@ outcome<void> delete_verifications(job_run& run) {
 
 outcome<void> verify_backups(job_run& run) {
   TRY(delete_verifications(run));
-  auto has_stored = [&](const snapshot& records) {
-    return stored_job_state(records, run.job, own_member(records)).read([](auto s) { return s.hasRepository(); });
-  };
-  if (is_clustered(run.with.db.read()) && !has_stored(run.with.db.read())) return {};
+  if (is_left_to_other_members(run.with.db.read(), run.job)) return {};
   TRY(open_repository(repository_of(run), run.stop));
   run.show("Checking the repository");
   TRY(check_repository(repository_of(run), parse_number<int>(run.setting("verify.data")).value_or(0), run.stop));

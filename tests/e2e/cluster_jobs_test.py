@@ -21,6 +21,7 @@ class Jobs(ClusterTest):
     def test_1_each_member_stores_its_instances_in_one_repository(self):
         first = self.cluster[0]
         job = BackupJob(first, "all", {"configuration": "true", "keep.last": "1"})
+        self.assertIn("does not exist", job.act("verify")["err"])
         self.cluster[1].troupe("backup-job", "run", job.name)
         self.assertEqual(sorted(one["name"] for one in job.backups()), ["", *self.names])
         self.assertEqual([(one["location"], one["run"]["error"]) for one in first.get(f"{job.url}/state")], [("m1", ""), ("m2", ""), ("m3", "")])
