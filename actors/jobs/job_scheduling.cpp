@@ -252,6 +252,8 @@ answers<operation_record> start_action(const job_agenda_ptr& me, const start_job
   if (action == std::end(scheduled_actions) && !fails_over)
     return error{fault::invalid,
                  job->is_backup() ? "The action must be run or verify" : "The action must be run or failover"};
+  if (!fails_over && request.action.read([](auto post) { return post.getForce() || post.getInstances().size() > 0; }))
+    return error{fault::invalid, "The fields instances and force apply only to a failover"};
   if (!runs_here(me->with.db.read(), *job)) return error{fault::invalid, "The job does not run on this cluster member"};
   auto running = me->busy.find(job->url());
   if (running != me->busy.end() && (!fails_over || running->second.verb != "run" || running->second.next))

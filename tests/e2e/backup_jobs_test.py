@@ -127,6 +127,7 @@ class Contents(JobTest):
         self.container("test", "-c", "user.backup=yes")
         self.daemon.lxc("storage", "volume", "attach", "default", "attached", chosen, "/data")
         job = self.job("selection", {"instances": "!test-*", "volumes": "*", "match": "user.backup"})
+        self.assertIn("only to a failover", self.daemon.outcome("POST", f"{job.url}/state", {"action": "run", "instances": [chosen]})[1])
         job.run()
         self.assertEqual(sorted(one["name"] for one in job.backups()), ["attached", "marked", chosen])
 
