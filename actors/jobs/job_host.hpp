@@ -11,7 +11,7 @@ namespace troupe {
 /// What replication needs of the gateway. The calls block.
 class replication_peers {
 public:
-  /// A REST request to a server with that certificate, as a client with this server's own. Returns the `metadata`.
+  /// A REST request to a server with that certificate, with replication.crt as the client's. Returns the `metadata`.
   virtual outcome<std::string> call(const std::string& address, const std::string& fingerprint,
                                     const member_rest_request& request) = 0;
   /// Begin the creation or refresh of an instance or volume whose source is another server.

@@ -7,7 +7,7 @@ namespace troupe {
 
 /// A digest of each piece of a disk (disk_pieces.hpp), as it was in one copy of that disk.
 struct disk_digests {
-  uint64_t seed = 0; // secret, so that a guest cannot construct two pieces with one digest
+  uint64_t seed = 0; // random for each disk
   uint64_t disk_bytes = 0;
   std::string bitmap = {};           // has recorded the writes since before that copy; empty: none does
   std::vector<uint64_t> pieces = {}; // 0: zeros

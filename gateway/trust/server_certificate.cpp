@@ -71,12 +71,12 @@ outcome<key_pair> load_or_make_pair(const std::string& stem, Make make) {
 
 } // namespace
 
-outcome<key_pair> load_or_make_server_certificate(const std::string& folder, const std::string& host_name) {
-  return load_or_make_pair(folder + "/server", [&] { return make_server_keys(host_name, "P-384"); });
+outcome<key_pair> load_or_make_server_certificate(const std::string& directory, const std::string& host_name) {
+  return load_or_make_pair(directory + "/server", [&] { return make_server_keys(host_name, "P-384"); });
 }
 
-outcome<key_pair> load_or_make_replication_certificate(const std::string& folder, const std::string& host_name) {
-  return load_or_make_pair(folder + "/replication",
+outcome<key_pair> load_or_make_replication_certificate(const std::string& directory, const std::string& host_name) {
+  return load_or_make_pair(directory + "/replication",
                            [&] { return make_self_signed(options_for("replication@" + host_name, "clientAuth", "")); });
 }
 

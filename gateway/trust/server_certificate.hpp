@@ -6,13 +6,13 @@
 
 namespace troupe {
 
-/// The server's own certificate and key, FOLDER/server.crt and FOLDER/server.key; made (EC P-384, ten years, with the
-/// host's name and addresses) if neither is there. One without the other is fault::wrong_state: to make a new identity
-/// would lock out every client. Blocks on files.
-outcome<key_pair> load_or_make_server_certificate(const std::string& folder, const std::string& host_name);
+/// The server's own certificate and key, DIRECTORY/server.crt and DIRECTORY/server.key; made (EC P-384, ten years, with
+/// the host's name and addresses) if neither is there. One without the other is fault::wrong_state: to make a new
+/// identity would lock out every client. Blocks on files.
+outcome<key_pair> load_or_make_server_certificate(const std::string& directory, const std::string& host_name);
 
-/// The same for FOLDER/replication.crt and .key, with which replication jobs are clients of their sources.
-outcome<key_pair> load_or_make_replication_certificate(const std::string& folder, const std::string& host_name);
+/// The same for DIRECTORY/replication.crt and .key, with which replication jobs are clients of their sources.
+outcome<key_pair> load_or_make_replication_certificate(const std::string& directory, const std::string& host_name);
 
 /// A new one that a member of a cluster shows to the others. EC P-256: a new leader shakes hands with all of them.
 outcome<key_pair> make_member_certificate();

@@ -10,12 +10,12 @@
 namespace troupe {
 
 TEST_CASE("digests that follow the changed ranges equal those of a full read", "[backup]") {
-  test::scratch folder;
+  test::scratch directory;
   constexpr uint64_t size = 5 * piece_bytes + 4096;
-  auto disk = open_path(folder.path + "/disk", O_RDWR | O_CREAT).value();
+  auto disk = open_path(directory.path + "/disk", O_RDWR | O_CREAT).value();
   REQUIRE(ftruncate(disk.get(), size) == 0);
   cancel_token stop;
-  auto path = folder.path + "/digests";
+  auto path = directory.path + "/digests";
   std::mt19937_64 random{1};
   for (int round = 0; round < 20; ++round) {
     // Half of the writes cross the border of two pieces.
