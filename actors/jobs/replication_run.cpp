@@ -10,6 +10,8 @@
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
+#include <set>
+
 namespace troupe {
 namespace {
 
@@ -113,6 +115,20 @@ public:
     if (done) return {};
     bool runs_again = of.runs() && source_.change("PUT", of.url("/state"), {{"action", "start"}});
     return fail(done.error().code, done.error().message + (runs_again ? "; it runs on the source again" : ""));
+  }
+
+  /// Undoes `hand_over`.
+  outcome<void> hand_back(const source_instance& of) {
+    TRY(address(of));
+    auto now = TRY(source_.call("GET", of.url()));
+    for (auto* key : {start_protection, "boot.autostart"})
+      if (auto before = of.shown.value("config", config_map{}); before.contains(key))
+        now["config"][key] = before[key];
+      else
+        now["config"].erase(key);
+    TRY(source_.change("PUT", of.url(), now));
+    if (of.runs()) TRY(source_.change("PUT", of.url("/state"), {{"action", "start"}}));
+    return {};
   }
 
   outcome<void> address(const source_instance& of) {
@@ -234,6 +250,34 @@ std::vector<to_instance> replicas_of(const job_run& run, const std::string& patt
   return out;
 }
 
+/// Empty: the two use no custom volume in common.
+std::string common_volume(const job_run& run, const to_instance& one, const to_instance& other) {
+  auto volumes_of = [&, records = run.with.db.read()](const to_instance& replica) {
+    std::set<std::string> out;
+    if (auto spec = own_instance(records, in_project(replica.project, replica.name)))
+      for (auto& [name, device] : spec->read([&](auto s) { return expand(records, s).devices; }))
+        if (is_custom_disk(device))
+          out.insert(place_of(records, *run.head_in(replica.project), std::string{get(device, "pool")},
+                              std::string{split(get(device, "source"), '/').front()})
+                         .key());
+    return out;
+  };
+  for (auto theirs = volumes_of(other); auto& key : volumes_of(one))
+    if (theirs.contains(key)) return key;
+  return {};
+}
+
+// Each server would continue with its own copy of the volume.
+outcome<void> check_not_separated(const job_run& run, const to_instance& replica,
+                                  const std::vector<to_instance>& staying) {
+  if (run.setting("source.address").empty()) return {}; // within a cluster, volumes are not replicated
+  for (auto& other : staying)
+    if (auto volume = common_volume(run, replica, other); !volume.empty())
+      return fail(fault::wrong_state, "The instances " + replica.name + " and " + other.name + " share the volume " +
+                                          volume + ", and can only fail over together");
+  return {};
+}
+
 } // namespace
 
 outcome<void> run_replication(job_run& run) {
@@ -254,6 +298,11 @@ outcome<void> run_replication(job_run& run) {
 outcome<void> fail_over_replicas(job_run& run, const message<schema::JobStatePost>& request) {
   auto replicas = replicas_of(run, request.read([](auto post) { return joined(to_vector(post.getInstances()), ","); }));
   if (replicas.empty()) return fail(fault::not_found, "The job has no such replica");
+  auto staying = replicas_of(run, "");
+  std::erase_if(staying, [&](auto& one) {
+    return std::ranges::any_of(replicas, [&](auto& it) { return it.project == one.project && it.name == one.name; });
+  });
+  for (auto& replica : replicas) TRY(check_not_separated(run, replica, staying));
   std::optional<replicator> work;
   std::vector<source_instance> sources;
   if (!request.read([](auto post) { return post.getForce(); })) {
@@ -261,7 +310,7 @@ outcome<void> fail_over_replicas(job_run& run, const message<schema::JobStatePos
     if (source || source.error().code != fault::unavailable) sources = TRY(work.emplace(run, TRY(source)).selected());
   }
   // Instances may share a volume, so all sources are stopped and replicated before any replica is promoted.
-  std::vector<std::pair<to_instance, bool>> ready; // and whether its source was stopped
+  std::vector<std::pair<to_instance, const source_instance*>> ready; // and its source, if that was stopped
   for (auto& replica : replicas) {
     auto title = "Instance " + in_project(replica.project, replica.name);
     run.show(title);
@@ -270,17 +319,28 @@ outcome<void> fail_over_replicas(job_run& run, const message<schema::JobStatePos
     bool is_reachable = original != sources.end() && work->address(*original);
     auto done = is_reachable ? work->hand_over(*original) : outcome<void>{};
     run.note(title, done);
-    if (done) ready.emplace_back(replica, is_reachable);
+    if (done) ready.emplace_back(replica, is_reachable ? &*original : nullptr);
+    if (!done) staying.push_back(replica);
   }
+  auto must_stay = [&](auto& each) {
+    auto together = check_not_separated(run, each.first, staying);
+    if (together) return false;
+    auto title = "Instance " + in_project(each.first.project, each.first.name);
+    run.note(title, together);
+    if (each.second) run.note(title, work->hand_back(*each.second));
+    staying.push_back(each.first);
+    return true;
+  };
+  while (std::erase_if(ready, must_stay) > 0) continue;
   auto results = nlohmann::json::array();
-  for (auto& [replica, is_source_stopped] : ready) {
+  for (auto& [replica, stopped_source] : ready) {
     auto done = promote_replica(run, replica.project, replica.name);
     run.note("Instance " + in_project(replica.project, replica.name), done);
     auto spec = own_instance(run.with.db.read(), in_project(replica.project, replica.name));
     if (!done || !spec) continue;
     results.push_back({{"project", replica.project},
                        {"name", replica.name},
-                       {"source_stopped", is_source_stopped},
+                       {"source_stopped", stopped_source != nullptr},
                        {"data_from", config_of_replica(*spec)[replica_time_key]}});
   }
   run.metadata["failed_over"] = results.dump();

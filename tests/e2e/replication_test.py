@@ -76,6 +76,12 @@ class Replication(Pair):
         self.job("pair-*")
         self.replicate()
         self.near.exec(names[1], "sh", "-c", "echo last >/data/table")
+        refused = lambda *words: self.far.troupe("replication-job", "failover", "standby", *words, check=False).stderr
+        self.assertIn("can only fail over together", refused(names[0]))
+        self.near.lxc("query", "-X", "PATCH", f"/1.0/instances/{names[1]}", "-d", '{"ephemeral": true}')
+        self.assertIn("can only fail over together", refused())
+        self.assertEqual([(self.near.status(name), self.far.status(name)) for name in names], [("Running", "Stopped")] * 2)
+        self.near.lxc("query", "-X", "PATCH", f"/1.0/instances/{names[1]}", "-d", '{"ephemeral": false}')
         self.assertEqual(self.fail_over().count("no data was lost"), 2)
         self.assertEqual([(self.near.status(name), self.far.exec(name, "cat", "/data/table").stdout) for name in names], [("Stopped", "last\n")] * 2)
 
