@@ -123,6 +123,8 @@ private:
   }
 
   void add_resources(const resource_kind& kind) {
+    // A job that ran now would store the incomplete server as its latest backup.
+    if (kind.type == "backup_job" && !run_.setting("user.troupe.recovering").empty()) return;
     for (auto& [key, bytes] : backup_.records_of(table_of(kind))) {
       auto id = resource_id::of_key(kind, key);
       auto now = unchanged(records(), table_of(kind), key).value;

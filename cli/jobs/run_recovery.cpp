@@ -15,6 +15,8 @@ using nlohmann::json;
 
 namespace {
 
+constexpr const char* recovering_key = "user.troupe.recovering"; // while the job has it, it restores no backup job
+
 /// Restores the configuration, and the instances and volumes that it lists.
 class server_recovery {
 public:
@@ -28,7 +30,7 @@ public:
   }
 
   // A profile may need a volume, and a group's permissions an instance, so the configuration comes after each.
-  outcome<void> run() {
+  outcome<void> run(const std::string& job_url) {
     if (!latest_.contains(""))
       return fail(fault::not_found, "The repository has no backup of a server's configuration");
     std::cout << "Restoring the server as of " << local_time(text_of(latest_[""], "created_at")) << '\n';
@@ -38,11 +40,17 @@ public:
         if (title.starts_with(kind)) TRY(restore(title));
       TRY(restore_configuration());
     }
+    if (failures_.empty() && configuration_error_.empty()) {
+      TRY(backups_.on.at.change("PATCH", job_url, {{"config", {{recovering_key, ""}}}}));
+      TRY(restore_configuration());
+    }
     for (auto& title : missing_)
       if (!latest_.contains(title)) std::cout << "Not in the repository: " << printable(title) << '\n';
     if (!configuration_error_.empty()) failures_.push_back(configuration_error_);
     if (failures_.empty()) return {};
-    return fail(fault::backend_failed, joined(failures_, "; ") + ". Remove the cause, and run the command again");
+    return fail(fault::backend_failed,
+                joined(failures_, "; ") +
+                    ". Remove the cause, and run the command again; it restores the backup jobs last");
   }
 
 private:
@@ -82,13 +90,14 @@ outcome<void> recover_through(const invocation& call, const remote& on, const st
   auto backups = TRY(stored_backups::list(call, on, job));
   TRY(backups.keep_until(call));
   TRY(backups.check_one_host());
-  return server_recovery{std::move(backups), stop}.run();
+  return server_recovery{std::move(backups), stop}.run("/1.0/backup-jobs/" + job);
 }
 
 } // namespace
 
 outcome<void> run_backup_recover(const invocation& call) {
   auto config = TRY(read_pairs(call.words));
+  config[recovering_key] = "true";
   auto on = TRY(find_remote(call, "")).on;
   auto job = "recovery-" + random_hex(4);
   interrupt stop;

@@ -278,7 +278,7 @@ class Recovery(JobTest):
         lost.dir.mkdir(mode=0o711, exist_ok=True)
         lost.start()
         recover = lambda: lost.troupe("backup", "recover", f"repository={job.repository}", "password=-", stdin=PASSWORD + "\n").stdout
-        self.assertIn(f"Restored instance shop/{db}", recover())
+        self.assertRegex(recover(), f"(?s)Restored instance shop/{db}.*Created backup job all")
         self.assertEqual(state(), before)
         self.assertEqual(lost.get("/1.0/backup-jobs"), ["/1.0/backup-jobs/all"])
         self.assertNotIn("Restored ", recover())
