@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <optional>
 #include <poll.h>
 #include <sys/random.h>
 #include <wslay/wslay.h>
@@ -10,27 +11,58 @@ namespace troupe {
 namespace {
 
 constexpr uint64_t message_bytes_max = 64 << 20;
-constexpr size_t read_ahead_bytes = 128 << 10; // wslay asks for 4 KiB at a time
+constexpr size_t read_ahead_bytes = 256 << 10; // wslay asks for 4 KiB at a time
+constexpr char whole_binary_frame = '\x82', mask_bit = '\x80';
+
+// Of the frame that begins with `head` (RFC 6455, 5.2). None: the head is not complete yet.
+std::optional<uint64_t> payload_length(std::string_view head) {
+  if (head.size() < 2) return {};
+  uint64_t short_length = head[1] & 0x7f, length = 0;
+  if (short_length < 126) return short_length;
+  if (head.size() < (short_length == 126 ? 4u : 10u)) return {};
+  for (unsigned char byte : head.substr(2)) length = length << 8 | byte;
+  return length;
+}
 
 } // namespace
 
 /// What wslay asks of a websocket.
 struct websocket_callbacks {
+  // wslay copies a message three times. So a binary message in one frame goes around it, and it gets the other frames.
   static ssize_t receive(wslay_event_context_ptr ctx, uint8_t* data, size_t size, int, void* self) {
-    auto& of = *static_cast<websocket*>(self);
-    if (of.unread_.empty()) {
-      of.input_.resize(read_ahead_bytes);
-      auto got = of.stream_->receive(of.input_.data(), of.input_.size());
-      if (got <= 0) {
-        bool later = got < 0 && (errno == EAGAIN || errno == EINTR);
-        wslay_event_set_error(ctx, later ? WSLAY_ERR_WOULDBLOCK : WSLAY_ERR_CALLBACK_FAILURE);
-        return -1;
+    for (auto& of = *static_cast<websocket*>(self); has_input(of, ctx);) {
+      if (of.frame_left_ == 0) {
+        of.head_ += next_input(of, 1);
+        auto length = payload_length(of.head_);
+        if (!length) continue;
+        auto head = std::exchange(of.head_, {});
+        of.frame_left_ = *length;
+        of.is_direct_ = head[0] == whole_binary_frame && !(head[1] & mask_bit) && *length > 0;
+        if (!of.is_direct_) return static_cast<ssize_t>(head.copy(reinterpret_cast<char*>(data), size));
+        continue;
       }
-      of.unread_ = {of.input_.data(), static_cast<size_t>(got)};
+      auto piece = next_input(of, of.is_direct_ ? of.frame_left_ : std::min<uint64_t>(of.frame_left_, size));
+      of.frame_left_ -= piece.size();
+      if (!of.is_direct_) return static_cast<ssize_t>(piece.copy(reinterpret_cast<char*>(data), size));
+      of.take_(websocket::frame::binary, piece);
     }
-    auto count = of.unread_.copy(reinterpret_cast<char*>(data), size);
-    of.unread_.remove_prefix(count);
-    return static_cast<ssize_t>(count);
+    return -1;
+  }
+
+  static bool has_input(websocket& of, wslay_event_context_ptr ctx) {
+    if (!of.unread_.empty()) return true;
+    of.input_.resize(read_ahead_bytes);
+    auto got = of.stream_->receive(of.input_.data(), of.input_.size());
+    if (got > 0) return of.unread_ = {of.input_.data(), static_cast<size_t>(got)}, true;
+    bool later = got < 0 && (errno == EAGAIN || errno == EINTR);
+    wslay_event_set_error(ctx, later ? WSLAY_ERR_WOULDBLOCK : WSLAY_ERR_CALLBACK_FAILURE);
+    return false;
+  }
+
+  static std::string_view next_input(websocket& of, uint64_t bytes_max) {
+    auto piece = of.unread_.substr(0, bytes_max);
+    of.unread_.remove_prefix(piece.size());
+    return piece;
   }
 
   static ssize_t send(wslay_event_context_ptr ctx, const uint8_t* data, size_t size, int, void* self) {

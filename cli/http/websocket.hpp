@@ -14,7 +14,7 @@ struct websocket_callbacks;
 class websocket {
 public:
   enum class frame { text, binary };
-  /// Gets each message as it comes.
+  /// Gets each message as it comes. A binary message may come in several pieces.
   using taker = std::function<void(frame, std::string_view)>;
 
   static outcome<std::unique_ptr<websocket>> open(const http_client& http, const std::string& target, taker take);
@@ -43,6 +43,9 @@ private:
   std::unique_ptr<connection> stream_;
   std::string input_;       // at first, what has arrived together with the handshake
   std::string_view unread_; // its part that wslay has not taken
+  std::string head_;        // of the next frame, while it is incomplete
+  uint64_t frame_left_ = 0; // of the present frame's payload
+  bool is_direct_ = false;  // that payload goes to `take_`, not to wslay
   taker take_;
   wslay_event_context* context_ = nullptr;
 };

@@ -1,4 +1,4 @@
-#include "gateway/http/http_server.hpp"
+#include "gateway/http/websocket_connection.hpp"
 #include "runtime/loop.hpp"
 
 #include <algorithm>
@@ -20,7 +20,8 @@ constexpr size_t socket_full_bytes = 256 << 10; // above: the descriptor waits; 
 constexpr size_t fd_full_bytes = 256 << 10;     // above: the websocket waits
 constexpr size_t fd_low_bytes = 64 << 10;
 constexpr size_t terminal_bytes_max = 128 << 10; // more than the kernel keeps of a terminal's output
-constexpr int reads_per_turn = 4;                // then others get the loop
+constexpr int bulk_pipe_bytes = 1 << 20;
+constexpr int reads_per_turn = 4; // then others get the loop
 static_assert(socket_full_bytes > websocket::low_water_bytes);
 
 class pump final : public fd_pump, public std::enable_shared_from_this<pump> {
@@ -56,9 +57,11 @@ private:
   std::function<void(bool)> ended_;
   uv_poll_t* poll_ = nullptr;
   int watched_ = 0;
-  bool reading_;             // fd -> websocket goes on
-  bool writing_;             // websocket -> fd goes on
-  bool input_ended_ = false; // no more comes from the websocket
+  bool reading_;                               // fd -> websocket goes on
+  bool writing_;                               // websocket -> fd goes on
+  bool input_ended_ = false;                   // no more comes from the websocket
+  bool is_bulk_ = false;                       // a read has filled its buffer
+  websocket_connection* spliced_to_ = nullptr; // `socket_`, once the descriptor is known as a busy pipe
   bool socket_full_ = false;
   bool socket_paused_ = false;
   std::optional<size_t> left_; // to read, once draining
@@ -180,6 +183,10 @@ void pump::on_event(int status, int events) {
 void pump::read_some() {
   for (int turn = 0; reading_ && !socket_full_ && !given_up_ && (turn < reads_per_turn || left_); ++turn) {
     if (left_ && *left_ == 0) break;
+    if (spliced_to_ && !left_ && spliced_to_->splice_from(fd_.get()) > 0) {
+      if (socket_->queued_bytes() > 0) is_full();
+      continue;
+    }
     std::string data(std::min(read_bytes, left_.value_or(read_bytes)), '\0');
     auto got = ::read(fd_.get(), data.data(), data.size());
     if (got < 0 && errno == EINTR) continue;
@@ -190,6 +197,9 @@ void pump::read_some() {
     if (got <= 0) return end_reading(true); // a terminal without the other end says EIO
     data.resize(static_cast<size_t>(got));
     data.shrink_to_fit();
+    if (data.size() == read_bytes && !std::exchange(is_bulk_, true) &&
+        fcntl(fd_.get(), F_SETPIPE_SZ, bulk_pipe_bytes) > 0)
+      spliced_to_ = dynamic_cast<websocket_connection*>(socket_.get());
     if (left_) *left_ -= data.size();
     if (!socket_->send_binary(std::move(data))) return end_reading(false);
     if (socket_->queued_bytes() > socket_full_bytes) is_full();

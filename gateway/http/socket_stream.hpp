@@ -33,6 +33,7 @@ public:
   bool peer_gone() const noexcept override;
   bool peer_read_all() const noexcept override;
 
+  int fd() const noexcept;
   /// The user gets bytes that somebody before him has read. Like any call of his it may destroy the stream.
   void receive(std::string_view bytes);
   /// Whom a trusted proxy speaks for: counts for that host from now on. False: it has too many connections already.
@@ -51,7 +52,6 @@ private:
   socket_stream(std::shared_ptr<http_context> context, family of);
   void deadline_passed() override;
   std::string host() const;
-  int fd() const noexcept;
 
   block* block_ = nullptr;
   std::unique_ptr<host_place> place_;

@@ -1,9 +1,14 @@
 #include "gateway/http/websocket_connection.hpp"
 
 #include "gateway/http/http_handshake.hpp"
+#include "gateway/http/socket_stream.hpp"
+#include "runtime/base/io.hpp"
 
 #include <array>
+#include <fcntl.h>
 #include <iterator>
+#include <sys/socket.h>
+#include <unistd.h>
 #include <utility>
 
 namespace troupe {
@@ -11,6 +16,7 @@ namespace {
 
 constexpr size_t frame_cost = 64; // what a frame takes besides its payload
 constexpr size_t inbox_max = 64 << 10;
+constexpr int spliced_bytes_max = 256 << 10, splice_buffer_bytes = 1 << 20; // of a frame, and of the socket
 constexpr int unanswered_max = 2;
 constexpr std::chrono::seconds close_answer_time{5};
 
@@ -85,6 +91,38 @@ bool websocket_connection::push(frame one) {
     self->write_some();
   });
   return true;
+}
+
+// A frame's head states its length, and a guest can empty its own pipe at any time. So the bytes move into a private
+// pipe first, which is empty between calls. What the socket does not take at once is queued as usual.
+size_t websocket_connection::splice_from(int pipe) {
+  auto* plain = dynamic_cast<socket_stream*>(stream_.get());
+  if (!plain || side_ != websocket_frames::side::server || ending_ || close_sent_ || queued_ > 0) return 0;
+  if (!std::exchange(has_spliced_, true))
+    static_cast<void>(setsockopt(plain->fd(), SOL_SOCKET, SO_SNDBUFFORCE, &splice_buffer_bytes, sizeof(int)));
+  thread_local auto own = make_pipe().map([](auto ends) {
+    static_cast<void>(fcntl(ends.read.get(), F_SETPIPE_SZ, spliced_bytes_max)); // a smaller one does as well
+    return ends;
+  });
+  auto got = own ? splice(pipe, nullptr, own->write.get(), nullptr, spliced_bytes_max, SPLICE_F_NONBLOCK) : 0;
+  if (got <= 0) return 0;
+  auto size = static_cast<size_t>(got), left = size;
+  auto head = websocket_frames::data_head(true, size);
+  auto done = [](ssize_t count) { return static_cast<size_t>(std::max<ssize_t>(count, 0)); };
+  head.erase(0, done(::send(plain->fd(), head.data(), head.size(), MSG_MORE | MSG_NOSIGNAL)));
+  if (head.empty()) left -= done(splice(own->read.get(), nullptr, plain->fd(), nullptr, size, SPLICE_F_NONBLOCK));
+  if (left == 0) return size;
+  std::string rest(left, '\0');
+  if (done(::read(own->read.get(), rest.data(), left)) != left) {
+    own = make_pipe();
+    return finish(), size;
+  }
+  queued_ += left + frame_cost;
+  queue_.push_back({std::move(head), std::move(rest), true, false});
+  write_some();
+  std::lock_guard guard{lock_};
+  above_low_ = queued_ > 0; // only now, so that on_drain is not called from within this call
+  return size;
 }
 
 void websocket_connection::take_posted() {

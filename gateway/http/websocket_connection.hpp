@@ -39,6 +39,11 @@ public:
   void pause(bool reading_paused) override;
   void be_patient() override { patient_ = true; }
 
+  /// Sends what a pipe holds as one binary message, without a copy, and returns its size. Loop's thread.
+  /// 0: nothing was taken, because the pipe is empty, other data waits, or the connection is no plain socket.
+  /// If a part stays queued, `on_drain` tells when it has left.
+  size_t splice_from(int pipe);
+
 private:
   struct frame {
     std::string head; // or the whole of a control frame
@@ -95,6 +100,7 @@ private:
   std::chrono::seconds stalled_{0};
   std::atomic<bool> patient_{false};
   bool paused_ = false;
+  bool has_spliced_ = false;
   bool close_sent_ = false;
   bool ending_ = false; // close once the queue is written
 };

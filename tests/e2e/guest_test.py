@@ -13,7 +13,7 @@ import subprocess
 import sys
 import unittest
 
-from troupe_e2e import DaemonTest, eventually
+from troupe_e2e import BIN, DaemonTest, eventually, run
 
 HERE = pathlib.Path(__file__).resolve().parent
 
@@ -161,6 +161,15 @@ class GuestTest(Templates, DaemonTest):
         self.assertIn("x", self.daemon.lxc_out("console", name, "--show-log")[:100])
         self.assertEqual(self.daemon.request("DELETE", f"/1.0/instances/{name}/console")[0], 200)
         self.assertEqual(self.daemon.lxc("console", name, "--show-log").stdout.count("x"), 0)
+
+    def test_large_output_arrives_unchanged_at_fast_and_slow_readers(self):
+        name = self.daemon.launch("bulk")
+        self.addCleanup(self.daemon.delete, name, check=False)
+        digest = self.daemon.exec(name, "sh", "-c", "head -c 20000001 /dev/urandom | tee /root/large | sha256sum").stdout
+        for client in (BIN / "troupe", "lxc"):
+            for reader in ("cat", "dd bs=512 status=none"):
+                command = f"{client} exec {name} -- dd if=/root/large bs=1M </dev/null | {reader} | sha256sum"
+                self.assertEqual(run("sh", "-c", command, env=self.daemon.env).stdout, digest, command)
 
     def test_logs_and_recorded_output(self):
         name = self.daemon.launch("logs")
