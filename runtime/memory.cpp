@@ -2,17 +2,34 @@
 
 #include <link.h>
 #include <malloc.h>
+#include <mutex>
 #include <sys/mman.h>
 #include <unistd.h>
 
 namespace troupe {
+
+namespace {
+
+constexpr int idle_trim_bytes = 128 << 10, busy_trim_bytes = 8 << 20;
+
+void count_streams(int change) {
+  static std::mutex lock;
+  static int streams = 0;
+  std::lock_guard guard{lock};
+  ::mallopt(M_TRIM_THRESHOLD, (streams += change) > 0 ? busy_trim_bytes : idle_trim_bytes);
+}
+
+} // namespace
+
+streaming_heap::streaming_heap() { count_streams(1); }
+streaming_heap::~streaming_heap() { count_streams(-1); }
 
 void tune_allocator() {
   // An arena per thread would keep what its thread freed; threads here mostly wait, so they hardly compete for two.
   ::mallopt(M_ARENA_MAX, 2);
   // Fixed, because glibc otherwise raises both after the first big block is freed, and then hardly gives back anything.
   ::mallopt(M_MMAP_THRESHOLD, 128 * 1024);
-  ::mallopt(M_TRIM_THRESHOLD, 128 * 1024);
+  ::mallopt(M_TRIM_THRESHOLD, idle_trim_bytes);
 }
 
 void drop_start_pages() {

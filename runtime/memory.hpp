@@ -10,4 +10,12 @@ void tune_allocator();
 /// needed again come back from the page cache one fault at a time. Any thread, at any time.
 void drop_start_pages();
 
+/// While one exists, the heap keeps some MiB of freed memory. A stream would else fault in new pages for each block.
+class streaming_heap {
+public:
+  streaming_heap();
+  streaming_heap(const streaming_heap&) = delete;
+  ~streaming_heap();
+};
+
 } // namespace troupe

@@ -3,6 +3,7 @@
 #include "messages/json_read.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
+#include "runtime/memory.hpp"
 
 #include <cerrno>
 #include <fcntl.h>
@@ -15,6 +16,7 @@ namespace troupe {
 namespace {
 
 constexpr size_t block_bytes = 64 << 10;
+constexpr int buffer_bytes = 1 << 20; // between the daemon and a helper; a smaller one only costs more task switches
 
 tl::unexpected<error> gone() { return fail(fault::backend_failed, "The other server has closed the connection"); }
 
@@ -36,6 +38,8 @@ outcome<void> pass_on(int from, message_channel& over, const moved_bytes& moved)
 outcome<void> send_part(message_channel& over, volume_streams& streams, const stream_request& what,
                         const moved_bytes& moved) {
   auto [ours, theirs] = TRY(make_pipe());
+  static_cast<void>(fcntl(ours.get(), F_SETPIPE_SZ, buffer_bytes));
+  streaming_heap heap;
   auto sending = streams.send(what, theirs.get());
   theirs.reset(); // or its end would never come
   if (!sending) return tl::unexpected{sending.error()};
@@ -47,6 +51,8 @@ outcome<void> send_part(message_channel& over, volume_streams& streams, const st
 outcome<void> receive_part_into(stream_series& series, stream_part part, const volume_id& into,
                                 const std::string& idmap, message_channel& over, const moved_bytes& moved) {
   auto [ours, theirs] = TRY(make_socket_pair());
+  static_cast<void>(setsockopt(ours.get(), SOL_SOCKET, SO_SNDBUFFORCE, &buffer_bytes, sizeof buffer_bytes));
+  streaming_heap heap;
   bool ended = false;
   helper_call::feed feed{std::move(ours), over.changed_fd()};
   feed.patience = silence_max;

@@ -266,6 +266,10 @@ outcome<void> stream_tree::write(const send_command& command) {
     rest.remove_prefix(static_cast<size_t>(put));
     offset += put;
   }
+  // The disk works while the rest of a large file arrives. The sync at the end reports any error.
+  constexpr off_t step = 8 << 20;
+  if (auto boundary = offset / step * step; boundary > static_cast<off_t>(command.offset))
+    sync_file_range(*file, boundary - step, step, SYNC_FILE_RANGE_WRITE);
   return {};
 }
 
