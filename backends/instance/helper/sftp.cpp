@@ -1,9 +1,10 @@
 #include "backends/instance/helper/sftp.hpp"
 
 #include "backends/instance/helper/confined.hpp"
-#include "backends/instance/helper/sftp_packet.hpp"
+#include "backends/instance/helper/tree_sync.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
+#include "runtime/base/sftp_packet.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -27,7 +28,7 @@ using sftp::reader;
 using sftp::status;
 using sftp::writer;
 
-constexpr uint32_t read_bytes_max = 256 << 10, packet_bytes_max = read_bytes_max + 1024; // as OpenSSH's
+constexpr uint32_t read_bytes_max = 256 << 10, packet_bytes_max = read_bytes_max + PATH_MAX + 1024;
 constexpr size_t handles_max = 1024;
 constexpr int names_per_answer = 100;
 constexpr unsigned patience_seconds = 60; // for one answer
@@ -145,7 +146,7 @@ private:
     if (what == kind::init) {
       writer out{kind::version};
       out.u32(3);
-      for (auto extension : {"posix-rename@openssh.com", "hardlink@openssh.com", "fsync@openssh.com"})
+      for (auto extension : {"posix-rename@openssh.com", "hardlink@openssh.com", "fsync@openssh.com", "sync@troupe"})
         out.text(extension).text("1");
       out.text("statvfs@openssh.com").text("2");
       return send(std::move(out));
@@ -448,6 +449,7 @@ private:
     if (what == "fsync@openssh.com")
       return with_handle(id, in, [&](open_handle& it) { return done(id, ::fsync(it.fd())); });
     if (what == "statvfs@openssh.com") return space(id, in);
+    if (what == "sync@troupe") return answer_tree_sync(id, in, root_, proc_, ids_);
     return said(id, status::unsupported);
   }
 

@@ -90,6 +90,8 @@ public:
     bytes_ += value;
     return *this;
   }
+  writer& byte(uint8_t value) { return number(value, 1); }
+  size_t size() const { return bytes_.size(); }
   /// With its length in front.
   std::string take() && {
     auto size = bytes_.size() - 4;
