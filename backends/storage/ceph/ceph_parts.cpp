@@ -227,7 +227,9 @@ outcome<bool> ceph_store::remove(const std::string& handle, const handle_test&) 
         calls_->change("remove", {{"name", name}}, "Cannot remove the RBD image " + name, data_deadline)));
     return collect(facts ? facts->at("parent") : "").map([] { return true; });
   }
-  TRY(part->is_snapshot ? remove_snapshot(handle, *part) : calls_->set({{zombie_key(part->image), "1"}}));
+  auto removed = part->is_snapshot ? remove_snapshot(handle, *part) : calls_->set({{zombie_key(part->image), "1"}});
+  if (!removed && removed.error().code == fault::in_use) return false; // LXD's clones need their protected snapshot
+  TRY(std::move(removed));
   if (auto collected = collect(part->image); !collected) {
     needs_collecting_ = true; // the next attempt may no longer find the image's parents
     return tl::unexpected{collected.error()};

@@ -184,6 +184,13 @@ outcome<void> ceph_store::mark_for_lxd() {
   return made || made.error().code == fault::already_exists ? outcome<void>{} : tl::unexpected{made.error()};
 }
 
+// In an OSD pool that LXD has used. Its marker image is ours from now on.
+outcome<void> ceph_store::register_holder(bool owns_osd_pool) {
+  return calls_->set({{std::string{holder_prefix} + calls_->holder(), place_.name},
+                      {marked_key, "true"},
+                      {created_key, owns_osd_pool ? "true" : ""}});
+}
+
 outcome<void> ceph_store::create(const config_map& config, const std::string& directory) {
   calls_->configure(config);
   auto holders = calls_->scan(std::string{holder_prefix});
@@ -259,6 +266,10 @@ outcome<void> ceph_store::destroy(const config_map& config) {
         !left && (probe || probe.error().code != fault::wrong_state))
       return left;
   }
+  return forget_osd_pool(config);
+}
+
+outcome<void> ceph_store::forget_osd_pool(const config_map& config) {
   unlink((place_.directory + trace_file).c_str());
   remove_udev_rule(calls_->holder());
   return close(config);

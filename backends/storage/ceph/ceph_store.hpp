@@ -6,7 +6,8 @@
 
 namespace troupe {
 
-/// Parts are RBD images and their snapshots. The pool's calls are in ceph_pool.cpp, those of parts in ceph_parts.cpp.
+/// Parts are RBD images and their snapshots. The pool's calls are in ceph_pool.cpp, those of parts in ceph_parts.cpp,
+/// and those of a takeover in ceph_takeover.cpp.
 class ceph_store final : public part_store, private shared_volumes {
 public:
   ceph_store(pool_place place, const config_map& config, const rbd_mapper& mapper);
@@ -41,6 +42,12 @@ public:
   void tidy() override;
   std::unique_ptr<volume_streams> make_streams(const std::shared_ptr<managed_pool>& pool) override;
 
+  outcome<void> adopt(const config_map& config, const std::string& directory,
+                      std::span<const foreign_part> parts) override;
+  outcome<bool> has_name(const foreign_part& part) override;
+  outcome<void> give_back(const config_map& config) override;
+  outcome<std::vector<std::string>> claim_leftovers() override;
+
   ceph_calls& calls() { return *calls_; }
   /// How a request of the worker names the part.
   outcome<nlohmann::json> address_of(const std::string& handle) const;
@@ -62,7 +69,9 @@ private:
   outcome<void> create_osd_pool();
   outcome<void> check_unused(const config_map& holders);
   outcome<void> mark_for_lxd();
+  outcome<void> register_holder(bool owns_osd_pool);
   outcome<void> leave_osd_pool(bool has_created);
+  outcome<void> forget_osd_pool(const config_map& config);
 
   outcome<std::optional<rbd_part>> find_part(const std::string& handle) const;
   outcome<rbd_part> require_part(const std::string& handle) const;

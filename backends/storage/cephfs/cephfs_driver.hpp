@@ -12,6 +12,7 @@
 namespace troupe {
 
 class ceph_calls;
+struct foreign_pool;
 
 inline constexpr storage_traits cephfs_traits{.name = "cephfs",
                                               .snapshots = true,
@@ -41,6 +42,7 @@ inline constexpr config_key cephfs_keys[] = {
 
 /// Empty if Ceph's client is not installed, or the kernel has no CephFS.
 std::string cephfs_version();
+outcome<void> set_ceph_attribute(const std::string& path, const char* name, const std::string& value);
 
 /// Custom file system volumes in a directory of a CephFS, which is mounted on POOL/.mount:
 ///
@@ -84,6 +86,10 @@ public:
   const shared_volumes* shared() const override { return this; }
   concurrent_volumes* concurrent() override { return this; }
 
+  // cephfs_takeover.cpp; see takeover/foreign_pool.hpp.
+  outcome<void> adopt(const foreign_pool& from);
+  outcome<void> give_back(const foreign_pool& to);
+
   /// What the link of a volume leads to.
   struct content {
     std::string key, snapshot = {};
@@ -118,7 +124,9 @@ private:
   outcome<void> mount_root();
   outcome<void> mount_or_create_root();
   outcome<void> make_layout();
+  outcome<void> unregister();
   outcome<void> leave_file_system();
+  outcome<void> remove_directory();
 
   /// Calls into the mount would hang while Ceph is down, so each starts with this.
   outcome<void> require_up() const;

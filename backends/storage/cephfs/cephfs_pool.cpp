@@ -236,6 +236,11 @@ outcome<void> cephfs_driver::close() {
   return is_mount_point(root_) ? detach_mount(root_) : outcome<void>{};
 }
 
+outcome<void> cephfs_driver::unregister() {
+  if (TRY(calls_->value_of(holder_, members_object)).empty()) return {};
+  return calls_->set({{holder_, ""}}, {}, members_object);
+}
+
 // Only empty directories are removed, so the last member takes those that all have used.
 outcome<void> cephfs_driver::leave_file_system() {
   if (!TRY(find_file_system())) return {};
@@ -246,7 +251,7 @@ outcome<void> cephfs_driver::leave_file_system() {
   is_up_ = true;
   if (layout().require_made()) TRY(empty_trash());
   TRY(unmake_pool(layout()));
-  if (!TRY(calls_->value_of(holder_, members_object)).empty()) TRY(calls_->set({{holder_, ""}}, {}, members_object));
+  TRY(unregister());
   TRY(remove_pool_directory(layout().directory()));
   for (auto* name : top_directories)
     if (rmdir((root_ + name).c_str()) != 0 && errno != ENOENT) break;
@@ -255,6 +260,10 @@ outcome<void> cephfs_driver::leave_file_system() {
 
 outcome<void> cephfs_driver::destroy() {
   if (std::lock_guard lock{pool_}; is_mount_point(root_) || access(root_.c_str(), F_OK) == 0) TRY(leave_file_system());
+  return remove_directory();
+}
+
+outcome<void> cephfs_driver::remove_directory() {
   TRY(close());
   auto temporary = place_.directory + "/.top";
   if (is_mount_point(temporary)) TRY(detach_mount(temporary));

@@ -22,11 +22,6 @@ using volume_content = cephfs_driver::content;
 // From any directory of a member's layout.
 constexpr std::string_view up_to_the_mount = "../../../";
 
-outcome<void> set_ceph_attribute(const std::string& path, const char* name, const std::string& value) {
-  if (setxattr(path.c_str(), name, value.data(), value.size(), 0) == 0) return {};
-  return fail_errno(errno, std::string{"Cannot set "} + name + " in the CephFS");
-}
-
 class new_cephfs_volume final : public new_volume {
 public:
   new_cephfs_volume(staged_volume link, std::string directory, volume_id id,
@@ -62,6 +57,11 @@ outcome<void> free_content(const std::string& root, const volume_content& what) 
 }
 
 } // namespace
+
+outcome<void> set_ceph_attribute(const std::string& path, const char* name, const std::string& value) {
+  if (setxattr(path.c_str(), name, value.data(), value.size(), 0) == 0) return {};
+  return fail_errno(errno, std::string{"Cannot set "} + name + " in the CephFS");
+}
 
 outcome<volume_content> volume_content::read(const std::string& link) {
   char text[PATH_MAX];

@@ -111,4 +111,12 @@ outcome<bool> prepare_disk_ids(const std::string& directory, bool is_custom, con
   return !target.uids.empty();
 }
 
+outcome<void> shift_disk_ids(const std::string& directory, bool is_custom, std::string_view json) {
+  auto target = TRY(parse_idmap_json(json));
+  auto volume = TRY(marked_volume::open(directory, is_custom));
+  auto marker = TRY(volume.read());
+  if (marker.stage != shift_stage::none) TRY(complete_shift(volume, marker));
+  return same_maps(marker.maps, target) ? outcome<void>{} : shift_volume(volume, marker.maps, target, false);
+}
+
 } // namespace troupe

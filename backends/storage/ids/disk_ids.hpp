@@ -44,4 +44,7 @@ outcome<bool> prepare_disk_ids(const std::string& directory, bool is_custom, con
 outcome<bool> prepare_disk_ids(const std::string& directory, bool is_custom, const id_maps& wanted,
                                const shift_conditions& conditions);
 
+/// Shifts the tree to exactly this map, whatever the file system supports. No instance may use the volume.
+outcome<void> shift_disk_ids(const std::string& directory, bool is_custom, std::string_view json);
+
 } // namespace troupe

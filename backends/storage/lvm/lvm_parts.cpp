@@ -14,8 +14,7 @@
 namespace troupe {
 namespace {
 
-constexpr std::string_view part_tag = "troupe.part=";
-constexpr const char *snapshot_tag = "troupe.snapshot", *clearing_tag = "troupe.clearing";
+constexpr const char* clearing_tag = "troupe.clearing";
 
 std::string lvm_bytes(uint64_t bytes) { return std::to_string((bytes + 511) / 512 * 512) + 'b'; }
 

@@ -12,7 +12,6 @@
 namespace troupe {
 namespace {
 
-constexpr const char* catalog_volume = "troupe_catalog";
 constexpr std::string_view pool_tag = "troupe.pool=";     // on what was created for the pool with that UUID
 constexpr std::string_view thin_tag = "troupe.thinpool="; // on the catalog
 constexpr unsigned data_low_percent = 80, metadata_low_percent = 75, full_percent = 98;
@@ -23,10 +22,6 @@ bool is_lvm_name(std::string_view name) {
   };
   return !name.empty() && name.size() < 128 && name[0] != '-' && name != "." && name != ".." &&
          std::ranges::all_of(name, is_allowed);
-}
-
-std::string tag_of_pool(const config_map& config) {
-  return std::string{pool_tag} + std::string{get(config, "volatile.fs_uuid")};
 }
 
 std::string thin_pool_of(const config_map& config) {
@@ -62,6 +57,10 @@ constexpr value_form lvm_size{"string", "a size", [](std::string_view v) { retur
 std::unique_ptr<storage_driver> make_lvm_driver(pool_place place, config_map config) {
   auto store = std::make_unique<lvm_store>(place, config);
   return std::make_unique<managed_driver>(lvm_traits, std::move(place), std::move(config), std::move(store));
+}
+
+std::string tag_of_pool(const config_map& config) {
+  return std::string{pool_tag} + std::string{get(config, "volatile.fs_uuid")};
 }
 
 std::string lvm_version() {

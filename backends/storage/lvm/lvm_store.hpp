@@ -9,8 +9,11 @@
 
 namespace troupe {
 
+inline constexpr const char *catalog_volume = "troupe_catalog", *snapshot_tag = "troupe.snapshot";
+inline constexpr std::string_view part_tag = "troupe.part=";
+
 /// Parts are logical volumes, thin or thick, which carry their handle as a tag. The pool's calls are in lvm_pool.cpp,
-/// those of parts in lvm_parts.cpp.
+/// those of parts in lvm_parts.cpp, and those of a takeover in lvm_takeover.cpp.
 class lvm_store final : public part_store {
 public:
   lvm_store(pool_place place, const config_map& config);
@@ -38,6 +41,11 @@ public:
   outcome<uint64_t> usage(const std::string& handle, usage_of what) override;
   outcome<bool> rename(const std::string& handle, const part_name& name) override;
   outcome<bool> remove(const std::string& handle, const handle_test&) override;
+
+  outcome<void> adopt(const config_map& config, const std::string& catalog,
+                      std::span<const foreign_part> parts) override;
+  outcome<bool> has_name(const foreign_part& part) override;
+  outcome<void> give_back(const config_map& config) override;
 
 private:
   struct lvm_part {
@@ -75,6 +83,8 @@ private:
   std::chrono::steady_clock::time_point ask_for_space_at_ = {};
 };
 
+/// The tag of what was created for the pool.
+std::string tag_of_pool(const config_map& config);
 /// The name of a part as LXD spells it; empty if LVM would refuse it in that group.
 std::string lvm_name_of(std::string_view group, const part_name& name, bool is_disk);
 /// `--stripes` and `--stripesize`, from the keys that start with `prefix`.

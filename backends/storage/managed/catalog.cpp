@@ -28,6 +28,7 @@ constexpr std::pair<const char*, bool volume_entry::*> entry_flags[] = {
     {"frozen", &volume_entry::is_frozen},
     {"pending", &volume_entry::is_pending},
     {"needs_uuid", &volume_entry::needs_uuid},
+    {"foreign_name", &volume_entry::has_foreign_name},
 };
 
 std::string link_text(const std::string& path) {

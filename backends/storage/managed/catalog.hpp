@@ -18,9 +18,10 @@ struct volume_entry {
   uint64_t size = 0;                     // the limit or size that `files` was last given
   std::optional<std::string> idmap = {}; // see root_mount
   bool is_iso = false;
-  bool is_frozen = false;  // a snapshot, or a sealed image
-  bool is_pending = false; // written before its parts were created: valid only if they all exist
-  bool needs_uuid = false; // a btrfs that still has the UUID of its origin
+  bool is_frozen = false;        // a snapshot, or a sealed image
+  bool is_pending = false;       // written before its parts were created: valid only if they all exist
+  bool needs_uuid = false;       // a btrfs that still has the UUID of its origin
+  bool has_foreign_name = false; // an image of LXD, whose parts keep their names
 
   std::vector<std::string> parts() const;
 };

@@ -279,7 +279,7 @@ std::vector<std::pair<held_volume, part_name>> catalog_index::take_misnamed() {
   std::vector<std::pair<held_volume, part_name>> out;
   for (auto& [kind, name] : std::exchange(misnamed_, {})) {
     auto volume = lookup({kind, name});
-    if (!volume || kind == hidden_kind || !volume->is_visible) continue;
+    if (!volume || kind == hidden_kind || !volume->is_visible || volume->entry.has_foreign_name) continue;
     auto wanted = is_snapshot_volume(volume->id) ? volume->title : part_name{kind == "disks" ? "custom" : kind, name};
     wanted.is_iso = volume->entry.is_iso;
     if (!wanted.name.empty()) out.emplace_back(hold(volume), std::move(wanted));

@@ -51,6 +51,10 @@ std::shared_ptr<catalog> part_store::make_catalog(const std::string& directory) 
 
 std::unique_ptr<volume_streams> part_store::make_streams(const std::shared_ptr<managed_pool>&) { return nullptr; }
 
+outcome<void> part_store::adopt(const config_map&, const std::string&, std::span<const foreign_part>) {
+  return fail(fault::unsupported, "The storage driver cannot take over a pool");
+}
+
 std::optional<std::pair<std::string, config_map>> managed_pool_in(const std::string& directory) {
   std::error_code none;
   auto text = std::filesystem::read_symlink(directory + source_link, none).string();
@@ -183,6 +187,11 @@ outcome<void> managed_driver::destroy() {
   std::scoped_lock lock{changing_, pool_->tidying};
   TRY(take_down());
   TRY(pool_->store->destroy(pool_->config()));
+  return remove_directory();
+}
+
+outcome<void> managed_driver::remove_directory() {
+  auto& directory = pool_->place.directory;
   for (auto* link : {source_link, site_link}) unlink((directory + link).c_str());
   for (auto* name : {"/.catalog", "/.mounts"}) TRY(remove_pool_directory(directory + name));
   return remove_pool_directory(directory);

@@ -5,6 +5,8 @@
 
 namespace troupe {
 
+struct foreign_pool;
+
 /// The driver of pools whose volumes are datasets, logical volumes or RBD images. A catalog in the pool says which
 /// parts make up which volume, so a rename or a deletion is one change of the catalog, and the slow work follows in
 /// `empty_trash`. Only parts that the catalog names are ever destroyed. See docs/internals/storage.md.
@@ -51,10 +53,17 @@ public:
   outcome<uint64_t> usage(const volume_id& id) override;
   std::optional<uint64_t> quick_usage(const volume_id& id) override;
 
+  // managed_takeover.cpp; see takeover/foreign_pool.hpp.
+  outcome<void> adopt(const foreign_pool& from);
+  outcome<void> restore_names(const foreign_pool& to);
+  outcome<void> give_back(const foreign_pool& to);
+  outcome<void> drop_leftovers();
+
 private:
   outcome<void> prepare_directory();
   outcome<void> load_catalog();
   outcome<void> take_down();
+  outcome<void> remove_directory();
 
   const storage_traits traits_;
   const managed_pool_ptr pool_;

@@ -31,6 +31,14 @@ struct part_request {
   config_map options = {};
 };
 
+/// A part that LXD has created.
+struct foreign_part {
+  std::string handle;
+  part_name name;
+  bool is_snapshot = false;   // without a name of its own, it is the snapshot of an image
+  bool needs_writing = false; // a snapshot whose file system is changed before it is mounted
+};
+
 struct attached_part {
   std::string handle;
   std::string source; // what mount(2) takes: a device node, or a dataset
@@ -114,6 +122,16 @@ public:
   /// How a volume of another member gets into this one's catalog. Null: no other member reaches the pool.
   virtual const shared_volumes* shared() const { return nullptr; }
   virtual std::unique_ptr<volume_streams> make_streams(const std::shared_ptr<managed_pool>& pool);
+
+  // The takeover of a pool from LXD. By default, it is refused.
+  /// As `create`, in LXD's pool. The parts get their handles, and keep their names.
+  virtual outcome<void> adopt(const config_map& config, const std::string& catalog, std::span<const foreign_part>);
+  /// Whether LXD would find the part under that name.
+  virtual outcome<bool> has_name(const foreign_part&) { return false; }
+  /// Removes the catalog, which is unmounted, and the handles. Can be repeated, and follow a failed `adopt`.
+  virtual outcome<void> give_back(const config_map&) { return {}; }
+  /// Gives handles to the parts that LXD has kept only for their clones, and returns them. May return other parts too.
+  virtual outcome<std::vector<std::string>> claim_leftovers() { return {}; }
 };
 
 /// Mounts a pool's catalog, read-only if the pool allows no more. A read-only mount is renewed, in case that has ended.

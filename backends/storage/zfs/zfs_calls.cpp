@@ -47,9 +47,15 @@ return out)";
 
 constexpr const char* exists_program = "return tostring(zfs.exists((...).dataset))";
 
-constexpr const char* set_program = R"(
-local arguments = ...
-assert(zfs.sync.set_prop(arguments.dataset, arguments.name, arguments.value) == 0, "the property was not set"))";
+constexpr const char* set_program = R"lua(
+for key, value in pairs((...)) do
+  local name, dataset = string.match(key, "([^ ]+) (.+)")
+  if name then
+    assert(zfs.exists(dataset), dataset .. " does not exist")
+    local problem = value == "" and zfs.sync.inherit(dataset, name) or zfs.sync.set_prop(dataset, name, value)
+    assert(problem == 0, "the property of " .. dataset .. " was not set")
+  end
+end)lua";
 
 nlohmann::json program_request(const char* call, const char* program, const std::string& dataset,
                                config_map arguments) {
@@ -122,10 +128,15 @@ outcome<uint64_t> zfs_calls::number(const std::string& dataset, std::string_view
   return static_cast<uint64_t>(*value);
 }
 
-outcome<void> zfs_calls::set_user_property(const std::string& dataset, const std::string& name,
-                                           const std::string& value) {
-  return change(program_request("write", set_program, dataset, {{"name", name}, {"value", value}}),
-                "Cannot set a property of " + dataset);
+outcome<void> zfs_calls::set_user_properties(const std::string& root, std::span<const zfs_property> properties) {
+  constexpr size_t per_call = 100;
+  for (size_t at = 0; at < properties.size(); at += per_call) {
+    config_map arguments;
+    for (auto& each : properties.subspan(at, std::min(per_call, properties.size() - at)))
+      arguments.emplace(each.name + ' ' + each.dataset, each.value);
+    TRY(change(program_request("write", set_program, root, std::move(arguments)), "Cannot set a property in " + root));
+  }
+  return {};
 }
 
 outcome<std::vector<zfs_snapshot_facts>> zfs_calls::snapshots(const std::string& dataset) {

@@ -21,6 +21,10 @@ struct zfs_snapshot_facts {
   std::vector<std::string> clones;
 };
 
+struct zfs_property {
+  std::string dataset, name, value; // an empty value removes the property
+};
+
 /// Calls of libzfs_core, each in an idle worker. A call that passes its deadline ends its worker. Thread-safe.
 class zfs_calls {
 public:
@@ -33,7 +37,8 @@ public:
   outcome<config_map> properties(const std::string& dataset, std::string_view names);
   outcome<bool> exists(const std::string& dataset);
   outcome<uint64_t> number(const std::string& dataset, std::string_view property);
-  outcome<void> set_user_property(const std::string& dataset, const std::string& name, const std::string& value);
+  /// In few transactions. All datasets are in the zpool of `root`.
+  outcome<void> set_user_properties(const std::string& root, std::span<const zfs_property> properties);
   /// Oldest first. For a snapshot: only itself.
   outcome<std::vector<zfs_snapshot_facts>> snapshots(const std::string& dataset);
   /// All datasets below it. With a `suffix` such as "@one": their snapshots of that name.

@@ -302,7 +302,8 @@ outcome<bool> zfs_store::set_name(const std::string& handle, const std::string& 
   if (part.name == name || (part.is_zoned && is_snapshot_name(name))) return true;
   if (is_taken(name)) return false;
   if (!part.is_labelled && last_component(name) != handle) {
-    TRY(calls_.set_user_property(part.name, is_snapshot_name(name) ? snapshot_property : dataset_property, handle));
+    zfs_property label{part.name, is_snapshot_name(name) ? snapshot_property : dataset_property, handle};
+    TRY(calls_.set_user_properties(part.name, {&label, 1}));
     change_part(handle, [](zfs_part& now) { now.is_labelled = true; });
   }
   std::unique_lock naming{naming_};

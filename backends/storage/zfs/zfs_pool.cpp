@@ -14,8 +14,6 @@
 namespace troupe {
 namespace {
 
-constexpr const char* pool_property = "troupe:pool"; // on what was created for the pool with that UUID
-constexpr const char* catalog_dataset = "/troupe";
 // Parents first. The catalog is last, and so says that all are there.
 constexpr const char* own_datasets[] = {
     "/containers",         "/virtual-machines",         "/images",         "/custom",         "/deleted",
@@ -48,11 +46,7 @@ nlohmann::json properties_of_own(const config_map& config, std::string_view data
   return out;
 }
 
-// Other zpools, also those on guests' disks, may have the same name. So ours is imported by its GUID.
-std::string guid_file_of(const pool_place& place) { return place.directory + "/.zpool-guid"; }
-std::string stored_guid(const pool_place& place) {
-  return std::string{trimmed(read_whole_file(guid_file_of(place)).value_or(""))};
-}
+std::string stored_guid(const std::string& file) { return std::string{trimmed(read_whole_file(file).value_or(""))}; }
 
 outcome<void> hide_zvols(const config_map& config) {
   return hide_from_udev(uuid_of(config), "KERNEL==\"zd*\", PROGRAM==\"/lib/udev/zvol_id $devnode\", RESULT==\"" +
@@ -82,6 +76,9 @@ std::string zfs_version() {
   if (access(file, F_OK) != 0) static_cast<void>(run_program({"modprobe", "zfs"}));
   return std::string{trimmed(read_whole_file(file).value_or(""))};
 }
+
+// Other zpools, also those on guests' disks, may have the same name. So ours is imported by its GUID.
+std::string zfs_store::guid_file() const { return place_.directory + "/.zpool-guid"; }
 
 std::string zfs_store::base() const {
   std::lock_guard lock{mutex_};
@@ -154,7 +151,7 @@ outcome<bool> zfs_store::import(const config_map& config) {
     if (access(loop_file_of(place_).c_str(), F_OK) != 0) return false;
     words.insert(words.end(), {"-o", "cachefile=none", "-d", loop_file_of(place_)});
   }
-  auto guid = stored_guid(place_);
+  auto guid = stored_guid(guid_file());
   words.push_back(guid.empty() || get(config, "source") == loop_file_of(place_) ? zpool : guid);
   auto imported = calls_.run(std::move(words));
   if (!imported && imported.error().message.find("no such pool available") != std::string::npos) return false;
@@ -198,8 +195,7 @@ outcome<void> zfs_store::create_base(const config_map& config) {
       .map([](auto&&) {});
 }
 
-outcome<void> zfs_store::create(const config_map& config, const std::string& catalog) {
-  TRY(create_base(config));
+outcome<void> zfs_store::create_own_datasets(const config_map& config) {
   auto root = base_of(config);
   auto there = TRY(owners_below(root, 2));
   for (std::string_view own : own_datasets) {
@@ -210,6 +206,12 @@ outcome<void> zfs_store::create(const config_map& config, const std::string& cat
     else if (there[name] != uuid_of(config) && !own.starts_with("/deleted/"))
       return fail(fault::already_exists, "The dataset " + name + " exists already");
   }
+  return {};
+}
+
+outcome<void> zfs_store::create(const config_map& config, const std::string& catalog) {
+  TRY(create_base(config));
+  TRY(create_own_datasets(config));
   return open(config, catalog);
 }
 
@@ -224,7 +226,7 @@ outcome<void> zfs_store::open(const config_map& config, const std::string& catal
   if (TRY(owners_below(base() + catalog_dataset, 0))[base() + catalog_dataset] != uuid_of(config))
     return fail(fault::wrong_state, "The dataset " + base() + " does not hold this storage pool");
   auto guid = TRY(calls_.run({"zpool", "list", "-H", "-o", "guid", zpool_of(base())}));
-  if (trimmed(guid) != stored_guid(place_)) TRY(replace_file(guid_file_of(place_), guid));
+  if (trimmed(guid) != stored_guid(guid_file())) TRY(replace_file(guid_file(), guid));
   TRY(load_parts());
   auto mounted = mount_catalog(base() + catalog_dataset, "zfs", catalog);
   if (mounted || get(TRY(calls_.properties(base(), "keystatus")), "keystatus") != "unavailable") return mounted;
@@ -263,7 +265,7 @@ outcome<void> zfs_store::destroy(const config_map& config) {
   auto there = is_imported ? TRY(owners_below(root, 3)) : std::map<std::string, std::string>{};
   if (auto at = there.find(root + catalog_dataset); at != there.end() && at->second == uuid_of(config))
     TRY(require_no_parts(root));
-  unlink(guid_file_of(place_).c_str());
+  unlink(guid_file().c_str());
   if (!is_imported) return is_loop ? remove_loop_file(place_) : outcome<void>{};
   bool has_deleted = there.contains(root + "/deleted") && there[root + "/deleted"] == uuid_of(config);
   auto destroy_if_ours = [&](const std::string& name) -> outcome<void> {

@@ -11,10 +11,13 @@ namespace troupe {
 // Snapshots inherit the user properties of their dataset, so they have one of their own. Those that are taken together
 // have the same value, the handle without the suffix of a disk.
 inline constexpr const char *dataset_property = "troupe:volume", *snapshot_property = "troupe:snapshot";
+inline constexpr const char* pool_property = "troupe:pool"; // on what was created for the pool with that UUID
+inline constexpr const char* catalog_dataset = "/troupe";
 
 /// Parts are datasets, zvols and their snapshots. A part is found by a user property that holds its handle, or by a
 /// name that is its handle; a new dataset has such a name, so that creating it is one transaction.
-/// The pool's calls are in zfs_pool.cpp, those of parts in zfs_parts.cpp and zfs_delegation.cpp.
+/// The pool's calls are in zfs_pool.cpp, those of parts in zfs_parts.cpp and zfs_delegation.cpp, and
+/// those of a takeover in zfs_takeover.cpp.
 class zfs_store final : public part_store {
 public:
   explicit zfs_store(pool_place place) : place_{place}, calls_{std::move(place)} {}
@@ -48,6 +51,12 @@ public:
   void tidy() override;
   std::unique_ptr<volume_streams> make_streams(const std::shared_ptr<managed_pool>& pool) override;
 
+  outcome<void> adopt(const config_map& config, const std::string& catalog,
+                      std::span<const foreign_part> parts) override;
+  outcome<bool> has_name(const foreign_part& part) override;
+  outcome<void> give_back(const config_map& config) override;
+  outcome<std::vector<std::string>> claim_leftovers() override;
+
   // For streams.
   struct zfs_part {
     std::string name; // in full
@@ -71,6 +80,8 @@ private:
   outcome<std::string> zpool_in(const std::string& device);
   outcome<void> require_no_parts(const std::string& root);
   outcome<void> create_base(const config_map& config);
+  outcome<void> create_own_datasets(const config_map& config);
+  std::string guid_file() const;
   outcome<std::map<std::string, std::string>> owners_below(const std::string& dataset, int depth);
   std::string base() const;
 
@@ -78,6 +89,7 @@ private:
   void change_part(const std::string& handle, const std::function<void(zfs_part&)>& change);
   bool is_taken(const std::string& name) const;
   std::string lxd_name(const part_name& name, bool is_disk) const;
+  std::string foreign_name(const foreign_part& part) const;
   outcome<bool> set_name(const std::string& handle, const std::string& name);
   outcome<attached_part> attach_view(const std::string& snapshot);
   outcome<bool> remove_snapshot(const std::string& handle, const zfs_part& part);

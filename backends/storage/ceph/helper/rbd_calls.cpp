@@ -106,9 +106,13 @@ json rename_snapshot(connection& to, const json& request) {
   return checked(CEPH(rbd_snap_rename)(image.get(), snapshot_name(image, request).c_str(), name.c_str()));
 }
 
+// EBUSY: it is protected, and has clones.
 json remove_snapshot(connection& to, const json& request) {
   auto image = open_image(to, request, true);
-  return checked(CEPH(rbd_snap_remove)(image.get(), snapshot_name(image, request).c_str()));
+  auto name = snapshot_name(image, request);
+  if (int result = CEPH(rbd_snap_remove)(image.get(), name.c_str()); result != -EBUSY) return checked(result);
+  checked(CEPH(rbd_snap_unprotect)(image.get(), name.c_str()));
+  return checked(CEPH(rbd_snap_remove)(image.get(), name.c_str()));
 }
 
 json rename_image(connection& to, const json& request) {
