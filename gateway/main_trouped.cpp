@@ -360,6 +360,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
       observe_log([&with](int level, std::string_view text) {
         if (auto events = with.find(role::events)) post(events, log_line{level, std::string{text}});
       });
+      if (auto former = has.listeners.serve_former_socket(); !former) log().error("{}", former.error().message);
       log().info("Serving {}", with.dir.unix_socket);
       notify_ready();
       post(with.find(role::instances), start_waves{});

@@ -74,18 +74,6 @@ constexpr own_key own_keys[] = {
     {".name", is_link_name},
 };
 
-config_map own_config(const json& config) {
-  config_map out;
-  if (!config.is_object()) return out;
-  for (auto& [key, value] : config.items()) {
-    if (!key.starts_with("volatile.") || !value.is_string()) continue;
-    auto text = value.get<std::string>();
-    for (auto& row : own_keys)
-      if (key.ends_with(row.end) && row.fits(text)) out.emplace(key, text);
-  }
-  return out;
-}
-
 // ---- one volume
 
 struct whole_label {
@@ -121,7 +109,7 @@ json take_snapshots(lost_thing& out, const labelled_snapshots& all) {
   std::stable_sort(sorted.begin(), sorted.end(), [&](auto& a, auto& b) { return age(a) < age(b); });
   for (auto& each : sorted) {
     list.push_back(member(each.says, "snapshot"));
-    auto own = own_config(member(list.back(), "config"));
+    auto own = identity_keys(member(list.back(), "config"));
     out.snapshots.push_back({volume_words(each.volume), is_true(word_in(each.says, "scheduled")), std::move(own)});
   }
   return list;
@@ -141,7 +129,7 @@ outcome<void> describe_instance(lost_thing& out, const json& says, const labelle
   auto name = what->instance.read([](auto i) { return text(i.getName()); });
   if (name != out.name || what->is_machine() != (out.volume.kind == "virtual-machines"))
     return fail(fault::invalid, "Its label belongs to another instance");
-  out.own = own_config(member(container, "config"));
+  out.own = identity_keys(member(container, "config"));
   out.id = number_in(says, "id");
   out.ids = {static_cast<uint32_t>(number_in(says, "idmap_base")),
              static_cast<uint32_t>(number_in(says, "idmap_size"))};
@@ -226,6 +214,18 @@ bool has_name_of_instance(const snapshot& records, const lost_thing& it) {
 }
 
 } // namespace
+
+config_map identity_keys(const json& config) {
+  config_map out;
+  if (!config.is_object()) return out;
+  for (auto& [key, value] : config.items()) {
+    if (!key.starts_with("volatile.") || !value.is_string()) continue;
+    auto text = value.get<std::string>();
+    for (auto& row : own_keys)
+      if (key.ends_with(row.end) && row.fits(text)) out.emplace(key, text);
+  }
+  return out;
+}
 
 std::string volume_words(const volume_id& volume) {
   return volume.kind == "containers" ? volume.name : volume.kind + '/' + volume.name;

@@ -33,6 +33,9 @@ struct found_things {
   std::vector<std::string> left; // what cannot come back, and why: sentences
 };
 
+/// The well-formed volatile.* keys by which the host and the guest know an instance.
+config_map identity_keys(const nlohmann::json& config);
+
 /// As `found_instance` and `import_volume_backup` name a volume.
 std::string volume_words(const volume_id&);
 

@@ -224,14 +224,6 @@ needs needs_of(const snapshot& records, const std::vector<lost_thing>& all) {
 
 // ---- making records
 
-std::shared_ptr<const header> in_project_of(const std::shared_ptr<const header>& head, const std::string& project) {
-  auto out = std::make_shared<header>(*head);
-  out->project = project;
-  out->request_id.clear(); // it names the whole
-  out->request_digest.clear();
-  return out;
-}
-
 // Creates the resource as its old record describes it. One that exists already, as a default profile does, is updated.
 template <class Spec>
 outcome<void> recover_resource(const services& with, const std::shared_ptr<const header>& head, std::string_view type,
@@ -244,19 +236,6 @@ outcome<void> recover_resource(const services& with, const std::shared_ptr<const
                            {.names = names, .body = capnp::toDynamic(spec), .recovers = true}};
   });
   return run_operation_and_wait(with, role::resources, std::move(request));
-}
-
-outcome<void> recover_thing(const services& with, const std::shared_ptr<const header>& head, const lost_thing& it) {
-  if (it.custom) {
-    import_volume_backup request{it.pool, it.name, in_project_of(head, it.project), nullptr, it.custom, {}};
-    request.found.push_back(volume_words(it.volume));
-    for (auto& each : it.snapshots) request.found.push_back(each.volume);
-    return run_operation_and_wait(with, role::pools, std::move(request));
-  }
-  import_backup request{in_project_of(head, it.project), nullptr, it.instance, it.name, it.pool, {}, nullptr};
-  request.found = std::make_shared<const found_instance>(
-      found_instance{it.snapshots, volume_words(it.volume), it.own, it.id, it.ids});
-  return run_operation_and_wait(with, role::instances, std::move(request));
 }
 
 bool has_record_of(const services& with, const pool_post& pool) {
@@ -354,6 +333,27 @@ outcome<std::unique_lock<std::mutex>> one_at_a_time() {
 }
 
 } // namespace
+
+std::shared_ptr<const header> in_project_of(const std::shared_ptr<const header>& head, const std::string& project) {
+  auto out = std::make_shared<header>(*head);
+  out->project = project;
+  out->request_id.clear(); // it names the whole
+  out->request_digest.clear();
+  return out;
+}
+
+outcome<void> recover_thing(const services& with, const std::shared_ptr<const header>& head, const lost_thing& it) {
+  if (it.custom) {
+    import_volume_backup request{it.pool, it.name, in_project_of(head, it.project), nullptr, it.custom, {}};
+    request.found.push_back(volume_words(it.volume));
+    for (auto& each : it.snapshots) request.found.push_back(each.volume);
+    return run_operation_and_wait(with, role::pools, std::move(request));
+  }
+  import_backup request{in_project_of(head, it.project), nullptr, it.instance, it.name, it.pool, {}, nullptr};
+  request.found = std::make_shared<const found_instance>(
+      found_instance{it.snapshots, volume_words(it.volume), it.own, it.id, it.ids});
+  return run_operation_and_wait(with, role::instances, std::move(request));
+}
 
 outcome<recovery_plan> plan_recovery(const services& with, const wanted_pools& pools) {
   auto alone = one_at_a_time();

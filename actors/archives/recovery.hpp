@@ -29,4 +29,10 @@ outcome<recovery_plan> plan_recovery(const services& with, const wanted_pools& p
 /// the message names them, and all others are there.
 outcome<void> recover_all(const services& with, const wanted_pools& pools, const std::shared_ptr<const header>& head);
 
+struct lost_thing;
+/// Creates its records by one operation, with the validation of an import. Blocks.
+outcome<void> recover_thing(const services& with, const std::shared_ptr<const header>& head, const lost_thing& it);
+/// The header of one of the operations that a request for many begins.
+std::shared_ptr<const header> in_project_of(const std::shared_ptr<const header>& head, const std::string& project);
+
 } // namespace troupe

@@ -36,16 +36,10 @@ constexpr renamed_key renamed_keys[] = {{"security.guestapi", "security.devlxd"}
                                         {"security.syscalls.blacklist_default", "security.syscalls.deny_default"},
                                         {"security.syscalls.whitelist", "security.syscalls.allow"}};
 
-std::string present_name(const std::string& key) {
-  auto at =
-      std::find_if(std::begin(renamed_keys), std::end(renamed_keys), [&](auto& row) { return row.before == key; });
-  return at == std::end(renamed_keys) ? key : std::string{at->now};
-}
-
 // What LXD does and this server does not: kept where it can be read, as the backup would be lost otherwise; but not
 // what keeps an instance from something, as nobody would miss that in time.
 void take_key(json& kept, const std::string& key, const json& value) {
-  auto name = present_name(key);
+  auto name = present_key_name(key);
   auto row = find_instance_key(name);
   bool set = value.is_string() && !value.get_ref<const std::string&>().empty();
   if (!row || row->refused.empty() || !set) {
@@ -192,6 +186,12 @@ json profiles_json(schema::InstanceSpec::Reader instance) {
 }
 
 } // namespace
+
+std::string present_key_name(const std::string& key) {
+  auto at =
+      std::find_if(std::begin(renamed_keys), std::end(renamed_keys), [&](auto& row) { return row.before == key; });
+  return at == std::end(renamed_keys) ? key : std::string{at->now};
+}
 
 outcome<backup_description> instance_described(const json& config) {
   auto instance = part(config, "container");

@@ -37,6 +37,9 @@ outcome<backup_description> parse_backup_description(std::string_view yaml);
 /// The same of a document that was read already: {"container": …, "snapshots": […]}.
 outcome<backup_description> instance_described(const nlohmann::json& config);
 
+/// Troupe's name of an instance key that old releases of LXD, or Incus, spell differently.
+std::string present_key_name(const std::string& key);
+
 /// optimized_header.yaml: fault::unsupported where subvolumes lie inside of others. Empty: there is none, and so no
 /// such.
 outcome<void> check_streams(std::string_view yaml);

@@ -2,6 +2,7 @@
 #include "actors/records/location.hpp"
 #include "actors/storage/image_replicas.hpp"
 #include "actors/storage/pool_data.hpp"
+#include "actors/storage/pool_site.hpp"
 #include "actors/storage/volumes.hpp"
 #include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/root_disk.hpp"
@@ -16,19 +17,6 @@
 
 namespace troupe {
 namespace {
-
-message<schema::VolumeSpec> image_volume(const std::string& pool, const std::string& fingerprint,
-                                         const std::string& location) {
-  return message<schema::VolumeSpec>::make([&](schema::VolumeSpec::Builder v) {
-    v.setName(fingerprint);
-    v.setType("image");
-    v.setContentType("filesystem");
-    v.setProject("default");
-    v.setLocation(location);
-    v.setPool(pool);
-    v.setCreatedAt(now_ns());
-  });
-}
 
 void load_image(const pool_ptr& me, const std::string& fingerprint);
 
@@ -47,7 +35,7 @@ void loaded(const pool_ptr& me, const std::string& fingerprint, const outcome<vo
   if (!result || me->with.db.read().get(table::image_volumes, key)) return answer_waiters(me, fingerprint, result);
   batch change;
   change.writes.push_back(
-      put(table::image_volumes, key, image_volume(me->name, fingerprint, own_location(me->with.db.read()))));
+      put(table::image_volumes, key, image_volume_record(me->with.db.read(), me->name, fingerprint)));
   commit(me->self, me->with, change,
          [me, fingerprint](const outcome<void>& done) { answer_waiters(me, fingerprint, done); });
 }
@@ -126,6 +114,19 @@ void load_image(const pool_ptr& me, const std::string& fingerprint) {
 }
 
 } // namespace
+
+message<schema::VolumeSpec> image_volume_record(const snapshot& records, const std::string& pool,
+                                                const std::string& fingerprint) {
+  return message<schema::VolumeSpec>::make([&](schema::VolumeSpec::Builder v) {
+    v.setName(fingerprint);
+    v.setType("image");
+    v.setContentType("filesystem");
+    v.setProject("default");
+    v.setLocation(own_location(records));
+    v.setPool(pool);
+    v.setCreatedAt(now_ns());
+  });
+}
 
 void with_image(const pool_ptr& me, const std::string& fingerprint, const std::string& operation,
                 std::function<void(outcome<void>)> then) {

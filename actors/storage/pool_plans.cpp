@@ -136,6 +136,10 @@ pool_plan plan_pool(const services& with, const delete_pool& request) {
   plan->commit.conditions.push_back(unchanged(records, table::pools, request.pool));
   erase_shared(plan->commit, records, {table::pools, request.pool});
   remove_pool_here(*plan, records, request.pool);
+  if (is_released(with, request.pool) && !plan->after.empty()) {
+    plan->before.clear();
+    plan->after.back().args.emplace("@keeps", "true"); // in the journal, because the step may outlast the mark
+  }
   tell_of_pool(*plan, request.pool, "storage-pool-deleted");
   return plan;
 }

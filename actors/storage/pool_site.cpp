@@ -5,6 +5,7 @@
 #include "backends/storage/mounts.hpp"
 
 #include <array>
+#include <unistd.h>
 
 namespace troupe {
 
@@ -30,6 +31,14 @@ outcome<void> check_site(const services& with, const pool_site& found) {
     return out.has_value();
   });
   return out;
+}
+
+std::string release_mark(const services& with, std::string_view pool) {
+  return with.dir.disks + '/' + std::string{pool} + ".released";
+}
+
+bool is_released(const services& with, std::string_view pool) {
+  return ::access(release_mark(with, pool).c_str(), F_OK) == 0;
 }
 
 } // namespace troupe

@@ -1,6 +1,7 @@
 #include "actors/messaging/commit.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/storage/pool_data.hpp"
+#include "actors/storage/pool_site.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
@@ -120,7 +121,7 @@ void check_pool(const pool_ptr& me, bool opens, const std::function<void(const o
   on_pool_thread(
       me,
       [driver = me->driver, &db = me->with.db, name = me->name, opens,
-       sweeps = !me->was_checked]() -> outcome<pool_check> {
+       sweeps = !me->was_checked && !is_released(me->with, me->name)]() -> outcome<pool_check> {
         pool_check out{opens ? driver->open() : outcome<void>{}, {}};
         if (auto swept = out.opened && sweeps ? sweep_images(db, name, *driver) : outcome<void>{}; !swept)
           log().warn("Pool {}: left-over image volumes could not be found: {}", name, swept.error().message);

@@ -9,6 +9,7 @@
 #include "actors/projects/project_claims.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/storage/pool_plans.hpp"
+#include "actors/storage/pool_site.hpp"
 #include "actors/storage/volume_backup.hpp"
 #include "actors/storage/volume_import.hpp"
 #include "actors/storage/volume_owner.hpp"
@@ -181,7 +182,9 @@ void change_pool(const pools_ptr& me, const std::string& operation, const saga_s
   if (!make) remove(me, name);
   on_thread_of(
       me->with.pools->threads_of(name), me->self,
-      [driver, make, had_volumes = step.kind == "pool.destroy", name, operation, &db = me->with.db]() -> outcome<void> {
+      [driver, make, had_volumes = step.kind == "pool.destroy", keeps = step.args.contains("@keeps"), name, operation,
+       &db = me->with.db]() -> outcome<void> {
+        if (keeps) return driver->close();
         if (had_volumes && driver->open()) // else there is nothing left of it
           TRY(vacate_pool({db, name, *driver, operation}, true));
         if (!make) return driver->destroy();
@@ -250,7 +253,7 @@ bool went_with_pool(const pools_ptr& me, const saga_step& step) {
 
 answers<step_done> do_in_pool(const pools_ptr& me, const step_act& act) {
   bool removes = has_word("volume.destroy image.unload bucket.verify", act.kind());
-  if (removes && went_with_pool(me, act.step())) return step_done{};
+  if (removes && (went_with_pool(me, act.step()) || is_released(me->with, act.arg("pool")))) return step_done{};
   return to_pool(me, std::string{act.arg("pool")}, act);
 }
 

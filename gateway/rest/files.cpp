@@ -197,6 +197,7 @@ void get_sftp(const rest_request& from) {
     return reply_error(from, {fault::unsupported, "SFTP requires a client certificate"});
   if (from.http->header("Upgrade") != "sftp")
     return reply_error(from, {fault::invalid, "This address is for SFTP: the header \"Upgrade: sftp\" is missing"});
+  if (!from.http->parameter("disk").empty()) return get_vm_disk(from);
   with_root(from, file_access::write, [from](const located_root& root) {
     auto socket = root.driver->serve_sftp(root);
     if (!socket) return reply_error(from, socket.error());

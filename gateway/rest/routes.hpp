@@ -148,6 +148,8 @@ void get_file(const rest_request&);
 void post_file(const rest_request&);
 void delete_file(const rest_request&);
 void get_sftp(const rest_request&);
+/// `get_sftp` with the parameter "disk".
+void get_vm_disk(const rest_request&);
 // images.cpp
 void get_images(const rest_request&);
 void post_images(const rest_request&);
@@ -214,6 +216,7 @@ void delete_warning(const rest_request&);
 // recovery.cpp
 void post_recover_validate(const rest_request&);
 void post_recover_import(const rest_request&);
+void post_takeover_step(const rest_request&);
 // faults.cpp, for fault tests
 void get_faults(const rest_request&);
 void post_faults(const rest_request&);

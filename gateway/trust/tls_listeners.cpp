@@ -14,6 +14,7 @@
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
+#include <sys/stat.h>
 
 namespace troupe {
 namespace {
@@ -73,6 +74,21 @@ void tls_listeners::close(tls_door which) {
 void tls_listeners::cut_also(http_server* local) {
   std::lock_guard guard{lock_};
   local_ = local;
+}
+
+outcome<void> tls_listeners::serve_former_socket() {
+  std::lock_guard guard{lock_};
+  auto line = read_whole_file(with_.dir.path + "/former-socket").value_or("");
+  auto group = parse_number<gid_t>(line.substr(0, line.find(' ')));
+  std::string path{group ? trimmed(std::string_view{line}.substr(line.find(' ') + 1)) : ""};
+  if (!local_ || path == former_socket_) return {};
+  if (!former_socket_.empty()) local_->stop_listening(std::exchange(former_socket_, ""));
+  if (path.empty()) return {};
+  mkdir(path.substr(0, path.rfind('/')).c_str(), 0711); // it may be in /run, or have gone with LXD's package
+  TRY(local_->listen_unix(path, 0660));
+  former_socket_ = path;
+  return lchown(path.c_str(), 0, *group) == 0 ? outcome<void>{}
+                                              : fail_errno(errno, "Cannot change the group of " + path);
 }
 
 outcome<void> tls_listeners::load_identity() {

@@ -41,6 +41,9 @@ public:
   void apply();
   /// Reads the files of the identity and the authority anew; clients of another authority than before are cut.
   outcome<void> reload();
+  /// Lets the server of `cut_also` listen on the socket of the LXD that was taken over, as the file `former-socket` in
+  /// the state directory says: "GID PATH". Without that file, it stops doing so.
+  outcome<void> serve_former_socket();
   void disconnect(const std::function<bool(const http_peer&)>& whom);
 
   /// Made with its files, if need be.
@@ -74,6 +77,7 @@ private:
   facts present_;
   std::array<door, tls_doors> doors_;
   http_server* local_ = nullptr;
+  std::string former_socket_; // where it listens too
   std::shared_ptr<const tls_identity> identity_;
   std::string cluster_keys_; // the records that it was made of
 };
