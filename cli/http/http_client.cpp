@@ -246,12 +246,12 @@ outcome<http_reply> http_client::send_by(std::unique_ptr<connection> stream, con
   return talk.take();
 }
 
-outcome<http_client::upgraded> http_client::upgrade(const std::string& target) const {
+outcome<http_client::upgraded> http_client::upgrade(const std::string& target, const std::string& protocol) const {
   http_call call{.target = target};
-  call.headers = {{"Upgrade", "websocket"},
-                  {"Connection", "Upgrade"},
-                  {"Sec-WebSocket-Version", "13"},
-                  {"Sec-WebSocket-Key", to_base64(random_bytes(16))}};
+  call.headers = {{"Upgrade", protocol}, {"Connection", "Upgrade"}};
+  if (protocol == "websocket")
+    call.headers.insert(call.headers.end(),
+                        {{"Sec-WebSocket-Version", "13"}, {"Sec-WebSocket-Key", to_base64(random_bytes(16))}});
   auto opened = TRY(connect());
   exchange talk{*opened, *this, call};
   TRY(talk.write_request());
@@ -261,8 +261,8 @@ outcome<http_client::upgraded> http_client::upgrade(const std::string& target) c
     auto envelope = nlohmann::json::parse(talk.take().body, nullptr, false);
     auto why = envelope.is_object() ? envelope.value("error", "") : "";
     return fail(fault::backend_failed, !why.empty() ? why
-                                                    : "The server refused a websocket on " + target + " with status " +
-                                                          std::to_string(talk.status()));
+                                                    : "The server refused a " + protocol + " on " + target +
+                                                          " with status " + std::to_string(talk.status()));
   }
   auto first_bytes = talk.rest();
   return upgraded{std::move(opened), std::move(first_bytes)};

@@ -56,12 +56,12 @@ public:
   outcome<std::unique_ptr<connection>> connect() const { return connect_to(where_, stop_); }
   outcome<http_reply> send(const http_call& call) const;
 
-  /// The connection after a websocket handshake, and what had already arrived after it.
+  /// The connection after an upgrade to the protocol, and what had already arrived after it.
   struct upgraded {
     std::unique_ptr<connection> stream;
     std::string first_bytes;
   };
-  outcome<upgraded> upgrade(const std::string& target) const;
+  outcome<upgraded> upgrade(const std::string& target, const std::string& protocol = "websocket") const;
 
 private:
   outcome<http_reply> send_by(std::unique_ptr<connection> stream, const http_call& call, bool& unheard) const;

@@ -13,6 +13,7 @@
 #include "cli/resources/runs.hpp"
 #include "cli/resources/verbs.hpp"
 #include "cli/server/runs.hpp"
+#include "cli/takeover/runs.hpp"
 #include "cli/tree/runs.hpp"
 #include "cli/ui/runs.hpp"
 
@@ -48,6 +49,15 @@ constexpr argument recover_arguments[] = {
     {"--auto", flag, "recover everything that is found, without questions"},
     {"--dry-run", flag, "only show what would be recovered, without questions"},
     {"--pool", texts, "also scan this storage pool: NAME,DRIVER,SOURCE[,KEY=VALUE...]"},
+};
+
+constexpr argument takeover_arguments[] = {
+    {"--from", text, "state directory of LXD or Incus (default: that of its package or snap)"},
+    {"--dry-run", flag, "only show what would change, and what would behave differently"},
+    {"--undo", flag, "return the server to LXD or Incus"},
+    {"--finish", flag, "give up --undo, and free what the old server had kept"},
+    {"--resume", flag, "complete or undo a takeover that was interrupted"},
+    {"-y,--yes", flag, "do not ask for confirmation"},
 };
 
 constexpr argument image_build_arguments[] = {
@@ -273,6 +283,8 @@ constexpr command table[] = {
     {"init", "Set up storage, network and the default profile", init_arguments, run_init, "", here},
     {"recover", "Recover instances and volumes that are missing from the database", recover_arguments, run_recover, "",
      here},
+    {"takeover", "Take over the LXD or Incus on this host, without copying data", takeover_arguments, run_takeover,
+     "Run it as root, before `troupe init`. Running instances are stopped and started once.\n", here},
     {"image build", "Build an image on this host and import it", image_build_arguments, run_image_build, "", here},
     {"image import", "Import a VM disk or image files as an image", image_import_arguments, run_image_import, "", here},
     {"image tree", "Write images to a directory that any web server can serve to LXD, Incus and Troupe",

@@ -19,6 +19,13 @@ def add_busybox(daemon, client, folder):
     assert status in (200, 201), error
 
 
+def busybox_file(daemon, client, folder):
+    """The file of that image, for another server. The daemon does not keep the image."""
+    add_busybox(daemon, client, folder)
+    daemon.lxc("image", "delete", "busybox")
+    return folder / f"busybox@{client.stat().st_mtime_ns}"
+
+
 def _keep(daemon, kept):
     """Several may do so at the same moment: it is there as a whole or not at all."""
     status, image = daemon.request("GET", f"/1.0/images/{daemon.get('/1.0/images/aliases/busybox')['target']}/export")

@@ -61,13 +61,13 @@ log_file =
 class Ceph:
     """`enter`: the command that enters the network namespace with that address. `commit_seconds`: Ceph's default is 1."""
 
-    def __init__(self, address="127.0.0.1", enter=(), size=8 << 30, commit_seconds=0.02):
+    def __init__(self, address="127.0.0.1", enter=(), size=8 << 30, commit_seconds=0.02, ports=None):
         self.name = f"test{uuid.uuid4().hex[:12]}"
         self.home = pathlib.Path(tempfile.mkdtemp(prefix=f"ceph-{self.name}-", dir="/var/tmp"))
         self.conf = pathlib.Path(f"/etc/ceph/{self.name}.conf")
         self.address, self.enter, self.daemons = address, list(enter), {}
         atexit.register(self.close)
-        fsid, ports = uuid.uuid4(), (free_port(), free_port())
+        fsid, ports = uuid.uuid4(), ports or (free_port(), free_port())
         self.conf.write_text(SETTINGS.format(fsid=fsid, address=address, ports=ports, home=self.home, size=size, commit_seconds=commit_seconds))
         self._create_keys()
         run("monmaptool", "--create", "--fsid", fsid, "--addv", "a", f"[v2:{address}:{ports[0]},v1:{address}:{ports[1]}]", self.home / "monmap")

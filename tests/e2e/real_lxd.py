@@ -18,6 +18,10 @@ class Lxd:
 
     program, client, init = "lxd", "lxc", ("lxd", "init")
 
+    @classmethod
+    def is_installed(cls):
+        return bool(shutil.which(cls.program))
+
     def __init__(self, home, driver="dir", bridge=None, subnet=None, launcher=(), pool_config=None):
         self.driver, self.bridge, self.subnet, self.launcher = driver, bridge, subnet, launcher
         self.pool_config = pool_config or POOL_CONFIGS[driver]
@@ -81,6 +85,9 @@ class Lxd:
         except subprocess.TimeoutExpired:
             self.process.kill()
             self.process.wait()
+        self.unmount()
+
+    def unmount(self):
         mounted = [line.split()[4] for line in pathlib.Path("/proc/self/mountinfo").read_text().splitlines() if f" {self.dir}/" in line]
         for folder in sorted(mounted, reverse=True):
             run("umount", "-l", folder, check=False)
