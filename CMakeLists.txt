@@ -42,7 +42,7 @@ add_subdirectory(gateway)
 add_subdirectory(cli)
 add_subdirectory(ui ui-build) # ui/ of the build folder is the page itself
 # What runs on a server, without tests, benchmarks and examples.
-add_custom_target(products DEPENDS trouped troupe troupe-lxc troupe-qemu troupe-agent troupe-syscalls troupe-proxy troupe-dns
+add_custom_target(products DEPENDS trouped troupe troupe-migrate troupe-lxc troupe-qemu troupe-agent troupe-syscalls troupe-proxy troupe-dns
   troupe-fence troupe-unpack troupe-pack troupe-convert troupe-receive troupe-rsync troupe-restic troupe-zfs troupe-ceph troupe-sinks troupe-web web_ui)
 add_subdirectory(tests)
 add_subdirectory(examples)

@@ -19,7 +19,7 @@ from troupe_e2e import BIN, Daemon, has_failed, require_root, run
 
 # The layout that the end-to-end tests expect of a build directory. A kept image is named by the client's modification time.
 LINK_PROGRAMS = """
-ln -s /usr/lib/troupe/trouped /usr/lib/troupe/troupe-* /usr/bin/troupe /mnt/build/bin
+ln -s /usr/lib/troupe/trouped /usr/lib/troupe/troupe-* /usr/bin/troupe /usr/bin/troupe-migrate /mnt/build/bin
 [ ! -e /mnt/build/test-images/busybox ] || mv /mnt/build/test-images/busybox "/mnt/build/test-images/busybox@$(stat -c %Y /usr/bin/troupe)000000000"
 """
 

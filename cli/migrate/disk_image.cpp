@@ -1,0 +1,133 @@
+#include "cli/base/child.hpp"
+#include "cli/base/fields.hpp"
+#include "cli/base/interrupt.hpp"
+#include "cli/base/scratch_dir.hpp"
+#include "cli/migrate/block_source.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
+#include "runtime/base/sync_protocol.hpp"
+
+#include <filesystem>
+#include <sys/un.h>
+
+namespace troupe {
+namespace {
+
+struct image_magic {
+  size_t offset;
+  std::string_view bytes;
+  const char* format; // of QEMU; empty: it is compressed
+};
+constexpr image_magic image_magics[] = {
+    {0, "QFI\xfb", "qcow2"}, {0, "KDMV", "vmdk"},    {0, "# Disk DescriptorFile", "vmdk"},
+    {0, "vhdxfile", "vhdx"}, {0, "conectix", "vpc"}, {64, "\x7f\x10\xda\xbe", "vdi"},
+    {0, "\x1f\x8b\x08", ""}, {0, "\xfd\x37zXZ", ""}, {0, "\x28\xb5\x2f\xfd", ""},
+    {0, "PK\x03\x04", ""},   {0, "BZh", ""},
+};
+
+/// The few requests of the NBD protocol that read one export.
+class nbd_source final : public block_source {
+public:
+  static outcome<block_source_ptr> connect_to_socket(const std::string& path, const std::string& name) {
+    constexpr uint64_t option_magic = 0x49484156454f5054;
+    constexpr uint32_t fixed_without_zeroes = 3, export_name = 1;
+    auto out = std::make_unique<nbd_source>();
+    out->name_ = name;
+    out->socket_.reset(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    sockaddr_un address{.sun_family = AF_UNIX};
+    path.copy(address.sun_path, sizeof address.sun_path - 1);
+    if (connect(out->socket_.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) != 0)
+      return fail_errno(errno, "Cannot connect to qemu-nbd");
+    TRY(out->receive(18));
+    TRY(out->send(packet().u32(fixed_without_zeroes).u64(option_magic).u32(export_name).u32(0)));
+    out->size_ = files::sftp::reader{TRY(out->receive(10))}.u64();
+    return out;
+  }
+
+  uint64_t size() const override { return size_; }
+
+  outcome<std::string_view> read(uint64_t offset, size_t bytes) override {
+    constexpr uint32_t request_magic = 0x25609513, read_command = 0;
+    TRY(send(packet().u32(request_magic).u32(read_command).u64(0).u64(offset).u32(bytes)));
+    if (files::sftp::reader{TRY(receive(16)).substr(4)}.u32() != 0)
+      return fail(fault::corrupt, name_ + " is damaged at byte " + std::to_string(offset) + " of its disk");
+    return receive(bytes);
+  }
+
+private:
+  // NBD has the byte order of SFTP, but not its head.
+  static files::sftp::writer packet() { return files::sftp::writer{files::sftp::kind::data}; }
+  outcome<void> send(files::sftp::writer what) {
+    return write_all(socket_.get(), std::move(what).take().substr(5), "to qemu-nbd");
+  }
+
+  outcome<std::string_view> receive(size_t bytes) {
+    buffer_.resize(bytes);
+    if (recv(socket_.get(), buffer_.data(), bytes, MSG_WAITALL) == static_cast<ssize_t>(bytes)) return buffer_;
+    return fail(fault::backend_failed, "qemu-nbd has ended while it read " + name_);
+  }
+
+  unique_fd socket_;
+  std::string name_, buffer_;
+  uint64_t size_ = 0;
+};
+
+outcome<std::string> run_qemu_tool(const std::vector<std::string>& words, const std::string& path) {
+  interrupt stop;
+  auto done = run_child({words}, stop);
+  if (!done && done.error().code == fault::not_found)
+    return fail(fault::unsupported,
+                "Reading " + path + " needs " + words[0] + "; install qemu-utils, or use a raw image");
+  if (done && done->exit_code != 0)
+    return fail(fault::invalid, "Cannot read " + path + ": " + std::string{trimmed(done->last_errors)});
+  return done.map([](auto& result) { return result.output; });
+}
+
+// Other files could be any of this host, whose content the VM would get.
+outcome<void> check_self_contained(const std::string& path, const std::string& options, bool is_in_archive) {
+  auto info = nlohmann::json::parse(TRY(run_qemu_tool({"qemu-img", "info", "--output=json", options}, path)));
+  auto details = info.value("/format-specific/data"_json_pointer, nlohmann::json::object());
+  auto refusal = fail(fault::invalid, path + " refers to other files; convert it with qemu-img if you trust it");
+  if (info.contains("backing-filename") || details.contains("data-file")) return refusal;
+  for (auto& extent : details.value("extents", nlohmann::json::array())) {
+    auto name = text_of(extent, "filename");
+    std::error_code missing;
+    bool is_own = is_in_archive ? name.starts_with("json:")
+                                : std::filesystem::canonical(name, missing).parent_path() ==
+                                      std::filesystem::path{path}.parent_path();
+    if (!is_own) return refusal;
+  }
+  return {};
+}
+
+} // namespace
+
+outcome<block_source_ptr> image_blocks(const std::string& given, uint64_t offset, uint64_t size) {
+  auto file = TRY(open_path(given, O_RDONLY));
+  auto path = std::filesystem::canonical(given).string();
+  bool is_in_archive = offset > 0;
+  if (!is_in_archive) size = std::filesystem::file_size(path);
+  std::string head(512, 0);
+  if (int number = files::sync::read_padded(file.get(), offset, head.data(), head.size()))
+    return fail_errno(number, "Cannot read " + path);
+  auto* magic = std::ranges::find_if(
+      image_magics, [&](auto& each) { return head.compare(each.offset, each.bytes.size(), each.bytes) == 0; });
+  if (magic == std::end(image_magics)) return file_blocks(std::move(file), path, offset, size);
+  if (!*magic->format) return fail(fault::invalid, "The disk in " + path + " is compressed; unpack it first");
+  // A VMDK without a capacity of its own is a list of other files.
+  if (is_in_archive && magic->format == std::string_view{"vmdk"} &&
+      (head[0] == '#' || files::sync::is_zeros(head.substr(12, 8))))
+    return fail(fault::invalid, "A disk in " + path + " refers to other files");
+  nlohmann::json below{{"driver", "file"}, {"filename", path}};
+  if (is_in_archive)
+    below = {{"driver", "raw"}, {"offset", offset}, {"size", (size + 511) / 512 * 512}, {"file", below}};
+  auto options = "json:" + nlohmann::json{{"driver", magic->format}, {"file", below}}.dump();
+  TRY(check_self_contained(path, options, is_in_archive));
+  auto scratch = TRY(scratch_dir::make("nbd"));
+  auto socket = scratch.path() + "/socket";
+  TRY(run_qemu_tool({"qemu-nbd", "--read-only", "--fork", "--socket", socket, options},
+                    path)); // it ends with its client
+  return nbd_source::connect_to_socket(socket, path);
+}
+
+} // namespace troupe

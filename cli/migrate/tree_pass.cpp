@@ -1,0 +1,231 @@
+#include "cli/migrate/tree_pass.hpp"
+
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
+
+#include <endian.h>
+#include <filesystem>
+
+namespace troupe {
+namespace {
+
+struct listed_entry {
+  uint64_t inode, links;
+  syncing::entry entry;
+};
+using server_listing = std::map<std::string, listed_entry>;
+
+uint32_t id_inside(const std::vector<id_mapping>& ids, char kind, uint32_t id) {
+  for (auto& row : ids)
+    if (row.kind == kind && id - row.host < row.count && id >= row.host) return id - row.host + row.inside;
+  return id;
+}
+
+uint32_t word_at(const std::string& bytes, size_t offset) {
+  uint32_t out = 0;
+  std::memcpy(&out, bytes.data() + offset, sizeof out);
+  return le32toh(out);
+}
+
+void set_word(std::string& bytes, size_t offset, uint32_t value) {
+  value = htole32(value);
+  std::memcpy(bytes.data() + offset, &value, sizeof value);
+}
+
+// ACLs hold IDs too, and version 3 of a file's capabilities names the host's ID of root.
+void unshift_entry(const std::vector<id_mapping>& ids, syncing::entry& it) {
+  constexpr uint32_t acl_user = 2, acl_group = 8;
+  it.uid = id_inside(ids, 'u', it.uid);
+  it.gid = id_inside(ids, 'g', it.gid);
+  for (auto& [name, value] : it.attributes) {
+    if (name == "security.capability" && value.size() == 24 && id_inside(ids, 'u', word_at(value, 20)) == 0) {
+      value.resize(20);
+      value[3] = 2;
+    }
+    for (size_t at = 4; name.starts_with("system.posix_acl_") && at + 8 <= value.size(); at += 8)
+      if (auto tag = word_at(value, at) & 0xffff; tag == acl_user || tag == acl_group)
+        set_word(value, at + 4, id_inside(ids, tag == acl_user ? 'u' : 'g', word_at(value, at + 4)));
+  }
+}
+
+std::string child_path(const std::string& directory, const std::string& name) {
+  return directory.empty() ? name : directory + '/' + name;
+}
+
+class tree_walker {
+public:
+  tree_walker(sync_session& to, const source_tree& from, time_t suspect_since, copy_count& counted)
+      : to_{to}, from_{from}, suspect_since_{suspect_since}, counted_{counted} {}
+
+  // Listings are requested ahead, so that a directory costs no round trip.
+  outcome<std::vector<std::string>> run() && {
+    constexpr size_t lookahead = 64;
+    root_ = TRY(open_path(from_.root, O_RDONLY | O_DIRECTORY));
+    for (waiting_.push_back({"", false}); !waiting_.empty(); waiting_.pop_front()) {
+      for (size_t i = 0; i < std::min(lookahead, waiting_.size()); ++i)
+        if (!waiting_[i].is_new && waiting_[i].ticket == 0) waiting_[i].ticket = TRY(ask_listing(waiting_[i].path, 0));
+      TRY(copy_directory(waiting_.front()));
+    }
+    TRY(to_.flush());
+    return std::move(unstable_);
+  }
+
+private:
+  struct waiting_directory {
+    std::string path;
+    bool is_new;
+    uint32_t ticket = 0;
+  };
+  using source_inode = std::pair<dev_t, ino_t>;
+
+  outcome<uint32_t> ask_listing(const std::string& path, uint64_t position) {
+    return to_.ask(syncing::request::list, path, [&](auto& out) { out.u64(position); });
+  }
+
+  outcome<server_listing> take_listing(const std::string& path, uint32_t ticket) {
+    server_listing out;
+    while (ticket != 0) {
+      auto bytes = TRY(to_.result(ticket));
+      sftp::reader in{bytes};
+      for (std::string name{in.text()}; !name.empty(); name = in.text())
+        out[name] = {in.u64(), in.u64(), syncing::get_entry(in)};
+      auto position = in.u64();
+      ticket = TRY(position == 0 ? 0 : ask_listing(path, position));
+    }
+    return out;
+  }
+
+  outcome<void> remove_on_server(const std::string& path, const listed_entry& there) {
+    if (S_ISDIR(there.entry.mode))
+      for (auto inside = TRY(take_listing(path, TRY(ask_listing(path, 0)))); auto& [name, each] : inside)
+        if (name != ".") TRY(remove_on_server(child_path(path, name), each));
+    ++counted_.changed_files;
+    return to_.tell(syncing::request::remove, path);
+  }
+
+  // A user of the source could replace a directory by a link meanwhile. False: it has gone.
+  outcome<bool> enter(const std::string& path) {
+    unique_fd directory{dup(root_.get())};
+    for (auto name : split_nonempty(path, '/'))
+      if (directory)
+        directory = unique_fd{
+            openat(directory.get(), std::string{name}.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
+    if (directory && fchdir(directory.get()) == 0) return true;
+    if (errno == ENOENT || errno == ENOTDIR || errno == ELOOP) return false;
+    return fail_errno(errno, "Cannot read " + child_path(from_.root, path));
+  }
+
+  // False: it has gone.
+  outcome<bool> look_at(const std::string& name, const std::string& path, struct stat& facts,
+                        syncing::entry& out) const {
+    int number = syncing::read_entry(name.c_str(), facts, out);
+    if (number != 0 && number != ENOENT) return fail_errno(number, "Cannot read " + child_path(from_.root, path));
+    unshift_entry(from_.ids, out);
+    return number == 0;
+  }
+
+  outcome<void> set_entry(const std::string& path, const syncing::entry& it) {
+    return to_.tell(syncing::request::entry, path, [&](auto& out) { syncing::put_entry(out, it); });
+  }
+
+  outcome<void> copy_directory(const waiting_directory& directory) {
+    auto there = TRY(take_listing(directory.path, directory.ticket));
+    struct stat facts {};
+    syncing::entry own;
+    if (!TRY(enter(directory.path)) || !TRY(look_at(".", directory.path, facts, own)))
+      return unstable_.push_back(directory.path), outcome<void>{};
+    auto itself = there.extract(".");
+    auto changes = counted_.changed_files;
+    std::error_code problem;
+    for (std::filesystem::directory_iterator at{".", problem}, end; !problem && at != end; at.increment(problem)) {
+      std::string name = at->path().filename();
+      auto known = there.extract(name);
+      TRY(copy_entry(name, child_path(directory.path, name), known ? &known.mapped() : nullptr));
+    }
+    if (problem) return fail_errno(problem.value(), "Cannot read " + child_path(from_.root, directory.path));
+    for (auto& [name, each] : there) TRY(remove_on_server(child_path(directory.path, name), each));
+    if (changes == counted_.changed_files && itself && itself.mapped().entry == own) return {};
+    return set_entry(directory.path, own);
+  }
+
+  // What is left out may be a mount that hangs, so it is not looked at.
+  outcome<void> leave_out(const std::string& path, const listed_entry* there) {
+    if (there) return {};
+    ++counted_.changed_files;
+    return set_entry(path, {.mode = S_IFDIR | (path == "tmp" || path == "var/tmp" ? 01777u : 0755u)});
+  }
+
+  // Whether the server's entry can be updated in place. Two of its names must not stay one file if the source has two.
+  bool can_reuse(const listed_entry& there, const syncing::entry& wanted, source_inode inode) {
+    if ((there.entry.mode & S_IFMT) != (wanted.mode & S_IFMT) || there.entry.target != wanted.target) return false;
+    if (S_ISDIR(wanted.mode)) return true;
+    if (auto first = first_names_.find(inode); first != first_names_.end()) return first->second.second == there.inode;
+    return there.links == 1 || owners_.try_emplace(there.inode, inode).first->second == inode;
+  }
+
+  outcome<void> copy_entry(const std::string& name, const std::string& path, const listed_entry* there) {
+    struct stat facts {};
+    syncing::entry wanted;
+    if (auto out = from_.left_out.find(path); out != from_.left_out.end())
+      return out->second ? leave_out(path, there) : outcome<void>{};
+    bool is_copied = TRY(look_at(name, path, facts, wanted)) && !S_ISCHR(facts.st_mode) && !S_ISBLK(facts.st_mode) &&
+                     !S_ISSOCK(facts.st_mode);
+    source_inode inode{facts.st_dev, facts.st_ino};
+    if (there && (!is_copied || !can_reuse(*there, wanted, inode)))
+      TRY(remove_on_server(path, *std::exchange(there, nullptr)));
+    if (!is_copied) return {};
+    if (S_ISDIR(facts.st_mode)) {
+      waiting_.push_back({path, !there});
+      if (there) return {};
+    } else if (facts.st_nlink > 1) {
+      auto [first, is_first] = first_names_.try_emplace(inode, path, there ? there->inode : 0);
+      if (!is_first && there) return {};
+      if (!is_first)
+        return ++counted_.changed_files, to_.tell(syncing::request::link, path,
+                                                  [&, &first = first](auto& out) { out.text(first->second.first); });
+    }
+    // A program may restore the time of a file that it has changed, or write it through a mapping.
+    bool is_equal = there && there->entry == wanted, is_suspect = wanted.size > 0 && facts.st_ctime >= suspect_since_;
+    if (is_equal && !is_suspect) return {};
+    ++counted_.changed_files;
+    if (wanted.size > 0 && !TRY(copy_content(name, path, facts, !there))) return {};
+    return set_entry(path, wanted);
+  }
+
+  // False: the name no longer leads to that file.
+  outcome<bool> copy_content(const std::string& name, const std::string& path, const struct stat& before, bool is_new) {
+    unique_fd file{open(name.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)};
+    struct stat now {};
+    if (!file && errno != ENOENT && errno != ELOOP)
+      return fail_errno(errno, "Cannot read " + child_path(from_.root, path));
+    if (!file || fstat(file.get(), &now) != 0 || now.st_ino != before.st_ino || !S_ISREG(now.st_mode)) {
+      first_names_.erase({before.st_dev, before.st_ino});
+      unstable_.push_back(path);
+      return false;
+    }
+    auto size = static_cast<uint64_t>(before.st_size);
+    auto blocks = file_blocks(std::move(file), child_path(from_.root, path), 0, size);
+    TRY(copy_blocks(to_, path, *blocks, 0, blocks_in(size), is_new, counted_));
+    if (std::vector<bool> none; !blocks->mark_changes(none) || now.st_size != before.st_size) unstable_.push_back(path);
+    return true;
+  }
+
+  sync_session& to_;
+  const source_tree& from_;
+  const time_t suspect_since_;
+  copy_count& counted_;
+  unique_fd root_;
+  std::deque<waiting_directory> waiting_;
+  std::map<source_inode, std::pair<std::string, uint64_t>> first_names_; // with the server's inode; 0: it is new
+  std::map<uint64_t, source_inode> owners_;                              // of the server's inodes with several names
+  std::vector<std::string> unstable_;
+};
+
+} // namespace
+
+outcome<std::vector<std::string>> copy_tree_once(sync_session& to, const source_tree& from, time_t suspect_since,
+                                                 copy_count& counted) {
+  return tree_walker{to, from, suspect_since, counted}.run();
+}
+
+} // namespace troupe
