@@ -5,6 +5,7 @@ set(parsers
   backends/image/bounded_yaml.cpp backends/image/image_files.cpp backends/image/qcow2_header.cpp
   backends/image/remote/simplestreams.cpp backends/image/template_engine.cpp backends/image/template_parse.cpp
   backends/instance/helper/confined.cpp backends/instance/helper/open_confined.cpp backends/instance/helper/sftp.cpp
+  backends/instance/helper/tree_sync.cpp
   backends/transfer/stream/send_stream.cpp
   gateway/http/http_parser.cpp gateway/http/http_request.cpp gateway/http/proxy_header.cpp
   gateway/http/websocket_frames.cpp gateway/oidc/jwt.cpp gateway/views/filter.cpp

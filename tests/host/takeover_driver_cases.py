@@ -1,6 +1,7 @@
 """`troupe takeover` on ZFS, LVM and Ceph. takeover_test.py runs this inside the emulated host."""
 
 import json
+import re
 import unittest
 
 import takeover_cases
@@ -45,10 +46,12 @@ class LxdOnCeph(takeover_cases.TakeoverCases):
 
     @classmethod
     def setUpClass(cls):
-        cls.ceph = Ceph(ports=(3300, 6789))  # for CephFS, LXD 5.0 knows no other ports, and no other place of the keyring
+        cls.ceph = Ceph(ports=(3300, 6789))
         cls.addClassCleanup(cls.ceph.close)
+        # For CephFS, LXD 5.0 needs a monitor's address without ports, and a keyring with one key in its usual place.
+        cls.ceph.conf.write_text(re.sub("mon_host = .*", f"mon_host = {cls.ceph.address}", cls.ceph.conf.read_text()))
         keyring = cls.ceph.conf.with_suffix(".client.admin.keyring")
-        keyring.symlink_to(cls.ceph.home / "keyring")
+        keyring.write_text(cls.ceph.tool("ceph", "auth", "get", "client.admin"))
         cls.addClassCleanup(keyring.unlink)
         cls.ceph.start_file_system()
         cls.pool_config = json.dumps({"source": "lxd", "ceph.cluster_name": cls.ceph.name, "ceph.osd.pg_num": "4", "volume.size": "64MiB"})
