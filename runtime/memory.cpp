@@ -41,6 +41,7 @@ void drop_start_pages() {
           if (part->p_type != PT_LOAD || (part->p_flags & PF_W) != 0) continue;
           auto first = (object->dlpi_addr + part->p_vaddr) & ~(page - 1);
           auto end = object->dlpi_addr + part->p_vaddr + part->p_memsz;
+          // NOLINTNEXTLINE(performance-no-int-to-ptr): the loader states addresses as numbers
           static_cast<void>(::madvise(reinterpret_cast<void*>(first), end - first, MADV_DONTNEED));
         }
         return 0;

@@ -54,7 +54,7 @@ void add_btrfs_disks(const std::string& source, std::set<std::string>& out) {
   setsid();
   uint8_t report = 0;
   for (size_t i = 0; i < directories.size() && (report == 0 || report == 255); ++i) {
-    frozen[i] = ioctl(directories[i].get(), FIFREEZE, 0) == 0;
+    frozen[i] = static_cast<char>(ioctl(directories[i].get(), FIFREEZE, 0) == 0);
     if (!frozen[i])
       report = errno == EOPNOTSUPP && syncfs(directories[i].get()) == 0 ? 255 : static_cast<uint8_t>(errno);
   }

@@ -163,7 +163,7 @@ private:
         auto what = "The operation \"" + text_of(operation, "description") + "\" ";
         if (text_of(operation, "class") == "token")
           all_["differences"].push_back(what + "is a token, which becomes invalid");
-        else if (operation.value("resources", json{}).size() > 0 && text_of(operation, "class") == "task")
+        else if (!operation.value("resources", json{}).empty() && text_of(operation, "class") == "task")
           all_["obstacles"].push_back(what + "is running; wait for its end");
       }
     if (std::filesystem::exists(from_.socket + ".user") ||
@@ -177,7 +177,7 @@ private:
     auto& identities = all_["identities"].get_ref<json::array_t&>();
     std::erase_if(identities, [&](const json& each) {
       if (text_of(each, "type") == "Client certificate") return false;
-      if (each.value("groups", json{}).size() > 0)
+      if (!each.value("groups", json{}).empty())
         all_["differences"].push_back("Identity \"" + text_of(each, "name") + "\": its groups must be assigned again");
       return true;
     });

@@ -31,7 +31,7 @@ outcome<void> ceph_store::adopt(const config_map& config, const std::string& dir
     rbd_part found{image.at("id"), part.is_snapshot};
     if (part.is_snapshot && (found.snapshot = number_of_snapshot(image, rbd_snapshot_name(part))) == 0)
       return fail(fault::not_found, "The RBD snapshot " + name + '@' + rbd_snapshot_name(part) + " is missing");
-    for (; image.at("parent") != ""; ++found.depth) image = TRY(describe({{"id", image.at("parent")}}));
+    for (; !image.value("parent", "").empty(); ++found.depth) image = TRY(describe({{"id", image.at("parent")}}));
     TRY(store_part(part.handle, found));
   }
   return open(config, directory);
