@@ -98,16 +98,6 @@ private:
   const server daemon_;
 };
 
-// A client that was killed may have left requests running. The step "keep" waits for the steps before it.
-outcome<void> await_requests(const server& daemon) {
-  TRY(ask_daemon(daemon, "keep", json::array()));
-  for (auto by_state = TRY(list_at(daemon, "/1.0/operations?all-projects=true")); auto& operations : by_state)
-    for (auto& each : operations)
-      if (text_of(each, "class") == "task") // its result does not matter
-        static_cast<void>(daemon.get("/1.0/operations/" + text_of(each, "id") + "/wait?timeout=600"));
-  return {};
-}
-
 outcome<void> release_storage(takeover_journal& journal) {
   auto daemon = journal.daemon();
   announce_step("Stopping the instances in Troupe");

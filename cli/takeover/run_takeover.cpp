@@ -44,7 +44,11 @@ outcome<void> resume_once(takeover_journal& journal) {
   if (journal.phase() != takeover_phase::restarting) TRY(await_answer(journal.daemon(), "/1.0", 120));
   if (journal.phase() != takeover_phase::starting) return switch_back(journal);
   announce_step("Starting the instances in Troupe");
-  auto started = start_in_order(journal.daemon(), journal.running);
+  auto start = [&] {
+    return await_requests(journal.daemon()).and_then([&] { return start_in_order(journal.daemon(), journal.running); });
+  };
+  auto started = start();
+  if (!started && await_answer(journal.daemon(), "/1.0", 120)) started = start(); // the daemon may have been restarted
   if (!started && !journal.daemon().get("/1.0")) return started;
   TRY(journal.enter(takeover_phase::done));
   if (started) return {};

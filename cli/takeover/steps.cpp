@@ -69,6 +69,16 @@ outcome<void> for_all(const json& entries, const std::function<outcome<void>(con
   return failures.empty() ? outcome<void>{} : fail(fault::backend_failed, joined(failures, "; "));
 }
 
+// The step "keep" waits for the steps before it.
+outcome<void> await_requests(const server& daemon) {
+  TRY(ask_daemon(daemon, "keep", json::array()));
+  for (auto by_state = TRY(list_at(daemon, "/1.0/operations?all-projects=true")); auto& operations : by_state)
+    for (auto& each : operations)
+      if (text_of(each, "class") == "task") // its result does not matter
+        static_cast<void>(daemon.get("/1.0/operations/" + text_of(each, "id") + "/wait?timeout=600"));
+  return {};
+}
+
 outcome<json> running_instances(const server& on) {
   auto all = TRY(list_at(on, "/1.0/instances?all-projects=true"));
   std::erase_if(all.get_ref<json::array_t&>(), [](const json& each) { return text_of(each, "status") == "Stopped"; });
@@ -77,12 +87,15 @@ outcome<json> running_instances(const server& on) {
 
 outcome<void> start_in_order(const server& on, const json& instances) {
   return by_priority(instances, "boot.autostart.priority", [&](const json& instance) -> outcome<void> {
-    if (!is_stopped_on(on, instance)) return {};
+    auto needs_no_start = [&] { // a server that does not answer has not started it
+      auto now = on.get(instance_path(instance));
+      return now ? text_of(*now, "status") != "Stopped" : false;
+    };
+    if (needs_no_start()) return {};
     auto started = on.change("PUT", instance_path(instance, "/state"), {{"action", "start"}});
     if (started) poll(nullptr, 0, std::clamp(boot_number(instance, "boot.autostart.delay"), 0, 3600) * 1000);
     // The server may be starting it by itself.
-    return started || !is_stopped_on(on, instance) ? outcome<void>{}
-                                                   : concerning("start", "instance", instance, started);
+    return started || needs_no_start() ? outcome<void>{} : concerning("start", "instance", instance, started);
   });
 }
 

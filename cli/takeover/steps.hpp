@@ -44,4 +44,7 @@ outcome<void> start_in_order(const server& on, const nlohmann::json& instances);
 /// By boot.stop.priority. One that has not stopped after boot.host_shutdown_timeout is killed.
 outcome<void> stop_in_order(const server& on, const nlohmann::json& instances);
 
+/// Waits for the requests that a killed client has left running, and for those that a restarted daemon rolls back.
+outcome<void> await_requests(const server& daemon);
+
 } // namespace troupe

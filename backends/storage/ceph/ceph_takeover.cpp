@@ -1,5 +1,6 @@
 #include "backends/storage/ceph/ceph_store.hpp"
 #include "backends/storage/managed/host_scans.hpp"
+#include "messages/config_key.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
