@@ -19,11 +19,11 @@ def add_busybox(daemon, client, folder):
     assert status in (200, 201), error
 
 
-def busybox_file(daemon, client, folder):
+def busybox_file(daemon, client, directory):
     """The file of that image, for another server. The daemon does not keep the image."""
-    add_busybox(daemon, client, folder)
+    add_busybox(daemon, client, directory)
     daemon.lxc("image", "delete", "busybox")
-    return folder / f"busybox@{client.stat().st_mtime_ns}"
+    return directory / f"busybox@{client.stat().st_mtime_ns}"
 
 
 def _keep(daemon, kept):
