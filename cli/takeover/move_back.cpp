@@ -101,6 +101,7 @@ private:
 outcome<void> release_storage(takeover_journal& journal) {
   auto daemon = journal.daemon();
   announce_step("Stopping the instances in Troupe");
+  TRY(await_requests(daemon)); // or a shutdown that a killed client has begun would be cut short
   TRY(stop_in_order(daemon, TRY(running_instances(daemon))));
   auto added = listed(TRY(ask_daemon(daemon, "compare", journal.inventory["pools"])), "added", ", ");
   if (!added.empty()) return fail(fault::wrong_state, "These were created meanwhile: " + added);
