@@ -1,4 +1,5 @@
 #include "cli/base/fields.hpp"
+#include "cli/takeover/change_watch.hpp"
 #include "cli/takeover/inventory.hpp"
 #include "cli/takeover/steps.hpp"
 #include "messages/try.hpp"
@@ -46,15 +47,11 @@ public:
       : journal_{journal}, all_{journal.inventory}, daemon_{journal.daemon()} {}
 
   outcome<void> run() {
-    auto& old = journal_.old;
     TRY(remember_own_server());
     TRY(journal_.enter(takeover_phase::preparing));
     announce_step("Taking over projects and images");
     TRY(take_projects_and_images());
-    TRY(review_again());
-    TRY(journal_.enter(takeover_phase::switching));
-    announce_step("Stopping " + old.title + " and its instances");
-    TRY(old.stop());
+    TRY(stop_as_reviewed());
     announce_step("Taking over storage pools");
     for (auto& pool : all_["pools"]) TRY(adopt("pool", "storage pool", pool));
     announce_step("Taking over networks");
@@ -90,6 +87,17 @@ private:
         journal_.running.push_back(
             {{"name", each["name"]}, {"project", each["project"]}, {"expanded_config", each["expanded_config"]}});
     return take_projects_and_images();
+  }
+
+  outcome<void> stop_as_reviewed() {
+    auto& old = journal_.old;
+    auto changes = TRY(change_watch::start(old));
+    TRY(review_again());
+    TRY(changes->require_no_change(false));
+    TRY(journal_.enter(takeover_phase::switching));
+    announce_step("Stopping " + old.title + " and its instances");
+    TRY(old.stop());
+    return changes->require_no_change(true);
   }
 
   outcome<void> adopt(const char* step, const char* noun, const json& entry) const {

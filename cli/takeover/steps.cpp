@@ -69,9 +69,8 @@ outcome<void> for_all(const json& entries, const std::function<outcome<void>(con
   return failures.empty() ? outcome<void>{} : fail(fault::backend_failed, joined(failures, "; "));
 }
 
-// The step "keep" waits for the steps before it.
 outcome<void> await_requests(const server& daemon) {
-  TRY(ask_daemon(daemon, "keep", json::array()));
+  TRY(ask_daemon(daemon, "wait", json::object()));
   for (auto by_state = TRY(list_at(daemon, "/1.0/operations?all-projects=true")); auto& operations : by_state)
     for (auto& each : operations)
       if (text_of(each, "class") == "task") // its result does not matter

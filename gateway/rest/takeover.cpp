@@ -15,11 +15,14 @@ struct takeover_step {
   takeover_answer (*run)(const takeover_call&);
   bool runs_alone = false; // a client that was killed may have left requests running, which an undo must not overtake
 };
+
+takeover_answer do_nothing(const takeover_call&) { return nlohmann::json::object(); }
+
 constexpr takeover_step takeover_steps[] = {
     {"review", review_inventory},     {"image", adopt_image},        {"pool", adopt_pool},
     {"volume", adopt_volume},         {"instance", adopt_instance},  {"compare", compare_pools},
     {"release", release_pools, true}, {"return", return_pool, true}, {"finish", finish_pools},
-    {"keep", keep_pools, true},
+    {"keep", keep_pools, true},       {"wait", do_nothing, true},
 };
 
 // The inventory of a large server exceeds the limit of other JSON bodies, so it is spooled.

@@ -1,5 +1,6 @@
 """A real LXD or Incus with something of everything, and the cases of `troupe takeover` for one storage driver."""
 
+import concurrent.futures
 import hashlib
 import io
 import json
@@ -228,6 +229,17 @@ class TakeoverCases(FurnishedServer):
         self.lxc("config", "unset", self.clone, "nvidia.require.cuda")
         self.assertNotIn("These", self.takeover("--dry-run").stdout)
         self.assertFalse(self.is_troupe())
+        self.assert_troupe_is_empty()
+
+    def test_a_server_that_is_being_changed_is_not_stopped(self):
+        pid, count = self.query("/1.0")["environment"]["server_pid"], 0
+        with concurrent.futures.ThreadPoolExecutor() as threads:
+            attempt = threads.submit(self.takeover, check=False)
+            while not attempt.done():
+                count += 1
+                self.lxc("profile", "set", "extra", f"user.count={count}")
+        self.assertRegex(attempt.result().stderr, r"was changed meanwhile \((profile|instance)-updated /1.0/")
+        self.assertEqual(self.query("/1.0")["environment"]["server_pid"], pid)
         self.assert_troupe_is_empty()
 
     def test_b_everything_arrives(self):
