@@ -101,18 +101,13 @@ public:
     return update_replica(run_, of.project, replica_name(of), body);
   }
 
-  /// Stops the instance for good, and replicates it.
-  outcome<void> hand_over(const source_instance& of) {
+  /// Stops the instance for good, and replicates it. Returns whether the source now refuses to start it.
+  outcome<bool> hand_over(const source_instance& of) {
     TRY(address(of));
     if (of.shown.value("ephemeral", false)) return fail(fault::unsupported, "It is ephemeral: a stop would delete it");
     if (of.runs()) TRY(source_.change("PUT", of.url("/state"), {{"action", "stop"}, {"timeout", source_stop_seconds}}));
-    auto done = replicate(of, of.shown.value("status", "")).and_then([&] {
-      return source_.call("PATCH", of.url(), {{"config", {{start_protection, "true"}}}});
-    });
-    // LXD 5.0 lacks that key.
-    if (!done && done.error().message.find(start_protection) != std::string::npos)
-      done = source_.call("PATCH", of.url(), {{"config", {{"boot.autostart", "false"}}}});
-    if (done) return {};
+    auto done = replicate(of, of.shown.value("status", "")).and_then([&] { return protect_from_start(of); });
+    if (done) return done;
     bool runs_again = of.runs() && source_.change("PUT", of.url("/state"), {{"action", "start"}});
     return fail(done.error().code, done.error().message + (runs_again ? "; it runs on the source again" : ""));
   }
@@ -139,6 +134,16 @@ private:
   outcome<replication_peers*> peers() const {
     if (auto* found = run_.host.peers.load()) return found;
     return fail(fault::busy, "The server is starting or stopping");
+  }
+
+  /// False: the source lacks that key, as LXD 5.0 does, and only does not start the instance by itself.
+  outcome<bool> protect_from_start(const source_instance& of) {
+    auto done = source_.call("PATCH", of.url(), {{"config", {{start_protection, "true"}}}});
+    if (done || done.error().message.find(start_protection) == std::string::npos)
+      return done.map([](auto&&) { return true; });
+    return source_.call("PATCH", of.url(), {{"config", {{"boot.autostart", "false"}}}}).map([](auto&&) {
+      return false;
+    });
   }
 
   /// It is on this member, or on a pool from which any member can take it over.
@@ -278,6 +283,12 @@ outcome<void> check_not_separated(const job_run& run, const to_instance& replica
   return {};
 }
 
+struct ready_replica {
+  to_instance replica;
+  const source_instance* stopped_source; // null: the source was not reached
+  bool is_source_protected;
+};
+
 } // namespace
 
 outcome<void> run_replication(job_run& run) {
@@ -302,38 +313,40 @@ outcome<void> fail_over_replicas(job_run& run, const message<schema::JobStatePos
   std::erase_if(staying, [&](auto& one) {
     return std::ranges::any_of(replicas, [&](auto& it) { return it.project == one.project && it.name == one.name; });
   });
+  bool is_forced = request.read([](auto post) { return post.getForce(); });
+  if (is_forced) staying.clear();
   for (auto& replica : replicas) TRY(check_not_separated(run, replica, staying));
   std::optional<replicator> work;
   std::vector<source_instance> sources;
-  if (!request.read([](auto post) { return post.getForce(); })) {
+  if (!is_forced) {
     auto source = replication_source::connect(run);
     if (source || source.error().code != fault::unavailable) sources = TRY(work.emplace(run, TRY(source)).selected());
   }
   // Instances may share a volume, so all sources are stopped and replicated before any replica is promoted.
-  std::vector<std::pair<to_instance, const source_instance*>> ready; // and its source, if that was stopped
+  std::vector<ready_replica> ready;
   for (auto& replica : replicas) {
     auto title = "Instance " + in_project(replica.project, replica.name);
     run.show(title);
     auto original = std::ranges::find_if(
         sources, [&](auto& one) { return one.project == replica.project && work->replica_name(one) == replica.name; });
     bool is_reachable = original != sources.end() && work->address(*original);
-    auto done = is_reachable ? work->hand_over(*original) : outcome<void>{};
-    run.note(title, done);
-    if (done) ready.emplace_back(replica, is_reachable ? &*original : nullptr);
+    auto done = is_reachable ? work->hand_over(*original) : outcome<bool>{false};
+    run.note(title, done.map([](bool) {}));
+    if (done) ready.push_back({replica, is_reachable ? &*original : nullptr, *done});
     if (!done) staying.push_back(replica);
   }
   auto must_stay = [&](auto& each) {
-    auto together = check_not_separated(run, each.first, staying);
+    auto together = check_not_separated(run, each.replica, staying);
     if (together) return false;
-    auto title = "Instance " + in_project(each.first.project, each.first.name);
+    auto title = "Instance " + in_project(each.replica.project, each.replica.name);
     run.note(title, together);
-    if (each.second) run.note(title, work->hand_back(*each.second));
-    staying.push_back(each.first);
+    if (each.stopped_source) run.note(title, work->hand_back(*each.stopped_source));
+    staying.push_back(each.replica);
     return true;
   };
   while (std::erase_if(ready, must_stay) > 0) continue;
   auto results = nlohmann::json::array();
-  for (auto& [replica, stopped_source] : ready) {
+  for (auto& [replica, stopped_source, is_source_protected] : ready) {
     auto done = promote_replica(run, replica.project, replica.name);
     run.note("Instance " + in_project(replica.project, replica.name), done);
     auto spec = own_instance(run.with.db.read(), in_project(replica.project, replica.name));
@@ -341,6 +354,7 @@ outcome<void> fail_over_replicas(job_run& run, const message<schema::JobStatePos
     results.push_back({{"project", replica.project},
                        {"name", replica.name},
                        {"source_stopped", stopped_source != nullptr},
+                       {"source_protected", is_source_protected},
                        {"data_from", config_of_replica(*spec)[replica_time_key]}});
   }
   run.metadata["failed_over"] = results.dump();

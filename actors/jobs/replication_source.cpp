@@ -71,7 +71,7 @@ outcome<void> replication_source::change(const char* method, const std::string& 
 }
 
 outcome<nlohmann::json> replication_source::offer(const std::string& url) const {
-  auto operation = TRY(call("POST", url, {{"migration", true}}));
+  auto operation = TRY(call("POST", url, {{"migration", true}, {"live", false}})); // LXD's default is live
   auto server = "https://" + (is_own_cluster() ? member_.address : address_);
   return nlohmann::json{{"type", "migration"},
                         {"mode", "pull"},

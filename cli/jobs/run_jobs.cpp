@@ -92,7 +92,10 @@ outcome<void> run_job_failover(const invocation& call) {
   for (auto& one : done["metadata"]["failed_over"]) {
     std::cout << text_of(one, "project") << '/' << text_of(one, "name") << ": ";
     if (one.value("source_stopped", false))
-      std::cout << "stopped on the source; no data was lost\n";
+      std::cout << "stopped on the source; no data was lost"
+                << (one.value("source_protected", true)
+                        ? "\n"
+                        : ". The source cannot refuse a start, so do not start it there\n");
     else
       std::cout << "has the data of " << printable(local_time(text_of(one, "data_from")))
                 << "; make sure that it does not run on the source\n";

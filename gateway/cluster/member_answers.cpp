@@ -37,9 +37,12 @@ public:
 private:
   void on_head(answer_head head, http_exchange& from) override {
     head_ = std::move(head);
-    if (head_.length.value_or(UINT64_MAX) > metadata_bytes_max) from.cancel();
+    from_ = &from;
+    if (head_.length.value_or(0) > metadata_bytes_max) from.cancel();
   }
-  void on_body(std::string_view bytes) override { body_ += bytes; }
+  void on_body(std::string_view bytes) override { // LXD sends chunks, and no length
+    if ((body_ += bytes).size() > metadata_bytes_max) from_->cancel();
+  }
   void on_done() override {
     after_answer(wait_, head_, [then = then_, got = read()] { then(got); });
   }
@@ -55,6 +58,7 @@ private:
 
   answer_wait wait_;
   std::function<void(outcome<std::string>)> then_;
+  http_exchange* from_ = nullptr;
   answer_head head_;
   std::string body_;
 };

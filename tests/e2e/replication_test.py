@@ -1,17 +1,20 @@
 """Replication jobs between two servers: `near` is the source, and `far` the standby."""
 
+import random
 import signal
 import unittest
 
+from identities import free_port
 from jobs_e2e import job_metric, open_warnings
 from pair_e2e import Pair
-from troupe_e2e import eventually
+from real_lxd import Lxd
+from troupe_e2e import eventually, sha256
 from volume_tree import differences, tree_of
 
 
 class Replication(Pair):
-    def job(self, instances):
-        token = self.near.lxc_out("config", "trust", "add", "--name", "standby").splitlines()[-1]
+    def job(self, instances, token=None):
+        token = token or self.near.lxc_out("config", "trust", "add", "--name", "standby").splitlines()[-1]
         self.far.troupe("replication-job", "create", "standby", f"source.token={token}", f"instances={instances}")
         self.addCleanup(self.far.outcome, "DELETE", "/1.0/replication-jobs/standby")
 
@@ -84,6 +87,52 @@ class Replication(Pair):
         self.near.lxc("query", "-X", "PATCH", f"/1.0/instances/{names[1]}", "-d", '{"ephemeral": false}')
         self.assertEqual(self.fail_over().count("no data was lost"), 2)
         self.assertEqual([(self.near.status(name), self.far.exec(name, "cat", "/data/table").stdout) for name in names], [("Stopped", "last\n")] * 2)
+
+    def test_force_separates_instances_that_share_a_volume(self):
+        for daemon in self.daemons:
+            self.addCleanup(daemon.lxc, "storage", "volume", "delete", "default", "split", check=False)
+        names = [self.stopped("split-a"), self.stopped("split-b")]
+        self.near.lxc("storage", "volume", "create", "default", "split")
+        for name in names:
+            self.near.lxc("storage", "volume", "attach", "default", "split", name, "/data")
+        self.job("split-*")
+        self.replicate()
+        self.fail_over(names[0], "--force")
+        self.assertEqual([self.far.lxc_out("config", "get", name, "security.protection.start") for name in names], ["", "true"])
+
+    def test_a_vm_and_its_block_volume_follow_their_sources(self):
+        for daemon in self.daemons:
+            self.addCleanup(daemon.lxc, "storage", "volume", "delete", "default", "raw", check=False)
+        name, chance = self.name("vm"), random.Random(1)
+        self.near.lxc("init", "--empty", "--vm", name, "-d", "root,size=16MiB")
+        self.near.lxc("storage", "volume", "create", "default", "raw", "--type=block", "size=16MiB")
+        self.near.lxc("storage", "volume", "attach", "default", "raw", name)
+        disks = lambda daemon: [next((daemon.dir / "storage-pools/default").glob(f"*/{volume}/*.img")) for volume in (name, "default_raw")]
+        self.job("vm-*")
+        for transfer in (self.replicate, self.replicate, self.fail_over):
+            for disk in disks(self.near):
+                with disk.open("r+b") as file:
+                    file.seek(chance.randrange(15 << 20))
+                    file.write(chance.randbytes(1 << 20))
+            transfer()
+            self.assertEqual(*([sha256(disk) for disk in disks(daemon)] for daemon in self.daemons))
+
+    @unittest.skipUnless(Lxd.is_installed(), "the package lxd is not installed")
+    def test_a_failover_from_lxd(self):
+        lxd, name = Lxd(self.near.home), self.name("lxd")
+        self.addCleanup(lxd.close)
+        self.assertTrue(lxd.is_ready())
+        lxd.lxc("config", "set", "core.https_address", f"127.0.0.1:{free_port()}")
+        self.near.lxc("image", "export", "busybox", self.near.home / "image")
+        lxd.lxc("image", "import", *self.near.home.glob("image.*"), "--alias", "busybox")
+        lxd.lxc("launch", "busybox", name)
+        lxd.lxc("snapshot", name, "one")
+        self.job("lxd-*", token=lxd.lxc("config", "trust", "add", "--name", "standby").stdout.split()[-1])
+        self.replicate()
+        lxd.lxc("exec", name, "--", "sh", "-c", "echo last >/root/file; chown 7:8 /root/file")
+        self.assertIn("no data was lost. The source cannot refuse a start", self.fail_over())
+        self.assertEqual(lxd.lxc("list", "-c", "s,boot.autostart", "-f", "csv").stdout, "STOPPED,false\n")
+        self.assertEqual((self.far.exec(name, "sh", "-c", "cat /root/file; stat -c %u:%g /root/file").stdout, self.snapshots(name)), ("last\n7:8\n", ["one"]))
 
     def test_a_failover_from_a_dead_source(self):
         name, idle = self.stopped("app"), self.stopped("app-idle")
