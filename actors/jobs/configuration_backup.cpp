@@ -1,6 +1,7 @@
 #include "actors/config/server_keys.hpp"
 #include "actors/daemon/server.hpp"
 #include "actors/jobs/backups.hpp"
+#include "actors/records/location.hpp"
 #include "actors/records/members.hpp"
 #include "actors/resources/hooks.hpp"
 #include "actors/store/restore_plan.hpp"
@@ -32,6 +33,20 @@ config_map new_pool_config(config_map config, const std::string& name) {
   return config;
 }
 
+/// The member that had each instance and volume of the backup, if this cluster has a member of that name.
+config_map former_members(const snapshot& records, const cluster_backup& backup) {
+  config_map names, out; // `names` is by location
+  for (auto& [location, bytes] : backup.records_of(table::members))
+    if (auto name = member_record::from_bytes(bytes).read([](auto was) { return text(was.getName()); });
+        member_named(records, name))
+      names[location] = name;
+  for (auto [where, noun] : {std::pair{table::instances, "instance "}, {table::custom_volumes, "storage volume "}})
+    for (auto& [key, bytes] : backup.records_of(where))
+      if (auto name = names.find(location_of_member(member_at(location_in(where, bytes)))); name != names.end())
+        out[noun + key] = name->second;
+  return out;
+}
+
 class configuration_restorer {
 public:
   configuration_restorer(job_run& run, const cluster_backup& backup) : run_{run}, backup_{backup} {}
@@ -54,6 +69,7 @@ public:
     for (auto& part : parts_) run_.note("Cannot restore the " + part.title, part.result);
     run_.metadata["created"] = nlohmann::json(created).dump();
     run_.metadata["missing"] = nlohmann::json(data_missing_from(records(), backup_)).dump();
+    run_.metadata["members"] = nlohmann::json(former_members(records(), backup_)).dump();
     return run_.result();
   }
 

@@ -64,13 +64,16 @@ private:
     if (!lists.contains("missing")) return fail(fault::backend_failed, configuration_error_);
     for (auto& created : lists["created"]) std::cout << "Created " << printable(created.get<std::string>()) << '\n';
     missing_ = lists["missing"].get<std::vector<std::string>>();
+    members_ = lists.value("members", json::object());
     return {};
   }
 
   outcome<void> restore(const std::string& title) {
     if (!latest_.contains(title)) return {};
-    auto done = do_task(backups_.on, stop_, "Restoring " + title, "POST", backups_.url(latest_[title], "/restore"),
-                        json::object());
+    stored_backups there{backups_.on, backups_.path};
+    there.on.member = members_.value(title, "");
+    auto done =
+        do_task(there.on, stop_, "Restoring " + title, "POST", there.url(latest_[title], "/restore"), json::object());
     if (done)
       std::cout << "Restored " << printable(title) << " as of " << local_time(text_of(latest_[title], "created_at"))
                 << '\n';
@@ -83,6 +86,7 @@ private:
   const interrupt& stop_;
   std::map<std::string, json> latest_; // by their titles in the list "missing"; "": the configuration
   std::vector<std::string> missing_, failures_;
+  json members_; // by title: where it is restored
   std::string configuration_error_;
 };
 
