@@ -1,9 +1,12 @@
 #include "cli/migrate/source.hpp"
 #include "cli/migrate/xml.hpp"
+#include "messages/config_key.hpp"
+#include "messages/percent.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/encoding.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/sync_protocol.hpp"
+#include "runtime/base/text.hpp"
 
 #include <archive.h>
 #include <archive_entry.h>
@@ -131,6 +134,7 @@ outcome<block_source_ptr> appliance_disk(const xml_element& envelope, const appl
   auto name = reference ? reference->attribute("href") : resource;
   if (reference && (reference->attributes.contains("chunkSize") || disk->attributes.contains("parentRef")))
     return fail(fault::unsupported, "The disk " + name + " consists of several files, which is not supported");
+  if (!files.contains(name)) name = percent_decoded(name).value_or(name); // it is a URL, which not all programs encode
   if (!files.contains(name)) return fail(fault::not_found, "The disk " + name + " is missing");
   auto& file = files.at(name);
   return image_blocks(file.path, file.offset, file.size);
@@ -149,6 +153,35 @@ outcome<void> take_hardware_item(migration_source& out, const xml_element& envel
   if (type == disk)
     out.disks.emplace_back().blocks = TRY(appliance_disk(envelope, files, item.text_of("HostResource")));
   return {};
+}
+
+// An appliance may come in several sizes. Without a default, OVF takes the first. Empty: it has one size.
+std::string default_configuration(const xml_element& envelope) {
+  for (auto* options : envelope.all("DeploymentOptionSection")) {
+    auto offered = options->all("Configuration");
+    for (auto* each : offered)
+      if (has_word("true 1", each->attribute("default"))) return each->attribute("id");
+    if (!offered.empty()) return offered[0]->attribute("id");
+  }
+  return {};
+}
+
+// An item with the bound "min" or "max" only states a range. Items with one InstanceID are one device, and the later
+// ones replace fields of the earlier ones.
+std::vector<xml_element> hardware_items(const xml_element& hardware, const std::string& configuration) {
+  std::vector<xml_element> out;
+  for (auto& item : hardware.children) {
+    auto only_in = item.attribute("configuration"), id = item.text_of("InstanceID");
+    if (!item.name.ends_with("Item") || has_word("min max", item.attribute("bound")) ||
+        !(only_in.empty() || has_word(only_in, configuration)))
+      continue;
+    auto same = std::ranges::find_if(out, [&](auto& each) { return !id.empty() && each.text_of("InstanceID") == id; });
+    if (same == out.end())
+      out.push_back(item);
+    else
+      same->children.insert(same->children.begin(), item.children.begin(), item.children.end());
+  }
+  return out;
 }
 
 // VMware and VirtualBox have extensions of their own.
@@ -178,8 +211,10 @@ outcome<migration_source> describe_appliance(const std::string& path) {
   TRY(check_manifest(files));
   migration_source out{.is_live = false};
   auto hardware = systems[0]->all("VirtualHardwareSection");
-  for (auto& item : hardware.empty() ? systems[0]->children : hardware[0]->children)
-    if (item.name.ends_with("Item")) TRY(take_hardware_item(out, *envelope, files, item));
+  auto configuration = default_configuration(*envelope);
+  if (!configuration.empty()) out.notes.push_back("The VM has the appliance's configuration \"" + configuration + '"');
+  for (auto& item : hardware_items(hardware.empty() ? *systems[0] : *hardware[0], configuration))
+    TRY(take_hardware_item(out, *envelope, files, item));
   if (out.disks.empty()) return fail(fault::invalid, path + " describes no disk");
   take_firmware(out, *systems[0]);
   return out;

@@ -15,6 +15,10 @@ namespace troupe {
 namespace {
 
 constexpr std::string_view network_file_systems = "nfs* cifs smb3 ceph 9p virtiofs glusterfs fuse.sshfs fuse.glusterfs";
+// Nobody expects these in a copy.
+constexpr std::string_view volatile_file_systems =
+    "tmpfs ramfs devtmpfs devpts proc sysfs cgroup* securityfs selinuxfs pstore efivarfs bpf autofs mqueue hugetlbfs "
+    "debugfs tracefs configfs fusectl binfmt_misc nsfs nfsd rpc_pipefs squashfs fuse.lxcfs fuse.portal fuse.gvfsd-fuse";
 
 bool holds_host_data(const host_mount& mount) {
   return mount.type == "zfs" || (!mount.disks.empty() && !has_word("squashfs iso9660 udf", mount.type));
@@ -86,7 +90,8 @@ outcome<migration_source> describe_directory(const std::string& path) {
     std::error_code unseen;
     tree.left_out[point.substr(prefix.size())] =
         is_remote || mount.type == "autofs" || !std::filesystem::is_regular_file(point, unseen);
-    if (is_remote) out.notes.push_back(point + " is a network file system, and is not copied");
+    if (!matches_key(volatile_file_systems, mount.type))
+      out.notes.push_back(point + " is a mount of the type " + mount.type + ", and is not copied");
   }
   for (auto& area : host_swap_areas())
     if (area.starts_with(prefix)) tree.left_out[area.substr(prefix.size())] = false;

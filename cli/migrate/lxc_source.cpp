@@ -47,10 +47,11 @@ outcome<void> read_lxc_file(const std::filesystem::path& path, std::vector<lxc_s
   return {};
 }
 
-// "512M", in the units of cgroups.
+// "512M", in the units of cgroups. The server validates any other spelling.
 std::string memory_limit_of(const std::string& value) {
+  if (value.empty() || value == "max" || value == "-1") return "";
   if (parse_number<uint64_t>(value)) return value + 'B';
-  return parse_number<uint64_t>(value.substr(0, value.size() - 1)) ? upper(value) + "iB" : "";
+  return parse_number<uint64_t>(value.substr(0, value.size() - 1)) ? upper(value) + "iB" : value;
 }
 
 class lxc_translation {

@@ -249,6 +249,29 @@ class Migrate(DaemonTest):
             self.daemon.delete(self.name)
             self.daemon.outcome("DELETE", volume)
 
+    def test_an_appliance_has_its_default_configuration(self):
+        descriptor = write_ova(self.work / "sizes.ova", self.raw_disk()) / "vm.ovf"
+        descriptor.with_suffix(".mf").unlink()
+        options = '<DeploymentOptionSection><Configuration ovf:id="s"/><Configuration ovf:id="m" ovf:default="true"/><Configuration ovf:id="l"/></DeploymentOptionSection>'
+        item = lambda attribute, fields: f"<Item {attribute}><rasd:InstanceID>1</rasd:InstanceID>{fields}</Item>"
+        cpus = lambda count: f"<rasd:VirtualQuantity>{count}</rasd:VirtualQuantity>"
+        items = (item("", f"<rasd:ResourceType>3</rasd:ResourceType>{cpus(1)}") + item('ovf:configuration="s m"', cpus(3))
+                 + item('ovf:configuration="l"', cpus(8)) + item('ovf:bound="max"', cpus(64)))
+        descriptor.write_text(descriptor.read_text().replace("<VirtualSystem", options + "<VirtualSystem").replace("<vmw:Config", items + "<vmw:Config").replace("disk 1", "disk%201"))
+        self.addCleanup(self.daemon.outcome, "DELETE", f"/1.0/storage-pools/default/volumes/custom/{self.name}-disk1")
+        self.addCleanup(self.daemon.delete, self.name)
+        self.assertIn('configuration "m"', self.migrate(descriptor).stdout)
+        self.assertEqual(self.instance()["config"]["limits.cpu"], "3")
+
+    def test_a_mount_that_is_left_out_is_named(self):
+        for name in ("lower1", "lower2", "merged", "memory"):
+            (self.work / name).mkdir()
+        for name, options in (("merged", ["-t", "overlay", "-o", f"lowerdir={self.work}/lower1:{self.work}/lower2"]), ("memory", ["-t", "tmpfs"])):
+            run("mount", *options, "none", self.work / name)
+            self.addCleanup(run, "umount", self.work / name)
+        notes = [line for line in self.migrate(self.work).stdout.splitlines() if line.startswith("Note")]
+        self.assertEqual(notes, [f"Note: {self.work}/merged is a mount of the type overlay, and is not copied"])
+
     def test_a_disk_in_use_is_frozen_for_a_small_final_pass(self):
         file, mounted = self.work / "disk", self.work / "mounted"
         mounted.mkdir()
