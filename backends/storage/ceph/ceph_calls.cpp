@@ -10,7 +10,8 @@
 namespace troupe {
 namespace {
 
-constexpr worker_program ceph_program{"troupe-ceph", "Ceph does not answer; see ceph status"};
+// A new worker loads librbd and connects first. On a busy host, that must not count as the cluster's silence.
+constexpr worker_program ceph_program{"troupe-ceph", "Ceph does not answer; see ceph status", std::chrono::seconds{20}};
 
 constexpr std::pair<int, fault> ceph_faults[] = {
     {ENOENT, fault::not_found},  {EEXIST, fault::already_exists},  {EBUSY, fault::in_use},

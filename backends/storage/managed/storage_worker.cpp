@@ -53,6 +53,7 @@ outcome<nlohmann::json> worker_pool::call(const nlohmann::json& request, int loc
   if (!worker || !worker->send(request, lock)) { // an idle one may have been killed
     worker = TRY(storage_worker::start(program_));
     TRY(worker->send(request, lock));
+    deadline += program_.start_time;
   }
   auto answer = TRY(worker->receive(deadline));
   if (is_spent_ && is_spent_(answer)) return answer;

@@ -14,7 +14,8 @@ namespace troupe {
 /// A program that makes the calls of a storage library, so that a call which hangs or crashes spares the daemon.
 struct worker_program {
   const char* name;
-  const char* silence; // the error when it does not answer in time
+  const char* silence;                // the error when it does not answer in time
+  std::chrono::seconds start_time{0}; // is added to the deadline of the first call
 };
 
 /// One process of such a program. It is killed when this object ends.
