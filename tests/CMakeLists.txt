@@ -99,6 +99,9 @@ set_tests_properties(e2e_takeover_kill_test e2e_lxd_cluster_move_test e2e_migrat
 foreach(part RANGE 1 4)
   troupe_script(saga_kill_test_${part} 900 ${CMAKE_CURRENT_SOURCE_DIR}/fault/saga_kill_test.py TROUPE_PART=${part}/4)
 endforeach()
+# CI must end within an hour on two cores.
+set_tests_properties(e2e_saga_kill_test_3 e2e_saga_kill_test_4 e2e_drivers_fault_test e2e_ovn_faults_test e2e_vm_live_migration_test
+  e2e_machine_devices_test e2e_vm_hardware_test e2e_warm_test PROPERTIES LABELS long)
 # The longest are begun first, in this order, so that at the end nobody waits for one of them. Some of these mostly wait
 # (cloud_init, package, backends, snapshots), and stand beside others that need the processor.
 set(cost 1000)
