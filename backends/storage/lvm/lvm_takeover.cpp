@@ -25,6 +25,17 @@ outcome<void> detach_when_unused(const std::string& file) {
   return {};
 }
 
+// Each volume is mounted and checked next, and one run of LVM for each would take longer.
+outcome<void> activate_together(volume_group& group, std::span<const std::string> paths) {
+  constexpr size_t per_run = 200;
+  for (size_t at = 0; at < paths.size(); at += per_run) {
+    std::vector<std::string> words{"lvchange", "--yes", "--activate", "y", "--ignoreactivationskip"};
+    std::ranges::copy(paths.subspan(at, std::min(per_run, paths.size() - at)), std::back_inserter(words));
+    TRY(group.change(std::move(words)));
+  }
+  return {};
+}
+
 } // namespace
 
 // The tags of the group and of the thin pool let them go when the storage pool is deleted, as LXD would do.
@@ -38,14 +49,21 @@ outcome<void> lvm_store::adopt(const config_map& config, const std::string& cata
   if (!thin_pool().empty() && !is_true(get(config, "lvm.vg.force_reuse")))
     TRY(group_.change({"lvchange", "--addtag", tag, group_.path_of(thin_pool())}));
   TRY(create(config, catalog));
+  std::vector<std::string> paths;
   for (auto& part : parts) {
-    auto path = group_.path_of(lvm_name_of(group_.name(), part.name, part.handle.ends_with(disk_suffix)));
+    auto name = lvm_name_of(group_.name(), part.name, part.handle.ends_with(disk_suffix));
+    if (name.empty()) // the path would name the whole group
+      return fail(fault::unsupported, "The logical volume of " + part.name.name + ' ' + part.name.snapshot +
+                                          " has too long a name; rename the volume or its snapshot");
+    auto path = group_.path_of(name);
+    if (!part.is_snapshot || !thin_pool().empty()) paths.push_back(path); // a thick snapshot is active with its origin
     std::vector<std::string> words{"lvchange", "--addtag", std::string{part_tag} + part.handle, path};
     if (part.is_snapshot) words.insert(words.end(), {"--addtag", snapshot_tag});
     TRY(group_.change(std::move(words)));
     // LVM fails this for a volume that is writable already.
     if (part.needs_writing) static_cast<void>(group_.change({"lvchange", "--permission", "rw", path}));
   }
+  TRY(activate_together(group_, paths));
   return load_parts();
 }
 
