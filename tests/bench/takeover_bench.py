@@ -18,6 +18,7 @@ def seconds(work):
 def measure(old_kind, old_driver):
     class Server(FurnishedServer):
         kind, driver, count = old_kind, old_driver, 20
+        has_extras = driver in ("dir", "btrfs")  # the others run in an emulated host, where these take too long
 
     def restart():
         run(Server.old.program, "shutdown", env=Server.old.env)

@@ -5,6 +5,7 @@ import hashlib
 import io
 import json
 import os
+import pathlib
 import signal
 import tarfile
 import unittest
@@ -23,7 +24,7 @@ COUNT = int(os.environ.get("TROUPE_INSTANCES", 4))
 
 def is_alive(pid):
     try:
-        return open(f"/proc/{pid}/stat").read().rpartition(") ")[2][0] != "Z"
+        return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] != "Z"
     except (FileNotFoundError, ProcessLookupError):
         return False
 
