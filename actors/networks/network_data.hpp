@@ -56,7 +56,7 @@ struct network_data {
 
   std::optional<network_hosts> hosts = {};
   std::vector<std::function<void()>> when_read = {}; // `hosts`
-  std::multiset<std::string> storing = {};           // the keys of port records that are being committed
+  std::multiset<std::string> storing = {};           // the keys of port records that the firewall does not have yet
   bool changing = false;
   std::deque<std::function<void()>> changes = {}; // that wait
   std::vector<when_done> when_refreshed = {};     // by a refresh that is among them

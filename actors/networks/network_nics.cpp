@@ -44,10 +44,13 @@ void store_port(const network_ptr& me, const std::string& nic, const std::option
   auto pending = me->storing.insert(key);
   commit(me->self, me->with, {{}, {{table::network_status, key, record}}},
          [me, key, pending, then](const outcome<void>& stored) {
-           me->storing.erase(pending);
-           if (!stored) return then(stored);
+           auto finish = [me, pending, then](const outcome<void>& done) {
+             me->storing.erase(pending);
+             then(done);
+           };
+           if (!stored) return finish(stored);
            announce_status(me->self, me->with, key);
-           refresh_network(me, then);
+           refresh_network(me, finish);
          });
 }
 
@@ -233,7 +236,13 @@ void detach(const network_ptr& me, const std::string& key, const when_done& then
 void forget(const network_ptr& me, const forget_host& request, const reply_promise<void>& promise) {
   auto gone = me->hosts ? me->hosts->forget(request->getKey()) : std::vector<dhcp_host>{};
   if (gone.empty()) return promise.deliver();
-  for (auto& host : gone) store_port(me, host.key, std::nullopt, [](const outcome<void>&) {});
+  // A stop does not wait for its NICs to leave the firewall. A deletion does, because it frees their addresses.
+  auto left = std::make_shared<size_t>(gone.size() + 1);
+  auto one_done = [me, left, promise](const outcome<void>& done) {
+    if (!done) log().warn("Network {}: {}", me->id.name, done.error().message);
+    if (--*left == 0) promise.deliver();
+  };
+  for (auto& host : gone) store_port(me, host.key, std::nullopt, one_done);
   on_blocking_thread(
       me->self, me->with,
       [on = me->now, gone]() -> outcome<void> {
@@ -245,11 +254,10 @@ void forget(const network_ptr& me, const forget_host& request, const reply_promi
         auto done = on->service()->change_hosts(on->network, keys, {});
         return done ? outcome<void>{} : tl::unexpected{done.error()};
       },
-      [me, promise](const outcome<void>& done) {
-        if (!done) log().warn("Network {}: {}", me->id.name, done.error().message);
+      [me, one_done](const outcome<void>& done) {
         me->served->reload();
         me->names->publish();
-        promise.deliver();
+        one_done(done);
       });
 }
 
