@@ -32,6 +32,10 @@ class DeadlineTest(unittest.TestCase):
         self.assertEqual(done.returncode, 124)
         self.assertIn("in careless_case", done.stdout)
 
+    def test_a_test_that_exits_just_after_its_deadline_has_timed_out(self):
+        done = run(0, "true")
+        self.assertEqual((done.returncode, done.stderr), (124, ""))
+
     def test_an_interrupt_reaches_the_test(self):
         script = "import signal\ntry:\n print(flush=True)\n signal.pause()\nexcept KeyboardInterrupt:\n exit(3)"
         with subprocess.Popen([sys.executable, SCRIPT, "60", sys.executable, "-c", script], stdout=subprocess.PIPE,
@@ -44,7 +48,7 @@ class DeadlineTest(unittest.TestCase):
         script = "import subprocess\ndef hanging_case():\n child = subprocess.Popen(['sleep', '601'])\n print(child.pid, flush=True)\n child.wait()\nhanging_case()"
         done = run(5, sys.executable, "-c", script)
         child = int(done.stdout.split()[0])
-        self.assertEqual(done.returncode, 124)
+        self.assertEqual(done.returncode, 124, done.stderr)
         self.assertIn(f"process {child}: sleep 601", done.stdout)
         self.assertIn("in hanging_case", done.stdout)
         try:

@@ -52,9 +52,8 @@ def print_backtraces(pid):
     print(*(line[:200] for line in lines if line.startswith(("#", "Thread"))), sep="\n")
 
 
-def relay_output(test, seconds):
-    """Copies the test's output until its main process exits (True) or the time is over (False)."""
-    exited, output = os.pidfd_open(test.pid), test.stdout.fileno()
+def relay_output(output, exited, seconds):
+    """Copies the test's output until the pidfd reports its exit (True) or the time is over (False)."""
     watched, end = [exited, output], time.monotonic() + seconds
     sys.stdout.flush()
     while (left := end - time.monotonic()) > 0:
@@ -81,7 +80,9 @@ def main(seconds, *command):
     test = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env={**os.environ, "PYTHONFAULTHANDLER": "1"}, start_new_session=True)
     for forwarded in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):  # the test then cleans up
         signal.signal(forwarded, lambda number, _: signal_group(test.pid, number))
-    if relay_output(test, float(seconds)):
+    # Opened once, here: Popen.send_signal reaps a process that has exited, and its pid is then invalid.
+    output, exited = test.stdout.fileno(), os.pidfd_open(test.pid)
+    if relay_output(output, exited, float(seconds)):
         status = test.wait()
         return status if status >= 0 else 128 - status
     print(f"\nThe test did not finish within {seconds} seconds.")
@@ -91,7 +92,7 @@ def main(seconds, *command):
     print_backtraces(test.pid)
     test.send_signal(signal.SIGABRT)  # Catch2 prints the running case and its seed, and Python its stack
     test.send_signal(signal.SIGCONT)
-    relay_output(test, GRACE_SECONDS)
+    relay_output(output, exited, GRACE_SECONDS)
     for pid in tree:
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
