@@ -43,6 +43,7 @@ struct members_data {
   std::set<std::string> inviting = {};            // operations whose invitation is on its way
   std::multimap<member_id, sure_promise> departures = {};
   std::optional<cluster_view::clock::time_point> leads_since = {};
+  std::map<member_id, cluster_view::clock::time_point> watched_since = {}; // when this leader first saw each member
   cluster_view::clock::time_point looked_at = {};
   std::set<member_id> asked = {}; // for peers, without an answer yet
   std::map<member_id, announced_shutdown> shutting_down = {};
@@ -59,9 +60,15 @@ void look_after_members(const members_ptr& me);
 
 // ---- as leader
 
-// Nobody has been silent towards a leader for longer than that has led.
+void watch_members(members_data& me, const std::vector<member_facts>& all) {
+  for (auto& one : all) me.watched_since.try_emplace(one.id, cluster_view::clock::now());
+  if (me.watched_since.size() > all.size())
+    std::erase_if(me.watched_since, [&](auto& one) { return !std::ranges::count(all, one.first, &member_facts::id); });
+}
+
+// A member could not answer before this leader's election, or before its own admission.
 cluster_view::clock::duration silence_of(const members_data& me, member_id who) {
-  return cluster_view::clock::now() - std::max(me.with.cluster->heard_from(who), *me.leads_since);
+  return cluster_view::clock::now() - std::max(me.with.cluster->heard_from(who), me.watched_since.at(who));
 }
 
 bool has_just_answered(const members_data& me, member_id who) {
@@ -70,9 +77,11 @@ bool has_just_answered(const members_data& me, member_id who) {
 
 uint64_t boot_of(const members_data& me, member_id who) { return me.with.cluster->progress_of_members()[who].boot; }
 
-void note_health(batch& into, const members_data& me, const snapshot& records, const cluster_view::standing& now) {
+void note_health(batch& into, members_data& me, const snapshot& records, const cluster_view::standing& now) {
   std::chrono::seconds threshold{server_number(records, "cluster.offline_threshold")};
-  for (auto& one : all_members(records)) {
+  auto all = all_members(records);
+  watch_members(me, all);
+  for (auto& one : all) {
     if (one.state == member_state::LEAVING && !now.votes.contains(one.id))
       erase_member(into, records, one);
     else if (!one.online && (one.id == now.self || has_just_answered(me, one.id)))
@@ -358,6 +367,7 @@ void look_after_members(const members_ptr& me) {
   bool stood_still = time - std::exchange(me->looked_at, time) > members_period + answer_time;
   if (!now.leads() || stood_still) {
     me->leads_since.reset();
+    me->watched_since.clear();
     me->leases = {};
   }
   if (now.leads() && !me->leads_since) me->leads_since = time;
