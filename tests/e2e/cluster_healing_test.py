@@ -33,12 +33,16 @@ class Healing(ClusterTest):
         self.near.must("PATCH", "/1.0", {"config": {"cluster.healing_threshold": ""}})
         for one in self.cluster:
             eventually(lambda: not one.processes("troupe-fence"), f"the end of the guard on {one.member}")
-        eventually(lambda: not any("running" in one.get("/1.0/operations") for one in self.cluster), "the end of all operations")
+        self.await_operations()
         for name in self.near.locations():
             self.near.delete(name)
+        self.await_operations()  # the deletion of an ephemeral instance removes its volume after its record
         for kind in ("containers", "snapshots"):
             self.assertEqual([one.volumes(kind, "shared") for one in self.cluster], 3 * [set()], kind)
         self.assertEqual(self.twice, [], "it ran on two members at once")
+
+    def await_operations(self):
+        eventually(lambda: not any("running" in one.get("/1.0/operations") for one in self.cluster), "the end of all operations")
 
     def watch(self):
         while not self.over.wait(0.5):
