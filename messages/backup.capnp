@@ -15,7 +15,7 @@ struct BackupSpec {
   optimizedStorage @5 :Bool;
   compression      @6 :Text $Json.hidden;     # what it was packed with
   file             @7 :Text $Json.hidden;     # a name of its own, so that renaming moves nothing on the disk
-  size             @8 :UInt64 $Json.hidden;   # bytes
+  size             @8 :UInt64 $Json.omitEmpty;   # bytes
 }
 
 struct BackupsPost {
@@ -36,7 +36,7 @@ struct VolumeBackupSpec {
   volumeOnly       @3 :Bool;                   # without its snapshots
   optimizedStorage @4 :Bool;                   # never yet
   file             @5 :Text $Json.hidden;
-  size             @6 :UInt64 $Json.hidden;   # bytes
+  size             @6 :UInt64 $Json.omitEmpty;   # bytes
 }
 
 struct VolumeBackupsPost {

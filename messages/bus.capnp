@@ -14,6 +14,7 @@ using Json = import "json.capnp";
 using Node = import "/capnp/schema.capnp".Node;
 using Acl = import "network_acl.capnp";
 using Act = import "actors.capnp";
+using App = import "apply.capnp";
 using Bak = import "backup.capnp";
 using Bkt = import "storage_bucket.capnp";
 using Cert = import "certificate.capnp";
@@ -28,6 +29,7 @@ using Job = import "job.capnp";
 using Net = import "network.capnp";
 using NetStatus = import "network_status.capnp";
 using Ovn = import "network_ovn.capnp";
+using Ovw = import "overview.capnp";
 using Op = import "operation.capnp";
 using Plc = import "placement.capnp";
 using Prof = import "profile.capnp";
@@ -106,6 +108,15 @@ interface Bus extends(Handle(Bus)) {
   cloud        @21 () -> (cloud :Cloud) $reads;
   backupJobs   @22 () -> (jobs :BackupJobs) $reads;
   replicationJobs @23 () -> (jobs :ReplicationJobs) $reads;
+  overview     @24 () -> Ovw.Overview $reads;
+  usage        @25 (range :Text, pool :Text) -> Ovw.UsageHistory $reads;   # of this host, or of one of its pools
+  # These can reach any project, so the handle of one project does not have them. `project` is that of the operation,
+  # and of the entries that name none. `event` is a cursor or a number.
+  apply        @26 (request :App.ApplyPost, project :Text = "default") -> (operation :Operation);
+  planApply    @27 (request :App.ApplyPost, project :Text = "default") -> App.ChangePlan;
+  exportDocument @28 (project :Text = "default", allProjects :Bool) -> (json :Text) $reads;
+  revert       @29 (event :Text, force :Bool, project :Text = "default") -> (operation :Operation);
+  planRevert   @30 (event :Text, force :Bool, project :Text = "default") -> App.ChangePlan;
 }
 interface Trace {
   # Dropping it ends the trace.
@@ -197,6 +208,7 @@ interface Project extends(Handle(Project)) $resource("project") {
   networkAddressSets @14 () -> (addressSets :NetworkAddressSets) $reads;
   networkZones       @15 () -> (zones :NetworkZones) $reads;
   placementGroups    @16 () -> (groups :PlacementGroups) $reads;
+  backupStatus       @17 () -> (items :List(Ovw.BackupStatus)) $reads;
 }
 
 # ---- clusters
@@ -264,11 +276,14 @@ interface Identities extends(Handle(Identities)) {
   create  @3 (name :Text, certificate :Text, groups :List(Text)) -> (identity :Identity, operation :Operation);
   invite  @4 (name :Text, groups :List(Text)) -> (token :Text, identity :Identity, operation :Operation);
   # Pending until somebody brings the token; answered once it can be used.
+  createBearer @5 Id.IdentitiesBearerPost -> (identity :Identity, operation :Operation);
 }
 interface Identity extends(Handle(Identity)) {
   view   @0 () -> IdentityView $reads;
   update @1 (body :Id.IdentityPut, etag :Text, given :List(Text)) -> (operation :Operation);   # given null: everything
   delete @2 () -> (operation :Operation);
+  issueToken  @3 Id.IdentityBearerTokenPost -> Id.IdentityBearerToken;   # of a bearer; its earlier token ends
+  revokeToken @4 () -> (operation :Operation);
 }
 
 struct CertificateView { spec @0 :Cert.Certificate; etag @1 :Text; }
@@ -410,6 +425,7 @@ struct InstanceView {
   expandedConfig  @4 :List(Json.KeyValue) $Json.map;
   expandedDevices @5 :List(Json.Device) $Json.map;
   etag            @6 :Text;
+  startError      @7 :Text $Json.omitEmpty;   # why its last start has failed
 }
 struct Power { timeout @0 :Int64 = -1; force @1 :Bool; stateful @2 :Bool; }   # seconds
 struct InstanceChange {
@@ -485,6 +501,7 @@ interface Instance extends(Handle(Instance)) {
   uefiVariables  @43 () -> (variables :Inst.UefiVariables, etag :Text) $reads;
   setUefiVariables @44 (variables :Inst.UefiVariables, etag :Text);   # replaces all; the VM must be stopped
   export         @45 (options :Bak.BackupsPost, to :ByteStream);   # packs a backup into the stream, and stores none
+  usage          @46 (range :Text) -> Ovw.UsageHistory $reads;
 }
 struct Sending { operation @0 :Operation; secrets @1 :List(Json.KeyValue) $Json.map; }
 struct BackupView { spec @0 :Bak.BackupSpec; size @1 :UInt64; etag @2 :Text; }   # size: bytes

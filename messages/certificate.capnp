@@ -23,4 +23,5 @@ struct CertificatesPost {
   password    @5 :Text $Json.secret;
   trustToken  @6 :Text $Json.secret;
   token       @7 :Bool;         # issue a token instead
+  expiry      @8 :Text $Json.omitEmpty;   # of that token, like 1H; core.remote_token_expiry is the maximum
 }

@@ -29,4 +29,14 @@ struct Event {
   number   @16 :UInt64;          # among the events of that member: starts at 1, no holes, the same in every log
   location @17 :Text;            # that member's name at the time
   originCursor @18 :Text;        # its cursor in that member's log; empty in that log itself
+  changes  @19 :List(FieldChange);   # only for readers that may view the resource
+}
+
+struct FieldChange {
+  path       @0 :List(Text);             # ["config", "limits.memory"], ["devices", "root", "size"], ["profiles"]
+  old        @1 :Text $Json.raw;         # null: it was not set
+  new        @2 :Text $Json.raw;
+  redacted   @3 :Bool $Json.omitEmpty;   # a secret, or too long: a value that is set is "[redacted]"
+  memberOnly @4 :Bool $Json.omitEmpty;   # the key is specific to the cluster member of the event
+  drift      @5 :Bool $Json.omitEmpty;   # in a plan: `old` is not what the last apply has left
 }

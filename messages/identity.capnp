@@ -12,7 +12,7 @@ struct Permission {
 }
 struct Identity {
   # Filed under METHOD/ID. Certificates of the trust store are identities, too, but filed as what they are.
-  authenticationMethod @0 :Text;      # tls, oidc
+  authenticationMethod @0 :Text;      # tls, oidc, bearer
   type           @1 :Text;      # as LXD words it
   id             @2 :Text;      # a certificate's fingerprint, a pending one's UUID, an e-mail address
   name           @3 :Text;
@@ -20,7 +20,7 @@ struct Identity {
   tlsCertificate @5 :Text;      # PEM
   subject        @6 :Text $Json.hidden;        # at the provider: ISSUER SUBJECT
   providerGroups @7 :List(Text) $Json.hidden;  # the provider's, as of the last token
-  tokenHash      @8 :Text $Json.hidden;        # of a pending one
+  tokenHash      @8 :Text $Json.hidden;        # of a pending one, or of a bearer's token
   tokenExpiresAt @9 :Int64 $Json.hidden;       # seconds since the epoch; 0: never
   toldAt         @10 :Int64 $Json.hidden;      # when the provider said that of subject, name and groups; seconds
 }
@@ -31,7 +31,11 @@ struct IdentitiesTlsPost {
   token       @2 :Bool;         # make a pending one, and a token to become it
   certificate @3 :Text;         # PEM, or base64 of the DER form
   groups      @4 :List(Text);
+  expiry      @5 :Text $Json.omitEmpty;   # of the token, like 1H; core.remote_token_expiry is the maximum
 }
+struct IdentitiesBearerPost { type @0 :Text; name @1 :Text; groups @2 :List(Text); }
+struct IdentityBearerTokenPost { expiry @0 :Text; }   # like 30d; empty: ten years
+struct IdentityBearerToken { token @0 :Text; }
 struct AuthGroup { name @0 :Text; description @1 :Text; permissions @2 :List(Permission); }
 struct AuthGroupPut { description @0 :Text; permissions @1 :List(Permission); }
 struct IdentityProviderGroup { name @0 :Text; groups @1 :List(Text); }

@@ -53,6 +53,7 @@ struct InstanceStatus {
   idmapBase   @12 :UInt32;
   idmapSize   @13 :UInt32;     # 0: it runs privileged
   goneDown    @14 :Bool;       # no user has ended it but its member's lease: it is to run again
+  startError  @16 :Text;       # why its last start has failed; empty: it has not
   struct Nic { device @0 :Text; hostName @1 :Text; hwaddr @2 :Text; name @3 :Text; network @4 :Text; }
 }
 
@@ -139,6 +140,7 @@ struct SnapshotsPost {
   expiresAt @2 :Int64 = -1 $Json.time;      # 0: never; -1 (not given): by its snapshots.expiry
   scheduled @3 :Bool $Json.hidden;
   diskVolumesMode @4 :Text $Json.omitEmpty; # root (the default) or all-exclusive
+  description @5 :Text $Json.omitEmpty;     # becomes the snapshot's key user.snapshot_description
 }
 struct SnapshotPut { expiresAt @0 :Int64 $Json.time; }
 struct SnapshotPost {
@@ -231,6 +233,7 @@ struct InstanceState {
   processes  @6 :Int64;
   cpu        @7 :Cpu;
   accelerator @8 :Text $Json.omitEmpty;   # of a running VM: "kvm" or "tcg"
+  startedAt  @9 :Int64 $Json.time $Json.omitEmpty;   # of a running instance
   struct Disk { name @0 :Text; value @1 :Usage; struct Usage { usage @0 :Int64; } }
   struct Memory { usage @0 :Int64; usagePeak @1 :Int64; swapUsage @2 :Int64; swapUsagePeak @3 :Int64; }
   struct Cpu { usage @0 :Int64; }

@@ -63,6 +63,7 @@ struct OperationEnded { id @0 :Text; succeeded @1 :Bool; error @2 :Text; }
 # The arguments of steps. They are journaled under their JSON names, so these names never change.
 
 struct SinkStep { sink @0 :Text; }
+struct ApplyStep { number @0 :Text; action @1 :Text; url @2 :Text; }
 struct ReplacedStep { project @0 :Text; name @1 :Text; by @2 :Text; }   # an instance, and the volume that has replaced its own
 struct FilesStep { key @0 :Text; from @1 :Text; to @2 :Text; }   # a server key, with its old and its new value
 struct NetworkStep { network @0 :Text; type @1 :Text = "bridge"; project @2 :Text = "default"; }

@@ -6,7 +6,7 @@ $Cxx.namespace("troupe::schema");
 using Json = import "json.capnp";
 
 struct Principal {
-  enum Protocol { unix @0; tls @1; oidc @2; cluster @3; internal @4; }
+  enum Protocol { unix @0; tls @1; oidc @2; cluster @3; internal @4; bearer @5; }
   username @0 :Text;        # of a TLS caller: its certificate's fingerprint
   protocol @1 :Protocol;
   address  @2 :Text;        # "@" for the unix socket, host:port else

@@ -40,6 +40,7 @@ struct Server {
     storageVersion     @22 :Text;
     storageSupportedDrivers @23 :List(StorageDriver);
     vmAccelerator      @24 :Text $Json.omitEmpty;   # "kvm" or "tcg"; empty: the server cannot run VMs
+    fipsMode @25 :Bool;   # OpenSSL is restricted to its FIPS provider
   }
   struct StorageDriver { name @0 :Text $Json.name("Name"); version @1 :Text $Json.name("Version"); remote @2 :Bool $Json.name("Remote"); }
 }

@@ -1,4 +1,5 @@
 #include "runtime/config.hpp"
+#include "messages/version.hpp"
 
 #include <CLI/CLI.hpp>
 #include <filesystem>
@@ -16,6 +17,10 @@ outcome<daemon_config> parse_command_line(int argc, const char* const* argv) {
   app.add_option("--group", made.group,
                  "Group whose members may use the daemon's sockets, which is equivalent to root access (default: \"" +
                      std::string{usual_group} + "\", if it exists)")
+      ->type_name("GROUP");
+  app.add_option("--user-group", made.user_group,
+                 "Group whose members each get their own restricted project (default: \"" +
+                     std::string{usual_user_group} + "\", if it exists)")
       ->type_name("GROUP");
   app.add_flag("--clear-host", made.clear_host,
                "Stop all instances, remove networks and mounts from the host, and exit. Stored data is kept");
@@ -38,6 +43,7 @@ outcome<daemon_config> parse_command_line(int argc, const char* const* argv) {
   if (!made.lxcfs.empty()) made.lxcfs = std::filesystem::absolute(made.lxcfs).string();
   if (made.directory.empty()) return fail(fault::invalid, "The path of the state directory is empty");
   if (made.group.empty() && ::getgrnam(usual_group)) made.group = usual_group;
+  if (made.user_group.empty() && ::getgrnam(usual_user_group) != nullptr) made.user_group = usual_user_group;
   return made;
 }
 

@@ -46,11 +46,14 @@ enum class role : uint8_t {
   moves,
   lease,
   cloud,
-  doors, // the gateway's own actor: listeners
+  usage,
+  doors, // from here on the gateway's actors; this one has the listeners
+  apply,
+  acme,
   rest_door,
   bus_door,
 };
-constexpr size_t role_count = 24;
+constexpr size_t role_count = 27;
 
 class network_driver;
 using driver_lookup = const network_driver* (*)(std::string_view type);

@@ -1,8 +1,10 @@
 #include "actors/records/cluster_features.hpp"
 
+#include "actors/records/field_values.hpp"
 #include "actors/records/member_parts.hpp"
 #include "messages/config_key.hpp"
 #include "messages/resource_kinds.hpp"
+#include "messages/sink.capnp.h"
 #include "persist/tables.hpp"
 
 namespace troupe {
@@ -42,6 +44,12 @@ bool has_placement_keys(const write& one) {
   });
 }
 
+bool has_sink_of_16(const write& one) {
+  return message<schema::SinkSpec>::from_bytes(*one.value).read([](schema::SinkSpec::Reader sink) {
+    return has_word("loki syslog", view(sink.getType())) || to_map(sink.getConfig()).contains("changes");
+  });
+}
+
 std::string driver_in(const write& pool) {
   return message<schema::PoolSpec>::from_bytes(*pool.value).read([](auto p) { return text(p.getDriver()); });
 }
@@ -75,6 +83,11 @@ constexpr cluster_feature cluster_features[] = {
      }},
     {14, "The config of a cluster group", table::member_groups,
      [](auto& one) { return !config_in(message<schema::MemberGroup>::from_bytes(*one.value)).empty(); }},
+    {16, "This server key", table::config,
+     [](auto& one) { return matches_key("acme. loki. metrics.history.", one.key); }},
+    {16, "This type of sink", table::sinks, has_sink_of_16},
+    {16, "A bearer identity", table::identities, [](auto& one) { return one.key.starts_with("bearer/"); }},
+    {apply_format, "An apply", table::counters, [](auto& one) { return one.key.starts_with(applied_prefix); }},
     {9, "core.bgp_asn", table::config, [](auto& one) { return one.key == "core.bgp_asn"; }},
 };
 

@@ -1,3 +1,4 @@
+#include "messages/version.hpp"
 #include "runtime/config.hpp"
 #include "runtime/limits.hpp"
 #include "tests/support/catch.hpp"
