@@ -54,6 +54,7 @@ struct sink_data {
   std::shared_ptr<sink_writer> writer;
   event_filter filter;
   sink_status_record status;
+  bool sends_changes = false;
 
   uint64_t reader = 0; // which subscription is listened to
   subscription_ptr subscription;
@@ -231,7 +232,9 @@ void open_reader(const sink_ptr& me, uint64_t reader, const event_cursor& from,
   wanted.from = from;
   wanted.portable = true;
   auto to = me->self->address(); // not a handle: a subscription keeps no sink alive
-  wanted.deliver = [to, reader](const delivery& what) {
+  wanted.deliver = [to, reader, sends_changes = me->sends_changes](delivery what) {
+    if (!sends_changes && what.event.read([](auto event) { return event.hasChanges(); }))
+      what.event = changed(what.event, [](auto event) { event.disownChanges(); });
     if (auto sink = caf::actor_cast<caf::actor>(to)) post(sink, sink_delivery{reader, what});
   };
   wanted.ended = [to, reader](const error& why) {
@@ -428,6 +431,7 @@ void restore(const sink_ptr& me) {
     me->filter.subjects = to_vector(s.getFilter());
     me->filter.types = to_vector(s.getTypes());
     if (me->filter.types.empty()) me->filter.types = {"lifecycle", "operation"};
+    me->sends_changes = is_true(get(to_map(s.getConfig()), "changes"));
   });
 }
 

@@ -1,4 +1,5 @@
 #include "actors/events/event_filter.hpp"
+#include "actors/events/loki_keys.hpp"
 #include "actors/events/sink_failover.hpp"
 #include "actors/events/sinks.hpp"
 #include "actors/events/subscription.hpp"
@@ -13,11 +14,12 @@ namespace {
 
 using sink_spec = message<schema::SinkSpec>;
 
-outcome<void> check_filter(const event_filter& wanted) {
+outcome<void> check_filter(std::string_view type, const event_filter& wanted) {
   TRY(event_matcher::parse(wanted));
-  if (std::find(wanted.types.begin(), wanted.types.end(), "logging") != wanted.types.end())
-    return fail(fault::unsupported, "A sink cannot deliver the type logging, because log lines are not stored; use "
-                                    "lifecycle, operation or security");
+  if (std::ranges::count(wanted.types, "logging") > 0 && !has_word("loki syslog", type))
+    return fail(fault::unsupported,
+                "Only Loki and syslog sinks take the type logging, because log lines are not stored; use "
+                "lifecycle, operation or security");
   return {};
 }
 
@@ -50,7 +52,7 @@ outcome<void> validate_sink(resource_change& change) {
   std::erase_if(secrets, [](auto& entry) { return entry.second.empty(); });
   fill(spec.initConfig(count(config)), config);
   fill(spec.initSecrets(count(secrets)), secrets);
-  TRY(check_filter({to_vector(now.getFilter()), to_vector(now.getTypes())}));
+  TRY(check_filter(type, {to_vector(now.getFilter()), to_vector(now.getTypes())}));
   config.merge(secrets);
   TRY(check_sink_config(type, config));
   return type == "file" ? check_file(change.records, change.name(), config) : outcome<void>{};
@@ -70,20 +72,9 @@ outcome<event_cursor> first_cursor(const services& with, const std::string& star
   return at;
 }
 
-outcome<void> add_first_status(resource_change& change) {
-  if (keys_of(change.records, table::sinks).size() >= sinks_max)
-    return fail(fault::too_large, "There are " + std::to_string(sinks_max) + " sinks already");
-  auto at = TRY(first_cursor(change.with, text(change.body.as<schema::SinksPost>().getStart())));
-  auto status = message<schema::SinkStatus>::make([&](schema::SinkStatus::Builder first) {
-    first.setEpoch(at.epoch);
-    first.setMember(at.member);
-    first.setSeq(at.seq);
-  });
-  change.plan.commit.writes.push_back(put(table::sink_statuses, change.name(), status));
-  return {};
-}
-
 outcome<void> apply_sink(resource_change& change) {
+  if (change.name() == loki_sink_name && change.after.asReader().as<schema::SinkSpec>().getType() == "loki")
+    return fail(fault::forbidden, "The server keys loki.* configure this sink");
   change.plan.head = change.request.head;
   change.event_project = "";
   change.plan.entity = "sink/" + change.name();
@@ -91,7 +82,9 @@ outcome<void> apply_sink(resource_change& change) {
       typed_step<mail::SinkStep>("sink.apply", [&](auto args) { args.setSink(change.name()); }));
   if (change.creates() || change.is(change_verb::REMOVE))
     erase_all(change.plan.commit, change.records, table::counters, progress_of_sink(change.name()));
-  return change.creates() ? add_first_status(change) : outcome<void>{};
+  return change.creates() ? add_first_sink_status(change.plan.commit, change.with, change.records, change.name(),
+                                                  text(change.body.as<schema::SinksPost>().getStart()))
+                          : outcome<void>{};
 }
 
 std::vector<std::string> secret_names(const resource_view& sink) {
@@ -112,6 +105,20 @@ void show_sink_on_bus(const resource_view& sink, capnp::DynamicStruct::Builder o
 }
 
 } // namespace
+
+outcome<void> add_first_sink_status(batch& commit, const services& with, const snapshot& records,
+                                    const std::string& name, const std::string& start) {
+  if (keys_of(records, table::sinks).size() >= sinks_max)
+    return fail(fault::too_large, "There are " + std::to_string(sinks_max) + " sinks already");
+  auto at = TRY(first_cursor(with, start));
+  auto status = message<schema::SinkStatus>::make([&](schema::SinkStatus::Builder first) {
+    first.setEpoch(at.epoch);
+    first.setMember(at.member);
+    first.setSeq(at.seq);
+  });
+  commit.writes.push_back(put(table::sink_statuses, name, status));
+  return {};
+}
 
 resource_hooks sink_hooks() {
   return {.spec = capnp::Schema::from<schema::SinkSpec>(),

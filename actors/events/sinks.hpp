@@ -17,6 +17,10 @@ struct delete_dead_letters { // -> operation_record
 /// hangs keeps nobody else waiting; it holds sinks_max.
 caf::behavior sinks(caf::event_based_actor* self, services& with, blocking_pool& threads);
 
+/// For the commit that creates a sink. `start`: now, beginning or a cursor.
+outcome<void> add_first_sink_status(batch& commit, const services& with, const snapshot& records,
+                                    const std::string& name, const std::string& start);
+
 /// How far a sink has delivered.
 struct sink_state {
   message<schema::SinkStatus> status;

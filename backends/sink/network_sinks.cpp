@@ -65,6 +65,14 @@ std::unique_ptr<sink_writer> make_nats_sink(const std::string& name, const confi
   return make<decltype(troupe_make_nats_sink)>("troupe_make_nats_sink", name, config);
 }
 
+std::unique_ptr<sink_writer> make_loki_sink(const config_map& config) {
+  return make<decltype(troupe_make_loki_sink)>("troupe_make_loki_sink", config);
+}
+
+std::unique_ptr<sink_writer> make_syslog_sink(const config_map& config) {
+  return make<decltype(troupe_make_syslog_sink)>("troupe_make_syslog_sink", config);
+}
+
 bool is_sink_url(const std::string& value, std::initializer_list<std::string_view> schemes, bool with_path) {
   auto loaded = module();
   if (!loaded) return false;

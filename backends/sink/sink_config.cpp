@@ -29,8 +29,8 @@ outcome<void> check_header(std::string_view name) {
 outcome<void> check_sink_config(std::string_view type, const config_map& config) {
   auto keys = sink_keys(type);
   if (keys.empty())
-    return fail(fault::invalid,
-                "Unknown sink type \"" + std::string{type.substr(0, 100)} + "\": it must be file, webhook or nats");
+    return fail(fault::invalid, "Unknown sink type \"" + std::string{type.substr(0, 100)} +
+                                    "\": it must be file, webhook, nats, loki or syslog");
   if (type != "file") TRY(check_network_sinks());
   auto owner = std::string{type} + " sink";
   TRY(check_config(
@@ -42,10 +42,12 @@ outcome<void> check_sink_config(std::string_view type, const config_map& config)
       return fail(fault::invalid, "Invalid value for \"" + key + "\": it must be at most 64KiB");
   }
   std::string url{get(config, "url")};
-  if (type == "webhook" && !is_sink_url(url, {"http", "https"}, true))
+  if (has_word("webhook loki", type) && !is_sink_url(url, {"http", "https"}, true))
     return fail(fault::invalid, "Invalid value for \"url\": it must be an http or https URL without credentials");
   if (type == "nats" && !is_sink_url(url, {"nats", "tls"}, false))
     return fail(fault::invalid, "Invalid value for \"url\": it must be nats://HOST[:PORT] or tls://HOST[:PORT]");
+  if (type == "syslog" && !url.empty() && !is_sink_url(url, {"udp", "tcp", "tls"}, false))
+    return fail(fault::invalid, "Invalid value for \"url\": it must be udp://, tcp:// or tls:// with HOST[:PORT]");
   if (config.count("token") && (config.count("user") || config.count("password")))
     return fail(fault::invalid, "\"token\" excludes \"user\" and \"password\"");
   return {};
@@ -56,6 +58,8 @@ std::unique_ptr<sink_writer> make_sink_writer(std::string_view type, const std::
   if (type == "file") return make_file_sink(directory, sink_file_name(name, config));
   if (type == "webhook") return make_webhook_sink(config);
   if (type == "nats") return make_nats_sink(name, config);
+  if (type == "loki") return make_loki_sink(config);
+  if (type == "syslog") return make_syslog_sink(config);
   return nullptr;
 }
 

@@ -22,8 +22,11 @@ constexpr value_form subject_form{"string", "words of letters, digits, _ and -, 
 constexpr value_form certificates_form{"string", "PEM certificates", is_certificates, true};
 
 // clang-format off
+constexpr config_key changes_key{"changes", forms::boolean, "false", "Include the old and new values of each change"};
+constexpr config_key level_key{"level", sink_text, "info", "Lowest level of the log lines that are sent", {.choices = "debug info warning error"}};
 constexpr config_key file_keys[] = {
     {"path", file_name_form, "", "Name of the file below DIR/sinks (default: NAME.jsonl)"},
+    changes_key,
 };
 constexpr config_key webhook_keys[] = {
     {"url", url_form, "", "HTTP or HTTPS URL that events are posted to", {.required = true}},
@@ -31,6 +34,7 @@ constexpr config_key webhook_keys[] = {
     {"ca", certificates_form, "", "Certificates (PEM) to trust instead of the system's"},
     {"batch", forms::boolean, "false", "Up to 100 events in one request"},
     {"timeout", forms::range<1, 300>, "10", "Seconds for one request"},
+    changes_key,
 };
 constexpr config_key nats_keys[] = {
     {"url", url_form, "", "nats://HOST[:PORT], or tls://HOST[:PORT]", {.required = true}},
@@ -41,10 +45,33 @@ constexpr config_key nats_keys[] = {
     {"ca", certificates_form, "", "Certificates (PEM) to trust instead of the system's"},
     {"jetstream", forms::boolean, "false", "Wait for the acknowledgement of a stream, not of the server"},
     {"timeout", forms::range<1, 300>, "5", "Seconds for connecting and for each acknowledgement"},
+    changes_key,
+};
+constexpr config_key loki_keys[] = {
+    {"url", url_form, "", "HTTP or HTTPS URL of Loki, without /loki/api/v1/push", {.required = true}},
+    {"user", sink_text, "", "User name"},
+    {"password", sink_text, "", "Password of the user", {.secret = true}},
+    {"header.*", sink_text, "", "A header of every request, e.g. header.X-Scope-OrgID", {.secret = true}},
+    {"ca", certificates_form, "", "Certificates (PEM) to trust instead of the system's"},
+    {"instance", sink_text, "", "Value of the label instance; empty: the name of the server or cluster member"},
+    {"labels", sink_text, "", "Comma-separated fields that become labels, such as action or requester-username"},
+    level_key,
+    {"timeout", forms::range<1, 300>, "10", "Seconds for one request"},
+    changes_key,
+};
+constexpr config_key syslog_keys[] = {
+    {"url", url_form, "", "udp://HOST[:PORT], tcp://HOST[:PORT] or tls://HOST[:PORT]; empty: the host's /dev/log"},
+    {"facility", sink_text, "daemon", "Facility of the messages",
+     {.choices = "user daemon auth authpriv local0 local1 local2 local3 local4 local5 local6 local7"}},
+    {"ca", certificates_form, "", "Certificates (PEM) to trust instead of the system's"},
+    level_key,
+    {"timeout", forms::range<1, 300>, "10", "Seconds for connecting and for sending"},
+    changes_key,
 };
 // clang-format on
 
-constexpr sink_type types[] = {{"file", file_keys}, {"webhook", webhook_keys}, {"nats", nats_keys}};
+constexpr sink_type types[] = {
+    {"file", file_keys}, {"webhook", webhook_keys}, {"nats", nats_keys}, {"loki", loki_keys}, {"syslog", syslog_keys}};
 
 } // namespace
 

@@ -1,0 +1,69 @@
+#include "backends/sink/module/log_entry.hpp"
+
+#include "messages/json.hpp"
+#include "messages/percent.hpp"
+#include "runtime/base/text.hpp"
+
+#include <nlohmann/json.hpp>
+
+namespace troupe {
+namespace {
+
+void add_log_fields(config_map& into, const std::string& prefix, const nlohmann::json& object) {
+  for (const auto& [key, value] : object.items())
+    into.emplace(prefix + key, value.is_string() ? value.get<std::string>() : value.dump());
+}
+
+size_t rank_of_level(std::string_view level) {
+  constexpr std::string_view levels[] = {"debug", "info", "warning"};
+  return static_cast<size_t>(std::ranges::find(levels, level) - std::begin(levels));
+}
+
+} // namespace
+
+log_entry::log_entry(const sink_record& record) {
+  auto event = nlohmann::json::parse(record.data);
+  auto& metadata = event["metadata"];
+  type = event.value("type", "");
+  level = metadata.value("level", type == "gap" || metadata.value("status", "") == "Failure" ? "warning" : "info");
+  location = event.value("location", "");
+  project = event.value("project", "");
+  add_log_fields(fields, "context-", metadata.value("context", nlohmann::json::object()));
+  add_log_fields(fields, "requester-", metadata.value("requestor", nlohmann::json::object()));
+  if (type == "lifecycle") {
+    name = percent_decoded(split(record.subject, '.').at(2)).value_or("");
+    message = metadata.value("action", "");
+    fields.insert({{"action", message}, {"source", metadata.value("source", "")}});
+    if (metadata.contains("changes")) fields.emplace("changes", metadata["changes"].dump());
+  } else if (type == "operation") {
+    message = metadata.value("description", "");
+    fields.insert({{"id", metadata.value("id", "")}, {"status", metadata.value("status", "")}});
+    if (auto problem = metadata.value("err", ""); !problem.empty()) fields.emplace("error", problem);
+  } else if (type == "gap") {
+    message =
+        "Events " + metadata["from"].dump() + " to " + metadata["to"].dump() + " were deleted before their delivery";
+  } else {
+    message = metadata.value(type == "security" ? "description" : "message", "");
+    fields.emplace("level", level);
+    if (type == "security") fields.emplace("action", metadata.value("name", ""));
+  }
+  if (type != "logging") fields.emplace("cursor", record.id);
+}
+
+bool log_entry::reaches(std::string_view least_level) const {
+  return type != "logging" || rank_of_level(level) >= rank_of_level(least_level);
+}
+
+std::string log_entry::line() const {
+  std::string out;
+  for (const auto& [key, value] : fields) {
+    write_json_string(out += key + '=', value);
+    out += ' ';
+  }
+  out += message;
+  std::ranges::replace_if(
+      out, [](unsigned char c) { return c < ' ' || c == 0x7f; }, ' ');
+  return out;
+}
+
+} // namespace troupe
