@@ -16,31 +16,6 @@ namespace {
 
 constexpr int64_t notable_percent = 5;
 
-measured_amount host_memory() {
-  std::ifstream in{"/proc/meminfo"};
-  int64_t total = 0, available = 0;
-  for (std::string word; in >> word;) {
-    if (word == "MemTotal:") in >> total;
-    if (word == "MemAvailable:") in >> available;
-  }
-  return {total * 1024, (total - available) * 1024};
-}
-
-measured_amount host_cpu_load() {
-  double averages[2] = {};
-  getloadavg(averages, 2);
-  int64_t total = int64_t{get_nprocs()} * 1000;
-  return {total, std::min(total, static_cast<int64_t>(averages[1] * 1000))};
-}
-
-int64_t host_busy_ns() {
-  std::ifstream in{"/proc/stat"};
-  std::string label;
-  int64_t user = 0, nice = 0, system = 0, idle = 0, waiting = 0, interrupts = 0, soft_interrupts = 0;
-  in >> label >> user >> nice >> system >> idle >> waiting >> interrupts >> soft_interrupts;
-  return (user + nice + system + interrupts + soft_interrupts) * (second_ns / sysconf(_SC_CLK_TCK));
-}
-
 /// Of the first CPU.
 std::string host_cpu_features() {
   std::ifstream in{"/proc/cpuinfo"};
@@ -108,6 +83,31 @@ std::vector<running_instance> running_instances(const snapshot& records) {
 }
 
 } // namespace
+
+measured_amount host_memory() {
+  std::ifstream in{"/proc/meminfo"};
+  int64_t total = 0, available = 0;
+  for (std::string word; in >> word;) {
+    if (word == "MemTotal:") in >> total;
+    if (word == "MemAvailable:") in >> available;
+  }
+  return {total * 1024, (total - available) * 1024};
+}
+
+measured_amount host_cpu_load() {
+  double averages[2] = {};
+  getloadavg(averages, 2);
+  int64_t total = int64_t{get_nprocs()} * 1000;
+  return {total, std::min(total, static_cast<int64_t>(averages[1] * 1000))};
+}
+
+int64_t host_busy_ns() {
+  std::ifstream in{"/proc/stat"};
+  std::string label;
+  int64_t user = 0, nice = 0, system = 0, idle = 0, waiting = 0, interrupts = 0, soft_interrupts = 0;
+  in >> label >> user >> nice >> system >> idle >> waiting >> interrupts >> soft_interrupts;
+  return (user + nice + system + interrupts + soft_interrupts) * (second_ns / sysconf(_SC_CLK_TCK));
+}
 
 load_record measure_host(const services& with) {
   auto pools = local_pool_space(with);

@@ -7,6 +7,12 @@ namespace troupe {
 
 // Measures this member. The functions that take `services` block.
 
+measured_amount host_memory();
+/// The load average of five minutes, in thousandths of a CPU.
+measured_amount host_cpu_load();
+/// The time that all CPUs have worked since the boot.
+int64_t host_busy_ns();
+
 /// The host's load, as it is reported to the cluster. The CPU load is the load average of five minutes.
 load_record measure_host(const services& with);
 /// Whether the cluster should get the new report. Small changes are not worth a commit.
