@@ -300,8 +300,10 @@ outcome<std::shared_ptr<saga>> plan_state_change(const instance_data& me,
     if (action == "start" && !resume && spec &&
         is_true(get(spec->read([&](auto s) { return expand(records, s); }).config, "security.protection.start")))
       return fail(fault::forbidden, "Instance is protected from being started (security.protection.start)");
+    // The cluster's jobs may start it there. An apply acts for a client, and its requests have IDs.
+    bool is_of_job = !request.head->parent.empty() && request.head->request_id.empty();
     if (auto member = find_member(records, own_member(records));
-        action == "start" && !resume && member && is_evacuated(*member) && request.head->parent.empty())
+        action == "start" && !resume && member && is_evacuated(*member) && !is_of_job)
       return fail(fault::wrong_state, "Cluster member \"" + member->name + "\" is evacuated; restore it first");
     auto plan = instance_saga(me, request.head, "instance." + std::string{action}, std::string{at->description});
     if (action == "stop" && put.getStateful()) {

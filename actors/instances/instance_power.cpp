@@ -60,7 +60,11 @@ void boot_failed(const instance_ptr& me, const boot_request& request, error why)
   if (why.code != fault::wrong_state) detach_nics(me, possible_nics(*me)); // else it runs
   if (!request.from_state || why.code == fault::not_found) forget_state(me);
   if (!may_pass(why)) set_gone_down(me, false);
-  me->status = status_now(me);
+  auto used_at = me->status.read([](auto s) { return s.getLastUsedAt(); });
+  me->status = changed(status_now(me), [&](schema::InstanceStatus::Builder status) {
+    status.setLastUsedAt(used_at);
+    if (!me->boot_abandoned) status.setStartError(why.message);
+  });
   if (std::exchange(me->boot_abandoned, false)) { // which is what a forced stop wanted
     me->halting.deliver(step_done{result_with(me, "")});
     me->halting = {};

@@ -60,6 +60,16 @@ outcome<std::string> name_of(schema::SnapshotsPost::Reader post, const snapshot&
   return name;
 }
 
+// As a key, the description gets through backups and through LXD's migration protocol.
+template <class Builder, class Config>
+void set_described_config(Builder into, Config config, std::string_view description) {
+  constexpr const char* key = "user.snapshot_description";
+  auto keys = to_map(config);
+  keys.erase(key);
+  if (!description.empty()) keys[key] = description;
+  fill(into.initConfig(static_cast<unsigned>(keys.size())), keys);
+}
+
 message<schema::UpdateInstance> as_it_was(const snapshot_record& taken, const std::string& etag, bool from_state) {
   return taken.read([&](schema::SnapshotSpec::Reader was) {
     return message<schema::UpdateInstance>::make([&](schema::UpdateInstance::Builder put) {
@@ -67,7 +77,7 @@ message<schema::UpdateInstance> as_it_was(const snapshot_record& taken, const st
       put.setDescription(was.getDescription());
       put.setEphemeral(was.getEphemeral());
       put.setProfiles(was.getProfiles());
-      put.setConfig(was.getConfig());
+      set_described_config(put, was.getConfig(), "");
       put.setDevices(was.getDevices());
       put.setEtag(etag);
       put.setRestore(was.getName());
@@ -173,6 +183,7 @@ outcome<std::shared_ptr<saga>> plan_snapshot(const instance_data& me, const enve
       if (!expires_at) return tl::unexpected{expires_at.error()};
       auto used_at = me.status.read([](auto status) { return status.getLastUsedAt(); });
       auto taken = changed(make_snapshot(is, *name, *expires_at, used_at), [&](schema::SnapshotSpec::Builder s) {
+        set_described_config(s, is.getConfig(), view(post.getDescription()));
         s.setScheduled(post.getScheduled());
         s.setStateful(stateful);
       });

@@ -95,6 +95,7 @@ status_record status_now(const instance_ptr& me, const boot_result* alive) {
     status.setBootId(boot_id());
     if (alive) {
       status.setGoneDown(false);
+      status.disownStartError();
       status.setLeader(alive->leader);
       status.setMonitor(alive->monitor);
       status.setMonitorStart(alive->monitor_start);

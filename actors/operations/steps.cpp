@@ -89,12 +89,19 @@ constexpr step_kind rows[] = {
     {"door.listen", role::doors, "stop listening on the address"},
     {"door.apply", role::doors},    // listen where the configuration says, and nowhere else (after the commit)
     {"oidc.discover", role::doors}, // the identity provider answers, and is who it should be; nothing to undo
+    {"apply.change", role::apply, "take the change back", false, capnp::typeId<mail::ApplyStep>()},
+    {"apply.record", role::apply, "", false, capnp::typeId<mail::ApplyStep>()}, // what was applied; nothing to undo
+    // These two come after the commit. The second fails if the first could not delete a resource.
+    {"apply.delete", role::apply, "", false, capnp::typeId<mail::ApplyStep>()},
+    {"apply.report", role::apply, "", false, capnp::typeId<mail::ApplyStep>()},
     {"sink.apply", role::sinks, "", false,
      capnp::typeId<mail::SinkStep>()}, // start, stop or restart as the record says (after the commit)
 };
 
 // The kinds of sagas besides those of the resource kinds.
 constexpr std::string_view sagas[] = {
+    "apply.document",
+    "apply.revert",
     "auth.identity",
     "backup.create",
     "backup.delete",

@@ -15,9 +15,9 @@ std::string caller_named(std::string_view protocol, std::string_view username) {
 } // namespace
 
 std::string_view protocol_name(schema::Principal::Protocol protocol) {
-  constexpr std::string_view names[] = {"unix", "tls", "oidc", "cluster", "internal"};
+  constexpr std::string_view names[] = {"unix", "tls", "oidc", "cluster", "internal", "bearer"};
   auto at = static_cast<size_t>(protocol);
-  return at < std::size(names) ? names[at] : names[std::size(names) - 1];
+  return at < std::size(names) ? names[at] : "internal";
 }
 
 std::string caller_name(const principal& who) { return caller_named(who.protocol, who.username); }

@@ -5,12 +5,14 @@
 #include "messages/percent.hpp"
 #include "messages/time.hpp"
 
+#include <utility>
+
 namespace troupe {
 namespace {
 
 schema::Principal::Protocol protocol_of(std::string_view name) {
   using protocol = schema::Principal::Protocol;
-  for (auto each : {protocol::UNIX, protocol::TLS, protocol::OIDC, protocol::CLUSTER})
+  for (auto each : {protocol::UNIX, protocol::TLS, protocol::OIDC, protocol::CLUSTER, protocol::BEARER})
     if (protocol_name(each) == name) return each;
   return protocol::INTERNAL;
 }
@@ -42,7 +44,13 @@ void write_requestor(std::string& out, schema::Principal::Reader who) {
   out += '}';
 }
 
-void write_lifecycle(std::string& out, schema::Event::Reader event) {
+void write_changes(std::string& out, capnp::List<schema::FieldChange>::Reader changes) {
+  write_json_name(out, "changes");
+  for (char before = '['; auto one : changes) write_json(out += std::exchange(before, ','), one);
+  out += ']';
+}
+
+void write_lifecycle(std::string& out, schema::Event::Reader event, bool with_changes) {
   out += '{';
   write_json_name(out, "action");
   write_json_string(out, view(event.getAction()));
@@ -58,6 +66,7 @@ void write_lifecycle(std::string& out, schema::Event::Reader event) {
     out += '}';
   }
   if (event.hasRequestor()) write_requestor(out, event.getRequestor());
+  if (with_changes && event.getChanges().size() > 0) write_changes(out, event.getChanges());
   out += '}';
 }
 
@@ -117,6 +126,8 @@ std::string operation_json(const message<schema::Operation>& record) {
     write_json_string(out, shown.word);
     write_json_name(out, "status_code");
     out += std::to_string(shown.code);
+    if (op.hasOwner() && op.getOwner().getProtocol() != schema::Principal::Protocol::INTERNAL)
+      write_requestor(out, op.getOwner());
     if (op.getState() != schema::Operation::State::UNKNOWN) return;
     write_json_name(out, "state"); // our own: neither completed nor undone
     write_json_string(out, "unknown");
@@ -133,7 +144,7 @@ status_word status_of(schema::Operation::State state) {
 
 std::string_view type_name(schema::Event::Type type) { return type_names[static_cast<size_t>(type)]; }
 
-std::string event_json(schema::Event::Reader event, std::string_view cursor) {
+std::string event_json(schema::Event::Reader event, std::string_view cursor, bool with_changes) {
   std::string out = "{";
   write_json_name(out, "type");
   write_json_string(out, type_name(event.getType()));
@@ -141,7 +152,7 @@ std::string event_json(schema::Event::Reader event, std::string_view cursor) {
   write_json_string(out, to_rfc3339(event.getTime()));
   write_json_name(out, "metadata");
   if (event.getType() == schema::Event::Type::LIFECYCLE)
-    write_lifecycle(out, event);
+    write_lifecycle(out, event, with_changes);
   else
     out += view(event.getMetadata());
   write_json_name(out, "location");

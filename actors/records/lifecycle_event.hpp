@@ -31,8 +31,8 @@ struct status_word {
 };
 status_word status_of(schema::Operation::State state);
 
-/// An event as LXD's websocket shows it; with a cursor, that too.
-std::string event_json(schema::Event::Reader event, std::string_view cursor = {});
+/// An event as LXD's websocket shows it; with a cursor, that too. `with_changes` adds the old and new values.
+std::string event_json(schema::Event::Reader event, std::string_view cursor = {}, bool with_changes = false);
 
 /// The name of an event's type: lifecycle, operation, logging.
 std::string_view type_name(schema::Event::Type type);

@@ -10,6 +10,7 @@
 #include "actors/ovn/ovn.hpp"
 #include "actors/records/job_records.hpp"
 #include "actors/records/ovn_records.hpp"
+#include "actors/store/change_history.hpp"
 #include "actors/store/member_store.hpp"
 #include "actors/store/pending_arrivals.hpp"
 #include "actors/store/permission_upkeep.hpp"
@@ -165,6 +166,10 @@ void note_writes(caf::event_based_actor* self, store_state& state, const std::ve
     if (concerns_ovn(each.where)) state.for_ovn.which.emplace(each.where, each.key);
     if (is_job_table(each.where)) send(self, state.with.find(role::scheduler), records_changed{});
     state.configured |= each.where == table::config;
+    if (each.where == table::config && each.key.starts_with("acme."))
+      send(self, state.with.find(role::acme), records_changed{});
+    if (each.where == table::config && each.key.starts_with("metrics.history."))
+      send(self, state.with.find(role::usage), records_changed{});
     if (state.member) note_for_cluster(state, each, elsewhere);
   }
   if (first && !noted.empty()) send_later(self, labels_wait, tell_labels{});
@@ -186,7 +191,7 @@ void name_origin(store_state& state) {
 
 void tell_standing(caf::event_based_actor* self, store_state& state) {
   for (auto who : {role::members, role::news, role::follower, role::lease, role::moves, role::events, role::sinks,
-                   role::ovn, role::cloud})
+                   role::ovn, role::cloud, role::acme})
     send(self, state.with.find(who), standing_changed{});
   if (auto network = state.with.cluster->network()) network->members_changed();
 }
@@ -336,7 +341,9 @@ caf::behavior store_actor(caf::event_based_actor* self, services& with) {
   return handlers{
       [self, state](const propose& request) -> reply_promise<void> {
         auto promise = promise_of(self);
-        enqueue(self, *state, decode(*request), [promise](const outcome<void>& done) { answer(promise, done); });
+        auto change = decode(*request);
+        add_change_history(state->with.db, change);
+        enqueue(self, *state, std::move(change), [promise](const outcome<void>& done) { answer(promise, done); });
         return promise;
       },
       [warnings](const warning_update& update) { warnings->add(update); },

@@ -1,3 +1,4 @@
+#include "cli/events/change_line.hpp"
 #include "cli/events/event_line.hpp"
 #include "cli/events/runs.hpp"
 #include "cli/list/list.hpp"
@@ -39,11 +40,40 @@ std::string short_requestor_cell(const json& event) {
   return who.size() == fingerprint ? who.substr(0, shown) : who;
 }
 
+/// The number of the event in the server's log, with which its cursor ends.
+std::string number_cell(const json& event) {
+  auto cursor = event.value("cursor", "");
+  return cursor.substr(cursor.find_last_not_of("0123456789") + 1);
+}
+
+std::string changes_cell(const json& event) {
+  std::string out;
+  for (auto& change : event.value("/metadata/changes"_json_pointer, json::array()))
+    out += (out.empty() ? "" : "\n") + change_line(change);
+  return out;
+}
+
+/// What happened, and below it to which resource and with which values.
+std::string summary_cell(const json& event, bool with_resource) {
+  auto out = event_headline(event);
+  auto url = event.value("/metadata/source"_json_pointer, "");
+  url = url.substr(0, url.find('?'));
+  if (with_resource && !url.empty()) out += ' ' + url.substr(url.rfind('/') + 1);
+  bool whole = out.find("-created") != out.npos || out.find("-deleted") != out.npos; // every value is a change
+  auto details = whole ? std::string{} : changes_cell(event);
+  if (details.empty()) details = context_cell(event);
+  return details.empty() ? out : out + '\n' + details;
+}
+
 constexpr column history_columns[] = {
+    {'n', "#", number_cell},
     {'t', "TIME", [](const json& event) { return local_time(event.value("timestamp", ""), time_detail::seconds); },
      true, [](const json& event) { return event.value("timestamp", "").substr(0, 23); }},
-    {'e', "EVENT", event_headline},
-    {'c', "CONTEXT", context_cell},
+    {'e', "EVENT", [](const json& event) { return summary_cell(event, event.contains("of_many")); }, true,
+     event_headline},
+    {'c', "CONTEXT", context_cell, false},
+    {'d', "CHANGES", changes_cell, false},
+    {'r', "RESOURCE", [](const json& event) { return event.value("/metadata/source"_json_pointer, ""); }, false},
     {'b', "BY", short_requestor_cell, true, requestor_cell},
     {'p', "CURSOR", [](const json& event) { return event.value("cursor", ""); }, false},
 };
@@ -53,11 +83,20 @@ constexpr column history_columns[] = {
 outcome<void> run_history(const invocation& call) {
   auto there = TRY(find_remote(call, call.text("ENTITY")));
   auto& daemon = there.on.at;
-  auto entity = TRY(find_entity(daemon, there.name, there.on.project));
-  auto events = TRY(daemon.get("/1.0/events/history?entity=" + percent_encoded(entity.of_events()) +
-                               "&limit=" + percent_encoded(call.text("--limit"))));
-  if (events.empty()) TRY(check_entity(daemon, entity));
-  if (call.text("--format") != "json") return print_old_list(call, history_columns, events, "tecbp");
+  auto limit = "limit=" + percent_encoded(call.text("--limit"));
+  bool of_many = there.name.empty();
+  json events;
+  if (of_many) {
+    events = TRY(daemon.get(there.on.url("/1.0/events/history", "type=lifecycle&" + limit)));
+  } else {
+    auto entity = TRY(find_entity(daemon, there.name, there.on.project));
+    events = TRY(daemon.get("/1.0/events/history?entity=" + percent_encoded(entity.of_events()) + '&' + limit));
+    if (events.empty()) TRY(check_entity(daemon, entity));
+  }
+  if (of_many && call.text("--format") == "table")
+    for (auto& event : events) event["of_many"] = true;
+  if (call.text("--format") != "json")
+    return print_old_list(call, history_columns, events, of_many ? "nterdb" : "tecbp");
   for (auto& event : events) std::cout << event.dump() << '\n'; // one a line, as `monitor` has them
   return {};
 }

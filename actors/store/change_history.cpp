@@ -1,0 +1,247 @@
+#include "actors/store/change_history.hpp"
+
+#include "actors/config/server_keys.hpp"
+#include "actors/records/field_values.hpp"
+#include "actors/records/member_parts.hpp"
+#include "actors/resources/hooks.hpp"
+#include "messages/certificate.capnp.h"
+#include "messages/identity.capnp.h"
+#include "messages/json.hpp"
+#include "messages/sink.capnp.h"
+#include "messages/volume_snapshot.capnp.h"
+#include "runtime/base/text.hpp"
+
+namespace troupe {
+namespace {
+
+constexpr size_t history_value_max = 64 << 10, history_event_max = 256 << 10; // bytes
+
+struct tracked_table {
+  table where;
+  std::string url; // each {…} takes one part of the key after the project, and the last takes the rest
+  bool has_project;
+  capnp::StructSchema schema;
+  std::string fields;
+  const resource_kind* kind = nullptr;
+};
+
+std::vector<tracked_table> find_tracked_tables() {
+  using capnp::Schema;
+  std::string volume = "/1.0/storage-pools/{}/volumes/custom/{}";
+  std::vector<tracked_table> out{
+      {table::instances, "/1.0/instances/{}", true, Schema::from<schema::InstanceSpec>(),
+       "config created_at description devices ephemeral profiles type"},
+      {table::snapshots, "/1.0/instances/{}/snapshots/{}", true, Schema::from<schema::SnapshotSpec>(),
+       "created_at expires_at"},
+      {table::images, "/1.0/images/{}", true, Schema::from<schema::ImageSpec>(),
+       "auto_update expires_at profiles properties public"},
+      {table::aliases, "/1.0/images/aliases/{}", true, Schema::from<schema::ImageAliasEntry>(), "description target"},
+      {table::pools, "/1.0/storage-pools/{}", false, Schema::from<schema::PoolSpec>(), "config description driver"},
+      {table::own_pools, "/1.0/storage-pools/{}", false, Schema::from<schema::PoolSpec>(), "config"},
+      {table::own_networks, "/1.0/networks/{}", true, Schema::from<schema::NetworkSpec>(), "config"},
+      {table::custom_volumes, volume, true, Schema::from<schema::VolumeSpec>(),
+       "config content_type created_at description"},
+      {table::volume_snapshots, volume + "/snapshots/{}", true, Schema::from<schema::VolumeSnapshotSpec>(),
+       "created_at description expires_at"},
+      {table::certificates, "/1.0/certificates/{}", false, Schema::from<schema::Certificate>(),
+       "name projects restricted type"},
+      {table::identities, "/1.0/auth/identities/{}", false, Schema::from<schema::Identity>(), "groups name"},
+      {table::members, "/1.0/cluster/members/{}", false, Schema::from<schema::MemberSpec>(),
+       "config description failure_domain groups"},
+      {table::member_groups, "/1.0/cluster/groups/{}", false, Schema::from<schema::MemberGroup>(),
+       "config description"}};
+  for (const auto& kind : resource_kinds())
+    out.push_back({table_of(kind), std::string{kind.url}, kind.in_project(), hooks_of(kind).spec,
+                   std::string{kind.fields} + " type target_network target_project", &kind});
+  return out;
+}
+
+const tracked_table* tracking_of(table where) {
+  static const auto all = find_tracked_tables();
+  auto at = std::ranges::find(all, where, &tracked_table::where);
+  return at == all.end() ? nullptr : &*at;
+}
+
+std::string path_of_names(std::string url, std::string_view names) {
+  for (auto open = url.find('{'); open != std::string::npos;) {
+    auto close = url.find('}', open);
+    auto name = url.find('{', close) == std::string::npos ? names : names.substr(0, names.find('/'));
+    url.replace(open, close + 1 - open, name);
+    names.remove_prefix(std::min(name.size() + 1, names.size()));
+    open = url.find('{', open + name.size());
+  }
+  return url;
+}
+
+nlohmann::json record_as_json(const tracked_table& of, std::string_view bytes) {
+  return message<capnp::AnyPointer>::from_bytes(bytes).read([&](capnp::AnyPointer::Reader any) {
+    auto record = any.getAs<capnp::DynamicStruct>(of.schema);
+    std::string shown;
+    write_json(shown, record);
+    auto out = nlohmann::json::parse(shown);
+    if (of.where == table::members || of.where == table::member_groups) // their schemas show it as a list
+      out["config"] = to_map(record.get("config").as<capnp::List<schema::KeyValue>>());
+    if (of.where == table::sinks) out["secrets"] = to_map(record.as<schema::SinkSpec>().getSecrets());
+    return out;
+  });
+}
+
+/// By the last word of the name, which catches the secrets that users keep in environment.* and user.* keys.
+bool has_secret_name(const std::string& name) {
+  auto key = lower(name);
+  std::ranges::replace(key, '-', '_');
+  return std::ranges::any_of(split("password passwd passphrase secret token credentials _key .key apikey", ' '),
+                             [&](std::string_view end) { return key.ends_with(end); });
+}
+
+bool is_secret_field(const field_path& path, std::span<const config_key> keys) {
+  const auto* row = path[0] == "config" ? find_key(keys, path.back()) : nullptr;
+  return path[0] == "secrets" || (row != nullptr && row->secret) || has_secret_name(path.back());
+}
+
+void redact_change(field_change& change) {
+  change.is_redacted = true;
+  for (auto* value : {&change.before, &change.after})
+    if (!value->is_null()) *value = "[redacted]";
+}
+
+field_changes without_secrets(field_changes changes, std::span<const config_key> keys) {
+  size_t total = 0;
+  for (auto& one : changes) {
+    auto size = one.before.dump().size() + one.after.dump().size();
+    if (is_secret_field(one.path, keys) || size > 2 * history_value_max || total + size > history_event_max)
+      redact_change(one);
+    else
+      total += size;
+    if (one.path[0] == "secrets") one.path[0] = "config"; // where a client sets them
+  }
+  return changes;
+}
+
+class history_writer {
+public:
+  history_writer(const snapshot& records, batch& change) : records_{records}, change_{change} {}
+
+  void run() {
+    std::vector<write> forgotten;
+    for (const auto& one : change_.writes) {
+      if (one.where == table::config || one.where == table::member_config) note_server_key(one);
+      const auto* tracked = tracking_of(one.where);
+      if (tracked == nullptr) continue;
+      auto before = stored_before(one);
+      if (before == one.value) continue;
+      auto slash = tracked->has_project ? one.key.find('/') + 1 : 0;
+      auto project = one.key.substr(0, slash == 0 ? 0 : slash - 1);
+      auto path = path_of_names(tracked->url, name_of(one, before).substr(slash));
+      note_record(*tracked, event_about(project, path), before, one.value);
+      bool is_own = one.where == table::own_pools || one.where == table::own_networks;
+      if (auto key = applied_key(project, path); !is_own && (!before || !one.value) && is_recorded(key))
+        forgotten.push_back(erase(table::counters, key));
+    }
+    change_.writes.insert(change_.writes.end(), forgotten.begin(), forgotten.end());
+    for (size_t i = 0; i < change_.events.size(); ++i) note_rename(i);
+    for (const auto& [index, changes] : found_) {
+      if (changes.empty()) continue;
+      change_.events[index] = changed(change_.events[index], [&list = changes](schema::Event::Builder event) {
+        fill(event.initChanges(count(list)), list);
+      });
+    }
+  }
+
+private:
+  bool is_recorded(const std::string& key) const {
+    constexpr size_t key_max = 511;
+    return key.size() <= key_max && records_.get(table::counters, key);
+  }
+
+  // A condition is exact even if an earlier change of the record is still on its way to the disk.
+  std::optional<std::string> stored_before(const write& one) const {
+    auto at = std::ranges::find_if(
+        change_.conditions, [&](const condition& each) { return each.where == one.where && each.key == one.key; });
+    return at != change_.conditions.end() ? at->value : unchanged(records_, one.where, one.key).value;
+  }
+
+  // The key of a member is its location.
+  static std::string name_of(const write& one, const std::optional<std::string>& before) {
+    if (one.where != table::members) return one.key;
+    return member_record::from_bytes(one.value ? *one.value : *before).read([](auto m) { return text(m.getName()); });
+  }
+
+  // The event's project is that of the request, which may inherit the resource from the project default.
+  std::optional<size_t> event_about(std::string_view project, std::string_view path) const {
+    std::optional<size_t> out;
+    for (size_t i = 0; i < change_.events.size(); ++i)
+      change_.events[i].read([&](schema::Event::Reader event) {
+        auto source = view(event.getSource());
+        if (source.substr(0, source.find("?project=")) != path || view(event.getAction()).ends_with("-renamed")) return;
+        if (!out || (view(event.getProject()) == project && !is_of_project(*out, project))) out = i;
+      });
+    return out;
+  }
+
+  bool is_of_project(size_t event, std::string_view project) const {
+    return change_.events[event].read([&](auto one) { return view(one.getProject()) == project; });
+  }
+
+  void note_record(const tracked_table& of, std::optional<size_t> event, const std::optional<std::string>& before,
+                   const std::optional<std::string>& after) {
+    if (!event) return;
+    auto fields = [&](const std::optional<std::string>& bytes) {
+      return bytes ? fields_of(record_as_json(of, *bytes), of.fields + " secrets") : field_values{};
+    };
+    auto keys = of.kind != nullptr ? hooks_of(*of.kind).keys : std::span<const config_key>{};
+    bool is_own = of.where == table::own_pools || of.where == table::own_networks;
+    for (auto& one : without_secrets(changes_between(fields(before), fields(after)), keys)) {
+      one.is_member_only = is_own;
+      if (!is_own || is_member_key(of.where == table::own_pools ? table::pools : table::networks, one.path.back()))
+        found_[*event].push_back(std::move(one));
+    }
+  }
+
+  void note_server_key(const write& one) {
+    auto event = event_about("", "/1.0");
+    if (!event) return;
+    auto fields = [&](const std::optional<std::string>& value) {
+      return value ? field_values{{{"config", one.key}, *value}} : field_values{};
+    };
+    for (auto& each : without_secrets(changes_between(fields(stored_before(one)), fields(one.value)), server_keys())) {
+      each.is_member_only = one.where == table::member_config && is_clustered(records_);
+      found_[*event].push_back(std::move(each));
+    }
+  }
+
+  void note_rename(size_t index) {
+    change_.events[index].read([&](schema::Event::Reader event) {
+      std::string before{get(to_map(event.getContext()), "old_name")};
+      if (before.empty() || !view(event.getAction()).ends_with("-renamed")) return;
+      auto path = view(event.getSource()).substr(0, view(event.getSource()).find("?project="));
+      std::string after{view(event.getKind()) == "image-alias" ? view(event.getEntity())
+                                                               : path.substr(path.rfind('/') + 1)};
+      if (before != after) found_[index] = {{{"name"}, before, after}};
+    });
+  }
+
+  const snapshot& records_;
+  batch& change_;
+  std::map<size_t, field_changes> found_; // by the event's place in the batch
+};
+
+// Starts, stops and the events of other members pay nothing.
+bool announces_change(const message<schema::Event>& event) {
+  return event.read([](schema::Event::Reader e) {
+    auto action = view(e.getAction());
+    return e.getType() == schema::Event::Type::LIFECYCLE && e.getOrigin() == 0 &&
+           has_word("created updated deleted renamed restored rebuilt", action.substr(action.rfind('-') + 1));
+  });
+}
+
+} // namespace
+
+void add_change_history(const store& db, batch& change) try {
+  if (change.writes.empty() || std::ranges::none_of(change.events, announces_change)) return;
+  history_writer{db.read(), change}.run();
+} catch (const std::exception& broken) {
+  log().error("Cannot record the old and new values of a change: {}", broken.what());
+}
+
+} // namespace troupe
