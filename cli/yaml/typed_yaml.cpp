@@ -24,7 +24,8 @@ tl::unexpected<error> syntax_error(const char* place, const YAML::Exception& pro
 }
 
 bool is_number_field(std::string_view path) {
-  return path == "entries.ttl" || (path.starts_with("variables.") && path.ends_with(".attr"));
+  return path == "entries.ttl" || path == "creation_date" || path == "expiry_date" ||
+         (path.starts_with("variables.") && path.ends_with(".attr"));
 }
 
 } // namespace
@@ -80,6 +81,8 @@ outcome<json> typed_yaml::value(const YAML::Node& node, yaml_shape form, const s
   if (form == yaml_shape::any && node.IsNull()) return json{};
   if (form == yaml_shape::any && node.IsScalar() && is_number_field(what))
     if (auto number = parse_number<uint64_t>(node.Scalar())) return json(*number);
+  if (form == yaml_shape::any && what.starts_with("templates.") && what.ends_with(".create_only"))
+    form = yaml_shape::flag;
   if (form == yaml_shape::any)
     form = node.IsMap() ? yaml_shape::map : node.IsSequence() ? yaml_shape::list : yaml_shape::text;
   if (form == yaml_shape::map || form == yaml_shape::map_of_maps) {

@@ -1,0 +1,72 @@
+#include "cli/apply/plan.hpp"
+
+#include "cli/base/confirm.hpp"
+#include "cli/base/fields.hpp"
+#include "cli/base/interrupt.hpp"
+#include "cli/events/change_line.hpp"
+#include "cli/list/output.hpp"
+#include "cli/list/text.hpp"
+#include "cli/tasks/task.hpp"
+#include "messages/try.hpp"
+
+#include <iostream>
+
+namespace troupe {
+
+using nlohmann::json;
+
+namespace {
+
+void print_planned_resource(const json& one, const std::string& usual_project) {
+  auto action = text_of(one, "action"), type = text_of(one, "type"), project = text_of(one, "project");
+  std::ranges::replace(type, '_', ' ');
+  auto line = (action == "create"   ? "+ "
+               : action == "delete" ? "- "
+                                    : "~ ") +
+              action + ' ' + type + ' ' + text_of(one, "name");
+  if (!project.empty() && project != usual_project) line += " (project " + project + ')';
+  if (one.value("loses_data", false)) line += ", with its data";
+  std::cout << printable(line) << '\n';
+  if (action == "delete") return;
+  for (auto& change : one.value("changes", json::array()))
+    std::cout << "    " << printable(change_line(change))
+              << (change.value("drift", false) ? "  (drift: changed since the last apply)" : "") << '\n';
+}
+
+void print_plan(const json& plan, const std::string& project) {
+  const auto& resources = plan["resources"];
+  for (auto& one : resources) print_planned_resource(one, project);
+  if (resources.empty()) std::cout << "No changes\n";
+  if (auto keys = listed(plan, "at_restart", ", "); !keys.empty())
+    std::cout << "Takes effect at the next start: " << printable(keys) << '\n';
+  if (auto unlisted = listed(plan, "unlisted", "\n    "); !unlisted.empty())
+    std::cout << "No longer in the document, and kept without --prune:\n    " << printable(unlisted) << '\n';
+}
+
+} // namespace
+
+outcome<json> show_plan(const invocation& call, const change_request& request) {
+  auto plan = TRY(request.on.at.change("POST", request.on.url(request.path, "plan=true"), request.body));
+  if (!plan.value("possible", false))
+    return fail(fault::invalid, plan.value("/restrictions/0/message"_json_pointer, ""));
+  if (call.text("--format") == "json")
+    std::cout << to_json_text(plan) << '\n';
+  else if (!call.flag("--quiet"))
+    print_plan(plan, request.on.project);
+  return plan;
+}
+
+outcome<void> plan_and_run(const invocation& call, const change_request& request, const std::string& subject) {
+  auto plan = TRY(show_plan(call, request));
+  if (std::ranges::any_of(plan["resources"], [](auto& one) { return one.value("loses_data", false); }))
+    TRY(confirm(call, "Delete this data for good?"));
+  std::cout.flush();
+  interrupt stop;
+  TRY(do_task(request.on, stop, subject, "POST", request.on.url(request.path), request.body));
+  auto count = plan["resources"].size();
+  if (count > 0 && !call.flag("--quiet") && call.text("--format") != "json")
+    std::cout << "Done: " << count << (count == 1 ? " change\n" : " changes\n");
+  return {};
+}
+
+} // namespace troupe

@@ -1,0 +1,93 @@
+#include "cli/apply/commands.hpp"
+#include "cli/apply/plan.hpp"
+#include "cli/base/fields.hpp"
+#include "cli/list/output.hpp"
+#include "cli/remote/chosen_server.hpp"
+#include "cli/remote/configuration.hpp"
+#include "cli/remote/image_source.hpp"
+#include "cli/yaml/typed_yaml.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
+
+#include <iostream>
+#include <yaml-cpp/yaml.h>
+
+namespace troupe {
+
+using nlohmann::json;
+
+namespace {
+
+outcome<json> read_apply_document(const std::string& file) {
+  constexpr typed_yaml yaml{"Line "};
+  auto text = file == "-" ? read_all(STDIN_FILENO, "the standard input") : read_whole_file(file);
+  auto root = TRY(yaml.document(TRY(std::move(text))));
+  if (root.IsNull()) return fail(fault::invalid, "The document is empty");
+  auto out = json::object();
+  TRY(yaml.members(root, "The document", [&](const std::string& key, const YAML::Node& value) {
+    if (!value.IsSequence()) return yaml.value(value, yaml_shape::any, key).map([&](json read) { out[key] = read; });
+    out[key] = json::array();
+    outcome<void> done;
+    for (auto entry = value.begin(); done && entry != value.end(); ++entry) {
+      auto& fields = out[key].emplace_back(json::object());
+      done = yaml.members(*entry, "An entry of " + key, [&](const std::string& name, const YAML::Node& field) {
+        return yaml.value(field, yaml_shape::any, name).map([&](json read) { fields[name] = std::move(read); });
+      });
+    }
+    return done;
+  }));
+  return out;
+}
+
+/// Only the client knows what the remote in "images:debian/12" is.
+outcome<void> resolve_remote_images(const invocation& call, const remote& to, json& document) {
+  if (!document.contains("instances") || !document["instances"].is_array()) return {};
+  for (auto& instance : document["instances"]) {
+    auto image = text_of(instance, "image");
+    if (!split_name(image).has_remote || instance.contains("source")) continue;
+    instance["source"] = TRY(image_source(call, image, to));
+    instance.erase("image");
+  }
+  return {};
+}
+
+outcome<change_request> apply_request_of(const invocation& call) {
+  auto document = TRY(read_apply_document(call.text("--file")));
+  auto on = TRY(chosen_server(call));
+  TRY(resolve_remote_images(call, on, document));
+  return change_request{std::move(on), "/1.0/apply", {{"document", document}, {"prune", call.flag("--prune")}}};
+}
+
+} // namespace
+
+outcome<void> run_apply(const invocation& call) { return plan_and_run(call, TRY(apply_request_of(call)), "Applying"); }
+
+outcome<void> run_apply_diff(const invocation& call) {
+  constexpr int exit_differences = 3;
+  auto plan = TRY(show_plan(call, TRY(apply_request_of(call))));
+  if (call.flag("--exit-code") && !plan["resources"].empty()) call.exit_code = exit_differences;
+  return {};
+}
+
+outcome<void> run_apply_export(const invocation& call) {
+  auto on = TRY(chosen_server(call));
+  auto document =
+      TRY(on.at.get(call.flag("--all-projects") ? "/1.0/apply/export?all-projects=true" : on.url("/1.0/apply/export")));
+  if (auto& name = call.text("--name"); !name.empty()) std::cout << to_yaml({{"name", name}});
+  if (!document.empty()) std::cout << to_yaml(document);
+  return {};
+}
+
+outcome<void> run_revert(const invocation& call) {
+  auto& typed = call.text("EVENT");
+  auto known = TRY(client_configuration::load());
+  bool has_remote = known.find(split_name(typed).remote).has_value(); // a cursor has colons too
+  auto there = TRY(find_remote(call, has_remote ? typed : ""));
+  auto event = has_remote ? there.name : typed;
+  change_request request{
+      there.on, "/1.0/events/history/" + percent_encoded(event) + "/revert", {{"force", call.flag("--force")}}};
+  if (call.flag("--dry-run")) return show_plan(call, request).map([](auto&&) {});
+  return plan_and_run(call, request, "Reverting");
+}
+
+} // namespace troupe

@@ -1,0 +1,41 @@
+#pragma once
+
+#include "actors/operations/operations.hpp"
+#include "messages/apply.capnp.h"
+
+namespace troupe {
+
+class local_api;
+
+/// A document to apply, or else an event to revert.
+struct change_source {
+  std::shared_ptr<const header> head;
+  std::optional<message<schema::ApplyPost>> document = {};
+  std::string event = {};
+  bool force = false;
+};
+
+struct begin_changes : change_source {
+  using reply_type = operation_record;
+};
+
+struct previewed_changes {
+  operation_record forecast;
+  message<schema::ChangePlan> plan;
+};
+struct preview_changes : change_source {
+  using reply_type = previewed_changes;
+  static constexpr std::chrono::minutes patience{10}; // it may ask image servers
+};
+
+struct export_resources {
+  using reply_type = std::string; // the document, as JSON
+  std::shared_ptr<const header> head;
+  bool all_projects = false;
+};
+
+/// The APPLY actor. It plans applies and reverts, and performs their steps. Its work waits for other operations, so it
+/// has threads of its own.
+caf::behavior apply_actor(caf::event_based_actor* self, services& with, local_api& api, blocking_pool& threads);
+
+} // namespace troupe

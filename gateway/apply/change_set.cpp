@@ -1,0 +1,173 @@
+#include "gateway/apply/change_set.hpp"
+
+#include "messages/config_key.hpp"
+#include "messages/percent.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/text.hpp"
+
+namespace troupe {
+namespace {
+
+saga_step apply_step(const char* kind, const std::string& number, const planned_change* change = nullptr) {
+  return typed_step<mail::ApplyStep>(kind, [&](mail::ApplyStep::Builder args) {
+    args.setNumber(number);
+    if (change == nullptr) return;
+    args.setAction(change->action);
+    args.setUrl(change->of.url());
+  });
+}
+
+// The key of the resource behind an entry of `used_by`.
+std::string key_of_user(std::string_view url) {
+  auto path = url.substr(0, url.find('?'));
+  std::string project = "default";
+  for (auto one : split(url.substr(std::min(path.size() + 1, url.size())), '&'))
+    if (one.starts_with("project=")) project = percent_decoded(one.substr(one.find('=') + 1), true).value_or("");
+  return applied_key(project, percent_decoded(path).value_or(""));
+}
+
+// A project takes its default profile and its cached images along.
+outcome<bool> goes_with_project(const api_session& session, const resource_ref& project, const std::string& user) {
+  if (project.type != "project") return false;
+  if (!user.starts_with("/1.0/images/")) return user.starts_with("/1.0/profiles/default?");
+  return TRY(session.call({"GET", user})).metadata.value("cached", false);
+}
+
+outcome<void> check_deletion(const api_session& session, const resource_ref& of, const std::set<std::string>& leaving) {
+  auto found = TRY(session.with_all_permissions().find(of));
+  if (!found) return {};
+  if (auto allowed =
+          session.call({"DELETE", of.url() + (of.url().find('?') == std::string::npos ? "?" : "&") + "plan=true"});
+      !allowed && (allowed.error().code == fault::forbidden || allowed.error().code == fault::not_found))
+    return tl::unexpected{allowed.error()};
+  auto config = found->metadata.value("expanded_config", config_map{});
+  if (of.type == "instance" && is_true(get(config, "security.protection.delete")))
+    return fail(fault::forbidden, "It is protected from deletion (security.protection.delete)");
+  for (const auto& user : found->metadata["used_by"])
+    if (!leaving.contains(key_of_user(user.get<std::string>())) &&
+        !TRY(goes_with_project(session.with_all_permissions(), of, user)))
+      return fail(fault::in_use, "It cannot be deleted while " +
+                                     (session.head.who.level == trust::full ? user.get<std::string>() : "something") +
+                                     " uses it");
+  return {};
+}
+
+} // namespace
+
+std::string resource_ref::url(std::string_view below) const {
+  auto out = shown_url(path).append(below);
+  if (!project.empty() && project != "default") out += "?project=" + percent_encoded(project);
+  if (!target.empty()) out += (out.find('?') == std::string::npos ? "?target=" : "&target=") + percent_encoded(target);
+  return out;
+}
+
+std::string resource_ref::title() const {
+  if (type == "server") return "The server";
+  auto noun = type == "network_acl" ? std::string{"network ACL"} : type;
+  std::ranges::replace(noun, '_', ' ');
+  auto out = upper(noun.substr(0, 1)) + noun.substr(1) + " \"" + name() + '"';
+  return project.empty() || project == "default" ? out : out + " in project \"" + project + '"';
+}
+
+bool resource_ref::has_data() const {
+  return has_word("instance instance_snapshot instance_backup image storage_pool storage_bucket storage_volume "
+                  "storage_volume_snapshot storage_volume_backup",
+                  type);
+}
+
+std::shared_ptr<saga> saga_of(const std::shared_ptr<const change_set>& changes, std::shared_ptr<const header> head) {
+  auto plan = std::make_shared<saga>(saga{changes->kind, changes->description, std::move(head)});
+  plan->entity = changes->entity;
+  plan->may_cancel = true;
+  plan->input = changes;
+  bool deletes = false;
+  for (size_t i = 0; i < changes->changes.size(); ++i) {
+    const auto& one = changes->changes[i];
+    deletes |= one.action == "delete";
+    if (!deletes) plan->before.push_back(apply_step("apply.change", std::to_string(i), &one));
+  }
+  plan->before.push_back(apply_step("apply.record", "deletions"));
+  if (!changes->changes.empty()) plan->commit.events.push_back(changes->event);
+  if (!deletes) return plan;
+  // A deletion cannot be taken back, so it follows the commit.
+  plan->after = {apply_step("apply.delete", "deletions"), apply_step("apply.report", "deletions")};
+  plan->after.back().args.emplace("may_fail", "true");
+  return plan;
+}
+
+message<schema::ChangePlan> shown_plan(const change_set& changes) {
+  return message<schema::ChangePlan>::make([&](schema::ChangePlan::Builder out) {
+    std::set<std::string> touched;
+    auto list = out.initResources(count(changes.changes));
+    for (unsigned i = 0; i < list.size(); ++i) {
+      const auto& one = changes.changes[i];
+      touched.insert(one.of.key());
+      list[i].setAction(one.action);
+      list[i].setType(one.of.type);
+      list[i].setProject(one.of.project);
+      list[i].setName(one.of.type == "server" ? "" : one.of.name());
+      list[i].setUrl(one.of.url());
+      list[i].setLosesData(one.action == "delete" && one.of.has_data());
+      fill(list[i].initChanges(count(one.changes)), one.changes);
+    }
+    out.setUnchanged(static_cast<uint32_t>(
+        std::ranges::count_if(changes.declared, [&](const auto& one) { return !touched.contains(one.of.key()); })));
+    auto unlisted = out.initUnlisted(count(changes.unlisted));
+    for (unsigned i = 0; i < unlisted.size(); ++i) unlisted.set(i, changes.unlisted[i].url());
+  });
+}
+
+outcome<std::optional<local_reply>> api_session::find(const resource_ref& of) const {
+  auto found = call({"GET", of.url()});
+  if (!found && found.error().code != fault::not_found) return tl::unexpected{found.error()};
+  if (!found || !found->metadata.value("managed", true)) return std::nullopt; // an interface of the host is no network
+  return std::move(*found);
+}
+
+outcome<std::string> api_session::dry_run(local_request request) const {
+  request.target += request.target.find('?') == std::string::npos ? "?plan=true" : "&plan=true";
+  auto plan = TRY(call(request)).metadata;
+  if (plan.value("possible", false)) return plan.value("location", "");
+  return fail(fault::invalid, plan.value("/restrictions/0/message"_json_pointer, "The request would be refused"));
+}
+
+api_session api_session::with_all_permissions() const {
+  auto out = *this;
+  out.head.who.level = trust::full;
+  return out;
+}
+
+local_request update_request(const resource_ref& of, const local_reply& current, const field_changes& changes) {
+  auto body = current.metadata;
+  for (const char* derived : {"used_by", "expanded_config", "expanded_devices", "environment", "api_extensions"})
+    body.erase(derived);
+  for (const auto& one : changes) set_field(body, one.path, one.after);
+  return {"PUT", of.url(), std::move(body), current.etag};
+}
+
+std::string power_state_of(const nlohmann::json& instance) {
+  auto status = instance.value("status", "");
+  if (status == "Frozen" || status == "Freezing") return "frozen";
+  return has_word("Stopped Error", status) ? "stopped" : "running";
+}
+
+tl::unexpected<error> failure_of(const resource_ref& of, const error& why) {
+  return fail(why.code, of.title() + ": " + why.message, of.url());
+}
+
+outcome<void> check_deletions(const api_session& session, const change_set& changes,
+                              const std::set<std::string>& changing) {
+  auto leaving = changing;
+  for (const auto& one : changes.changes)
+    if (one.action == "delete") {
+      leaving.insert(one.of.key());
+      if (one.of.type == "project")
+        leaving.insert(resource_ref{"profile", one.of.name(), "/1.0/profiles/default"}.key());
+    }
+  for (const auto& one : changes.changes)
+    if (one.action == "delete")
+      if (auto good = check_deletion(session, one.of, leaving); !good) return failure_of(one.of, good.error());
+  return {};
+}
+
+} // namespace troupe

@@ -1,0 +1,88 @@
+#pragma once
+
+#include "actors/operations/saga.hpp"
+#include "actors/records/field_values.hpp"
+#include "gateway/apply/local_api.hpp"
+#include "messages/apply.capnp.h"
+
+namespace troupe {
+
+struct resource_ref {
+  std::string type;        // "instance", "storage_volume", or a resource kind
+  std::string project;     // empty for a resource of the server
+  std::string path;        // its URL without a query, not percent-encoded
+  std::string target = {}; // the cluster member whose own keys are meant
+
+  std::string name() const { return path.substr(path.rfind('/') + 1); }
+  std::string url(std::string_view below = {}) const;
+  resource_ref collection() const { return {type, project, path.substr(0, path.rfind('/')), target}; }
+  std::string key() const { return applied_key(project, path); }
+  /// For errors: `Instance "web" in project "shop"`.
+  std::string title() const;
+  bool has_data() const;
+};
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(resource_ref, type, project, path, target)
+
+struct planned_change {
+  std::string action; // as in ChangePlan.Resource
+  resource_ref of;
+  field_changes changes = {};
+  nlohmann::json body = {};    // of a create
+  bool overwrites = false;     // an update also applies if the resource no longer has the old values
+  std::string created_at = {}; // if set, a delete spares another resource of the same name
+};
+
+/// A resource that the document lists, with the fields that it gives.
+struct declared_resource {
+  resource_ref of;
+  std::string fields; // the names of those that an update can change
+  field_values values;
+};
+
+struct change_set {
+  std::string kind, description, entity; // of the saga
+  message<schema::Event> event;          // committed if there are changes
+  std::vector<planned_change> changes;   // the deletions come last
+  std::string document = {};             // PROJECT/NAME
+  std::vector<declared_resource> declared = {};
+  std::vector<resource_ref> unlisted = {}; // managed by the document, but no longer in it
+  std::vector<std::string> released = {};  // keys of records that it no longer needs
+};
+
+std::shared_ptr<saga> saga_of(const std::shared_ptr<const change_set>& changes, std::shared_ptr<const header> head);
+message<schema::ChangePlan> shown_plan(const change_set& changes);
+
+/// What the last apply has stored about a resource.
+struct applied_record {
+  std::string document;
+  resource_ref of;
+  field_values declared, observed;
+};
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(applied_record, document, of, declared, observed)
+
+/// The REST API in the name of one caller. Its calls block.
+struct api_session {
+  services& with;
+  local_api& api;
+  header head;
+
+  outcome<local_reply> call(const local_request& request) const { return api.call(head, request); }
+  /// nullopt: it does not exist.
+  outcome<std::optional<local_reply>> find(const resource_ref& of) const;
+  /// Why the server would refuse the request. On success, the cluster member that would serve it, or "".
+  outcome<std::string> dry_run(local_request request) const;
+  api_session with_all_permissions() const;
+};
+
+/// The PUT that makes these changes to what a GET has returned.
+local_request update_request(const resource_ref& of, const local_reply& current, const field_changes& changes);
+/// "running", "frozen" or "stopped"
+std::string power_state_of(const nlohmann::json& instance);
+/// Puts the resource's title in front of an error.
+tl::unexpected<error> failure_of(const resource_ref& of, const error& why);
+
+/// Whether the caller may delete these, and nothing else uses them. Users that are in `changing` do not count.
+outcome<void> check_deletions(const api_session& session, const change_set& changes,
+                              const std::set<std::string>& changing = {});
+
+} // namespace troupe

@@ -1,0 +1,77 @@
+#include "gateway/apply/document.hpp"
+
+#include "actors/records/project_homes.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/text.hpp"
+
+namespace troupe {
+namespace {
+
+outcome<nlohmann::json> list_collection(const api_session& session, const resource_ref& member) {
+  auto url = member.collection().url();
+  auto found = session.call({"GET", url + (url.find('?') == std::string::npos ? "?" : "&") + "recursion=1"});
+  // Some types of network have no forwards, and some pools no volumes.
+  if (!found && found.error().code != fault::forbidden && found.error().code != fault::invalid)
+    return tl::unexpected{found.error()};
+  return found ? std::move(found->metadata) : nlohmann::json::array();
+}
+
+void add_instance_fields(nlohmann::json& entry, const nlohmann::json& live) {
+  auto image = live["config"].value("volatile.base_image", "");
+  if (image.empty()) entry["source"] = {{"type", "none"}};
+  if (!image.empty()) entry["image"] = image;
+  entry["profiles"] = live["profiles"];
+  entry["state"] = power_state_of(live) == "stopped" ? "stopped" : "running";
+}
+
+nlohmann::json exported_entry(const document_list& list, const nlohmann::json& live) {
+  nlohmann::json out{{list.name_field, live[list.name_field]}};
+  for (const auto& [path, value] : fields_of(live, list.fields + ' ' + list.fixed))
+    if (path[0] != "config" || !(path[1].starts_with("volatile.") || path[1].starts_with("image.")))
+      set_field(out, path, value);
+  if (list.type == "instance") add_instance_fields(out, live);
+  return out;
+}
+
+std::vector<std::string> parents_in(const api_session& session, const nlohmann::json& document,
+                                    const document_list& list, const std::string& project) {
+  if (list.parent.empty()) return {""};
+  if (list.parent == "pool") return keys_of(session.with.db.read(), table::pools);
+  std::vector<std::string> out;
+  for (const auto& one : document.value(list.parent + 's', nlohmann::json::array()))
+    if (one["project"] == project) out.push_back(one["name"]);
+  return out;
+}
+
+outcome<void> export_list(const api_session& session, nlohmann::json& document, const document_list& list,
+                          const std::string& project) {
+  if (home_of(session.with.db.read(), project, feature_named(list.feature)) != project) return {};
+  for (const auto& parent : parents_in(session, document, list, project))
+    for (const auto& live : TRY(list_collection(session, list.ref(project, parent, "")))) {
+      if (!live.value("managed", true) || live.value("ephemeral", false)) continue;
+      auto entry = exported_entry(list, live);
+      entry["project"] = project;
+      if (!parent.empty()) entry[list.parent] = parent;
+      document[list.name].push_back(std::move(entry));
+    }
+  return {};
+}
+
+} // namespace
+
+outcome<nlohmann::json> export_document(const api_session& session, bool all_projects) {
+  auto out = nlohmann::json::object();
+  const auto& lists = document_lists();
+  std::vector<std::string> projects;
+  for (const auto& live : TRY(list_collection(session, lists.front().ref("", "", "")))) {
+    if (!all_projects && live["name"] != session.head.project) continue;
+    projects.push_back(live["name"]);
+    // Only an administrator could apply it.
+    if (session.head.who.level == trust::full) out["projects"].push_back(exported_entry(lists.front(), live));
+  }
+  for (const auto& list : std::span{lists}.subspan(1))
+    for (const auto& project : projects) TRY(export_list(session, out, list, project));
+  return out;
+}
+
+} // namespace troupe

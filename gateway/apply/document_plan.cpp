@@ -1,0 +1,209 @@
+#include "gateway/apply/document.hpp"
+
+#include "actors/records/cluster_features.hpp"
+#include "actors/records/project_homes.hpp"
+#include "gateway/views/event_scope.hpp"
+#include "messages/config_key.hpp"
+#include "messages/try.hpp"
+
+namespace troupe {
+namespace {
+
+bool declares_device(const field_values& declared, const std::string& device) {
+  auto at = declared.lower_bound({"devices", device});
+  return at != declared.end() && at->first.size() > 2 && at->first[0] == "devices" && at->first[1] == device;
+}
+
+// A rebuild or a start changes these, and no document should have to repeat them.
+bool is_set_by_server(const field_path& path) {
+  return path[0] == "config" && (path.back().starts_with("volatile.") || path.back().starts_with("image."));
+}
+
+/// The value that a field is to have. The server completes and normalizes what it is given, so a field that the
+/// document has not changed since `last` keeps the value that it had after that apply.
+nlohmann::json wanted_value(const field_path& path, const field_values& declared, const applied_record* last,
+                            const field_values& live) {
+  const auto& now = value_at(live, path);
+  bool was_declared = last != nullptr && last->declared.contains(path);
+  if (auto at = declared.find(path); at != declared.end()) {
+    if (was_declared && last->declared.at(path) == at->second) return value_at(last->observed, path);
+    bool keeps_choice = !was_declared && at->second == "auto" && path.back().ends_with(".address") && now.is_string();
+    return keeps_choice && now != "none" ? now : at->second;
+  }
+  if (was_declared) return path[0] == "profiles" ? nlohmann::json::array({"default"}) : nlohmann::json{};
+  if (path[0] == "devices" && declares_device(declared, path[1]) &&
+      (last == nullptr || !declares_device(last->declared, path[1])))
+    return {};
+  return last == nullptr || is_set_by_server(path) ? now : value_at(last->observed, path);
+}
+
+field_changes changes_of_entry(const document_entry& entry, const applied_record* last, const field_values& live) {
+  auto wanted = live;
+  wanted.insert(entry.values.begin(), entry.values.end());
+  if (last != nullptr) {
+    wanted.insert(last->declared.begin(), last->declared.end());
+    wanted.insert(last->observed.begin(), last->observed.end());
+  }
+  wanted.erase({"state"});
+  for (auto& [path, value] : wanted) value = wanted_value(path, entry.values, last, live);
+  auto out = changes_between(live, wanted);
+  for (auto& one : out) one.is_drift = last != nullptr && one.before != value_at(last->observed, one.path);
+  return out;
+}
+
+outcome<void> check_fixed_fields(const document_entry& entry, const nlohmann::json& live) {
+  for (std::string field : {"type", "content_type"})
+    if (auto given = entry.body.value(field, nlohmann::json{});
+        given.is_string() && given != "" && given != live[field])
+      return fail(fault::invalid, "Its " + field + " is " + live[field].dump() + ", which cannot be changed");
+  return {};
+}
+
+class document_planner {
+public:
+  document_planner(const api_session& session, apply_document document, bool validates)
+      : session_{session}, document_{std::move(document)}, validates_{validates} {
+    out_.kind = "apply.document";
+    out_.description = "Applying a document";
+    out_.document = in_project(session.head.project, document_.name);
+    out_.entity = "document/" + out_.document;
+  }
+
+  outcome<change_set> plan(bool prunes) && {
+    read_applied_records();
+    for (const auto& entry : document_.entries) {
+      if (auto good = plan_entry(entry); !good) return failure_of(entry.of, good.error());
+      out_.declared.push_back(entry);
+      applied_.erase(entry.of.key());
+    }
+    out_.changes.insert(out_.changes.begin(), stops_.begin(), stops_.end());
+    out_.changes.insert(out_.changes.end(), starts_.begin(), starts_.end());
+    if (!document_.name.empty()) TRY(plan_unlisted(prunes));
+    TRY(check_deletions(session_, out_, changing_));
+    config_map counts;
+    for (const auto& one : out_.changes)
+      counts[one.action] = std::to_string(std::ranges::count(out_.changes, one.action, &planned_change::action));
+    out_.event = lifecycle_event(session_.head, "document", document_.name.empty() ? "unnamed" : document_.name,
+                                 "document-applied", "/1.0/apply", counts);
+    return std::move(out_);
+  }
+
+private:
+  void read_applied_records() {
+    session_.with.db.read().scan(table::counters, applied_prefix, [&](std::string_view key, std::string_view bytes) {
+      auto record = nlohmann::json::parse(bytes).get<applied_record>();
+      if (record.document == out_.document) applied_.emplace(key, std::move(record));
+      return true;
+    });
+  }
+
+  /// Whether the entry's project has resources of that kind already. It may get them with this apply.
+  outcome<bool> has_own_already(const document_entry& entry) const {
+    const auto &feature = entry.list->feature, &project = entry.of.project;
+    if (feature.empty() || project == "default") return true;
+    auto records = session_.with.db.read();
+    bool exists = records.get(table::projects, project) && session_.head.who.knows(project);
+    bool has = exists && home_of(records, project, feature_named(feature)) == project;
+    auto listed = std::ranges::find_if(
+        document_.entries, [&](const auto& one) { return one.of.type == "project" && one.of.name() == project; });
+    if (!exists && listed == document_.entries.end())
+      return fail(fault::not_found, "The project does not exist, and the document does not list it");
+    auto given = listed == document_.entries.end() ? nlohmann::json{} : value_at(listed->values, {"config", feature});
+    bool by_default = exists ? has : has_word("always features.profiles features.storage.volumes", feature);
+    if (given.is_string() ? is_true(given.get<std::string>()) : by_default) return has;
+    return fail(fault::invalid, "The project has no " + entry.list->name + " of its own (" + feature +
+                                    "); list it with \"project: default\"");
+  }
+
+  outcome<void> plan_entry(const document_entry& entry) {
+    auto live = TRY(has_own_already(entry)) ? TRY(session_.find(entry.of)) : std::nullopt;
+    if (!live) return plan_new(entry);
+    TRY(check_fixed_fields(entry, live->metadata));
+    auto at = applied_.find(entry.of.key());
+    const auto* last = at == applied_.end() ? nullptr : &at->second;
+    if (last == nullptr && !session_.head.who.may("can_edit", guard_of_path(entry.of.project, entry.of.path)))
+      return fail(fault::forbidden, "not authorized");
+    if (entry.values.contains({"state"})) plan_power(entry, power_state_of(live->metadata), last);
+    auto changes = changes_of_entry(entry, last, fields_of(live->metadata, entry.fields));
+    if (changes.empty()) return {};
+    return add_change(entry, {"update", entry.of, changes}, update_request(entry.of, *live, changes));
+  }
+
+  outcome<void> plan_new(const document_entry& entry) {
+    auto changes = changes_of_entry(entry, nullptr, {});
+    if (entry.of.type == "profile" && entry.of.name() == "default") // it comes with its project
+      return add_change(entry, {.action = "update", .of = entry.of, .changes = changes, .overwrites = true}, {});
+    if (entry.of.type == "instance" && !entry.body.contains("source"))
+      return fail(fault::invalid, R"(It does not exist, and has no "image" or "source" to be created from)");
+    if (entry.of.type == "instance" && value_at(entry.values, {"state"}) != "stopped")
+      starts_.push_back({"start", entry.of});
+    auto placed = entry.of;
+    placed.target = entry.target;
+    return add_change(entry, {"create", placed, changes, entry.body}, {"POST", placed.collection().url(), entry.body});
+  }
+
+  void plan_power(const document_entry& entry, const std::string& now, const applied_record* last) {
+    const auto& wanted = entry.values.at({"state"});
+    if (wanted == now) return;
+    bool is_drift = last != nullptr && value_at(last->declared, {"state"}) == wanted;
+    field_changes change{{.path = {"state"}, .before = now, .after = wanted, .is_drift = is_drift}};
+    if (wanted == "stopped") return stops_.push_back({"stop", entry.of, change});
+    starts_.push_back({now == "frozen" ? "unfreeze" : "start", entry.of, change});
+  }
+
+  // By a search of its text, which may see a dependency where there is none. That only skips a validation.
+  bool depends_on_earlier_change(const document_entry& entry) const {
+    auto mentions = entry.body.dump() + entry.of.path + " default " + entry.of.project;
+    auto is_mentioned = [&](const planned_change& one) { return mentions.find(one.of.name()) != std::string::npos; };
+    return !stops_.empty() || std::ranges::any_of(out_.changes, is_mentioned);
+  }
+
+  outcome<void> add_change(const document_entry& entry, planned_change change, const local_request& request) {
+    if (validates_ && !request.method.empty() && !depends_on_earlier_change(entry)) TRY(session_.dry_run(request));
+    if (change.action == "update") changing_.insert(entry.of.key());
+    out_.changes.push_back(std::move(change));
+    return {};
+  }
+
+  // Users before what they use: the reverse of the order of creation.
+  outcome<void> plan_unlisted(bool prunes) {
+    const auto& lists = document_lists();
+    // The resources of project default go last, because other projects may use them.
+    std::multimap<std::tuple<bool, ptrdiff_t, size_t>, resource_ref, std::greater<>> ordered;
+    for (const auto& [key, record] : applied_) {
+      bool is_permanent = record.of.name() == "default" && has_word("project profile", record.of.type);
+      auto live = is_permanent ? std::nullopt : TRY(session_.find(record.of));
+      auto list = std::ranges::find(lists, record.of.type, &document_list::type) - lists.begin();
+      if (live)
+        ordered.emplace(std::tuple{record.of.project != "default", list, SIZE_MAX - live->metadata["used_by"].size()},
+                        record.of);
+      if (is_permanent) out_.released.push_back(key);
+    }
+    for (const auto& [_, one] : ordered) {
+      if (prunes) out_.changes.push_back({"delete", one});
+      if (!prunes) out_.unlisted.push_back(one);
+    }
+    return {};
+  }
+
+  const api_session& session_;
+  const apply_document document_;
+  const bool validates_;
+  std::map<std::string, applied_record, std::less<>> applied_;
+  std::vector<planned_change> stops_, starts_;
+  std::set<std::string> changing_;
+  change_set out_;
+};
+
+} // namespace
+
+outcome<change_set> plan_document(const api_session& session, schema::ApplyPost::Reader post, bool validates) {
+  auto document = TRY(parse_document(view(post.getDocument()), session.head.project));
+  if (post.getPrune() && document.name.empty())
+    return fail(fault::invalid,
+                "Only a document with a \"name\" can be pruned: the name identifies its resources");
+  TRY(check_known_to_all(session.with.db.read(), {{}, {{table::counters, std::string{applied_prefix}, ""}}}));
+  return document_planner{session, std::move(document), validates}.plan(post.getPrune());
+}
+
+} // namespace troupe

@@ -1,0 +1,105 @@
+#include "gateway/apply/resource_actions.hpp"
+
+#include "messages/try.hpp"
+
+namespace troupe {
+namespace {
+
+constexpr int stop_timeout_seconds = 120, racing_attempts = 5;
+
+outcome<void> send_for_effect(const api_session& session, const local_request& request) {
+  auto done = session.call(request);
+  if (done || done.error().code == fault::not_found) return {};
+  return tl::unexpected{done.error()};
+}
+
+// Another client or the autostart may change the resource between the read and the request.
+outcome<void> with_current(const api_session& session, const resource_ref& of,
+                           const std::function<outcome<void>(const local_reply&)>& act) {
+  outcome<void> done;
+  for (int attempt = 0; attempt < racing_attempts; ++attempt) {
+    auto live = TRY(session.find(of));
+    done = live ? act(*live) : outcome<void>{};
+    if (done || done.error().code == fault::unavailable) break;
+  }
+  return done;
+}
+
+outcome<void> delete_cached_images(const api_session& session, const std::string& project) {
+  resource_ref images{"image", project, "/1.0/images"};
+  for (const auto& image : TRY(session.call({"GET", images.url() + "&recursion=1"})).metadata)
+    if (image.value("cached", false) && image.value("project", "") == project)
+      TRY(send_for_effect(session, {"DELETE", images.url('/' + image.value("fingerprint", ""))}));
+  return {};
+}
+
+outcome<void> prepare_instance_deletion(const api_session& session, const resource_ref& of, const nlohmann::json& live,
+                                        bool is_unprotected) {
+  constexpr const char* protection = "security.protection.delete";
+  if (is_true(live["expanded_config"].value(protection, ""))) {
+    if (!is_unprotected) return fail(fault::forbidden, "It is protected from deletion (security.protection.delete)");
+    TRY(send_for_effect(session, {"PATCH", of.url(), {{"config", {{protection, "false"}}}}}));
+  }
+  return power_state_of(live) == "stopped" ? outcome<void>{}
+                                           : send_for_effect(session, power_request(of, "stop", true));
+}
+
+} // namespace
+
+local_request power_request(const resource_ref& instance, const std::string& action, bool force) {
+  return {"PUT", instance.url("/state"), {{"action", action}, {"force", force}, {"timeout", stop_timeout_seconds}}};
+}
+
+outcome<void> restore_power_state(const api_session& session, const planned_change& change) {
+  bool is_new = change.changes.empty(); // nothing in it needs a clean shutdown
+  std::string wanted = is_new ? "stopped" : change.changes.front().before;
+  return with_current(session, change.of, [&](const local_reply& live) -> outcome<void> {
+    auto now = power_state_of(live.metadata);
+    if (now == wanted) return {};
+    if (wanted == "stopped")
+      return send_for_effect(session, power_request(change.of, "stop", is_new)).or_else([&](const error&) {
+        return send_for_effect(session, power_request(change.of, "stop", true));
+      });
+    if (now != "running") TRY(send_for_effect(session, power_request(change.of, "start")));
+    return wanted == "frozen" ? send_for_effect(session, power_request(change.of, "freeze")) : outcome<void>{};
+  });
+}
+
+outcome<void> update_fields(const api_session& session, const resource_ref& of, const field_changes& changes) {
+  return with_current(session, of, [&](const local_reply& live) -> outcome<void> {
+    auto is_done = [&](const field_change& one) {
+      return value_at(fields_of(live.metadata, one.path[0]), one.path) == one.after;
+    };
+    if (std::ranges::all_of(changes, is_done)) return {};
+    return send_for_effect(session, update_request(of, live, changes));
+  });
+}
+
+outcome<void> rename_back(const api_session& session, const planned_change& change) {
+  const auto& name = change.changes.front();
+  auto renamed = change.of;
+  renamed.path.replace(renamed.path.size() - name.before.get<std::string>().size(), std::string::npos,
+                       name.after.get<std::string>());
+  return send_for_effect(session, {"POST", renamed.url(), {{"name", name.before}, {"server_name", name.before}}});
+}
+
+outcome<void> delete_resource(const api_session& session, const resource_ref& of, const std::string& created_at,
+                              bool is_unprotected) {
+  return with_current(session, of, [&](const local_reply& live) -> outcome<void> {
+    if (!created_at.empty() && live.metadata.value("created_at", "") != created_at) return {};
+    if (of.type == "instance") TRY(prepare_instance_deletion(session, of, live.metadata, is_unprotected));
+    if (of.type == "project") TRY(delete_cached_images(session, of.name()));
+    return send_for_effect(session, {"DELETE", of.url()});
+  });
+}
+
+outcome<void> while_unavailable(const api_session& session, const std::function<outcome<void>()>& attempt) {
+  auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes{1};
+  auto done = attempt();
+  while (!done && done.error().code == fault::unavailable && std::chrono::steady_clock::now() < deadline &&
+         session.api.pause(std::chrono::milliseconds{500}))
+    done = attempt();
+  return done;
+}
+
+} // namespace troupe

@@ -1,0 +1,102 @@
+#include "gateway/apply/user_projects.hpp"
+
+#include "actors/operations/helper_steps.hpp"
+#include "gateway/apply/apply.hpp"
+#include "gateway/trust/door.hpp"
+#include "gateway/trust/trust.hpp"
+#include "messages/try.hpp"
+
+#include <nlohmann/json.hpp>
+#include <pwd.h>
+#include <sys/stat.h>
+
+namespace troupe {
+namespace {
+
+struct host_user {
+  std::string name, home; // the home is empty unless the user owns it: an account's may be "/"
+  uid_t uid;
+  gid_t gid;
+};
+
+outcome<host_user> find_host_user(uint32_t uid) {
+  std::array<char, 4096> buffer{};
+  passwd entry{};
+  passwd* found = nullptr;
+  if (getpwuid_r(uid, &entry, buffer.data(), buffer.size(), &found) != 0 || found == nullptr)
+    return fail(fault::forbidden, "The UID " + std::to_string(uid) + " has no account on this host");
+  struct stat home {};
+  bool owns_home = uid != 0 && ::stat(entry.pw_dir, &home) == 0 && home.st_uid == uid &&
+                   std::string_view{entry.pw_dir}.find(',') == std::string_view::npos;
+  return host_user{entry.pw_name, owns_home ? entry.pw_dir : "", uid, entry.pw_gid};
+}
+
+outcome<std::string> pool_for_users(const snapshot& records) {
+  auto devices = expand(records, "default", {"default"}, {}, {}).devices;
+  if (const auto* root = root_disk(devices)) return std::string{get(*root, "pool")};
+  return fail(fault::wrong_state, "The server is not set up: the default profile has no root disk. An administrator "
+                                  "can run troupe init");
+}
+
+nlohmann::json document_for(const host_user& user, const std::string& pool) {
+  auto name = project_of_user(user.uid), uid = std::to_string(user.uid), gid = std::to_string(user.gid);
+  config_map project{{project_owner_key, user.name},
+                     {"features.networks.zones", "true"},
+                     {"restricted", "true"},
+                     {"restricted.containers.nesting", "allow"},
+                     {"restricted.devices.gpu", "allow"},
+                     {"restricted.networks.access", name}},
+      profile;
+  if (!user.home.empty())
+    project.insert({{"restricted.devices.disk", "allow"}, {"restricted.devices.disk.paths", user.home}});
+  if (user.uid != 0 && user.gid != 0) {
+    project.insert({{"restricted.idmap.uid", uid}, {"restricted.idmap.gid", gid}});
+    profile["raw.idmap"] = "uid " + uid + ' ' + uid + "\ngid " + gid + ' ' + gid;
+  }
+  device_map devices{{"root", {{"type", "disk"}, {"path", "/"}, {"pool", pool}}},
+                     {"eth0", {{"type", "nic"}, {"name", "eth0"}, {"network", name}}}};
+  nlohmann::json out{{"name", name}};
+  out["projects"].push_back({{"name", name}, {"description", "Project of the user " + user.name}, {"config", project}});
+  out["networks"].push_back({{"name", name}, {"type", "bridge"}, {"description", "Network of the user " + user.name}});
+  out["profiles"].push_back({{"name", "default"}, {"project", name}, {"config", profile}, {"devices", devices}});
+  return out;
+}
+
+} // namespace
+
+bool user_projects::is_ready(uint32_t uid, const snapshot& records) {
+  std::lock_guard guard{lock_};
+  return !waiting_.contains(uid) && records.get(table::projects, project_of_user(uid));
+}
+
+void user_projects::create(uint32_t uid, then_type then) {
+  std::unique_lock held{lock_};
+  auto& waiting = waiting_[uid];
+  waiting.push_back(std::move(then));
+  if (waiting.size() > 1) return;
+  held.unlock();
+  if (!with_.blocking.submit([this, uid] { begin_apply(uid); }))
+    finish(uid, fail(fault::busy, "The server is overloaded; try again"));
+}
+
+// An existing project must not be adopted: it may be another user's.
+void user_projects::begin_apply(uint32_t uid) {
+  auto apply = [&]() -> outcome<void> {
+    if (with_.db.read().get(table::projects, project_of_user(uid))) return {};
+    auto user = TRY(find_host_user(uid));
+    auto document = document_for(user, TRY(pool_for_users(with_.db.read()))).dump();
+    auto post = message<schema::ApplyPost>::make([&](auto out) { out.setDocument(document); });
+    return run_operation_and_wait(with_, role::apply,
+                                  begin_changes{{std::make_shared<header>(header{unix_principal(uid)}), post}});
+  };
+  finish(uid, apply());
+}
+
+void user_projects::finish(uint32_t uid, const outcome<void>& done) {
+  std::unique_lock held{lock_};
+  auto waiting = waiting_.extract(uid);
+  held.unlock();
+  for (const auto& then : waiting.mapped()) then(done);
+}
+
+} // namespace troupe

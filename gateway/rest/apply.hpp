@@ -1,0 +1,11 @@
+#pragma once
+
+#include "gateway/rest/request.hpp"
+
+namespace troupe {
+
+void post_apply(const rest_request& from);
+void get_apply_export(const rest_request& from);
+void post_revert(const rest_request& from);
+
+} // namespace troupe
