@@ -20,7 +20,7 @@ def sizes():
     for file in (BIN.parent / "ui/assets").iterdir():
         if file.suffix not in (".gz", ".br"):
             part = file.name.split("-")[0]
-            part = part if part in ("terminal", "display", "yaml") else "page"
+            part = part if part in ("terminal", "display", "yaml", "manual_pages") else "page"
             found[part] = found.get(part, 0) + len(gzip.compress(file.read_bytes())) / 1000
     return {part: round(size) for part, size in found.items()}
 

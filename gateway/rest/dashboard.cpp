@@ -1,0 +1,43 @@
+#include "gateway/rest/dashboard.hpp"
+
+#include "actors/usage/usage.hpp"
+#include "gateway/views/backup_status.hpp"
+#include "gateway/views/json_lists.hpp"
+#include "gateway/views/overview.hpp"
+
+namespace troupe {
+namespace {
+
+void reply_with_usage(const rest_request& from, read_usage request) {
+  request.range = from.http->parameter("range");
+  auto reply = [from](const outcome<read_usage::reply_type>& found) {
+    found ? reply_sync(from, to_json(*found)) : reply_error(from, found.error());
+  };
+  ask<read_usage::reply_type>(from, role::usage, reply, std::move(request));
+}
+
+} // namespace
+
+void get_overview(const rest_request& from) {
+  reply_from_blocking_thread(
+      from, [from]() -> outcome<std::string> { return to_json(overview_for(from.with(), from.head->who)); });
+}
+
+void get_backup_status(const rest_request& from) {
+  reply_from_blocking_thread(from, [from]() -> outcome<std::string> {
+    auto project = is_true(from.http->parameter("all-projects")) ? "" : from.project;
+    json_list list;
+    for (const auto& one : backup_statuses(from.with().db.read(), from.head->who, project)) list.next() += to_json(one);
+    return std::move(list).take();
+  });
+}
+
+void get_host_usage(const rest_request& from) {
+  reply_with_usage(from, {.pool = std::string{from.http->parameter("pool")}});
+}
+
+void get_instance_usage(const rest_request& from) {
+  reply_with_usage(from, {.instance = in_project(from.head->project, from.parameter(0))});
+}
+
+} // namespace troupe
