@@ -74,11 +74,40 @@ constexpr value_form pem_certificate{"string", "a certificate in PEM format",
                                      true};
 constexpr value_form pem_key{"string", "a private key in PEM format",
                              [](std::string_view v) { return v.find("PRIVATE KEY-----") != v.npos; }, true};
+constexpr value_form domain_list{"string", "DNS names, separated by commas", [](std::string_view v) {
+                                   return std::ranges::all_of(words_of(lower(v)), [](const std::string& name) {
+                                     return !name.empty() && name.front() != '-' &&
+                                            name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.-*") ==
+                                                name.npos;
+                                   });
+                                 }};
+constexpr value_form environment_lines{"string", "lines of NAME=VALUE",
+                                       [](std::string_view v) {
+                                         return v.find('\0') == v.npos &&
+                                                std::ranges::all_of(split(v, '\n'), [](auto line) {
+                                                  return trimmed(line).empty() || line.find('=') != line.npos;
+                                                });
+                                       },
+                                       true};
+constexpr value_form loki_types{
+    "string", "lifecycle, logging or security, separated by commas", [](std::string_view v) {
+      return std::ranges::all_of(words_of(v),
+                                 [](const std::string& type) { return has_word("lifecycle logging security", type); });
+    }};
 constexpr value_form voter_count{
     "integer", "an odd number", [](std::string_view v) { return v.back() % 2 == 1; }, false, 3, 15};
 
 // clang-format off
 constexpr config_key server_rows[] = {
+    {"acme.agree_tos", forms::boolean, "false", "Agree to the terms of the ACME service"},
+    {"acme.ca_url", issuer_url, "https://acme-v02.api.letsencrypt.org/directory", "Directory URL of the ACME service"},
+    {"acme.challenge", ascii, "HTTP-01", "How the server proves that it controls the domain", {.choices = "HTTP-01 DNS-01"}},
+    {"acme.domain", domain_list, "", "Domains of the server's certificate; empty: it is self-signed"},
+    {"acme.email", ascii, "", "E-mail address of the ACME account"},
+    {"acme.http.port", ascii, ":80", "[ADDRESS]:PORT at which HTTP-01 challenges are answered"},
+    {"acme.provider", ascii, "", "lego's name of the DNS provider, for DNS-01"},
+    {"acme.provider.environment", environment_lines, "", "Environment variables for lego, such as the provider's credentials", {.secret = true}},
+    {"acme.provider.resolvers", ascii, "", "Comma-separated DNS servers at which lego checks its records"},
     {"backups.compression_algorithm", forms::compression, "gzip",
      "Compression of backups: none, gzip, bzip2, lzma, xz or zstd, optionally with a level as in zstd-19"},
     {"cloud.replace_after", forms::range<1, 86400>, "600",
@@ -144,6 +173,15 @@ constexpr config_key server_rows[] = {
     {"images.default_architecture", ascii, "", "Architecture of remote images whose alias has none; empty: the host's"},
     {"images.remote_cache_expiry", forms::range<0, 36500>, "10",
      "Days until an unused cached image is deleted; 0: never"},
+    {"loki.api.ca_cert", pem_certificate, "", "CA of the Loki server, in PEM; empty: the host's"},
+    {"loki.api.url", ascii, "", "URL of the Loki server, without /loki/api/v1/push; empty: no events are sent"},
+    {"loki.auth.password", secret_text, "", "Password for Loki", {.secret = true}},
+    {"loki.auth.username", ascii, "", "User name for Loki"},
+    {"loki.instance", ascii, "", "Value of the label instance; empty: the name of the server or cluster member"},
+    {"loki.labels", ascii, "", "Comma-separated fields that become labels, such as action or requester-username"},
+    {"loki.loglevel", ascii, "info", "Lowest level of the log lines that are sent", {.choices = "trace debug info warn warning error fatal panic"}},
+    {"loki.types", loki_types, "lifecycle,logging", "Event types that are sent to Loki"},
+    {"metrics.history.interval", forms::range<0, 60>, "60", "Seconds between two samples of the usage history; 0: none are taken"},
     {"network.ovn.ca_cert", pem_certificate, "", "CA of OVN's databases, in PEM. If unset, /etc/ovn/ovn-central.crt"},
     {"network.ovn.client_cert", pem_certificate, "", "Client certificate for OVN, in PEM. If unset, /etc/ovn/cert_host"},
     {"network.ovn.client_key", pem_key, "", "Its private key, in PEM. If unset, /etc/ovn/key_host", {.secret = true}},
@@ -241,6 +279,13 @@ outcome<int64_t> later_by(int64_t seconds, std::string_view span) {
     rest.remove_prefix(static_cast<size_t>(end - rest.data()) + 1);
   }
   return timegm(&parts);
+}
+
+outcome<int64_t> token_expiry(const snapshot& records, std::string_view asked) {
+  int64_t out = 0;
+  for (const auto& span : {server_text(records, "core.remote_token_expiry"), std::string{asked}})
+    if (!span.empty()) out = std::min(TRY(later_by(now_seconds(), span)), out == 0 ? INT64_MAX : out);
+  return out;
 }
 
 config_map server_config(const snapshot& records) {

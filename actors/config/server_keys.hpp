@@ -27,4 +27,7 @@ config_map shown_server_config(const snapshot& records);
 /// same moment.
 outcome<int64_t> later_by(int64_t seconds, std::string_view span);
 
+/// When a trust token ends that is issued now, in seconds; 0: never. `asked` can only shorten core.remote_token_expiry.
+outcome<int64_t> token_expiry(const snapshot& records, std::string_view asked);
+
 } // namespace troupe

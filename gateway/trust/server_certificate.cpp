@@ -75,6 +75,17 @@ outcome<key_pair> load_or_make_server_certificate(const std::string& directory, 
   return load_or_make_pair(directory + "/server", [&] { return make_server_keys(host_name, "P-384"); });
 }
 
+outcome<void> store_acme_certificate(const std::string& directory, const key_pair& pair) {
+  return write_file(directory + "/acme/server.pem", pair.key + pair.certificate, 0600);
+}
+
+std::optional<key_pair> load_acme_certificate(const std::string& directory) {
+  auto both = read_whole_file(directory + "/acme/server.pem").value_or("");
+  auto chain = both.find("-----BEGIN CERTIFICATE");
+  if (chain == std::string::npos) return std::nullopt;
+  return key_pair{both.substr(chain), both.substr(0, chain)};
+}
+
 outcome<key_pair> load_or_make_replication_certificate(const std::string& directory, const std::string& host_name) {
   return load_or_make_pair(directory + "/replication",
                            [&] { return make_self_signed(options_for("replication@" + host_name, "clientAuth", "")); });

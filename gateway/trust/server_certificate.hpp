@@ -2,6 +2,7 @@
 
 #include "runtime/base/certificate.hpp"
 
+#include <optional>
 #include <string>
 
 namespace troupe {
@@ -11,7 +12,12 @@ namespace troupe {
 /// identity would lock out every client. Blocks on files.
 outcome<key_pair> load_or_make_server_certificate(const std::string& directory, const std::string& host_name);
 
-/// The same for DIRECTORY/replication.crt and .key, with which replication jobs are clients of their sources.
+/// The certificate of an ACME service. It is one file with its key, so that no crash separates the two. Block.
+outcome<void> store_acme_certificate(const std::string& directory, const key_pair& pair);
+std::optional<key_pair> load_acme_certificate(const std::string& directory);
+
+/// The same as for the server's, for DIRECTORY/replication.crt and .key, with which replication jobs are clients of
+/// their sources.
 outcome<key_pair> load_or_make_replication_certificate(const std::string& directory, const std::string& host_name);
 
 /// A new one that a member of a cluster shows to the others. EC P-256: a new leader shakes hands with all of them.

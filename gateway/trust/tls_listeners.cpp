@@ -98,6 +98,8 @@ outcome<void> tls_listeners::load_identity() {
   auto authority = certificate_authority::load(with_.dir.path);
   if (!authority) return tl::unexpected{authority.error()};
   auto records = with_.db.read();
+  if (!server_text(records, "acme.domain").empty() && server_flag(records, "acme.agree_tos"))
+    *pair = load_acme_certificate(with_.dir.path).value_or(*pair);
   auto shown = recorded_pair(records, table::cluster_facts, cluster_pair_key).value_or(*pair);
   auto own = recorded_pair(records, table::meta, own_pair_key);
   auto for_members = own ? tls_identity::make(own->certificate, own->key, nullptr) : nullptr;
