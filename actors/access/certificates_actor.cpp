@@ -89,12 +89,6 @@ std::string token_metadata(const issue_token& request, int64_t expires_at) {
   return json.dump();
 }
 
-outcome<int64_t> expiry_of(const snapshot& records) {
-  auto span = server_text(records, "core.remote_token_expiry");
-  if (span.empty()) return 0;
-  return later_by(now_seconds(), span);
-}
-
 outcome<void> check_token(const trust_ptr& me, const issue_token& request) {
   if (me->tokens.size() >= tokens_max) return fail(fault::too_large, "There are 1000 tokens already; revoke some");
   return asked_for(request.request).read([&](auto put) -> outcome<void> {
@@ -119,7 +113,8 @@ begin_live token_operation(const trust_ptr& me, const issue_token& request, int6
 
 answers<issued_token> issue(const trust_ptr& me, const issue_token& request) {
   if (auto good = check_token(me, request); !good) return good.error();
-  auto expires_at = expiry_of(me->with.db.read());
+  auto expires_at =
+      token_expiry(me->with.db.read(), request.request.read([](auto post) { return text(post.getExpiry()); }));
   if (!expires_at) return expires_at.error();
   auto promise = promise_of(me->self);
   auto secret = random_hex(secret_bytes);

@@ -12,11 +12,11 @@ using group_record = message<schema::AuthGroup>;
 using provider_group_record = message<schema::IdentityProviderGroup>;
 
 struct change_identity { // -> operation_record
-  enum class verb : uint8_t { create, update, patch, remove };
+  enum class verb : uint8_t { create, update, patch, remove, set_token };
   verb what = verb::create;
   std::shared_ptr<const header> head;
   std::string key, etag;  // METHOD/ID; create: unused
-  identity_record record; // create: as it shall be
+  identity_record record; // create: as it shall be; set_token: the hash and expiry of a bearer's token, or none
   message<schema::IdentityPut> body;
   std::vector<std::string> given; // patch: the fields of `body` that count
 };
@@ -67,6 +67,6 @@ std::string pending_id(const std::string& secret);
 bool is_token_of_identity(const snapshot& records, const std::string& secret);
 
 inline constexpr std::string_view tls_type = "Client certificate", pending_type = "Client certificate (pending)",
-                                  oidc_type = "OIDC client";
+                                  oidc_type = "OIDC client", bearer_type = "Client token bearer";
 
 } // namespace troupe

@@ -62,11 +62,45 @@ void make_fit(saga& plan, const certificate& shown) {
   plan.commit.conditions.push_back(absent(table::certificates, shown.fingerprint));
 }
 
+outcome<plan_ptr> create_bearer_identity(const snapshot& records, const change_identity& request,
+                                         schema::Identity::Reader wanted) {
+  bool is_taken = false;
+  records.scan(records_of, identity_key("bearer", ""), [&](std::string_view, std::string_view bytes) {
+    is_taken = identity_record::from_bytes(bytes).read([&](auto i) { return i.getName() == wanted.getName(); });
+    return !is_taken;
+  });
+  if (is_taken) return fail(fault::already_exists, "A bearer identity with this name already exists");
+  auto plan = plan_new(*request.head, request.record);
+  expect_groups(records, *plan, to_vector(wanted.getGroups()));
+  return plan;
+}
+
+// A token carries the identity's permissions, so only a client that could grant them may issue one.
+outcome<plan_ptr> set_token(const snapshot& records, const change_identity& request, const identity_record& before) {
+  if (!request.key.starts_with("bearer/")) return fail(fault::invalid, "Only a bearer identity has a token");
+  auto groups = before.read([](auto i) { return to_vector(i.getGroups()); });
+  if (auto good = check_gift(request.head->who, rights_of(records, groups)); !good) return tl::unexpected{good.error()};
+  auto plan = identity_plan(*request.head, "Updating identity", request.key);
+  plan->commit.conditions.push_back(unchanged(records, records_of, request.key));
+  expect_groups(records, *plan, groups);
+  request.record.read([&](schema::Identity::Reader token) {
+    plan->commit.writes.push_back(put(records_of, request.key, changed(before, [&](schema::Identity::Builder i) {
+                                        i.setTokenHash(token.getTokenHash());
+                                        i.setTokenExpiresAt(token.getTokenExpiresAt());
+                                      })));
+    const auto* action = token.getTokenHash().size() > 0 ? "identity-token-issued" : "identity-token-revoked";
+    bool had_one = before.read([](auto i) { return i.getTokenHash().size() > 0; });
+    plan->commit.events.push_back(access_event(*plan, "identity", request.key, action, had_one));
+  });
+  return plan;
+}
+
 outcome<plan_ptr> create(const snapshot& records, const change_identity& request) {
   return request.record.read([&](schema::Identity::Reader i) -> outcome<plan_ptr> {
     if (auto good = check_access_name("Identity", view(i.getName())); !good) return tl::unexpected{good.error()};
     if (auto good = check_groups_of(records, request.head->who, to_vector(i.getGroups())); !good)
       return tl::unexpected{good.error()};
+    if (view(i.getType()) == bearer_type) return create_bearer_identity(records, request, i);
     auto record = request.record;
     auto shown = is_pending(i) ? outcome<certificate>{} : new_certificate(records, view(i.getTlsCertificate()));
     if (!shown) return tl::unexpected{shown.error()};
@@ -164,6 +198,7 @@ outcome<plan_ptr> plan_identity(const snapshot& records, const change_identity& 
   if (!request.etag.empty() && request.etag != etag_of(record->bytes()))
     return fail(fault::precondition, "The identity was changed in the meantime (ETag does not match)");
   if (request.what == identity_verb::remove) return remove(records, request);
+  if (request.what == identity_verb::set_token) return set_token(records, request, *record);
   return update(records, request, *record);
 }
 

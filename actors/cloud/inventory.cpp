@@ -7,6 +7,7 @@
 #include "backends/cloud/host_disks.hpp"
 #include "messages/percent.hpp"
 #include "messages/try.hpp"
+#include "messages/version.hpp"
 #include "net/links.hpp"
 #include "runtime/base/text.hpp"
 

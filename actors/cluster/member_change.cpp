@@ -8,6 +8,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "messages/json.hpp"
+#include "messages/version.hpp"
 #include "runtime/base/uuid.hpp"
 
 namespace troupe {

@@ -6,6 +6,7 @@
 #include "actors/config/config_keys.hpp"
 #include "actors/config/oidc_settings.hpp"
 #include "actors/config/server_keys.hpp"
+#include "actors/events/loki_keys.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/networks/networks.hpp"
 #include "actors/records/members.hpp"
@@ -65,7 +66,14 @@ void keep_hidden(config_map& after, const config_map& before) {
     if (auto* row = find_server_key(key); row && row->secret && value == "true") value = get(before, key);
 }
 
-outcome<std::shared_ptr<saga>> plan_config(const snapshot& records, const change_server_config& request) {
+outcome<void> check_acme_config(const config_map& config) {
+  if (get(config, "acme.challenge") != "DNS-01" || config.contains("acme.provider") || !config.contains("acme.domain"))
+    return {};
+  return fail(fault::invalid, "The challenge DNS-01 needs acme.provider");
+}
+
+outcome<std::shared_ptr<saga>> plan_config(const services& with, const change_server_config& request) {
+  auto records = with.db.read();
   auto before = server_config(records);
   auto after = request.config;
   keep_hidden(after, before);
@@ -78,6 +86,7 @@ outcome<std::shared_ptr<saga>> plan_config(const snapshot& records, const change
   }
   TRY(check_server_config(after));
   TRY(check_oidc_config(after));
+  TRY(check_acme_config(after));
   auto plan = std::make_shared<saga>();
   plan->kind = "server.update";
   plan->description = "Updating server configuration";
@@ -86,6 +95,7 @@ outcome<std::shared_ptr<saga>> plan_config(const snapshot& records, const change
   add_door_steps(*plan, before, after);
   TRY(add_network_step(*plan, before, after));
   TRY(plan_file_moves(*plan, records, before, after));
+  TRY(plan_loki_sink(*plan, with, records, before, after));
   config_map context;
   if (add_provider_step(*plan, before, after)) context.emplace(narrowed_mark, "true");
   if (is_true(get(before, authority_key)) && !is_true(get(after, authority_key)))
@@ -107,7 +117,7 @@ std::string new_password(const change_server_config& request) {
 using record_promise = sure_promise;
 
 void begin(caf::event_based_actor* self, services& with, const change_server_config& request, record_promise promise) {
-  auto plan = plan_config(with.db.read(), request);
+  auto plan = plan_config(with, request);
   if (!plan) {
     promise.deliver(plan.error());
     return;

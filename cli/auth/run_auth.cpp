@@ -35,6 +35,11 @@ outcome<std::string> identity_path(const invocation& call) {
          percent_encoded(typed.substr(slash + 1));
 }
 
+outcome<std::string> bearer_token_path(const invocation& call) {
+  if (!call.text("IDENTITY").starts_with("bearer/")) return call.misuse("Only a bearer/NAME identity has a token");
+  return TRY(identity_path(call)) + "/token";
+}
+
 outcome<void> list(const invocation& call, const std::string& path, std::span<const column> columns) {
   auto all = get_there(call, path);
   return all ? print_old_list(call, columns, *all) : tl::unexpected{all.error()};
@@ -125,9 +130,15 @@ outcome<void> run_identity_show(const invocation& call) {
 }
 outcome<void> run_identity_create(const invocation& call) {
   auto& typed = call.text("IDENTITY");
-  if (!typed.starts_with("tls/"))
-    return fail(fault::invalid, "Only tls identities can be created; others are added at their first login");
-  json body{{"name", typed.substr(4)}, {"groups", split_nonempty(call.text("--groups"), ',')}};
+  bool is_bearer = typed.starts_with("bearer/");
+  if (!typed.starts_with("tls/") && !is_bearer)
+    return fail(fault::invalid, "Only tls and bearer identities can be created; others are added at their first login");
+  json body{{"name", typed.substr(typed.find('/') + 1)}, {"groups", split_nonempty(call.text("--groups"), ',')}};
+  if (is_bearer) {
+    if (!call.text("FILE").empty()) return call.misuse("A bearer identity has no certificate");
+    body["type"] = "Client token bearer";
+    return change_there(call, "POST", std::string{identities} + "/bearer", body);
+  }
   if (call.text("FILE").empty()) {
     body["token"] = true;
     auto there = TRY(chosen_server(call));
@@ -142,6 +153,15 @@ outcome<void> run_identity_create(const invocation& call) {
 outcome<void> run_identity_delete(const invocation& call) {
   auto path = TRY(identity_path(call));
   return change_there(call, "DELETE", path, nullptr);
+}
+outcome<void> run_identity_token_issue(const invocation& call) {
+  auto there = TRY(chosen_server(call));
+  json body{{"expiry", call.text("--expiry")}};
+  std::cout << text_of(TRY(there.at.change("POST", TRY(bearer_token_path(call)), body)), "token") << '\n';
+  return {};
+}
+outcome<void> run_identity_token_revoke(const invocation& call) {
+  return change_there(call, "DELETE", TRY(bearer_token_path(call)), nullptr);
 }
 outcome<void> run_identity_group_add(const invocation& call) { return change_identity_group(call, true); }
 outcome<void> run_identity_group_remove(const invocation& call) { return change_identity_group(call, false); }

@@ -17,6 +17,8 @@ outcome<void> run_identity_list(const invocation& call);
 outcome<void> run_identity_show(const invocation& call);
 outcome<void> run_identity_create(const invocation& call);
 outcome<void> run_identity_delete(const invocation& call);
+outcome<void> run_identity_token_issue(const invocation& call);
+outcome<void> run_identity_token_revoke(const invocation& call);
 outcome<void> run_identity_group_add(const invocation& call);
 outcome<void> run_identity_group_remove(const invocation& call);
 outcome<void> run_mapping_list(const invocation& call);

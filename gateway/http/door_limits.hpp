@@ -10,7 +10,7 @@ namespace troupe {
 /// there are so many, the one that has been idle for longest makes room for the next, in all one of the peer who has
 /// most; if none is idle, the next is closed. For longest: so a newcomer has time to ask, however many come behind him.
 /// Docs: security.md.
-enum class door_kind : uint8_t { rest_unix, rest_tls, bus_unix, bus_tls, metrics, guests };
+enum class door_kind : uint8_t { rest_unix, rest_tls, bus_unix, bus_tls, metrics, guests, users };
 struct door_limits {
   door_kind which;
   size_t connections, per_peer;
@@ -19,6 +19,7 @@ constexpr door_limits door_limits_table[] = {
     {door_kind::rest_unix, 4096, 4096}, // of the administrators
     {door_kind::rest_tls, 4096, 2048},  {door_kind::bus_unix, 4096, 4096}, {door_kind::bus_tls, 4096, 2048},
     {door_kind::metrics, 512, 256},     {door_kind::guests, 4096, 64}, // of one instance
+    {door_kind::users, 4096, 256},
 };
 
 constexpr const door_limits& limits_of(door_kind which) {
@@ -32,6 +33,7 @@ constexpr http_limits http_limits_of(door_kind which) {
   out.connections_max = limits_of(which).connections;
   out.connections_per_host = limits_of(which).per_peer;
   out.hosts_are_sockets = which == door_kind::guests;
+  out.peers_are_unprivileged = which == door_kind::users;
   return out;
 }
 

@@ -24,6 +24,7 @@ struct responder::state {
   std::function<void()> on_gone;                            // loop's thread only
   std::vector<std::pair<std::string, std::string>> headers; // go along; set before anybody answers
   std::function<void(http_response&)> complete;             // set as early
+  std::function<void(http_response)> receive;               // instead of the connection
 
   ~state();
   void went_away();

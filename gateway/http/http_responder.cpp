@@ -20,7 +20,16 @@ void deliver(const std::shared_ptr<http_door>& door, std::weak_ptr<http_connecti
 } // namespace
 
 responder::state::~state() {
-  if (!answered) deliver(door, connection, serial, error_reply(500, "The request was dropped without an answer"));
+  if (answered) return;
+  auto dropped = error_reply(500, "The request was dropped without an answer");
+  receive ? receive(std::move(dropped)) : deliver(door, connection, serial, std::move(dropped));
+}
+
+responder responder::into(loop& on, std::function<void(http_response)> receive) {
+  auto made = std::make_shared<state>();
+  made->door = std::make_shared<http_door>(on);
+  made->receive = std::move(receive);
+  return responder{std::move(made)};
 }
 
 void responder::state::went_away() {
@@ -32,6 +41,7 @@ void responder::send(http_response response) const {
   if (state_->answered.exchange(true)) return;
   response.headers.insert(response.headers.end(), state_->headers.begin(), state_->headers.end());
   if (state_->complete) state_->complete(response);
+  if (state_->receive) return state_->receive(std::move(response));
   deliver(state_->door, state_->connection, state_->serial, std::move(response));
 }
 

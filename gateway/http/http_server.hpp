@@ -34,6 +34,7 @@ struct http_peer {
   std::shared_ptr<const certificate> shown; // the certificate whose key it has proved to hold; null: none
   bool vouched = true;                      // by the server's authority, or there is none
   bool has_authority = false;
+  bool is_unprivileged = false; // it came by a unix socket that does not make its peers administrators
 };
 
 /// What to do with a request's body; decided from its head, before the body is read.
@@ -118,6 +119,9 @@ public:
   /// Called on the loop's thread when the client went away before an answer.
   void on_gone(std::function<void()> call) const;
 
+  /// For a request without a connection: `receive` gets the answer, on the sender's thread.
+  static responder into(loop& on, std::function<void(http_response)> receive);
+
   struct state;
   explicit responder(std::shared_ptr<state> s) : state_{std::move(s)} {}
 
@@ -134,6 +138,7 @@ struct http_limits {
   size_t connections_max = 4096;              // more are answered 503 at once
   size_t connections_per_host = 4096;         // of TCP; more are closed at once
   bool hosts_are_sockets = false;             // a unix socket's clients count together, whoever they are
+  bool peers_are_unprivileged = false;        // see http_peer
   std::chrono::seconds handshake_timeout{10}; // of TLS, from the first moment to its end
   size_t websocket_queue_bytes = 8 << 20;
   size_t websocket_message_bytes = 16 << 20; // a joined message from the peer; 1009 beyond

@@ -96,6 +96,7 @@ std::unique_ptr<socket_stream> socket_stream::accept(std::shared_ptr<http_contex
     return made;
   }
   made->peer_.socket = where;
+  made->peer_.is_unprivileged = made->context_->limits.peers_are_unprivileged;
   ucred who{};
   socklen_t size = sizeof who;
   if (getsockopt(made->fd(), SOL_SOCKET, SO_PEERCRED, &who, &size) == 0) {

@@ -2,6 +2,7 @@
 
 #include "actors/operations/helper_steps.hpp"
 #include "gateway/http/http_parser.hpp"
+#include "gateway/trust/bearer_token.hpp"
 #include "gateway/trust/door.hpp"
 #include "messages/time.hpp"
 #include "runtime/base/text.hpp"
@@ -10,16 +11,6 @@
 
 namespace troupe {
 namespace {
-
-/// Empty but there: the client can log in, and has not.
-std::optional<std::string> token_of(const http_request& request) {
-  constexpr std::string_view scheme = "Bearer";
-  auto given = request.header("Authorization");
-  if (!same_text(given.substr(0, scheme.size()), scheme)) return std::nullopt;
-  given.remove_prefix(scheme.size());
-  if (!given.empty() && given.front() != ' ') return std::nullopt;
-  return std::string{given.substr(std::min(given.find_first_not_of(' '), given.size()))};
-}
 
 caller stranger_at(const std::string& address) { return {{"", "tls", address, ~0u, trust::none}, {}}; }
 
@@ -93,7 +84,7 @@ std::optional<caller> oidc_gate::caller_at_once(const http_request& request, con
   auto& address = request.peer.address;
   auto out = caller_of(request.peer, records);
   if (address.empty() || out.who.level != trust::none) return out;
-  auto token = token_of(request);
+  auto token = bearer_token_in(request);
   auto session = std::string{cookie_of(request, session_cookie)};
   auto* asked = token || !session.empty() ? provider(records) : nullptr;
   if (!asked) return out;
@@ -113,9 +104,10 @@ void oidc_gate::find_caller(const http_request& request, std::function<void(call
   auto records = with_.db.read();
   if (auto known = caller_at_once(request, records)) return next(std::move(*known));
   auto held = provider_; // whatever `next` does
-  held->judge(*token_of(request), [this, address = request.peer.address, next](const outcome<oidc_login>& login) {
-    login ? enter(*login, address, next) : next(refused(address, login.error()));
-  });
+  held->judge(*bearer_token_in(request),
+              [this, address = request.peer.address, next](const outcome<oidc_login>& login) {
+                login ? enter(*login, address, next) : next(refused(address, login.error()));
+              });
 }
 
 void oidc_gate::enter(const oidc_login& login, const std::string& address, std::function<void(caller)> next) {

@@ -153,7 +153,7 @@ void get_identities_of_method(const rest_request& from) {
 
 void get_current_identity(const rest_request& from) {
   auto& who = from.head->who;
-  if (who.protocol != "tls" && who.protocol != "oidc")
+  if (!check_authentication_method(who.protocol))
     return reply_error(from, {fault::invalid, "A client of the unix socket has no identity"});
   auto records = from.with().db.read();
   auto record = load<schema::Identity>(records, table::identities, identity_key(who.protocol, who.username));

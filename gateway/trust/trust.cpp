@@ -3,6 +3,7 @@
 #include "actors/access/certificates.hpp"
 #include "actors/access/rights_cache.hpp"
 #include "actors/config/server_keys.hpp"
+#include "actors/records/project_homes.hpp"
 #include "gateway/trust/door.hpp"
 
 namespace troupe {
@@ -11,6 +12,16 @@ namespace {
 trust level_of(schema::Certificate::Reader record) {
   if (view(record.getType()) == "metrics") return trust::metrics;
   return record.getRestricted() ? trust::restricted : trust::full;
+}
+
+// A UID may have been given to another user since, or mean another one on another cluster member.
+caller unprivileged_caller(uint32_t uid, const snapshot& records) {
+  caller out{unix_principal(uid), {}};
+  auto project = project_of_user(uid);
+  bool is_own = get(project_config(records, project), project_owner_key) == out.who.username;
+  out.who.level = is_own ? trust::restricted : trust::none;
+  if (is_own) out.who.projects = {project};
+  return out;
 }
 
 rights_cache& known_rights() {
@@ -29,6 +40,7 @@ void give_groups(principal& who, const snapshot& records, const identity_record&
 void give_rights(principal& who, const snapshot& records) { who.given = known_rights().of(records, who.groups); }
 
 caller caller_of(const http_peer& peer, const snapshot& records) {
+  if (peer.is_unprivileged) return unprivileged_caller(peer.uid, records);
   if (peer.address.empty()) return {unix_principal(peer.uid), {}};
   caller out{{"", "tls", peer.address, ~0u, trust::none}, {}};
   if (!peer.shown) return out;

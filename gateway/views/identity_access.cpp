@@ -1,10 +1,13 @@
 #include "gateway/views/identity_access.hpp"
 
 #include "actors/config/server_keys.hpp"
+#include "gateway/trust/bearer_token.hpp"
 #include "gateway/trust/tls_listeners.hpp"
 #include "messages/far_time.hpp"
 #include "messages/time.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/certificate.hpp"
+#include "runtime/base/sha256.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <algorithm>
@@ -13,14 +16,8 @@
 namespace troupe {
 namespace {
 
-constexpr std::string_view methods[] = {"tls", "oidc"};
+constexpr std::string_view methods[] = {"tls", "oidc", "bearer"};
 constexpr size_t secret_bytes = 32;
-
-outcome<int64_t> token_end(const snapshot& records) {
-  auto span = server_text(records, "core.remote_token_expiry");
-  if (span.empty()) return 0;
-  return later_by(now_seconds(), span);
-}
 
 } // namespace
 
@@ -73,11 +70,39 @@ identity_record tls_identity_of(schema::IdentitiesTlsPost::Reader post) {
   });
 }
 
+outcome<identity_record> bearer_identity_of(schema::IdentitiesBearerPost::Reader post) {
+  if (post.getType().size() > 0 && view(post.getType()) != bearer_type)
+    return fail(fault::unsupported, "The type of a bearer identity must be \"" + std::string{bearer_type} + '"');
+  return identity_record::make([&](schema::Identity::Builder i) {
+    i.setAuthenticationMethod("bearer");
+    i.setType(std::string{bearer_type});
+    i.setId(make_uuid_v4());
+    i.setName(post.getName());
+    i.setGroups(post.getGroups());
+  });
+}
+
+outcome<token_issue> plan_bearer_token(const std::shared_ptr<const header>& head, const services& with,
+                                       tls_listeners& listeners, const std::vector<std::string>& names,
+                                       const std::optional<std::string>& expiry) {
+  auto key = TRY(key_of_identity_to_change(head->who, with.db.read(), names[0], names[1], "can_edit"));
+  token_issue out{{change_identity::verb::set_token, head, key}};
+  if (!expiry) return out;
+  auto ends = TRY(later_by(now_seconds(), expiry->empty() ? "10y" : *expiry));
+  if (ends <= now_seconds()) return fail(fault::invalid, "The expiry must be longer than 0");
+  out.token = make_bearer_token(key.substr(key.find('/') + 1), TRY(listeners.identity())->own().fingerprint, ends);
+  out.change.record = identity_record::make([&](schema::Identity::Builder i) {
+    i.setTokenHash(sha256_hex(out.token));
+    i.setTokenExpiresAt(ends);
+  });
+  return out;
+}
+
 outcome<pending_identity> make_pending_identity(const snapshot& records, tls_listeners& listeners,
                                                 schema::IdentitiesTlsPost::Reader post) {
   auto own = listeners.identity();
   if (!own) return tl::unexpected{own.error()};
-  auto ends = token_end(records);
+  auto ends = token_expiry(records, view(post.getExpiry()));
   if (!ends) return tl::unexpected{ends.error()};
   auto secret = random_hex(secret_bytes), id = pending_id(secret);
   auto record = changed(tls_identity_of(post), [&](schema::Identity::Builder i) {

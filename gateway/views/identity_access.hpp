@@ -31,6 +31,17 @@ outcome<std::string> key_of_identity_to_change(const principal& who, const snaps
 
 identity_record tls_identity_of(schema::IdentitiesTlsPost::Reader post);
 
+outcome<identity_record> bearer_identity_of(schema::IdentitiesBearerPost::Reader post);
+
+struct token_issue {
+  change_identity change;
+  std::string token = {}; // valid once the change is committed
+};
+/// A new token for the bearer identity `names` (METHOD, ID or name), or without `expiry` the end of its token. Blocks.
+outcome<token_issue> plan_bearer_token(const std::shared_ptr<const header>& head, const services& with,
+                                       tls_listeners& listeners, const std::vector<std::string>& names,
+                                       const std::optional<std::string>& expiry);
+
 /// An identity that waits for somebody to bring its token. Only `token` has the secret: its hash is what is kept.
 struct pending_identity {
   identity_record record;

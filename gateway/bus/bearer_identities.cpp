@@ -1,0 +1,35 @@
+#include "actors/operations/helper_steps.hpp"
+#include "gateway/bus/ask.hpp"
+#include "gateway/bus/methods.hpp"
+#include "gateway/views/identity_access.hpp"
+#include "messages/try.hpp"
+
+namespace troupe::on_bus {
+
+kj::Promise<void> create_bearer(const call_ptr& c) {
+  auto record = value_of(bearer_identity_of(c->params<schema::IdentitiesBearerPost>()));
+  auto created = c->at.below("bearer").below(record.read([](auto i) { return text(i.getId()); }));
+  return begin(c, created, role::identities, change_identity{.head = c->at.head, .record = record});
+}
+
+kj::Promise<void> issue_bearer_token(const call_ptr& c) {
+  auto work = [&context = c->at.of->context, head = c->at.head, names = c->at.names,
+               expiry = text(c->params<schema::IdentityBearerTokenPost>().getExpiry())]()
+      -> outcome<message<schema::IdentityBearerToken>> {
+    auto issue = TRY(plan_bearer_token(head, context.with, context.listeners, names, expiry));
+    TRY(run_operation_and_wait(context.with, role::identities, issue.change));
+    return message<schema::IdentityBearerToken>::make([&](auto out) { out.setToken(issue.token); });
+  };
+  return reply_from_blocking_thread(c, work);
+}
+
+kj::Promise<void> revoke_bearer_token(const call_ptr& c) {
+  auto work = [&context = c->at.of->context, head = c->at.head, names = c->at.names] {
+    return plan_bearer_token(head, context.with, context.listeners, names, std::nullopt);
+  };
+  return on_blocking_thread(c->at, work).then([c](token_issue&& issue) {
+    return begin(c, std::nullopt, role::identities, std::move(issue.change));
+  });
+}
+
+} // namespace troupe::on_bus

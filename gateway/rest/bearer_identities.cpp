@@ -1,0 +1,34 @@
+#include "gateway/rest/bearer_identities.hpp"
+
+#include "actors/operations/helper_steps.hpp"
+#include "gateway/views/identity_access.hpp"
+#include "messages/try.hpp"
+
+namespace troupe {
+
+void post_bearer_identities(const rest_request& from) {
+  auto record = body_of<schema::IdentitiesBearerPost>(from).and_then(
+      [](const auto& post) { return post.read(bearer_identity_of); });
+  if (!record) return reply_error(from, record.error());
+  ask_sync(from, role::identities, url_of({"identity", {}, key_of_identity(*record)}),
+           change_identity{.head = from.head, .record = *record});
+}
+
+void post_bearer_token(const rest_request& from) {
+  reply_from_blocking_thread(from, [from]() -> outcome<std::string> {
+    auto expiry = TRY(body_of<schema::IdentityBearerTokenPost>(from)).read([](auto p) { return text(p.getExpiry()); });
+    auto issue = TRY(plan_bearer_token(from.head, from.with(), from.context.listeners, from.parameters, expiry));
+    TRY(run_operation_and_wait(from.with(), role::identities, issue.change));
+    return nlohmann::json{{"token", issue.token}}.dump();
+  });
+}
+
+void delete_bearer_token(const rest_request& from) {
+  bool taken = from.with().blocking.submit([from] {
+    auto issue = plan_bearer_token(from.head, from.with(), from.context.listeners, from.parameters, std::nullopt);
+    issue ? ask_sync(from, role::identities, "", issue->change) : reply_error(from, issue.error());
+  });
+  if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});
+}
+
+} // namespace troupe
