@@ -31,10 +31,14 @@
 #include "actors/storage/pools.hpp"
 #include "actors/storage/server_files.hpp"
 #include "actors/store/store.hpp"
+#include "actors/usage/usage.hpp"
 #include "backends/host/subordinate_ids.hpp"
 #include "backends/instance/lxc/lxc_driver.hpp"
 #include "backends/instance/lxcfs_follower.hpp"
 #include "backends/instance/qemu/qemu_driver.hpp"
+#include "gateway/acme/acme.hpp"
+#include "gateway/apply/apply.hpp"
+#include "gateway/apply/local_api.hpp"
 #include "gateway/bus_door.hpp"
 #include "gateway/cluster/cluster_door.hpp"
 #include "gateway/cluster/entering.hpp"
@@ -75,7 +79,7 @@ using namespace troupe;
 
 namespace {
 
-constexpr size_t blocking_threads_max = 24, download_threads_max = 16;
+constexpr size_t blocking_threads_max = 24, download_threads_max = 16, apply_threads_max = 16;
 
 // Actors never block, so few threads do; each more costs a wake-up for every message that goes from one to another.
 size_t actor_threads() { return std::clamp<size_t>(std::thread::hardware_concurrency() / 4, 1, 4); }
@@ -128,7 +132,7 @@ std::function<void(const outcome<void>&)> tell_of_disk(services& with) {
 struct equipment {
   explicit equipment(services& with)
       : listeners{with}, guests{with}, syscalls{with},
-        migrations{with}, cloud{with, std::bind_front(found_cluster, std::ref(with), std::ref(listeners))} {}
+        migrations{with}, cloud{with, std::bind_front(found_cluster, std::ref(with), std::ref(listeners))}, api{with} {}
 
   blocking_pool sink_threads{sinks_max}, download_threads{download_threads_max};
   tls_listeners listeners;
@@ -139,6 +143,8 @@ struct equipment {
   attached_ports ovn_ports;
   cloud::cloud_host cloud;
   job_host jobs;
+  local_api api;
+  blocking_pool apply_threads{apply_threads_max};
 };
 
 supervisor_spec parts(services& with, equipment& has) {
@@ -167,6 +173,8 @@ supervisor_spec parts(services& with, equipment& has) {
            [&has](auto* self, services& known) { return moves(self, known, has.cluster_threads); }),
       part("lease", role::lease, with,
            [&has](auto* self, services& known) { return lease(self, known, has.lease_threads); }),
+      part("apply", role::apply, with,
+           [&has](auto* self, services& known) { return apply_actor(self, known, has.api, has.apply_threads); }),
       part("operations", role::operations, with, operations),
       part("scheduler", role::scheduler, with,
            [&has](auto* self, services& known) {
@@ -179,6 +187,9 @@ supervisor_spec parts(services& with, equipment& has) {
       part("follower", role::follower, with,
            [&has](auto* self, services& known) { return follower(self, known, has.download_threads); }),
       part("cloud", role::cloud, with, [&has](auto* self, services&) { return cloud_actor(self, has.cloud); }),
+      part("usage", role::usage, with, usage_actor),
+      part("acme", role::acme, with,
+           [&has](auto* self, services& known) { return acme_actor(self, known, has.listeners); }),
       part("rest_door", role::rest_door, with, door),
       part("bus_door", role::bus_door, with, door),
   };
@@ -274,6 +285,14 @@ outcome<void> open_to_group(const std::string& name, std::initializer_list<std::
   return {};
 }
 
+/// LXD's clients expect a file named unix.socket, so this socket has a directory of its own.
+outcome<void> open_to_users(rest_door& door, const state_dir& dir, const std::string& group) {
+  auto directory = dir.path + "/user", socket = directory + "/unix.socket";
+  mkdir(directory.c_str(), 0711);
+  if (chmod(directory.c_str(), 0711) != 0) return fail_errno(errno, "Cannot create " + directory);
+  return door.listen_for_users(socket).and_then([&] { return open_to_group(group, {socket}); });
+}
+
 outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   auto dir = prepare_state_dir(config.directory);
   if (!dir) return tl::unexpected{dir.error()};
@@ -320,6 +339,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
 
   equipment has{with};
   if (config.clear_host) has.cloud.stop();
+  if (config.clear_host) has.api.close();
   has.jobs.is_stopping = config.clear_host;
   auto cluster = config.clear_host
                      ? nullptr
@@ -350,12 +370,13 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
     auto& door = rest.emplace(with, has.listeners, has.migrations);
     bus_door bus{door.context(), [&door](const std::string& user, int64_t until) { door.trusts(user, until); }};
     has.guests.open_for_running(!found.unknown.empty());
-    door.open();
+    door.open(has.api);
     has.jobs.peers = &peers.emplace(door.context());
     listening = bus.listen(with.dir.bus_socket);
     if (listening) has.listeners.apply();
     if (listening) listening = door.listen(with.dir.unix_socket);
     if (listening) listening = open_to_group(config.group, {with.dir.unix_socket, with.dir.bus_socket});
+    if (listening && !config.user_group.empty()) listening = open_to_users(door, with.dir, config.user_group);
     if (listening) {
       observe_log([&with](int level, std::string_view text) {
         if (auto events = with.find(role::events)) post(events, log_line{level, std::string{text}});
@@ -370,6 +391,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
       if (with.cluster->now().self != 0) ask_and_wait(system, with.find(role::members), give_up_vote{});
     }
     has.jobs.is_stopping = true;
+    has.api.close();
     door.stop_listening();
     cluster->close();
     bus.stop_listening();
@@ -388,6 +410,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   has.cloud.stop();
   has.cloud.threads.finish();
   has.jobs.threads.finish();
+  has.apply_threads.finish();
   with.pools->finish();
   blocking.finish(); // its work uses the services, and would keep the mounts of clear_host busy
   auto ended = config.clear_host && !gave_up ? clear_host(with) : listening;

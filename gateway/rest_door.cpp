@@ -3,6 +3,8 @@
 #include "actors/cluster/health.hpp"
 #include "actors/config/server_keys.hpp"
 #include "actors/storage/disk_room.hpp"
+#include "gateway/apply/local_api.hpp"
+#include "gateway/apply/user_projects.hpp"
 #include "gateway/browser_login.hpp"
 #include "gateway/cluster/cluster_door.hpp"
 #include "gateway/cluster/member_headers.hpp"
@@ -14,6 +16,7 @@
 #include "gateway/rest/browser.hpp"
 #include "gateway/rest/cluster/forwarding.hpp"
 #include "gateway/rest/image_seal.hpp"
+#include "gateway/rest/login_hints.hpp"
 #include "gateway/rest/overviews.hpp"
 #include "gateway/rest/request.hpp"
 #include "gateway/rest/routes.hpp"
@@ -21,14 +24,13 @@
 #include "gateway/streams/exec_streams.hpp"
 #include "gateway/streams/live_streams.hpp"
 #include "gateway/trust/authentication_log.hpp"
+#include "gateway/trust/bearer_token.hpp"
 #include "gateway/trust/trust.hpp"
 #include "gateway/trust/trust_watch.hpp"
-#include "gateway/views/json_lists.hpp"
 #include "messages/unknown_fields.hpp"
 #include "runtime/base/certificate.hpp"
 #include "runtime/base/uuid.hpp"
 
-#include <sstream>
 #include <utility>
 
 namespace troupe {
@@ -92,11 +94,17 @@ struct entrance {
   login_pages pages;
   browser_login browsers;
   std::unique_ptr<trust_watch> watch;
+  cookie_connections bearers{context.with, context.listeners};
+  user_projects users{context.with};
 };
 
 /// Nothing: the identity provider has to be asked first.
 std::optional<caller> caller_at_once(entrance& at, const http_request& request, const snapshot& records) {
   if (auto browser = at.browsers.caller_by_cookie(request, records)) return browser;
+  if (auto bearer = caller_by_bearer_token(request, records)) {
+    if (!bearer->refused) at.bearers.note(bearer->who.username, request.peer.address);
+    return bearer;
+  }
   return at.gate.caller_at_once(request, records);
 }
 
@@ -119,15 +127,17 @@ body_rule rule_of(entrance& at, const http_request& request) {
   bool file = found.row && (found.row->upload ||
                             (found.row->takes_files && request.header("Content-Type") == "application/octet-stream"));
   body_rule out{file, file ? most_bytes(request, *found.row, at.context.with) : json_limit};
-  if (request.peer.address.empty() || !found.row) return out;
+  if ((request.peer.address.empty() && !request.peer.is_unprivileged) || !found.row) return out;
   auto records = at.context.with.db.read();
   if (sending_member(at, request, records) != 0) return out;
   auto known = caller_at_once(at, request, records);
   if (known) welcome_pusher(known->who, request);
   bool proved = known && !known->refused; // who is not will be told why, and that needs the whole request
-  if (proved)
-    out.forbidden =
-        !judge_access(known->who, judged_project(request, *found.row), *found.row, found.parameters, records);
+  auto project = request.peer.is_unprivileged && request.parameter("project").empty()
+                     ? project_of_user(request.peer.uid)
+                     : judged_project(request, *found.row);
+  if (proved && !(request.peer.is_unprivileged && known->who.level == trust::none)) // its project may be still to come
+    out.forbidden = !judge_access(known->who, project, *found.row, found.parameters, records);
   if (!proved || known->who.level == trust::none) out.limit = std::min(out.limit, strangers_limit);
   return out;
 }
@@ -141,34 +151,17 @@ void dispatch(const route& row, const rest_request& one) {
   }
 }
 
+auto server_of(const route& row) {
+  return [&row](rest_request here) {
+    admit(std::move(here), row, [&row](const rest_request& admitted) { dispatch(row, admitted); });
+  };
+}
+
 http_response no_such_route(bool path_known) {
   auto response = error_response(
       {path_known ? fault::unsupported : fault::not_found, path_known ? "not implemented" : "not found"});
   if (path_known) response.status = 501;
   return response;
-}
-
-/// With the reason: it is the provider's settings that are wrong, more often than the person.
-http_response not_authenticated(const std::string& why) {
-  http_response out;
-  out.status = 401;
-  out.headers = {{"Content-Type", "application/json"}};
-  std::string text = R"({"type":"error","status":"","status_code":0,"operation":"","error_code":401,"error":)";
-  write_json_string(text, "not authenticated: " + why);
-  out.body.emplace_back(text + ",\"metadata\":null}\n");
-  return out;
-}
-
-/// What a client that can log in needs to know for it, by the names that LXD's clients read.
-void tell_how_to_log_in(const responder& answer, const oidc_settings& settings) {
-  std::istringstream words{settings.scopes};
-  json_list scopes;
-  for (std::string word; words >> word;) write_json_string(scopes.next(), word);
-  answer.add_header("X-LXD-OIDC-issuer", settings.issuer);
-  answer.add_header("X-LXD-OIDC-clientid", settings.device_client);
-  answer.add_header("X-LXD-OIDC-audience", settings.audience == settings.client ? "" : settings.audience);
-  answer.add_header("X-LXD-OIDC-groups-claim", settings.groups_claim);
-  answer.add_header("X-LXD-OIDC-scopes", std::move(scopes).take());
 }
 
 void turn_away(entrance& at, const rest_request& one, const std::string& why) {
@@ -212,7 +205,7 @@ void welcome_scraper(principal& who, const route* row, const snapshot& records) 
 void refuse_token(entrance& at, const rest_request& one, const error& why, const snapshot& records) {
   if (why.code != fault::forbidden) return reply_error(one, why);
   turn_away(at, one, why.message);
-  tell_how_to_log_in(one.answer, oidc_settings_of(records));
+  if (auto settings = oidc_settings_of(records); settings.on()) tell_how_to_log_in(one.answer, settings);
   one.answer.send(not_authenticated(why.message));
 }
 
@@ -238,7 +231,8 @@ void handle(entrance& at, door_kind which, std::shared_ptr<http_request> request
   auto found = match(request->method, request->segments);
   if (found.row && !is_offered(which, *found.row)) found = {};
   bool is_page = found.row && found.row->handle == get_web_file;
-  bool any_name = is_page || is_known_without_certificate(caller.who, request->peer);
+  bool is_strangers_get = caller.who.level == trust::none && request->header("Origin").empty(); // for the login page
+  bool any_name = is_page || is_strangers_get || is_known_without_certificate(caller.who, request->peer);
   if (!is_page && via == 0) keep_from_running(*request, answer); // else the member that the client speaks to does
   welcome_scraper(caller.who, found.row, records);
   welcome_pusher(caller.who, *request);
@@ -250,7 +244,8 @@ void handle(entrance& at, door_kind which, std::shared_ptr<http_request> request
   one.head = head_of(*one.http, std::move(caller.who), via);
   allow_origin(*one.http, records, answer);
   if (one.http->method == "OPTIONS") return answer.send({});
-  if (auto judged = judge_origin(*one.http, records, at.context.listeners, any_name); !judged)
+  // Behind a proxy that replaces the Host header, the page must load in order to say so.
+  if (auto judged = judge_origin(*one.http, records, at.context.listeners, any_name); !judged && !is_page)
     return reply_error(one, judged.error());
   if (caller.refused) return refuse_token(at, one, *caller.refused, records);
   if (!found.row) return answer.send(no_such_route(found.path_known));
@@ -263,9 +258,7 @@ void handle(entrance& at, door_kind which, std::shared_ptr<http_request> request
   bool chooses_itself = found.row->who == access::metrics; // whose figures
   auto entered = chooses_itself ? outcome<void>{} : enter_project_of(one, *found.row, records);
   if (!entered) return reply_error(one, entered.error());
-  auto serve = [row = found.row](rest_request here) {
-    admit(std::move(here), *row, [row](const rest_request& admitted) { dispatch(*row, admitted); });
-  };
+  auto serve = server_of(*found.row);
   if (via != 0 || which == door_kind::metrics || !is_clustered(records)) return serve(std::move(one));
   pass_on_expiry(*one.http, caller.until);
   serve_in_cluster(one, *found.row, serve);
@@ -294,10 +287,49 @@ void receive_from_client(entrance& at, door_kind which, std::shared_ptr<http_req
   });
 }
 
+/// A request of the daemon itself, in a client's name. It passes the same checks as one from that client.
+void receive_from_daemon(entrance& at, http_request request, const responder& answer, const header& head,
+                         member_id member) {
+  auto records = at.context.with.db.read();
+  auto found = match(request.method, request.segments);
+  if (found.row == nullptr) return answer.send(no_such_route(found.path_known));
+  auto own_head = std::make_shared<header>(header{head.who, project_of(request), {}, head.parent});
+  rest_request one{at.context, std::make_shared<http_request>(std::move(request)), answer, found.parameters, own_head};
+  if (!let_in(at, one, *found.row, records, {})) return;
+  if (auto entered = enter_project_of(one, *found.row, records); !entered) return reply_error(one, entered.error());
+  if (!is_clustered(records) || member == own_member(records)) return server_of(*found.row)(std::move(one));
+  if (member != 0) return cluster_door::of(at.context.with)->forward(member, *one.http, one.head, answer);
+  serve_in_cluster(one, *found.row, server_of(*found.row));
+}
+
+/// The first request of a user creates the user's project, which is also that of every request that names none.
+void receive_from_user(entrance& at, const std::shared_ptr<http_request>& request, const responder& answer) {
+  auto& with = at.context.with;
+  auto records = with.db.read();
+  auto project = project_of_user(request->peer.uid);
+  if (!at.users.is_ready(request->peer.uid, records))
+    return at.users.create(request->peer.uid, [&at, request, answer](const outcome<void>& done) {
+      if (!done) return answer.send(error_response(done.error()));
+      at.context.with.io.post([&at, request, answer] { receive_from_user(at, request, answer); });
+    });
+  auto user = caller_of(request->peer, records);
+  if (user.who.level == trust::none)
+    return answer.send(
+        error_response({fault::forbidden, "The project " + project + " belongs to another user; its key " +
+                                              project_owner_key + " has that user's name"}));
+  bool by_filter = request->path.starts_with("/1.0/events") && !request->parameter("filter").empty();
+  if (!request->query.contains("project") && !is_true(request->parameter("all-projects")) && !by_filter) {
+    request->query.emplace("project", project);
+    request->target += (request->target.find('?') == std::string::npos ? "?project=" : "&project=") + project;
+  }
+  handle(at, door_kind::users, request, answer, std::move(user), records);
+}
+
 void receive(entrance& at, door_kind which, http_request request, responder answer) {
   auto& with = at.context.with;
   auto records = with.db.read();
   auto held = std::make_shared<http_request>(std::move(request));
+  if (which == door_kind::users) return receive_from_user(at, held, answer);
   if (auto via = which == door_kind::rest_tls ? sending_member(at, *held, records) : 0)
     return receive_from_member(at, via, held, answer);
   // A member that has just started trusts no client before it has found the leader, which takes a moment.
@@ -343,7 +375,7 @@ struct rest_door::data {
 
   live_streams streams;
   entrance at;
-  std::unique_ptr<http_server> server;
+  std::unique_ptr<http_server> server, user_server;
   bool closed = false;
 };
 
@@ -358,16 +390,18 @@ void rest_door::close() {
   data_->close_tls();
   data_->at.context.listeners.cut_also(nullptr);
   data_->server.reset();
+  data_->user_server.reset();
   data_->at.gate.close();
   data_->streams.close_all();
 }
 
-void rest_door::open() {
+void rest_door::open(local_api& api) {
   pass_over_unknown_fields([](const std::string& path) { log().debug("Ignored the unknown field {}", path); });
   auto& context = data_->at.context;
   auto lost = [&context, &at = data_->at](const std::string& user) {
     context.listeners.disconnect([&](const http_peer& peer) { return peer.shown && peer.shown->fingerprint == user; });
     at.browsers.cut(user);
+    at.bearers.cut(user);
     context.streams.cut(user);
     at.gate.forget(user);
   };
@@ -383,6 +417,7 @@ void rest_door::open() {
   };
   data_->at.watch = std::make_unique<trust_watch>(context.with, lost, distrusted);
   adopt_execs(context); // before anybody can ask for them
+  api.open(std::bind_front(receive_from_daemon, std::ref(data_->at)));
   context.listeners.open(tls_door::https, [d = data_.get()] { return d->make_server(door_kind::rest_tls); });
   context.listeners.open(tls_door::metrics, [d = data_.get()] { return d->make_server(door_kind::metrics); });
 }
@@ -395,13 +430,19 @@ outcome<void> rest_door::listen(const std::string& unix_socket) {
   return data_->server->listen_unix(unix_socket, 0660);
 }
 
+outcome<void> rest_door::listen_for_users(const std::string& unix_socket) {
+  data_->user_server = data_->make_server(door_kind::users);
+  return data_->user_server->listen_unix(unix_socket, 0660);
+}
+
 door_context& rest_door::context() { return data_->at.context; }
 
 void rest_door::trusts(const std::string& user, int64_t until) { data_->at.watch->trusts(user, until); }
 
 void rest_door::stop_listening() {
   if (data_->server) data_->server->stop_listening(); // who comes back at once is for the next daemon
-  data_->streams.let_go();                            // before their clients are cut off
+  if (data_->user_server) data_->user_server->stop_listening();
+  data_->streams.let_go(); // before their clients are cut off
   data_->close_tls();
 }
 

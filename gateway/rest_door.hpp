@@ -10,6 +10,7 @@
 namespace troupe {
 
 struct door_context;
+class local_api;
 class transfers;
 
 /// LXD's REST API on a unix socket and, where the configuration says so, on HTTPS: routes, principals, limits. A
@@ -19,9 +20,11 @@ public:
   rest_door(services& with, tls_listeners& listeners, transfers& moves);
   ~rest_door();
   /// Takes over what goes on from the daemon before, and has the listeners of the network let clients in.
-  void open();
+  void open(local_api& api);
   /// Once it is open, and all other doors are: who gets an answer here may rely on them.
   outcome<void> listen(const std::string& unix_socket);
+  /// Each peer of this socket is restricted to its own project.
+  outcome<void> listen_for_users(const std::string& unix_socket);
   void stop_listening();
   /// Ends all connections and streams. Requests that are on blocking threads by then still use the context.
   void close();

@@ -128,7 +128,10 @@ kj::Promise<bus::Subscription::Client> open(const call_ptr& c, open_subscription
   if (credits > credits_max) refuse(fault::too_large, "More than 65,536 credits at once");
   auto in = std::make_shared<inbox>();
   request.head = c->at.head;
-  request.deliver = [in](const delivery& one) { in->put(one); };
+  request.deliver = [in, head = c->at.head](delivery one) {
+    if (one.what == delivery::kind::event) one.event = as_seen_by(head->who, one.event);
+    in->put(std::move(one));
+  };
   request.ended = [in](const error& why) { in->put(why); };
   return ask<subscription_ptr>(c->at, role::events, std::move(request))
       .then([at = c->at, in, credits, to](subscription_ptr&& made) mutable -> bus::Subscription::Client {
@@ -200,17 +203,17 @@ kj::Promise<void> list_history(const call_ptr& c) {
   if (!may_follow(c->at.head->who, c->at.head->project)) refuse(fault::not_found, "Project not found");
   auto limit = params.getLimit() == 0 ? history_shown : params.getLimit();
   if (limit > history_max) refuse(fault::invalid, "\"limit\" must be between 1 and 10000");
-  return reply_from_blocking_thread(c,
-                                    [&db = c->with().db, kind = text(params.getKind()), project = c->at.head->project,
-                                     name = text(params.getName()), before = params.getBefore(),
-                                     limit]() -> outcome<message<results>> {
-                                      auto found = entity_history(db.read(), kind, project, name, before, limit);
-                                      return message<results>::make([&](results::Builder out) {
-                                        auto list = out.initEvents(static_cast<unsigned>(found.size()));
-                                        for (unsigned i = 0; i < found.size(); ++i)
-                                          found[i].read([&](auto event) { list.setWithCaveats(i, event); });
-                                      });
-                                    });
+  return reply_from_blocking_thread(
+      c,
+      [&db = c->with().db, kind = text(params.getKind()), project = c->at.head->project, name = text(params.getName()),
+       before = params.getBefore(), head = c->at.head, limit]() -> outcome<message<results>> {
+        auto found = entity_history(db.read(), kind, project, name, before, limit);
+        return message<results>::make([&](results::Builder out) {
+          auto list = out.initEvents(static_cast<unsigned>(found.size()));
+          for (unsigned i = 0; i < found.size(); ++i)
+            as_seen_by(head->who, found[i]).read([&](auto event) { list.setWithCaveats(i, event); });
+        });
+      });
 }
 
 kj::Promise<void> list_durables_(const call_ptr& c) {

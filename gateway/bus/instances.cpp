@@ -30,6 +30,7 @@ void fill_instance(bus::InstanceView::Builder out, const snapshot& records, sche
     out.setStatus(std::string{words.word});
     out.setStatusCode(words.code);
     out.setLastUsedAt(status.getLastUsedAt());
+    if (status.hasStartError()) out.setStartError(status.getStartError());
   });
   auto effective = expand(records, spec);
   fill(out.initExpandedConfig(static_cast<unsigned>(effective.config.size())), effective.config);

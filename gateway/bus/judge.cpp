@@ -1,13 +1,16 @@
 #include "gateway/bus/judge.hpp"
 
 #include "gateway/rest/shared_collection.hpp"
+#include "messages/config_key.hpp"
 
 namespace troupe::on_bus {
 namespace {
 
 // Of all projects, or of the host: that of no single one.
 std::string project_for(const method_facts& method, const place& at) {
-  bool of_none = method.name == "Bus.allInstances" || method.name == "Bus.resources";
+  bool of_none = has_word("Bus.allInstances Bus.resources Bus.apply Bus.planApply Bus.exportDocument Bus.revert "
+                          "Bus.planRevert",
+                          method.name);
   return of_none ? std::string{} : at.project();
 }
 

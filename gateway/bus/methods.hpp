@@ -44,6 +44,21 @@ kj::Promise<void> view_resources(const call_ptr& c);
 kj::Promise<void> read_metrics(const call_ptr& c);
 kj::Promise<void> describe(const call_ptr& c);
 kj::Promise<void> list_sessions(const call_ptr& c);
+// apply.cpp
+kj::Promise<void> apply_document_(const call_ptr& c);
+kj::Promise<void> plan_apply(const call_ptr& c);
+kj::Promise<void> export_document_(const call_ptr& c);
+kj::Promise<void> revert_event_(const call_ptr& c);
+kj::Promise<void> plan_revert_(const call_ptr& c);
+// dashboard.cpp
+kj::Promise<void> view_overview(const call_ptr& c);
+kj::Promise<void> list_backup_statuses(const call_ptr& c);
+kj::Promise<void> view_host_usage(const call_ptr& c);
+kj::Promise<void> view_instance_usage(const call_ptr& c);
+// bearer_identities.cpp
+kj::Promise<void> create_bearer(const call_ptr& c);
+kj::Promise<void> issue_bearer_token(const call_ptr& c);
+kj::Promise<void> revoke_bearer_token(const call_ptr& c);
 // actors.cpp
 kj::Promise<void> list_actors(const call_ptr& c);
 kj::Promise<void> open_trace(const call_ptr& c);

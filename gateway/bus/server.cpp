@@ -6,6 +6,7 @@
 #include "gateway/views/metrics_text.hpp"
 #include "gateway/views/server_facts.hpp"
 #include "messages/json_read.hpp"
+#include "messages/version.hpp"
 
 #include <capnp/schema-loader.h>
 #include <nlohmann/json.hpp>

@@ -5,6 +5,7 @@
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/cluster_features.hpp"
+#include "actors/records/field_values.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
@@ -170,6 +171,12 @@ outcome<member_id> to_rebalancer(const routing& it) {
   return is_known && !it.reads() ? it.if_online(it.with.cluster->now().leader) : this_member;
 }
 
+// One member runs all applies, so that two of the same document cannot overlap.
+outcome<member_id> to_applier(const routing& it) {
+  bool is_known = all_members_have_format(it.records, apply_format);
+  return is_known && !it.reads() ? it.if_online(it.with.cluster->now().leader) : this_member;
+}
+
 outcome<member_id> to_replica_holder(const routing& it) {
   auto job = find_job(it.records, "replication_job", it.request.names[0]);
   return job && !it.reads() ? members_of_job(it.records, *job).front() : this_member;
@@ -194,6 +201,8 @@ constexpr destination_row destination_rows[] = {
     {"/1.0/cluster/members/{name}/state", to_named_member},
     {"/1.0/cloud/inventory", to_target},
     {"/1.0/cluster/rebalance", to_rebalancer},
+    {"/1.0/apply", to_applier},
+    {"/1.0/usage", to_target},
     {"/1.0/resources", to_target},
     {"/1.0/metrics", to_target},
     {"/1.0/actors", to_target},

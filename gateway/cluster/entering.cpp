@@ -15,6 +15,7 @@
 #include "gateway/trust/tls_listeners.hpp"
 #include "messages/json.hpp"
 #include "messages/json_read.hpp"
+#include "messages/version.hpp"
 
 #include <nlohmann/json.hpp>
 

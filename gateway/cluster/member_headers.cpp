@@ -17,11 +17,20 @@ NLOHMANN_JSON_SERIALIZE_ENUM(trust, {{trust::none, "none"},
                                      {trust::full, "full"}})
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(principal, username, protocol, address, uid, level, projects, groups)
 
+std::string caller_text(const principal& who) {
+  return nlohmann::json(who).dump(-1, ' ', true, nlohmann::json::error_handler_t::replace);
+}
+
+principal caller_from_text(std::string_view text, const snapshot& records) {
+  auto who = nlohmann::json::parse(text).get<principal>();
+  if (who.level == trust::granted) give_rights(who, records);
+  return who;
+}
+
 header_list request_headers(const snapshot& records, const header& head) {
-  header_list out{
-      {"Host", member_server_name},
-      {caller_header, nlohmann::json(head.who).dump(-1, ' ', true, nlohmann::json::error_handler_t::replace)},
-      {applied_header, std::to_string(replication::read_applied(records))}};
+  header_list out{{"Host", member_server_name},
+                  {caller_header, caller_text(head.who)},
+                  {applied_header, std::to_string(replication::read_applied(records))}};
   if (!head.parent.empty()) out.emplace_back(parent_header, head.parent);
   return out;
 }
@@ -36,9 +45,7 @@ uint64_t number_in(const header_list& headers, std::string_view name) {
 }
 
 principal caller_in(const http_request& request, const snapshot& records) try {
-  auto who = nlohmann::json::parse(request.header(caller_header)).get<principal>();
-  if (who.level == trust::granted) give_rights(who, records);
-  return who;
+  return caller_from_text(request.header(caller_header), records);
 } catch (const nlohmann::json::exception&) {
   return {"", "cluster", request.peer.address, ~0u, trust::none};
 }

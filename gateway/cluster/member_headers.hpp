@@ -17,6 +17,10 @@ header_list request_headers(const snapshot& records, const header& head);
 void add_answer_headers(http_response& to, const snapshot& records);
 uint64_t number_in(const header_list& headers, std::string_view name);
 
+std::string caller_text(const principal& who);
+/// The reverse, with the permissions that its groups give now. Throws if the text does not parse.
+principal caller_from_text(std::string_view text, const snapshot& records);
+
 /// The caller has the rights that his groups give here. Nobody, if the header does not parse.
 principal caller_in(const http_request& request, const snapshot& records);
 

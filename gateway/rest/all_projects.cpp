@@ -5,7 +5,9 @@
 namespace troupe {
 namespace {
 
-constexpr std::string_view lists[] = {"/1.0/events",
+constexpr std::string_view lists[] = {"/1.0/apply/export",
+                                      "/1.0/backup-status",
+                                      "/1.0/events",
                                       "/1.0/events/history",
                                       "/1.0/images",
                                       "/1.0/instances",

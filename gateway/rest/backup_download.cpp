@@ -13,7 +13,7 @@ http_response file_response(unique_fd file, const std::string& name) {
   auto size = fstat(file.get(), &info) == 0 ? static_cast<uint64_t>(info.st_size) : 0;
   http_response out;
   out.headers.emplace_back("Content-Type", "application/octet-stream");
-  out.headers.emplace_back("Content-Disposition", "inline;filename=" + name);
+  if (!name.empty()) out.headers.emplace_back("Content-Disposition", "inline;filename=" + name);
   out.body.emplace_back(file_range{std::move(file), 0, size});
   return out;
 }
@@ -24,7 +24,9 @@ void send_backup(const rest_request& from, const std::string& file, const std::s
   bool taken = from.with().blocking.submit([from, file, shown] {
     auto opened = open_backup(from.with(), file);
     if (!opened) return reply_error(from, opened.error());
-    from.answer.send(file_response(std::move(*opened), shown));
+    // A browser prefers the header's name to that of the page's link, which has the instance and the suffix.
+    bool browser = !from.http->header("Sec-Fetch-Mode").empty();
+    from.answer.send(file_response(std::move(*opened), browser ? "" : shown));
   });
   if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }

@@ -34,11 +34,16 @@ bool is_from_own_page(const http_request& request) {
 outcome<void> judge_origin(const http_request& request, const snapshot& records, const tls_listeners& listeners,
                            bool any_name) {
   auto origin = request.header("Origin");
-  if (origin.empty() || request.peer.address.empty()) return {};
+  // A page's own GET has no Origin, but a browser marks all its requests with Sec-Fetch-Site.
+  bool is_own_get = origin.empty() && !request.header("Sec-Fetch-Site").empty();
+  if ((origin.empty() && !is_own_get) || request.peer.address.empty()) return {};
+  auto own_origin = "https://" + std::string{request.header("Host")};
+  if (is_own_get) origin = own_origin;
   auto allowed = server_text(records, "core.https_allowed_origin");
   if (allowed == "*" || (!allowed.empty() && origin == allowed)) return {};
-  if (!is_from_own_page(request))
-    return fail(fault::forbidden, "Requests from this origin are not allowed; core.https_allowed_origin can name it");
+  if (!is_own_get && !is_from_own_page(request))
+    return fail(fault::forbidden, "Requests from this origin are not allowed; core.https_allowed_origin can name it. A "
+                                  "reverse proxy must pass on the browser's Host header");
   if (any_name || is_own_name(request.header("Host"), listeners.present().identity.get())) return {};
   return fail(fault::forbidden, "Requests from this origin are not allowed, as its name is not in the server's "
                                 "certificate: use the server's IP address, or set core.https_allowed_origin to it");

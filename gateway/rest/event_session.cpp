@@ -1,6 +1,7 @@
 #include "gateway/rest/event_session.hpp"
 
 #include "actors/records/lifecycle_event.hpp"
+#include "gateway/views/event_scope.hpp"
 #include "messages/json.hpp"
 
 #include <array>
@@ -105,7 +106,12 @@ void event_session::deliver(const delivery& what) {
   using kind = delivery::kind;
   ++owed_; // first: the queue may have run dry by the time `send` returns
   bool cursors = speaks_ == dialect::cursors;
-  if (what.what == kind::event)
+  auto shows_changes = [&](schema::Event::Reader e) {
+    return e.hasChanges() && may_see_changes(*reader_of_changes_, e);
+  };
+  if (what.what == kind::event && reader_of_changes_ && what.event.read(shows_changes))
+    send(what.event.read([&](schema::Event::Reader e) { return event_json(e, to_string(what.at), true); }));
+  else if (what.what == kind::event)
     send(texts().of(what, cursors));
   else if (what.what == kind::gap)
     send(cursors ? gap_frame(what) : gap_warning(what));

@@ -20,6 +20,9 @@ public:
   explicit event_session(dialect speaks, std::optional<std::string> position = {})
       : speaks_{speaks}, position_{std::move(position)} {}
 
+  /// Adds the old and new values that this client may see. Before the first delivery.
+  void show_changes_to(principal who) { reader_of_changes_ = std::move(who); }
+
   /// For open_subscription. Any thread; one call at a time.
   void deliver(const delivery& what);
   void ended(const error& why);
@@ -35,6 +38,7 @@ private:
 
   dialect speaks_;
   const std::optional<std::string> position_;
+  std::optional<principal> reader_of_changes_;
   std::weak_ptr<websocket> socket_;
   std::weak_ptr<subscription> events_;
   std::atomic<uint32_t> owed_{0}; // credits used and not granted again

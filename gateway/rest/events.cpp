@@ -21,8 +21,8 @@ constexpr std::string_view level_names[] = {"debug", "info", "warning", "error"}
 constexpr uint64_t history_shown = 100, history_max = 10'000;
 
 // What stock clients do not send: with any of these, frames carry cursors.
-constexpr std::string_view own_parameters[] = {"since", "filter",    "snapshot",  "durable", "cursors",
-                                               "level", "operation", "principal", "position"};
+constexpr std::string_view own_parameters[] = {"since", "filter",    "snapshot",  "durable",  "cursors",
+                                               "level", "operation", "principal", "position", "changes"};
 
 std::string parameter(const rest_request& from, std::string_view name) {
   return std::string{from.http->parameter(name)};
@@ -156,11 +156,12 @@ outcome<history_query> history_query_of(const rest_request& from) {
   return out;
 }
 
-std::string history_json(const std::deque<message<schema::Event>>& events) {
+std::string history_json(const principal& who, const std::deque<message<schema::Event>>& events) {
   json_list list;
   for (auto& event : events)
     event.read([&](schema::Event::Reader e) {
-      list.next() += event_json(e, to_string({e.getEpoch(), text(e.getMember()), e.getSeq()}));
+      list.next() += event_json(e, to_string({e.getEpoch(), text(e.getMember()), e.getSeq()}),
+                                e.hasChanges() && may_see_changes(who, e));
     });
   return std::move(list).take();
 }
@@ -170,7 +171,7 @@ void search_history(const rest_request& from, const std::shared_ptr<history_sear
   auto portion = [from, search] {
     if (from.answer.gone()) return;
     if (search->go_on(from.with().db.read())) return search_history(from, search);
-    reply_sync(from, history_json(search->found()));
+    reply_sync(from, history_json(from.head->who, search->found()));
   };
   if (!from.with().blocking.submit(keyed_work{"history for " + from.head->who.username, portion}))
     reply_error(from, {fault::busy, "The server is overloaded; try again"});
@@ -181,6 +182,7 @@ void open_events(const rest_request& from, open_subscription request, std::optio
                          [&](auto name) { return from.http->query.count(name) > 0; });
   auto session = std::make_shared<event_session>(own ? event_session::dialect::cursors : event_session::dialect::lxd,
                                                  std::move(position));
+  if (is_true(from.http->parameter("changes"))) session->show_changes_to(from.head->who);
   request.deliver = [session](const delivery& what) { session->deliver(what); };
   request.ended = [session](const error& why) { session->ended(why); };
   ask<subscription_ptr>(

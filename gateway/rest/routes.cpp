@@ -1,6 +1,9 @@
 #include "gateway/rest/routes.hpp"
 
+#include "gateway/rest/apply.hpp"
+#include "gateway/rest/bearer_identities.hpp"
 #include "gateway/rest/cluster/routes.hpp"
+#include "gateway/rest/dashboard.hpp"
 #include "gateway/rest/jobs.hpp"
 #include "gateway/rest/needs.hpp"
 #include "gateway/rest/overviews.hpp"
@@ -24,6 +27,11 @@ constexpr route own_routes[] = {
     {"PATCH", "/1.0", access::admin, patch_server},
     {"GET", "/1.0/resources", access::project, get_resources},
     {"GET", "/1.0/metrics", access::metrics, get_metrics},
+    {"GET", "/1.0/overview", access::trusted, get_overview},
+    {"GET", "/1.0/usage", access::admin, get_host_usage},
+    {"GET", "/1.0/backup-status", access::project, get_backup_status},
+    {"POST", "/1.0/apply", access::project, post_apply},
+    {"GET", "/1.0/apply/export", access::project, get_apply_export},
     {"GET", "/1.0/actors", access::admin, get_actors},
     {"GET", "/1.0/actors/trace", access::admin, trace_websocket},
     {"GET", "/1.0/figures", access::trusted, figures_websocket},
@@ -39,14 +47,18 @@ constexpr route own_routes[] = {
     {"GET", "/1.0/auth/identities", access::admin, get_identities},
     {"GET", "/1.0/auth/identities/current", access::trusted, get_current_identity},
     {"POST", "/1.0/auth/identities/tls", access::open, post_tls_identities, false, false},
+    {"POST", "/1.0/auth/identities/bearer", access::admin, post_bearer_identities},
     {"GET", "/1.0/auth/identities/{method}", access::admin, get_identities_of_method},
     {"GET", "/1.0/auth/identities/{method}/{id}", access::admin, get_identity},
     {"PUT", "/1.0/auth/identities/{method}/{id}", access::admin, put_identity},
     {"PATCH", "/1.0/auth/identities/{method}/{id}", access::admin, patch_identity},
     {"DELETE", "/1.0/auth/identities/{method}/{id}", access::admin, delete_identity},
+    {"POST", "/1.0/auth/identities/{method}/{id}/token", access::admin, post_bearer_token, false, false},
+    {"DELETE", "/1.0/auth/identities/{method}/{id}/token", access::admin, delete_bearer_token},
     {"GET", "/1.0/auth/permissions", access::admin, get_permissions},
     {"GET", "/1.0/events", access::project, events_websocket},
     {"GET", "/1.0/events/history", access::project, get_event_history},
+    {"POST", "/1.0/events/history/{event}/revert", access::project, post_revert},
     {"GET", "/1.0/events/subscriptions", access::admin, get_event_subscriptions},
     {"GET", "/1.0/events/subscriptions/{name}", access::admin, get_event_subscription},
     {"DELETE", "/1.0/events/subscriptions/{name}", access::admin, delete_event_subscription},
@@ -66,6 +78,7 @@ constexpr route own_routes[] = {
     {"DELETE", "/1.0/instances/{name}", access::project, delete_instance_},
     {"GET", "/1.0/instances/{name}/state", access::project, get_instance_state},
     {"PUT", "/1.0/instances/{name}/state", access::project, put_instance_state},
+    {"GET", "/1.0/instances/{name}/usage", access::project, get_instance_usage},
     {"GET", "/1.0/instances/{name}/metadata", access::project, get_metadata},
     {"PUT", "/1.0/instances/{name}/metadata", access::project, put_metadata, false, false},
     {"PATCH", "/1.0/instances/{name}/metadata", access::project, patch_metadata, false, false},

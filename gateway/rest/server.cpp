@@ -9,6 +9,7 @@
 #include "gateway/views/json_lists.hpp"
 #include "gateway/views/key_metadata.hpp"
 #include "gateway/views/server_facts.hpp"
+#include "messages/version.hpp"
 
 #include <nlohmann/json.hpp>
 

@@ -1,5 +1,7 @@
 #include "gateway/views/event_scope.hpp"
 
+#include "messages/config_key.hpp"
+#include "messages/percent.hpp"
 #include "messages/rights.hpp"
 
 #include <algorithm>
@@ -31,6 +33,34 @@ std::vector<std::string> all_subjects_of(const principal& who, const snapshot& r
     if (may_follow(who, project)) out.push_back(project + ".>");
   if (sees_server_events(who)) out.emplace_back("_.>");
   return out;
+}
+
+entity guard_of_path(std::string_view project, std::string_view path) {
+  for (; path.size() > std::string_view{"/1.0"}.size(); path = path.substr(0, path.rfind('/')))
+    if (auto found =
+            entity_of("", shown_url(path) + "?project=" + percent_encoded(project.empty() ? "default" : project)))
+      return *found;
+  return the_server();
+}
+
+std::string_view path_of_source(schema::Event::Reader event) {
+  auto source = view(event.getSource());
+  return source.substr(0, source.find("?project="));
+}
+
+bool may_see_changes(const principal& who, schema::Event::Reader event) {
+  if (who.level == trust::full) return true;
+  auto guard = guard_of_path(view(event.getProject()), path_of_source(event));
+  // Viewers do not see the config of these.
+  if (has_word("server storage_pool network", guard.type))
+    return who.level == trust::granted && who.may(guard.type == "server" ? "admin" : "can_edit", guard);
+  return who.may("can_view", guard);
+}
+
+message<schema::Event> as_seen_by(const principal& who, const message<schema::Event>& event) {
+  bool is_visible = who.level == trust::full ||
+                    event.read([&](schema::Event::Reader e) { return !e.hasChanges() || may_see_changes(who, e); });
+  return is_visible ? event : changed(event, [](schema::Event::Builder e) { e.disownChanges(); });
 }
 
 outcome<void> judge_event_scope(const principal& who, bool durable, const std::vector<std::string>& subjects) {

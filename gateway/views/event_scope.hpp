@@ -3,6 +3,7 @@
 #include "actors/records/records.hpp"
 #include "messages/envelope.hpp"
 #include "messages/error.hpp"
+#include "messages/rights.hpp"
 
 #include <string>
 #include <string_view>
@@ -21,5 +22,15 @@ outcome<void> judge_event_scope(const principal& who, bool durable, const std::v
 
 /// May he follow what happens there? Empty: what belongs to no project, but to the server.
 bool may_follow(const principal& who, std::string_view project);
+
+/// The resource on which the permissions for a URL are checked: itself, or the nearest one that contains it. `path` is
+/// not percent-encoded.
+entity guard_of_path(std::string_view project, std::string_view path);
+/// The event's source without its query.
+std::string_view path_of_source(schema::Event::Reader event);
+/// Whether the client could read the values in the event's changes from the resource itself.
+bool may_see_changes(const principal& who, schema::Event::Reader event);
+/// The event without its changes, unless the client may see them.
+message<schema::Event> as_seen_by(const principal& who, const message<schema::Event>& event);
 
 } // namespace troupe

@@ -73,6 +73,9 @@ void write_fields(std::string& out, expander& expand, schema::InstanceSpec::Read
     write_status(out, s);
     write_json_name(out, "last_used_at");
     write_json_string(out, to_rfc3339(s.getLastUsedAt()));
+    if (s.getStartError().size() == 0) return;
+    write_json_name(out, "start_error");
+    write_json_string(out, view(s.getStartError()));
   });
   write_map(out, "expanded_config", effective.config);
   write_devices(out, effective.devices);
@@ -225,6 +228,7 @@ message<schema::InstanceState> measure_state(services& with, expander& expand, s
     auto told = asks ? with.machines.ask_guest(key) : std::nullopt;
     if (told) take_report(used, *told);
     out.setPid(leader);
+    out.setStartedAt(status.read([](auto s) { return s.getBootedAt(); }));
     if (const auto* vms = machine ? vm_accelerators::of(with.machines) : nullptr)
       out.setAccelerator(std::string{vms->accelerator_of(leader)});
     out.setProcesses(used.processes);

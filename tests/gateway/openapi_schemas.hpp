@@ -3,6 +3,7 @@
 // The schemas of the OpenAPI document. The notation of a type: string, bool, integer, time, object, any, the name of a
 // shape or of a Cap'n Proto struct, [T] for a list, {T} for a map, A|B for either, and T? for T or null.
 
+#include "messages/apply.capnp.h"
 #include "messages/backup.capnp.h"
 #include "messages/certificate.capnp.h"
 #include "messages/cloud.capnp.h"
@@ -18,6 +19,7 @@
 #include "messages/network_ovn.capnp.h"
 #include "messages/network_status.capnp.h"
 #include "messages/operation.capnp.h"
+#include "messages/overview.capnp.h"
 #include "messages/placement.capnp.h"
 #include "messages/profile.capnp.h"
 #include "messages/server.capnp.h"
@@ -49,22 +51,24 @@ std::vector<capnp::StructSchema> structs() {
 /// The structs that the tables name. Those that they contain are found by reflection.
 inline std::vector<capnp::StructSchema> named_structs() {
   namespace s = schema;
-  return structs<
-      s::BackupSpec, s::BackupsPost, s::BackupPost, s::VolumeBackupSpec, s::VolumeBackupsPost, s::Certificate,
-      s::CertificatePut, s::CertificatesPost, s::Cluster, s::ClusterPut, s::ClusterMember, s::ClusterMemberPut,
-      s::ClusterMemberPost, s::ClusterMemberStatePost, s::ClusterCertificatePut, s::ClusterGroup, s::ClusterHealth,
-      s::ClusterAddresses, s::Placement, s::RebalancePlan, s::RebalancePost, s::Permission, s::Identity, s::IdentityPut,
-      s::IdentitiesTlsPost, s::ImageSpec, s::ImageAlias, s::ImageAliasEntry, s::ImagePut, s::ImagesPost,
-      s::ImageExportPost, s::ImageAliasesPost, s::ImageAliasPut, s::ImageAliasRename, s::ImageMetadata, s::InstanceSpec,
-      s::SnapshotSpec, s::CreateInstance, s::UpdateInstance, s::SnapshotsPost, s::SnapshotPut, s::SnapshotPost,
-      s::RetainedSnapshot, s::RebuildInstance, s::ChangeInstanceState, s::RenameInstance, s::ExecInstance,
-      s::InstanceConsole, s::InstanceState, s::UefiVariables, s::Rename, s::NetworkLease, s::NetworkState,
-      s::NetworkAclDecision, s::NetworkLoadBalancerState, s::NetworkFinding, s::Operation, s::OperationDetails,
-      s::OperationPlan, s::Server, s::Server::Environment, s::ServerPut, s::SinkStatus, s::DeadLetter, s::JobState,
-      s::JobResult, s::JobStatePost, s::StoredBackup, s::StoredBackupPost, s::PoolSpec, s::PoolsPost, s::PoolPut,
-      s::VolumeSpec, s::VolumesPost, s::VolumePut, s::VolumePost, s::PoolResources, s::VolumeState,
-      s::VolumeSnapshotSpec, s::VolumeSnapshotsPost, s::VolumeSnapshotPut, s::VolumeSnapshotPost, s::Warning,
-      s::WarningPut, s::Cloud, s::CloudPost, s::CloudPlan, s::CloudInventory>();
+  return structs<s::BackupSpec, s::BackupsPost, s::BackupPost, s::VolumeBackupSpec, s::VolumeBackupsPost,
+                 s::Certificate, s::CertificatePut, s::CertificatesPost, s::Cluster, s::ClusterPut, s::ClusterMember,
+                 s::ClusterMemberPut, s::ClusterMemberPost, s::ClusterMemberStatePost, s::ClusterCertificatePut,
+                 s::ClusterGroup, s::ClusterHealth, s::ClusterAddresses, s::Placement, s::RebalancePlan,
+                 s::RebalancePost, s::Permission, s::Identity, s::IdentityPut, s::IdentitiesTlsPost, s::ImageSpec,
+                 s::ImageAlias, s::ImageAliasEntry, s::ImagePut, s::ImagesPost, s::ImageExportPost, s::ImageAliasesPost,
+                 s::ImageAliasPut, s::ImageAliasRename, s::ImageMetadata, s::InstanceSpec, s::SnapshotSpec,
+                 s::CreateInstance, s::UpdateInstance, s::SnapshotsPost, s::SnapshotPut, s::SnapshotPost,
+                 s::RetainedSnapshot, s::RebuildInstance, s::ChangeInstanceState, s::RenameInstance, s::ExecInstance,
+                 s::InstanceConsole, s::InstanceState, s::UefiVariables, s::Rename, s::NetworkLease, s::NetworkState,
+                 s::NetworkAclDecision, s::NetworkLoadBalancerState, s::NetworkFinding, s::Operation,
+                 s::OperationDetails, s::OperationPlan, s::Server, s::Server::Environment, s::ServerPut, s::SinkStatus,
+                 s::DeadLetter, s::JobState, s::JobResult, s::JobStatePost, s::StoredBackup, s::StoredBackupPost,
+                 s::PoolSpec, s::PoolsPost, s::PoolPut, s::VolumeSpec, s::VolumesPost, s::VolumePut, s::VolumePost,
+                 s::PoolResources, s::VolumeState, s::VolumeSnapshotSpec, s::VolumeSnapshotsPost, s::VolumeSnapshotPut,
+                 s::VolumeSnapshotPost, s::Warning, s::WarningPut, s::Cloud, s::CloudPost, s::CloudPlan,
+                 s::CloudInventory, s::ApplyPost, s::RevertPost, s::ChangePlan, s::Overview, s::BackupStatus,
+                 s::UsageHistory, s::IdentitiesBearerPost, s::IdentityBearerTokenPost, s::IdentityBearerToken>();
 }
 
 /// An object that a handler composes. `parts`: the structs whose fields it has, and further fields as NAME:TYPE.
@@ -95,8 +99,8 @@ inline const std::vector<shape> shapes = {
                      "owner:string connected:bool lag:integer"},
     {"SubscriptionFilter", "subjects:[string] types:[string] level:string operation:string principal:string"},
     {"Operation", "Operation OperationDetails status:string status_code:integer"},
-    {"OperationPlan", "OperationPlan location:string"},
-    {"Instance", "InstanceSpec status:string status_code:integer last_used_at:time expanded_config:{string} "
+    {"OperationPlan", "OperationPlan ChangePlan location:string"},
+    {"Instance", "InstanceSpec status:string status_code:integer last_used_at:time start_error:string expanded_config:{string} "
                  "expanded_devices:{{string}} state:InstanceState? snapshots:[Snapshot]? backups:[BackupSpec]? "
                  "access_entitlements:[string]"},
     {"InstancesPut", "state:ChangeInstanceState"},
