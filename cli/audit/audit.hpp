@@ -16,7 +16,8 @@ struct facts {
   std::string host = ""; // before /proc and /sys; a test has its own
   nlohmann::json server = nlohmann::json::object();
   nlohmann::json certificates = nlohmann::json::array(), instances = nlohmann::json::array(),
-                 projects = nlohmann::json::array(), images = nlohmann::json::array(), sinks = nlohmann::json::array();
+                 projects = nlohmann::json::array(), images = nlohmann::json::array(), sinks = nlohmann::json::array(),
+                 networks = nlohmann::json::array();
 
   std::string config(std::string_view key) const; // of the server
 };
@@ -35,6 +36,7 @@ std::string_view to_string(severity how);
 /// One row of the table in checks.cpp.
 struct check {
   std::string_view id;
+  std::string_view topic; // of the CIS benchmarks
   severity how;
   std::string_view remedy; // one sentence
   std::vector<finding> (*look)(const facts& of);
@@ -71,5 +73,10 @@ std::vector<finding> unlimited_projects(const facts& of);
 std::vector<finding> kernel_settings(const facts& of);
 std::vector<finding> vulnerable_processor(const facts& of);
 std::vector<finding> no_apparmor(const facts& of);
+// fips_checks.cpp
+/// "on" or "off", for the daemon's OpenSSL and for the kernel.
+std::string fips_summary(const facts& of);
+std::vector<finding> partial_fips_mode(const facts& of);
+std::vector<finding> algorithms_outside_fips(const facts& of);
 
 } // namespace troupe::audit

@@ -15,6 +15,7 @@ outcome<facts> gather(const std::string& dir) {
       {&facts::certificates, "/1.0/certificates?recursion=1"},
       {&facts::instances, "/1.0/instances?recursion=1&all-projects=true"},
       {&facts::projects, "/1.0/projects?recursion=1"},
+      {&facts::networks, "/1.0/networks?recursion=1"},
       {&facts::sinks, "/1.0/sinks?recursion=1"},
   };
   server daemon{dir};

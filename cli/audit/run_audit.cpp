@@ -1,6 +1,7 @@
 #include "cli/audit/audit.hpp"
 #include "cli/audit/runs.hpp"
 #include "cli/audit/waivers.hpp"
+#include "cli/base/fields.hpp"
 #include "cli/list/list.hpp"
 #include "cli/list/terminal.hpp"
 #include "cli/list/text.hpp"
@@ -36,6 +37,7 @@ json to_json(const std::vector<judged>& all) {
   auto out = json::array();
   for (auto& one : all)
     out.push_back({{"check", one.of->id},
+                   {"topic", one.of->topic},
                    {"severity", to_string(one.of->how)},
                    {"subject", one.what.subject},
                    {"finding", one.what.text},
@@ -54,7 +56,25 @@ constexpr column finding_columns[] = {
     {'n', "SUBJECT", [](const json& one) { return one.value("subject", ""); }},
     {'f', "FINDING", [](const json& one) { return one.value("finding", ""); }},
     {'r', "REMEDY", remedy_cell},
+    field_column('t', "CIS TOPIC", "topic", false),
 };
+
+constexpr column topic_columns[] = {
+    field_column('t', "CIS TOPIC", "topic"),
+    {'c', "CHECKS", [](const json& one) { return listed(one, "checks", "\n"); }},
+    {'f', "FINDINGS", [](const json& one) { return one["findings"].dump(); }},
+};
+
+json topics_of(const std::vector<judged>& found) {
+  std::map<std::string_view, std::vector<std::string_view>> checks;
+  for (auto& each : audit::checks()) checks[each.topic].push_back(each.id);
+  auto out = json::array();
+  for (auto& topic : checks) {
+    auto count = std::ranges::count_if(found, [&](auto& one) { return one.of->topic == topic.first && !one.waived; });
+    out.push_back({{"topic", topic.first}, {"checks", topic.second}, {"findings", count}});
+  }
+  return out;
+}
 
 /// For a person: a paragraph a check, with what it found where, if that is not much.
 void print_summary(const json& findings) {
@@ -93,6 +113,9 @@ outcome<void> run_audit(const invocation& call) {
   auto& format = call.text("--format");
   if (format != "json" && format != "yaml" && !call.flag("--all"))
     all.erase(std::remove_if(all.begin(), all.end(), [](auto& one) { return !one["waived"].is_null(); }), all.end());
+  if (format == "table" && (is_terminal() || call.flag("--topics")))
+    std::cout << "FIPS mode: " << audit::fips_summary(*facts) << '\n';
+  if (call.flag("--topics")) return print_list(call, topic_columns, topics_of(found));
   if (format == "table" && is_terminal() && !call.flag("--each") && call.text("--columns").empty())
     print_summary(all);
   else if (auto done = print_old_list(call, finding_columns, all); !done)

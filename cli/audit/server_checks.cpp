@@ -115,7 +115,8 @@ std::vector<finding> plain_sinks(const facts& of) {
   std::vector<finding> out;
   for (auto& one : of.sinks) {
     auto url = one.value("config", nlohmann::json::object()).value("url", "");
-    if (url.starts_with("http://") || url.starts_with("nats://"))
+    if (url.starts_with("http://") || url.starts_with("nats://") || url.starts_with("tcp://") ||
+        url.starts_with("udp://"))
       out.push_back({one.value("name", ""), "The sink sends events unencrypted"});
   }
   return out;

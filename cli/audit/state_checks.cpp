@@ -36,13 +36,14 @@ std::vector<finding> open_state_folder(const facts& of) {
 
 std::vector<finding> open_sockets(const facts& of) {
   std::vector<finding> out;
-  for (auto socket : {"/unix.socket", "/bus.socket"}) look_at(out, of.dir + socket, of_others); // their group is meant
+  for (auto socket : {"/unix.socket", "/bus.socket", "/user/unix.socket"})
+    look_at(out, of.dir + socket, of_others); // their group is meant
   return out;
 }
 
 std::vector<finding> readable_secrets(const facts& of) {
   std::vector<finding> out;
-  for (auto name : {"server.key", "database", "images", "spool", "logs", "disks", "sinks"})
+  for (auto name : {"server.key", "database", "images", "spool", "logs", "disks", "sinks", "acme", "usage"})
     look_at(out, of.dir + '/' + name, of_group | of_others);
   return out;
 }

@@ -1,6 +1,7 @@
 #include "backends/web/module/entry.hpp"
 #include "backends/web/module/proxy_exemptions.hpp"
 #include "backends/web/public_address.hpp"
+#include "messages/version.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
