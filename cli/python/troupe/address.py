@@ -48,6 +48,7 @@ class Address:
     server_certificate: bytes | None = None
     answered: bool = False  # a daemon that did once is waited for when it has gone
     others: list[Address] = field(default_factory=list)  # more members of the same cluster
+    token: str = field(default="", repr=False)  # a bearer token
     turn: int = 0  # which of them is tried first; 0: this one
 
     def skip(self) -> None:

@@ -9,6 +9,7 @@ from typing import Any
 
 from . import http
 from .address import File, address_of
+from .api import Api
 from .errors import Error
 from .events import NO_EVENTS, Event, event_of, frames
 from .operations import Operation
@@ -20,12 +21,15 @@ class Client:
 
     `address` is a socket's path or https://HOST:PORT; None: /var/lib/troupe/unix.socket, or that of $TROUPE_DIR. Files are PEM.
     With a list of members of one cluster, the client uses the first that answers, and another one when it loses that.
-    With `server_certificate` only that very certificate is taken, without it whatever the system trusts."""
+    With `server_certificate` only that very certificate is taken, without it whatever the system trusts.
+    `token` is that of a bearer identity, in place of `certificate` and `key`. `api` has a typed method for each route."""
 
     def __init__(self, address: str | Sequence[str] | None = None, *, certificate: File | None = None, key: File | None = None,
-                 server_certificate: File | None = None, project: str = "default") -> None:
+                 server_certificate: File | None = None, project: str = "default", token: str = "") -> None:
         self.address = address_of(address, certificate, key, server_certificate)
+        self.address.token = token.strip()
         self.project = project
+        self.api = Api(self)
 
     async def request(self, method: str, path: str, body: Any = None, *, query: Mapping[str, str] | None = None) -> Any:
         """What the reply has as `metadata`. `body` is sent as JSON."""

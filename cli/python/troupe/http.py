@@ -16,7 +16,7 @@ from urllib.parse import urlencode
 from .address import Address
 from .errors import Error, Gone
 
-TEXT, CLOSE, PING, PONG = 1, 8, 9, 10
+TEXT, BINARY, CLOSE, PING, PONG = 1, 2, 8, 9, 10
 TRY_AGAIN = 1013  # why a websocket is closed: the part of the daemon that served it is being restarted
 
 Answer = tuple[asyncio.StreamReader, asyncio.StreamWriter, int, dict[str, str]]  # the connection, the status, the headers
@@ -50,6 +50,8 @@ async def _request(address: Address, method: str, target: str, headers: Mapping[
     """What is lost on the way is `Gone`."""
     reader, writer = await address.connect()
     try:
+        if address.token:
+            headers = {**headers, "Authorization": f"Bearer {address.token}"}
         lines = [f"{method} {target} HTTP/1.1", f"Host: {address.host}", *(f"{name}: {value}" for name, value in headers.items())]
         writer.write("\r\n".join([*lines, "", ""]).encode() + body)
         await writer.drain()
@@ -80,7 +82,7 @@ async def request(address: Address, method: str, target: str, body: bytes = b"",
 
 
 class Websocket:
-    """Messages of JSON. The daemon neither masks nor splits its own."""
+    """Messages of JSON, or the bytes of a command or console. The daemon neither masks nor splits its own."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader, self._writer = reader, writer
@@ -88,10 +90,17 @@ class Websocket:
 
     async def messages(self) -> AsyncIterator[dict[str, Any]]:
         """Up to its end."""
+        async for payload in self.chunks():
+            yield json.loads(payload)
+
+    async def chunks(self) -> AsyncIterator[bytes]:
+        """Up to its end, or to the empty message that ends a command's output."""
         while True:
             kind, payload = await self._frame()
-            if kind == TEXT:
-                yield json.loads(payload)
+            if kind == TEXT and not payload:
+                return
+            if kind in (TEXT, BINARY):
+                yield payload
             elif kind == PING:
                 await self._send(PONG, payload)
             elif kind == CLOSE:
@@ -100,6 +109,11 @@ class Websocket:
 
     async def send(self, message: dict[str, Any]) -> None:
         await self._send(TEXT, json.dumps(message).encode())
+
+    async def write(self, data: bytes) -> None:
+        """No bytes: the input of a command has ended."""
+        for at in range(0, len(data) or 1, 1 << 15):
+            await self._send(BINARY if data else TEXT, data[at:at + (1 << 15)])
 
     async def _frame(self) -> tuple[int, bytes]:
         first, length = await self._reader.readexactly(2)
