@@ -1,5 +1,6 @@
 #include "cli/list/text.hpp"
 #include "cli/migrate/run_migrate.hpp"
+#include "messages/version.hpp"
 
 #include <CLI/CLI.hpp>
 #include <csignal>

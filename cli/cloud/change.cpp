@@ -1,8 +1,8 @@
 #include "cli/cloud/change.hpp"
 
+#include "cli/base/confirm.hpp"
 #include "cli/base/fields.hpp"
 #include "cli/base/interrupt.hpp"
-#include "cli/cluster/confirm.hpp"
 #include "cli/list/text.hpp"
 #include "cli/tasks/task.hpp"
 #include "messages/try.hpp"

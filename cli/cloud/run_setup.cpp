@@ -1,3 +1,4 @@
+#include "cli/base/confirm.hpp"
 #include "cli/base/fields.hpp"
 #include "cli/base/interrupt.hpp"
 #include "cli/cloud/change.hpp"
@@ -5,7 +6,6 @@
 #include "cli/cloud/cloud_questions.hpp"
 #include "cli/cloud/gathering.hpp"
 #include "cli/cloud/runs.hpp"
-#include "cli/cluster/confirm.hpp"
 #include "cli/cluster/form/passphrase.hpp"
 #include "cli/cluster/form/wait.hpp"
 #include "cli/cluster/member_address.hpp"

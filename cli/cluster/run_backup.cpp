@@ -1,6 +1,6 @@
 #include "cli/base/arriving_file.hpp"
+#include "cli/base/confirm.hpp"
 #include "cli/base/fields.hpp"
-#include "cli/cluster/confirm.hpp"
 #include "cli/cluster/kinds.hpp"
 #include "cli/cluster/runs.hpp"
 #include "cli/list/local_time.hpp"

@@ -1,6 +1,6 @@
+#include "cli/base/confirm.hpp"
 #include "cli/base/fields.hpp"
 #include "cli/base/interrupt.hpp"
-#include "cli/cluster/confirm.hpp"
 #include "cli/cluster/kinds.hpp"
 #include "cli/cluster/member_address.hpp"
 #include "cli/cluster/runs.hpp"

@@ -1,5 +1,5 @@
+#include "cli/base/confirm.hpp"
 #include "cli/base/fields.hpp"
-#include "cli/cluster/confirm.hpp"
 #include "cli/cluster/kinds.hpp"
 #include "cli/cluster/runs.hpp"
 #include "cli/list/text.hpp"

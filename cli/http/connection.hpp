@@ -10,6 +10,7 @@
 namespace troupe {
 
 class interrupt;
+class token_source;
 
 /// Where a server is: at a unix socket here, or at an HTTPS address.
 struct endpoint {
@@ -19,6 +20,7 @@ struct endpoint {
   std::string server_certificate = {}; // PEM file of the only one it may have; empty: this host's authorities judge
   std::string client_certificate = {}, client_key = {}; // PEM files; empty: we show none
   bool any_certificate = false;                         // only to look at it
+  std::shared_ptr<token_source> tokens = {};            // of the Authorization header; null: there is none
 
   /// "/var/lib/troupe/unix.socket" or "https://10.0.0.5:8443".
   std::string text() const;

@@ -1,8 +1,10 @@
 #include "cli/http/http_client.hpp"
 
 #include "cli/base/interrupt.hpp"
+#include "cli/http/token_source.hpp"
 #include "messages/http_feeder.hpp"
 #include "messages/try.hpp"
+#include "messages/version.hpp"
 #include "runtime/base/encoding.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/base/uuid.hpp"
@@ -80,9 +82,9 @@ public:
     if (call.method == "HEAD") parser_.skip(true);
   }
 
-  outcome<void> write_request() {
+  outcome<void> write_request(const std::string& authorization) {
     std::string head = call_.method + " " + call_.target + " HTTP/1.1\r\nHost: " + host_ +
-                       "\r\nUser-Agent: troupe " TROUPE_VERSION "\r\n";
+                       "\r\nUser-Agent: troupe " TROUPE_VERSION "\r\n" + authorization;
     for (auto& [name, value] : call_.headers) head.append(name).append(": ").append(value).append("\r\n");
     if (total_ > 0 || call_.method == "POST" || call_.method == "PUT" || call_.method == "PATCH")
       head += "Content-Length: " + std::to_string(total_) + "\r\n";
@@ -223,6 +225,13 @@ private:
 } // namespace
 
 outcome<http_reply> http_client::send(const http_call& call) const {
+  auto reply = TRY(send_once(call));
+  if (reply.status != 401 || !where_.tokens) return reply;
+  bool renewed = TRY(where_.tokens->renew(reply, stop_));
+  return renewed ? send_once(call) : std::move(reply);
+}
+
+outcome<http_reply> http_client::send_once(const http_call& call) const {
   auto kept = std::move(*idle_);
   bool unheard = false;
   if (kept && kept->look() == connection::arrived::nothing) {
@@ -237,7 +246,8 @@ outcome<http_reply> http_client::send(const http_call& call) const {
 outcome<http_reply> http_client::send_by(std::unique_ptr<connection> stream, const http_call& call,
                                          bool& unheard) const {
   exchange talk{*stream, *this, call};
-  auto done = talk.write_request().and_then([&] { return talk.read_reply(false); });
+  auto authorization = TRY(authorization_line(where_, stop_));
+  auto done = talk.write_request(authorization).and_then([&] { return talk.read_reply(false); });
   if (!done) {
     unheard = !talk.has_heard() && done.error().code != fault::cancelled;
     return tl::unexpected{done.error()};
@@ -252,9 +262,11 @@ outcome<http_client::upgraded> http_client::upgrade(const std::string& target, c
   if (protocol == "websocket")
     call.headers.insert(call.headers.end(),
                         {{"Sec-WebSocket-Version", "13"}, {"Sec-WebSocket-Key", to_base64(random_bytes(16))}});
+  if (where_.tokens) TRY(send({.target = "/1.0"})); // renews the token
+  auto authorization = TRY(authorization_line(where_, stop_));
   auto opened = TRY(connect());
   exchange talk{*opened, *this, call};
-  TRY(talk.write_request());
+  TRY(talk.write_request(authorization));
   TRY(talk.read_reply(true));
   if (talk.status() != 101) {
     TRY(talk.read_reply(false));

@@ -64,6 +64,7 @@ public:
   outcome<upgraded> upgrade(const std::string& target, const std::string& protocol = "websocket") const;
 
 private:
+  outcome<http_reply> send_once(const http_call& call) const;
   outcome<http_reply> send_by(std::unique_ptr<connection> stream, const http_call& call, bool& unheard) const;
 
   endpoint where_;

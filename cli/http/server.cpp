@@ -30,6 +30,7 @@ fault fault_of_status(int status) noexcept {
   switch (status) {
     case 400:
       return fault::invalid;
+    case 401:
     case 403:
       return fault::forbidden;
     case 404:
@@ -49,7 +50,7 @@ fault fault_of_status(int status) noexcept {
 
 error server::explain(error refused) const {
   auto& where = http_.where();
-  if (refused.code != fault::forbidden || !where.socket.empty()) return refused;
+  if (refused.code != fault::forbidden || !where.socket.empty() || where.tokens) return refused;
   auto about = http_.send({.target = "/1.0"});
   auto envelope = about ? parse_json_text(about->body).value_or(json{}) : json{};
   if (!envelope.is_object() || envelope.value("/metadata/auth"_json_pointer, "") != "untrusted") return refused;

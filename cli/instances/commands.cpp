@@ -165,6 +165,29 @@ constexpr argument move_arguments[] = {
     instance_only_arg, transfer_arg,    member_arg,  {"--stateless", kind::flag, "do not migrate a VM live"}};
 constexpr argument rename_arguments[] = {source_arg, {"TARGET", kind::required_positional, "new name"}};
 
+constexpr argument publish_arguments[] = {
+    source_arg,
+    {"MORE", kind::words, "REMOTE: for another server; KEY=VALUE for properties"},
+    {"--alias", kind::texts, "alias of the image"},
+    {"--reuse", kind::flag, "take the alias from the image that has it"},
+    {"--public", kind::flag, "allow untrusted clients to download the image"},
+    {"--compression", kind::text, "compression algorithm, or none"},
+    {"--expire", kind::text, "expiry of the image, like 2030-01-31T00:00:00Z"},
+    {"-f,--force", kind::flag, "stop a running instance, and start it again afterwards"}};
+constexpr argument rebuild_arguments[] = {
+    {"IMAGE", kind::required_positional, image_arg.help},
+    {"INSTANCE", kind::positional, instance_arg.help},
+    {"--empty", kind::flag, "rebuild the instance without an image"},
+    {"-f,--force", kind::flag, "stop a running instance, and start it again afterwards"}};
+constexpr argument top_arguments[] = {
+    {"REMOTE", kind::positional, "remote server, with a colon: office:"},
+    {"--all-projects", kind::flag, "instances of all projects"},
+    {"--sort", kind::text, "cpu, memory, disk, network or name", "cpu", "cpu memory disk network name"},
+    {"-n,--count", kind::number, "exit after this many tables (default: 1 if the output is no terminal)"}};
+constexpr argument mount_arguments[] = {{"SOURCE", kind::required_positional, "INSTANCE or INSTANCE/PATH"},
+                                        {"DIRECTORY", kind::required_positional, "mount point on this host"}};
+constexpr argument sftp_arguments[] = {instance_arg};
+
 constexpr const char* about_filters =
     "    troupe list web                       names with this prefix\n"
     "    troupe list status=running type=virtual-machine\n"
@@ -189,6 +212,7 @@ constexpr command table[] = {
     {"list", "List instances", list_arguments, run_list, about_filters},
     {"info", "Show the state of an instance, or information about the server", info_arguments, run_instance_info, "",
      usual_server::this_host_if_alone},
+    {"top", "Show the CPU, memory, disk and network use of instances, until interrupted", top_arguments, run_top},
     {"start", "Start instances, or resume paused ones", start_arguments, run_start,
      "    troupe start web db --wait agent\n    troupe start --all\n"},
     {"stop", "Stop instances", stop_arguments, run_stop,
@@ -219,6 +243,10 @@ constexpr command table[] = {
      "    date | troupe file push - web/root/date --mode 0600\n"},
     {"file edit", "Edit a file in an instance in an editor, or replace it from stdin", edit_arguments, run_file_edit},
     {"file delete", "Delete files in instances", file_delete_arguments, run_file_delete},
+    {"file mount", "Mount an instance's files on this host with sshfs, until interrupted", mount_arguments,
+     run_file_mount, "    troupe file mount web/srv ~/web\n"},
+    {"file sftp", "Connect stdin and stdout to an instance's SFTP server", sftp_arguments, run_file_sftp,
+     "    sftp -D 'troupe file sftp web'\n"},
     {"snapshot", "Create a snapshot of an instance", snapshot_create_arguments, run_snapshot_create,
      "    troupe snapshot web before-upgrade\n    troupe restore web before-upgrade\n"},
     {"snapshot create", "Create a snapshot of an instance", snapshot_create_arguments, run_snapshot_create},
@@ -235,6 +263,10 @@ constexpr command table[] = {
      "    troupe move web --storage fast\n    troupe move web office:\n    troupe move web --target m2\n\n"
      "A running VM with migration.stateful=true keeps running. A running container that moves to\n"
      "another server is copied while it runs, stopped for the last changes, and started there.\n"},
+    {"publish", "Create an image from an instance or snapshot", publish_arguments, run_publish,
+     "    troupe publish web/tested --alias shop\n    troupe publish web office: --alias shop --reuse --force\n"},
+    {"rebuild", "Replace an instance's root disk with a new one from an image", rebuild_arguments, run_rebuild,
+     "    troupe rebuild debian/13 web\n"},
     {"rename", "Rename an instance or snapshot", rename_arguments, run_rename},
     {"delete", "Delete instances or their snapshots", delete_arguments, run_delete,
      "    troupe delete web --force\n    troupe delete web/before-upgrade\n"},

@@ -172,6 +172,21 @@ void client_configuration::rename(const std::string& from, const std::string& to
   if (default_remote() == from) set_default(to);
 }
 
+std::map<std::string, std::string> client_configuration::aliases() const {
+  std::map<std::string, std::string> out;
+  if (auto all = content_.find("aliases"); all != content_.end() && all->is_object())
+    for (auto& [name, target] : all->items())
+      if (target.is_string()) out[name] = target.get<std::string>();
+  return out;
+}
+
+void client_configuration::set_alias(const std::string& name, const std::string& target) {
+  auto& all = content_["aliases"];
+  if (!all.is_object()) all = json::object();
+  all[name] = target;
+  if (target.empty()) all.erase(name);
+}
+
 std::string client_configuration::text() const { return to_yaml(content_); }
 
 outcome<void> client_configuration::save() const {

@@ -4,6 +4,7 @@
 #include "messages/unique_fd.hpp"
 
 #include <functional>
+#include <map>
 #include <nlohmann/json.hpp>
 #include <string>
 #include <vector>
@@ -42,10 +43,16 @@ public:
   void remove(const std::string& name);
   void rename(const std::string& from, const std::string& to);
 
+  /// Command aliases: name and expansion.
+  std::map<std::string, std::string> aliases() const;
+  /// An empty `target` removes the alias.
+  void set_alias(const std::string& name, const std::string& target);
+
   const std::string& folder() const noexcept { return folder_; }
   std::string server_certificate(const std::string& remote) const {
     return folder_ + "/servercerts/" + remote + ".crt";
   }
+  std::string oidc_tokens(const std::string& remote) const { return folder_ + "/oidctokens/" + remote + ".json"; }
   std::string client_certificate() const { return folder_ + "/client.crt"; }
   std::string client_key() const { return folder_ + "/client.key"; }
   std::string text() const;

@@ -34,6 +34,9 @@ outcome<remote_name> find_remote(const invocation& call, std::string_view typed)
 class client_configuration;
 struct remote_entry;
 
+/// The host and port of a URL that begins with https://.
+endpoint https_endpoint(std::string_view url);
+
 /// How to reach a remote; `dir` is the state folder of the daemon here.
 outcome<endpoint> endpoint_of(const client_configuration& known, const remote_entry& entry, const std::string& dir);
 

@@ -6,6 +6,7 @@
 #include "cli/remote/join_token.hpp"
 #include "cli/remote/remote.hpp"
 #include "cli/remote/runs.hpp"
+#include "cli/remote/tokens.hpp"
 #include "messages/try.hpp"
 
 #include <filesystem>
@@ -58,6 +59,7 @@ outcome<addition> understand(const invocation& call) {
   out.entry.protocol = call.text("--protocol");
   out.entry.is_public = call.flag("--public");
   out.secret = call.text("--password");
+  if (call.text("--auth-type") == "oidc") out.entry.auth_type = "oidc";
   if (auto& project = call.text("--project"); !project.empty()) out.entry.project = project;
   if (auto token = read_join_token(address)) {
     out.secret = address;
@@ -151,13 +153,28 @@ outcome<void> join(const server& at, addition& wish) {
           ": it is wrong, already used or expired. Create a new token there: troupe config trust add --name NAME");
 }
 
+/// Starts a new login, whatever tokens are stored.
+outcome<void> log_in(endpoint at, const client_configuration& known) {
+  at.tokens = nullptr;
+  auto methods = TRY(server{at}.get("/1.0")).value("auth_methods", json::array());
+  if (std::ranges::count(methods, json("oidc")) == 0)
+    return fail(fault::forbidden, "The server at " + at.text() + " has no OIDC login: its oidc.issuer is not set");
+  std::error_code none;
+  fs::remove(known.oidc_tokens(at.remote), none);
+  at.tokens = oidc_tokens_of(known, at.remote, true);
+  if (TRY(server{at}.get("/1.0")).value("auth", "") == "trusted") return {};
+  return fail(fault::forbidden, "The server at " + at.text() + " does not accept the login");
+}
+
 /// Tries one address; what it stores of a server that does not take us is removed again.
 outcome<void> add_at(const invocation& call, const client_configuration& known, addition& wish) {
   auto at = endpoint_of(known, wish.entry, call.dir);
   if (!at) return tl::unexpected{at.error()};
   if (at->socket.empty()) TRY(accept_certificate(call, known, wish, *at));
   at = endpoint_of(known, wish.entry, call.dir); // now with the server's certificate
-  auto done = wish.entry.is_public ? server{*at}.get("/1.0").map([](auto&&) {}) : join(server{*at}, wish);
+  auto done = wish.entry.is_public             ? server{*at}.get("/1.0").map([](auto&&) {})
+              : wish.entry.auth_type == "oidc" ? log_in(*at, known)
+                                               : join(server{*at}, wish);
   std::error_code none;
   if (!done) fs::remove(known.server_certificate(wish.entry.name), none);
   return done;
@@ -176,6 +193,14 @@ bool repeats_built_in(const addition& wish, const remote_entry& there) {
 
 } // namespace
 
+outcome<void> run_remote_login(const invocation& call) {
+  auto known = TRY(client_configuration::load());
+  auto entry = TRY(known.find(split_name(call.text("REMOTE") + ":").remote));
+  if (entry.auth_type != "oidc")
+    return fail(fault::invalid, "The remote \"" + entry.name + "\" was not added with --auth-type oidc");
+  return log_in(TRY(endpoint_of(known, entry, call.dir)), known);
+}
+
 outcome<void> run_remote_add(const invocation& call) {
   auto wish = TRY(understand(call));
   auto known = TRY(client_configuration::load());
@@ -183,7 +208,7 @@ outcome<void> run_remote_add(const invocation& call) {
   if (auto there = known.find(entry.name); there && !repeats_built_in(wish, *there)) return already_there(*there);
   outcome<void> done;
   if (entry.protocol != "simplestreams") {
-    if (!entry.is_public) TRY(want_own_certificate(known));
+    if (!entry.is_public && entry.auth_type != "oidc") TRY(want_own_certificate(known));
     for (auto& address : wish.addresses) {
       entry.address = address;
       done = add_at(call, known, wish);
@@ -193,7 +218,8 @@ outcome<void> run_remote_add(const invocation& call) {
     entry.address = wish.addresses.front();
   }
   if (!done) return done;
-  if (entry.protocol == "lxd" && !entry.is_public && entry.address.starts_with("https://")) entry.auth_type = "tls";
+  if (entry.protocol == "lxd" && !entry.is_public && entry.address.starts_with("https://") && entry.auth_type.empty())
+    entry.auth_type = "tls";
   return client_configuration::update([&](client_configuration& now) -> outcome<void> {
     if (auto there = now.find(entry.name); there && !repeats_built_in(wish, *there))
       return already_there(*there); // meanwhile

@@ -76,6 +76,7 @@ outcome<void> run_remote_rename(const invocation& call) {
       return call.misuse("A remote's name must not contain : or /");
     std::error_code none;
     std::filesystem::rename(known.server_certificate(from), known.server_certificate(to), none);
+    std::filesystem::rename(known.oidc_tokens(from), known.oidc_tokens(to), none);
     known.rename(from, to);
     return {};
   });
@@ -101,6 +102,7 @@ outcome<void> run_remote_remove(const invocation& call) {
                   "The remote \"" + name + "\" is the default; change that first: troupe remote switch local");
     std::error_code none;
     std::filesystem::remove(known.server_certificate(name), none);
+    std::filesystem::remove(known.oidc_tokens(name), none);
     known.remove(name);
     return {};
   });

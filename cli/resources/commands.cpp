@@ -277,6 +277,7 @@ constexpr command table[] = {
     {"storage create", "Create a storage pool", pool_create_arguments, run_storage_create},
     {"storage volume list", "List storage volumes", volume_list_arguments, run_volume_list},
     {"storage volume show", "Show a storage volume", volume_arguments, of_volume<show_resource>},
+    {"storage volume info", "Show a storage volume's usage and snapshots", volume_arguments, run_volume_info},
     {"storage volume create", "Create a storage volume", volume_create_arguments, run_volume_create},
     {"storage volume edit", "Edit a storage volume in an editor, or from YAML on stdin", volume_arguments,
      of_volume<edit_resource>},

@@ -1,6 +1,8 @@
 #include "cli/base/interrupt.hpp"
 #include "cli/base/progress.hpp"
+#include "cli/list/local_time.hpp"
 #include "cli/list/location.hpp"
+#include "cli/list/output.hpp"
 #include "cli/list/terminal.hpp"
 #include "cli/resources/attach.hpp"
 #include "cli/resources/kinds.hpp"
@@ -11,6 +13,7 @@
 #include "messages/try.hpp"
 
 #include <algorithm>
+#include <iostream>
 #include <nlohmann/json.hpp>
 
 namespace troupe {
@@ -192,6 +195,23 @@ outcome<void> run_volume_list(const invocation& call) {
   auto columns = with_location(volume_columns, all);
   columns[0].usual = all_pools;
   return print_list(call, columns, all);
+}
+
+outcome<void> run_volume_info(const invocation& call) {
+  auto one = TRY(find_named_volume(call));
+  auto volume = TRY(read_resource(one)), state = TRY(one.on.at.get(one.on.url(one.path + "/state")));
+  json shown{{"Name", volume["name"]},
+             {"Type", volume["type"]},
+             {"Content type", volume["content_type"]},
+             {"Created", local_time(text_of(volume, "created_at"))},
+             {"Snapshots", json::array()}};
+  for (auto [title, field] : {std::pair{"Usage", "/usage/used"}, {"Total", "/usage/total"}})
+    if (auto bytes = state.value(json::json_pointer{field}, int64_t{0}); bytes > 0)
+      shown[title] = human_size(static_cast<uint64_t>(bytes));
+  auto snapshots = TRY(one.on.at.get(one.on.url(one.path + "/snapshots", "recursion=1")));
+  for (auto& snapshot : snapshots) shown["Snapshots"].push_back(snapshot["name"]);
+  std::cout << to_yaml(shown);
+  return {};
 }
 
 outcome<void> run_volume_create(const invocation& call) {

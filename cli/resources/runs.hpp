@@ -39,6 +39,7 @@ outcome<void> run_storage_create(const invocation& call);
 outcome<void> run_storage_info(const invocation& call);
 
 outcome<void> run_volume_list(const invocation& call);
+outcome<void> run_volume_info(const invocation& call);
 outcome<void> run_volume_create(const invocation& call);
 outcome<void> run_volume_attach(const invocation& call);
 outcome<void> run_volume_detach(const invocation& call);

@@ -3,6 +3,7 @@
 #include "cli/list/terminal.hpp"
 #include "cli/remote/chosen_server.hpp"
 #include "cli/server/runs.hpp"
+#include "messages/version.hpp"
 
 #include <iostream>
 #include <nlohmann/json.hpp>

@@ -13,6 +13,8 @@
 namespace troupe {
 namespace {
 
+constexpr const char* link_expiry = "1H";
+
 bool is_of_loopback(const std::string& address) { return address.starts_with("127.") || address.starts_with("[::1]"); }
 
 /// The likeliest first: the one by which we have reached a remote.
@@ -29,12 +31,14 @@ outcome<std::string> token_with_all_rights(const server& daemon, const std::stri
   http_call post;
   post.method = "POST";
   post.target = "/1.0/certificates";
-  post.body.emplace_back(nlohmann::json{{"type", "client"}, {"name", name}, {"token", true}}.dump());
+  post.body.emplace_back(
+      nlohmann::json{{"type", "client"}, {"name", name}, {"token", true}, {"expiry", link_expiry}}.dump());
   return daemon.request(post).map([](nlohmann::json envelope) { return token_text(envelope["metadata"]); });
 }
 
 outcome<std::string> token_with_groups(const server& daemon, const std::string& name, const std::string& groups) {
-  nlohmann::json body{{"name", name}, {"token", true}, {"groups", split_nonempty(groups, ',')}};
+  nlohmann::json body{
+      {"name", name}, {"token", true}, {"expiry", link_expiry}, {"groups", split_nonempty(groups, ',')}};
   return daemon.change("POST", "/1.0/auth/identities/tls", body).map([](auto token) {
     return to_base64(token.dump());
   });
@@ -42,8 +46,9 @@ outcome<std::string> token_with_groups(const server& daemon, const std::string& 
 
 void explain_link(const std::string& groups, const std::vector<std::string>& addresses,
                   const std::string& fingerprint) {
-  std::cerr << "This link works once, and gives a browser "
-            << (groups.empty() ? "all permissions" : "the permissions of " + groups) << " for 30 days.\n"
+  std::cerr << "This link works once, within an hour, and gives a browser "
+            << (groups.empty() ? "all permissions, which include root on the host," : "the permissions of " + groups)
+            << " for 30 days.\n"
             << "The server's certificate has the SHA-256 fingerprint " << fingerprint << ".\n";
   if (is_of_loopback(addresses.front()))
     std::cerr << "The server listens on loopback only (core.https_address): no other device can reach it.\n";

@@ -1,6 +1,7 @@
 #include "cli/ui/relay.hpp"
 
 #include "cli/base/interrupt.hpp"
+#include "cli/http/token_source.hpp"
 #include "cli/ui/gate.hpp"
 #include "cli/ui/lane.hpp"
 #include "cli/ui/loopback.hpp"
@@ -24,7 +25,7 @@ constexpr std::chrono::seconds idle_time{120}; // less than the daemon's, so tha
 constexpr deadline never = deadline::max();
 
 // They are about the relay, or have its secrets.
-constexpr std::string_view kept_back[] = {"host", "origin", "referer", "cookie"};
+constexpr std::string_view kept_back[] = {"host", "origin", "referer", "cookie", "authorization"};
 
 deadline in(std::chrono::seconds time) { return std::chrono::steady_clock::now() + time; }
 
@@ -34,10 +35,10 @@ int ms_until(deadline then) {
   return static_cast<int>(std::max<int64_t>(left.count(), 0));
 }
 
-std::string head_for(const endpoint& daemon, const message_head& request) {
+std::string head_for(const endpoint& daemon, const message_head& request, const std::string& authorization) {
   auto host = daemon.socket.empty() ? host_and_port{daemon.host, daemon.port}.text() : "unix.socket";
   auto out = request.method + ' ' + request.target + (request.version_1_0 ? " HTTP/1.0" : " HTTP/1.1") +
-             "\r\nHost: " + host + "\r\nVia: 1.1 troupe\r\n";
+             "\r\nHost: " + host + "\r\nVia: 1.1 troupe\r\n" + authorization;
   for (auto& [name, value] : request.headers)
     if (std::ranges::find(kept_back, name) == std::end(kept_back)) out += name + ": " + value + "\r\n";
   return out + "\r\n";
@@ -63,7 +64,9 @@ private:
         gate_.judge(*request, std::chrono::system_clock::now(), [this] { return owner_of_peer(browser_->fd()); });
     if (own) return say(*own);
     if (auto reached = reach_daemon(); !reached) return say(refusal_of(*request, 503, reached.error().message));
-    up_.replace_head(head_for(where_, *request));
+    auto authorization = authorization_line(where_, &stop_);
+    if (!authorization) return say(refusal_of(*request, 403, authorization.error().message));
+    up_.replace_head(head_for(where_, *request, *authorization));
     auto answer = relay_answer(*request);
     while (answer && answer->status == 100) answer = relay_answer(*request);
     if (answer && answer->status == 101) return tunnel();

@@ -1,15 +1,22 @@
 #include "cli/usage/command_line.hpp"
 
 #include "cli/base/quiet.hpp"
+#include "cli/list/terminal.hpp"
 #include "cli/list/text.hpp"
+#include "cli/remote/aliases.hpp"
+#include "cli/remote/configuration.hpp"
 #include "cli/usage/help_text.hpp"
 #include "cli/usage/hints.hpp"
 #include "cli/usage/parser.hpp"
+#include "messages/try.hpp"
+#include "messages/version.hpp"
+#include "runtime/base/text.hpp"
 
 #include <cerrno>
 #include <csignal>
 #include <iostream>
 #include <nlohmann/json.hpp>
+#include <unistd.h>
 
 namespace troupe {
 namespace {
@@ -70,11 +77,26 @@ int misused(const std::string& why, const std::string& path, const std::string& 
   return exit_usage;
 }
 
+/// The aliases are shared with `lxc`. One that hides a command must not change what scripts get.
+outcome<parsed_line> parse_with_aliases(const std::vector<std::string>& words) {
+  auto line = parse_line(words);
+  if (line.unknown_command.empty() && !is_terminal()) return line;
+  auto known = client_configuration::load(); // a command that needs it reports why it cannot be read
+  if (!known) return line;
+  auto expanded = TRY(expand_alias(known->aliases(), words));
+  if (!expanded || expanded->empty()) return line;
+  if (!expanded->front().starts_with('/')) return parse_line(*expanded);
+  ::execv(expanded->front().c_str(), c_strings(*expanded).data());
+  return fail_errno(errno, "Cannot run " + expanded->front());
+}
+
 } // namespace
 
 int run_command_line(int argc, char** argv) {
+  auto parsed = parse_with_aliases({argv + std::min(argc, 1), argv + argc});
+  if (!parsed) return misused(parsed.error().message, "alias add");
+  auto& line = *parsed;
   std::signal(SIGPIPE, SIG_IGN); // a daemon that hangs up is an error to report, not a reason to die
-  auto line = parse_line({argv + std::min(argc, 1), argv + argc});
   if (!line.problem.empty())
     return misused(line.problem, line.at.path, hint_for_misuse(line.at.path, line.unknown_command));
   if (line.wants_version) {

@@ -1,12 +1,15 @@
 #include "cli/usage/command_tree.hpp"
 
+#include "cli/apply/commands.hpp"
 #include "cli/cloud/runs.hpp"
 #include "cli/cluster/runs.hpp"
 #include "cli/jobs/commands.hpp"
 #include "cli/remote/runs.hpp"
 #include "cli/resources/bucket_commands.hpp"
+#include "cli/resources/metadata_commands.hpp"
 #include "cli/resources/standard_commands.hpp"
 #include "cli/usage/runs.hpp"
+#include "cli/warnings/commands.hpp"
 
 #include <algorithm>
 
@@ -16,18 +19,21 @@ namespace {
 struct short_word {
   std::string_view typed, meant;
 };
-constexpr short_word short_words[] = {{"ls", "list"},   {"rm", "delete"}, {"rm", "remove"},         {"mv", "move"},
-                                      {"mv", "rename"}, {"cp", "copy"},   {"set-default", "switch"}};
+constexpr short_word short_words[] = {
+    {"ls", "list"},   {"rm", "delete"}, {"rm", "remove"},          {"mv", "move"},
+    {"mv", "rename"}, {"cp", "copy"},   {"set-default", "switch"}, {"ack", "acknowledge"}};
 
 struct group_line {
   std::string_view path, summary;
 };
 constexpr group_line group_lines[] = {
+    {"alias", "Manage command aliases"},
     {"auth", "Manage groups, identities and permissions"},
     {"auth group", "Manage authorization groups"},
     {"auth group permission", "Manage the permissions of a group"},
     {"auth identity", "Manage identities"},
     {"auth identity group", "Manage the groups of an identity"},
+    {"auth identity token", "Issue and revoke the token of a bearer identity"},
     {"auth identity-provider-group", "Map identity provider groups to local groups"},
     {"auth identity-provider-group group", "Manage the groups of a mapping"},
     {"auth permission", "List the available permissions"},
@@ -41,8 +47,10 @@ constexpr group_line group_lines[] = {
     {"cluster role", "Manage the roles of a member"},
     {"config", "Configure instances, the server and trusted clients"},
     {"config device", "Manage disks, NICs and other devices of an instance"},
+    {"config metadata", "Manage the image metadata of an instance"},
+    {"config template", "Manage the file templates of an instance"},
     {"config trust", "Manage trusted clients"},
-    {"file", "Download, upload, edit and delete files in instances"},
+    {"file", "Download, upload, edit, mount and delete files in instances"},
     {"image", "List, copy, build, import and serve images"},
     {"image alias", "Manage image aliases"},
     {"network acl rule", "Manage the rules of an ACL"},
@@ -62,6 +70,7 @@ constexpr group_line group_lines[] = {
     {"storage", "Manage storage pools and volumes"},
     {"storage volume", "Manage storage volumes"},
     {"subscription", "Manage durable subscriptions of the event log"},
+    {"warning", "List, acknowledge and delete warnings"},
 };
 
 std::string below(const std::string& path, std::string_view word) {
@@ -100,6 +109,7 @@ size_t distance(const std::string& a, const std::string& b) { // two letters tha
 std::span<const section> sections() {
   static const auto resources = [] {
     std::vector<command> written{resource_commands().begin(), resource_commands().end()};
+    std::ranges::copy(metadata_commands(), std::back_inserter(written));
     std::ranges::copy(network_commands(), std::back_inserter(written));
     std::ranges::copy(bucket_commands(), std::back_inserter(written));
     std::ranges::copy(job_commands(), std::back_inserter(written));
@@ -109,13 +119,16 @@ std::span<const section> sections() {
                     [&](auto& row) { return std::ranges::count(other, std::string_view{row.name}, &command::name); });
     return rows;
   }();
-  static const section all[] = {{"Instances", instance_commands()},
-                                {"Images, networks, storage and settings", resources},
-                                {"The server", server_commands()},
-                                {"Clusters", cluster_commands()},
-                                {"Clouds", cloud_commands()},
-                                {"This client", remote_commands()},
-                                {"", usage_commands()}};
+  static const auto of_server = [] {
+    std::vector<command> rows{server_commands().begin(), server_commands().end()};
+    std::ranges::copy(warning_commands(), std::back_inserter(rows));
+    return rows;
+  }();
+  static const section all[] = {
+      {"Instances", instance_commands()},       {"Images, networks, storage and settings", resources},
+      {"Documents and undo", apply_commands()}, {"The server", of_server},
+      {"Clusters", cluster_commands()},         {"Clouds", cloud_commands()},
+      {"This client", remote_commands()},       {"", usage_commands()}};
   return all;
 }
 

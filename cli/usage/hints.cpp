@@ -21,11 +21,6 @@ constexpr error_hint error_hints[] = {
     {"delete", "Instance is running", "Stop the instance first, or use \"troupe delete -f\" to stop and delete it."},
 };
 
-/// Commands of `lxc` that this client lacks, and that work with the daemon.
-constexpr std::string_view lxc_commands[] = {
-    "alias", "config metadata", "config template", "file mount", "publish", "rebuild", "warning", "storage volume info",
-};
-
 struct renamed_command {
   std::string_view typed, ours;
 };
@@ -66,8 +61,6 @@ std::string hint_for_misuse(const std::string& command, const std::string& unkno
   if (command == "init")
     return "\"troupe init\" sets up the server. To create an instance, as \"lxc init\" does, use \"troupe create\".";
   auto typed = command.empty() ? unknown : command + " " + unknown;
-  if (std::ranges::find(lxc_commands, typed) != std::end(lxc_commands))
-    return "Use \"lxc " + typed + "\". To point lxc at this host's daemon, set LXD_DIR=/var/lib/troupe.";
   for (auto& each : renamed_commands)
     if (each.typed == typed) return "Use \"troupe " + std::string{each.ours} + "\".";
   return {};

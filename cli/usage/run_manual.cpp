@@ -3,6 +3,7 @@
 #include "cli/usage/parser.hpp"
 #include "cli/usage/runs.hpp"
 #include "messages/try.hpp"
+#include "messages/version.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>

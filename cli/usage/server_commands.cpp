@@ -140,7 +140,7 @@ constexpr argument monitor_arguments[] = {
 };
 
 constexpr argument history_arguments[] = {
-    {"ENTITY", required_positional, "instance name, KIND/NAME or KIND/PROJECT/NAME"},
+    {"ENTITY", positional, "instance name, KIND/NAME or KIND/PROJECT/NAME (default: the whole project)"},
     {"--limit", number, "show this many of the newest events", "100"},
     list_format,
     list_columns,
@@ -197,10 +197,11 @@ constexpr argument sink_arguments[] = {sink};
 
 constexpr argument sink_create_arguments[] = {
     sink,
-    {"TYPE", required_positional, "file, webhook or nats"},
+    {"TYPE", required_positional, "file, webhook, nats, loki or syslog"},
     {"SETTINGS", words, "KEY=VALUE; KEY=@FILE reads the value from a file"},
     {"--filter", text, "only these subjects: PROJECT.KIND.NAME.VERB, with * and > (comma-separated)"},
-    {"--type", text, "only these event types: lifecycle, operation (comma-separated)"},
+    {"--type", text,
+     "only these event types: lifecycle, operation, security; logging for loki and syslog (comma-separated)"},
     {"--start", text, "first event to send: now, beginning, or after this cursor", "now"},
     {"--description", text, "description"},
 };
@@ -209,7 +210,8 @@ constexpr argument sink_set_arguments[] = {
     sink,
     {"SETTINGS", words, "KEY=VALUE; KEY=@FILE reads the value from a file, KEY= removes the key"},
     {"--filter", text, "only these subjects (comma-separated; \">\": all)"},
-    {"--type", text, "only these event types: lifecycle, operation (comma-separated)"},
+    {"--type", text,
+     "only these event types: lifecycle, operation, security; logging for loki and syslog (comma-separated)"},
     {"--description", text, "description"},
 };
 
@@ -236,12 +238,14 @@ constexpr argument audit_arguments[] = {
     list_columns,
     {"--waivers", text, "file of accepted findings (default: audit.waivers in the state directory)"},
     {"--all", flag, "include waived findings in the table"},
+    {"--topics", flag, "list the topics of the CIS benchmark with their checks and the number of findings"},
 };
 
 constexpr argument token_arguments[] = {{"NAME", required_positional, "name of the client"}};
 
 constexpr argument group{"GROUP", required_positional, "name of the group"};
-constexpr argument identity{"IDENTITY", required_positional, "METHOD/NAME, like tls/laptop or oidc/alice@example.org"};
+constexpr argument identity{"IDENTITY", required_positional,
+                            "METHOD/NAME, like tls/laptop, bearer/ci or oidc/alice@example.org"};
 constexpr argument provider_group{"PROVIDER-GROUP", required_positional, "name of the group at the identity provider"};
 
 constexpr argument group_arguments[] = {group};
@@ -264,6 +268,8 @@ constexpr argument identity_create_arguments[] = {
     {"FILE", positional, "client certificate (PEM); without it, a token is created for the client"},
     {"--groups", text, "groups of the identity (comma-separated)"},
 };
+constexpr argument token_issue_arguments[] = {identity,
+                                              {"--expiry", text, "lifetime, like 12H, 30d or 1y (default: ten years)"}};
 constexpr argument identity_group_arguments[] = {identity, group};
 constexpr argument mapping_arguments[] = {provider_group};
 constexpr argument mapping_group_arguments[] = {provider_group, group};
@@ -304,7 +310,7 @@ constexpr command table[] = {
      run_operation_attach, "", here},
     {"operation wait", "Wait for an operation to finish", operation_arguments, run_operation_wait, "", here},
     {"monitor", "Print events as they happen", monitor_arguments, run_monitor, "", here},
-    {"history", "Show the event history of a resource", history_arguments, run_history, "", here},
+    {"history", "Show who changed what, in a resource or a project", history_arguments, run_history, "", here},
     {"actors", "Show the daemon's actors as a supervision tree", actors_arguments, run_actors},
     {"trace", "Print the messages between the daemon's actors, until interrupted", trace_arguments, run_trace},
     {"retention show", "Show which scheduled snapshots the retention tiers keep or delete", retention_show_arguments,
@@ -350,6 +356,10 @@ constexpr command table[] = {
      run_identity_create, "", here},
     {"auth identity delete", "Delete an identity and close its connections", identity_arguments, run_identity_delete,
      "", here},
+    {"auth identity token issue", "Print a new token of a bearer identity, and revoke its previous one",
+     token_issue_arguments, run_identity_token_issue, "", here},
+    {"auth identity token revoke", "Revoke the token of a bearer identity", identity_arguments,
+     run_identity_token_revoke, "", here},
     {"auth identity group add", "Add an identity to a group", identity_group_arguments, run_identity_group_add, "",
      here},
     {"auth identity group remove", "Remove an identity from a group", identity_group_arguments,
@@ -367,7 +377,7 @@ constexpr command table[] = {
     {"audit", "Check the server for insecure settings", audit_arguments, run_audit, "", here},
     {"sink list", "List event sinks with their lag and last error", list_arguments, run_sink_list, "", here},
     {"sink show", "Show a sink and its state", sink_arguments, run_sink_show, "", here},
-    {"sink create", "Create a sink that sends events to a file, a webhook or NATS", sink_create_arguments,
+    {"sink create", "Create a sink that sends events to a file, a webhook, NATS, Loki or syslog", sink_create_arguments,
      run_sink_create, "", here},
     {"sink set", "Change the given settings of a sink", sink_set_arguments, run_sink_set, "", here},
     {"sink delete", "Delete a sink", sink_arguments, of<sink_kind, delete_resource>, "", here},

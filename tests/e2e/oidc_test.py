@@ -5,6 +5,7 @@ import base64
 import http.client
 import json
 import pathlib
+import subprocess
 import sys
 import tempfile
 import time
@@ -13,7 +14,7 @@ import unittest
 from https_e2e import RolesTest
 from identities import context_of, free_port
 from oidc_provider import Browser, Provider, certificate_in, device_login, event_stream, installed, wait_for_end
-from troupe_e2e import COMMAND_SECONDS, eventually
+from troupe_e2e import BIN, COMMAND_SECONDS, eventually, run
 
 SKIPPED = 77  # what ctest takes for "was not run"
 
@@ -128,6 +129,23 @@ class OidcTest(RolesTest):
         self.assertEqual(self.ask("/1.0/projects", token)[1]["metadata"], ["/1.0/projects/default"])
         told = [e["metadata"]["name"] for e in self.daemon.get("/1.0/events/history?entity=security//bob@example.org") if e["type"] == "security"]
         self.assertIn("authenticated", told)
+
+    def test_troupe_logs_in_by_the_device_flow_and_refreshes_its_token(self):
+        self.provider.says("dora", groups=[])
+        env = {**self.daemon.env, "LXD_CONF": str(self.folder / "dora"), "SSL_CERT_FILE": self.process_env["SSL_CERT_FILE"]}
+        words = [BIN / "troupe", "remote", "add", "sso", self.url, "--auth-type", "oidc", "--accept-certificate"]
+        with subprocess.Popen(words, env=env, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as adding:
+            Browser().log_in(next(line for line in adding.stderr if line.startswith("URL: ")).split()[1], "dora")
+            said = adding.stderr.read()
+        self.assertEqual(adding.returncode, 0, said)
+        self.group("lookers", ("project", "/1.0/projects/default", "viewer"))
+        self.must("PATCH", f"{self.IDENTITIES}/oidc/dora@example.org", {"groups": ["lookers"]})
+        file = self.folder / "dora/oidctokens/sso.json"
+        self.assertEqual(file.stat().st_mode & 0o777, 0o600)
+        file.write_text(json.dumps(json.loads(file.read_text()) | {"access_token": "expired"}))
+        self.assertIn("default", run(BIN / "troupe", "project", "list", "sso:", env=env).stdout)
+        file.write_text(json.dumps(json.loads(file.read_text()) | {"access_token": "expired", "refresh_token": "revoked"}))
+        self.assertIn("troupe remote login sso", run(BIN / "troupe", "project", "list", "sso:", env=env, check=False).stderr)
 
     def test_groups_of_the_provider_give_and_take_rights(self):
         self.group("lookers", ("project", "/1.0/projects/default", "viewer"))

@@ -52,7 +52,8 @@ outcome<std::string> key_of_passphrase(const std::string& chosen) {
   unsigned char key[32];
   if (EVP_PBE_scrypt(chosen.data(), chosen.size(), salt, sizeof salt, cost, block_size, 1, memory_max, key,
                      sizeof key) != 1)
-    return fail(fault::internal, "Cannot derive a key from the passphrase");
+    return fail(fault::unsupported,
+                "OpenSSL has no scrypt, as in FIPS mode: use the generated passphrase instead of your own");
   return std::string{std::begin(key), std::end(key)};
 }
 

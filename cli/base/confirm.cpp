@@ -1,4 +1,4 @@
-#include "cli/cluster/confirm.hpp"
+#include "cli/base/confirm.hpp"
 
 #include "cli/base/questions.hpp"
 
