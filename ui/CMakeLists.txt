@@ -2,7 +2,7 @@
 find_program(NODE NAMES node nodejs REQUIRED)
 find_program(NPM npm REQUIRED)
 set(installed ${CMAKE_CURRENT_SOURCE_DIR}/node_modules/.package-lock.json)
-file(GLOB_RECURSE sources CONFIGURE_DEPENDS src/*)
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS src/* ../docs/how-to/*.md)
 
 add_custom_command(OUTPUT ${installed}
   COMMAND ${NPM} ci --include=dev --no-audit --no-fund --ignore-scripts --loglevel=error

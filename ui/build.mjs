@@ -25,7 +25,7 @@ const { outputFiles, metafile } = await build({
   outdir: "assets",
   entryNames: "[name]-[hash]",
   chunkNames: "[name]-[hash]",
-  loader: { ".svg": "copy" },
+  loader: { ".svg": "copy", ".md": "text" },
   format: "esm",
   target: "es2022",
   bundle: true,

@@ -1,5 +1,6 @@
 """The web UI over HTTPS: the ways in, and what rights show of it. And in a cluster."""
 
+import os
 import pathlib
 import tempfile
 import unittest
@@ -8,7 +9,7 @@ import oidc_provider
 from cluster_e2e import ClusterTest
 from https_e2e import HttpsTest
 from identities import Identity
-from ui_stage import need_browser, play
+from ui_stage import SCENES, need_browser, play
 
 
 class Access(HttpsTest):
@@ -41,6 +42,10 @@ class InCluster(ClusterTest):
     def test_members_and_their_instances(self):
         last = self.cluster[2]
         play("cluster.mjs", self.cluster[0], {"kill m3": last.kill, "start m3": last.start}, other=str(self.cluster[1].dir))
+
+    @unittest.skipUnless(os.environ.get("TROUPE_WRITE_DOCS"), "TROUPE_WRITE_DOCS=1 has it write the picture of the overview")
+    def test_a_picture_of_the_overview(self):
+        play("overview_picture.mjs", self.cluster[0], folder=str(SCENES.parents[1] / "docs/pictures"), minutes=int(os.environ.get("TROUPE_MINUTES", 10)))
 
 
 if __name__ == "__main__":

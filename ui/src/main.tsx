@@ -8,6 +8,7 @@ import { session, stranger } from "./live/session";
 import { connect, link, listen, renewSession } from "./live/stream";
 import { Frame } from "./shell/frame";
 import { Login, logIn } from "./shell/login";
+import { closeDialog } from "./widgets/dialog";
 import { followLinks } from "./widgets/router";
 
 function App() {
@@ -39,6 +40,7 @@ followOperations();
 followFigures();
 watchClock(connect);
 addEventListener("hashchange", enter);
+addEventListener("popstate", closeDialog); // it belongs to the page that was left
 if (!document.documentElement.dataset.loading) enter(); // else index.html loads the page anew, which needs the token
 document.body.replaceChildren();
 render(<App />, document.body);

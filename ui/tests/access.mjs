@@ -23,6 +23,7 @@ import {
   scene,
   shows,
   stage,
+  tab,
   turn,
   visit,
 } from "./stage.mjs";
@@ -35,6 +36,7 @@ async function enterBy(address) {
   const page = await newPage();
   await page.goto(address);
   await page.locator(".frame").waitFor();
+  await goTo(page, "instances");
   return page;
 }
 
@@ -174,9 +176,28 @@ scene("groups shape what is offered, and more rights show with the next page", a
   await link(page, "Configuration").click();
   assert.ok(await field(page, "limits.cpu").isDisabled());
   await give("instance", "operator");
-  await link(page, "Overview").click();
+  await tab(page, "Overview").click();
   await link(page, "Terminal").waitFor();
   await button(page, "Restart").waitFor();
+});
+
+scene("a person is added in one dialog, which says when that gives root", async () => {
+  await api("POST", "/1.0/projects", { name: "lab" });
+  const admin = await visit("access");
+  await button(admin, "Add a person").click();
+  await field(dialog(admin), "Name").fill("ada");
+  await admin.getByRole("radio", { name: "Operator" }).check();
+  await field(admin, "In project").selectOption("lab");
+  await shows(dialog(admin), /lab is not restricted.*root on the host/);
+  await admin.getByLabel("Restrict the project first").check();
+  await button(admin, "Create link").click();
+  const address = await dialog(admin).locator("pre", { hasText: "#token=" }).innerText();
+  const left = Date.parse(JSON.parse(atob(decodeURIComponent(address.split("#token=")[1]))).expires_at) - Date.now();
+  assert.ok(left > 0 && left <= 3_600_000);
+  assert.equal((await get("/1.0/projects/lab")).config.restricted, "true");
+  const page = await enterBy(address);
+  await button(page, "Create instance").waitFor();
+  assert.deepEqual(await field(page, "Project").locator("option").allInnerTexts(), ["lab"]);
 });
 
 scene("who may not follow events is told so, and sees his own changes", async () => {
@@ -189,7 +210,7 @@ scene("who may not follow events is told so, and sees his own changes", async ()
   await shows(page, "Not live");
   await choose(page, `Actions for ${name}`, "Pause");
   await apply(page, "Pause");
-  await row(page, "Frozen").waitFor();
+  await row(page, "Paused").waitFor();
   await turn(name, "unfreeze");
 });
 

@@ -29,10 +29,16 @@ async function loads() {
     const [page, address] = [await newPage(), await relayLink()];
     await page.addInitScript(() =>
       new MutationObserver(() => {
-        if (document.querySelector("tbody a")) window.listed ??= performance.now();
+        if (document.querySelector("table[aria-label=Instances] a")) window.listed ??= performance.now();
       }).observe(document, { childList: true, subtree: true }),
     );
     await page.goto(String(address));
+    await isLive(page);
+    await page
+      .context()
+      .newCDPSession(page)
+      .then((session) => session.send("Network.clearBrowserCache"));
+    await page.goto(new URL("/ui/instances", page.url()).href);
     await page.locator("tbody a").first().waitFor();
     const painted = () => performance.getEntriesByName("first-contentful-paint")[0]?.startTime;
     paints.push(await (await page.waitForFunction(painted)).jsonValue());

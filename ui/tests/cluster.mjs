@@ -10,6 +10,7 @@ import {
   curtain,
   deleteInstances,
   dialog,
+  eventually,
   field,
   get,
   goTo,
@@ -39,7 +40,7 @@ scene("an instance on another member: made, followed, entered and moved", async 
   await shows(page.locator(".xterm-rows"), "far-42");
   await goTo(page, "instances");
   for (const [action, status] of [
-    ["freeze", "Frozen"],
+    ["freeze", "Paused"],
     ["unfreeze", "Running"],
     ["stop", "Stopped"],
   ]) {
@@ -52,6 +53,19 @@ scene("an instance on another member: made, followed, entered and moved", async 
   await field(page, "From m2 to").selectOption("m3");
   await apply(page, "Move");
   await shows(row(page, name), "m3");
+});
+
+scene("the overview has every member, and the usage history of each", async () => {
+  await api("PATCH", "/1.0", { config: { "metrics.history.interval": "1" } });
+  await create("counted", { start: true }, "?target=m3");
+  await eventually(async () => assert.notDeepEqual((await get("/1.0/usage?target=m2")).points, []));
+  await api("PATCH", "/1.0", { config: { "metrics.history.interval": "" } });
+  const page = await visit("");
+  await shows(page, "3 of 3 members online");
+  await shows(row(page, "m3"), "1 of 1");
+  await Promise.all([page.waitForResponse(/usage.*target=m2/), field(page, "Usage of member").selectOption("m2")]);
+  await shows(page.locator(".chart", { hasText: "Memory" }).locator("b"), /iB/);
+  await isAccessible(page, "the overview of a cluster");
 });
 
 scene("members: one goes and comes, one is evacuated, a pool and a token are made", async () => {

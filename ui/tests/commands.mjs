@@ -111,7 +111,7 @@ const story = [
   () => ui.deletion(resource("project", project)),
 ];
 
-const differsEachTime = /^(volatile\..*|.*_at|state|used_by|hwaddr)$/;
+const differsEachTime = /^(volatile\..*|.*_at|state|used_by|hwaddr|size)$/;
 
 async function everything() {
   const lists = [

@@ -21,6 +21,7 @@ import {
   scene,
   shows,
   stage,
+  tab,
   turn,
   visit,
 } from "./stage.mjs";
@@ -60,6 +61,7 @@ scene("an instance of another server's image, with limits and an SSH key", async
   await page.keyboard.press("Enter"); // adds the key, and creates nothing
   await field(page, "user.note").fill("typed");
   await field(page, "SSH public key").fill(`${key}\r\n`);
+  await page.getByText("Steps").click();
   await shows(page, "Download the image");
   await button(page, "Create and start").click();
   await heading(page, name);
@@ -118,7 +120,7 @@ scene("the keyboard alone finds and acts; columns are kept", async () => {
 
 scene("a restart from a telephone is three taps", async () => {
   const name = await create("phone", { start: true });
-  const page = await visit("", { viewport: { width: 375, height: 667 }, isMobile: true, hasTouch: true });
+  const page = await visit("instances", { viewport: { width: 375, height: 667 }, isMobile: true, hasTouch: true });
   const { pid } = await get(`/1.0/instances/${name}/state`);
   await button(page, `Actions for ${name}`).tap();
   await button(page, "Restart").tap();
@@ -186,7 +188,7 @@ scene("files, snapshots, a copy, a backup and its import", async () => {
   await apply(page, "Restore");
   assert.equal(await lxc("exec", name, "--", "cat", "/root/é #1?.txt"), "first");
 
-  await link(page, "Backups").click();
+  await tab(page, "Backups").click();
   await button(page, "Back up").click();
   await apply(page, "Back up");
   const backup = await downloaded(page, () => choose(page, "Actions for backup0", "Download"));
@@ -214,7 +216,7 @@ scene("a download shows its rate, and its cancel says what it will do", async ()
   await field(page, "URL").fill(`${stage.web}/slow.iso`);
   await button(dialog(page), "Create").click();
   await shows(dialog(page), /of 4.0 MiB · .*\/s/);
-  await button(page, "Continue in the background").click();
+  await button(page, "Go on in the background").click();
   await page.locator(".counter.operations").click();
   await shows(page, /of 4.0 MiB/);
   await shows(page, "The operation stops immediately");
@@ -263,6 +265,7 @@ scene("volumes, pools, networks with their leases, profiles, projects, images an
   await reviewAndApply(page);
   assert.deepEqual((await get("/1.0/profiles/small")).config, { "limits.cpu": "1" });
   await make("projects", "Create project", { Name: "team", "limits.instances": "3" });
+  assert.equal((await get("/1.0/profiles/default?project=team")).devices.eth0.network, stage.bridge);
   await shows(page, "0 of 3");
   await field(page, "Project").selectOption("team");
   await page.waitForURL(/project=team/);

@@ -23,6 +23,7 @@ import {
   row,
   scene,
   shows,
+  tab,
   turn,
   visit,
 } from "./stage.mjs";
@@ -54,6 +55,8 @@ scene("from the first visit to a running container with an open terminal", async
   const page = await visit();
   await button(page, "Create the first instance").click();
   await field(page, "Name").fill(named("first"));
+  await shows(page, /in pool default, on network .*, and starts it/);
+  await page.getByText("Steps").click();
   await shows(page, "Clone the image in pool default");
   await shows(page, `lxc launch busybox ${named("first")}`);
   assert.deepEqual(await get("/1.0/instances"), [], "a plan changes nothing");
@@ -62,7 +65,7 @@ scene("from the first visit to a running container with an open terminal", async
   await enter(page, "echo $((6 * 7)) on $(hostname)", `42 on ${named("first")}`);
   await page.keyboard.press("Shift+Escape");
   await page.locator(".screen-bar button:focus").waitFor();
-  await link(page, "Overview").click();
+  await tab(page, "Overview").click();
   await shows(page, /^10\.\d+\.\d+\.\d+\/24$/);
   await link(page, "Terminal").click();
   await shows(page.locator(".xterm-rows"), "42 on");
@@ -76,6 +79,7 @@ scene("requests that the browser drops are made again", async () => {
   for (const once of [/main-.*js/, /page-.*css/, /instances\?recursion/, /plan=true/, /terminal-.*js/])
     await page.route(once, (route) => route.abort(), { times: 1 });
   await page.goto(String(await relayLink()));
+  await link(page, "Instances").click();
   await choose(page, `Actions for ${name}`, "Restart");
   await apply(page, "Restart");
   await goTo(page, `instances/${name}/terminal`);
@@ -97,9 +101,11 @@ scene("the page asks nothing while nothing happens, and its figures move", async
   const page = await newPage();
   await page.clock.install();
   await page.goto(String(await relayLink()));
-  await link(page, name).click();
-  const points = async () => (await page.locator(".chart polyline").nth(1).getAttribute("points")).split(" ").length;
-  await eventually(async () => assert.ok((await points()) >= 2));
+  await isLive(page);
+  await goTo(page, `instances/${name}`);
+  const points = async () =>
+    (await page.locator(".chart").nth(1).locator("polyline").last().getAttribute("points")).split(" ").length;
+  await eventually(async () => assert.ok((await points()) >= 3));
   const asked = [];
   page.on("request", (request) => asked.push(request.url()));
   for (const before of [await points(), (await points()) + 1]) {
@@ -169,6 +175,7 @@ scene("a laptop sleeps for an hour: its sockets are dead, and its clock has move
   address.port = wire.port;
   await page.clock.install();
   await page.goto(String(address));
+  await link(page, "Instances").click();
   await row(page, goes).waitFor();
   await goTo(page, `instances/${name}/timeline`);
   await timelineIsWhole(page, name);

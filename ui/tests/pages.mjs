@@ -53,6 +53,10 @@ const [{ id: operation }] = (await get(`/1.0/operations?recursion=1&all=1&entity
 
 /** Each address, and whether the markup is to be seen there. */
 const addresses = {
+  overview: false,
+  backups: false,
+  "backups/backup-jobs": false,
+  "pools/default": false,
   instances: true,
   create: true,
   ...Object.fromEntries(
@@ -191,7 +195,7 @@ scene("the policy has no unsafe-inline, and the page is small", async () => {
   assert.doesNotMatch(policy, /unsafe|\*/);
   const folder = `${stage.bin}/../ui`;
   const files = (await readdir(`${folder}/assets`)).filter(
-    (file) => file.endsWith(".gz") && !/^(terminal|display)-/.test(file),
+    (file) => file.endsWith(".gz") && !/^(terminal|display|manual_pages)-/.test(file),
   );
   const sizes = await Promise.all(files.map(async (file) => (await stat(`${folder}/assets/${file}`)).size));
   assert.ok(sizes.reduce((a, b) => a + b) < 300_000);

@@ -23,13 +23,15 @@ const make = (name, more = {}) =>
 const work = (name, script) => lxc("exec", name, "--", "sh", "-c", `(${script}) >/dev/null 2>&1 &`);
 
 scene("pictures", async () => {
+  await api("PATCH", "/1.0", { config: { "metrics.history.interval": "5" } });
   await lxc("network", "create", "troupe0", "ipv6.address=none");
   await lxc("profile", "device", "set", "default", "eth0", "network=troupe0");
   await lxc("launch", "busybox-vm", "desktop", "--vm", "-c", "security.secureboot=false");
   await eventually(() => lxc("exec", "desktop", "--", "grep", "-q", "login:", "/dev/vcs1"));
   const limits = { "limits.cpu": "2", "limits.memory": "512MiB", "boot.autostart": "true" };
-  await make("web-1", { description: "The shop's front", config: limits });
-  for (const name of ["web-2", "db", "cache"]) await make(name);
+  await make("web-1", { description: "The shop's front", config: { ...limits, "user.tags": "shop" } });
+  for (const name of ["web-2", "db", "cache"])
+    await make(name, { config: { "limits.memory": "64MiB", "user.tags": name === "web-2" ? "shop" : "data" } });
   for (const name of ["build", "staging"]) await make(name, { start: false });
   await api("PUT", "/1.0/instances/cache/state", { action: "freeze" });
   await api("POST", "/1.0/instances/db/snapshots", { name: "before-upgrade" });
@@ -57,6 +59,9 @@ scene("pictures", async () => {
   await page.keyboard.type("web-1");
   await shoot("search");
   await page.keyboard.press("Escape");
+  await api("PATCH", "/1.0/instances/db", { config: { "snapshots.schedule": "@daily", "limits.memory": "128MiB" } });
+  await api("POST", "/1.0/instances/db/backups", {});
+  await at("backups", "backups");
   await at("instances/web-1", "instance", 32);
   await goTo(page, "create");
   await field(page, "Memory").fill("1GiB");
@@ -76,7 +81,7 @@ scene("pictures", async () => {
   await page.getByRole("radio", { name: "From a URL" }).check();
   await field(page, "URL").fill(`${stage.web}/debian-13-netinst.iso`);
   await button(dialog(page), "Create").click();
-  await button(page, "Continue in the background").click();
+  await button(page, "Go on in the background").click();
   await at("operations", "operations", 5);
   await button(page, "Cancel the operation").click();
   await page.getByRole("button", { name: "Dismiss" }).click();
@@ -89,7 +94,7 @@ scene("pictures", async () => {
   await shows(page, "inet ");
   await shoot("terminal");
 
-  const phone = await visit("", { viewport: { width: 375, height: 667 }, isMobile: true, hasTouch: true });
+  const phone = await visit("instances", { viewport: { width: 375, height: 667 }, isMobile: true, hasTouch: true });
   await button(phone, "Actions for web-1").tap();
   await shoot("phone", phone);
 });

@@ -120,16 +120,17 @@ export const goTo = (page, address) =>
     dispatchEvent(new PopStateEvent("popstate"));
   }, `/ui/${address}`);
 
-export async function visit(address = "", options = {}) {
+export async function visit(address = "instances", options = {}) {
   const page = await newPage(options);
   await page.goto(String(await relayLink()));
   await isLive(page);
-  if (address) await goTo(page, address);
+  await goTo(page, address);
   return page;
 }
 
 export const button = (within, name) => within.getByRole("button", { name, exact: true });
 export const link = (within, name) => within.getByRole("link", { name, exact: true });
+export const tab = (page, name) => link(page.locator(".tabs"), name);
 export const field = (within, name) => within.getByLabel(name, { exact: true });
 export const row = (page, text) => page.locator("tbody tr", { hasText: text });
 export const dialog = (page) => page.getByRole("dialog");

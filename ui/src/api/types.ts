@@ -68,6 +68,7 @@ export interface Instance extends Configured {
   expanded_devices: Devices;
   created_at: string;
   last_used_at: string;
+  start_error?: string;
 }
 
 export interface Card {
@@ -81,8 +82,9 @@ export interface Card {
 export interface InstanceState {
   status: string;
   processes: number;
+  started_at?: string;
   cpu: { usage: number };
-  memory: { usage: number };
+  memory: { usage: number; total?: number };
   disk: Record<string, { usage: number }> | null;
   network: Record<string, Card> | null;
 }
@@ -93,6 +95,9 @@ export interface Kept {
   created_at: string;
   expires_at: string;
   stateful?: boolean;
+  size?: number;
+  description?: string;
+  config?: Config;
 }
 
 export interface Profile extends Configured {
@@ -109,6 +114,9 @@ export interface Network extends Configured {
 
 export interface NetworkState {
   ovn?: { chassis: string } | null;
+  state?: string;
+  mtu?: number;
+  counters?: Card["counters"];
 }
 
 export interface Peer extends Configured {
@@ -144,6 +152,7 @@ export interface PoolResources {
 }
 
 export interface Volume extends Configured {
+  project?: string;
   pool: string;
   type: string;
   content_type: string;
@@ -201,12 +210,20 @@ export interface Operation {
   resources: Record<string, string[]> | null;
   metadata: Record<string, unknown> | null;
   may_cancel: boolean;
+  requestor?: { username: string };
   err: string;
   // With recursion only.
   cancel_effect?: "no" | "now" | "after_step" | "will_undo";
   steps?: Step[];
   left_behind?: Step[];
   children?: string[];
+}
+
+/** `null`: the field is not set. */
+export interface FieldChange {
+  path: string[];
+  old: unknown;
+  new: unknown;
 }
 
 export interface Plan {
@@ -216,12 +233,15 @@ export interface Plan {
   at_restart: string[];
   /** In place of `steps`, for a change of the cloud. */
   outline?: { steps: string[]; notes: string[] };
+  /** In place of `steps`, for a revert. */
+  resources?: { action: string; type: string; name: string; changes: FieldChange[]; loses_data: boolean }[];
 }
 
 export interface Happening {
   action: string;
   source: string;
   context?: Config;
+  changes?: FieldChange[];
   requestor?: { username: string; address: string };
 }
 

@@ -6,6 +6,12 @@ export interface Change extends Call {
   title: string;
   project?: string;
   differences?: Difference[];
+  /** What the user gains and loses. With it, the server's steps are folded away. */
+  outcome?: string;
+  /** The URL of a file on the server that is uploaded in place of `file`. */
+  fileAt?: string;
+  /** Runs just before the request, which is not sent if it throws. */
+  precondition?: () => Promise<void>;
   /** What it does, where the server cannot plan it: uploads, and what depends on the change before. */
   unplanned?: string;
   /** The route that plans it, if that is not its own with `plan=true`. It answers with sentences. */

@@ -13,6 +13,13 @@ export const powerWords: Record<Power, string> = {
   freeze: "Pause",
   unfreeze: "Resume",
 };
+const powerOutcomes: Record<Power, string> = {
+  start: "The instance boots.",
+  stop: "The instance is asked to shut down. Its data stays, unless it is ephemeral.",
+  restart: "The instance shuts down and boots again, so it is down for a moment.",
+  freeze: "The instance's processes halt, and keep their memory.",
+  unfreeze: "The instance's processes continue.",
+};
 const lxcVerbs: Record<Power, string> = {
   start: "start",
   stop: "stop",
@@ -28,19 +35,24 @@ export function power(instance: Named & { stateful?: boolean }, action: Power, f
     method: "PUT",
     below: "/state",
     body: { action, ...how },
+    outcome: force
+      ? "The instance is switched off at once. What it has not written to disk is lost."
+      : powerOutcomes[action],
     words: ["lxc", lxcVerbs[action], instance.name, force && "--force"],
     call: [action, force || how.stateful ? how : undefined],
   });
 }
 
-export function instanceDeletion(instance: Instance): Job {
-  const deleted = deletion(instanceThing(instance));
+const lostWithInstance = "The instance's root disk, snapshots and backups are deleted.";
+
+export function instanceDeletion(instance: Instance, outcome = lostWithInstance): Job {
+  const deleted = { ...deletion(instanceThing(instance)), outcome };
   if (instance.status === "Stopped") return [deleted];
   // It must not be stopped for a deletion that will be refused: the plan of that says no now.
   if (/^(true|1|yes|on)$/i.test(instance.expanded_config["security.protection.delete"] ?? "")) return [deleted];
   const stopped = power(instance, "stop", true);
   if (instance.ephemeral) return [stopped];
-  return [stopped, { ...deleted, unplanned: "The instance's root disk, snapshots and backups are deleted." }];
+  return [stopped, { ...deleted, outcome: undefined, unplanned: outcome }];
 }
 
 /** What a PUT takes. */
@@ -127,13 +139,18 @@ export function instanceCreation(wish: NewInstance): Change {
   };
 }
 
-export function instanceImport(file: File, project: string, name: string, pool: string): Change {
+export function instanceImport(
+  file: File | { name: string; url: string },
+  project: string,
+  name: string,
+  pool: string,
+): Change {
   return {
     title: `Import ${file.name}`,
     method: "POST",
     url: inProject("/1.0/instances", project),
     project,
-    file,
+    ...(file instanceof Blob ? { file } : { fileAt: file.url }),
     headers: { ...(name && { "X-LXD-name": name }), ...(pool && { "X-LXD-pool": pool }) },
     unplanned: "The backup is uploaded, validated like a new instance, and unpacked with its snapshots.",
     commands: [line(project, "lxc", "import", file.name, name || undefined, ...(pool ? ["--storage", pool] : []))],
@@ -168,7 +185,14 @@ export function moveWithinServer(instance: Named, to: { pool?: string; project?:
 export function rebuilding(instance: Named, fingerprint: string): Change {
   const body = { source: { type: "image", fingerprint } };
   const title = `Rebuild ${instance.name}`;
-  return changeOf(instanceThing(instance), { title, method: "POST", below: "/rebuild", body, call: ["rebuild", body] });
+  return changeOf(instanceThing(instance), {
+    title,
+    method: "POST",
+    below: "/rebuild",
+    body,
+    outcome: "Every file on the root disk is lost. The configuration, snapshots and attached volumes stay.",
+    call: ["rebuild", body],
+  });
 }
 
 function fileChange(instance: Named, path: string, parts: Pick<Change, "title" | "method" | "unplanned">): Change {

@@ -15,14 +15,29 @@ function onSnapshot(thing: Thing, verb: string, name: string): string[] | undefi
   return words.with(at, `${thing.name}/${name}`);
 }
 
-export function snapshotting(thing: Thing, name: string, stateful: boolean, expires?: string): Change {
-  const body = { name, ...(stateful && { stateful }), ...(expires && { expires_at: expires }) };
+export function snapshotting(
+  thing: Thing,
+  name: string,
+  stateful: boolean,
+  expires?: string,
+  description?: string,
+): Change {
+  const body = {
+    name,
+    ...(description && { description }),
+    ...(stateful && { stateful }),
+    ...(expires && { expires_at: expires }),
+  };
   return changeOf(thing, {
     title: `Take a snapshot of ${thing.name}`,
     method: "POST",
     below: "/snapshots",
     body,
-    words: expires ? undefined : [...(thing.lxc?.("snapshot") ?? []), name || undefined, stateful && "--stateful"],
+    outcome: `Saves the present state of ${thing.name} in its pool. A snapshot is lost with that pool.`,
+    words:
+      expires || description
+        ? undefined
+        : [...(thing.lxc?.("snapshot") ?? []), name || undefined, stateful && "--stateful"],
     call: ["snapshot", body],
   });
 }
@@ -34,6 +49,7 @@ export function backingUp(thing: Thing, name: string, alone: boolean, expires?: 
     method: "POST",
     below: "/backups",
     body,
+    outcome: `Packs ${thing.name}${alone ? "" : " and its snapshots"} into an archive on the server. ${thing.name} does not change.`,
     call: ["backup", body],
   });
 }
@@ -44,6 +60,7 @@ export function restoring(thing: Thing, snapshot: string, stateful: boolean): Ch
     title: `Restore ${thing.name} to ${snapshot}`,
     method: "PUT",
     body,
+    outcome: `The files of ${thing.name} go back to snapshot ${snapshot}. What was written since then is lost.`,
     words: [...(thing.lxc?.("restore") ?? []), snapshot, stateful && "--stateful"],
     call: stateful ? ["update", body] : ["restore", { snapshot }],
   });
@@ -54,6 +71,7 @@ export function keptDeletion(thing: Thing, kind: KeptKind, name: string): Change
     title: `Delete ${noun[kind]} ${name} of ${thing.name}`,
     method: "DELETE",
     below: path`/${kind}/${name}`,
+    outcome: `${thing.name} can no longer be restored from this ${noun[kind]}. Its present data stays.`,
     words: kind === "snapshots" ? onSnapshot(thing, "delete", name) : undefined,
     call: [`delete${method[kind]}`, { [noun[kind]]: name }],
   });

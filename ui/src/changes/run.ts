@@ -1,5 +1,5 @@
 import { signal } from "@preact/signals";
-import { type Answer, asApiError, send, upload } from "../api/http";
+import { type Answer, asApiError, request, send, upload } from "../api/http";
 import { inTurns } from "../api/turns";
 import type { Operation, Plan } from "../api/types";
 import { withQuery } from "../api/urls";
@@ -78,7 +78,7 @@ export class Run {
   private async work(): Promise<Progress> {
     const warn = (event: Event) => event.preventDefault();
     // The rest of the job is done by this page.
-    if (this.job.length > 1 || this.job[0]?.file) addEventListener("beforeunload", warn);
+    if (this.job.length > 1 || this.job[0]?.file || this.job[0]?.fileAt) addEventListener("beforeunload", warn);
     try {
       for (const [at, change] of this.job.entries()) {
         this.progress.value = { state: "running", at };
@@ -94,13 +94,29 @@ export class Run {
   }
 
   private async perform(change: Change): Promise<unknown> {
+    await change.precondition?.();
     const began = Date.now();
     const sent = (done: number, total: number) => this.note({ upload: { done, total, began } });
-    const answer = await (change.file ? upload(change, sent, this.stopUpload.signal) : sendOnce(change));
+    const file = change.fileAt ? await (await request({ method: "GET", url: change.fileAt })).blob() : change.file;
+    this.stopUpload.signal.throwIfAborted();
+    const answer = await (file ? upload({ ...change, file }, sent, this.stopUpload.signal) : sendOnce(change));
     const operation = answer.metadata as Operation;
     if (!answer.running) return answer.metadata;
     if (operation.class === "token") return operation.metadata; // it runs until the token is used
     this.note({ operation: operation.id, upload: undefined });
     return (await succeeded(operation.id, change.project ?? "")).metadata;
   }
+}
+
+/** The runs whose dialog was closed. One that fails stays until it is dismissed. */
+export const backgroundRuns = signal<Run[]>([]);
+
+export function dismissRun(run: Run): void {
+  backgroundRuns.value = backgroundRuns.value.filter((each) => each !== run);
+}
+
+export function keepInBackground(run: Run): void {
+  if (run.progress.peek().state !== "running") return;
+  backgroundRuns.value = [...backgroundRuns.peek(), run];
+  void run.ended.then(({ error }) => (!error || run.stopUpload.signal.aborted) && dismissRun(run));
 }

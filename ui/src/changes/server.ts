@@ -7,17 +7,21 @@ import { changeOf, creation, memberThing, type Thing } from "./things";
 
 // Changes of trust, warnings, operations and the cluster. The server plans few of them, so each says what it does.
 
-export function trustToken(name: string, projects: string[]): Change {
+export function trustToken(name: string, projects: string[], expiry?: string): Change {
   const restricted = projects.length > 0;
-  const body = { name, type: "client", token: true, restricted, projects };
+  const body = { name, type: "client", token: true, restricted, projects, ...(expiry && { expiry }) };
   const flags = restricted ? ["--restricted", "--projects", projects.join(",")] : [];
   return {
     title: `Invite ${name}`,
     method: "POST",
     url: "/1.0/certificates",
     body,
-    unplanned: `The first client that uses the token gets full access to ${restricted ? projects.join(", ") : "this server"}.`,
-    commands: [line(undefined, "lxc", "config", "trust", "add", "--name", name, ...flags)],
+    unplanned: `The first client that uses the token gets full access to ${restricted ? projects.join(", ") : "this server, which includes root on the host"}.`,
+    commands: [
+      expiry
+        ? queryLine({ method: "POST", url: "/1.0/certificates", body })
+        : line(undefined, "lxc", "config", "trust", "add", "--name", name, ...flags),
+    ],
     bus: line(undefined, "troupe", "bus", "call", "auth.certificates.invite", JSON.stringify(body)),
   };
 }
@@ -31,16 +35,21 @@ export function certificateCreation(name: string, type: string, pem: string, pro
   };
 }
 
-export function identityToken(name: string, groups: string[]): Change {
-  const flags = groups.length > 0 ? ["--groups", groups.join(",")] : [];
-  return {
-    title: `Invite ${name}`,
+export function identityToken(name: string, groups: string[], expiry?: string): Change {
+  const request = {
     method: "POST",
     url: "/1.0/auth/identities/tls",
-    body: { name, groups, token: true },
+    body: { name, groups, token: true, ...(expiry && { expiry }) },
+  };
+  const flags = groups.length > 0 ? ["--groups", groups.join(",")] : [];
+  return {
+    ...request,
+    title: `Invite ${name}`,
     unplanned: `The first client that uses the token gets ${groups.length > 0 ? `the permissions of ${groups.join(", ")}` : "no permissions yet"}.`,
-    commands: [line(undefined, "troupe", "auth", "identity", "create", `tls/${name}`, ...flags)],
-    bus: busLine(undefined, "auth.identities.invite", { name, groups }),
+    commands: [
+      expiry ? queryLine(request) : line(undefined, "troupe", "auth", "identity", "create", `tls/${name}`, ...flags),
+    ],
+    bus: expiry ? undefined : busLine(undefined, "auth.identities.invite", { name, groups }),
   };
 }
 
@@ -155,5 +164,27 @@ export function memberGroupCreation(name: string, description: string, members: 
     unplanned: `New instances can be placed on its members with the target @${name}.`,
     commands: [queryLine(request)],
     bus: busLine(undefined, "cluster.createGroup", request.body),
+  };
+}
+
+export function restricting(project: string): Change {
+  return {
+    title: `Restrict project ${project}`,
+    method: "PATCH",
+    url: path`/1.0/projects/${project}`,
+    body: { config: { restricted: "true" } },
+    outcome: "Its users can no longer create privileged instances, or mount the host's files and devices.",
+    commands: [line(undefined, "lxc", "project", "set", project, "restricted=true")],
+  };
+}
+
+export function reverting(event: number, title: string, project: string | undefined, force: boolean): Change {
+  return {
+    title: `Revert: ${title}`,
+    method: "POST",
+    url: inProject(`/1.0/events/history/${event}/revert`, project),
+    body: { force },
+    project,
+    commands: [line(project, "troupe", "revert", String(event), force && "--force")],
   };
 }

@@ -40,14 +40,18 @@ export function fetchedIso(wish: NewVolume, url: string, sha256: string): Change
   return { ...volumeCreation(wish, { content_type: "iso", source }), title: `Download ISO image ${wish.name}` };
 }
 
-export function uploadedVolume({ project, pool, name, target }: NewVolume, file: File, type: "iso" | "backup"): Change {
+export function uploadedVolume(
+  { project, pool, name, target }: NewVolume,
+  file: File | { name: string; url: string },
+  type: "iso" | "backup",
+): Change {
   const words = ["import", pool, file.name, name, `--type=${type}`, ...(target ? ["--target", target] : [])];
   return {
     title: `Upload ${file.name}`,
     method: "POST",
     url: withQuery(inProject(path`/1.0/storage-pools/${pool}/volumes/custom`, project), { target }),
     project,
-    file,
+    ...(file instanceof Blob ? { file } : { fileAt: file.url }),
     headers: { "X-LXD-name": name, "X-LXD-type": type },
     unplanned: `The file is uploaded, and becomes the volume ${name} in pool ${pool}.`,
     commands: [line(project, "lxc", "storage", "volume", ...words)],

@@ -118,7 +118,11 @@ export function changeOf(thing: Thing, { below, words, call, ...parts }: Parts):
 
 export function deletion(thing: Thing): Change {
   const title = `Delete ${thing.noun} ${thing.name}`;
-  return changeOf(thing, { title, method: "DELETE", words: thing.lxc?.("delete"), call: ["delete"] });
+  const outcome = {
+    volume: `Deletes volume ${thing.name} with its data, snapshots and backups.`,
+    image: "Deletes the image. Instances that were created from it keep working.",
+  }[thing.noun];
+  return changeOf(thing, { title, outcome, method: "DELETE", words: thing.lxc?.("delete"), call: ["delete"] });
 }
 
 export function renaming(thing: Thing, name: string): Change {

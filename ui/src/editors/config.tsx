@@ -1,17 +1,23 @@
 import { useSignal } from "@preact/signals";
 import { Plus, X } from "lucide-preact";
+import { Fragment } from "preact";
 import { useId, useRef } from "preact/hooks";
 import type { Config } from "../api/types";
 import { withoutEmpty } from "../changes/differences";
 import { byText } from "../text/units";
+import { CodeInput } from "../widgets/code_field";
 import { bound, CheckField, literal, SearchBox, Select, Suggestions, typing, type Value } from "../widgets/fields";
+import { SizeInput } from "../widgets/size_field";
 import { choicesOf, defaultOf, helpFor, isOpen, type Key } from "./keys";
+import { useYaml } from "./use_yaml";
 
 interface Props {
   of: Value<Config>;
   keys: Key[];
   /** What holds where a key is not set: from profiles. */
   inherited?: Config;
+  /** The profile that each of these comes from. */
+  sources?: Config;
   /** Keys that are shown also while they are not set. */
   usual?: string[];
   suggestions?: Record<string, string[]>;
@@ -19,6 +25,8 @@ interface Props {
 
 const serversOwn = /^(volatile|image)\./;
 const hasLines = /^(raw\.|cloud-init\.|user\.(user-data|vendor-data|network-config)|ca$)/;
+const isSize = /(^|\.)size(\.state)?$|^limits\.(memory|disk|disk\.pool\..*|hugepages\.\w+)$/;
+const isCloudInit = /^(cloud-init|user)\.(user-data|vendor-data|network-config)$/;
 const isSecret = /password|secret$|^token$/;
 
 interface RowProps {
@@ -26,6 +34,7 @@ interface RowProps {
   help?: Key;
   of: Value<string>;
   inherited?: string;
+  source?: string;
   suggestions?: string[];
 }
 
@@ -37,7 +46,10 @@ function Input({ name, help, of, inherited, suggestions, id }: RowProps & { id: 
     return <Select {...wired} of={of} options={[["", otherwise ? `not set (${otherwise})` : "not set"], ...choices]} />;
   const typed = { ...wired, ...literal, ...typing(of), placeholder: otherwise };
   if (hasLines.test(name) || of.value.includes("\n"))
-    return <textarea {...typed} rows={Math.min(of.value.split("\n").length + 1, 14)} />;
+    return (
+      <CodeInput {...wired} of={of} placeholder={otherwise} rows={Math.min(of.value.split("\n").length + 2, 20)} />
+    );
+  if (isSize.test(name)) return <SizeInput {...wired} of={of} placeholder={otherwise} />;
   if (isSecret.test(name)) return <input {...typed} type="password" autocomplete="new-password" />;
   return (
     <>
@@ -47,8 +59,21 @@ function Input({ name, help, of, inherited, suggestions, id }: RowProps & { id: 
   );
 }
 
+function CloudInitCheck({ name, text }: { name: string; text: string }) {
+  const problem = useYaml()?.cloudInitProblem(name, text);
+  return problem ? (
+    <small class="problem" role="status">
+      {problem}
+    </small>
+  ) : null;
+}
+
+/** "limits" of "limits.cpu". */
+const groupOf = (name = "") => (name.includes(".") ? name.split(".")[0] : "");
+const groupedFrom = 8; // keys
+
 function KeyRow(props: RowProps) {
-  const { name, help, of, inherited } = props;
+  const { name, help, of, inherited, source } = props;
   const id = useId();
   const unset = () => {
     of.value = "";
@@ -59,7 +84,11 @@ function KeyRow(props: RowProps) {
       <div>
         <label for={id}>{name}</label>
         <small id={`${id}-help`}>
-          {[help?.shortdesc, form, inherited !== undefined && `Inherited from a profile: ${inherited.slice(0, 60)}`]
+          {[
+            help?.shortdesc,
+            form,
+            inherited !== undefined && `From ${source ? `profile ${source}` : "a profile"}: ${inherited.slice(0, 60)}`,
+          ]
             .filter(Boolean)
             .join(". ")}
         </small>
@@ -70,12 +99,13 @@ function KeyRow(props: RowProps) {
           <X />
         </button>
       )}
+      {isCloudInit.test(name) && of.value && <CloudInitCheck name={name} text={of.value} />}
     </div>
   );
 }
 
 /** Keys with their help. Those that are set are shown; a search, or the switch, shows the others. */
-export function ConfigEditor({ of, keys, inherited = {}, usual = [], suggestions }: Props) {
+export function ConfigEditor({ of, keys, inherited = {}, sources, usual = [], suggestions }: Props) {
   const [search, all] = [useSignal(""), useSignal(false)];
   const touched = useSignal<string[]>([]); // a row stays while its text is deleted
   const list = useRef<HTMLDivElement>(null);
@@ -124,15 +154,20 @@ export function ConfigEditor({ of, keys, inherited = {}, usual = [], suggestions
         {keys.length > 0 && <CheckField label="Show all keys" of={all} />}
       </div>
       <div ref={list} class="keys">
-        {names.map((name) => (
-          <KeyRow
-            key={name}
-            name={name}
-            help={helpFor(keys, name)}
-            of={textOf(name)}
-            inherited={inherited[name]}
-            suggestions={suggestions?.[name]}
-          />
+        {names.map((name, at) => (
+          <Fragment key={name}>
+            {names.length >= groupedFrom && groupOf(name) && groupOf(name) !== groupOf(names[at - 1]) && (
+              <p class="key-group">{groupOf(name)}</p>
+            )}
+            <KeyRow
+              source={sources?.[name]}
+              name={name}
+              help={helpFor(keys, name)}
+              of={textOf(name)}
+              inherited={inherited[name]}
+              suggestions={suggestions?.[name]}
+            />
+          </Fragment>
         ))}
         {families.map(({ name, shortdesc }) => (
           <p key={name} class="family">

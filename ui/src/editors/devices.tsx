@@ -4,8 +4,9 @@ import type { Config, Devices, Network } from "../api/types";
 import { useNetworks, usePools, useVolumes } from "../live/lists";
 import { byText } from "../text/units";
 import { Actions } from "../widgets/actions";
-import { Card, Facts } from "../widgets/basics";
+import { Card } from "../widgets/basics";
 import { bound, SelectField, TextField, type Value } from "../widgets/fields";
+import { type Column, Table } from "../widgets/table";
 import { ConfigEditor } from "./config";
 import { keysOf } from "./keys";
 
@@ -81,59 +82,82 @@ function Adder({ taken, add }: { taken: Devices; add: (name: string, device: Con
   );
 }
 
-/** `inherited`: what profiles give. An own device of the same name takes the place of such a one. */
-export function DevicesEditor({
-  of,
-  inherited = {},
-  project,
-}: {
+const summaryOf = ({ type: _, ...options }: Config) =>
+  Object.entries(options)
+    .map(([key, value]) => `${key}=${value}`)
+    .join(" ");
+
+interface Props {
   of: Value<Devices>;
+  /** What profiles give. An own device of the same name takes the place of such a one. */
   inherited?: Devices;
+  /** The profile that each of these comes from. */
+  sources?: Config;
   project: string;
-}) {
+}
+
+export function DevicesEditor({ of, inherited = {}, sources = {}, project }: Props) {
   const networks = useNetworks(project).data ?? [];
+  const volumes = useVolumes(project).data ?? [];
   const suggestions = useSuggestions(project, networks);
+  const opened = useSignal<string[]>([]);
   const all = { ...inherited, ...of.value };
+  const isOwn = (name: string) => Object.hasOwn(of.value, name);
   const put = (name: string, device: Config | undefined) => {
     const { [name]: _, ...others } = of.value;
     of.value = device ? { ...others, [name]: device } : others;
   };
-  const own = (name: string, { type = "", ...options }: Config) => (
-    <Card
-      key={name}
-      title={`${name} (${type})`}
-      tools={<Actions of={[{ label: "Remove", danger: true, run: () => put(name, undefined) }]} />}
-    >
-      {type === "none" ? (
-        <p class="faint">This entry hides a profile's device of the same name.</p>
-      ) : (
-        <ConfigEditor
-          of={bound(options, (changed) => put(name, { ...changed, type }))}
-          keys={keysOf(entityOf({ type, ...options }, networks))}
-          usual={usualOptions[type]}
-          suggestions={suggestions}
-        />
-      )}
+  const open = (name: string, device: Config) => {
+    put(name, device);
+    opened.value = [...new Set([...opened.value, name])];
+  };
+  /** A volume is found by its pool. */
+  const withPool = (device: Config): Config => {
+    const volume = device.type === "disk" && !device.pool && volumes.find(({ name }) => name === device.source);
+    return volume ? { ...device, pool: volume.pool } : device;
+  };
+  const actions = (name: string, device: Config) =>
+    isOwn(name)
+      ? [
+          device.type !== "none" && { label: "Edit", run: () => open(name, device) },
+          { label: "Remove", danger: true, run: () => put(name, undefined) },
+        ]
+      : [
+          { label: "Override", run: () => open(name, device) },
+          device.path !== "/" && { label: "Hide", run: () => put(name, { type: "none" }) },
+        ];
+  const columns: Column<[string, Config]>[] = [
+    { title: "Name", value: ([name]) => name },
+    { title: "Type", value: ([, { type = "" }]) => (type === "none" ? "hidden" : type), minor: true },
+    {
+      title: "Settings",
+      cell: ([, device]) => <code title={summaryOf(device)}>{summaryOf(device)}</code>,
+      look: "wide",
+      minor: true,
+    },
+    { title: "From", value: ([name]) => (isOwn(name) ? "" : `profile ${sources[name] ?? ""}`), minor: true },
+    { title: "Change", cell: ([name, device]) => <Actions of={actions(name, device)} />, look: "buttons" },
+  ];
+  const editor = ([name, { type = "", ...options }]: [string, Config]) => (
+    <Card key={name} title={`${name} (${type})`}>
+      <ConfigEditor
+        of={bound(options, (changed) =>
+          put(name, changed.source === options.source ? { ...changed, type } : withPool({ ...changed, type })),
+        )}
+        keys={keysOf(entityOf({ type, ...options }, networks))}
+        usual={usualOptions[type]}
+        suggestions={suggestions}
+      />
     </Card>
   );
-  const given = (name: string, device: Config) => {
-    const hide = device.path !== "/" && { label: "Hide", run: () => put(name, { type: "none" }) };
-    return (
-      <Card
-        key={name}
-        title={`${name} (from a profile)`}
-        tools={<Actions of={[{ label: "Override", run: () => put(name, device) }, hide]} />}
-      >
-        <Facts of={device} />
-      </Card>
-    );
-  };
   return (
     <>
-      {Object.entries(all)
+      <Table label="Devices" rows={Object.entries(all)} columns={columns} keyOf={([name]) => name} empty={null} />
+      {Object.entries(of.value)
+        .filter(([name, { type }]) => opened.value.includes(name) && type !== "none")
         .sort(([a], [b]) => byText(a, b))
-        .map(([name, device]) => (Object.hasOwn(of.value, name) ? own(name, device) : given(name, device)))}
-      <Adder taken={all} add={put} />
+        .map(editor)}
+      <Adder taken={all} add={open} />
     </>
   );
 }

@@ -1,25 +1,27 @@
-import { type Signal, signal, useSignal } from "@preact/signals";
+import { type Signal, useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
-import { useEffect } from "preact/hooks";
-import { persistently } from "../api/http";
 import { applied, type Difference, differences } from "../changes/differences";
 import { type Thing, update, urlOf } from "../changes/things";
 import type { Query } from "../live/query";
 import { ReviewDialog } from "../review/review";
 import { count } from "../text/units";
 import { Loaded, Notice } from "../widgets/basics";
+import { CodeField } from "../widgets/code_field";
 import { openDialog } from "../widgets/dialog";
-import { bound, Segments, TextField, type Value } from "../widgets/fields";
+import { draftOf } from "../widgets/draft";
+import { bound, Segments, type Value } from "../widgets/fields";
+import { useYaml } from "./use_yaml";
 
 // What somebody has typed is kept as edits, not as a copy of the thing. So the page stays live while he types, his
 // edits do not undo those of others, and they are still there when he comes back from another page.
-const drafts = new Map<string, Signal<Difference[]>>();
+const editsOf = (thing: Thing) => draftOf<Difference[]>(urlOf(thing), []);
 
-function editsOf(thing: Thing): Signal<Difference[]> {
-  const edits = drafts.get(urlOf(thing)) ?? signal([]);
-  drafts.set(urlOf(thing), edits);
-  return edits;
+/** YAML that cannot be read yet, and why. */
+interface Unfinished {
+  text: string;
+  problem: string;
 }
+const finished: Unfinished = { text: "", problem: "" };
 
 /** One field of a draft. */
 export function part<T, K extends keyof T>(draft: Value<T>, field: K): Value<T[K]> {
@@ -28,33 +30,24 @@ export function part<T, K extends keyof T>(draft: Value<T>, field: K): Value<T[K
   });
 }
 
-function YamlEditor<T extends object>({ of, problem }: { of: Value<T>; problem: Signal<string> }) {
-  const yaml = useSignal<typeof import("./yaml") | undefined>(undefined);
+function YamlEditor<T extends object>({ of, unfinished }: { of: Value<T>; unfinished: Signal<Unfinished> }) {
+  const yaml = useYaml();
   const typed = useSignal({ text: "", means: "" });
-  useEffect(() => {
-    void persistently(() => import("./yaml")).then((loaded) => {
-      yaml.value = loaded;
-    });
-    return () => {
-      problem.value = "";
-    };
-  }, []);
-  if (!yaml.value) return null;
-  const { toYaml, fromYaml } = yaml.value;
-  // His own spelling stays for as long as it means what the draft is.
+  if (!yaml) return null;
+  // The user's spelling stays for as long as it means what the draft is.
   const same = typed.value.means && differences(JSON.parse(typed.value.means), of.value).length === 0;
-  const text = bound(same || problem.value ? typed.value.text : toYaml(of.value), (written) => {
-    let means = of.value;
+  const shown = unfinished.value.problem ? unfinished.value.text : same ? typed.value.text : yaml.toYaml(of.value);
+  const text = bound(shown, (written) => {
     try {
-      means = fromYaml(written, of.value);
-      problem.value = "";
+      const means = yaml.fromYaml(written, of.value);
+      unfinished.value = finished;
+      typed.value = { text: written, means: JSON.stringify(means) };
+      of.value = means;
     } catch (broken) {
-      problem.value = (broken as Error).message;
+      unfinished.value = { text: written, problem: (broken as Error).message };
     }
-    typed.value = { text: written, means: JSON.stringify(means) };
-    of.value = means;
   });
-  return <TextField label="As YAML" of={text} rows={24} />;
+  return <CodeField label="As YAML" of={text} rows={24} />;
 }
 
 interface Props<Read, T> {
@@ -83,14 +76,16 @@ function Saving<Read, T extends object>({ thing, query, writable }: Omit<Props<R
 
 function Draft<Read, T extends object>(props: Props<Read, T> & { before: T }) {
   const { thing, before, mayEdit, children } = props;
-  const [edits, mode, problem] = [editsOf(thing), useSignal<"form" | "yaml">("form"), useSignal("")];
+  const [edits, unfinished] = [editsOf(thing), draftOf(`yaml ${urlOf(thing)}`, finished)];
+  const { problem } = unfinished.value;
+  const mode = useSignal<"form" | "yaml">(problem ? "yaml" : "form");
   const draft = bound(applied(before, edits.value), (next) => {
     edits.value = differences(before, next);
   });
   const changes = differences(before, draft.value).length;
   const discard = () => {
     edits.value = [];
-    problem.value = "";
+    unfinished.value = finished;
   };
   return (
     <>
@@ -105,13 +100,16 @@ function Draft<Read, T extends object>(props: Props<Read, T> & { before: T }) {
         />
         {!mayEdit && <span class="faint">You have read-only access.</span>}
       </div>
-      <fieldset class="stack" disabled={!mayEdit}>
-        {mode.value === "form" ? children(draft) : <YamlEditor of={draft} problem={problem} />}
+      <fieldset class="stack" disabled={!mayEdit || (problem !== "" && mode.value === "form")}>
+        {mode.value === "form" ? children(draft) : <YamlEditor of={draft} unfinished={unfinished} />}
       </fieldset>
-      {(changes > 0 || problem.value) && (
+      {(changes > 0 || problem) && (
         <div class="save-bar">
-          {problem.value ? (
-            <Notice tone="bad">{problem.value}</Notice>
+          {problem ? (
+            <Notice tone="bad">
+              {mode.value === "form" && "Correct or discard the YAML first: "}
+              {problem}
+            </Notice>
           ) : (
             <span>{count(changes, "change")} not applied yet</span>
           )}
@@ -121,7 +119,7 @@ function Draft<Read, T extends object>(props: Props<Read, T> & { before: T }) {
           <button
             type="button"
             class="primary"
-            disabled={problem.value !== ""}
+            disabled={problem !== ""}
             onClick={() => openDialog(<Saving {...props} />)}
           >
             Review

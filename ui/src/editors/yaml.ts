@@ -68,13 +68,32 @@ function parseTyped(text: string): unknown {
   return document.toJS();
 }
 
+const readOnlyField =
+  /^(name|type|driver|project|pool|location|locations|managed|status|status_code|used_by|content_type|fingerprint|filename|size|cached|aliases|architecture|update_source|release_types|listen_address|target_\w+|s3_url|identities|identity_provider_groups|secrets|server_name|url|database|message|start_error|expanded_\w+|\w+_at|access_entitlements|x-.*)$/;
+
+/** Why cloud-init would reject or ignore the value of this key; empty if it would not. */
+export function cloudInitProblem(key: string, text: string): string {
+  const isConfig = key.endsWith("network-config") || text.startsWith("#cloud-config");
+  if (!isConfig)
+    return /^(#|content-type:|mime-version:|$)/i.test(text)
+      ? ""
+      : "cloud-init ignores this text, unless it starts with a line like #cloud-config or #!/bin/sh.";
+  const [problem] = parseDocument(text, { uniqueKeys: false }).errors;
+  return problem ? `This is not YAML: ${problem.message.split("\n")[0]}` : "";
+}
+
 /**
  * Reads what somebody has typed into the shape of `model`. Values stay text as they are written, so that
- * `limits.cpu: 2` needs no quotes and `0755` keeps its zero. Fields that the model lacks are passed over: `lxc … show`
- * prints such. Throws an error that says what is wrong.
+ * `limits.cpu: 2` needs no quotes and `0755` keeps its zero. Read-only fields are passed over: `lxc … show`
+ * prints them. Throws an error that says what is wrong.
  */
 export function fromYaml<T extends object>(text: string, model: T): T {
   const found = parseTyped(text);
   if (!isMap(found)) throw new Error("The text must be a map, such as config: {}");
+  const stray = Object.keys(found).find((name) => !Object.hasOwn(model, name) && !readOnlyField.test(name));
+  if (stray)
+    throw new Error(
+      `"${stray}" is not a field here. If it is a key, indent it under its map. The fields are ${Object.keys(model).join(", ")}`,
+    );
   return Object.fromEntries(Object.entries(model).map(([name, like]) => [name, shaped(found[name], like, name)])) as T;
 }

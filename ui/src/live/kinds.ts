@@ -47,7 +47,8 @@ export function locateUrl(url: string): Located | undefined {
 export function useResource<T>({ kind, names, project }: Located, more: string[] = []) {
   const recursion = names.length < lineage(kind).length && 1;
   const scoped = kind.in_project || kind.type === "storage_pool"; // a restricted client reads pools through its project
-  const url = withQuery(urlFor(kind.url, names), { recursion, project: scoped && project });
+  const where = project === "*" ? { "all-projects": true } : { project: scoped && project };
+  const url = withQuery(urlFor(kind.url, names), { recursion, ...where });
   const users = kind.in_project ? ["project", "profile", ...usage] : [];
   return useLive<T>(withRights(url, kind.type), about(...lineage(kind).map(({ event }) => event), ...users, ...more));
 }

@@ -1,14 +1,16 @@
 import { get } from "../api/http";
 import type { Group, Image, Member, MemberGroup, Network, Pool, Profile, Volume } from "../api/types";
 import { path, withQuery } from "../api/urls";
+import { allProjects } from "./instances";
 import { locate, useResource } from "./kinds";
+import { scopeQuery } from "./overview";
 import { about, Query, usage, useLive, useQuery } from "./query";
 import { clustered, withRights } from "./session";
 
 // The lists that several pages show or choose from, and the events that change them.
 
 const listed = (url: string, type: string, project?: string) =>
-  withRights(withQuery(url, { recursion: 1, project }), type);
+  withRights(withQuery(url, { recursion: 1, ...(project && scopeQuery(project)) }), type);
 
 export const poolEvents = ["storage", "profile", "image", "instance-snapshot", ...usage];
 export const poolChanges = about(...poolEvents);
@@ -29,7 +31,9 @@ export const useMemberGroups = () =>
 
 /** Pool by pool, since only there the server tells the caller's rights on each. */
 async function readVolumes(project: string) {
-  const pools = await get<Pool[]>(withQuery("/1.0/storage-pools", { recursion: 1, project }));
+  const pools = await get<Pool[]>(
+    withQuery("/1.0/storage-pools", { recursion: 1, project: project !== allProjects && project }),
+  );
   const of = ({ name }: Pool) =>
     get<Volume[]>(listed(path`/1.0/storage-pools/${name}/volumes/custom`, "storage_volume", project));
   const all = await Promise.all(pools.filter(({ status }) => status !== "Pending").map(of));

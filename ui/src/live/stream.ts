@@ -15,6 +15,9 @@ export interface Listener {
 /** "blind": the caller may follow no events. */
 export const link = signal<"connecting" | "live" | "blind" | "lost">("connecting");
 
+/** The server answers requests, but no websocket opens: a proxy does not pass them on. */
+export const socketsRefused = signal(false);
+
 const subjectsMax = 64;
 const pauses = [100, 200, 400, 800, 1500]; // milliseconds before each new try; the last one is repeated
 const refusalsMax = 3; // of a cursor, by a server that answers otherwise
@@ -72,6 +75,7 @@ export function follows(project: string): boolean {
 
 function arrive(state: "live" | "blind", whole: boolean): void {
   failures = refusals = 0;
+  socketsRefused.value = false;
   link.value = state;
   for (const listener of [...listeners]) listener.back?.(whole);
 }
@@ -91,7 +95,12 @@ function hear(frame: Frame): void {
 function open(wanted: string): void {
   const whole = cursor !== undefined && wanted === subscribed;
   subscribed = wanted;
-  const url = withQuery(`/1.0/events?${wanted}`, { type: "lifecycle,operation,security", cursors: 1, since: cursor });
+  const url = withQuery(`/1.0/events?${wanted}`, {
+    type: "lifecycle,operation,security",
+    cursors: 1,
+    changes: 1,
+    since: cursor,
+  });
   const mine = new WebSocket(socketUrl(url));
   let opened = false;
   mine.onopen = () => {
@@ -102,6 +111,7 @@ function open(wanted: string): void {
   mine.onclose = () => {
     // A browser is not told why it was refused. A cursor is, if the log was put back to an older state.
     if (!opened && ++refusals >= refusalsMax) cursor = undefined;
+    socketsRefused.value = refusals > refusalsMax;
     lose();
   };
   socket = mine;
@@ -128,7 +138,10 @@ export async function connect(): Promise<void> {
   const mine = round;
   const known = await loadSession().catch(() => undefined);
   if (mine !== round || known === false) return;
-  if (known === undefined) return lose();
+  if (known === undefined) {
+    socketsRefused.value = false;
+    return lose();
+  }
   const wanted = scope();
   if (wanted) open(wanted);
   else arrive("blind", false);

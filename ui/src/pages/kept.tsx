@@ -1,18 +1,19 @@
 import { useSignal } from "@preact/signals";
 import { Archive, Camera, Download, History, Pencil, Trash2 } from "lucide-preact";
 import type { Kept } from "../api/types";
-import { path } from "../api/urls";
-import { backingUp, type KeptKind, keptDeletion, keptRenaming, restoring, snapshotting } from "../changes/kept";
+import { backingUp, type KeptKind, keptDeletion, keptRenaming, snapshotting } from "../changes/kept";
 import { type Thing, urlOf } from "../changes/things";
 import { about, useLive } from "../live/query";
 import { propose, ReviewDialog } from "../review/review";
 import { askName } from "../review/usual_actions";
+import { size } from "../text/units";
 import { type Action, Actions, type Offered } from "../widgets/actions";
 import { Empty, Loaded, When } from "../widgets/basics";
 import { openDialog } from "../widgets/dialog";
 import { download } from "../widgets/download";
 import { CheckField, SelectField, TextField } from "../widgets/fields";
 import { type Column, Table } from "../widgets/table";
+import { archiveOf, BackupRestoreForm, noteKey, SnapshotRestoreForm } from "./backups/restore_forms";
 
 // The snapshots and backups of an instance or a custom volume.
 
@@ -26,15 +27,20 @@ const lifetimes: [days: string, label: string][] = [
 function KeepForm({ thing, kind, withMemory }: { thing: Thing; kind: KeptKind; withMemory?: boolean }) {
   const [name, days, flag, opened] = [useSignal(""), useSignal(""), useSignal(false), useSignal(Date.now())];
   const expires = days.value ? new Date(opened.value + Number(days.value) * 86_400_000).toISOString() : undefined;
-  const change = (kind === "snapshots" ? snapshotting : backingUp)(thing, name.value.trim(), flag.value, expires);
+  const note = useSignal("");
+  const change =
+    kind === "snapshots"
+      ? snapshotting(thing, name.value.trim(), flag.value, expires, note.value.trim())
+      : backingUp(thing, name.value.trim(), flag.value, expires);
   return (
     <ReviewDialog title={change.title} verb={kind === "snapshots" ? "Take snapshot" : "Back up"} jobs={[[change]]}>
       <TextField label="Name" of={name} help="The server chooses one if this is empty." />
       <SelectField
         label="Keep for"
         of={days}
-        options={[["", kind === "snapshots" ? "Default (snapshots.expiry)" : "No expiry"], ...lifetimes]}
+        options={[["", kind === "snapshots" ? "Default (snapshots.expiry)" : "Forever"], ...lifetimes]}
       />
+      {kind === "snapshots" && <TextField label="Note" of={note} placeholder="Before the upgrade" />}
       {kind === "backups" && <CheckField label="Exclude snapshots" of={flag} />}
       {withMemory && (
         <CheckField label="Include the VM's memory (stateful)" of={flag} help="Needs migration.stateful=true." />
@@ -51,11 +57,29 @@ export function snapshotAction(thing: Thing, withMemory = false): Action {
   };
 }
 
-const backupAction = (thing: Thing): Action => ({
+export const backupAction = (thing: Thing): Action => ({
   label: "Back up",
   icon: Archive,
   run: () => openDialog(<KeepForm thing={thing} kind="backups" />),
 });
+
+function saveArchive(thing: Thing, backup: string): void {
+  const { url, name } = archiveOf(thing, backup);
+  download(url, name);
+}
+
+/** A backup that is downloaded at once, and that the server keeps for a day. */
+export function exportAction(thing: Thing): Action {
+  const run = () => {
+    const name = `export-${new Date().toISOString().replace(/\D/g, "").slice(0, 14)}`;
+    const backup = backingUp(thing, name, false, new Date(Date.now() + 86_400_000).toISOString());
+    const outcome = `Packs ${thing.name} and its snapshots into one file, and downloads it. The server deletes its copy after a day.`;
+    propose("Export", [[{ ...backup, title: `Export ${thing.name}`, outcome }]], {
+      onDone: () => saveArchive(thing, name),
+    });
+  };
+  return { label: "Export", icon: Download, run };
+}
 
 const shortName = ({ name }: Kept) => name.slice(name.lastIndexOf("/") + 1);
 
@@ -68,6 +92,14 @@ const columns: Column<Kept>[] = [
         {shortName(one)} {one.stateful && <span class="faint">with memory</span>}
       </>
     ),
+  },
+  { title: "Note", value: (one) => one.config?.[noteKey] ?? one.description ?? "", minor: true, look: "wide" },
+  {
+    title: "Size",
+    value: (one) => one.size ?? 0,
+    cell: (one) => ((one.size ?? 0) > 0 ? size(one.size ?? 0) : ""),
+    look: "number",
+    minor: true,
   },
   { title: "Created", value: (one) => Date.parse(one.created_at), cell: (one) => <When time={one.created_at} /> },
   {
@@ -115,12 +147,18 @@ export function KeptList({ thing, kind, mayManage, mayRestore, withMemory, more 
       mayRestore && {
         label: "Restore",
         icon: History,
-        run: () => propose("Restore", [[restoring(thing, name, one.stateful ?? false)]], { danger: true }),
+        run: () => openDialog(<SnapshotRestoreForm thing={thing} name={name} snapshot={one} />),
       },
+      kind === "backups" &&
+        mayManage && {
+          label: "Restore",
+          icon: History,
+          run: () => openDialog(<BackupRestoreForm thing={thing} backup={name} />),
+        },
       kind === "backups" && {
         label: "Download",
         icon: Download,
-        run: () => download(urlOf(thing, path`/backups/${name}/export`)),
+        run: () => saveArchive(thing, name),
       },
       ...(more?.(name) ?? []),
       mayManage && { label: "Rename", icon: Pencil, run: () => askName(naming) },
@@ -136,7 +174,7 @@ export function KeptList({ thing, kind, mayManage, mayRestore, withMemory, more 
           <Table
             label={kind}
             rows={rows}
-            columns={columns}
+            columns={columns.filter(({ title }) => kind === "snapshots" || title !== "Note")}
             keyOf={shortName}
             firstOrder="-Created"
             selected={mayManage ? selected : undefined}

@@ -4,6 +4,7 @@ import type { Change, Job } from "../changes/change";
 import type { Difference } from "../changes/differences";
 import { planOf } from "../changes/run";
 import { about, Query, useQuery } from "../live/query";
+import { capital } from "../text/units";
 import { Notice } from "../widgets/basics";
 import { Steps } from "./steps";
 
@@ -73,14 +74,45 @@ function Outline({ steps, notes }: { steps: string[]; notes: string[] }) {
   );
 }
 
+function Reverted({ resources }: { resources: NonNullable<Plan["resources"]> }) {
+  if (resources.length === 0) return <p>Nothing changes: the old values are in place.</p>;
+  return resources.map(({ action, type, name, changes, loses_data }) => (
+    <div key={`${action} ${type} ${name}`} class="plan">
+      <p>
+        {capital(action)} {type.replaceAll("_", " ")} {name}
+        {loses_data && ", with its data"}.
+      </p>
+      {action !== "delete" && (
+        <ul class="differences">
+          {changes.map((one) =>
+            DifferenceLine({ path: one.path, before: one.old ?? undefined, after: one.new ?? undefined }),
+          )}
+        </ul>
+      )}
+    </div>
+  ));
+}
+
+function PlannedWork({ change, plan }: { change: Change; plan: Plan }) {
+  if (plan.outline) return <Outline {...plan.outline} />;
+  if (plan.resources) return <Reverted resources={plan.resources} />;
+  if (!change.outcome && !change.differences) return <Steps steps={plan.steps} committed={false} />;
+  return (
+    <details>
+      <summary>Steps</summary>
+      <Steps steps={plan.steps} committed={false} />
+    </details>
+  );
+}
+
 export function ChangePlan({ change, plan, titled }: { change: Change; plan?: Plan; titled: boolean }) {
   return (
     <div class="plan">
       {titled && <strong>{change.title}</strong>}
+      {change.outcome && <p class="outcome">{change.outcome}</p>}
       {change.differences && <ul class="differences">{change.differences.map(DifferenceLine)}</ul>}
       {change.unplanned && <p>{change.unplanned}</p>}
-      {plan?.possible &&
-        (plan.outline ? <Outline {...plan.outline} /> : <Steps steps={plan.steps} committed={false} />)}
+      {plan?.possible && <PlannedWork change={change} plan={plan} />}
       {plan && plan.at_restart.length > 0 && (
         <Notice tone="busy">At the next start only: {plan.at_restart.join(", ")}</Notice>
       )}

@@ -2,10 +2,10 @@ import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import type { Job } from "../changes/change";
-import { type Progress, Run } from "../changes/run";
+import { keepInBackground, type Progress, Run } from "../changes/run";
 import { Copyable, Waiting } from "../widgets/basics";
 import { closeDialog, Dialog, openDialog } from "../widgets/dialog";
-import { Segments } from "../widgets/fields";
+import { Segments, TextField } from "../widgets/fields";
 import { saved } from "../widgets/saved";
 import { tell } from "../widgets/toasts";
 import { ChangePlan, type Plans, refusalsOf, usePlans } from "./plans";
@@ -19,6 +19,8 @@ interface Proposal {
   /** Or a sentence that says what is still missing. */
   jobs: Job[] | string;
   danger?: boolean;
+  /** The user must type this name first. */
+  confirmName?: string;
   /** After all have succeeded. `watched`: the user is still here. */
   onDone?: (watched: boolean) => void;
   /** Shows what the server has answered, in place of closing: a token. */
@@ -88,6 +90,7 @@ function useApplied({ onDone, onClose, result }: Proposal) {
   useEffect(
     () => () => {
       watched.current = false;
+      for (const run of applied.peek()?.runs ?? []) if (run) keepInBackground(run);
     },
     [],
   );
@@ -98,7 +101,7 @@ function useApplied({ onDone, onClose, result }: Proposal) {
     const [failed, here] = [ends.some(({ error }) => error), watched.current];
     applied.value = { jobs, plans, runs, ends };
     const closes = !failed && jobs.length === 1 && !result;
-    if (!here || closes) tell(summary(jobs, ends), failed);
+    if ((!here && (!failed || jobs.length > 1)) || closes) tell(summary(jobs, ends), failed); // the tray shows a failure
     if (here && closes) onClose?.();
     if (!failed) onDone?.(here);
   };
@@ -124,7 +127,8 @@ export function Review(props: Proposal) {
   const jobs = typeof props.jobs === "string" ? undefined : props.jobs;
   const { plans, fresh } = usePlans(begun ? undefined : jobs);
   const possible = plans?.filter((each) => refusalsOf(each).length === 0).length ?? 0;
-  const ready = fresh && possible > 0;
+  const typedName = useSignal("");
+  const ready = fresh && possible > 0 && (!props.confirmName || typedName.value.trim() === props.confirmName);
   const button = useRef<HTMLButtonElement>(null);
   useEffect(() => {
     if (ready && !children && !danger) button.current?.focus();
@@ -155,11 +159,14 @@ export function Review(props: Proposal) {
             <p class="faint">{String(props.jobs)}</p>
           )}
         </section>
+        {!begun && props.confirmName && (
+          <TextField label="Type the name to confirm" of={typedName} placeholder={props.confirmName} />
+        )}
         {!begun && jobs && <Commands jobs={jobs} />}
         <footer>
           {onClose && (
             <button type="button" onClick={onClose}>
-              {!begun ? "Cancel" : begun.ends ? "Close" : "Continue in the background"}
+              {!begun ? "Cancel" : begun.ends ? "Close" : "Go on in the background"}
             </button>
           )}
           {begun?.ends?.some(({ error }) => error) && (

@@ -56,7 +56,9 @@ function JobLine({ job, plans, run }: { job: Job; plans?: Plans[number]; run?: R
   const problem = progress ? progress.error : refusalsOf(plans).join("; ");
   const queued = !progress || (progress.state === "running" && !progress.operation && !progress.upload);
   const state = problem ? "failed" : queued ? "planned" : progress.state;
-  const steps = job.flatMap((change, at) => change.unplanned ?? plans?.[at]?.steps.map(stepText) ?? []);
+  const steps = job.flatMap(
+    (change, at) => change.outcome ?? change.unplanned ?? plans?.[at]?.steps.map(stepText) ?? [],
+  );
   const mark = { failed: <CircleAlert />, done: <Check />, running: <Spinner />, planned: <CircleDashed /> }[state];
   return (
     <li class={state}>

@@ -13,14 +13,18 @@ interface Naming {
   verb: string;
   label?: string;
   was?: string;
-  change: (name: string) => Change;
+  change: (name: string) => Change | Job;
 }
 
 function NameForm({ title, verb, label = "Name", was = "", change }: Naming) {
   const name = useSignal(was);
   const typed = name.value.trim();
   return (
-    <ReviewDialog title={title} verb={verb} jobs={typed && typed !== was ? [[change(typed)]] : "Type a new name."}>
+    <ReviewDialog
+      title={title}
+      verb={verb}
+      jobs={typed && typed !== was ? [[change(typed)].flat()] : "Type a new name."}
+    >
       <TextField label={label} of={name} />
     </ReviewDialog>
   );

@@ -5,11 +5,12 @@ import { asApiError, get, request, send } from "../api/http";
 import type { Operation } from "../api/types";
 import { instanceThing, type Named, urlOf } from "../changes/things";
 import { isOver, operationUrl } from "../live/operations";
+import { shellCommand } from "../live/shells";
 import { answersAgain } from "../live/stream";
 import { type ScreenState, type Secrets, streamOf } from "./streams";
 import { withStyleSheets } from "./strict_styles";
 
-const shell = ["sh", "-c", "command -v bash >/dev/null && exec bash -l; exec sh -l"];
+const takenOver = 1001; // the close code when another client attaches
 const reattachesMax = 3; // in a row, without anything said in between
 
 /** A shell in an instance, or its text console. It goes on while other pages are shown. */
@@ -18,6 +19,7 @@ export class TextScreen {
   readonly state = signal<ScreenState>("connecting");
   readonly title = signal("");
   readonly reason = signal("");
+  readonly operation = signal("");
   private readonly fitter = new FitAddon();
   private readonly terminal = new Terminal({
     fontFamily: getComputedStyle(document.body).getPropertyValue("--code"),
@@ -31,10 +33,13 @@ export class TextScreen {
   private control?: WebSocket;
   private reattaches = 0;
 
+  /** `resumed`: the operation of a shell that runs already. */
   constructor(
-    private readonly instance: Named,
+    private readonly instance: Named & { type: string },
     private readonly kind: "shell" | "console",
+    resumed = "",
   ) {
+    this.operation.value = resumed;
     this.terminal.loadAddon(this.fitter);
     this.terminal.onData((text) => this.type(text));
     this.terminal.onBinary((bytes) => this.put(Uint8Array.from(bytes, (each) => each.charCodeAt(0))));
@@ -70,14 +75,21 @@ export class TextScreen {
     this.terminal.options.screenReaderMode = on;
   }
 
+  /** Leaves a container's shell running. */
   close(): void {
     this.end("");
     this.terminal.dispose();
     this.dropStyles?.();
   }
 
-  /** Ctrl-C copies where there is a selection, and Ctrl-Shift-C always. */
+  hangUpOnShell(): void {
+    if (this.control?.readyState === WebSocket.OPEN)
+      this.control.send(JSON.stringify({ command: "signal", signal: 1 }));
+  }
+
+  /** Ctrl-C copies where there is a selection, and Ctrl-Shift-C always. Ctrl-V is left to the browser, which pastes. */
   private isForGuest(event: KeyboardEvent): boolean {
+    if (event.code === "KeyV" && event.ctrlKey && !event.altKey) return false;
     const copies = event.code === "KeyC" && event.ctrlKey && (event.shiftKey || this.terminal.hasSelection());
     if (event.type !== "keydown" || !copies) return true;
     event.preventDefault();
@@ -100,21 +112,33 @@ export class TextScreen {
   }
 
   private async begin(): Promise<void> {
-    const thing = instanceThing(this.instance);
+    if (this.operation.peek()) {
+      this.terminal.writeln("\x1b[2m[Attached to the running shell]\x1b[0m");
+      return this.attach();
+    }
+    // Only a command in a container can be attached to, and only one that was attached to outlives its client.
+    const outlives = this.kind === "shell" && this.instance.type === "container";
     const command = {
-      command: shell,
+      command: shellCommand,
       interactive: true,
-      "wait-for-websocket": true,
+      "wait-for-websocket": !outlives,
       environment: { TERM: "xterm-256color" },
     };
     if (this.kind === "console") await this.showLog();
     const [below, body] = this.kind === "shell" ? ["/exec", command] : ["/console", { type: "console" }];
-    const { metadata } = await send<Operation>({
-      method: "POST",
-      url: urlOf(thing, below),
-      body: { ...body, ...this.size },
-    });
-    this.connect(metadata.id, metadata.metadata as unknown as Secrets);
+    const url = urlOf(instanceThing(this.instance), below);
+    const { metadata } = await send<Operation>({ method: "POST", url, body: { ...body, ...this.size } });
+    this.operation.value = metadata.id;
+    if (outlives) return this.attach();
+    if (this.kind === "shell") addEventListener("beforeunload", this.askFirst);
+    this.connect(metadata.metadata as unknown as Secrets);
+  }
+
+  private readonly askFirst = (event: Event) => event.preventDefault();
+
+  private async attach(): Promise<void> {
+    const url = operationUrl(this.operation.peek(), "/attach");
+    this.connect((await send<Secrets>({ method: "POST", url, body: this.size })).metadata);
   }
 
   /** What the console said before. Questions to the terminal that are in there get no answers: nothing is connected yet. */
@@ -124,7 +148,8 @@ export class TextScreen {
     await new Promise<void>((written) => this.terminal.write(bytes, written));
   }
 
-  private connect(operation: string, secrets: Secrets): void {
+  private connect(secrets: Secrets): void {
+    const operation = this.operation.peek();
     if (this.state.peek() === "ended") return;
     this.control = streamOf(operation, secrets, "control");
     this.data = streamOf(operation, secrets, "0");
@@ -135,14 +160,18 @@ export class TextScreen {
     this.data.onmessage = ({ data }) => {
       this.reattaches = 0;
       if (typeof data !== "string") this.terminal.write(new Uint8Array(data));
-      else if (data === "") this.end(""); // how the server says that the output has ended
+      else if (data === "" && this.kind === "shell") this.end(""); // how the server says that the output has ended
     };
-    this.data.onclose = () => this.goOn(operation).catch((problem) => this.end(asApiError(problem).message));
+    this.data.onclose = ({ code }) =>
+      this.goOn(operation, code).catch((problem) => this.end(asApiError(problem).message));
   }
 
-  /** A command outlives the daemon, and the page sits down at it again. */
-  private async goOn(operation: string): Promise<void> {
-    if (this.kind === "console" || ++this.reattaches > reattachesMax) return this.end("");
+  /** A command outlives the daemon, and the page attaches to it again. */
+  private async goOn(operation: string, code: number): Promise<void> {
+    if (code === takenOver) return this.end(`The ${this.kind} is in use in another window or client.`);
+    if (this.kind === "console")
+      return this.end((await get<Operation>(operationUrl(operation, "/wait?timeout=2"))).err);
+    if (++this.reattaches > reattachesMax) return this.end("");
     this.hangUp();
     this.state.value = "connecting";
     const read = () => get<Operation>(operationUrl(operation));
@@ -150,8 +179,7 @@ export class TextScreen {
       asApiError(problem).unreachable ? answersAgain().then(read) : Promise.reject(problem),
     );
     if (isOver(now)) return this.end("");
-    const url = operationUrl(operation, "/attach");
-    this.connect(operation, (await send<Secrets>({ method: "POST", url, body: this.size })).metadata);
+    await this.attach();
   }
 
   private hangUp(): void {
@@ -161,9 +189,7 @@ export class TextScreen {
   }
 
   private end(reason: string): void {
-    // Who has only attached leaves the command running when he hangs up.
-    if (this.kind === "shell" && this.control?.readyState === WebSocket.OPEN)
-      this.control.send(JSON.stringify({ command: "signal", signal: 1 }));
+    removeEventListener("beforeunload", this.askFirst);
     this.hangUp();
     this.reason.value = reason;
     this.state.value = "ended";

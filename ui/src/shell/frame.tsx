@@ -1,22 +1,24 @@
 import { effect, useSignal } from "@preact/signals";
-import { CircleUser, Menu as MenuIcon, Search } from "lucide-preact";
+import { CircleHelp, CircleUser, Menu as MenuIcon, Search } from "lucide-preact";
 import { useEffect, useErrorBoundary } from "preact/hooks";
 import { allProjects } from "../live/instances";
 import { session } from "../live/session";
-import { connect, link, renewSession } from "../live/stream";
+import { connect, link, renewSession, socketsRefused } from "../live/stream";
 import { tasks } from "../pages/activity/operations";
 import { useWarnings } from "../pages/activity/warnings";
 import { ActionButton, Popup } from "../widgets/actions";
 import { Empty, Notice } from "../widgets/basics";
 import { Dialogs } from "../widgets/dialog";
 import { bound, CheckField, type Option, Segments, Select } from "../widgets/fields";
+import { openManual } from "../widgets/manual";
 import { Page } from "../widgets/page";
-import { go, href, place, scope } from "../widgets/router";
+import { go, href, parameter, place, scope } from "../widgets/router";
 import { saved } from "../widgets/saved";
 import { Toasts } from "../widgets/toasts";
 import { logOut } from "./login";
 import { openSearch, useShortcuts } from "./search";
 import { pageAt, sectionOf, shownSections } from "./sections";
+import { Tray } from "./tray";
 
 const theme = saved<string>("theme", "system");
 const singleKeys = saved<string>("single-keys", "on");
@@ -26,8 +28,8 @@ effect(() => {
 
 /** A browser that comes back from the identity provider's logout is at "login". */
 function firstPart(): string {
-  const [first = "instances"] = place.value.parts;
-  return first === "login" ? "instances" : first;
+  const [first = "overview"] = place.value.parts;
+  return first === "login" ? "overview" : first;
 }
 const currentSection = () => sectionOf(firstPart());
 
@@ -43,9 +45,9 @@ function Navigation({ open }: { open: boolean }) {
   const chosen = bound(scope.value, (name) => go(href([currentSection()], name)));
   return (
     <nav id="sections" class={open ? "sections open" : "sections"} aria-label="Sections">
-      {(["Project", "Activity", "Server"] as const).map((group) => (
+      {(["", "Project", "Activity", "Server"] as const).map((group) => (
         <div key={group}>
-          <span class="group">{group}</span>
+          {group && <span class="group">{group}</span>}
           {group === "Project" && <Select aria-label="Project" of={chosen} options={[...names, ...all]} />}
           {shownSections()
             .filter((section) => section.group === group)
@@ -131,6 +133,13 @@ function Blind() {
   );
 }
 
+function lostText(): string {
+  if (socketsRefused.value)
+    return "The server answers, but no websocket reaches it. A reverse proxy must pass on the headers Upgrade and Connection.";
+  const relay = location.protocol === "http:" ? " If `troupe ui` has ended, start it again and open its new link." : "";
+  return `The server is not responding. The page shows the last known state, and updates when the server is back.${relay}`;
+}
+
 function skipToPage(event: Event): void {
   event.preventDefault();
   document.querySelector("h1")?.focus();
@@ -148,7 +157,7 @@ export function Frame() {
     open.value = !open.value;
   };
   return (
-    <div class={link.value === "lost" ? "frame lost" : "frame"}>
+    <div class={["frame", link.value === "lost" && "lost", parameter("alone") && "alone"].filter(Boolean).join(" ")}>
       <header class="top">
         {/* biome-ignore lint/a11y/useValidAnchor: it leads to a place on the page */}
         <a class="skip" href="#page" onClick={skipToPage}>
@@ -164,7 +173,7 @@ export function Frame() {
         >
           <MenuIcon />
         </button>
-        <a class="brand" href={href(["instances"])}>
+        <a class="brand" href={href([])}>
           Troupe <span class="faint minor">{session.value?.server.environment.server_name}</span>
         </a>
         <button type="button" class="search-opener" onClick={openSearch}>
@@ -173,18 +182,18 @@ export function Frame() {
         <span class={`link ${link.value}`} role="status">
           {linkWords[link.value]}
         </span>
+        <button type="button" class="icon" aria-label="Manual" title="Manual for this page" onClick={openManual}>
+          <CircleHelp />
+        </button>
         <Account />
       </header>
       <Navigation open={open.value} />
       <main id="page">
-        {link.value === "lost" && (
-          <Notice tone="busy">
-            The server is not responding. The page shows the last known state, and updates when the server is back.
-          </Notice>
-        )}
+        {link.value === "lost" && <Notice tone="busy">{lostText()}</Notice>}
         {link.value === "blind" && <Blind />}
         {hasRights() && <Content key={scope.value} />}
       </main>
+      <Tray />
       <Dialogs />
       <Toasts />
     </div>

@@ -3,6 +3,7 @@ import { asApiError, send } from "../api/http";
 import { decoded } from "../api/urls";
 import { connect } from "../live/stream";
 import { Copyable, Notice } from "../widgets/basics";
+import { forgetDrafts } from "../widgets/draft";
 import { TextField } from "../widgets/fields";
 
 const refusal = signal("");
@@ -23,6 +24,7 @@ export async function logIn(token: string): Promise<void> {
 
 export async function logOut(): Promise<void> {
   await send({ method: "POST", url: "/browser/logout" }).catch(() => undefined);
+  forgetDrafts();
   location.assign("/ui/"); // nothing of this user stays in the page
 }
 

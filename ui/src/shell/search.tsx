@@ -1,19 +1,20 @@
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import type { Instance } from "../api/types";
-import { useInstances } from "../live/instances";
+import { allProjects, useInstances } from "../live/instances";
 import { useImages, useNetworks, usePools, useProfiles, useVolumes } from "../live/lists";
 import { mayInProject, session } from "../live/session";
 import { imageName } from "../pages/images/names";
 import { actionsFor, mayDo } from "../pages/instances/actions";
 import { isMachine, runs } from "../pages/instances/facts";
 import { createAction } from "../pages/instances/list";
+import { statusWord } from "../text/filter";
 import { byText } from "../text/units";
 import { present } from "../widgets/actions";
 import { closeDialog, Dialog, hasDialog, openDialog } from "../widgets/dialog";
 import { literal } from "../widgets/fields";
 import { pageActions } from "../widgets/page";
-import { go, href, project, scope } from "../widgets/router";
+import { go, href, scope, project as shownProject } from "../widgets/router";
 import { shownSections } from "./sections";
 
 interface Found {
@@ -38,13 +39,20 @@ function doings(instance: Instance): Found[] {
   const opened = runs(instance) ? screens.filter((each) => each !== false) : [];
   return [
     ...opened.map((tab) => place(`${tab} ${name}`, "open", href(["instances", name, tab.toLowerCase()], project))),
-    ...present(actionsFor(instance)).map(({ label, run }) => ({ label: `${label} ${name}`, kind: "action", run })),
+    ...present(actionsFor(instance)).map(({ label, run }) => ({
+      label: `${label} ${name}`,
+      kind: project === shownProject.value ? "action" : `action in ${project}`,
+      run,
+    })),
   ];
 }
 
 function useEverything(words: string[]): Found[] {
-  const here = project.value;
-  const instances = (useInstances(scope.value).data ?? []).toSorted((a, b) => byText(a.name, b.name));
+  const here = shownProject.value;
+  const everywhere = session.value?.rights === "all" && session.value.projects.length > 1;
+  const instances = (useInstances(everywhere ? allProjects : scope.value).data ?? []).toSorted((a, b) =>
+    byText(a.name, b.name),
+  );
   const named = (kind: string, at: string, things: { name: string }[] = []) =>
     things.map(({ name }) => place(name, kind, href([at, name])));
   const meant = instances.filter(({ name }) => words.some((word) => name.toLowerCase().includes(word)));
@@ -55,7 +63,11 @@ function useEverything(words: string[]): Found[] {
     ...pageActions.current.map(({ label, run }) => ({ label, kind: "on this page", run })),
     ...(words.length > 0
       ? instances.map((one) =>
-          place(one.name, `instance, ${one.status.toLowerCase()}`, href(["instances", one.name], one.project)),
+          place(
+            one.name,
+            `instance, ${statusWord(one.status).toLowerCase()}${one.project === here ? "" : `, in ${one.project}`}`,
+            href(["instances", one.name], one.project),
+          ),
         )
       : []),
     ...shownSections().map(({ title, at, key }) => place(title, key ? `g ${key}` : "page", href([at]))),
@@ -163,7 +175,8 @@ export function useShortcuts(singleKeys: boolean): void {
       const second = single && Date.now() - gAt < afterG && shownSections().find(({ key }) => key === event.key);
       gAt = single && !second && event.key === "g" ? Date.now() : 0;
       if (second) return go(href([second.at]));
-      if (single && event.key === "c" && mayInProject("can_create_instances", project.value)) return createAction.run();
+      if (single && event.key === "c" && mayInProject("can_create_instances", shownProject.value))
+        return createAction.run();
       if (!((event.ctrlKey || event.metaKey) && event.key === "k") && !(single && event.key === "/")) return;
       event.preventDefault();
       openSearch();

@@ -1,5 +1,6 @@
 import {
   Activity,
+  Archive,
   Boxes,
   ChartLine,
   Cloud,
@@ -9,6 +10,7 @@ import {
   History,
   KeyRound,
   Layers,
+  LayoutDashboard,
   type LucideIcon,
   Network,
   Package,
@@ -27,11 +29,13 @@ import { MetricsPage } from "../pages/activity/metrics";
 import { OperationPage, OperationsPage } from "../pages/activity/operations";
 import { TimelinePage } from "../pages/activity/timeline";
 import { WarningsPage } from "../pages/activity/warnings";
+import { BackupsPage } from "../pages/backups/page";
 import { CloudPage } from "../pages/cloud/page";
 import { ImagePage, ImagesPage } from "../pages/images/images";
 import { CreatePage } from "../pages/instances/create";
 import { InstancePage } from "../pages/instances/detail";
 import { InstancesPage } from "../pages/instances/list";
+import { OverviewPage } from "../pages/overview/page";
 import { ResourcePage } from "../pages/resources/page";
 import { viewOf } from "../pages/resources/views";
 import { AccessPage } from "../pages/server/access";
@@ -50,7 +54,7 @@ export interface Section {
   icon: LucideIcon;
   /** After "g", this key goes there. */
   key?: string;
-  group: "Project" | "Activity" | "Server";
+  group: "" | "Project" | "Activity" | "Server";
   /** Whether the caller has anything to see there; if not given, everybody has. */
   shown?: () => boolean;
 }
@@ -58,12 +62,14 @@ export interface Section {
 const isAdministrator = () => session.value?.rights === "all";
 
 const sections: Section[] = [
+  { at: "overview", title: "Overview", icon: LayoutDashboard, key: "h", group: "" },
   { at: "instances", title: "Instances", icon: Boxes, key: "i", group: "Project" },
   { at: "images", title: "Images", icon: Package, key: "g", group: "Project" },
   { at: "profiles", title: "Profiles", icon: Layers, key: "p", group: "Project" },
   { at: "networks", title: "Networks", icon: Network, key: "n", group: "Project" },
   { at: "topology", title: "Network topology", icon: Waypoints, key: "y", group: "Project" },
   { at: "volumes", title: "Volumes", icon: HardDrive, key: "v", group: "Project" },
+  { at: "backups", title: "Backups", icon: Archive, key: "b", group: "Project" },
   {
     at: "timeline",
     title: "Timeline",
@@ -130,6 +136,8 @@ export function shownSections(): Section[] {
 /** By the first part of the address, and given the others. */
 const pages: Record<string, (first: string | undefined, second: string | undefined) => VNode> = {
   instances: (name) => (name ? <InstancePage key={name} name={name} /> : <InstancesPage />),
+  overview: () => <OverviewPage />,
+  backups: () => <BackupsPage />,
   create: () => <CreatePage />,
   images: (id) => (id ? <ImagePage key={id} fingerprint={id} /> : <ImagesPage />),
   volumes: (pool, name) =>

@@ -3,6 +3,10 @@ import { capital } from "./units";
 
 // A step that is not here is shown by its kind.
 const words: Record<string, string> = {
+  "apply.change": "Change a resource",
+  "apply.delete": "Delete resources",
+  "apply.record": "Record the applied values",
+  "apply.report": "Check the deletions",
   "backup.forget": "Remove the backup's file",
   "backup.pack": "Pack the backup",
   "backup.unpack": "Unpack the backup",
@@ -59,7 +63,11 @@ const words: Record<string, string> = {
 export function stepText(step: Step): string {
   const text = words[step.kind] ?? capital(step.kind.replace(".", ": "));
   if (step.kind === "instance.follow" && step.args.name) return `Apply the profiles to ${step.args.name}`;
-  return step.args.pool && step.kind.startsWith("volume.") ? `${text} in pool ${step.args.pool}` : text;
+  const of = step.args.snapshot
+    ? `snapshot ${step.args.snapshot}`
+    : step.args.volume?.startsWith("snapshots/") && "a snapshot";
+  const named = of ? text.replace("the volume", `the volume of ${of}`) : text;
+  return step.args.pool && step.kind.startsWith("volume.") ? `${named} in pool ${step.args.pool}` : named;
 }
 
 export const cancelText: Record<NonNullable<Operation["cancel_effect"]>, string> = {

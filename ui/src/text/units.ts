@@ -41,8 +41,18 @@ export function ago(at: number, now: number): string {
   return span ? relative.format(Math.round(seconds / span[1]), span[0]) : "just now";
 }
 
-/** What people type for a size, as the server reads it: "2 gb", "2G" and "2" are 2GB, 2GiB and 2GiB. */
+/** The bytes of a size as the server reads it: "512MiB", "2GB", "4096". */
+export function bytesOf(text: string | undefined): number | undefined {
+  const [, digits, letter = "", binary] = /^(\d+)(?:([kMGTP])(i)?B|B)?$/i.exec(text ?? "") ?? [];
+  return digits ? Number(digits) * (binary ? 1024 : 1000) ** " KMGTP".indexOf(letter.toUpperCase() || " ") : undefined;
+}
+
+/** A stored size for reading: a plain number of bytes gets a unit. */
+export const sizeText = (text = "") => (/^\d+$/.test(text) ? size(Number(text)) : text);
+
+/** What people type for a size, as the server reads it: "2 gb", "2G" and "2" are 2GB, 2GiB and 2GiB. Seven digits are bytes. */
 export function typedSize(text: string): string {
+  if (/^\s*\d{7,}\s*$/.test(text)) return text.trim();
   const found = /^\s*(\d+(?:[.,]\d{1,2})?)\s*(?:([kmgt])(i?b)?)?\s*$/i.exec(text);
   if (!found) return text.trim();
   const [, digits = "", letter = "g", ending = "ib"] = found;
@@ -55,3 +65,8 @@ export function typedSize(text: string): string {
 
 /** In the order of a file manager: c2 comes before c10. */
 export const byText = new Intl.Collator("en", { numeric: true }).compare;
+
+export function uptime(milliseconds: number): string {
+  const span = spans.find(([, length]) => milliseconds >= length * 1000) ?? (["second", 1] as const);
+  return count(Math.max(Math.floor(milliseconds / 1000 / span[1]), 0), span[0]);
+}

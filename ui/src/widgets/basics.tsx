@@ -3,6 +3,7 @@ import { Check, CircleAlert, Copy, Info, LoaderCircle } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import type { ApiError } from "../api/http";
 import { now } from "../live/clock";
+import { statusWord } from "../text/filter";
 import { ago, moment, percent } from "../text/units";
 
 const tones: Record<string, string[]> = {
@@ -33,11 +34,13 @@ const tones: Record<string, string[]> = {
     "moderate",
     "new",
     "warning",
+    "overdue",
     "Degraded",
     "Maintenance",
     "HEALTH_WARN",
   ],
   bad: [
+    "Start failed",
     "Error",
     "Errored",
     "Failure",
@@ -59,7 +62,7 @@ const tones: Record<string, string[]> = {
 
 export function Badge({ text }: { text: string }) {
   const tone = Object.keys(tones).find((each) => tones[each]?.includes(text)) ?? "calm";
-  return <span class={`badge ${tone}`}>{text}</span>;
+  return <span class={`badge ${tone}`}>{statusWord(text)}</span>;
 }
 
 export function When({ time, never = "–" }: { time: string | undefined; never?: string }) {

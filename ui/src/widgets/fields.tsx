@@ -39,7 +39,11 @@ interface Wired {
   "aria-describedby"?: string;
 }
 
-function Field(props: { label: string; help?: ComponentChildren; children: (wired: Wired) => ComponentChildren }) {
+export function Field(props: {
+  label: string;
+  help?: ComponentChildren;
+  children: (wired: Wired) => ComponentChildren;
+}) {
   const id = useId();
   return (
     <div class="field">

@@ -41,6 +41,7 @@ export function targetOf(url: string): Target {
   if (collection === "images" && rest[0] === "aliases")
     return { project, kind: "alias", name: rest.slice(1).join("/"), page: ["images"] };
   if (collection === "images") return { project, kind: "image", name: name.slice(0, 12), page: ["images", name] };
+  if (collection === "backup-status") return { project, kind: "page", name: "Backups", page: ["backups"] };
   if (collection === "operations") return { project, kind: "operation", name, page: [collection, name] };
   if (collection === "cluster" && rest[0] === "members")
     return { project, kind: "member", name, page: ["cluster", "members", name] };

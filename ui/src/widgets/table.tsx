@@ -13,7 +13,7 @@ export interface Column<T> {
   /** Left out on a telephone. */
   minor?: boolean;
   /** How the cells look: a class of the style sheet. */
-  look?: "number" | "code" | "name" | "narrow" | "wide";
+  look?: "number" | "code" | "name" | "narrow" | "wide" | "short" | "buttons";
 }
 
 interface Props<T> {

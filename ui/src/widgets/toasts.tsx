@@ -16,7 +16,7 @@ function dismiss(toast: Toast): void {
 /** A failure stays until it is dismissed. */
 export function tell(text: string, failed = false): void {
   const toast = { text, failed };
-  toasts.value = [...toasts.value.slice(-3), toast];
+  toasts.value = [...toasts.value.filter((each, at, all) => each.failed || at >= all.length - 3), toast];
   if (!failed) setTimeout(() => dismiss(toast), shownMilliseconds);
 }
 

@@ -4,6 +4,7 @@ import { cancelling } from "../../changes/server";
 import { isOver, useOperation } from "../../live/operations";
 import { useLive } from "../../live/query";
 import { running } from "../../live/running";
+import { isShell } from "../../live/shells";
 import { follows } from "../../live/stream";
 import { useTimeline } from "../../live/timeline";
 import { propose } from "../../review/review";
@@ -85,7 +86,7 @@ export function OperationCard({ operation }: { operation: Operation }) {
   );
 }
 
-export const tasks = () => [...running.value.values()].filter((one) => one.class === "task");
+export const tasks = () => [...running.value.values()].filter((one) => one.class === "task" && !isShell(one));
 
 function newestOfEach(events: ServerEvent[]): Operation[] {
   const all = events.toReversed().flatMap((event) => (event.type === "operation" ? [event.metadata] : []));

@@ -1,12 +1,17 @@
+import { useSignal } from "@preact/signals";
+import { Undo2 } from "lucide-preact";
 import type { Lifecycle, ServerEvent } from "../../api/types";
 import { partsOf } from "../../api/urls";
+import { reverting } from "../../changes/server";
 import { allProjects } from "../../live/instances";
 import { clustered, mayOnServer } from "../../live/session";
 import { follows } from "../../live/stream";
 import { type Choice, numberOf, type Timeline, useTimeline } from "../../live/timeline";
-import { capital } from "../../text/units";
+import { ReviewDialog } from "../../review/review";
+import { eventDetails, eventTitle, mayBeReverted } from "../../text/events";
 import { Empty, Loaded, Notice } from "../../widgets/basics";
-import { bound, SearchBox, typing } from "../../widgets/fields";
+import { openDialog } from "../../widgets/dialog";
+import { bound, CheckField, SearchBox, typing } from "../../widgets/fields";
 import { ThingLink, targetOf } from "../../widgets/links";
 import { Page } from "../../widgets/page";
 import { parameter, scope, setParameter } from "../../widgets/router";
@@ -88,15 +93,6 @@ export function ofInstance(project: string, name: string): Choice {
   return { parameters: { entity: `instance/${project}/${name}`, project }, fits };
 }
 
-const what = ({ metadata }: Lifecycle) => capital(metadata.action.replaceAll("-", " "));
-
-function details({ metadata: { context = {} } }: Lifecycle): string {
-  if (context.from && context.to) return `${context.from} → ${context.to}`;
-  return Object.entries(context)
-    .map(([key, value]) => `${key.replaceAll("_", " ")}: ${value}`)
-    .join(", ");
-}
-
 const who = ({ metadata }: Lifecycle) =>
   metadata.requestor?.username.replace(/^([0-9a-f]{12})[0-9a-f]{52}$/, "$1") ?? "";
 
@@ -108,11 +104,11 @@ function columnsOf(named: boolean): Column<Lifecycle>[] {
       cell: ({ timestamp }) => <time dateTime={timestamp}>{clockTime(timestamp)}</time>,
       look: "narrow",
     },
-    { title: "Event", value: what },
+    { title: "Event", value: eventTitle },
     named && { title: "Resource", cell: ({ metadata }) => <ThingLink url={metadata.source} /> },
     {
       title: "Details",
-      cell: (event) => <span title={details(event)}>{details(event)}</span>,
+      cell: (event) => <span title={eventDetails(event)}>{eventDetails(event)}</span>,
       minor: true,
       look: "wide",
     },
@@ -122,11 +118,35 @@ function columnsOf(named: boolean): Column<Lifecycle>[] {
   return all.filter((each) => each !== false);
 }
 
+function RevertForm({ event }: { event: Lifecycle }) {
+  const force = useSignal(false);
+  const change = reverting(
+    numberOf(event),
+    `${eventTitle(event)}, ${targetOf(event.metadata.source).name}`,
+    event.project,
+    force.value,
+  );
+  const option = <CheckField label="Also overwrite values that have changed since" of={force} />;
+  return (
+    <ReviewDialog
+      title={change.title}
+      verb="Revert"
+      jobs={[[change]]}
+      option={option}
+      danger={event.metadata.action.endsWith("-created")}
+    />
+  );
+}
+
+const eventActions = (event: Lifecycle) => [
+  mayBeReverted(event) && { label: "Revert", icon: Undo2, run: () => openDialog(<RevertForm event={event} />) },
+];
+
 export function Events({ choice, named }: { choice: Choice; named: boolean }) {
   const timeline = useTimeline(choice, chosenMoment());
   const sought = parameter("q").toLowerCase();
   const fits = (event: Lifecycle) =>
-    [what(event), targetOf(event.metadata.source).name, details(event), who(event)]
+    [eventTitle(event), targetOf(event.metadata.source).name, eventDetails(event), who(event)]
       .join(" ")
       .toLowerCase()
       .includes(sought);
@@ -140,6 +160,8 @@ export function Events({ choice, named }: { choice: Choice; named: boolean }) {
             rows={sought ? (events as Lifecycle[]).filter(fits) : (events as Lifecycle[])}
             columns={columnsOf(named)}
             keyOf={({ cursor }) => cursor}
+            nameOf={(event) => `event ${numberOf(event)}`}
+            actions={eventActions}
             firstOrder="-Time"
             empty={<Empty title="No events" />}
           />

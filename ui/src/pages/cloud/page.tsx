@@ -2,6 +2,7 @@ import type { Cloud, CloudMember, CloudRequest } from "../../api/cloud";
 import { cloudChange } from "../../changes/cloud";
 import { useMembers } from "../../live/lists";
 import { useOperation } from "../../live/operations";
+import { useOverview } from "../../live/overview";
 import { about, type Concerns, useLive } from "../../live/query";
 import { propose } from "../../review/review";
 import { OperationSteps } from "../../review/steps";
@@ -11,6 +12,7 @@ import { Badge, Card, Empty, Facts, Loaded, Meter, Notice } from "../../widgets/
 import { openDialog } from "../../widgets/dialog";
 import { Page } from "../../widgets/page";
 import { type Column, Table } from "../../widgets/table";
+import { MemberUsage } from "../overview/members";
 import { AddDisksForm, AddForm, RemoveDisksForm, RemoveMemberForm, SetupForm } from "./forms";
 
 const concernsCloud: Concerns = (event) =>
@@ -103,6 +105,7 @@ function CloudState({ cloud }: { cloud: Cloud }) {
         actions={(one) => memberActions(cloud, one)}
         empty={<Empty title="No server has joined yet" />}
       />
+      <MemberUsage members={useOverview().data?.members ?? []} />
     </div>
   );
 }

@@ -19,6 +19,7 @@ import { CheckField, FileField, ManyField, TextField } from "../../widgets/field
 import { Page, Tabs } from "../../widgets/page";
 import { go, href, project } from "../../widgets/router";
 import { type Column, Table } from "../../widgets/table";
+import { OneProjectNotice } from "../columns";
 import { TypeIcon, typeText } from "../instances/facts";
 import { useCatalog } from "./catalog";
 import { imageName } from "./names";
@@ -133,6 +134,7 @@ export function ImagesPage() {
   );
   return (
     <Page title="Images" actions={actions}>
+      <OneProjectNotice />
       <Loaded from={images}>
         {(rows) => (
           <Table

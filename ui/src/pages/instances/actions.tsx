@@ -17,16 +17,17 @@ import type { Instance } from "../../api/types";
 import { publishing } from "../../changes/images";
 import { instanceDeletion, type Power, power, powerWords } from "../../changes/instances";
 import { snapshotting } from "../../changes/kept";
-import { deletion, instanceThing } from "../../changes/things";
+import { deletion, instanceThing, renaming } from "../../changes/things";
 import { may, mayInProject } from "../../live/session";
 import { propose, ReviewDialog } from "../../review/review";
-import { askName, removal, renameAction } from "../../review/usual_actions";
+import { askName, renameAction } from "../../review/usual_actions";
 import { count } from "../../text/units";
 import type { Action, Offered } from "../../widgets/actions";
 import { openDialog } from "../../widgets/dialog";
 import { CheckField } from "../../widgets/fields";
 import { go, href } from "../../widgets/router";
-import { snapshotAction } from "../kept";
+import { exportAction, snapshotAction } from "../kept";
+import { DeleteForm } from "./delete_form";
 import { DiscForm } from "./disc";
 import { isMachine, isUp, runs } from "./facts";
 import { MoveForm, RebuildForm } from "./forms";
@@ -60,7 +61,7 @@ function PowerForm({ instances, action }: { instances: Instance[]; action: Power
 }
 
 /** Each is offered if it fits one of the instances. The plan says why others are left out. */
-function powerActions(instances: Instance[]): Action[] {
+export function powerActions(instances: Instance[]): Action[] {
   const fitting = powers.filter(([, , fits]) => instances.some((one) => fits(one) && mayDo("can_update_state", one)));
   return fitting.map(([action, icon]) => ({
     label: powerWords[action],
@@ -108,6 +109,21 @@ export function offspringActions(project: string, source: string): Offered[] {
   ];
 }
 
+/** Only a stopped instance can be renamed. */
+function restartingRename(instance: Instance): Action {
+  const thing = instanceThing(instance);
+  const change = (name: string) => [
+    power(instance, "stop"),
+    { ...renaming(thing, name), unplanned: "The instance gets the name, also as its hostname." },
+    { ...power({ ...instance, name }, "start"), unplanned: "The instance boots again.", outcome: undefined },
+  ];
+  return {
+    ...renameAction(thing),
+    run: () =>
+      askName({ title: `Stop, rename and start ${instance.name}`, verb: "Rename", was: instance.name, change }),
+  };
+}
+
 /** `then`: where to go when it was deleted. */
 export function actionsFor(instance: Instance, then?: string): Offered[] {
   const [thing, mayEdit] = [instanceThing(instance), mayDo("can_edit", instance)];
@@ -117,9 +133,15 @@ export function actionsFor(instance: Instance, then?: string): Offered[] {
     mayEdit &&
       isMachine(instance) && { label: "Change disc", icon: Disc3, run: () => openDialog(<DiscForm {...instance} />) },
     ...offspringActions(instance.project, instance.name),
-    mayEdit && renameAction(thing),
+    mayDo("can_manage_backups", instance) && exportAction(thing),
+    mayEdit && (isUp(instance) && !instance.ephemeral ? restartingRename(instance) : renameAction(thing)),
     mayEdit && { label: "Move", icon: MoveRight, run: () => openDialog(<MoveForm instance={instance} />) },
     mayEdit && { label: "Rebuild", icon: Hammer, run: () => openDialog(<RebuildForm instance={instance} />) },
-    mayDo("can_delete", instance) && removal(instanceDeletion(instance), then),
+    mayDo("can_delete", instance) && {
+      label: "Delete",
+      icon: Trash2,
+      danger: true,
+      run: () => openDialog(<DeleteForm instance={instance} then={then} />),
+    },
   ];
 }

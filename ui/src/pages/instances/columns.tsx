@@ -1,28 +1,110 @@
+import { SquareTerminal } from "lucide-preact";
+import type { ComponentChildren } from "preact";
 import type { Instance } from "../../api/types";
-import { percent, size } from "../../text/units";
-import { Badge, When } from "../../widgets/basics";
+import { now } from "../../live/clock";
+import { moment, percent, size, uptime } from "../../text/units";
+import { Badge, Meter, When } from "../../widgets/basics";
 import { href } from "../../widgets/router";
 import type { Column } from "../../widgets/table";
-import { addressesOf, measuresOf, processorUse, rootDisk, stateOf, TypeIcon, typeText } from "./facts";
+import { mayDo, powerActions } from "./actions";
+import {
+  addressesOf,
+  isUp,
+  measuresOf,
+  memoryLimit,
+  processorUse,
+  rootDisk,
+  runs,
+  shownStatus,
+  Tags,
+  TypeIcon,
+  typeText,
+} from "./facts";
+import { backupStatusOf, knownState } from "./list_data";
 
-/** A cell of its own, so that new figures make nothing else anew. */
-function Measured({ of, show }: { of: Instance; show: (instance: Instance) => string | undefined }) {
-  const text = show(of);
-  return <span title={text}>{text}</span>;
+type Shown = (instance: Instance) => ComponentChildren;
+
+/** A cell of its own, so that a new measurement renders nothing else. */
+function Measured({ of, show }: { of: Instance; show: Shown }) {
+  const content = show(of);
+  return <span title={typeof content === "string" ? content : undefined}>{content}</span>;
 }
 
-const measured = (
+function measured(
   title: string,
-  show: (instance: Instance) => string | undefined,
-  look: "number" | "code",
-): Column<Instance> => ({
-  title,
-  cell: (one) => <Measured of={one} show={show} />,
-  look,
-  minor: true,
-});
+  value: (instance: Instance) => number | undefined,
+  format: (value: number, of: Instance) => ComponentChildren,
+): Column<Instance> {
+  const show: Shown = (one) => shown(value(one), (number) => format(number, one));
+  return {
+    title,
+    value: (one) => value(one) ?? -1,
+    cell: (one) => <Measured of={one} show={show} />,
+    look: "number",
+    minor: true,
+  };
+}
 
-const shown = (value: number | undefined, format: (value: number) => string) =>
+function addresses(title: string, family: "inet" | "inet6"): Column<Instance> {
+  const value = (one: Instance) => addressesOf(knownState(one), family).join(" ");
+  return { title, value, cell: (one) => <Measured of={one} show={value} />, look: "code", minor: family === "inet6" };
+}
+
+function upFor(one: Instance): number | undefined {
+  const started = isUp(one) ? moment(knownState(one)?.started_at ?? one.last_used_at) : undefined;
+  return started && now.value - started;
+}
+
+/** Of a row that has not been in sight: the mean since the start. */
+function cpuUse(one: Instance): number | undefined {
+  const [state, time] = [isUp(one) ? knownState(one) : undefined, upFor(one)];
+  return (
+    processorUse(measuresOf(one).slice(-2))[0]?.[1] ??
+    (state && time && time > 60_000 ? state.cpu.usage / 1e6 / time : undefined)
+  );
+}
+
+function memoryCell(used: number, one: Instance) {
+  const limit = memoryLimit(one);
+  return limit ? (
+    <span title={`of ${size(limit)}`}>
+      <Meter label={`Memory of ${one.name}`} used={used} total={limit} text={size(used)} />
+    </span>
+  ) : (
+    size(used)
+  );
+}
+
+function QuickActions({ of }: { of: Instance }) {
+  const power = powerActions([of]).find(({ label }) => label !== "Restart");
+  return (
+    <span class="quick">
+      {runs(of) && mayDo("can_exec", of) && (
+        <a
+          class="button icon"
+          href={href(["instances", of.name, "terminal"], of.project)}
+          aria-label={`Terminal of ${of.name}`}
+          title="Terminal"
+        >
+          <SquareTerminal />
+        </a>
+      )}
+      {power?.icon && (
+        <button
+          type="button"
+          class="icon"
+          aria-label={`${power.label} ${of.name}`}
+          title={power.label}
+          onClick={power.run}
+        >
+          <power.icon />
+        </button>
+      )}
+    </span>
+  );
+}
+
+const shown = (value: number | undefined, format: (value: number) => ComponentChildren) =>
   value === undefined || value < 0 ? undefined : format(value);
 const text = (title: string, value: (instance: Instance) => string): Column<Instance> => ({
   title,
@@ -42,27 +124,56 @@ export const instanceColumns: Column<Instance>[] = [
     value: (one) => one.name,
     look: "name",
     cell: (one) => (
-      <a class="named" href={href(["instances", one.name], one.project)}>
-        <TypeIcon of={one} />
-        {one.name}
-      </a>
+      <>
+        <a class="named" href={href(["instances", one.name], one.project)}>
+          <TypeIcon of={one} />
+          {one.name}
+        </a>
+        <Tags of={one} />
+      </>
     ),
   },
-  { title: "Status", value: (one) => one.status, cell: (one) => <Badge text={one.status} /> },
+  { title: "Status", value: shownStatus, cell: (one) => <Badge text={shownStatus(one)} /> },
   text("Project", (one) => one.project),
   text("Member", (one) => one.location),
   text("Type", typeText),
-  measured("IPv4", (one) => addressesOf(stateOf(one), "inet").join(" "), "code"),
-  measured("IPv6", (one) => addressesOf(stateOf(one), "inet6").join(" "), "code"),
-  measured("CPU", (one) => shown(processorUse(measuresOf(one).slice(-2))[0]?.[1], percent), "number"),
-  measured("Memory", (one) => shown(stateOf(one)?.memory.usage, size), "number"),
-  measured("Processes", (one) => shown(stateOf(one)?.processes, String), "number"),
-  { ...text("Image", (one) => one.config["image.description"] ?? ""), look: "wide" },
+  addresses("IPv4", "inet"),
+  addresses("IPv6", "inet6"),
+  measured("CPU", cpuUse, percent),
+  measured("Memory", (one) => (isUp(one) ? knownState(one)?.memory.usage : undefined), memoryCell),
+  measured(
+    "Disk",
+    (one) => knownState(one)?.disk?.[rootDisk(one.expanded_devices)?.[0] ?? ""]?.usage || undefined,
+    size,
+  ),
+  measured("Processes", (one) => (isUp(one) ? knownState(one)?.processes : undefined), String),
+  measured("Uptime", upFor, uptime),
+  {
+    title: "Last snapshot",
+    value: (one) => moment(backupStatusOf(one)?.last_snapshot_at) ?? 0,
+    cell: (one) => <When time={backupStatusOf(one)?.last_snapshot_at} />,
+    minor: true,
+  },
+  { ...text("Image", (one) => one.config["image.description"] ?? ""), look: "short" },
   { ...text("Description", (one) => one.description), look: "wide" },
   text("Profiles", (one) => one.profiles.join(", ")),
   text("Pool", (one) => rootDisk(one.expanded_devices)?.[1].pool ?? ""),
   time("Created", "created_at"),
   time("Last started", "last_used_at"),
+  { title: "Quick actions", cell: (one) => <QuickActions of={one} />, look: "buttons", minor: true },
 ];
 
-export const usualColumns = ["Status", "Project", "Member", "IPv4", "CPU", "Memory", "Image", "Created"];
+export const usualColumns = [
+  "Status",
+  "Project",
+  "Member",
+  "IPv4",
+  "CPU",
+  "Memory",
+  "Image",
+  "Created",
+  "Quick actions",
+];
+
+/** Sorting by these needs the state of every instance. */
+export const measuredColumns = /^-?(IPv4|IPv6|CPU|Memory|Disk|Processes)$/;

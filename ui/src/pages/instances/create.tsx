@@ -12,9 +12,11 @@ import { clustered } from "../../live/session";
 import { Review } from "../../review/review";
 import { freeInstanceName, sshKeys } from "../../text/names";
 import { typedSize } from "../../text/units";
+import { draftOf } from "../../widgets/draft";
 import { CheckField, ManyField, type Option, SelectField, TextField } from "../../widgets/fields";
 import { Page } from "../../widgets/page";
 import { go, href, project as shownProject } from "../../widgets/router";
+import { SizeField } from "../../widgets/size_field";
 import { rootDisk } from "./facts";
 import { SetUpNotice } from "./set_up";
 import { type Origin, useOrigin } from "./source";
@@ -74,11 +76,14 @@ function devicesOf({ disk, pool, network }: Typed, given: Devices, firstPool: st
 }
 
 function useForm(project: string) {
-  const all = useSignal(blank);
+  const all = draftOf(`create ${project}`, blank);
   const instances = useInstances(project).data ?? [];
   return {
     field: (name: keyof Typed) => part(all, name),
     values: all.value,
+    clear: () => {
+      all.value = blank;
+    },
     /** The devices of the instance that is copied, or whose snapshot is copied. */
     devicesOfSource: (source: string): Devices =>
       instances.find((one) => one.name === source.split("/")[0])?.expanded_devices ?? {},
@@ -91,9 +96,23 @@ function givenBy(chosen: string[], profiles: Profile[]): Devices {
   return Object.assign({}, ...chosen.map((name) => profiles.find((one) => one.name === name)?.devices));
 }
 
+const networksOf = (devices: Devices) =>
+  Object.values(devices)
+    .flatMap(({ type, network, parent, nictype }) => (type === "nic" ? [network ?? parent ?? nictype] : []))
+    .join(", ");
+
+function outcomeOf(name: string, devices: Devices, starts: boolean): string {
+  const [networks, pool] = [networksOf(devices), rootDisk(devices)?.[1].pool];
+  return `Creates ${name} in pool ${pool}, ${networks ? `on network ${networks}` : "without a network"}${starts ? ", and starts it" : ""}.`;
+}
+
 function CreateForm({ project }: { project: string }) {
-  const { field, values, devicesOfSource, proposedName } = useForm(project);
-  const [chosenProfiles, more, start] = [useSignal(["default"]), useSignal<Config>({}), useSignal(true)];
+  const { field, values, clear, devicesOfSource, proposedName } = useForm(project);
+  const [chosenProfiles, more, start] = [
+    draftOf(`create profiles ${project}`, ["default"]),
+    draftOf<Config>(`create keys ${project}`, {}),
+    useSignal(true),
+  ];
   const [profiles, pools, networks] = [
     useProfiles(project).data,
     usePools(project).data ?? [],
@@ -132,7 +151,10 @@ function CreateForm({ project }: { project: string }) {
       target: values.target || undefined,
       ...(!isCopy && { profiles: chosenProfiles.value }),
     };
-    const whole = instanceCreation({ ...wish, devices: { ...devices, ...made.devices } });
+    const whole = {
+      ...instanceCreation({ ...wish, devices: { ...devices, ...made.devices } }),
+      outcome: outcomeOf(name, { ...given, ...devices }, starts),
+    };
     return [[...before, before.length > 0 ? { ...whole, plannedBody: instanceCreation(wish).body } : whole]];
   };
   const judged = () => {
@@ -144,13 +166,18 @@ function CreateForm({ project }: { project: string }) {
   };
   const proposed = judged();
   const then = href(name ? ["instances", name, ...(made?.devices ? ["screen"] : [])] : ["instances"], project);
+  const ofProfiles = givenBy(chosenProfiles.value, profiles ?? []);
   const unless = (words: string, names: string[]): Option[] => [["", words], ...names];
 
   return (
     <Review
       verb={start.value && made ? "Create and start" : "Create"}
       jobs={proposed}
-      onDone={(watched) => watched && go(then)}
+      onDone={(watched) => {
+        clear();
+        [chosenProfiles.value, more.value] = [["default"], {}];
+        if (watched) go(then);
+      }}
     >
       {fields}
       {isEmptyVm && <SelectField label="Operating system" of={field("os")} options={systems} />}
@@ -158,8 +185,8 @@ function CreateForm({ project }: { project: string }) {
       {!(origin instanceof File) && (
         <div class="row">
           <TextField label="CPUs" of={field("cpu")} placeholder={sizes.cpu} />
-          <TextField label="Memory" of={field("memory")} placeholder={sizes.memory} />
-          {!isCopy && <TextField label="Disk" of={field("disk")} placeholder={sizes.disk} />}
+          <SizeField label="Memory" of={field("memory")} placeholder={sizes.memory} />
+          {!isCopy && <SizeField label="Disk" of={field("disk")} placeholder={sizes.disk} />}
         </div>
       )}
       <div class="row">
@@ -167,7 +194,7 @@ function CreateForm({ project }: { project: string }) {
           label="Pool"
           of={field("pool")}
           options={unless(
-            "From the profiles",
+            isCopy ? "As the original" : `From the profiles (${rootDisk(ofProfiles)?.[1].pool ?? "none"})`,
             pools.map(({ name }) => name),
           )}
         />
@@ -176,7 +203,7 @@ function CreateForm({ project }: { project: string }) {
             label="Network"
             of={field("network")}
             options={unless(
-              "From the profiles",
+              `From the profiles (${networksOf(ofProfiles) || "none"})`,
               networks.filter(({ managed }) => managed).map(({ name }) => name),
             )}
           />
@@ -212,7 +239,7 @@ function CreateForm({ project }: { project: string }) {
               />
             </div>
           </details>
-          <CheckField label="Start after creation" of={start} />
+          <CheckField label="Start it after creation" of={start} />
         </>
       )}
     </Review>

@@ -1,12 +1,17 @@
+import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
+import { useEffect } from "preact/hooks";
 import type { Instance } from "../../api/types";
 import { inProject, path } from "../../api/urls";
+import { power } from "../../changes/instances";
 import { instanceThing } from "../../changes/things";
 import { useInstance } from "../../live/instances";
 import type { Query } from "../../live/query";
 import { session } from "../../live/session";
 import { follows } from "../../live/stream";
-import { Actions, present } from "../../widgets/actions";
+import { propose } from "../../review/review";
+import { statusWord } from "../../text/filter";
+import { ActionButton, Actions, present } from "../../widgets/actions";
 import { Badge, Empty, Loaded, Notice } from "../../widgets/basics";
 import { hasDialog } from "../../widgets/dialog";
 import { targetOf } from "../../widgets/links";
@@ -18,7 +23,7 @@ import { KeptList } from "../kept";
 import { NetworkDoctor } from "../network_doctor";
 import { actionsFor, mayDo, offspringActions } from "./actions";
 import { DisplayTab } from "./display";
-import { isMachine, isUp, runs } from "./facts";
+import { isMachine, isUp, runs, shownStatus } from "./facts";
 import { FilesTab } from "./files";
 import { LogsTab } from "./logs";
 import { Overview } from "./overview";
@@ -30,11 +35,12 @@ function tabsOf(instance: Instance, query: Query<Instance>): Tab[] {
   const can = (entitlement: string) => mayDo(entitlement, instance);
   const starts = present(actionsFor(instance)).filter(({ label }) => label === "Start" || label === "Resume");
   const down = (
-    <Empty title={`${name} is ${instance.status.toLowerCase()}`}>
+    <Empty title={`${name} is ${statusWord(instance.status).toLowerCase()}`}>
       <Actions of={starts} />
     </Empty>
   );
-  const whileUp = (content: ComponentChildren) => () => (runs(instance) ? content : down);
+  const whileUp = (content: ComponentChildren) => () =>
+    runs(instance) || instance.status === "Stopping" ? content : down;
   const snapshots = {
     mayManage: can("can_manage_snapshots"),
     mayRestore: can("can_edit"),
@@ -88,6 +94,29 @@ function AtWork({ name, project }: { name: string; project: string }) {
   );
 }
 
+const slowStopMilliseconds = 30_000;
+
+function SlowStop({ instance }: { instance: Instance }) {
+  const late = useSignal(false);
+  useEffect(() => {
+    const timer = setTimeout(() => {
+      late.value = true;
+    }, slowStopMilliseconds);
+    return () => clearTimeout(timer);
+  }, []);
+  const force = {
+    label: "Force stop",
+    danger: true,
+    run: () => propose("Force stop", [[power(instance, "stop", true)]], { danger: true }),
+  };
+  return late.value ? (
+    <Notice tone="busy">
+      <p>The guest has not shut down yet. Its console may say what it waits for.</p>
+      <ActionButton action={force} />
+    </Notice>
+  ) : null;
+}
+
 export function InstancePage({ name }: { name: string }) {
   const project = shownProject.value;
   const query = useInstance(project, name);
@@ -98,10 +127,11 @@ export function InstancePage({ name }: { name: string }) {
     <Page
       title={name}
       within={["instances", "Instances"]}
-      beside={instance && <Badge text={instance.status} />}
+      beside={instance && <Badge text={shownStatus(instance)} />}
       actions={instance && actionsFor(instance, href(["instances"]))}
       buttons={2}
     >
+      {instance?.status === "Stopping" && mayDo("can_update_state", instance) && <SlowStop instance={instance} />}
       {gone ? (
         <>
           <Notice>There is no instance of this name in project {project}.</Notice>

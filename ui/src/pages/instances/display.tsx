@@ -6,6 +6,7 @@ import { keyOf } from "../../live/instance_set";
 import { link } from "../../live/stream";
 import type { Display, Key } from "../../screens/display";
 import { ActionButton, Popup } from "../../widgets/actions";
+import { Notice } from "../../widgets/basics";
 import { TextField } from "../../widgets/fields";
 import { notLoaded, ScreenFrame } from "./screen_frame";
 
@@ -25,6 +26,7 @@ const combinations: Record<string, Key[]> = {
 
 function TextSender({ display }: { display?: Display }) {
   const text = useSignal("");
+  const untypable = [...new Set(text.value.match(/[^\t\n\r -~]/gu))].join(" ");
   const send = (close: () => void) => {
     close();
     void display?.type(text.value);
@@ -35,7 +37,11 @@ function TextSender({ display }: { display?: Display }) {
       {(close) => (
         <div class="stack">
           <TextField label="Text to type" of={text} rows={3} help="The text is sent as keystrokes of a US keyboard." />
-          <ActionButton action={{ label: "Send", primary: true, run: () => send(close) }} />
+          {untypable ? (
+            <Notice tone="bad">A US keyboard has no keys for: {untypable}</Notice>
+          ) : (
+            <ActionButton action={{ label: "Send", primary: true, run: () => send(close) }} />
+          )}
         </div>
       )}
     </Popup>

@@ -2,6 +2,8 @@ import { Box, Monitor } from "lucide-preact";
 import type { Instance, InstanceState } from "../../api/types";
 import { type Measure, measures, rates } from "../../live/figures";
 import { keyOf } from "../../live/instance_set";
+import { tagsOf } from "../../text/filter";
+import { bytesOf } from "../../text/units";
 
 export const isMachine = ({ type }: { type: string }) => type === "virtual-machine";
 export const typeText = (one: { type: string }) => (isMachine(one) ? "Virtual machine" : "Container");
@@ -29,3 +31,22 @@ export const processorUse = (all: Measure[]) => rates(all, ({ state }) => state.
 
 export const rootDisk = (devices: Instance["devices"]) =>
   Object.entries(devices).find(([, { type, path }]) => type === "disk" && path === "/");
+
+/** A stopped instance whose last start has failed says so. */
+export const shownStatus = ({ status, start_error }: Instance) =>
+  status === "Stopped" && start_error ? "Start failed" : status;
+
+export const memoryLimit = (instance: Instance) =>
+  bytesOf(instance.expanded_config["limits.memory"] ?? (isMachine(instance) ? "1GiB" : ""));
+
+export function Tags({ of }: { of: Instance }) {
+  return (
+    <>
+      {tagsOf(of).map((tag) => (
+        <span key={tag} class="chip">
+          {tag}
+        </span>
+      ))}
+    </>
+  );
+}

@@ -13,8 +13,10 @@ import { askName, removal } from "../../review/usual_actions";
 import { size } from "../../text/units";
 import { Actions } from "../../widgets/actions";
 import { Empty, Loaded, Notice, When } from "../../widgets/basics";
+import { CodeField } from "../../widgets/code_field";
 import { download } from "../../widgets/download";
-import { bound, TextField } from "../../widgets/fields";
+import { draftOf } from "../../widgets/draft";
+import { bound } from "../../widgets/fields";
 import { href, parameter } from "../../widgets/router";
 import { type Column, Table } from "../../widgets/table";
 
@@ -130,23 +132,50 @@ function FolderView({ instance, path, names }: { instance: Instance; path: strin
   );
 }
 
-function TextView({ instance, path, text }: { instance: Instance; path: string; text: string }) {
-  const edit = useSignal<{ of: string; typed: string } | undefined>(undefined);
-  const mine = edit.value?.typed === text ? undefined : edit.value;
+function TextView({
+  instance,
+  path,
+  text,
+  reread,
+}: {
+  instance: Instance;
+  path: string;
+  text: string;
+  reread: () => void;
+}) {
+  const edit = draftOf<{ of: string; typed: string } | null>(fileUrl(instance, path), null);
+  const mine = edit.value?.typed === text ? null : edit.value;
   const shown = bound(mine?.typed ?? text, (typed) => {
     edit.value = { of: mine?.of ?? text, typed };
   });
   const forget = () => {
-    edit.value = undefined;
+    edit.value = null;
   };
-  const jobs = mine ? [[filePush(instance, path, new Blob([mine.typed]), baseName(path))]] : "Nothing was changed.";
+  // The guest's own writes have no event.
+  const precondition = async () => {
+    if ((await read(instance, path)).metadata.text === text) return;
+    reread();
+    throw new Error("The file has changed in the instance, and was not saved. Your text is kept.");
+  };
+  const jobs = mine
+    ? [[{ ...filePush(instance, path, new Blob([mine.typed]), baseName(path)), precondition }]]
+    : "Nothing was changed.";
   return (
     <div class="tile">
       <Review key={text} verb="Save" jobs={jobs} onDone={forget}>
         {mine && mine.of !== text && (
-          <Notice tone="busy">The file has changed since you opened it. Saving overwrites those changes.</Notice>
+          <Notice tone="busy">
+            <p>
+              The file has changed since you opened it, and your text is not saved. Saving overwrites those changes.
+            </p>
+            <details>
+              <summary>The file as it is now</summary>
+              <pre>{text}</pre>
+            </details>
+          </Notice>
         )}
-        <TextField label={baseName(path)} of={shown} rows={22} />
+        <CodeField label={baseName(path)} of={shown} rows={26} />
+        {mine && <Actions of={[{ label: "Discard my changes", run: forget }]} />}
       </Review>
     </div>
   );
@@ -162,11 +191,19 @@ function chooseFiles(instance: Instance, folder: string): void {
   input.click();
 }
 
-function ContentView({ instance, content: { path, type, names, text } }: { instance: Instance; content: Content }) {
+function ContentView({
+  instance,
+  content: { path, type, names, text },
+  reread,
+}: {
+  instance: Instance;
+  content: Content;
+  reread: () => void;
+}) {
   if (names) return <FolderView instance={instance} path={path} names={names} />;
   if (text === undefined)
     return <Notice>This file is too large to show, or is not plain text. You can download it.</Notice>;
-  if (type !== "symlink") return <TextView key={path} instance={instance} path={path} text={text} />;
+  if (type !== "symlink") return <TextView key={path} instance={instance} path={path} text={text} reread={reread} />;
   const target = text.startsWith("/") ? text : within(path.slice(0, path.lastIndexOf("/")), text);
   return (
     <Notice>
@@ -211,7 +248,9 @@ export function FilesTab({ instance }: { instance: Instance }) {
           ]}
         />
       </div>
-      <Loaded from={query}>{(content) => <ContentView instance={instance} content={content} />}</Loaded>
+      <Loaded from={query}>
+        {(content) => <ContentView instance={instance} content={content} reread={() => query.renew()} />}
+      </Loaded>
     </>
   );
 }

@@ -1,11 +1,12 @@
 import { useSignal } from "@preact/signals";
 import type { Instance } from "../../api/types";
 import { moveToMember, moveWithinServer, rebuilding } from "../../changes/instances";
+import { snapshotting } from "../../changes/kept";
+import { instanceThing } from "../../changes/things";
 import { useImages, useMembers, usePools } from "../../live/lists";
 import { clustered, session } from "../../live/session";
 import { ReviewDialog } from "../../review/review";
-import { Notice } from "../../widgets/basics";
-import { firstUnlessChosen, Segments, SelectField } from "../../widgets/fields";
+import { CheckField, firstUnlessChosen, Segments, SelectField } from "../../widgets/fields";
 import { go, href } from "../../widgets/router";
 import { imageName } from "../images/names";
 import { rootDisk } from "./facts";
@@ -52,11 +53,15 @@ export function RebuildForm({ instance }: { instance: Instance }) {
     useSignal(instance.config["volatile.base_image"] ?? ""),
     images.map(({ fingerprint }) => fingerprint),
   );
-  const jobs = image.value ? [[rebuilding(instance, image.value)]] : "This server has no suitable image.";
+  const saves = useSignal(false);
+  const snapshot = saves.value
+    ? [snapshotting(instanceThing(instance), "", false, undefined, "Before the rebuild")]
+    : [];
+  const jobs = image.value ? [[...snapshot, rebuilding(instance, image.value)]] : "This server has no suitable image.";
   return (
     <ReviewDialog title={`Rebuild ${instance.name}`} verb="Rebuild" jobs={jobs} danger>
-      <Notice tone="busy">The root disk is replaced. The configuration is kept.</Notice>
       <SelectField label="Image" of={image} options={images.map((one) => [one.fingerprint, imageName(one)])} />
+      <CheckField label="Take a snapshot first" of={saves} help="Then this rebuild can be undone." />
     </ReviewDialog>
   );
 }

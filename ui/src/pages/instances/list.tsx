@@ -1,29 +1,32 @@
 import { useSignal } from "@preact/signals";
 import { Columns3, Plus } from "lucide-preact";
+import { Fragment } from "preact";
 import { useMemo } from "preact/hooks";
 import type { Instance } from "../../api/types";
 import { useFigures } from "../../live/figures";
 import { keyOf } from "../../live/instance_set";
 import { allProjects, useInstances } from "../../live/instances";
 import { clustered, mayInProject } from "../../live/session";
-import { instanceFilter } from "../../text/filter";
-import { count } from "../../text/units";
+import { instanceFilter, seeksAddress, statusWord, tagsOf } from "../../text/filter";
+import { byText, count } from "../../text/units";
 import { ActionButton, Actions, Popup } from "../../widgets/actions";
 import { Empty, Loaded } from "../../widgets/basics";
-import { bound, ManyField, SearchBox, Segments } from "../../widgets/fields";
+import { bound, ManyField, type Option, SearchBox, Segments, Select } from "../../widgets/fields";
 import { Page } from "../../widgets/page";
 import { go, href, parameter, project, scope, setParameter } from "../../widgets/router";
 import { saved } from "../../widgets/saved";
 import { Table } from "../../widgets/table";
 import { actionsFor, actionsForMany } from "./actions";
-import { instanceColumns, usualColumns } from "./columns";
-import { isUp } from "./facts";
+import { instanceColumns, measuredColumns, usualColumns } from "./columns";
+import { addressesOf, isUp } from "./facts";
+import { knownState, useListData } from "./list_data";
 import { SetUpNotice } from "./set_up";
 
 const chosenColumns = saved("instances.columns", usualColumns);
 // A browser may have stored the title that the CPU column has in the last release.
 if (chosenColumns.value !== usualColumns)
   chosenColumns.value = chosenColumns.value.map((title) => title.replace(/^Processor$/, "CPU"));
+const grouping = saved<string>("instances.grouping", "");
 const order = saved<string>("instances.order", "Name");
 
 export const createAction = {
@@ -38,19 +41,50 @@ function columnsOnOffer() {
   return instanceColumns.filter(({ title }) => !pointless.includes(title));
 }
 
-function Figures({ of }: { of: { value: Instance[] } }) {
-  useFigures({ instances: of.value.filter(isUp).map(({ project, name }) => ({ project, name })) });
+const groupings: Record<string, (one: Instance) => string[]> = {
+  tag: (one) => (tagsOf(one).length > 0 ? tagsOf(one) : ["Without a tag"]),
+  status: (one) => [statusWord(one.status)],
+  project: (one) => [one.project],
+  member: (one) => [one.location],
+};
+
+function groupsOf(rows: Instance[], by: string): [string, Instance[]][] {
+  const groups = new Map<string, Instance[]>();
+  for (const one of rows)
+    for (const name of groupings[by]?.(one) ?? [""])
+      groups
+        .set(name, groups.get(name) ?? [])
+        .get(name)
+        ?.push(one);
+  return [...groups].sort(([a], [b]) => byText(a, b));
+}
+
+function Figures({ of, groups }: { of: { value: Record<string, Instance[]> }; groups: string[] }) {
+  useFigures({
+    instances: groups
+      .flatMap((name) => of.value[name] ?? [])
+      .filter(isUp)
+      .map(({ project, name }) => ({ project, name })),
+  });
   return null;
 }
 
 function Instances({ all }: { all: Instance[] }) {
   const [sought, status] = [parameter("q"), parameter("status")];
+  const wantsStates = seeksAddress(sought) || measuredColumns.test(order.value) || chosenColumns.value.includes("Disk");
+  const data = useListData(scope.value, {
+    states: wantsStates,
+    backups: chosenColumns.value.includes("Last snapshot"),
+  });
+  const addresses = (one: Instance) =>
+    (["inet", "inet6"] as const).flatMap((family) => addressesOf(knownState(one), family));
   const rows = useMemo(
-    () => all.filter(instanceFilter(`${sought} ${status && `status:${status}`}`)),
-    [all, sought, status],
+    () => all.filter(instanceFilter(`${sought} ${status && `status:${status}`}`, addresses)),
+    [all, sought, status, ...data],
   );
+  const groups = useMemo(() => groupsOf(rows, grouping.value), [rows, grouping.value]);
   const selected = useSignal<ReadonlySet<string>>(new Set());
-  const inSight = useSignal<Instance[]>([]);
+  const inSight = useSignal<Record<string, Instance[]>>({});
   const chosen = rows.filter((one) => selected.value.has(keyOf(one)));
   const offered = columnsOnOffer();
   return (
@@ -58,7 +92,7 @@ function Instances({ all }: { all: Instance[] }) {
       <div class="toolbar">
         <SearchBox
           label="Filter instances"
-          placeholder="Filter: web  type:vm  user.team=blue"
+          placeholder="Filter: web  tag:shop  type:vm  10.0.0."
           of={bound(sought, (text) => setParameter("q", text))}
         />
         <Segments
@@ -68,6 +102,17 @@ function Instances({ all }: { all: Instance[] }) {
             ["", "All"],
             ["running", "Running"],
             ["stopped", "Stopped"],
+          ]}
+        />
+        <Select
+          aria-label="Grouping"
+          class="minor"
+          of={grouping}
+          options={[
+            ["", "No groups"],
+            ...["tag", "status", "project", ...(clustered.value ? ["member"] : [])].map(
+              (each): Option => [each, `By ${each}`],
+            ),
           ]}
         />
         <span class="faint count" role="status">
@@ -93,21 +138,31 @@ function Instances({ all }: { all: Instance[] }) {
           </Popup>
         </span>
       </div>
-      <Figures of={inSight} />
-      <Table
-        label="Instances"
-        rows={rows}
-        columns={offered.filter(({ title }, at) => at === 0 || chosenColumns.value.includes(title))}
-        keyOf={keyOf}
-        nameOf={({ name }) => name}
-        order={order}
-        selected={selected}
-        actions={actionsFor}
-        onShown={(shown) => {
-          inSight.value = shown;
-        }}
-        empty={<Empty title="No instance matches the filter" />}
-      />
+      <Figures of={inSight} groups={groups.map(([name]) => name)} />
+      {rows.length === 0 && <Empty title="No instance matches the filter" />}
+      {groups.map(([group, members]) => (
+        <Fragment key={group}>
+          {group && (
+            <h2>
+              {group} <span class="faint">{members.length}</span>
+            </h2>
+          )}
+          <Table
+            label={group ? `Instances: ${group}` : "Instances"}
+            rows={members}
+            columns={offered.filter(({ title }, at) => at === 0 || chosenColumns.value.includes(title))}
+            keyOf={keyOf}
+            nameOf={({ name }) => name}
+            order={order}
+            selected={selected}
+            actions={actionsFor}
+            onShown={(shown) => {
+              inSight.value = { ...inSight.peek(), [group]: shown };
+            }}
+            empty={null}
+          />
+        </Fragment>
+      ))}
       {chosen.length > 0 && (
         <section class="save-bar" aria-label="Selected instances">
           <span>{chosen.length} selected</span>
@@ -118,19 +173,23 @@ function Instances({ all }: { all: Instance[] }) {
   );
 }
 
-export function InstancesPage() {
-  const instances = useInstances(scope.value);
-  const create = mayInProject("can_create_instances", project.value) && createAction;
-  const none = (
+export function NoInstances() {
+  return (
     <Empty title="No instances yet">
       <p>Containers and virtual machines appear here as soon as they are created.</p>
-      {create && <ActionButton action={{ ...create, label: "Create the first instance" }} />}
+      {mayInProject("can_create_instances", project.value) && (
+        <ActionButton action={{ ...createAction, label: "Create the first instance" }} />
+      )}
     </Empty>
   );
+}
+
+export function InstancesPage() {
+  const instances = useInstances(scope.value);
   return (
-    <Page title="Instances" actions={[create]}>
+    <Page title="Instances" actions={[mayInProject("can_create_instances", project.value) && createAction]}>
       {instances.data?.length === 0 && <SetUpNotice />}
-      <Loaded from={instances}>{(all) => (all.length === 0 ? none : <Instances all={all} />)}</Loaded>
+      <Loaded from={instances}>{(all) => (all.length === 0 ? <NoInstances /> : <Instances all={all} />)}</Loaded>
     </Page>
   );
 }

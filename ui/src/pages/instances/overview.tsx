@@ -1,36 +1,46 @@
 import type { Instance } from "../../api/types";
+import { instanceThing, urlOf } from "../../changes/things";
 import { rates, useFigures } from "../../live/figures";
 import { clustered } from "../../live/session";
-import { percent, size, sizeRate } from "../../text/units";
-import { Card, Facts, When } from "../../widgets/basics";
-import { Chart } from "../../widgets/chart";
+import { useTimeline } from "../../live/timeline";
+import { tagsOf } from "../../text/filter";
+import { moment, size, sizeText } from "../../text/units";
+import { Actions } from "../../widgets/actions";
+import { Card, Facts, Notice, When } from "../../widgets/basics";
 import { href } from "../../widgets/router";
-import { cardsOf, isUp, measuresOf, processorUse, rootDisk, stateOf, typeText } from "./facts";
+import { ofInstance } from "../activity/timeline";
+import { marksOf, UsageCharts, useUsage } from "../usage";
+import { mayDo } from "./actions";
+import { type DailyJob, dailyAction } from "./daily_forms";
+import { cardsOf, isMachine, isUp, measuresOf, memoryLimit, rootDisk, stateOf, Tags, typeText } from "./facts";
 
 function Charts({ instance }: { instance: Instance }) {
+  const { project, name, expanded_config: config } = instance;
   const all = measuresOf(instance);
-  const traffic = (name: string, counter: "bytes_received" | "bytes_sent") => ({
-    name,
-    points: rates(all, ({ state }) => cardsOf(state).reduce((sum, [, card]) => sum + card.counters[counter], 0)),
-  });
-  const memory = all.map(({ time, state }): [number, number] => [time, state.memory.usage]);
+  const traffic = (counter: "bytes_received" | "bytes_sent") =>
+    rates(all, ({ state }) => cardsOf(state).reduce((sum, [, card]) => sum + card.counters[counter], 0));
+  const live = {
+    cpu: rates(all, ({ state }) => state.cpu.usage / 1e6),
+    memory: all.map(({ time, state }): [number, number] => [time, state.memory.usage]),
+    network_received: traffic("bytes_received"),
+    network_sent: traffic("bytes_sent"),
+  };
+  const history = useUsage(urlOf(instanceThing(instance), "/usage"));
+  const events = useTimeline(ofInstance(project, name)).data?.events;
+  const cpus = Number(config["limits.cpu"] ?? (isMachine(instance) ? 1 : 0));
+  if (!isUp(instance) && moment(instance.last_used_at) === undefined) return null;
   return (
-    <div class="tiles charts">
-      <Chart
-        title="CPU"
-        series={[{ name: "usage, relative to one core", points: processorUse(all) }]}
-        format={percent}
-        least={0.1}
-      />
-      <Chart title="Memory" series={[{ name: "used", points: memory }]} format={size} least={2 ** 23} />
-      <Chart
-        title="Network"
-        series={[traffic("in", "bytes_received"), traffic("out", "bytes_sent")]}
-        format={sizeRate}
-        least={2 ** 12}
-      />
-    </div>
+    <UsageCharts
+      history={history}
+      limits={{ cpu: cpus * 1000 || undefined, memory: memoryLimit(instance) }}
+      marks={marksOf(events)}
+      live={live}
+    />
   );
+}
+
+function Jobs({ of, jobs }: { of: Instance; jobs: DailyJob[] }) {
+  return mayDo("can_edit", of) ? <Actions of={jobs.map((job) => dailyAction(job, of))} /> : null;
 }
 
 function Cards({ instance }: { instance: Instance }) {
@@ -49,6 +59,13 @@ function Cards({ instance }: { instance: Instance }) {
   ]);
   const configured = Object.entries(instance.expanded_devices).filter(([, { type }]) => type === "nic");
   const networks = configured.flatMap(([, { network }]) => network ?? []);
+  const ports = Object.entries(instance.expanded_devices)
+    .filter(([, { type }]) => type === "proxy")
+    .map(([name, { listen, connect }]) => (
+      <code key={name} class="line">
+        {listen} → {connect}
+      </code>
+    ));
   const links = networks.map((name) => (
     <a key={name} class="line" href={href(["networks", name], instance.project)}>
       {name}
@@ -59,8 +76,15 @@ function Cards({ instance }: { instance: Instance }) {
       {configured.length === 0 ? (
         <p class="faint">The instance has no NIC.</p>
       ) : (
-        <Facts of={{ Networks: links.length > 0 && links, ...Object.fromEntries(described) }} />
+        <Facts
+          of={{
+            Networks: links.length > 0 && links,
+            Ports: ports.length > 0 && ports,
+            ...Object.fromEntries(described),
+          }}
+        />
       )}
+      <Jobs of={instance} jobs={["port", "nic"]} />
     </Card>
   );
 }
@@ -72,7 +96,9 @@ export function Overview({ instance }: { instance: Instance }) {
   const used = state?.disk?.[rootName]?.usage ?? 0;
   return (
     <>
-      {isUp(instance) && <Charts instance={instance} />}
+      {instance.status === "Stopped" && instance.start_error && (
+        <Notice tone="bad">The last start failed: {instance.start_error}</Notice>
+      )}
       <div class="tiles">
         <Card title="General">
           <Facts
@@ -90,24 +116,28 @@ export function Overview({ instance }: { instance: Instance }) {
               )),
               Created: <When time={instance.created_at} />,
               "Last started": <When time={instance.last_used_at} never="never" />,
+              Tags: tagsOf(instance).length > 0 && <Tags of={instance} />,
             }}
           />
+          <Jobs of={instance} jobs={["tags"]} />
         </Card>
         <Card title="Resources">
           <Facts
             of={{
               CPUs: config["limits.cpu"] ?? (instance.type === "container" ? "all" : "1"),
               Memory: config["limits.memory"] ?? (instance.type === "container" ? "no limit" : "1GiB"),
-              Disk: [used > 0 && `${size(used)} used`, root?.size && `${root.size} in total`]
+              Disk: [used > 0 && `${size(used)} used`, root?.size && `${sizeText(root.size)} in total`]
                 .filter(Boolean)
                 .join(", "),
               Pool: root?.pool && <a href={href(["pools", root.pool])}>{root.pool}</a>,
               Processes: state && state.processes > 0 && state.processes,
             }}
           />
+          <Jobs of={instance} jobs={["limits", "size", "disk"]} />
         </Card>
         <Cards instance={instance} />
       </div>
+      <Charts instance={instance} />
     </>
   );
 }

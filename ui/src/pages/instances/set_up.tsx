@@ -11,7 +11,7 @@ import { ActionButton } from "../../widgets/actions";
 import { Notice } from "../../widgets/basics";
 import { openDialog } from "../../widgets/dialog";
 import { TextField } from "../../widgets/fields";
-import { defaultPool, missingInput, PoolFields } from "../resources/pool_form";
+import { defaultPool, missingInput, PoolFields, poolOutcome } from "../resources/pool_form";
 
 function SetUpForm() {
   const pool = useSignal(defaultPool());
@@ -35,11 +35,14 @@ function SetUpForm() {
     );
     return [
       [
-        resourceCreation(locate("storage_pool"), { name: "default", ...pool.value }),
+        {
+          ...resourceCreation(locate("storage_pool"), { name: "default", ...pool.value }),
+          outcome: poolOutcome(pool.value),
+        },
         ...(network && !isThere
           ? [resourceCreation(locate("network", "default"), { name: network, type: "bridge" })]
           : []),
-        { ...filled, unplanned: "New instances get these devices." },
+        { ...filled, title: "Set up the default profile", unplanned: "New instances get these devices." },
       ],
     ];
   };

@@ -95,6 +95,7 @@ export const aclView = defineView<{ name: string; ingress: Row[] | null; egress:
     ["Log", () => <Log name={name} />],
   ],
   inherited: true,
+  allProjects: true,
 });
 
 interface Step {

@@ -1,5 +1,5 @@
 import { useEffect } from "preact/hooks";
-import type { Config, Lease, Network } from "../../api/types";
+import type { Config, Lease, Network, NetworkState } from "../../api/types";
 import { inProject, path, withQuery } from "../../api/urls";
 import { ConfigEditor } from "../../editors/config";
 import { keysOf, typesOf } from "../../editors/keys";
@@ -8,9 +8,11 @@ import { useInstances } from "../../live/instances";
 import { locate } from "../../live/kinds";
 import { useNetworks } from "../../live/lists";
 import { canBeUplink, useUplinks } from "../../live/networks";
+import { useMeasured } from "../../live/overview";
 import { about, useLive } from "../../live/query";
 import { clustered, mayOnServer, networkHome, session } from "../../live/session";
-import { Badge, Empty, Loaded } from "../../widgets/basics";
+import { size } from "../../text/units";
+import { Badge, Card, Empty, Facts, Loaded } from "../../widgets/basics";
 import { SelectField, type Value } from "../../widgets/fields";
 import { project } from "../../widgets/router";
 import { type Column, Table } from "../../widgets/table";
@@ -78,6 +80,44 @@ function Leases({ name }: { name: string }) {
   );
 }
 
+function NetworkSummary({ network: { name, config, used_by } }: { network: Network }) {
+  const state = useMeasured(
+    useLive<NetworkState>(inProject(path`/1.0/networks/${name}/state`, project.value), about("network")),
+  ).data;
+  const family = (key: string) => {
+    const address = config[`${key}.address`];
+    if (!address || address === "none") return "off";
+    return [address, config[`${key}.nat`] === "true" && "NAT", config[`${key}.dhcp`] !== "false" && "DHCP"]
+      .filter(Boolean)
+      .join(", ");
+  };
+  return (
+    <div class="tiles">
+      <Card title="Addressing">
+        <Facts
+          of={{
+            IPv4: family("ipv4"),
+            IPv6: family("ipv6"),
+            "DNS domain": config["dns.domain"] ?? "lxd",
+            ACLs: config["security.acls"] ?? "none",
+          }}
+        />
+      </Card>
+      <Card title="On this host">
+        <Facts
+          of={{
+            State: state?.state,
+            MTU: state?.mtu,
+            Instances: used_by?.filter((url) => url.startsWith("/1.0/instances/")).length,
+            Traffic:
+              state?.counters && `${size(state.counters.bytes_received)} in, ${size(state.counters.bytes_sent)} out`,
+          }}
+        />
+      </Card>
+    </div>
+  );
+}
+
 const doctorUrl = (network: string) =>
   inProject(withQuery("/1.0/network-doctor", { network }), networkHome(project.value));
 
@@ -96,11 +136,20 @@ export const networkView = defineView<Network>({
   initial: () => ({ type: isOvnOnly() ? "ovn" : "bridge" }),
   tabs: (one, editor) => [
     one.type === "ovn" && ["Overview", () => <OvnRouter network={one} />],
-    hasRouter(one) && ["Leases", () => <Leases name={one.name} />],
+    hasRouter(one) && [
+      "Leases",
+      () => (
+        <>
+          {one.type === "bridge" && <NetworkSummary network={one} />}
+          <Leases name={one.name} />
+        </>
+      ),
+    ],
     ["Configuration", () => editor()],
     hasRouter(one) && ["Explain ACLs", () => <ExplainPacket network={one.name} />],
     mayOnServer("can_view_warnings") && ["Doctor", () => <NetworkDoctor url={doctorUrl(one.name)} />],
   ],
   badge: ({ type }) => <Badge text={type} />,
   inherited: true,
+  allProjects: true,
 });

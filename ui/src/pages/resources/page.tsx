@@ -3,6 +3,7 @@ import { Plus } from "lucide-preact";
 import type { Located, Resource, ResourceKind } from "../../api/types";
 import { urlFor } from "../../api/urls";
 import { nounOf, resourceThing } from "../../changes/resources";
+import { allProjects } from "../../live/instances";
 import { addressOf, childrenOf, mayChange, segmentOf, useResource } from "../../live/kinds";
 import { deleteAction, renameAction } from "../../review/usual_actions";
 import { fieldLabel, plural } from "../../text/names";
@@ -14,6 +15,7 @@ import { UsedBy } from "../../widgets/links";
 import { Page, type Tab, Tabs, useFollowRename } from "../../widgets/page";
 import { href, project, scope } from "../../widgets/router";
 import { type Column, Table } from "../../widgets/table";
+import { OneProjectNotice, projectColumn } from "../columns";
 import { CreateForm, EditForm } from "./forms";
 import { viewOf } from "./views";
 
@@ -27,7 +29,7 @@ const isManaged = (one: Resource) => one.managed !== false;
 const tabTitle = (kind: ResourceKind) => fieldLabel(segmentOf(kind));
 
 export function createAction({ at, parents = [] }: Props): Offered {
-  const run = () => openDialog(<CreateForm at={at} />);
+  const run = () => openDialog(viewOf(at.kind).createForm?.() ?? <CreateForm at={at} />);
   return mayChange("create", at, parents) && { label: `Create ${nounOf(at.kind)}`, icon: Plus, primary: true, run };
 }
 
@@ -57,12 +59,15 @@ function defaultColumn(field: string): Column<Resource> {
 
 export function ResourceTable({ at, parents }: Props) {
   const { kind } = at;
-  const { columns, hint, unmanaged, changes } = viewOf(kind);
+  const { columns, hint, unmanaged, changes, allProjects: listsAll } = viewOf(kind);
+  const wantsAll = scope.value === allProjects && kind.in_project && !kind.parent;
+  const ofAll = wantsAll && listsAll;
+  const projectOf = (one: Resource) => (ofAll ? String(one.project || "default") : at.project);
   const all = useSignal(false);
   const nameOf = (one: Resource) => String(one[kind.name_field]);
-  const located = (one: Resource) => ({ ...at, names: [...at.names, nameOf(one)] });
+  const located = (one: Resource) => ({ ...at, project: projectOf(one), names: [...at.names, nameOf(one)] });
   const linked = (one: Resource) => (
-    <a class="named" href={href(addressOf(located(one)))}>
+    <a class="named" href={href(addressOf(located(one)), ofAll ? projectOf(one) : undefined)}>
       {nameOf(one)}
     </a>
   );
@@ -74,18 +79,20 @@ export function ResourceTable({ at, parents }: Props) {
   const others = columns ?? kind.columns.filter((each) => each !== kind.name_field).map(defaultColumn);
   return (
     <>
+      {wantsAll && !listsAll && <OneProjectNotice />}
       {unmanaged && (
         <div class="toolbar">
           <CheckField label={unmanaged} of={all} />
         </div>
       )}
-      <Loaded from={useResource<Resource[]>(at, changes)}>
+      <Loaded from={useResource<Resource[]>(ofAll ? { ...at, project: allProjects } : at, changes)}>
         {(rows) => (
           <Table
             label={plural(kind.title)}
             rows={rows.filter((one) => isManaged(one) || all.value)}
-            keyOf={nameOf}
-            columns={[first, ...others]}
+            keyOf={(one) => `${projectOf(one)}/${nameOf(one)}`}
+            nameOf={nameOf}
+            columns={[first, ...(ofAll ? [projectColumn] : []), ...others]}
             actions={(one) => actionsFor({ at: located(one), parents }, one)}
             empty={<Empty title={`No ${plural(nounOf(kind))}`}>{hint}</Empty>}
           />

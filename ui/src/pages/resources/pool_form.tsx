@@ -6,6 +6,7 @@ import { about, useLive } from "../../live/query";
 import { clustered, mayOnServer, session } from "../../live/session";
 import { size, typedSize } from "../../text/units";
 import { bound, CheckField, type Option, SelectField, TextField, type Value } from "../../widgets/fields";
+import { SizeField } from "../../widgets/size_field";
 
 interface Driver {
   summary: string;
@@ -69,6 +70,13 @@ const endpointKey = "cephobject.radosgw.endpoint";
 export function missingInput({ config }: NewPool): string | undefined {
   if (config?.source === "" || config?.[endpointKey] === "") return "Enter where the pool is stored.";
   return config?.size === "" ? "Enter the size." : undefined;
+}
+
+/** For the pools of `troupe init`, which hold instances on this host. */
+export function poolOutcome({ driver, config: { source, size } = {} }: NewPool): string {
+  if (source) return `The ${driver} pool uses ${source}.`;
+  if (driver === "dir" && !size) return "The pool is a directory on the server's own file system.";
+  return `The ${driver} pool is a loop file of ${size ?? "a fifth of the free space (5GiB to 30GiB)"} on the server's file system.`;
 }
 
 /** `location` is "state", "loop", "device", "existing" or the path of a listed disk. */
@@ -166,7 +174,7 @@ export function PoolFields({ label, of, allKeys }: { label: string; of: Value<Ne
         help={clustered.value && "All cluster members use the same location."}
       />
       {location === "loop" && (
-        <TextField
+        <SizeField
           label="Size"
           of={input("size")}
           placeholder={driver === "dir" ? "20GiB" : "A fifth of the free space, 5GiB to 30GiB"}

@@ -23,4 +23,5 @@ export const profileView = defineView<Profile>({
     ["Devices", () => editor("devices")],
   ],
   builtIn: "default",
+  allProjects: true,
 });

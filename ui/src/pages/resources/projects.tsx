@@ -7,10 +7,10 @@ import { capital, size } from "../../text/units";
 import { Card, Facts, Loaded, Meter } from "../../widgets/basics";
 import { go, href } from "../../widgets/router";
 import { descriptionColumn, usedColumn } from "../columns";
+import { ProjectForm, usualProjectKeys } from "./project_form";
 import { defineView } from "./view";
 
 const changes = ["profile", "image", "network", "storage-volume", ...usage];
-const usual = ["features.images", "features.profiles", "limits.instances", "limits.cpu", "limits.memory", "restricted"];
 
 function ProjectUsage({ name }: { name: string }) {
   const query = useLive<{ resources: Record<string, { Limit: number; Usage: number }> }>(
@@ -42,12 +42,13 @@ export const projectView = defineView<Project>({
     { title: "Restricted", value: ({ config }) => (config.restricted === "true" ? "yes" : "no"), minor: true },
     usedColumn,
   ],
-  fields: { config: (of) => <ConfigEditor of={of} keys={keysOf("project")} usual={usual} /> },
+  fields: { config: (of) => <ConfigEditor of={of} keys={keysOf("project")} usual={usualProjectKeys} /> },
   tabs: ({ name }, editor) => [
     ["Usage", () => <ProjectUsage name={name} />],
     ["Configuration", () => editor()],
   ],
   actions: ({ name }) => [{ label: "Show instances", run: () => go(href(["instances"], name)) }],
   builtIn: "default",
+  createForm: () => <ProjectForm />,
   changes,
 });

@@ -45,7 +45,7 @@ export const sinkView = defineView<Sink>({
     { title: "Subjects", value: ({ filter }) => filter.join(" ") || ">", look: "code", minor: true },
     descriptionColumn,
   ],
-  hint: "A sink sends the server's events to a webhook, to NATS or to a file.",
+  hint: "A sink sends the server's events to a webhook, NATS, Loki, syslog or a file.",
   fields: {
     filter: (of) => (
       <ParsedField label="Subjects" type="strings" of={of} help={subjects} example={["default.instance.>"]} />

@@ -1,4 +1,4 @@
-import type { ComponentChildren } from "preact";
+import type { ComponentChildren, VNode } from "preact";
 import type { Resource } from "../../api/types";
 import type { Offered } from "../../widgets/actions";
 import type { Value } from "../../widgets/fields";
@@ -24,6 +24,10 @@ export interface View<T = Resource> {
   /** What the user must still enter before the resource can be created. */
   incomplete?: (draft: Partial<T>) => string | undefined;
   initial?: () => Partial<T>;
+  /** Replaces the whole create form. */
+  createForm?: () => VNode;
+  /** The server lists this kind over all projects. */
+  allProjects?: boolean;
   /** Replaces the tab "Configuration". `editor` edits the named fields, or all of them. `names` includes the parents. */
   tabs?: (one: T, editor: (...fields: string[]) => ComponentChildren, names: string[]) => Tab[];
   badge?: (one: T) => ComponentChildren;

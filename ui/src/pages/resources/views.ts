@@ -1,6 +1,7 @@
 import type { ResourceKind } from "../../api/types";
 import { bucketKeyView, bucketView } from "./buckets";
 import { groupView, providerGroupView } from "./groups";
+import { backupJobView, replicationJobView } from "./jobs";
 import { aclView } from "./network_acls";
 import { balancerView, forwardView, recordView } from "./network_lists";
 import { peerView } from "./network_ovn";
@@ -21,11 +22,13 @@ const views: Record<string, View> = {
   network_forward: forwardView,
   network_load_balancer: balancerView,
   network_peer: peerView,
-  network_zone: { inherited: true },
+  network_zone: { inherited: true, allProjects: true },
   network_zone_record: recordView,
   storage_pool: poolView,
   storage_bucket: bucketView,
   storage_bucket_key: bucketKeyView,
+  backup_job: backupJobView,
+  replication_job: replicationJobView,
   sink: sinkView,
   group: groupView,
   identity_provider_group: providerGroupView,

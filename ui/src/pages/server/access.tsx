@@ -1,5 +1,5 @@
 import { useSignal } from "@preact/signals";
-import { Ticket, Users } from "lucide-preact";
+import { Ticket, UserPlus, Users } from "lucide-preact";
 import type { Identity } from "../../api/types";
 import { identityToken } from "../../changes/server";
 import { identityThing, type Thing, update } from "../../changes/things";
@@ -17,6 +17,8 @@ import { Table } from "../../widgets/table";
 import { GroupsField } from "../resources/groups";
 import { ResourceList } from "../resources/page";
 import { Certificates } from "./certificates";
+import { useExpiry } from "./invitation";
+import { PersonForm } from "./person";
 import { ClientToken, tokenOf } from "./token";
 
 const changes = about("identity", "auth-group", "certificate");
@@ -44,16 +46,17 @@ const groupsAction = (thing: Thing, had: string[] | null): Action => ({
 
 function InviteForm() {
   const [name, groups] = [useSignal(""), useSignal<string[]>([])];
-  const typed = name.value.trim();
+  const [typed, expiry] = [name.value.trim(), useExpiry()];
   return (
     <ReviewDialog
       title="Invite an identity"
       verb="Create token"
-      jobs={typed ? [[identityToken(typed, groups.value)]] : "Enter the name."}
+      jobs={typed ? [[identityToken(typed, groups.value, expiry.value)]] : "Enter the name."}
       result={(answer) => <ClientToken token={tokenOf(answer as object)} />}
     >
       <TextField label="Name" of={name} />
       <GroupsField of={groups} />
+      {expiry.field}
     </ReviewDialog>
   );
 }
@@ -74,7 +77,6 @@ function Identities() {
           mayOnServer("can_create_identities") && {
             label: "Invite an identity",
             icon: Ticket,
-            primary: true,
             run: () => openDialog(<InviteForm />),
           },
         ]}
@@ -103,7 +105,17 @@ function Identities() {
 
 export function AccessPage() {
   return (
-    <Page title="Access">
+    <Page
+      title="Access"
+      actions={[
+        mayOnServer("admin") && {
+          label: "Add a person",
+          icon: UserPlus,
+          primary: true,
+          run: () => openDialog(<PersonForm />),
+        },
+      ]}
+    >
       <Tabs
         at={["access"]}
         of={[

@@ -11,8 +11,9 @@ import { removal } from "../../review/usual_actions";
 import { Actions } from "../../widgets/actions";
 import { Empty, Loaded, When } from "../../widgets/basics";
 import { openDialog } from "../../widgets/dialog";
-import { ManyField, SelectField, TextField, type Value } from "../../widgets/fields";
+import { CheckField, ManyField, SelectField, TextField, type Value } from "../../widgets/fields";
 import { Table } from "../../widgets/table";
+import { useExpiry, useRestriction } from "./invitation";
 import { ClientToken, type Issued, issuedToken } from "./token";
 
 function Projects({ of }: { of: Value<string[]> }) {
@@ -22,24 +23,36 @@ function Projects({ of }: { of: Value<string[]> }) {
       label="Restrict to projects"
       of={of}
       options={names}
-      help="If no project is selected, the client has full access to the server."
+      help="If no project is selected, the client has full access, which includes root on the host."
     />
   );
 }
 
 function InviteForm() {
   const [name, projects] = [useSignal(""), useSignal<string[]>([])];
-  const typed = name.value.trim();
+  const [typed, administrator, expiry] = [name.value.trim(), useSignal(false), useExpiry()];
+  const chosen = administrator.value ? [] : projects.value;
+  const restriction = useRestriction(chosen);
+  const missing = !typed ? "Enter the name." : !administrator.value && chosen.length === 0 && "Choose the projects.";
   const result = (answer: unknown) => <ClientToken token={issuedToken({ client_name: typed }, answer as Issued)} />;
   return (
     <ReviewDialog
       title="Invite a client"
       verb="Create token"
-      jobs={typed ? [[trustToken(typed, projects.value)]] : "Enter the name."}
+      jobs={missing || [[...restriction.changes, trustToken(typed, chosen, expiry.value)]]}
       result={result}
     >
       <TextField label="Name" of={name} placeholder="laptop" />
-      <Projects of={projects} />
+      {!administrator.value && (
+        <ManyField label="Projects" of={projects} options={session.value?.projects.map(({ name }) => name) ?? []} />
+      )}
+      {restriction.fields}
+      <CheckField
+        label="Administrator"
+        of={administrator}
+        help="Full access to everything, which includes root on the host."
+      />
+      {expiry.field}
     </ReviewDialog>
   );
 }
@@ -137,7 +150,7 @@ export function Certificates() {
   const list = useLive<Certificate[]>(withRights("/1.0/certificates?recursion=1", "certificate"), about("certificate"));
   const me = session.value?.server.auth_user_name;
   const adding = [
-    { label: "Invite a client", icon: Ticket, primary: true, run: () => openDialog(<InviteForm />) },
+    { label: "Invite a client", icon: Ticket, run: () => openDialog(<InviteForm />) },
     { label: "Trust a certificate", icon: Plus, run: () => openDialog(<AddForm />) },
   ];
   return (

@@ -8,18 +8,21 @@ import { Editor, part } from "../../editors/editor";
 import { keysOf } from "../../editors/keys";
 import { allProjects, useInstances } from "../../live/instances";
 import { useMemberGroups, useMembers } from "../../live/lists";
+import { useOverview } from "../../live/overview";
 import { about, useLive } from "../../live/query";
 import { clustered, mayOnServer, session } from "../../live/session";
 import { propose, ReviewDialog } from "../../review/review";
 import { askName, deleteAction, renameAction } from "../../review/usual_actions";
 import { ActionButton, type Offered } from "../../widgets/actions";
 import { Badge, Card, Copyable, Empty, Facts, Loaded } from "../../widgets/basics";
+import { CapacityMeter, cpuText } from "../../widgets/capacity";
 import { openDialog } from "../../widgets/dialog";
 import { bound, CheckField, ManyField, TextField, type Value } from "../../widgets/fields";
 import { Page, Tabs, useFollowRename } from "../../widgets/page";
 import { href } from "../../widgets/router";
 import { Table } from "../../widgets/table";
 import { descriptionColumn } from "../columns";
+import { HostUsage } from "../usage";
 import { OpenTokens } from "./certificates";
 import { type Issued, issuedToken } from "./token";
 
@@ -217,6 +220,7 @@ export function MemberPage({ name }: { name: string }) {
   const groups = (useMemberGroups().data ?? []).map((one) => one.name);
   useFollowRename("cluster-member", name, undefined, 2);
   const member = query.data;
+  const load = useOverview().data?.members.find((one) => one.name === name);
   const writable = ({ description, failure_domain, roles, groups, config }: Member) => ({
     description,
     failure_domain,
@@ -239,10 +243,15 @@ export function MemberPage({ name }: { name: string }) {
               Address: member.url,
               Roles: member.roles.join(", "),
               Architecture: member.architecture,
+              "CPU load": load && <CapacityMeter label="CPU load" of={load.cpu} format={cpuText} reserved />,
+              Memory: load && <CapacityMeter label="Memory" of={load.memory} reserved />,
               Instances: <a href={instancesOn(name)}>Instances on {name}</a>,
             }}
           />
         </Card>
+      )}
+      {member?.status !== "Offline" && session.value?.rights === "all" && (
+        <HostUsage member={name} limits={{ cpu: load?.cpu.total, memory: load?.memory.total }} />
       )}
       <Editor thing={thing} query={query} writable={writable} mayEdit={mayOnServer("can_edit")}>
         {(draft) => (

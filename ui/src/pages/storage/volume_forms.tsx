@@ -12,6 +12,7 @@ import { ReviewDialog } from "../../review/review";
 import { byText, typedSize } from "../../text/units";
 import { FileField, firstUnlessChosen, Segments, SelectField, TextField } from "../../widgets/fields";
 import { project } from "../../widgets/router";
+import { SizeField } from "../../widgets/size_field";
 import { isMachine } from "../instances/facts";
 import { useIso } from "./iso";
 
@@ -51,7 +52,7 @@ export function CreateForm() {
           {kind.value === "backup" ? (
             <FileField label="Backup file" of={file} />
           ) : (
-            <TextField label="Size" of={size} placeholder={kind.value === "block" ? "10GiB" : "no limit"} />
+            <SizeField label="Size" of={size} placeholder={kind.value === "block" ? "10GiB" : "no limit"} />
           )}
           <SelectField label="Pool" of={pool} options={pools} />
         </>
