@@ -14,7 +14,10 @@ namespace troupe {
 using nlohmann::json;
 
 outcome<void> run_query(const invocation& call) {
-  http_call request{.method = call.text("--request"), .target = call.text("PATH")};
+  auto& typed = call.text("PATH");
+  auto colon = typed.starts_with('/') ? std::string::npos : typed.find(':');
+  auto remote_prefix = colon == std::string::npos ? "" : typed.substr(0, colon + 1);
+  http_call request{.method = call.text("--request"), .target = typed.substr(remote_prefix.size())};
   if (!request.target.starts_with('/')) return fail(fault::invalid, "The path must start with /");
   request.method = upper(request.method);
   for (auto* text : {&request.method, &request.target})
@@ -26,7 +29,7 @@ outcome<void> run_query(const invocation& call) {
     request.headers.emplace_back("Content-Type", "application/json");
     request.body.emplace_back(data);
   }
-  auto there = TRY(chosen_server(call));
+  auto there = remote_prefix.empty() ? TRY(chosen_server(call)) : TRY(find_remote(call, remote_prefix)).on;
   auto& daemon = there.at;
   auto reply = TRY(daemon.http().send(request));
   auto envelope = parse_json_text(reply.body).value_or(json{});

@@ -106,7 +106,7 @@ constexpr const char* ui_help =
     "    troupe ui --link phone --groups viewers\n";
 
 constexpr argument query_arguments[] = {
-    {"PATH", required_positional, "e.g. /1.0/instances?recursion=1"},
+    {"PATH", required_positional, "e.g. /1.0/instances?recursion=1, or office:/1.0"},
     {"-X,--request", text, "HTTP method", "GET"},
     {"-d,--data", text, "request body, as JSON"},
     {"--wait", flag, "wait for the operation and print it"},
