@@ -136,8 +136,8 @@ body_rule rule_of(entrance& at, const http_request& request) {
   auto project = request.peer.is_unprivileged && request.parameter("project").empty()
                      ? project_of_user(request.peer.uid)
                      : judged_project(request, *found.row);
-  if (proved && !(request.peer.is_unprivileged && known->who.level == trust::none)) // its project may be still to come
-    out.forbidden = !judge_access(known->who, project, *found.row, found.parameters, records);
+  if (proved && request.peer.is_unprivileged && known->who.level == trust::none) return out; // its project is to come
+  if (proved) out.forbidden = !judge_access(known->who, project, *found.row, found.parameters, records);
   if (!proved || known->who.level == trust::none) out.limit = std::min(out.limit, strangers_limit);
   return out;
 }
