@@ -43,10 +43,13 @@ def overview():
         for path in ("/1.0/overview", "/1.0/instances?recursion=1"):
             with timings.time(path):
                 assert client.raw("GET", path)[0] == 200
+    before = sum(map(cpu_seconds, cluster))
+    time.sleep(5)
+    idle = round((sum(map(cpu_seconds, cluster)) - before) / 5 * 100)
     with tempfile.TemporaryFile() as printed:
         play("overview_bench.mjs", cluster[-1], stdout=printed, members=MEMBERS)
         printed.seek(0)
-        found = {"page_ms": json.load(printed), "requests": timings.report()}
+        found = {"page_ms": json.load(printed), "requests": timings.report(), "idle_cluster_cpu_percent": idle}
     print(found, file=sys.stderr)
     for one in cluster:  # without a majority they would keep the CPUs busy while the others are cleared
         one.kill()
@@ -55,7 +58,9 @@ def overview():
 
 
 def cpu_seconds(daemon):
-    return sum(int(task.read_text().split()[0]) for task in pathlib.Path(f"/proc/{daemon.process.pid}/task").glob("*/schedstat")) / 1e9
+    """With the time of threads that have ended."""
+    fields = pathlib.Path(f"/proc/{daemon.process.pid}/stat").read_text().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 def history():

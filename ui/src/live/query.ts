@@ -1,5 +1,5 @@
 import { signal } from "@preact/signals";
-import { useEffect, useMemo } from "preact/hooks";
+import { useLayoutEffect, useMemo } from "preact/hooks";
 import { type ApiError, asApiError, send } from "../api/http";
 import type { ServerEvent } from "../api/types";
 import { pause } from "./clock";
@@ -100,7 +100,8 @@ export function queryOf<T>(url: string, concerns: Concerns): Query<T> {
 /** A query that lives as long as the component and the key. Without a key nothing is read. */
 export function useQuery<T>(key: string | undefined, make: (key: string) => Query<T>): Query<T> {
   const query = useMemo(() => make(key ?? ""), [key]);
-  useEffect(() => (key === undefined ? undefined : query.begin()), [query]);
+  // A plain effect would delay the request until after the next paint.
+  useLayoutEffect(() => (key === undefined ? undefined : query.begin()), [query]);
   return query;
 }
 

@@ -41,17 +41,23 @@ function withUnlisted(listed: Project[], identity: Identity | undefined): Projec
   return [...listed, ...unlisted.map((name) => ({ name, description: "", config: {} }))];
 }
 
+const projectsUrl = "/1.0/projects?recursion=1";
+
 async function read(server: Server): Promise<Session> {
-  const [metadata, kinds, identity] = await Promise.all([
+  const [metadata, kinds, identity, listed] = await Promise.all([
     get<Metadata>("/1.0/metadata/configuration"),
     get<ResourceKind[]>("/1.0/metadata/resources"),
     server.auth_user_method === "unix" ? undefined : get<Identity>("/1.0/auth/identities/current"),
+    get<Project[]>(projectsUrl),
   ]);
   const known = { metadata, kinds: [poolKind, ...kinds], identity, rights: rightsOf(identity) };
-  const [projects, entitled] = await Promise.all([
-    get<Project[]>(asked("/1.0/projects?recursion=1", "project", known)),
-    known.rights === "groups" ? get<Server>(asked("/1.0", "server", known)) : server,
-  ]);
+  const [projects, entitled] =
+    known.rights === "groups"
+      ? await Promise.all([
+          get<Project[]>(asked(projectsUrl, "project", known)),
+          get<Server>(asked("/1.0", "server", known)),
+        ])
+      : [listed, server];
   return { ...known, projects: withUnlisted(projects, identity), server: entitled };
 }
 

@@ -33,12 +33,19 @@ const spans = [
   ["hour", 3600],
   ["minute", 60],
 ] as const;
-const relative = new Intl.RelativeTimeFormat("en");
+
+/** Creating a formatter of Intl takes up to tens of milliseconds, which the start of the page should not wait for. */
+export function lazy<T>(make: () => T): () => T {
+  let made: T | undefined;
+  return () => (made ??= make());
+}
+
+const relative = lazy(() => new Intl.RelativeTimeFormat("en"));
 
 export function ago(at: number, now: number): string {
   const seconds = (at - now) / 1000;
   const span = spans.find(([, length]) => Math.abs(seconds) >= length);
-  return span ? relative.format(Math.round(seconds / span[1]), span[0]) : "just now";
+  return span ? relative().format(Math.round(seconds / span[1]), span[0]) : "just now";
 }
 
 /** The bytes of a size as the server reads it: "512MiB", "2GB", "4096". */
@@ -64,7 +71,8 @@ export function typedSize(text: string): string {
 }
 
 /** In the order of a file manager: c2 comes before c10. */
-export const byText = new Intl.Collator("en", { numeric: true }).compare;
+export const byText = (a: string, b: string) => collator().compare(a, b);
+const collator = lazy(() => new Intl.Collator("en", { numeric: true }));
 
 export function uptime(milliseconds: number): string {
   const span = spans.find(([, length]) => milliseconds >= length * 1000) ?? (["second", 1] as const);

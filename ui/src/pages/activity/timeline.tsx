@@ -9,6 +9,7 @@ import { follows } from "../../live/stream";
 import { type Choice, numberOf, type Timeline, useTimeline } from "../../live/timeline";
 import { ReviewDialog } from "../../review/review";
 import { eventDetails, eventTitle, mayBeReverted } from "../../text/events";
+import { lazy } from "../../text/units";
 import { Empty, Loaded, Notice } from "../../widgets/basics";
 import { openDialog } from "../../widgets/dialog";
 import { bound, CheckField, SearchBox, typing } from "../../widgets/fields";
@@ -17,8 +18,8 @@ import { Page } from "../../widgets/page";
 import { parameter, scope, setParameter } from "../../widgets/router";
 import { type Column, Table } from "../../widgets/table";
 
-const timeFormat = new Intl.DateTimeFormat(undefined, { dateStyle: "short", timeStyle: "medium" });
-export const clockTime = (time: string) => timeFormat.format(new Date(time));
+const timeFormat = lazy(() => new Intl.DateTimeFormat(undefined, { dateStyle: "short", timeStyle: "medium" }));
+export const clockTime = (time: string) => timeFormat().format(new Date(time));
 
 const inAddress = (name: string) => bound(parameter(name), (value) => setParameter(name, value));
 

@@ -160,20 +160,10 @@ export const instanceColumns: Column<Instance>[] = [
   text("Pool", (one) => rootDisk(one.expanded_devices)?.[1].pool ?? ""),
   time("Created", "created_at"),
   time("Last started", "last_used_at"),
-  { title: "Quick actions", cell: (one) => <QuickActions of={one} />, look: "buttons", minor: true },
+  { title: "Shortcut", cell: (one) => <QuickActions of={one} />, look: "buttons", minor: true },
 ];
 
-export const usualColumns = [
-  "Status",
-  "Project",
-  "Member",
-  "IPv4",
-  "CPU",
-  "Memory",
-  "Image",
-  "Created",
-  "Quick actions",
-];
+export const usualColumns = ["Status", "Project", "Member", "IPv4", "CPU", "Memory", "Image", "Created", "Shortcut"];
 
 /** Sorting by these needs the state of every instance. */
 export const measuredColumns = /^-?(IPv4|IPv6|CPU|Memory|Disk|Processes)$/;

@@ -1,3 +1,4 @@
+import { useSignal } from "@preact/signals";
 import type { MemberSummary } from "../../api/overview";
 import { Badge } from "../../widgets/basics";
 import { CapacityMeter, cpuText, sumOf } from "../../widgets/capacity";
@@ -44,8 +45,32 @@ const columns: Column<MemberSummary>[] = [
   },
 ];
 
+const membersShown = 8;
+
+const urgency = (one: MemberSummary) =>
+  one.status === "Online" ? Math.max(share(one.cpu), share(one.memory), share(diskOf(one))) : Number.MAX_VALUE;
+
+/** A large cluster shows the members that are not online and the fullest ones, so that the rest of the page stays near. */
 export function MemberUsage({ members }: { members: MemberSummary[] }) {
+  const all = useSignal(false);
+  const isCut = !all.value && members.length > membersShown;
+  const rows = isCut ? members.toSorted((a, b) => urgency(b) - urgency(a)).slice(0, membersShown) : members;
   return (
-    <Table label="Usage of the members" rows={members} columns={columns} keyOf={({ name }) => name} empty={null} />
+    <>
+      <Table label="Usage of the members" rows={rows} columns={columns} keyOf={({ name }) => name} empty={null} />
+      {isCut && (
+        <div class="toolbar">
+          <span class="faint">These are the members that are not online, and the fullest ones.</span>
+          <button
+            type="button"
+            onClick={() => {
+              all.value = true;
+            }}
+          >
+            Show all {members.length} members
+          </button>
+        </div>
+      )}
+    </>
   );
 }
