@@ -200,8 +200,7 @@ private:
 outcome<change_set> plan_document(const api_session& session, schema::ApplyPost::Reader post, bool validates) {
   auto document = TRY(parse_document(view(post.getDocument()), session.head.project));
   if (post.getPrune() && document.name.empty())
-    return fail(fault::invalid,
-                "Only a document with a \"name\" can be pruned: the name identifies its resources");
+    return fail(fault::invalid, "Only a document with a \"name\" can be pruned: the name identifies its resources");
   TRY(check_known_to_all(session.with.db.read(), {{}, {{table::counters, std::string{applied_prefix}, ""}}}));
   return document_planner{session, std::move(document), validates}.plan(post.getPrune());
 }

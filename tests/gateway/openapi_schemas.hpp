@@ -98,7 +98,8 @@ inline const std::vector<shape> shapes = {
     {"Subscription", "name:string filter:SubscriptionFilter acknowledged:string created_at:time acknowledged_at:time "
                      "owner:string connected:bool lag:integer"},
     {"SubscriptionFilter", "subjects:[string] types:[string] level:string operation:string principal:string"},
-    {"Operation", "Operation OperationDetails status:string status_code:integer"},
+    {"Operation", "Operation OperationDetails status:string status_code:integer requestor:OperationRequestor"},
+    {"OperationRequestor", "username:string protocol:string address:string"},
     {"OperationPlan", "OperationPlan ChangePlan location:string"},
     {"Instance", "InstanceSpec status:string status_code:integer last_used_at:time start_error:string expanded_config:{string} "
                  "expanded_devices:{{string}} state:InstanceState? snapshots:[Snapshot]? backups:[BackupSpec]? "

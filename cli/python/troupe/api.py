@@ -45,6 +45,18 @@ class Api(Routes):
         """Stream the messages between actors over a websocket."""
         return self._open("/1.0/actors/trace", {"resource": resource})
 
+    async def post_apply(self, body: m.ApplyPost | None = None, *, idempotency_key: str | None = None, project: str | None = None) -> Started:
+        """Bring resources to the state that a document describes."""
+        return cast("Started", await self._send("POST", "/1.0/apply", body, {"project": project}, {"Idempotency-Key": idempotency_key}))
+
+    async def plan_post_apply(self, body: m.ApplyPost | None = None, *, idempotency_key: str | None = None, project: str | None = None) -> m.OperationPlan:
+        """Bring resources to the state that a document describes."""
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/apply", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key}))
+
+    async def get_apply_export(self, *, all_projects: bool | None = None, project: str | None = None) -> dict[str, Any]:
+        """Get the document of the existing resources."""
+        return cast("dict[str, Any]", await self._send("GET", "/1.0/apply/export", None, {"all-projects": all_projects, "project": project}, {}))
+
     async def get_auth_groups(self, *, with_access_entitlements: str | None = None, filter: str | None = None, recursion: int | None = 1) -> list[m.GroupResource]:
         """List the group resources."""
         return cast("list[m.GroupResource]", await self._send("GET", "/1.0/auth/groups", None, {"with-access-entitlements": with_access_entitlements, "filter": filter, "recursion": recursion}, {}))
@@ -97,6 +109,14 @@ class Api(Routes):
         """List the identities."""
         return cast("list[m.Identity]", await self._send("GET", "/1.0/auth/identities", None, {"with-access-entitlements": with_access_entitlements, "recursion": recursion}, {}))
 
+    async def post_auth_identities_bearer(self, body: m.IdentitiesBearerPost | None = None, *, idempotency_key: str | None = None) -> dict[str, Any]:
+        """Create a bearer identity."""
+        return cast("dict[str, Any]", await self._send("POST", "/1.0/auth/identities/bearer", body, {}, {"Idempotency-Key": idempotency_key}))
+
+    async def plan_post_auth_identities_bearer(self, body: m.IdentitiesBearerPost | None = None, *, idempotency_key: str | None = None) -> m.OperationPlan:
+        """Create a bearer identity."""
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/auth/identities/bearer", body, {"plan": True, }, {"Idempotency-Key": idempotency_key}))
+
     async def get_auth_identities_current(self) -> m.CurrentIdentity:
         """Get the client's identity and permissions."""
         return cast("m.CurrentIdentity", await self._send("GET", "/1.0/auth/identities/current", None, {}, {}))
@@ -136,6 +156,18 @@ class Api(Routes):
     async def plan_put_auth_identity(self, method: str, id: str, body: m.IdentityPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None) -> m.OperationPlan:
         """Update an identity."""
         return cast("m.OperationPlan", await self._send("PUT", f"/1.0/auth/identities/{part(method)}/{part(id)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match}))
+
+    async def delete_auth_identity_token(self, method: str, id: str, *, idempotency_key: str | None = None) -> m.Empty:
+        """Revoke the token of a bearer identity."""
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/auth/identities/{part(method)}/{part(id)}/token", None, {}, {"Idempotency-Key": idempotency_key}))
+
+    async def plan_delete_auth_identity_token(self, method: str, id: str, *, idempotency_key: str | None = None) -> m.OperationPlan:
+        """Revoke the token of a bearer identity."""
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/auth/identities/{part(method)}/{part(id)}/token", None, {"plan": True, }, {"Idempotency-Key": idempotency_key}))
+
+    async def post_auth_identity_token(self, method: str, id: str, body: m.IdentityBearerTokenPost | None = None) -> m.IdentityBearerToken:
+        """Issue the token of a bearer identity."""
+        return cast("m.IdentityBearerToken", await self._send("POST", f"/1.0/auth/identities/{part(method)}/{part(id)}/token", body, {}, {}))
 
     async def get_auth_identity_provider_groups(self, *, with_access_entitlements: str | None = None, filter: str | None = None, recursion: int | None = 1) -> list[m.IdentityProviderGroupResource]:
         """List the identity provider group resources."""
@@ -252,6 +284,10 @@ class Api(Routes):
     async def post_backup_job_state(self, name: str, body: m.JobStatePost | None = None, *, target: str | None = None) -> Started:
         """Run a backup job, or verify its repository."""
         return cast("Started", await self._send("POST", f"/1.0/backup-jobs/{part(name)}/state", body, {"target": target}, {}))
+
+    async def get_backup_status(self, *, all_projects: bool | None = None, project: str | None = None) -> list[m.BackupStatus]:
+        """List the last snapshot and backup of each instance."""
+        return cast("list[m.BackupStatus]", await self._send("GET", "/1.0/backup-status", None, {"all-projects": all_projects, "project": project}, {}))
 
     async def get_certificates(self, *, with_access_entitlements: str | None = None, recursion: int | None = 1) -> list[m.Certificate]:
         """List the trusted certificates."""
@@ -421,13 +457,21 @@ class Api(Routes):
         """Restore a cluster backup."""
         return cast("Started", await self._send("POST", "/1.0/cluster/restore", body, {"dry-run": dry_run}, {}))
 
-    def open_events(self, *, all_projects: bool | None = None, cursors: str | None = None, durable: str | None = None, level: str | None = None, operation: str | None = None, position: str | None = None, principal: str | None = None, project: str | None = None, snapshot: bool | None = None, since: str | None = None, filter: str | None = None, type: str | None = None) -> Stream:
+    def open_events(self, *, all_projects: bool | None = None, changes: bool | None = None, cursors: str | None = None, durable: str | None = None, level: str | None = None, operation: str | None = None, position: str | None = None, principal: str | None = None, project: str | None = None, snapshot: bool | None = None, since: str | None = None, filter: str | None = None, type: str | None = None) -> Stream:
         """Stream events over a websocket."""
-        return self._open("/1.0/events", {"all-projects": all_projects, "cursors": cursors, "durable": durable, "level": level, "operation": operation, "position": position, "principal": principal, "project": project, "snapshot": snapshot, "since": since, "filter": filter, "type": type})
+        return self._open("/1.0/events", {"all-projects": all_projects, "changes": changes, "cursors": cursors, "durable": durable, "level": level, "operation": operation, "position": position, "principal": principal, "project": project, "snapshot": snapshot, "since": since, "filter": filter, "type": type})
 
     async def get_events_history(self, *, after: str | None = None, all_projects: bool | None = None, before: int | None = None, entity: str | None = None, level: str | None = None, limit: int | None = None, operation: str | None = None, principal: str | None = None, project: str | None = None, filter: str | None = None, type: str | None = None, until: str | None = None) -> list[m.Event]:
         """List stored events."""
         return cast("list[m.Event]", await self._send("GET", "/1.0/events/history", None, {"after": after, "all-projects": all_projects, "before": before, "entity": entity, "level": level, "limit": limit, "operation": operation, "principal": principal, "project": project, "filter": filter, "type": type, "until": until}, {}))
+
+    async def post_events_history_revert(self, event: str, body: m.RevertPost | None = None, *, idempotency_key: str | None = None, project: str | None = None) -> Started:
+        """Revert the change of an event."""
+        return cast("Started", await self._send("POST", f"/1.0/events/history/{part(event)}/revert", body, {"project": project}, {"Idempotency-Key": idempotency_key}))
+
+    async def plan_post_events_history_revert(self, event: str, body: m.RevertPost | None = None, *, idempotency_key: str | None = None, project: str | None = None) -> m.OperationPlan:
+        """Revert the change of an event."""
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/events/history/{part(event)}/revert", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key}))
 
     async def get_events_subscriptions(self, *, recursion: int | None = 1) -> list[m.Subscription]:
         """List the durable subscriptions."""
@@ -820,6 +864,10 @@ class Api(Routes):
     async def put_instance_uefi_vars(self, name: str, body: m.UefiVariables | None = None, *, if_match: str | None = None, project: str | None = None) -> m.Empty:
         """Replace a stopped VM's UEFI variables."""
         return cast("m.Empty", await self._send("PUT", f"/1.0/instances/{part(name)}/uefi-vars", body, {"project": project}, {"If-Match": if_match}))
+
+    async def get_instance_usage(self, name: str, *, project: str | None = None, range: str | None = None) -> m.UsageHistory:
+        """Get an instance's past usage."""
+        return cast("m.UsageHistory", await self._send("GET", f"/1.0/instances/{part(name)}/usage", None, {"project": project, "range": range}, {}))
 
     async def get_metadata_configuration(self) -> m.ConfigurationMetadata:
         """Get the config keys and entitlements."""
@@ -1228,6 +1276,10 @@ class Api(Routes):
     def open_operation_websocket(self, id: str, *, secret: str | None = None) -> Stream:
         """Open a websocket of an operation."""
         return self._open(f"/1.0/operations/{part(id)}/websocket", {"secret": secret})
+
+    async def get_overview(self) -> m.Overview:
+        """Get the state of members, pools and projects, and what needs attention."""
+        return cast("m.Overview", await self._send("GET", "/1.0/overview", None, {}, {}))
 
     async def get_placement_groups(self, *, all_projects: bool | None = None, with_access_entitlements: str | None = None, filter: str | None = None, project: str | None = None, recursion: int | None = 1) -> list[m.PlacementGroupResource]:
         """List the placement group resources."""
@@ -1764,6 +1816,10 @@ class Api(Routes):
     async def get_storage_volumes_by_type(self, type: str, *, all_projects: bool | None = None, filter: str | None = None, project: str | None = None, recursion: int | None = 1) -> list[m.Volume]:
         """List the volumes of one type in all pools."""
         return cast("list[m.Volume]", await self._send("GET", f"/1.0/storage-volumes/{part(type)}", None, {"all-projects": all_projects, "filter": filter, "project": project, "recursion": recursion}, {}))
+
+    async def get_usage(self, *, pool: str | None = None, range: str | None = None, target: str | None = None) -> m.UsageHistory:
+        """Get the past usage of the host or of a pool."""
+        return cast("m.UsageHistory", await self._send("GET", "/1.0/usage", None, {"pool": pool, "range": range, "target": target}, {}))
 
     async def get_warnings(self, *, filter: str | None = None, project: str | None = None, recursion: int | None = 1) -> list[m.Warning]:
         """List the warnings."""

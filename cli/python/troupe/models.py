@@ -11,6 +11,10 @@ Actor = TypedDict("Actor", {
     "restarts": int,
     "waiting_for": str,
 }, total=False)
+ApplyPost = TypedDict("ApplyPost", {
+    "document": Any,
+    "prune": bool,
+}, total=False)
 AuthGroup = TypedDict("AuthGroup", {
     "description": str,
     "name": str,
@@ -39,6 +43,18 @@ BackupSpec = TypedDict("BackupSpec", {
     "instance_only": bool,
     "name": str,
     "optimized_storage": bool,
+    "size": int,
+}, total=False)
+BackupStatus = TypedDict("BackupStatus", {
+    "backups": int,
+    "backups_size": int,
+    "jobs": list[str],
+    "last_backup_at": str,
+    "last_job_at": str,
+    "last_snapshot_at": str,
+    "name": str,
+    "project": str,
+    "snapshots": int,
 }, total=False)
 BackupsPost = TypedDict("BackupsPost", {
     "compression_algorithm": str,
@@ -75,6 +91,7 @@ CertificatePut = TypedDict("CertificatePut", {
 }, total=False)
 CertificatesPost = TypedDict("CertificatesPost", {
     "certificate": str,
+    "expiry": str,
     "name": str,
     "password": str,
     "projects": list[str],
@@ -88,6 +105,15 @@ ChangeInstanceState = TypedDict("ChangeInstanceState", {
     "force": bool,
     "stateful": bool,
     "timeout": int,
+}, total=False)
+ChangePlanResource = TypedDict("ChangePlanResource", {
+    "action": str,
+    "changes": "list[FieldChange]",
+    "loses_data": bool,
+    "name": str,
+    "project": str,
+    "type": str,
+    "url": str,
 }, total=False)
 Cloud = TypedDict("Cloud", {
     "ceph_bytes": int,
@@ -362,6 +388,14 @@ ExecInstance = TypedDict("ExecInstance", {
     "wait-for-websocket": bool,
     "width": int,
 }, total=False)
+FieldChange = TypedDict("FieldChange", {
+    "drift": bool,
+    "member_only": bool,
+    "new": Any,
+    "old": Any,
+    "path": list[str],
+    "redacted": bool,
+}, total=False)
 GroupResource = TypedDict("GroupResource", {
     "access_entitlements": list[str],
     "description": str,
@@ -381,8 +415,14 @@ HostResources = TypedDict("HostResources", {
     "system": dict[str, Any],
     "usb": dict[str, Any],
 }, total=False)
+IdentitiesBearerPost = TypedDict("IdentitiesBearerPost", {
+    "groups": list[str],
+    "name": str,
+    "type": str,
+}, total=False)
 IdentitiesTlsPost = TypedDict("IdentitiesTlsPost", {
     "certificate": str,
+    "expiry": str,
     "groups": list[str],
     "name": str,
     "token": bool,
@@ -396,6 +436,12 @@ Identity = TypedDict("Identity", {
     "name": str,
     "tls_certificate": str,
     "type": str,
+}, total=False)
+IdentityBearerToken = TypedDict("IdentityBearerToken", {
+    "token": str,
+}, total=False)
+IdentityBearerTokenPost = TypedDict("IdentityBearerTokenPost", {
+    "expiry": str,
 }, total=False)
 IdentityProviderGroup = TypedDict("IdentityProviderGroup", {
     "groups": list[str],
@@ -534,6 +580,7 @@ Instance = TypedDict("Instance", {
     "profiles": list[str],
     "project": str,
     "snapshots": "list[Snapshot] | None",
+    "start_error": str,
     "state": dict[str, Any] | None,
     "stateful": bool,
     "status": str,
@@ -580,6 +627,7 @@ InstanceState = TypedDict("InstanceState", {
     "network": "dict[str, InstanceStateInterface] | None",
     "pid": int,
     "processes": int,
+    "started_at": str,
     "status": str,
     "status_code": int,
 }, total=False)
@@ -956,6 +1004,7 @@ Operation = TypedDict("Operation", {
     "may_cancel": bool,
     "metadata": Any,
     "parent": str,
+    "requestor": "OperationRequestor",
     "resources": dict[str, list[str]],
     "state": Literal['pending', 'running', 'cancelling', 'succeeded', 'failed', 'cancelled', 'rolledBack', 'unknown'],
     "status": str,
@@ -972,13 +1021,70 @@ OperationPlan = TypedDict("OperationPlan", {
     "may_cancel": bool,
     "needs_restart": bool,
     "possible": bool,
+    "resources": "list[ChangePlanResource]",
     "restrictions": "list[OperationPlanRestriction]",
     "steps": "list[Step]",
+    "unchanged": int,
+    "unlisted": list[str],
 }, total=False)
 OperationPlanRestriction = TypedDict("OperationPlanRestriction", {
     "code": str,
     "entity": str,
     "message": str,
+}, total=False)
+OperationRequestor = TypedDict("OperationRequestor", {
+    "address": str,
+    "protocol": str,
+    "username": str,
+}, total=False)
+Overview = TypedDict("Overview", {
+    "attention": "list[OverviewIssue]",
+    "instances": "OverviewInstanceCounts",
+    "members": "list[OverviewMember]",
+    "more_issues": int,
+    "pools": "list[OverviewPool]",
+    "projects": "list[OverviewProject]",
+}, total=False)
+OverviewAmount = TypedDict("OverviewAmount", {
+    "reserved": int,
+    "total": int,
+    "used": int,
+}, total=False)
+OverviewInstanceCounts = TypedDict("OverviewInstanceCounts", {
+    "frozen": int,
+    "other": int,
+    "running": int,
+    "stopped": int,
+    "total": int,
+}, total=False)
+OverviewIssue = TypedDict("OverviewIssue", {
+    "message": str,
+    "severity": str,
+    "type": str,
+    "url": str,
+}, total=False)
+OverviewLimit = TypedDict("OverviewLimit", {
+    "limit": int,
+    "name": str,
+    "usage": int,
+}, total=False)
+OverviewMember = TypedDict("OverviewMember", {
+    "cpu": "OverviewAmount",
+    "instances": "OverviewInstanceCounts",
+    "memory": "OverviewAmount",
+    "name": str,
+    "pools": "list[OverviewPool]",
+    "status": str,
+}, total=False)
+OverviewPool = TypedDict("OverviewPool", {
+    "driver": str,
+    "name": str,
+    "space": "OverviewAmount",
+}, total=False)
+OverviewProject = TypedDict("OverviewProject", {
+    "instances": "OverviewInstanceCounts",
+    "limits": "list[OverviewLimit]",
+    "name": str,
 }, total=False)
 Permission = TypedDict("Permission", {
     "entitlement": str,
@@ -1178,6 +1284,9 @@ RetainedSnapshot = TypedDict("RetainedSnapshot", {
     "kept_by": list[str],
     "name": str,
 }, total=False)
+RevertPost = TypedDict("RevertPost", {
+    "force": bool,
+}, total=False)
 Server = TypedDict("Server", {
     "access_entitlements": list[str],
     "api_extensions": list[str],
@@ -1198,6 +1307,7 @@ ServerEnvironment = TypedDict("ServerEnvironment", {
     "certificate_fingerprint": str,
     "driver": str,
     "driver_version": str,
+    "fips_mode": bool,
     "firewall": str,
     "kernel": str,
     "kernel_architecture": str,
@@ -1294,6 +1404,7 @@ SnapshotPut = TypedDict("SnapshotPut", {
     "expires_at": str,
 }, total=False)
 SnapshotsPost = TypedDict("SnapshotsPost", {
+    "description": str,
     "disk_volumes_mode": str,
     "expires_at": str,
     "name": str,
@@ -1408,6 +1519,23 @@ UpdateInstance = TypedDict("UpdateInstance", {
     "restore_disk_volumes_mode": str,
     "stateful": bool,
 }, total=False)
+UsageHistory = TypedDict("UsageHistory", {
+    "from": int,
+    "points": "list[UsageHistoryPoint]",
+    "range": str,
+    "step": int,
+    "to": int,
+}, total=False)
+UsageHistoryPoint = TypedDict("UsageHistoryPoint", {
+    "cpu": int,
+    "disk_read": int,
+    "disk_written": int,
+    "memory": int,
+    "network_received": int,
+    "network_sent": int,
+    "space": int,
+    "time": int,
+}, total=False)
 Volume = TypedDict("Volume", {
     "access_entitlements": list[str],
     "config": dict[str, str],
@@ -1426,6 +1554,7 @@ VolumeBackupSpec = TypedDict("VolumeBackupSpec", {
     "expires_at": str,
     "name": str,
     "optimized_storage": bool,
+    "size": int,
     "volume_only": bool,
 }, total=False)
 VolumeBackupsPost = TypedDict("VolumeBackupsPost", {
