@@ -95,7 +95,7 @@ troupe_script(vm_migration_rounds 3600 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/vm_live_m
 set_tests_properties(e2e_vm_migration_rounds e2e_vm_architectures_test e2e_vm_windows_test PROPERTIES LABELS long)
 set_tests_properties(e2e_backup_jobs_vm_test e2e_backup_kill_test e2e_cluster_jobs_test e2e_lxd_migrate_test PROPERTIES LABELS long)
 set_tests_properties(e2e_takeover_kill_test e2e_lxd_cluster_move_test e2e_migrate_vm_test PROPERTIES LABELS long)
-set_tests_properties(e2e_ui_firefox_test PROPERTIES LABELS long)
+set_tests_properties(e2e_ui_daily_test e2e_ui_firefox_test PROPERTIES LABELS long)
 # Hundreds of kills, in parts.
 foreach(part RANGE 1 4)
   troupe_script(saga_kill_test_${part} 900 ${CMAKE_CURRENT_SOURCE_DIR}/fault/saga_kill_test.py TROUPE_PART=${part}/4)

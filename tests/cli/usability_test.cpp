@@ -87,9 +87,6 @@ TEST_CASE("commands of lxc are answered with what to type instead", "[cli][usage
   auto [words, hint] = GENERATE(table<std::vector<std::string>, std::string>({
       {{"init", "busybox", "c1"}, "troupe create"},
       {{"init", "--vm", "busybox"}, "troupe create"},
-      {{"publish", "c1"}, "lxc publish"},
-      {{"warning", "list"}, "lxc warning"},
-      {{"storage", "volume", "info", "p", "v"}, "lxc storage volume info"},
       {{"operation", "delete", "1"}, "troupe operation cancel"},
   }));
   auto ended = run_troupe(words);

@@ -32,7 +32,7 @@ class History(HttpsTest):
     def test_it_has_what_the_websocket_tells(self):
         for query in ({}, {"project": "other"}, {"all-projects": "true"}, {"filter": "*.profile.p2.*,_.>"},
                       {"type": "operation"}, {"all-projects": "true", "type": "lifecycle,security"}):
-            stream = EventStream(str(self.daemon.dir), timeout=30, since="beginning", **query)
+            stream = EventStream(str(self.daemon.dir), timeout=30, since="beginning", changes="1", **query)
             self.addCleanup(stream.socket.close)
             told = []
             for frame in stream:

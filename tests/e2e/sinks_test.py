@@ -419,7 +419,7 @@ class SinksTest(DaemonTest):
         self.make_sink("one", "file", {"path": "one.log"})
         before = self.daemon.get("/1.0/sinks?recursion=1")
         bad = [
-            {"name": "x", "type": "syslog"}, {"name": "x"}, {"name": "a/b", "type": "file"}, {"type": "file"},
+            {"name": "x", "type": "kafka"}, {"name": "x"}, {"name": "a/b", "type": "file"}, {"type": "file"},
             {"name": "x", "type": "file", "config": {"path": "../../x"}},
             {"name": "x", "type": "file", "config": {"paht": "x"}},
             {"name": "x", "type": "file", "config": {"path": "one.log"}},

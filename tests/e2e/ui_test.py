@@ -32,9 +32,6 @@ class Pages(DaemonTest):
     def test_what_people_do_by_hand(self):
         play("doings.mjs", self.daemon, web=self.web.url)
 
-    def test_daily_work(self):
-        play("daily.mjs", self.daemon, port=free_port())
-
     def test_kinds_without_a_page_of_their_own(self):
         play("kinds.mjs", self.daemon)
 

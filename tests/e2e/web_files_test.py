@@ -101,7 +101,10 @@ class OwnUiTest(ServedTest):
 
     def test_scripts_load_by_any_name_of_the_server(self):
         self.assertEqual(self.get(SCRIPT, Host="lab.example", Origin="https://lab.example").status, 200)  # modules are asked for with an Origin
-        self.assertEqual(self.get(SCRIPT, Host="lab.example", Origin="https://other.example").status, 403)
+        proxied = {"Host": "lab.example", "Origin": "https://other.example"}  # the page must load in order to name this problem
+        script = self.get(SCRIPT, **proxied)
+        self.assertEqual((script.status, script.headers["Access-Control-Allow-Origin"]), (200, None))
+        self.assertEqual(self.get("/1.0", **proxied).status, 403)
 
     def test_answers_of_the_api_cannot_run(self):
         for path in ("/1.0", "/1.0/instances", "/nothing"):

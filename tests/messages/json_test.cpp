@@ -146,9 +146,9 @@ TEST_CASE("Requests about instances have LXD's fields") {
 
 TEST_CASE("The state of an instance has LXD's fields at every level") {
   using state = schema::InstanceState;
-  // "accelerator" is Troupe's own.
+  // "accelerator" and "started_at" are Troupe's own.
   check_names<state>({"status", "status_code", "disk", "memory", "network", "pid", "processes", "cpu"},
-                     {"accelerator"});
+                     {"accelerator", "started_at"});
   check_names<state::Disk::Usage>({"usage"});
   check_names<state::Memory>({"usage", "usage_peak", "swap_usage", "swap_usage_peak"});
   check_names<state::Cpu>({"usage"});
@@ -228,7 +228,8 @@ TEST_CASE("Operations and the server have LXD's fields") {
                                             "server_version",
                                             "storage",
                                             "storage_version",
-                                            "storage_supported_drivers"},
+                                            "storage_supported_drivers",
+                                            "fips_mode"},
                                            {"vm_accelerator"}); // Troupe's own
   check_names<schema::Server::StorageDriver>({"Name", "Version", "Remote"});
 }

@@ -111,7 +111,8 @@ const story = [
   () => ui.deletion(resource("project", project)),
 ];
 
-const differsEachTime = /^(volatile\..*|.*_at|state|used_by|hwaddr|size)$/;
+const differsEachTime = /^(volatile\..*|.*_at|state|used_by|hwaddr)$/;
+const isMeasuredSize = (key, value) => key === "size" && typeof value === "number";
 
 async function everything() {
   const lists = [
@@ -126,7 +127,7 @@ async function everything() {
   const files = await get(`/1.0/instances/${name}/files?project=${project}&path=/root`).catch(() => []);
   return JSON.parse(
     JSON.stringify([found, networks, files, (await get("/1.0")).config], (key, value) =>
-      differsEachTime.test(key) ? undefined : value,
+      differsEachTime.test(key) || isMeasuredSize(key, value) ? undefined : value,
     ),
   );
 }

@@ -79,7 +79,11 @@ scene("overview, create, terminal, a change and its revert, delete", async () =>
   await field("Type the name to confirm").fill(name);
   await apply("Delete");
   await eventually(async () => assert.deepEqual(await get("/1.0/instances"), []));
-  assert.deepEqual(errors, []);
+  // Firefox asks for an icon of the forwarding page of `troupe ui`, whose policy allows nothing.
+  assert.deepEqual(
+    errors.filter((error) => !String(error).includes("/favicon.ico")),
+    [],
+  );
 });
 
 await curtain(deleteInstances);
