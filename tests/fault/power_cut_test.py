@@ -150,6 +150,7 @@ class PowerCutTest(PowerSupply, unittest.TestCase):
             with self.subTest(cut.name):
                 self.boot_from(cut)
                 eventually((self.daemon.dir / "storage-pools/btrfs").is_mount, "the pool in the loop file")
+                self.must("POST", volumes("btrfs"), {"name": "ready"})  # waits for the redo log, which is replayed after the mount
                 for look in looks:
                     look()
             cut.unlink()
