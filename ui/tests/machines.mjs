@@ -83,7 +83,7 @@ scene("an ISO image comes in the step that makes the machine, and discs are chan
   await field(page, "URL").fill(`${stage.web}/installer.iso`);
   await field(page, "Name").fill(name);
   await field(page, "Disk").fill("100MiB");
-  await page.getByLabel("Start after creation").uncheck();
+  await page.getByLabel("Start it after creation").uncheck();
   await button(page, "Create").click();
   await shows(page, `${name} is stopped`);
   assert.deepEqual((await devices()).cd0, {
