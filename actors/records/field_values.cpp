@@ -7,7 +7,8 @@ namespace troupe {
 namespace {
 
 bool is_empty_value(const nlohmann::json& value) {
-  return value.is_null() || value == false || value == "" || (value.is_array() && value.empty());
+  return value.is_null() || value == false || (value.is_string() && value.get_ref<const std::string&>().empty()) ||
+         (value.is_array() && value.empty());
 }
 
 void add_field_values(field_values& into, field_path path, const nlohmann::json& value, bool keep_empty) {

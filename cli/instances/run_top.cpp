@@ -7,6 +7,7 @@
 #include "cli/remote/chosen_server.hpp"
 #include "messages/try.hpp"
 
+#include <cmath>
 #include <iostream>
 #include <sys/ioctl.h>
 
@@ -17,7 +18,7 @@ using nlohmann::json;
 namespace {
 
 std::string percent_of_cpu(double cpus) {
-  auto tenths = static_cast<long>(cpus * 1000 + 0.5);
+  auto tenths = std::lround(cpus * 1000);
   return std::to_string(tenths / 10) + '.' + std::to_string(tenths % 10) + '%';
 }
 

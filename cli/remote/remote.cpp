@@ -23,7 +23,7 @@ std::string local_socket(const std::string& dir) {
 
 remote remote_at(endpoint where, const std::string& typed_project, std::string project, std::string name) {
   if (project == "default" && where.socket.ends_with(users_socket)) project = "user-" + std::to_string(::getuid());
-  return {server{std::move(where)}, typed_project.empty() ? std::move(project) : typed_project, std::move(name)};
+  return {server{std::move(where)}, typed_project.empty() ? project : typed_project, std::move(name)};
 }
 
 } // namespace

@@ -54,7 +54,7 @@ field_changes changes_of_entry(const document_entry& entry, const applied_record
 outcome<void> check_fixed_fields(const document_entry& entry, const nlohmann::json& live) {
   for (std::string field : {"type", "content_type"})
     if (auto given = entry.body.value(field, nlohmann::json{});
-        given.is_string() && given != "" && given != live[field])
+        given.is_string() && !given.get_ref<const std::string&>().empty() && given != live[field])
       return fail(fault::invalid, "Its " + field + " is " + live[field].dump() + ", which cannot be changed");
   return {};
 }

@@ -30,13 +30,13 @@ TEST_CASE("the usage store keeps means for each range, and another process reads
   {
     usage_store store{directory.at};
     for (int minute = 0; minute < 90; ++minute)
-      REQUIRE(store.add(midnight + minute * 60, {{"a", {static_cast<float>(minute)}}}, {"a"}));
+      REQUIRE(store.add(midnight + minute * 60L, {{"a", {static_cast<float>(minute)}}}, {"a"}));
   }
   usage_store store{directory.at};
-  auto now = midnight + 89 * 60;
+  auto now = midnight + 89 * 60L;
   auto minutes = store.read("a", hour, now).value();
   REQUIRE(minutes.size() == 60);
-  CHECK(minutes.front().time == midnight + 30 * 60);
+  CHECK(minutes.front().time == midnight + 30 * 60L);
   CHECK(minutes.front().means[0] == 30);
   auto fives = store.read("a", day, now).value();
   REQUIRE(fives.size() == 18);
