@@ -29,6 +29,8 @@ class Repository(unittest.TestCase):
         run("gpg", "--batch", "--passphrase", "", "--quick-generate-key", "test@example.org", "ed25519", env=env)
         for version in ("1.0.9~deb12", "1.1.0~deb12"):
             self.publish(home, version, env)
+        next((home / version).glob("*.deb")).write_text("another build of that version")
+        self.assertIn("differs from the published file", run(SCRIPT, home / version, home / "repository", "test@example.org", env=env).stderr)
         suite = platform.freedesktop_os_release()["VERSION_CODENAME"]
         (home / "etc/apt/sources.list").write_text(f"deb [signed-by={home}/repository/troupe.asc] copy:{home}/repository {suite} main\n")
         run("apt-get", "update", "--error-on=any", env=env)
