@@ -34,7 +34,7 @@ function LastResult({ url }: { url: string }) {
 }
 
 function Results({ url }: { url: string }) {
-  const card = (state: JobState) => (
+  const tileOf = (state: JobState) => (
     <Card
       key={state.location}
       title={clustered.value ? `On ${state.location}` : "Last run"}
@@ -52,7 +52,7 @@ function Results({ url }: { url: string }) {
       />
     </Card>
   );
-  return <Loaded from={useStates(url)}>{(states) => <div class="tiles">{states.map(card)}</div>}</Loaded>;
+  return <Loaded from={useStates(url)}>{(states) => <div class="tiles">{states.map(tileOf)}</div>}</Loaded>;
 }
 
 function RestoreForm({ job, backup }: { job: string; backup: StoredBackup }) {
