@@ -92,7 +92,7 @@ def main():
         if b"\0" not in content:
             text = content.decode(errors="replace")
             found += broken(path, text, [rule for rule in rules if re.match(rule.files, path)])
-            if re.match(PRODUCT, path):
+            if re.match(CPP, path):
                 sources[path] = text
     found += unity.clashes(sources)
     print("\n".join(found), end="\n" if found else "")

@@ -8,8 +8,8 @@ import re
 from collections import defaultdict, namedtuple
 
 # The files that troupe_library and troupe_unite leave out of the groups.
-COMPILED_ALONE = r"^(?:examples|runtime/base)/|/(?:helper|guest|module|libtroupe)/|/main_[a-z_]+\.cpp$"
-OPENS_NAMESPACE = r"(?m)^using (?:enum|namespace) "
+COMPILED_ALONE = r"^(?:examples|runtime/base)/|/(?:helper|guest|module|libtroupe)/|/main_[a-z_]+\.cpp$|^tests/.*(?<!_test)\.cpp$"
+OPENS_NAMESPACE = r"(?m)^using (?:enum |namespace (?!(?:troupe|troupe::test|std::[a-z_]*literals);))"
 
 NOT_CODE = r'''R"(\w*)\((?s:.*?)\)\1"|"(?:\\.|[^"\\\n])*"|(?<!\w)'(?:\\.|[^'\\])+'|//.*|/\*(?s:.*?)\*/|(?m:^#(?:.*\\\n)*.*)'''
 
@@ -88,10 +88,21 @@ def names_in(path, text):
             yield Name(path, line, "".join(f"{scope}::" for scope in scopes if scope), name, parameters, alias, local)
 
 
+def arguments_of(name):
+    """The parameter types without what a call does not show: overloads that differ only in that take each other's calls."""
+    return re.sub(r"\bconst |&|(?<=string)_view\b", "", name.parameters)
+
+
+def same_scope(one, other):
+    if one.path.startswith("tests/"):  # their files open these namespaces
+        return one.namespace == other.namespace or {one.namespace, other.namespace} <= {"", "troupe::", "troupe::test::"}
+    return one.namespace == other.namespace
+
+
 def collide(one, other):
-    if one.namespace != other.namespace or (one.alias and one.alias == other.alias):
+    if not same_scope(one, other) or (one.alias and one.alias == other.alias):
         return False
-    return None in (one.parameters, other.parameters) or one.parameters == other.parameters
+    return None in (one.parameters, other.parameters) or arguments_of(one) == arguments_of(other)
 
 
 def clashes(files):

@@ -18,7 +18,7 @@ namespace {
 using work_list = std::vector<std::function<void()>>;
 
 /// A throw through libuv's C frames would be undefined; it is our bug, but not worth a dead daemon.
-void run_guarded(const std::function<void()>& work) {
+void run_callback(const std::function<void()>& work) {
   try {
     work();
   } catch (const std::exception& e) {
@@ -105,7 +105,7 @@ struct loop::data {
         if (batch.empty() && end) ended = true;
       }
       for (auto& work : batch) {
-        run_guarded(work);
+        run_callback(work);
         work = nullptr; // what it holds dies before the next one runs
       }
       if (!end) return;
@@ -139,7 +139,7 @@ struct loop::data {
     open.insert(made);
     uv_update_time(&uv); // the cached time may be old: the delay must not come out shorter
     uv_timer_start(
-        &made->timer, [](uv_timer_t* t) { run_guarded(static_cast<node*>(t->data)->call); },
+        &made->timer, [](uv_timer_t* t) { run_callback(static_cast<node*>(t->data)->call); },
         static_cast<uint64_t>(std::max<int64_t>(delay.count(), 0)),
         static_cast<uint64_t>(std::max<int64_t>(period.count(), 0)));
     return std::make_unique<owned_node>(made);
@@ -200,7 +200,7 @@ loop::handle_ptr loop::watch_readable(int fd, std::function<void()> ready) {
   data_->open.insert(made);
   // An error on the descriptor is "readable" too: the reader finds it when it reads.
   uv_poll_start(&made->poll, UV_READABLE | UV_DISCONNECT,
-                [](uv_poll_t* p, int, int) { run_guarded(static_cast<node*>(p->data)->call); });
+                [](uv_poll_t* p, int, int) { run_callback(static_cast<node*>(p->data)->call); });
   return std::make_unique<owned_node>(made);
 }
 

@@ -14,7 +14,7 @@ struct token {
   std::string value;
 };
 
-std::string quoted(std::string_view text) { return "\"" + std::string{text.substr(0, 100)} + "\""; }
+std::string in_quotes(std::string_view text) { return "\"" + std::string{text.substr(0, 100)} + "\""; }
 
 bool is_word(char c) { return std::isalnum(static_cast<unsigned char>(c)) || c == '_'; }
 
@@ -47,7 +47,7 @@ std::vector<token> tokens_of(std::string_view code, unsigned line) {
     } else {
       auto sign = std::find_if(signs.begin(), signs.end(), [&](auto s) { return code.starts_with(s); });
       if (sign == signs.end())
-        refuse(fault::unsupported, line, "the character " + quoted(code.substr(0, 1)) + " is not supported");
+        refuse(fault::unsupported, line, "the character " + in_quotes(code.substr(0, 1)) + " is not supported");
       size = sign->size();
       out.push_back({token_kind::sign, std::string{*sign}});
     }
@@ -77,7 +77,8 @@ public:
   bool take_word(std::string_view word) { return take(token_kind::word, word); }
   bool take_sign(std::string_view sign) { return take(token_kind::sign, sign); }
   void expect_end() {
-    if (here().kind != token_kind::end) refuse(fault::unsupported, line_, quoted(here().value) + " is unexpected here");
+    if (here().kind != token_kind::end)
+      refuse(fault::unsupported, line_, in_quotes(here().value) + " is unexpected here");
   }
 
 private:
@@ -129,13 +130,13 @@ private:
     while (take_sign("|")) {
       expression filter{operation::filter, take_name("a filter"), {}, line_};
       if (filter.word != "default" && filter.word != "lower" && filter.word != "upper")
-        refuse(fault::unsupported, line_, "the filter " + quoted(filter.word) + " is not supported");
+        refuse(fault::unsupported, line_, "the filter " + in_quotes(filter.word) + " is not supported");
       if (++joins_ > 1000) refuse(fault::too_large, line_, "an expression is too long");
       filter.operands.push_back(std::move(out));
       const bool wants = filter.word == "default";
       if (wants != take_sign(":"))
         refuse(fault::invalid, line_,
-               "the filter " + quoted(filter.word) + (wants ? " needs" : " takes no") + " argument");
+               "the filter " + in_quotes(filter.word) + (wants ? " needs" : " takes no") + " argument");
       if (wants) filter.operands.push_back(parse_value());
       out = std::move(filter);
     }
@@ -150,11 +151,11 @@ private:
     auto [kind, value] = here();
     if (kind == token_kind::end || kind == token_kind::sign)
       refuse(fault::invalid, line_,
-             kind == token_kind::end ? "a value is missing" : quoted(value) + " found where a value is expected");
+             kind == token_kind::end ? "a value is missing" : in_quotes(value) + " found where a value is expected");
     ++at_;
     if (kind == token_kind::text) return {operation::text, value, {}, line_};
     if (kind == token_kind::number) {
-      if (value.size() > 18) refuse(fault::invalid, line_, "the number " + quoted(value) + " is too large");
+      if (value.size() > 18) refuse(fault::invalid, line_, "the number " + in_quotes(value) + " is too large");
       return {operation::number, value, {}, line_};
     }
     if (value == "true" || value == "false") return {operation::boolean, value, {}, line_};
@@ -162,7 +163,8 @@ private:
     return {operation::name, value, {}, line_};
   }
   expression parse_call(const std::string& name) {
-    if (name != "config_get") refuse(fault::unsupported, line_, "the function " + quoted(name) + " is not supported");
+    if (name != "config_get")
+      refuse(fault::unsupported, line_, "the function " + in_quotes(name) + " is not supported");
     expression out{operation::call, name, {}, line_};
     out.operands.push_back(parse_any());
     if (!take_sign(",")) refuse(fault::invalid, line_, "config_get needs a key and a default");
@@ -251,7 +253,7 @@ public:
   node_list parse_all() {
     auto out = parse_list();
     if (at_ < pieces_.size())
-      refuse(fault::invalid, pieces_[at_].line, quoted(word_of(pieces_[at_])) + " closes nothing");
+      refuse(fault::invalid, pieces_[at_].line, in_quotes(word_of(pieces_[at_])) + " closes nothing");
     return out;
   }
 
@@ -291,7 +293,8 @@ private:
           parse_loop(next);
         else
           refuse(fault::unsupported, p.line,
-                 "the tag " + quoted(word.empty() ? strip_right(strip_left(p.content)) : word) + " is not supported");
+                 "the tag " + in_quotes(word.empty() ? strip_right(strip_left(p.content)) : word) +
+                     " is not supported");
       }
       out.push_back(std::move(next));
     }
@@ -321,7 +324,7 @@ private:
       condition = rest_of(tag);
       if (word == "endif") return condition.expect_end();
       if (otherwise || word == "endfor")
-        refuse(fault::invalid, tag.line, quoted(word) + " found where \"endif\" is expected");
+        refuse(fault::invalid, tag.line, in_quotes(word) + " found where \"endif\" is expected");
       otherwise = word == "else";
     }
   }
@@ -338,7 +341,7 @@ private:
     out.body = parse_list();
     const auto& tag = closing_of(out, "\"for\"");
     if (word_of(tag) != "endfor")
-      refuse(fault::invalid, tag.line, quoted(word_of(tag)) + " found where \"endfor\" is expected");
+      refuse(fault::invalid, tag.line, in_quotes(word_of(tag)) + " found where \"endfor\" is expected");
     rest_of(tag).expect_end();
   }
 

@@ -17,7 +17,7 @@ outcome<void> check(const rest_request& from, std::string_view type) {
   return check_console(from.with().db.read(), from.head->project, from.parameter(0), type);
 }
 
-void tell(const rest_request& from, std::string_view action, const config_map& context = {}) {
+void emit_console_event(const rest_request& from, std::string_view action, const config_map& context = {}) {
   tell_instance_event(from.with(), *from.head, from.parameter(0), action, "", context);
 }
 
@@ -27,7 +27,7 @@ void with_log(const rest_request& from, bool clear) {
   bool taken = from.with().blocking.submit([from, clear] {
     auto text = instance_logs{from.with(), from.head->project, from.parameter(0)}.console(clear);
     if (!text) return reply_error(from, text.error());
-    tell(from, clear ? "instance-console-reset" : "instance-console-retrieved");
+    emit_console_event(from, clear ? "instance-console-reset" : "instance-console-retrieved");
     if (clear) return reply_sync(from, "{}");
     http_response out;
     out.headers.emplace_back("Content-Type", "application/octet-stream");
@@ -48,7 +48,7 @@ void open_streams(const rest_request& from, const std::string& type, const char*
         auto id = id_of(*record);
         std::map<std::string, std::string> secrets{{"0", random_hex(32)}, {"control", random_hex(32)}};
         from.context.streams.open(id, from.head->who.username, secrets, {required}, make(id));
-        tell(from, "instance-console", {{"type", type}});
+        emit_console_event(from, "instance-console", {{"type", type}});
         reply_operation(from, *record, nlohmann::json{{"fds", secrets}}.dump());
       },
       console_operation(from.head, kind, from.parameter(0)));

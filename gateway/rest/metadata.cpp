@@ -16,7 +16,8 @@ void with_volume(const rest_request& from, file_access access, std::function<out
   });
 }
 
-void tell(const rest_request& from, std::string_view action, const std::string& below, const config_map& context = {}) {
+void emit_metadata_event(const rest_request& from, std::string_view action, const std::string& below,
+                         const config_map& context = {}) {
   tell_instance_event(from.with(), *from.head, from.parameter(0), action, below, context);
 }
 
@@ -26,7 +27,7 @@ void edit_metadata(const rest_request& from, std::optional<std::vector<std::stri
   with_volume(from, file_access::write,
               [from, wanted = *wanted, given = std::move(given)](volume_metadata& volume) -> outcome<void> {
                 if (auto done = change_metadata(volume, wanted, given, from.etag()); !done) return done;
-                tell(from, "instance-metadata-updated", "/metadata");
+                emit_metadata_event(from, "instance-metadata-updated", "/metadata");
                 reply_sync(from, "{}");
                 return {};
               });
@@ -47,7 +48,7 @@ void get_metadata(const rest_request& from) {
   with_volume(from, file_access::read, [from](volume_metadata& volume) -> outcome<void> {
     auto now = volume.read();
     if (!now) return tl::unexpected{now.error()};
-    tell(from, "instance-metadata-retrieved", "/metadata");
+    emit_metadata_event(from, "instance-metadata-retrieved", "/metadata");
     reply_sync(from, to_json(*now), etag_of(now->bytes()));
     return {};
   });
@@ -66,7 +67,7 @@ void get_templates(const rest_request& from) {
     if (!name.empty()) {
       auto content = volume.read_template(name);
       if (!content) return tl::unexpected{content.error()};
-      tell(from, "instance-metadata-template-retrieved", "/metadata/templates", {{"path", name}});
+      emit_metadata_event(from, "instance-metadata-template-retrieved", "/metadata/templates", {{"path", name}});
       return send_template(from, std::move(*content)), outcome<void>{};
     }
     auto names = volume.templates();
@@ -81,7 +82,7 @@ void get_templates(const rest_request& from) {
 void post_template(const rest_request& from) {
   with_volume(from, file_access::write, [from, name = template_name(from)](volume_metadata& volume) -> outcome<void> {
     if (auto done = volume.write_template(name, from.http->body); !done) return done;
-    tell(from, "instance-metadata-template-created", "/metadata/templates", {{"path", name}});
+    emit_metadata_event(from, "instance-metadata-template-created", "/metadata/templates", {{"path", name}});
     reply_sync(from, "{}");
     return {};
   });
@@ -90,7 +91,7 @@ void post_template(const rest_request& from) {
 void delete_template(const rest_request& from) {
   with_volume(from, file_access::write, [from, name = template_name(from)](volume_metadata& volume) -> outcome<void> {
     if (auto done = volume.remove_template(name); !done) return done;
-    tell(from, "instance-metadata-template-deleted", "/metadata/templates", {{"path", name}});
+    emit_metadata_event(from, "instance-metadata-template-deleted", "/metadata/templates", {{"path", name}});
     reply_sync(from, "{}");
     return {};
   });

@@ -8,7 +8,7 @@ using namespace troupe::test;
 
 TEST_CASE("an agent's command has its environment, user, folder and status", "[agent]") {
   agent_world world;
-  auto plan = command({"sh", "-c", "id -u; id -g; pwd; echo $X; echo wrong >&2; exit 7"});
+  auto plan = agent_command({"sh", "-c", "id -u; id -g; pwd; echo $X; echo wrong >&2; exit 7"});
   plan.environment["X"] = "some thing";
   plan.uid = 1234;
   plan.gid = 4321;
@@ -19,21 +19,21 @@ TEST_CASE("an agent's command has its environment, user, folder and status", "[a
   REQUIRE(done.code);
   CHECK(*done.code == 7);
 
-  done = execute(*world.client, command({"sh", "-c", "echo $HOME $USER $LANG; kill -9 $$"}));
+  done = execute(*world.client, agent_command({"sh", "-c", "echo $HOME $USER $LANG; kill -9 $$"}));
   CHECK(done.out == "/root root C.UTF-8\n");
   CHECK(done.code == 137);
-  CHECK(execute(*world.client, command({"no-such-program"})).code == 127);
-  CHECK(execute(*world.client, command({"/etc/passwd"})).code == 126);
+  CHECK(execute(*world.client, agent_command({"no-such-program"})).code == 127);
+  CHECK(execute(*world.client, agent_command({"/etc/passwd"})).code == 126);
 
-  auto lost = command({"true"});
+  auto lost = agent_command({"true"});
   lost.cwd = "/no/such/folder";
   CHECK(execute(*world.client, std::move(lost)).code.error().code == fault::invalid);
-  CHECK(execute(*world.client, command({})).code.error().code == fault::invalid);
+  CHECK(execute(*world.client, agent_command({})).code.error().code == fault::invalid);
 }
 
 TEST_CASE("an agent's command reads its input to the end", "[agent]") {
   agent_world world;
-  auto plan = command({"sh", "-c", "wc -c; echo over"});
+  auto plan = agent_command({"sh", "-c", "wc -c; echo over"});
   auto in = pipe_to(plan.stdio[0], true), out = pipe_to(plan.stdio[1], false);
   auto session = world.client->exec(std::move(plan));
   REQUIRE(session);
@@ -55,12 +55,12 @@ TEST_CASE("an agent's command reads its input to the end", "[agent]") {
 TEST_CASE("much output waits for a slow reader, and holds up nobody else", "[agent]") {
   agent_world world;
   constexpr size_t many = 20 << 20;
-  auto plan = command({"sh", "-c", "head -c " + std::to_string(many) + " /dev/zero; echo end >&2"});
+  auto plan = agent_command({"sh", "-c", "head -c " + std::to_string(many) + " /dev/zero; echo end >&2"});
   auto out = pipe_to(plan.stdio[1], false);
   auto session = world.client->exec(std::move(plan));
   REQUIRE(session);
   for (int i = 0; i < 20; ++i) // beside it
-    CHECK(execute(*world.client, command({"echo", "here"})).out == "here\n");
+    CHECK(execute(*world.client, agent_command({"echo", "here"})).out == "here\n");
   CHECK_FALSE(readable((*session)->done_fd(), 0));
   CHECK(read_to_end(out.get()).size() == many);
   REQUIRE(readable((*session)->done_fd()));
@@ -69,7 +69,7 @@ TEST_CASE("much output waits for a slow reader, and holds up nobody else", "[age
 
 TEST_CASE("who stops reading a command's output ends its writing", "[agent]") {
   agent_world world;
-  auto plan = command({"sh", "-c", "yes; echo $? >&2"});
+  auto plan = agent_command({"sh", "-c", "yes; echo $? >&2"});
   auto out = pipe_to(plan.stdio[1], false), err = pipe_to(plan.stdio[2], false);
   auto session = world.client->exec(std::move(plan));
   REQUIRE(session);
@@ -82,7 +82,7 @@ TEST_CASE("who stops reading a command's output ends its writing", "[agent]") {
 
 TEST_CASE("an agent's command is not waited for by what it leaves behind", "[agent]") {
   agent_world world;
-  auto done = execute(*world.client, command({"sh", "-c", "sleep 1000 & echo $!"}));
+  auto done = execute(*world.client, agent_command({"sh", "-c", "sleep 1000 & echo $!"}));
   CHECK(done.code == 0);
   ::kill(std::atoi(done.out.c_str()), SIGKILL);
 }
@@ -112,7 +112,7 @@ TEST_CASE("a command with an agent's terminal", "[agent]") {
 
 TEST_CASE("a command in an agent's hands gets signals and ends with its session", "[agent]") {
   agent_world world;
-  auto plan = command({"sh", "-c", "trap 'echo hup' HUP; echo $$; while :; do sleep 0.05; done"});
+  auto plan = agent_command({"sh", "-c", "trap 'echo hup' HUP; echo $$; while :; do sleep 0.05; done"});
   auto out = pipe_to(plan.stdio[1], false);
   auto session = world.client->exec(std::move(plan));
   REQUIRE(session);
@@ -130,7 +130,7 @@ TEST_CASE("a command in an agent's hands gets signals and ends with its session"
 
 TEST_CASE("an agent's command is recorded up to a bound", "[agent]") {
   agent_world world;
-  auto plan = command({"sh", "-c", "head -c 100000 /dev/zero; echo short >&2"});
+  auto plan = agent_command({"sh", "-c", "head -c 100000 /dev/zero; echo short >&2"});
   auto file = [&](const char* name) {
     return unique_fd{::open((world.folder + name).c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600)};
   };

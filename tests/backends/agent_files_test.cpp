@@ -96,7 +96,7 @@ TEST_CASE("an agent's file that hangs holds up nobody", "[agent]") {
   CHECK(world.client->read_file(path).error().code == fault::unsupported);
   auto hanging = world.client->write_file(world.folder + "/slow", {}); // nothing is written to it
   REQUIRE(hanging);
-  CHECK(execute(*world.client, command({"echo", "here"})).out == "here\n");
+  CHECK(execute(*world.client, agent_command({"echo", "here"})).out == "here\n");
 }
 
 TEST_CASE("an agent's file that breaks off is no end of file", "[agent]") {

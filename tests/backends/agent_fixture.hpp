@@ -1,6 +1,7 @@
 #pragma once
 
 #include "backends/instance/agent/agent_client.hpp"
+#include "tests/backends/descriptors.hpp"
 #include "tests/support/catch.hpp"
 #include "tests/support/programs.hpp"
 #include "tests/support/scratch.hpp"
@@ -22,11 +23,6 @@
 
 namespace troupe::test {
 
-inline bool readable(int fd, int milliseconds = 20'000) {
-  pollfd it{fd, POLLIN, 0};
-  return ::poll(&it, 1, milliseconds) == 1;
-}
-
 inline std::string read_to_end(int fd) {
   std::string out;
   std::array<char, 65536> buffer;
@@ -37,18 +33,6 @@ inline std::string read_to_end(int fd) {
     if (got <= 0) return out;
     out.append(buffer.data(), static_cast<size_t>(got));
   }
-}
-
-/// Reads until `what` has come.
-inline std::string read_until(int fd, const std::string& what) {
-  std::string out;
-  std::array<char, 4096> buffer;
-  while (out.find(what) == out.npos && readable(fd)) {
-    auto got = ::read(fd, buffer.data(), buffer.size());
-    if (got <= 0) break;
-    out.append(buffer.data(), static_cast<size_t>(got));
-  }
-  return out;
 }
 
 inline unique_fd listen_at(const std::string& path) {
@@ -203,7 +187,7 @@ struct output {
   outcome<int> code = 0;
 };
 
-inline exec_plan command(std::vector<std::string> words) {
+inline exec_plan agent_command(std::vector<std::string> words) {
   exec_plan plan;
   plan.command = std::move(words);
   plan.environment = {{"PATH", "/bin:/usr/bin"}};

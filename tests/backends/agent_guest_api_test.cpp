@@ -70,7 +70,7 @@ TEST_CASE("the guest API is reached through the agent, as long as there is a dae
     CHECK(ask(inside, "again ").starts_with("again "));
   }
   CHECK(ask(inside, "nobody").empty()); // the API has gone: so does the connection
-  CHECK(execute(*world.client, command({"echo", "here"})).out == "here\n");
+  CHECK(execute(*world.client, agent_command({"echo", "here"})).out == "here\n");
   world.client.reset();
   for (int left = 200; left > 0 && std::filesystem::exists(inside); --left)
     std::this_thread::sleep_for(std::chrono::milliseconds{50});

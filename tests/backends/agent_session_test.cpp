@@ -54,20 +54,20 @@ private:
 
 TEST_CASE("an agent that ends and comes again has another session", "[agent]") {
   agent_world world;
-  auto session = world.client->exec(command({"sleep", "1000"}));
+  auto session = world.client->exec(agent_command({"sleep", "1000"}));
   REQUIRE(session);
   world.agent->end(SIGTERM); // it says so
   REQUIRE(world.heard.wait(1, 1));
   CHECK_FALSE(world.client->connected());
   REQUIRE(readable((*session)->done_fd()));
   CHECK((*session)->result().error().code == fault::backend_failed);
-  CHECK(execute(*world.client, command({"true"})).code.error().code == fault::wrong_state);
+  CHECK(execute(*world.client, agent_command({"true"})).code.error().code == fault::wrong_state);
   CHECK_FALSE(world.client->report());
 
   world.agent = std::make_unique<agent_process>(world.port->guest(), world.folder + "/lxd");
   REQUIRE(world.heard.wait(2, 1));
-  CHECK(execute(*world.client, command({"echo", "here"})).out == "here\n");
-  session = world.client->exec(command({"sleep", "1000"}));
+  CHECK(execute(*world.client, agent_command({"echo", "here"})).out == "here\n");
+  session = world.client->exec(agent_command({"sleep", "1000"}));
   REQUIRE(session);
   world.agent->end(SIGKILL); // it says nothing, and what is sent to it stays in the port
   session->get()->signal(SIGUSR1);
@@ -75,7 +75,7 @@ TEST_CASE("an agent that ends and comes again has another session", "[agent]") {
   REQUIRE(world.heard.wait(3, 2));
   REQUIRE(readable((*session)->done_fd()));
   CHECK_FALSE((*session)->result());
-  CHECK(execute(*world.client, command({"echo", "here"})).out == "here\n");
+  CHECK(execute(*world.client, agent_command({"echo", "here"})).out == "here\n");
 }
 
 TEST_CASE("a client that comes again finds the agent without the rest of the last session", "[agent]") {
@@ -90,14 +90,14 @@ TEST_CASE("a client that comes again finds the agent without the rest of the las
   auto terminal = world.client->exec(std::move(plan));
   REQUIRE(terminal);
   CHECK(read_until((*terminal)->pty(), "ready") == "ready\r\n");
-  auto flood = command({"yes"});
+  auto flood = agent_command({"yes"});
   auto out = pipe_to(flood.stdio[1], false);
   auto session = world.client->exec(std::move(flood));
   REQUIRE(session);
   REQUIRE(readable(out.get())); // the port is full of it
   world.client = world.clients->open(world.folder + "/agent", world.heard.listen());
   REQUIRE(world.heard.wait(2, 0));
-  CHECK(execute(*world.client, command({"echo", "here"})).out == "here\n");
+  CHECK(execute(*world.client, agent_command({"echo", "here"})).out == "here\n");
   REQUIRE(readable((*session)->done_fd()));
   REQUIRE(readable((*terminal)->done_fd()));
   CHECK(read_until(hup.get(), "hup\n") == "hup\n");
@@ -109,12 +109,12 @@ TEST_CASE("a client finds the agent's socket again when it is back", "[agent]") 
   REQUIRE(world.heard.wait(1, 1));
   world.port->open();
   REQUIRE(world.heard.wait(2, 1));
-  CHECK(execute(*world.client, command({"echo", "here"})).out == "here\n");
+  CHECK(execute(*world.client, agent_command({"echo", "here"})).out == "here\n");
 }
 
 TEST_CASE("a guest that speaks nonsense costs only its own session", "[agent]") {
   agent_world hostile{false}, good;
-  CHECK(execute(*hostile.client, command({"true"})).code.error().code == fault::wrong_state);
+  CHECK(execute(*hostile.client, agent_command({"true"})).code.error().code == fault::wrong_state);
   int port = hostile.port->guest();
   std::string noise;
   for (int i = 0; i < 3'000'000; ++i) noise += static_cast<char>(i * 2654435761u >> 13);
@@ -136,7 +136,7 @@ TEST_CASE("a guest that speaks nonsense costs only its own session", "[agent]") 
   REQUIRE(hostile.heard.wait(2, 1));
   put(port, noise); // no message at all
   REQUIRE(hostile.heard.wait(2, 2));
-  CHECK(execute(*good.client, command({"echo", "here"})).out == "here\n");
+  CHECK(execute(*good.client, agent_command({"echo", "here"})).out == "here\n");
 }
 
 TEST_CASE("a guest that says nothing is not waited for without end", "[agent]") {
@@ -148,7 +148,7 @@ TEST_CASE("a guest that says nothing is not waited for without end", "[agent]") 
   outcome<file_info> info;
   std::thread reporter{[&] { report = world.client->report(); }};
   std::thread filer{[&] { info = world.client->read_file("/x"); }};
-  CHECK(execute(*world.client, command({"true"})).code.error().code == fault::timed_out);
+  CHECK(execute(*world.client, agent_command({"true"})).code.error().code == fault::timed_out);
   reporter.join();
   filer.join();
   CHECK_FALSE(report);
@@ -157,7 +157,7 @@ TEST_CASE("a guest that says nothing is not waited for without end", "[agent]") 
   // The real one comes, and finds what was said to the other.
   world.agent = std::make_unique<agent_process>(world.port->guest(), world.folder + "/lxd");
   REQUIRE(world.heard.wait(2, 1));
-  CHECK(execute(*world.client, command({"echo", "here"})).out == "here\n");
+  CHECK(execute(*world.client, agent_command({"echo", "here"})).out == "here\n");
 }
 
 namespace {

@@ -51,7 +51,7 @@ unique_fd opened(const std::string& path, int flags = O_RDONLY) {
 }
 
 /// The one child of this thread.
-pid_t child() {
+pid_t only_child() {
   std::ifstream children{"/proc/thread-self/children"};
   pid_t pid = 0;
   children >> pid;
@@ -350,7 +350,7 @@ TEST_CASE("the converter has no rights, and sees two files and its libraries") {
     last = done;
     if (!status.empty()) return;
     // Not reaped while we are told of progress, so its status can be read even if it has just ended.
-    const auto proc = "/proc/" + std::to_string(child());
+    const auto proc = "/proc/" + std::to_string(only_child());
     status = slurp(proc + "/status");
     limits = slurp(proc + "/limits");
     std::error_code none;
@@ -394,7 +394,7 @@ TEST_CASE("a conversion that is cancelled or killed leaves neither disk nor proc
   pid_t converter = 0;
   auto watch = [&](uint64_t, uint64_t) {
     if (converter != 0) return;
-    converter = child();
+    converter = only_child();
     if (cancelled)
       stop.cancel();
     else
@@ -406,7 +406,7 @@ TEST_CASE("a conversion that is cancelled or killed leaves neither disk nor proc
   CHECK(done.error().code == (cancelled ? fault::cancelled : fault::backend_failed));
   REQUIRE(converter > 0);
   CHECK(kill(converter, 0) == -1);
-  CHECK(child() == 0);
+  CHECK(only_child() == 0);
   CHECK_FALSE(s.there("root.img"));
 }
 
@@ -423,7 +423,7 @@ TEST_CASE("the converter dies with the daemon") {
     unique_fd from{open(disk.c_str(), O_RDONLY | O_CLOEXEC)};
     unique_fd out{open((dir / "out").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600)};
     auto watch = [&](uint64_t, uint64_t) {
-      pid_t pid = child();
+      pid_t pid = only_child();
       kill(pid, SIGSTOP); // it cannot end by itself now
       static_cast<void>(write(tell.get(), &pid, sizeof pid));
       pause();

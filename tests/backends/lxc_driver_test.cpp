@@ -14,7 +14,7 @@ namespace fs = std::filesystem;
 
 namespace {
 
-std::string slurp(const fs::path& path) { return lxc::read_small(path); }
+std::string small_file(const fs::path& path) { return lxc::read_small(path); }
 
 /// The helpers below a process, the first one first.
 std::vector<pid_t> children_of(pid_t parent) {
@@ -23,7 +23,8 @@ std::vector<pid_t> children_of(pid_t parent) {
     auto name = entry.path().filename().string();
     if (name.find_first_not_of("0123456789") != name.npos) continue;
     auto pid = std::stoi(name);
-    if (lxc::read_proc(pid).parent == parent && slurp(entry.path() / "cmdline").find("troupe-lxc") != std::string::npos)
+    if (lxc::read_proc(pid).parent == parent &&
+        small_file(entry.path() / "cmdline").find("troupe-lxc") != std::string::npos)
       out.push_back(pid);
   }
   std::sort(out.begin(), out.end());
@@ -42,7 +43,7 @@ size_t count_cgroups(const std::string& id) {
 
 boot_result boot(lxc_world& world, const boot_plan& plan) {
   auto started = world.driver->start(plan);
-  INFO((started ? "" : started.error().message) << slurp(world.place / "log/lxc.log"));
+  INFO((started ? "" : started.error().message) << small_file(world.place / "log/lxc.log"));
   REQUIRE(started);
   return std::move(*started);
 }
@@ -151,13 +152,13 @@ TEST_CASE("a start has the processor time of a group of its own", "[lxc]") {
     WARN("no processor time is shared out here");
     return;
   }
-  auto before = slurp(all), seen = (world.place / "seen").string();
+  auto before = small_file(all), seen = (world.place / "seen").string();
   write_text(world.place / "look", "#!/bin/sh\n/bin/cat " + all.string() + " >" + seen + "\n", 0755);
   auto plan = world.plan();
   plan.config = {{"raw.lxc", "lxc.hook.pre-start = " + (world.place / "look").string()}};
   auto run = boot(world, plan);
-  CHECK(std::stoi(slurp(seen)) == 2 * std::stoi(before));
-  CHECK(slurp(all) == before);
+  CHECK(std::stoi(small_file(seen)) == 2 * std::stoi(before));
+  CHECK(small_file(all) == before);
   take_down(world, run);
 }
 
@@ -191,13 +192,13 @@ TEST_CASE("the configuration reaches the container", "[lxc]") {
   CHECK(seen.find("-rw-r--r--    1 0        0") != seen.npos);
   CHECK(seen.find("Max open files            1000                 2000") != seen.npos);
   CHECK(seen.find("root:x:0:0") != seen.npos);
-  auto map = slurp("/proc/" + std::to_string(run.leader) + "/uid_map");
+  auto map = small_file("/proc/" + std::to_string(run.leader) + "/uid_map");
   CHECK(map.find("2000000") != map.npos);
   auto memory = "/sys/fs/cgroup/memory/" + world.id + "/payload.c1/";
   if (fs::exists("/sys/fs/cgroup/memory")) {
-    CHECK(slurp(memory + "memory.limit_in_bytes") == "67108864\n");
-    CHECK(slurp("/sys/fs/cgroup/pids/" + world.id + "/payload.c1/pids.max") == "77\n");
-    CHECK(slurp("/sys/fs/cgroup/cpu/" + world.id + "/payload.c1/cpu.cfs_quota_us") == "25000\n");
+    CHECK(small_file(memory + "memory.limit_in_bytes") == "67108864\n");
+    CHECK(small_file("/sys/fs/cgroup/pids/" + world.id + "/payload.c1/pids.max") == "77\n");
+    CHECK(small_file("/sys/fs/cgroup/cpu/" + world.id + "/payload.c1/cpu.cfs_quota_us") == "25000\n");
   }
   auto usage = world.driver->measure("c1", run.leader);
   CHECK(usage.processes >= 1);
@@ -297,10 +298,10 @@ TEST_CASE("an overlay root keeps the image untouched and its mount goes with the
   CHECK(seen.starts_with("templated\n"));
   CHECK(seen.find("0        0") != seen.npos);
   CHECK(seen.find("65534") == seen.npos);
-  CHECK(slurp("/proc/mounts").find(world.id) == std::string::npos);
+  CHECK(small_file("/proc/mounts").find(world.id) == std::string::npos);
   take_down(world, *started);
-  CHECK(slurp(world.place / "c1/rootfs/etc/passwd").find("more") == std::string::npos);
-  CHECK(slurp(volume / "upper/rootfs/etc/passwd").find("more") != std::string::npos);
+  CHECK(small_file(world.place / "c1/rootfs/etc/passwd").find("more") == std::string::npos);
+  CHECK(small_file(volume / "upper/rootfs/etc/passwd").find("more") != std::string::npos);
   struct stat st {};
   REQUIRE(::stat((volume / "upper/rootfs/root/new").c_str(), &st) == 0);
   CHECK(st.st_uid == 0); // unshifted on disk
@@ -377,7 +378,7 @@ TEST_CASE("the console's output can be read and cleared", "[lxc]") {
   await_boot(world, run.leader);
   await_greeting(world);
   take_down(world, run);
-  CHECK(slurp(world.place / "log/console.log").find("hello console") != std::string::npos); // what it said last
+  CHECK(small_file(world.place / "log/console.log").find("hello console") != std::string::npos); // what it said last
 }
 
 TEST_CASE("the console's output can be forgotten", "[lxc]") {

@@ -14,12 +14,12 @@ using namespace troupe::test;
 
 namespace {
 
-struct output {
+struct exec_result {
   std::string out, err;
   outcome<int> code = 0;
 };
 
-output execute(running& world, exec_plan plan) {
+exec_result execute(running& world, exec_plan plan) {
   int out[2], err[2];
   REQUIRE(::pipe2(out, O_CLOEXEC) == 0);
   REQUIRE(::pipe2(err, O_CLOEXEC) == 0);
@@ -28,7 +28,7 @@ output execute(running& world, exec_plan plan) {
   plan.stdio[2].reset(err[1]);
   bool is_kept = !plan.operation.empty();
   auto session = world.driver->exec("c1", world.run.leader, std::move(plan));
-  output result;
+  exec_result result;
   if (!session) {
     result.code = tl::unexpected{session.error()};
     return result;
@@ -39,17 +39,6 @@ output execute(running& world, exec_plan plan) {
   result.code = (*session)->result();
   if (is_kept) (*session)->forget();
   return result;
-}
-
-std::string read_until(int fd, const std::string& what) {
-  std::string text;
-  char part[512];
-  while (text.find(what) == text.npos && readable(fd)) {
-    auto n = ::read(fd, part, sizeof part);
-    if (n <= 0) break;
-    text.append(part, static_cast<size_t>(n));
-  }
-  return text;
 }
 
 } // namespace

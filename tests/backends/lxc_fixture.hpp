@@ -1,6 +1,7 @@
 #pragma once
 
 #include "backends/instance/lxc/lxc_driver.hpp"
+#include "tests/backends/descriptors.hpp"
 #include "tests/support/programs.hpp"
 
 #include <filesystem>
@@ -29,12 +30,6 @@ inline int run_program(std::vector<std::string> words) {
   int status = 0;
   ::waitpid(pid, &status, 0);
   return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
-}
-
-/// Waits until `fd` is readable; false after half a minute, which only a broken program reaches.
-inline bool readable(int fd) {
-  pollfd p{fd, POLLIN, 0};
-  return ::poll(&p, 1, 30000) == 1;
 }
 
 inline std::string read_all(int fd) {

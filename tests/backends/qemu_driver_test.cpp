@@ -86,7 +86,7 @@ TEST_CASE("a virtual machine starts, is found by the next daemon, is killed and 
   CHECK(world.driver->measure("vm1", run.leader).memory > 0);
 
   REQUIRE(world.driver->kill("vm1", run.leader));
-  REQUIRE(becomes_readable(run.monitor_pidfd.get()));
+  REQUIRE(readable(run.monitor_pidfd.get()));
   CHECK_FALSE(*world.driver->find("vm1"));
   CHECK(world.driver->sweep("vm1").empty());
   CHECK_FALSE(fs::exists(world.place / "run/vm1"));
@@ -123,7 +123,7 @@ TEST_CASE("a virtual machine freezes, is pictured, tells of its resets and of it
     REQUIRE(console);
     auto second = world.driver->console("vm1", 80, 25);
     REQUIRE(second);
-    CHECK(becomes_readable((*second)->done_fd()));
+    CHECK(readable((*second)->done_fd()));
     CHECK(*(*second)->result() != 0);
     REQUIRE(::write((*console)->pty(), "x", 1) == 1);
     CHECK(read_until((*console)->pty(), "x") == "x");
@@ -131,7 +131,7 @@ TEST_CASE("a virtual machine freezes, is pictured, tells of its resets and of it
     CHECK(world.await_news("reset"));
     CHECK(read_until((*console)->pty(), "machine\r\n") == "hello from the machine\r\n");
     REQUIRE(::shutdown((*console)->pty(), SHUT_RDWR) == 0); // the client detaches
-    REQUIRE(becomes_readable((*console)->done_fd()));
+    REQUIRE(readable((*console)->done_fd()));
     CHECK(*(*console)->result() == 0);
   }
   CHECK(await_log(world, "xhello").find("machine\r\nxhello from") != std::string::npos);
@@ -139,8 +139,8 @@ TEST_CASE("a virtual machine freezes, is pictured, tells of its resets and of it
   REQUIRE(console);
   REQUIRE(::write((*console)->pty(), "s", 1) == 1);
   CHECK(world.await_news("shutdown"));
-  CHECK(becomes_readable(run.leader_pidfd.get()));
-  CHECK(becomes_readable((*console)->done_fd()));
+  CHECK(readable(run.leader_pidfd.get()));
+  CHECK(readable((*console)->done_fd()));
   CHECK(world.driver->freeze("vm1").error().code == fault::wrong_state);
 }
 
@@ -157,7 +157,7 @@ TEST_CASE("a stopped QEMU makes nobody wait for ever, and can be killed", "[qemu
   REQUIRE(*found);
   CHECK((*found)->leader == run.leader);
   REQUIRE(world.driver->kill("vm1", run.leader));
-  CHECK(becomes_readable(run.leader_pidfd.get()));
+  CHECK(readable(run.leader_pidfd.get()));
 }
 
 TEST_CASE("disks come and go while a virtual machine runs, and their limits change", "[qemu]") {
@@ -283,7 +283,7 @@ TEST_CASE("an operating system boots by secure boot, takes a disk, gives it back
   WARN("memory of QEMU: " << (world.driver->measure("vm1", run.leader).memory >> 20) << " MiB");
   CHECK(world.driver->screenshot("vm1"));
   REQUIRE(world.driver->request_stop("vm1", run.leader));
-  CHECK(becomes_readable(run.leader_pidfd.get()));
+  CHECK(readable(run.leader_pidfd.get()));
   CHECK(world.await_news("shutdown"));
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "backends/instance/qemu/qemu_parts.hpp"
+#include "tests/backends/descriptors.hpp"
 #include "tests/support/programs.hpp"
 
 #include <algorithm>
@@ -122,22 +123,5 @@ public:
   std::vector<machine_news> news;
   std::unique_ptr<instance_driver> driver;
 };
-
-inline bool becomes_readable(int fd) {
-  pollfd p{fd, POLLIN, 0};
-  return ::poll(&p, 1, 30000) == 1;
-}
-
-/// Reads until `wanted` came; what came.
-inline std::string read_until(int fd, const std::string& wanted) {
-  std::string text;
-  std::array<char, 512> part;
-  while (text.find(wanted) == std::string::npos && becomes_readable(fd)) {
-    auto n = ::read(fd, part.data(), part.size());
-    if (n <= 0) break;
-    text.append(part.data(), static_cast<size_t>(n));
-  }
-  return text;
-}
 
 } // namespace troupe::test

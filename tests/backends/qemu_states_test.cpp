@@ -38,7 +38,7 @@ unique_fd open_at(const std::string& path, int flags) {
 
 void end_machine(qemu_world& world, const boot_result& run, const std::string& key = "vm1") {
   REQUIRE(world.driver->kill(key, run.leader));
-  REQUIRE(becomes_readable(run.monitor_pidfd.get()));
+  REQUIRE(readable(run.monitor_pidfd.get()));
   CHECK(world.driver->sweep(key).empty());
 }
 

@@ -9,7 +9,7 @@ using namespace troupe;
 
 namespace {
 
-const std::string head{"btrfs-stream\0\1\0\0\0", 17};
+const std::string stream_header{"btrfs-stream\0\1\0\0\0", 17};
 
 uint32_t sum_of(std::string_view data) {
   uint32_t sum = 0;
@@ -61,7 +61,7 @@ const std::string times = attribute(10, little(uint64_t{7}) + little(uint32_t{8}
 
 TEST_CASE("commands of a stream are read with their attributes") {
   given from{
-      head +
+      stream_header +
       command(send_verb::write, attribute(15, "a/b") + attribute(18, little(uint64_t{5})) + attribute(19, "data")) +
       command(send_verb::set_times, attribute(15, "a") + times + attribute(12, "odd")) + command(send_verb::end, "")};
   auto written = from.stream.next();
@@ -78,7 +78,7 @@ TEST_CASE("commands of a stream are read with their attributes") {
 }
 
 TEST_CASE("a stream that is cut off or changed anywhere is refused") {
-  auto whole = head + command(send_verb::make_file, attribute(15, "path")) + command(send_verb::end, "");
+  auto whole = stream_header + command(send_verb::make_file, attribute(15, "path")) + command(send_verb::end, "");
   REQUIRE(end_of(whole) == std::nullopt);
   for (size_t size = 0; size < whole.size(); ++size) CHECK(end_of(whole.substr(0, size)) == fault::invalid);
   for (size_t at = 0; at < whole.size(); ++at) {
@@ -90,7 +90,7 @@ TEST_CASE("a stream that is cut off or changed anywhere is refused") {
 
 TEST_CASE("attributes that are missing, twice, too long or of another size are refused") {
   auto refused = [](send_verb verb, const std::string& body) {
-    return end_of(head + command(verb, body) + command(send_verb::end, "")) == fault::invalid;
+    return end_of(stream_header + command(verb, body) + command(send_verb::end, "")) == fault::invalid;
   };
   CHECK(refused(send_verb::make_file, ""));
   CHECK(refused(send_verb::make_file, attribute(15, "a") + attribute(15, "b")));
@@ -99,7 +99,7 @@ TEST_CASE("attributes that are missing, twice, too long or of another size are r
   CHECK(refused(send_verb::truncate, attribute(15, "a") + attribute(4, "1234")));
   CHECK(refused(send_verb::set_times,
                 attribute(15, "a") + attribute(10, std::string(12, '\xff')) + attribute(11, std::string(12, '\0'))));
-  CHECK(end_of(head + command(static_cast<send_verb>(25), "")) == fault::unsupported);
+  CHECK(end_of(stream_header + command(static_cast<send_verb>(25), "")) == fault::unsupported);
 }
 
 TEST_CASE("ids of subvolumes are read as they are written") {

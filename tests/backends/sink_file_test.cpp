@@ -11,10 +11,10 @@ using namespace troupe;
 
 namespace {
 
-struct scratch {
+struct sink_directory {
   std::string path = "/tmp/troupe-sink-XXXXXX";
-  scratch() { REQUIRE(::mkdtemp(path.data())); }
-  ~scratch() { std::filesystem::remove_all(path); }
+  sink_directory() { REQUIRE(::mkdtemp(path.data())); }
+  ~sink_directory() { std::filesystem::remove_all(path); }
 
   std::string file(const std::string& name = "out") const { return path + "/" + name; }
   std::string text(const std::string& name = "out") const {
@@ -34,7 +34,7 @@ sink_progress write(sink_writer& sink, std::initializer_list<std::string> data) 
 } // namespace
 
 TEST_CASE("a file sink appends one line per event", "[sink]") {
-  scratch folder;
+  sink_directory folder;
   for (int run = 0; run < 2; ++run) {
     auto sink = make_file_sink(folder.path, "out");
     auto done = write(*sink, {"{1}", "{2}"});
@@ -47,7 +47,7 @@ TEST_CASE("a file sink appends one line per event", "[sink]") {
 }
 
 TEST_CASE("a file sink goes on in a new file when its file was moved away", "[sink]") {
-  scratch folder;
+  sink_directory folder;
   auto sink = make_file_sink(folder.path, "out");
   write(*sink, {"{1}"});
   std::filesystem::rename(folder.file(), folder.file("out.1"));
@@ -66,14 +66,14 @@ TEST_CASE("a line that a crash tore is cut off before more is written", "[sink]"
       {std::string(10'000, 'x'), ""},
       {"{1}\n" + std::string(10'000, 'x'), "{1}\n"},
   }));
-  scratch folder;
+  sink_directory folder;
   std::ofstream{folder.file()} << found;
   CHECK(write(*make_file_sink(folder.path, "out"), {"{9}"}).accepted == 1);
   CHECK(folder.text() == kept + "{9}\n");
 }
 
 TEST_CASE("a file sink writes into files only, and follows no link", "[sink]") {
-  scratch folder;
+  sink_directory folder;
   SECTION("link") { std::filesystem::create_symlink(folder.file("elsewhere"), folder.file()); }
   SECTION("pipe") { REQUIRE(::mkfifo(folder.file().c_str(), 0600) == 0); }
   SECTION("directory") { std::filesystem::create_directory(folder.file()); }
@@ -86,7 +86,7 @@ TEST_CASE("a file sink writes into files only, and follows no link", "[sink]") {
 }
 
 TEST_CASE("a file sink that cannot write says so and recovers", "[sink]") {
-  scratch folder;
+  sink_directory folder;
   auto sink = make_file_sink(folder.path, "out");
   std::filesystem::create_directory(folder.file());
   CHECK(write(*sink, {"{1}"}).failure);
@@ -98,7 +98,7 @@ TEST_CASE("a file sink that cannot write says so and recovers", "[sink]") {
 }
 
 TEST_CASE("two writers of one file do not cut each other's lines", "[sink]") {
-  scratch folder;
+  sink_directory folder;
   auto first = make_file_sink(folder.path, "out");
   write(*first, {"{1}"});
   auto second = make_file_sink(folder.path, "out");

@@ -25,7 +25,7 @@ std::string render(std::string_view source) {
   return *out;
 }
 
-error refusal(std::string_view source) {
+error template_error(std::string_view source) {
   auto out = render_template(source, context());
   INFO(source.substr(0, 200));
   REQUIRE_FALSE(out.has_value());
@@ -102,7 +102,7 @@ TEST_CASE("what the template engine does not know is an error that names it") {
       {"{% for x in path %}{% endfor %}", "maps only"},
       {"{% if a < b %}{% endif %}", "<"},
   }));
-  auto error = refusal(source);
+  auto error = template_error(source);
   CHECK(error.code == fault::unsupported);
   CHECK_THAT(error.message, has_text(word));
 }
@@ -113,19 +113,19 @@ TEST_CASE("broken templates are refused") {
                          "{{ (a }}", "{{ a | }}", "{{ a|default }}", "{{ a|upper:\"x\" }}", "{{ config_get(\"a\") }}",
                          "{% for in config %}{% endfor %}", "{% for x config %}{% endfor %}", "{% if %}{% endif %}",
                          "{{ a not b }}", "{# never closed", "{{", "{%", "{#", "{{ 99999999999999999999 }}");
-  CHECK(refusal(source).code == fault::invalid);
+  CHECK(template_error(source).code == fault::invalid);
 }
 
 TEST_CASE("templates cannot take unbounded time, depth or space") {
-  CHECK(refusal("{{ " + repeated("(", 100'000) + "a" + repeated(")", 100'000) + " }}").code == fault::too_large);
-  CHECK(refusal(repeated("{% if a %}", 10'000) + repeated("{% endif %}", 10'000)).code == fault::too_large);
-  CHECK(refusal("{{ a" + repeated("|upper", 100'000) + " }}").code == fault::too_large);
-  CHECK(refusal("{% if a" + repeated(" or a", 100'000) + " %}{% endif %}").code == fault::too_large);
+  CHECK(template_error("{{ " + repeated("(", 100'000) + "a" + repeated(")", 100'000) + " }}").code == fault::too_large);
+  CHECK(template_error(repeated("{% if a %}", 10'000) + repeated("{% endif %}", 10'000)).code == fault::too_large);
+  CHECK(template_error("{{ a" + repeated("|upper", 100'000) + " }}").code == fault::too_large);
+  CHECK(template_error("{% if a" + repeated(" or a", 100'000) + " %}{% endif %}").code == fault::too_large);
   CHECK(render("{% if " + repeated("not ", 10'000) + "true %}y{% endif %}") == "y");
-  CHECK(refusal(std::string(2 << 20, ' ')).code == fault::too_large);
+  CHECK(template_error(std::string(2 << 20, ' ')).code == fault::too_large);
   std::string nested = "x";
   for (int i = 0; i < 20; ++i) nested = "{% for k in config %}" + nested + "{% endfor %}";
-  CHECK(refusal(nested).code == fault::too_large);
+  CHECK(template_error(nested).code == fault::too_large);
 
   auto large = context();
   large.config["user.big"] = std::string(600'000, 'b');

@@ -85,6 +85,8 @@ class UnityTest(unittest.TestCase):
                               ("struct x {\n  int a;\n};", "void x(int) {}"),
                               ("enum { a, x };", "const char* x[] = {};"),
                               ("using x = int;", "using x = long;"),
+                              ("void x(work a) {}", "void x(const work& a) {}"),
+                              ("void x(std::string_view a) {}", "void x(const std::string& a) {}"),
                               ("int x(const std::string& name, int size = 0) { return 1; }", "void x(const std::string& key,\n       int) {}")]:
             with self.subTest(first):
                 self.assertEqual(self.clashes(first, second), ["net/b.cpp:3: x is also in net/a.cpp, and they may be compiled together"])
@@ -99,6 +101,11 @@ class UnityTest(unittest.TestCase):
                 self.assertEqual(self.clashes(first, second), [])
         for alone in ("net/bridge/b.cpp", "net/main_b.cpp"):
             self.assertEqual(self.clashes("int x;", "int x;", alone), [])
+
+    def test_the_unit_tests_of_a_directory_are_compiled_together_too(self):
+        text = "using namespace troupe;\nnamespace {\nint x;\n}\n"
+        found = self.found({f"tests/net/{name}.cpp": text for name in ("a_test", "b_test", "probe")})[1]
+        self.assertEqual(found, ["tests/net/b_test.cpp:3: x is also in tests/net/a_test.cpp, and they may be compiled together"])
 
     def test_a_file_local_name_does_not_disturb_a_header_of_its_neighbours(self):
         files = {"messages/x.hpp": "namespace troupe {\nint x(int a);\n}\n", "net/b.cpp": '#include "messages/x.hpp"\nint y = x(1);\n'}

@@ -13,8 +13,8 @@ using namespace troupe;
 namespace {
 
 /// A tree with one file, "0123456789", and things around it that are nobody's business.
-struct scene {
-  scene() {
+struct web_scene {
+  web_scene() {
     std::string made = std::filesystem::temp_directory_path() / "tr-web-XXXXXX";
     path = ::mkdtemp(made.data());
     std::filesystem::create_directories(path + "/tree/images/folder");
@@ -26,7 +26,7 @@ struct scene {
     ::mkfifo((path + "/tree/images/pipe").c_str(), 0600);
     tree = unique_fd{::open((path + "/tree").c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC)};
   }
-  ~scene() { std::filesystem::remove_all(path); }
+  ~web_scene() { std::filesystem::remove_all(path); }
 
   file_answer ask(file_request request) const { return answer_from(tree.get(), request); }
   int status(const std::string& target) const { return ask({"GET", target}).status; }
@@ -44,7 +44,7 @@ std::string header(const file_answer& answer, const std::string& name) {
 } // namespace
 
 TEST_CASE("only files of the tree are served", "[cli][web]") {
-  scene s;
+  web_scene s;
   for (auto* good : {"/images/file", "//images//file", "/images/file?x=/..", "/images/fi%6ce", "/images/near"})
     CHECK(s.status(good) == 200);
   for (auto* bad : {"/",
@@ -75,7 +75,7 @@ TEST_CASE("only files of the tree are served", "[cli][web]") {
 }
 
 TEST_CASE("a range of a file is a part of it", "[cli][web]") {
-  scene s;
+  web_scene s;
   struct {
     const char* range;
     int status;
@@ -108,7 +108,7 @@ TEST_CASE("a range of a file is a part of it", "[cli][web]") {
 }
 
 TEST_CASE("a client that has the file is told so", "[cli][web]") {
-  scene s;
+  web_scene s;
   auto first = s.ask({"GET", "/images/file"});
   auto tag = header(first, "ETag"), date = header(first, "Last-Modified");
   auto status = [&](std::string_view none_match, std::string_view since) {

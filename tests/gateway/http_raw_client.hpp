@@ -176,6 +176,6 @@ inline http_response text_reply(std::string text, int status = 200) {
   return made;
 }
 
-inline constexpr std::string_view get = "GET /1.0 HTTP/1.1\r\nHost: unix.socket\r\n\r\n";
+inline constexpr std::string_view get_request = "GET /1.0 HTTP/1.1\r\nHost: unix.socket\r\n\r\n";
 
 } // namespace troupe::test

@@ -71,8 +71,6 @@ public:
   std::unique_ptr<process> dnsmasq;
 };
 
-bool has(const std::string& text, const std::string& part) { return text.find(part) != std::string::npos; }
-
 bool has_global_v6(const guest& in, const std::string& prefix) {
   auto links = list_links_of(in.pid()).value();
   for (auto& link : links)

@@ -21,8 +21,6 @@ bridge_plan plan_of(const std::string& name, const std::string& third, config_ma
 
 firewall_table rules(const bridge_plan& plan) { return bridge_firewall(plan).value(); }
 
-bool has(const std::string& text, const std::string& part) { return text.find(part) != std::string::npos; }
-
 struct clean_table {
   clean_table() { enter_own_network(); }
   ~clean_table() { CHECK(apply_firewall(table, {})); }

@@ -18,8 +18,6 @@ using namespace troupe::test;
 
 namespace {
 
-bool has(const std::string& text, const std::string& part) { return text.find(part) != std::string::npos; }
-
 std::string shown(const std::vector<std::string>& command, pid_t within = 0) { return run(command, within).output; }
 
 nic_rules strict_card() {

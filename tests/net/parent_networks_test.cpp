@@ -30,8 +30,6 @@ std::string refusal_of(const managed_network& wanted, const managed_network* bef
   return done.error().message;
 }
 
-bool has(const std::string& text, const std::string& part) { return text.find(part) != std::string::npos; }
-
 /// A pair of links, to be a parent.
 struct spare_links {
   spare_links() {

@@ -85,4 +85,6 @@ bool eventually(const std::function<bool()>& done);
 std::string read_file(const std::string& path);
 void write_file(const std::string& path, const std::string& content, mode_t mode = 0644);
 
+inline bool has(const std::string& text, const std::string& part) { return text.find(part) != std::string::npos; }
+
 } // namespace troupe::test

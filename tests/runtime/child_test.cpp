@@ -1,5 +1,6 @@
 #include "runtime/child.hpp"
 #include "runtime/loop.hpp"
+#include "tests/runtime/on_loop.hpp"
 #include "tests/support/catch.hpp"
 
 #include <algorithm>
@@ -63,13 +64,6 @@ void wait_for_end(int pidfd) {
 }
 
 unique_fd pidfd_of(pid_t pid) { return unique_fd{static_cast<int>(::syscall(SYS_pidfd_open, pid, 0))}; }
-
-template <class Work>
-void on(loop& l, Work work) {
-  std::packaged_task<void()> task{std::move(work)};
-  l.post([&task] { task(); });
-  task.get_future().get();
-}
 
 } // namespace
 

@@ -1,5 +1,6 @@
 #include "messages/unique_fd.hpp"
 #include "runtime/loop.hpp"
+#include "tests/runtime/on_loop.hpp"
 #include "tests/support/catch.hpp"
 
 #include <array>
@@ -20,16 +21,7 @@ using troupe::unique_fd;
 
 namespace {
 
-/// Runs `work` on the loop's thread and waits for it.
-template <class Work>
-auto on(loop& l, Work work) {
-  std::packaged_task<decltype(work())()> task{std::move(work)};
-  auto result = task.get_future();
-  l.post([&task] { task(); });
-  return result.get();
-}
-
-std::pair<unique_fd, unique_fd> make_pipe() {
+std::pair<unique_fd, unique_fd> pipe_pair() {
   int ends[2];
   REQUIRE(::pipe2(ends, O_CLOEXEC) == 0);
   return {unique_fd{ends[0]}, unique_fd{ends[1]}};
@@ -134,7 +126,7 @@ TEST_CASE("a timer of a destroyed owner never fires") {
 
 TEST_CASE("a watched pipe is reported each time it is readable") {
   loop l{"watch"};
-  auto [reader, writer] = make_pipe();
+  auto [reader, writer] = pipe_pair();
   std::array<std::promise<char>, 2> got;
   size_t next = 0;
   auto watch = on(l, [&, fd = reader.get()] {
@@ -153,7 +145,7 @@ TEST_CASE("a watched pipe is reported each time it is readable") {
 
 TEST_CASE("the end of a pipe's writer is readable") {
   loop l{"hangup"};
-  auto [reader, writer] = make_pipe();
+  auto [reader, writer] = pipe_pair();
   std::promise<ssize_t> ended;
   loop::handle_ptr watch;
   l.post([&, fd = reader.get()] {
@@ -175,7 +167,7 @@ TEST_CASE("what cannot be polled has no watch") {
 TEST_CASE("handles may outlive their loop, and their callbacks die with it") {
   auto held = std::make_shared<int>(1);
   std::vector<loop::handle_ptr> handles;
-  auto [reader, writer] = make_pipe();
+  auto [reader, writer] = pipe_pair();
   {
     loop l{"short"};
     l.post([&, fd = reader.get()] {

@@ -1,4 +1,5 @@
 #include "actors/config/config_keys.hpp"
+#include "tests/actors/config/refusal.hpp"
 #include "tests/support/catch.hpp"
 
 #include <algorithm>
@@ -7,14 +8,9 @@ using namespace troupe;
 
 namespace {
 
-std::optional<fault> refused(const outcome<void>& result) {
-  return result ? std::nullopt : std::optional{result.error().code};
-}
 std::optional<fault> config(const std::string& key, const std::string& value) {
   return refused(check_instance_config({{key, value}}));
 }
-
-constexpr std::nullopt_t fine = std::nullopt;
 
 } // namespace
 

@@ -1,5 +1,6 @@
 #include "actors/config/config_keys.hpp"
 #include "actors/config/device_options.hpp"
+#include "tests/actors/config/refusal.hpp"
 #include "tests/support/catch.hpp"
 
 #include <algorithm>
@@ -9,12 +10,7 @@ using namespace troupe;
 
 namespace {
 
-std::optional<fault> refused(const outcome<void>& result) {
-  return result ? std::nullopt : std::optional{result.error().code};
-}
 std::optional<fault> device(config_map keys) { return refused(check_devices({{"d", std::move(keys)}})); }
-
-constexpr std::nullopt_t fine = std::nullopt;
 
 config_map nic(config_map more) {
   more["type"] = "nic";

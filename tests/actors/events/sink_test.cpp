@@ -15,12 +15,12 @@ using namespace troupe::test;
 
 namespace {
 
-using answer = std::function<sink_progress(std::span<const sink_record>)>;
+using sink_reply = std::function<sink_progress(std::span<const sink_record>)>;
 
 /// A receiver that does what the test says, and keeps what it took.
 class receiver final : public sink_writer {
 public:
-  explicit receiver(answer how) : how_{std::move(how)} {}
+  explicit receiver(sink_reply how) : how_{std::move(how)} {}
 
   sink_progress write(std::span<const sink_record> records) override {
     auto done = how_(records);
@@ -57,7 +57,7 @@ private:
   std::mutex lock_;
   std::condition_variable changed_;
   std::vector<sink_record> taken_;
-  answer how_;
+  sink_reply how_;
   size_t largest_ = 0;
   bool stopped_ = false;
 };
@@ -94,7 +94,7 @@ struct sink_stage : stage {
     log().set_level(level);
   }
 
-  void begin_sink(answer how = all) {
+  void begin_sink(sink_reply how = all) {
     there = std::make_shared<receiver>(std::move(how));
     actor = system.spawn(
         [this, to = there](caf::event_based_actor* self) { return sink(self, *with, threads, "one", to); });

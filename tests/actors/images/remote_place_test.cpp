@@ -14,7 +14,7 @@ namespace {
 const std::string one(64, 'a'), two(64, 'b');
 constexpr int64_t hour = 3600, day = 24 * hour;
 
-struct stage {
+struct remote_stage {
   folder home;
   std::unique_ptr<store> db = open_db(home.path);
 
@@ -53,7 +53,7 @@ image_place place(const std::string& server) { return {"simplestreams", server};
 } // namespace
 
 TEST_CASE("a restricted project uses public servers, or those that it names") {
-  stage s;
+  remote_stage s;
   s.project("free", {{"restricted", "false"}, {"restricted.images.servers", "a.example"}});
   s.project("bound", {{"restricted", "true"}});
   s.project("listed", {{"restricted", "true"}, {"restricted.images.servers", "a.example, b.example:8443"}});
@@ -90,7 +90,7 @@ TEST_CASE("an answer is found by who asks the same, and by nobody else") {
 }
 
 TEST_CASE("an image that was fetched for a launch goes when nobody has used it for ten days") {
-  stage s;
+  remote_stage s;
   auto now = now_seconds();
   auto cached = [](schema::ImageSpec::Builder i) { i.setCached(true); };
   s.image(one, now - 20 * day, cached);
@@ -107,7 +107,7 @@ TEST_CASE("an image that was fetched for a launch goes when nobody has used it f
 }
 
 TEST_CASE("an image that is kept up to date is looked for some hours after its server has answered") {
-  stage s;
+  remote_stage s;
   auto now = now_seconds();
   auto asked = place("https://a.example");
   asked.what = {"debian/12", "container", "x86_64"};

@@ -9,12 +9,12 @@ using namespace troupe;
 namespace {
 
 /// Networks on a link of the host, and cards that want to be on them.
-struct scene {
+struct ports_scene {
   folder at;
   std::unique_ptr<store> db = open_db(at.path);
   device_map devices{{"root", {{"type", "disk"}, {"path", "/"}, {"pool", "p"}}}};
 
-  scene() {
+  ports_scene() {
     batch first;
     first.writes = {put(table::pools, "p", message<schema::PoolSpec>{}),
                     network("up", "macvlan", {{"parent", "eth7"}, {"vlan", "5"}, {"mtu", "1400"}}),
@@ -46,7 +46,7 @@ bool has(const std::string& text, std::string_view part) { return text.find(part
 } // namespace
 
 TEST_CASE("a card is what its network decides, on the host and not in what people see") {
-  scene s;
+  ports_scene s;
   auto said = s.with_card({{"network", "up"}, {"hwaddr", "00:16:3e:00:00:01"}});
   auto nic = nics_of(with_ports(s.db->read(), said)).at(0);
   CHECK(nic.kind == nic_kind::macvlan);
@@ -62,7 +62,7 @@ TEST_CASE("a card is what its network decides, on the host and not in what peopl
 }
 
 TEST_CASE("a card says nothing that its network decides, or that its kind does not have") {
-  scene s;
+  ports_scene s;
   CHECK(s.refusal_of({{"network", "up"}, {"name", "wan"}}).empty());
   for (auto [option, value] : {std::pair{"vlan", "6"}, {"mtu", "1300"}})
     CHECK(has(s.refusal_of({{"network", "up"}, {option, value}}), "it comes from network \"up\""));
@@ -75,7 +75,7 @@ TEST_CASE("a card says nothing that its network decides, or that its kind does n
 }
 
 TEST_CASE("an instance has a link of the host once") {
-  scene s;
+  ports_scene s;
   s.devices["wan"] = {{"type", "nic"}, {"nictype", "physical"}, {"parent", "eth8"}};
   auto good = check_together(s.db->read(), s.with_card({{"network", "lab"}}), nullptr);
   REQUIRE_FALSE(good);

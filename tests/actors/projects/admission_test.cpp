@@ -27,23 +27,23 @@ struct rule {
       false; // over all instances: a snapshot takes nothing of it, and who takes no more than before may go on
 };
 
-const config_map restricted{{"restricted", "true"}, {"restricted.snapshots", "allow"}};
+const config_map restricted_config{{"restricted", "true"}, {"restricted.snapshots", "allow"}};
 
 const std::vector<rule>& rules() {
   static const std::vector<rule> all{
-      {restricted,
+      {restricted_config,
        {},
        {{{"raw.lxc", "lxc.environment = A=b"}}, {}},
        "Config key \"raw.lxc\" is not allowed in project \"PROJECT\" (restricted.containers.lowlevel=block)"},
-      {restricted,
+      {restricted_config,
        {},
        {{{"security.privileged", "true"}}, {}},
        "A privileged container is not allowed in project \"PROJECT\" (restricted.containers.privilege=unprivileged)"},
-      {restricted,
+      {restricted_config,
        {},
        {{}, {{"eth1", {{"type", "nic"}, {"nictype", "p2p"}}}}},
        "Device \"eth1\" is not allowed in project \"PROJECT\" (restricted.devices.nic=managed)"},
-      {restricted,
+      {restricted_config,
        {},
        {{}, {{"data", {{"type", "disk"}, {"source", "/srv"}, {"path", "/srv"}}}}},
        "Device \"data\" is not allowed in project \"PROJECT\" (restricted.devices.disk=managed)"},
@@ -111,7 +111,7 @@ snapshot_record snapshot_of(const settings& from) {
   });
 }
 
-using answer = std::optional<outcome<operation_record>>;
+using admission_result = std::optional<outcome<operation_record>>;
 
 /// Project "ruled" has the rule, or none yet, and project "free" has none. The actors plan; nothing is done.
 struct scene {
@@ -174,7 +174,7 @@ struct scene {
   }
   template <class Request>
   outcome<operation_record> ask_for(role whom, Request request) {
-    auto out = std::make_shared<answer>();
+    auto out = std::make_shared<admission_result>();
     d.system.spawn([this, out, whom, request](caf::event_based_actor* self) {
       ask<operation_record>(self, with.find(whom), request,
                             [out](const outcome<operation_record>& got) { *out = got; });

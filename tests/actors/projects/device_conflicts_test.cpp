@@ -24,11 +24,11 @@ message<schema::InstanceSpec> instance(const char* name, const config_map& confi
 }
 
 /// Network br0 (10.1.2.1/24) and instance old, which has 10.1.2.50 there.
-struct stage {
+struct conflict_stage {
   folder at;
   std::unique_ptr<store> db = open_db(at.path);
 
-  stage() {
+  conflict_stage() {
     enter(put(table::networks, "default/br0",
               network("br0", {{"ipv4.address", "10.1.2.1/24"}, {"ipv6.address", "none"}})));
     enter(put(table::instances, "default/old",
@@ -60,7 +60,7 @@ bool has(const std::string& text, const std::string& part) { return text.find(pa
 } // namespace
 
 TEST_CASE("two devices do not share a path or a name") {
-  stage s;
+  conflict_stage s;
   config_map a{{"type", "disk"}, {"source", "/a"}, {"path", "/opt"}},
       b{{"type", "disk"}, {"source", "/b"}, {"path", "opt/"}};
   CHECK(has(s.refused({{"a", a}, {"b", b}}), "\"b\": its path /opt is already used by device \"a\""));
@@ -77,7 +77,7 @@ TEST_CASE("two devices do not share a path or a name") {
 }
 
 TEST_CASE("a fixed address is one that its network can give, and nobody else's") {
-  stage s;
+  conflict_stage s;
   CHECK(s.refused({{"eth0", s.card("10.1.2.40")}}).empty());
   CHECK(has(s.refused({{"eth0", s.card("10.9.2.40")}}), "outside of the subnet 10.1.2.0/24"));
   CHECK(has(s.refused({{"eth0", s.card("10.1.2.1")}}), "of network br0 itself"));
@@ -98,7 +98,7 @@ TEST_CASE("a fixed address is one that its network can give, and nobody else's")
 }
 
 TEST_CASE("who has an address keeps it, and so does a copy that stands by") {
-  stage s;
+  conflict_stage s;
   CHECK(s.refused({{"eth0", s.card("10.1.2.50")}}, {}, "old").empty());
   CHECK(s.refused({{"eth0", s.card("10.1.2.50")}}, {{"volatile.eth0.hwaddr", "00:16:3e:00:00:01"}}).empty());
   auto card = s.card("");
@@ -109,7 +109,7 @@ TEST_CASE("who has an address keeps it, and so does a copy that stands by") {
 }
 
 TEST_CASE("a proxy by the firewall leads to the instance's own address") {
-  stage s;
+  conflict_stage s;
   config_map proxy{{"type", "proxy"}, {"nat", "true"}, {"listen", "tcp:10.1.2.1:80"}, {"connect", "tcp:0.0.0.0:80"}};
   CHECK(s.refused({{"eth0", s.card("10.1.2.40")}, {"web", proxy}}).empty());
   CHECK(has(s.refused({{"eth0", s.card("")}, {"web", proxy}}), "needs a NIC with a static IP address"));

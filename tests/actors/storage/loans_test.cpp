@@ -46,7 +46,7 @@ struct lending_storage : fake_storage {
 };
 
 /// The pools "p" and "q" on such drivers, and an instance "c1" on "p", whose processes are fakes.
-struct scene {
+struct loan_scene {
   spdlog::level::level_enum level = log().level();
   folder disk;
   std::unique_ptr<store> db = open_db(disk.path);
@@ -60,7 +60,7 @@ struct scene {
   services with{d.system, io, blocking, *db, containers, containers, files, state_dir{}, "m1", {1'000'000, 65536}};
   std::vector<caf::actor> actors;
 
-  scene() {
+  loan_scene() {
     log().set_level(spdlog::level::off);
     with.dir.logs = disk.path;
     std::ofstream{disk.path + "/" + fingerprint} << "an image";
@@ -91,7 +91,7 @@ struct scene {
     enter(role::operations, d.system.spawn([this](caf::event_based_actor* self) { return operations(self, with); }));
     d.run();
   }
-  ~scene() {
+  ~loan_scene() {
     containers.starting.open();
     for (auto& each : actors) caf::anon_send_exit(each, caf::exit_reason::kill);
     d.run();
@@ -168,7 +168,7 @@ struct scene {
 } // namespace
 
 TEST_CASE("A volume is lent for as long as an actor keeps the answer") {
-  scene s;
+  loan_scene s;
   auto one = s.borrower(), two = s.borrower();
   s.until([&] { return s.p->loans(c1) == 2; });
   s.fail_actor(one);
@@ -178,7 +178,7 @@ TEST_CASE("A volume is lent for as long as an actor keeps the answer") {
 }
 
 TEST_CASE("A volume stays lent when the actors of its pool fail, and there is one driver for all") {
-  scene s;
+  loan_scene s;
   auto one = s.borrower();
   s.until([&] { return s.p->loans(c1) == 1; });
   s.fail_actor(s.with.find(role::pools)); // with the pools' own
@@ -191,7 +191,7 @@ TEST_CASE("A volume stays lent when the actors of its pool fail, and there is on
 }
 
 TEST_CASE("An image's volume is given back when its unpacking has failed") {
-  scene s;
+  loan_scene s;
   std::ofstream{s.disk.path + "/unpack"} << "#!/bin/sh\nexit 1\n";
   std::filesystem::permissions(s.disk.path + "/unpack", std::filesystem::perms::owner_all);
   CHECK_FALSE(s.act("volume.clone", {{"pool", "p"}, {"image", fingerprint}, {"volume", "c2"}}));
@@ -201,7 +201,7 @@ TEST_CASE("An image's volume is given back when its unpacking has failed") {
 }
 
 TEST_CASE("A volume that is copied to another pool is borrowed for the copy") {
-  scene s;
+  loan_scene s;
   config_map copy{{"pool", "q"}, {"volume", "c1"}, {"from_pool", "p"}, {"from", "c1"}};
   CHECK(s.act("volume.copy", copy));
   CHECK(s.q->has(c1));
@@ -214,7 +214,7 @@ TEST_CASE("A volume that is copied to another pool is borrowed for the copy") {
 }
 
 TEST_CASE("An instance has its volume from its start to its end") {
-  scene s;
+  loan_scene s;
   REQUIRE(s.change("start") == state::SUCCEEDED);
   CHECK(s.p->loans(c1) == 1);
   SECTION("when it is stopped") { REQUIRE(s.change("stop") == state::SUCCEEDED); }
@@ -236,7 +236,7 @@ TEST_CASE("An instance has its volume from its start to its end") {
 }
 
 TEST_CASE("An instance that does not start has no volume") {
-  scene s;
+  loan_scene s;
   s.containers.set_failing({"start"});
   CHECK(s.change("start") == state::FAILED);
   CHECK(s.p->was_lent(c1));
@@ -244,7 +244,7 @@ TEST_CASE("An instance that does not start has no volume") {
 }
 
 TEST_CASE("An instance that ended while no daemon ran is let go") {
-  scene s;
+  loan_scene s;
   REQUIRE(s.change("start") == state::SUCCEEDED);
   s.fail_actor(s.with.find(role::instances));
   s.until([&] { return s.p->loans(c1) == 0; });

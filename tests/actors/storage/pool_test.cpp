@@ -13,7 +13,7 @@ using namespace troupe;
 
 namespace {
 
-const std::string fingerprint(64, 'a');
+const std::string pool_image(64, 'a');
 
 /// One pool actor on a fake driver, and an unpacker that takes for ever.
 struct scene {
@@ -35,9 +35,9 @@ struct scene {
     log().set_level(spdlog::level::off);
     std::ofstream{disk.path + "/unpack"} << "#!/bin/sh\nexec sleep 1000\n";
     std::filesystem::permissions(disk.path + "/unpack", std::filesystem::perms::owner_all);
-    std::ofstream{disk.path + "/" + fingerprint} << "an image";
+    std::ofstream{disk.path + "/" + pool_image} << "an image";
     batch first;
-    first.writes = {put(table::images, in_project("default", fingerprint), message<schema::ImageSpec>{}),
+    first.writes = {put(table::images, in_project("default", pool_image), message<schema::ImageSpec>{}),
                     put(table::projects, "default", message<schema::ProjectSpec>{}),
                     put(table::pools, "p", message<schema::PoolSpec>{})};
     REQUIRE(db->commit(std::span{&first, 1}).front());
@@ -69,7 +69,7 @@ struct scene {
   }
   void until(const std::function<bool()>& done) { deliver_until(d, done); }
   saga_step clone(const std::string& volume) {
-    return {"volume.clone", {{"pool", "p"}, {"image", fingerprint}, {"volume", volume}}};
+    return {"volume.clone", {{"pool", "p"}, {"image", pool_image}, {"volume", volume}}};
   }
   void act(const std::string& operation, const std::string& volume) {
     d.system.spawn([=, this](caf::event_based_actor* self) {
@@ -106,13 +106,13 @@ TEST_CASE("Who waits for an image is let go at once, and with the last of them i
   s.interrupt("two");
   CHECK(s.history == std::vector<std::string>{"one cancelled", "two cancelled"});
   s.until([&] { return s.driver->ended == 1; });
-  CHECK_FALSE(s.driver->has("images/" + fingerprint));
+  CHECK_FALSE(s.driver->has("images/" + pool_image));
   CHECK_FALSE(s.driver->has("containers/c1"));
 }
 
 TEST_CASE("An undoing waits for the act that is still going on") {
   scene s;
-  CHECK(s.driver->seal_volume({"images", fingerprint}));
+  CHECK(s.driver->seal_volume({"images", pool_image}));
   s.driver->cloning.close();
   s.act("one", "c1");
   s.until([&] { return s.driver->cloning.somebody_waits(); });
@@ -126,7 +126,7 @@ TEST_CASE("An undoing waits for the act that is still going on") {
 
 TEST_CASE("An undoing waits for the last call of an act whose actor was killed") {
   scene s;
-  CHECK(s.driver->seal_volume({"images", fingerprint}));
+  CHECK(s.driver->seal_volume({"images", pool_image}));
   s.driver->cloning.close();
   s.act("one", "c1");
   s.until([&] { return s.driver->cloning.somebody_waits(); });

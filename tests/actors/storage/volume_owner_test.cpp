@@ -14,13 +14,13 @@ namespace {
 const volume_id a{"containers", "a"}, b{"containers", "b"};
 
 /// A dir pool, and the records and operations that there are.
-struct scene {
+struct owner_scene {
   folder disk;
   std::unique_ptr<store> db = open_db(disk.path);
   std::unique_ptr<storage_driver> driver =
       make_storage_driver("dir", {"p", disk.path + "/pool", disk.path + "/disks"}, {});
 
-  scene() {
+  owner_scene() {
     REQUIRE(driver->complete({}));
     REQUIRE(driver->create());
   }
@@ -87,7 +87,7 @@ fault fault_of(const outcome<void>& done) {
 } // namespace
 
 TEST_CASE("A creation that is undone leaves the volume that was renamed to its name") {
-  scene s;
+  owner_scene s;
   REQUIRE(s.make("old", a, "precious"));
   REQUIRE(s.commit({s.record("a", "precious")}));
   s.journal("renaming", journal_running);
@@ -102,7 +102,7 @@ TEST_CASE("A creation that is undone leaves the volume that was renamed to its n
 }
 
 TEST_CASE("A renaming that failed takes nothing back") {
-  scene s;
+  owner_scene s;
   REQUIRE(s.make("old", a, "precious"));
   REQUIRE(s.commit({s.record("a", "precious")}));
   s.journal("creating", journal_running);
@@ -114,7 +114,7 @@ TEST_CASE("A renaming that failed takes nothing back") {
 }
 
 TEST_CASE("A name is not free while the instance that has it is being renamed") {
-  scene s;
+  owner_scene s;
   REQUIRE(s.make("old", a, "precious"));
   REQUIRE(s.commit({s.record("a", "precious")}));
   s.journal("creating", journal_running);
@@ -129,7 +129,7 @@ TEST_CASE("A name is not free while the instance that has it is being renamed") 
 }
 
 TEST_CASE("A renaming that is undone leaves the volume that another one has brought to its name") {
-  scene s;
+  owner_scene s;
   const volume_id c{"containers", "c"};
   REQUIRE(s.make("old", a, "first"));
   REQUIRE(s.make("older", c, "second"));
@@ -152,7 +152,7 @@ TEST_CASE("A renaming that is undone leaves the volume that another one has brou
 }
 
 TEST_CASE("What follows a commit leaves what was made anew since") {
-  scene s;
+  owner_scene s;
   REQUIRE(s.make("old", a, "old"));
   REQUIRE(s.commit(s.deletion("deleting", "a")));
   SECTION("by an operation that has not ended") {
@@ -168,7 +168,7 @@ TEST_CASE("What follows a commit leaves what was made anew since") {
 }
 
 TEST_CASE("A new instance does not take the place of a volume that no record knows") {
-  scene s;
+  owner_scene s;
   REQUIRE(s.make("of later records", a, "precious"));
   s.journal("creating", journal_running);
   auto refused = s.make("creating", a);
@@ -179,7 +179,7 @@ TEST_CASE("A new instance does not take the place of a volume that no record kno
 }
 
 TEST_CASE("A new instance takes the place of what a failed operation has left") {
-  scene s;
+  owner_scene s;
   REQUIRE(s.make("failed", a, "left"));
   REQUIRE(s.commit({s.failure("failed")}));
   CHECK(s.make("creating", a));
@@ -187,7 +187,7 @@ TEST_CASE("A new instance takes the place of what a failed operation has left") 
 }
 
 TEST_CASE("A volume takes the place of another once") {
-  scene s;
+  owner_scene s;
   const volume_id copy{"containers", "a.copy"};
   REQUIRE(s.make("old", a, "old"));
   REQUIRE(s.make("restoring", copy, "restored"));
@@ -206,7 +206,7 @@ TEST_CASE("A volume takes the place of another once") {
 }
 
 TEST_CASE("What a release without marks has begun is undone by what the records say") {
-  scene s;
+  owner_scene s;
   auto unmarked = [&](const volume_id& volume) {
     return s.driver->fill_volume(volume, [](new_volume& into) -> outcome<void> {
       auto& directory = into.directory();
@@ -234,7 +234,7 @@ TEST_CASE("What a release without marks has begun is undone by what the records 
 }
 
 TEST_CASE("A pool is vacated of what nobody uses") {
-  scene s;
+  owner_scene s;
   REQUIRE(s.driver->create_volume({"images", "1234"}));
   REQUIRE(s.make("old", a));
   REQUIRE(s.commit({s.record("b", "")}));
@@ -247,7 +247,7 @@ TEST_CASE("A pool is vacated of what nobody uses") {
 }
 
 TEST_CASE("A pool does not go while something lies in it whose record was lost") {
-  scene s;
+  owner_scene s;
   REQUIRE(s.make("of lost records", a, "precious"));
   auto refused = vacate_pool(s.by("deleting"), false);
   CHECK(fault_of(refused) == fault::in_use);
@@ -259,7 +259,7 @@ TEST_CASE("A pool does not go while something lies in it whose record was lost")
 }
 
 TEST_CASE("What is being deleted is not lost, with and without a mark") {
-  scene s;
+  owner_scene s;
   REQUIRE(s.make("old", a));
   REQUIRE(s.driver->create_volume(b));
   for (auto& volume : {a, b}) {
@@ -274,7 +274,7 @@ namespace {
 /// Creations, renames and deletions of few names, a call of each at a time in an order that chance has chosen.
 class crowd {
 public:
-  crowd(scene& s, unsigned seed) : s_{s}, dice_{seed} {}
+  crowd(owner_scene& s, unsigned seed) : s_{s}, dice_{seed} {}
 
   void run(int operations) {
     std::vector<std::function<bool()>> at_work;
@@ -366,7 +366,7 @@ private:
     };
   }
 
-  scene& s_;
+  owner_scene& s_;
   std::minstd_rand dice_;
   std::set<std::string> busy_;     // one change of each instance after the other
   std::set<std::string> reserved_; // one creation of each name
@@ -380,7 +380,7 @@ TEST_CASE("Whatever happens at once, each instance keeps its own volume") {
   auto seed = given ? static_cast<unsigned>(std::stoul(given)) : std::random_device{}();
   for (unsigned round = 0; round < 8; ++round) {
     INFO("TROUPE_SEED=" << seed + round);
-    scene s;
+    owner_scene s;
     crowd all{s, seed + round};
     all.run(60);
     all.check();

@@ -10,8 +10,6 @@ using namespace troupe;
 
 namespace {
 
-const volume_id image{"images", "1234abcd"}, c1{"containers", "c1"}, c2{"containers", "c2"};
-
 unique_fd open_dir(const std::string& path) {
   return unique_fd{open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
 }

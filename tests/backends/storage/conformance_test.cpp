@@ -10,7 +10,7 @@ using namespace troupe;
 
 namespace {
 
-const volume_id image{"images", "1234abcd"}, c1{"containers", "c1"}, c2{"containers", "c2"}, data{"custom", "data"};
+const volume_id data{"custom", "data"};
 
 size_t loops_of(const std::string& folder) {
   size_t count = 0;

@@ -11,8 +11,6 @@ using namespace troupe;
 
 namespace {
 
-const volume_id image{"images", "1234abcd"}, c1{"containers", "c1"}, c2{"containers", "c2"};
-
 // An overlay as whoever starts the container would mount it, but for the shift of the ids.
 void mount_root(const root_mount& root) {
   auto options = "lowerdir=" + root.lower + ",upperdir=" + root.upper + ",workdir=" + root.work;

@@ -3,12 +3,6 @@
 
 using namespace troupe;
 
-namespace {
-
-const volume_id c1{"containers", "c1"}, c2{"containers", "c2"};
-
-} // namespace
-
 TEST_CASE("a label moves with its volume, and goes with the pool", "[storage]") {
   auto name = GENERATE(as<std::string>{}, "dir", "btrfs");
   pool_fixture pool{name};

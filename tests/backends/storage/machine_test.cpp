@@ -12,8 +12,7 @@ using namespace troupe;
 namespace {
 
 constexpr uint64_t mib = 1 << 20;
-const volume_id image{"images", "1234abcd"}, v1{"virtual-machines", "v1"}, v2{"virtual-machines", "v2"};
-const volume_id kept{"snapshots", "5f0c"}, c1{"containers", "c1"};
+const volume_id v1{"virtual-machines", "v1"}, v2{"virtual-machines", "v2"};
 
 lent_place disk_of(storage_driver& driver, const volume_id& id) { return in(driver, id, "/root.img"); }
 

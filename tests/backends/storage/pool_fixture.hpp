@@ -160,3 +160,7 @@ struct pool_fixture {
 };
 
 } // namespace troupe
+
+// Outside the namespace, so that they hide nothing of the product.
+const troupe::volume_id image{"images", "1234abcd"}, c1{"containers", "c1"}, c2{"containers", "c2"};
+const troupe::volume_id kept{"snapshots", "5f0c"};

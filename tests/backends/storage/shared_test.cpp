@@ -6,8 +6,6 @@ using namespace troupe;
 
 namespace {
 
-const volume_id image{"images", "1234abcd"}, c1{"containers", "c1"};
-
 /// One member's pool in the folder.
 struct member_pool : pool_fixture {
   explicit member_pool(const scratch_folder& share)

@@ -10,8 +10,6 @@ using namespace troupe;
 
 namespace {
 
-const volume_id c1{"containers", "c1"}, c2{"containers", "c2"};
-
 unique_fd open_path(const std::string& path) {
   unique_fd fd{open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
   REQUIRE(fd);

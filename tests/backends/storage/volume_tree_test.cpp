@@ -7,8 +7,6 @@ using namespace troupe;
 
 namespace {
 
-const volume_id image{"images", "1234abcd"}, c1{"containers", "c1"}, kept{"snapshots", "5f0c"};
-
 // What a container on an overlay changed, removed, emptied and linked.
 void use(const root_mount& root) {
   auto options = "lowerdir=" + root.lower + ",upperdir=" + root.upper + ",workdir=" + root.work;

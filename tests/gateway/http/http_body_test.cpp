@@ -198,7 +198,7 @@ TEST_CASE("file ranges are streamed with bounded memory, between bytes in memory
   raw_client client{fixture.path};
   malloc_trim(0);
   auto before = resident_kib();
-  client.send(get);
+  client.send(get_request);
   CHECK(client.take_through("\r\n\r\n").find("Content-Length: " + std::to_string(size - 8 + 2)) != std::string::npos);
   CHECK(client.take(1) == "<");
   for (size_t at = 8; at < size; at += std::min<size_t>(1 << 20, size - at)) {
@@ -227,8 +227,8 @@ TEST_CASE("a client that stops reading a large reply is dropped after the time-o
                          },
                          limits};
   raw_client stuck{fixture.path}, reader{fixture.path};
-  stuck.send(get);
-  for (int i = 0; i < 5; ++i) REQUIRE(ask(reader, get).body.size() == big->size());
+  stuck.send(get_request);
+  for (int i = 0; i < 5; ++i) REQUIRE(ask(reader, get_request).body.size() == big->size());
   CHECK(eventually([&] { return fixture.server->connections() == 1; }));
   CHECK(big.use_count() <= 3); // ours, the handler's two
 }
@@ -247,7 +247,7 @@ TEST_CASE("the server ends in the middle of uploads and downloads") {
       spool_all};
   raw_client up{fixture.path}, down{fixture.path};
   up.send("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 100000000\r\n\r\n" + std::string(1 << 20, 'x'));
-  down.send(get);
+  down.send(get_request);
   down.take(1000);
   fixture.server.reset();
   CHECK(down.rest().size() < (4 << 20));

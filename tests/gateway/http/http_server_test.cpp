@@ -28,7 +28,7 @@ TEST_CASE("a kept-alive connection answers many requests") {
   server_fixture fixture{mirror_handler};
   raw_client client{fixture.path};
   for (int i = 0; i < 100; ++i) {
-    auto got = ask(client, get);
+    auto got = ask(client, get_request);
     REQUIRE(got.status == 200);
     REQUIRE(got.body == "GET /1.0 0 ");
   }
@@ -75,7 +75,7 @@ TEST_CASE("a chunked request body is decoded") {
       ask(client,
           "PUT /c HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\nA\r\n0123456789\r\n0\r\n\r\n");
   CHECK(got.body == "PUT /c 13 abc0123456789");
-  CHECK(ask(client, get).status == 200);
+  CHECK(ask(client, get_request).status == 200);
 }
 
 TEST_CASE("what a pipe gives is sent chunked, and the connection goes on") {
@@ -106,7 +106,7 @@ TEST_CASE("what a pipe gives is sent chunked, and the connection goes on") {
   CHECK(got.body.size() == 2000 * 1000 + 10);
   CHECK(got.body.starts_with("head aaaa"));
   CHECK(got.body.ends_with(" tail"));
-  CHECK(ask(client, get).status == 200);
+  CHECK(ask(client, get_request).status == 200);
   raw_client old{fixture.path};
   old.send("GET /pipe HTTP/1.0\r\n\r\n");
   auto head = old.take_through("\r\n\r\n");
@@ -264,7 +264,7 @@ TEST_CASE("a dropped request is answered 500, the first answer wins") {
   CHECK(got.body.find(R"("type":"error","status":"","status_code":0,"operation":"","error_code":500)") !=
         got.body.npos);
   CHECK(ask(client, "GET /throw HTTP/1.1\r\nHost: a\r\n\r\n").status == 500);
-  for (int i = 0; i < 50; ++i) REQUIRE(ask(client, get).body == "first");
+  for (int i = 0; i < 50; ++i) REQUIRE(ask(client, get_request).body == "first");
 }
 
 TEST_CASE("a client that goes away while it waits is noticed, one that only finished sending is answered") {
@@ -276,7 +276,7 @@ TEST_CASE("a client that goes away while it waits is noticed, one that only fini
   }};
   SECTION("away") {
     raw_client client{fixture.path};
-    client.send(get);
+    client.send(get_request);
     auto answer = asked.get_future().get();
     CHECK(!answer.gone());
     client.close();
@@ -286,7 +286,7 @@ TEST_CASE("a client that goes away while it waits is noticed, one that only fini
   }
   SECTION("half closed") {
     raw_client client{fixture.path};
-    client.send(get);
+    client.send(get_request);
     client.end_sending();
     auto answer = asked.get_future().get();
     fixture.settle();
@@ -297,7 +297,7 @@ TEST_CASE("a client that goes away while it waits is noticed, one that only fini
   }
   SECTION("half closed, then away") {
     raw_client client{fixture.path};
-    client.send(get);
+    client.send(get_request);
     client.end_sending();
     auto answer = asked.get_future().get();
     fixture.settle();
@@ -306,7 +306,7 @@ TEST_CASE("a client that goes away while it waits is noticed, one that only fini
   }
   SECTION("the server ends first") {
     raw_client client{fixture.path};
-    client.send(get);
+    client.send(get_request);
     auto answer = asked.get_future().get();
     fixture.server.reset();
     CHECK(gone == 1);
@@ -325,10 +325,10 @@ TEST_CASE("slow, idle and garbage clients do not delay another") {
   slow_head.send("GET /1.0 HTTP/1.1\r\nHo");
   slow_body.send("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 10\r\n\r\nab");
   fcntl(deaf.fd(), F_SETFL, O_NONBLOCK);
-  while (deaf.send(get)) {
+  while (deaf.send(get_request)) {
   } // never reads an answer
   raw_client client{fixture.path};
-  for (int i = 0; i < 100; ++i) REQUIRE(ask(client, get).status == 200);
+  for (int i = 0; i < 100; ++i) REQUIRE(ask(client, get_request).status == 200);
   CHECK(read_reply(slow_head).status == 408);
   CHECK(read_reply(slow_body).status == 408);
   CHECK(idle.closed());
@@ -339,10 +339,10 @@ TEST_CASE("beyond the limit of connections the one that has been idle for longes
   limits.connections_max = 3;
   server_fixture fixture{mirror_handler, limits};
   raw_client first{fixture.path}, second{fixture.path}, third{fixture.path};
-  for (auto* one : {&first, &second, &third}) REQUIRE(ask(*one, get).status == 200);
+  for (auto* one : {&first, &second, &third}) REQUIRE(ask(*one, get_request).status == 200);
   second.send("GET / HTTP/1.1\r\nHo"); // a head that does not come is idleness
   raw_client fourth{fixture.path}, fifth{fixture.path};
-  for (auto* one : {&fourth, &fifth, &third}) CHECK(ask(*one, get).status == 200);
+  for (auto* one : {&fourth, &fifth, &third}) CHECK(ask(*one, get_request).status == 200);
   CHECK(first.closed());
   CHECK(second.closed());
 }
@@ -359,7 +359,7 @@ TEST_CASE("beyond the limit of busy connections the next one is told so, and a p
                          limits};
   raw_client first{fixture.path}, second{fixture.path};
   auto third = std::make_unique<raw_client>(fixture.path);
-  for (auto* one : {&first, &second, third.get()}) one->send(get);
+  for (auto* one : {&first, &second, third.get()}) one->send(get_request);
   REQUIRE(eventually([&] { return busy == 3; }));
   raw_client refused{fixture.path};
   CHECK(read_reply(refused).status == 503);
@@ -367,7 +367,7 @@ TEST_CASE("beyond the limit of busy connections the next one is told so, and a p
   third.reset();
   CHECK(eventually([&] { return fixture.server->connections() == 2; }));
   raw_client again{fixture.path};
-  again.send(get);
+  again.send(get_request);
   CHECK(eventually([&] { return busy == 4; }));
 }
 
@@ -391,10 +391,10 @@ TEST_CASE("a socket that is listened on is refused, a stale one replaced, a file
   REQUIRE(stat(stale.c_str(), &found) == 0);
   CHECK((found.st_mode & 0777) == 0600);
   raw_client client{stale};
-  CHECK(ask(client, get).status == 200);
+  CHECK(ask(client, get_request).status == 200);
   second.stop_listening();
   CHECK(!std::filesystem::exists(stale));
-  CHECK(ask(client, get).status == 200);
+  CHECK(ask(client, get_request).status == 200);
 
   auto file = fixture.dir.path + "/file";
   std::ofstream{file} << "precious";
@@ -408,9 +408,9 @@ TEST_CASE("who is disconnected from a unix socket is gone at once, and nobody el
   auto second = fixture.dir.path + "/other";
   REQUIRE(fixture.server->listen_unix(second, 0660));
   raw_client here{fixture.path}, there{second};
-  REQUIRE(ask(here, get).status == 200);
-  REQUIRE(ask(there, get).status == 200);
+  REQUIRE(ask(here, get_request).status == 200);
+  REQUIRE(ask(there, get_request).status == 200);
   fixture.server->disconnect([&](const http_peer& peer) { return peer.socket == fixture.path; });
   CHECK(here.closed());
-  CHECK(ask(there, get).status == 200);
+  CHECK(ask(there, get_request).status == 200);
 }

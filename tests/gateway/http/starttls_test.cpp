@@ -59,10 +59,10 @@ TEST_CASE("behind STARTTLS the caller is who his certificate says, and not the s
   for (auto begin : {in_one_packet, line_first, byte_by_byte}) {
     tls_client client{fixture.connect(), &own.pair, begin};
     REQUIRE(client.shaken());
-    for (int i = 0; i < 3; ++i) CHECK(client.ask(test::get).body == "4294967295 @  " + own.fingerprint);
+    for (int i = 0; i < 3; ++i) CHECK(client.ask(test::get_request).body == "4294967295 @  " + own.fingerprint);
   }
   tls_client nobody{fixture.connect(), nullptr, in_one_packet};
-  CHECK(nobody.ask(test::get).body == "4294967295 @  ");
+  CHECK(nobody.ask(test::get_request).body == "4294967295 @  ");
   CHECK(eventually([&] { return fixture.server->connections() == 1; }));
 }
 
@@ -70,14 +70,14 @@ TEST_CASE("plain HTTP on a socket with STARTTLS is what it was") {
   starttls_fixture fixture;
   auto me = std::to_string(getuid()) + "  " + fixture.path + " ";
   raw_client client{fixture.path};
-  for (int i = 0; i < 3; ++i) CHECK(ask(client, test::get).body == me);
+  for (int i = 0; i < 3; ++i) CHECK(ask(client, test::get_request).body == me);
   CHECK(ask(client, "STARTTLS\nGET / HTTP/1.1\r\nHost: a\r\n\r\n").status == 400); // first bytes only
   raw_client pipelined{fixture.path};
-  pipelined.send(std::string{test::get} + std::string{test::get});
+  pipelined.send(std::string{test::get_request} + std::string{test::get_request});
   CHECK(read_reply(pipelined).body == me);
   CHECK(read_reply(pipelined).body == me);
   raw_client ended{fixture.path};
-  ended.send(test::get);
+  ended.send(test::get_request);
   ended.end_sending();
   CHECK(read_reply(ended).body == me);
   raw_client alike{fixture.path}; // a method that begins so
@@ -91,7 +91,7 @@ TEST_CASE("what is no handshake behind STARTTLS is closed, and never taken for H
   limits.handshake_timeout = limits.header_timeout = std::chrono::seconds{1};
   starttls_fixture fixture{tell_peer, limits};
   for (const auto& bytes :
-       {std::string{test::get}, std::string(5000, '\0'), std::string{"\x16\x03\x01"}, std::string{}}) {
+       {std::string{test::get_request}, std::string(5000, '\0'), std::string{"\x16\x03\x01"}, std::string{}}) {
     raw_client raw{fixture.path};
     raw.send(std::string{line} + bytes);
     CHECK(raw.rest().find("HTTP") == std::string::npos);
@@ -124,16 +124,16 @@ TEST_CASE("a connection by STARTTLS counts for its user, and is cut by its certi
   client_key own, others;
   tls_client mine{fixture.connect(), &own.pair, in_one_packet};
   tls_client other{fixture.connect(), &others.pair, in_one_packet};
-  CHECK(mine.ask(test::get).status == 200);
-  CHECK(other.ask(test::get).status == 200);
+  CHECK(mine.ask(test::get_request).status == 200);
+  CHECK(other.ask(test::get_request).status == 200);
   fixture.server->disconnect(
       [&](const http_peer& peer) { return peer.shown && peer.shown->fingerprint == own.fingerprint; });
   CHECK(mine.take(1).empty());
-  CHECK(other.ask(test::get).status == 200);
+  CHECK(other.ask(test::get_request).status == 200);
   raw_client third{fixture.path}, fourth{fixture.path}; // the place of the first, and of who is idle for longest
-  CHECK(ask(third, test::get).status == 200);
+  CHECK(ask(third, test::get_request).status == 200);
   CHECK(other.take(1).empty());
-  CHECK(ask(fourth, test::get).status == 200);
+  CHECK(ask(fourth, test::get_request).status == 200);
 }
 
 TEST_CASE("an identity that comes when everything has ended is nobody's") {
@@ -163,10 +163,10 @@ TEST_CASE("trust behind STARTTLS never falls back to the rights of the socket's 
   auto none = std::to_string(static_cast<int>(trust::none));
   client_key own;
   tls_client nobody{fixture.connect(), nullptr, in_one_packet}, stranger{fixture.connect(), &own.pair, in_one_packet};
-  CHECK(nobody.ask(test::get).body == "tls  " + none + " ");
-  auto judged = stranger.ask(test::get).body; // with the reason
+  CHECK(nobody.ask(test::get_request).body == "tls  " + none + " ");
+  auto judged = stranger.ask(test::get_request).body; // with the reason
   CHECK(judged.starts_with("tls  " + none + " "));
   CHECK(judged.size() > 8);
   raw_client peer{fixture.path};
-  CHECK(ask(peer, test::get).body.starts_with("unix "));
+  CHECK(ask(peer, test::get_request).body.starts_with("unix "));
 }

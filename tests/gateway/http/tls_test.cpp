@@ -12,7 +12,7 @@ using namespace troupe::test;
 
 namespace {
 
-void mirror(http_request request, responder answer) {
+void tls_mirror(http_request request, responder answer) {
   answer.send(text_reply(request.method + " " + request.path + " " + std::to_string(request.body.size())));
 }
 
@@ -26,11 +26,11 @@ TEST_CASE("HTTP within TLS: keep-alive, large bodies both ways") {
   constexpr size_t large = 20 << 20;
   tls_fixture fixture{[](http_request request, responder answer) {
     if (request.path == "/large") return answer.send(text_reply(std::string(large, 'x')));
-    mirror(std::move(request), answer);
+    tls_mirror(std::move(request), answer);
   }};
   tls_client client{fixture.port()};
   REQUIRE(client.shaken());
-  for (int i = 0; i < 100; ++i) REQUIRE(client.ask(get).body == "GET /1.0 0");
+  for (int i = 0; i < 100; ++i) REQUIRE(client.ask(get_request).body == "GET /1.0 0");
   CHECK(client.ask(post(large)).body == "POST /x " + std::to_string(large));
   auto got = client.ask("GET /large HTTP/1.1\r\nHost: a\r\n\r\n");
   CHECK(got.body.size() == large);
@@ -46,10 +46,10 @@ TEST_CASE("a reply from a file that nobody reads waits, and costs no memory") {
     answer.send(std::move(out));
   }};
   tls_client client{fixture.port()};
-  client.send(get);
+  client.send(get_request);
   CHECK(client.take(1 << 20).size() == 1 << 20);
   tls_client other{fixture.port()}; // the loop goes on meanwhile
-  other.send(get);
+  other.send(get_request);
   CHECK(other.take(1 << 20).size() == 1 << 20);
 }
 
@@ -57,41 +57,41 @@ TEST_CASE("the peer is known by its certificate") {
   auto shown = std::make_shared<std::promise<std::string>>();
   tls_fixture fixture{[shown](http_request request, responder answer) {
     shown->set_value(request.peer.shown ? request.peer.shown->fingerprint : "");
-    mirror(std::move(request), answer);
+    tls_mirror(std::move(request), answer);
   }};
   scratch_dir dir;
   auto own = *load_or_make_server_certificate(dir.path, "client.example");
   tls_client client{fixture.port(), &own};
-  client.ask(get);
+  client.ask(get_request);
   CHECK(shown->get_future().get() == parse_certificate(own.certificate)->fingerprint);
 }
 
 TEST_CASE("versions before TLS 1.3 are refused, and there is nothing to renegotiate") {
-  tls_fixture fixture{mirror};
+  tls_fixture fixture{tls_mirror};
   CHECK_FALSE(tls_client{fixture.port(), nullptr, TLS1_2_VERSION}.shaken());
   tls_client client{fixture.port()};
   CHECK(SSL_renegotiate(client.session()) == 0);
   for (int i = 0; i < 3; ++i) {
     REQUIRE(SSL_key_update(client.session(), SSL_KEY_UPDATE_REQUESTED) == 1);
-    CHECK(client.ask(get).status == 200);
+    CHECK(client.ask(get_request).status == 200);
   }
 }
 
 TEST_CASE("a flood of new keys ends the connection") {
-  tls_fixture fixture{mirror};
+  tls_fixture fixture{tls_mirror};
   tls_client client{fixture.port()};
   bool alive = true;
   for (int i = 0; i < 1000 && alive; ++i) {
     alive = SSL_key_update(client.session(), SSL_KEY_UPDATE_REQUESTED) == 1 && SSL_do_handshake(client.session()) == 1;
   }
   CHECK(client.take(1).empty());
-  CHECK(tls_client{fixture.port()}.ask(get).status == 200);
+  CHECK(tls_client{fixture.port()}.ask(get_request).status == 200);
 }
 
 TEST_CASE("garbage, plain HTTP and half a handshake end the connection and nothing else") {
   http_limits limits;
   limits.handshake_timeout = std::chrono::seconds{1};
-  tls_fixture fixture{mirror, limits};
+  tls_fixture fixture{tls_mirror, limits};
   for (auto bytes :
        {std::string{"GET / HTTP/1.1\r\nHost: a\r\n\r\n"}, std::string(5000, '\0'), std::string{"\x16\x03\x01"}}) {
     auto raw = connect_tcp(fixture.port());
@@ -100,7 +100,7 @@ TEST_CASE("garbage, plain HTTP and half a handshake end the connection and nothi
   }
   auto silent = connect_tcp(fixture.port());
   CHECK(sees_end(silent.get()));
-  CHECK(tls_client{fixture.port()}.ask(get).status == 200);
+  CHECK(tls_client{fixture.port()}.ask(get_request).status == 200);
   CHECK(eventually([&] { return fixture.server->connections() == 0; }));
 }
 
@@ -109,7 +109,7 @@ TEST_CASE("a client that ends its side is gone") {
   tls_fixture fixture{
       [gone](http_request, responder answer) { answer.on_gone([gone, answer] { gone->set_value(); }); }};
   tls_client client{fixture.port()};
-  client.send(get);
+  client.send(get_request);
   SSL_shutdown(client.session());
   gone->get_future().wait();
   CHECK(eventually([&] { return fixture.server->connections() == 0; }));
@@ -118,14 +118,14 @@ TEST_CASE("a client that ends its side is gone") {
 TEST_CASE("a host has only so many connections, and the one that has been idle for longest makes room") {
   http_limits limits;
   limits.connections_per_host = 2;
-  tls_fixture fixture{mirror, limits};
+  tls_fixture fixture{tls_mirror, limits};
   tls_client first{fixture.port()}, second{fixture.port()};
   REQUIRE(second.shaken());
-  CHECK(first.ask(get).status == 200);
-  CHECK(second.ask(get).status == 200);
-  CHECK(tls_client{fixture.port()}.ask(get).status == 200);
+  CHECK(first.ask(get_request).status == 200);
+  CHECK(second.ask(get_request).status == 200);
+  CHECK(tls_client{fixture.port()}.ask(get_request).status == 200);
   CHECK(first.take(1).empty());
-  CHECK(second.ask(get).status == 200);
+  CHECK(second.ask(get_request).status == 200);
 }
 
 TEST_CASE("a host whose connections are all busy gets no more of them") {
@@ -134,7 +134,7 @@ TEST_CASE("a host whose connections are all busy gets no more of them") {
   limits.connections_per_host = 1;
   tls_fixture fixture{[waiting](http_request, responder answer) { waiting->set_value(answer); }, limits};
   tls_client busy{fixture.port()};
-  busy.send(get);
+  busy.send(get_request);
   auto answer = waiting->get_future().get();
   CHECK_FALSE(tls_client{fixture.port()}.shaken());
   answer.send(text_reply("ok"));
@@ -159,7 +159,7 @@ std::string client_hello() {
 TEST_CASE("handshakes of random, broken and cut bytes end alone") {
   http_limits limits;
   limits.handshake_timeout = std::chrono::seconds{1};
-  tls_fixture fixture{mirror, limits};
+  tls_fixture fixture{tls_mirror, limits};
   auto hello = client_hello();
   REQUIRE(hello.size() > 100);
   std::random_device seed;
@@ -186,25 +186,25 @@ TEST_CASE("handshakes of random, broken and cut bytes end alone") {
     ::send(raw.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
     open.push_back(std::move(raw));
   }
-  CHECK(tls_client{fixture.port()}.ask(get).status == 200);
+  CHECK(tls_client{fixture.port()}.ask(get_request).status == 200);
   for (auto& one : open) CHECK(sees_end(one.get())); // at the latest by the time-out of handshakes
   CHECK(eventually([&] { return fixture.server->connections() == 0; }));
 }
 
 TEST_CASE("what is no record after the handshake ends the connection") {
-  tls_fixture fixture{mirror};
+  tls_fixture fixture{tls_mirror};
   tls_client client{fixture.port()};
-  REQUIRE(client.ask(get).status == 200);
+  REQUIRE(client.ask(get_request).status == 200);
   std::string garbage(4096, '\x55');
   ::send(SSL_get_fd(client.session()), garbage.data(), garbage.size(), MSG_NOSIGNAL);
   CHECK(client.take(1).empty());
-  CHECK(tls_client{fixture.port()}.ask(get).status == 200);
+  CHECK(tls_client{fixture.port()}.ask(get_request).status == 200);
 }
 
 TEST_CASE("there is no early data, and nothing to resume with") {
-  tls_fixture fixture{mirror};
+  tls_fixture fixture{tls_mirror};
   tls_client client{fixture.port()};
-  REQUIRE(client.ask(get).status == 200);
+  REQUIRE(client.ask(get_request).status == 200);
   auto* session = SSL_get1_session(client.session());
   CHECK(SSL_SESSION_get_max_early_data(session) == 0);
   CHECK_FALSE(SSL_SESSION_has_ticket(session));
@@ -247,24 +247,24 @@ TEST_CASE("who asked for a change still gets its answer when he becomes unwelcom
 }
 
 TEST_CASE("listeners overlap only with our own") {
-  tls_fixture fixture{mirror};
+  tls_fixture fixture{tls_mirror};
   auto all = parse_listen_addresses(":" + std::to_string(fixture.port()), 1)->front();
   REQUIRE(fixture.server->listen_tls(all));
   fixture.server->stop_listening(fixture.address.text);
-  CHECK(tls_client{fixture.port()}.ask(get).status == 200);
-  tls_fixture other{mirror};
+  CHECK(tls_client{fixture.port()}.ask(get_request).status == 200);
+  tls_fixture other{tls_mirror};
   auto refused = other.server->listen_tls(all);
   REQUIRE_FALSE(refused);
   CHECK(refused.error().code == fault::in_use);
 }
 
 TEST_CASE("a new identity is for new connections") {
-  tls_fixture fixture{mirror};
+  tls_fixture fixture{tls_mirror};
   tls_client before{fixture.port()};
   scratch_dir dir;
   auto pair = *load_or_make_server_certificate(dir.path, "new.example");
   fixture.server->use_identity(*tls_identity::make(pair.certificate, pair.key, nullptr));
-  CHECK(before.ask(get).status == 200);
+  CHECK(before.ask(get_request).status == 200);
   tls_client after{fixture.port()};
   auto* shown = SSL_get1_peer_certificate(after.session());
   char name[256] = {};
@@ -284,7 +284,7 @@ TEST_CASE("a trusted proxy speaks for others, and nobody else does") {
   ::send(raw.get(), header.data(), header.size(), MSG_NOSIGNAL);
   CHECK(sees_end(raw.get())); // no handshake begins like this
   fixture.server->trust_proxies({"127.0.0.1"});
-  CHECK(tls_client{fixture.port()}.ask(get).status == 200); // the header is not required
+  CHECK(tls_client{fixture.port()}.ask(get_request).status == 200); // the header is not required
   CHECK(from->starts_with("127.0.0.1:"));
 }
 

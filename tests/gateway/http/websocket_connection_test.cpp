@@ -10,7 +10,7 @@ TEST_CASE("the handshake is that of the RFC, and other requests are refused") {
   CHECK(client.head.find("Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=") != std::string::npos);
   CHECK(client.head.find("Sec-WebSocket-Protocol") == std::string::npos);
   raw_client plain{fixture.http.path};
-  CHECK(ask(plain, get).status == 400);
+  CHECK(ask(plain, get_request).status == 400);
   for (std::string_view bad : {"Sec-WebSocket-Key: c2hvcnQ=\r\nSec-WebSocket-Version: 13\r\n",
                                "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 8\r\n"})
     CHECK(ask(plain,
