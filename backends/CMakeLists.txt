@@ -12,6 +12,7 @@ add_executable(troupe-lxc instance/lxc/main_troupe_lxc.cpp instance/lxc/proc_fac
 file(GLOB lxc_helper CONFIGURE_DEPENDS instance/lxc/helper/*.cpp instance/helper/*.cpp)
 target_sources(troupe-lxc PRIVATE ${lxc_helper})
 target_link_libraries(troupe-lxc PRIVATE troupe_messages PkgConfig::lxc cap::cap seccomp)
+troupe_prelude(troupe-lxc messages/message.hpp)
 target_link_options(troupe-lxc PRIVATE -Wl,-z,now) # symbols are found once, not by each fork anew
 
 add_subdirectory(instance/agent)

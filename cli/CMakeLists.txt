@@ -7,7 +7,8 @@ troupe_library(cli USES troupe_base troupe_client Boost::headers wslay::wslay ya
 troupe_compile_fast(troupe_cli)
 target_compile_options(troupe_cli PRIVATE -ffunction-sections -fdata-sections)
 target_link_options(troupe_cli PUBLIC -Wl,--gc-sections)
-target_precompile_headers(troupe_cli PRIVATE <nlohmann/json.hpp> <string> <vector> <functional>)
+target_precompile_headers(troupe_cli PRIVATE <nlohmann/json.hpp> <tl/expected.hpp> <charconv> <chrono> <functional> <iostream> <set>
+  <span> <variant>)
 
 # Most commands are over sooner than these libraries are tied together by the loader. What is found in the static ones is
 # not looked for in the shared ones, which are left out then.

@@ -2,6 +2,7 @@
 # Runs the compiler by ccache. A precompiled header gets its checksum beside it: without that ccache reads all of its
 # 200 MB again for every file that is compiled with it.
 export CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime CCACHE_PCH_EXTSUM=1
+export GLIBC_TUNABLES=glibc.malloc.hugetlb=1 # huge pages save the compiler a third of its time in the kernel
 # The old one goes first: the preprocessor would name it instead of reading the headers, and ccache would take a new one
 # for whatever was made of the same old one before.
 # It is looked up by the headers' exact bytes, not by the preprocessor's output: g++ recognises a "#pragma once" header

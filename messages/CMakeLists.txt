@@ -19,4 +19,4 @@ add_custom_command(
 
 troupe_library(messages USES CapnProto::capnp nlohmann_json::nlohmann_json)
 target_sources(troupe_messages PRIVATE ${schema_sources} ${schema_headers})
-set_source_files_properties(${schema_sources} PROPERTIES COMPILE_OPTIONS "-Wno-error;-O1")
+set_source_files_properties(${schema_sources} PROPERTIES COMPILE_OPTIONS -O1)

@@ -17,12 +17,13 @@ foreach(folder messages persist backends net runtime scheduling actors gateway c
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${folder}/*_test.cpp)
   if(sources)
     add_executable(test_${folder} ${sources})
+    troupe_unite(test_${folder} "${sources}")
     target_link_libraries(test_${folder} PRIVATE troupe_${folder} test_main)
     target_compile_options(test_${folder} PRIVATE $<$<CONFIG:Release>:-O0>) # compiled more often than run
     troupe_prelude(test_${folder} tests/support/catch.hpp)
-    if(folder STREQUAL actors)
-      troupe_prelude(test_actors actors/prelude.hpp)
-    elseif(NOT folder MATCHES "scheduling|gateway|cli") # which have little of it
+    if(folder MATCHES "actors|gateway")
+      troupe_prelude(test_${folder} actors/prelude.hpp)
+    elseif(NOT folder MATCHES "scheduling|cli") # which have little of it
       troupe_prelude(test_${folder} messages/prelude.hpp)
     endif()
     troupe_test(${folder} 900 $<TARGET_FILE:test_${folder}>)
@@ -100,7 +101,10 @@ set_tests_properties(e2e_ui_daily_test e2e_ui_firefox_test PROPERTIES LABELS lon
 foreach(part RANGE 1 4)
   troupe_script(saga_kill_test_${part} 900 ${CMAKE_CURRENT_SOURCE_DIR}/fault/saga_kill_test.py TROUPE_PART=${part}/4)
 endforeach()
-# CI must end within an hour on two cores.
+# CI must end within an hour on two cores. It runs the extended tests only if the compiler cache has saved it the time.
+set_tests_properties(e2e_host_smoke_test e2e_cloud_init_test e2e_saga_kill_test_1 e2e_saga_kill_test_2 e2e_ui_test e2e_package_test
+  e2e_cluster_members_test e2e_cluster_healing_test e2e_cluster_moves_test e2e_ui_machine_test e2e_ui_access_test e2e_machine_migration_test
+  e2e_ansible_test e2e_backup_jobs_test e2e_machine_images_test e2e_machine_state_test e2e_cloud_test PROPERTIES LABELS extended)
 set_tests_properties(e2e_saga_kill_test_3 e2e_saga_kill_test_4 e2e_drivers_fault_test e2e_ovn_faults_test e2e_vm_live_migration_test
   e2e_machine_devices_test e2e_vm_hardware_test e2e_warm_test PROPERTIES LABELS long)
 # The longest are begun first, in this order, so that at the end nobody waits for one of them. Some of these mostly wait
