@@ -27,17 +27,23 @@ class Repository(unittest.TestCase):
             (home / directory).mkdir(parents=True)
         (home / "apt.conf").write_text(f'Dir "{home}"; Dir::State::status "/dev/null"; APT::Sandbox::User "root";')
         run("gpg", "--batch", "--passphrase", "", "--quick-generate-key", "test@example.org", "ed25519", env=env)
-        for version in ("1.0.9~deb12", "1.1.0~deb12"):
-            self.publish(home, version, env)
+        suite = platform.freedesktop_os_release()["VERSION_CODENAME"]
+        index = home / f"repository/dists/{suite}/InRelease"
+        (home / "etc/apt/sources.list").write_text(f"deb [signed-by={home}/repository/troupe.asc] copy:{home}/repository {suite} main\n")
+        self.publish(home, "1.0.9~deb12", env)
+        earlier, version = index.read_text(), "1.1.0~deb12"
+        self.publish(home, version, env)
+        index.write_text(earlier)  # as after a crash before the last step
+        run("apt-get", "update", "--error-on=any", env=env)
+        self.assertIn("Candidate: 1.0.9~deb12", run("apt-cache", "policy", "troupe", env=env).stdout)
+        for stored in (home / "var/lib/apt/lists").glob("*Release"):
+            stored.unlink()
         next((home / version).glob("*.deb")).write_text("another build of that version")
         self.assertIn("differs from the published file", run(SCRIPT, home / version, home / "repository", "test@example.org", env=env).stderr)
-        suite = platform.freedesktop_os_release()["VERSION_CODENAME"]
-        (home / "etc/apt/sources.list").write_text(f"deb [signed-by={home}/repository/troupe.asc] copy:{home}/repository {suite} main\n")
         run("apt-get", "update", "--error-on=any", env=env)
         self.assertIn("Candidate: 1.1.0~deb12", run("apt-cache", "policy", "troupe", env=env).stdout)
         (home / "etc/apt/preferences.d/troupe").write_text("Package: troupe*\nPin: version 1.0.*\nPin-Priority: 990\n")
         self.assertIn("Candidate: 1.0.9~deb12", run("apt-cache", "policy", "troupe", env=env).stdout)
-        index = home / f"repository/dists/{suite}/InRelease"
         index.write_text(index.read_text().replace("Label: Troupe", "Label: Forged"))
         for stored in (home / "var/lib/apt/lists").glob("*Release"):
             stored.unlink()
