@@ -42,6 +42,7 @@ const chunk = 10; // rows by which that stretch moves
 function useStretch(body: RefObject<HTMLElement>, count: number): [number, number] {
   const first = useSignal(0);
   useLayoutEffect(() => {
+    if (count <= wholeMax) return; // measuring forces a layout of the page
     const look = () => {
       const passed = -(body.current?.getBoundingClientRect().top ?? 0) / rowHeight;
       first.value = Math.max(Math.floor(passed / chunk) - 1, 0) * chunk;
