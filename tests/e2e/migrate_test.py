@@ -92,7 +92,9 @@ def change_randomly(root, chance, steps):
 
 
 class CuttingProxy:
-    """Forwards to a port, and resets each connection after `limit` bytes of its client."""
+    """Forwards to a port, and cuts each connection after `limit` bytes of its client.
+
+    The client is cut off only when the server has closed its end. A reset would discard the megabytes that a busy server has not read yet."""
 
     def __init__(self, port, limit):
         self.listener, self.port, self.limit, self.carried, self.cuts = socket.create_server(("127.0.0.1", 0)), port, limit, 0, 0
@@ -102,21 +104,29 @@ class CuttingProxy:
         with contextlib.suppress(OSError):
             while True:
                 client, server = self.listener.accept()[0], socket.create_connection(("127.0.0.1", self.port))
-                for ends in ((client, server, True), (server, client, False)):
-                    threading.Thread(target=self.carry, args=ends, daemon=True).start()
+                threading.Thread(target=self.serve, args=(client, server), daemon=True).start()
 
-    def carry(self, source, target, counts):
+    def serve(self, client, server):
+        with client, server:
+            requests = threading.Thread(target=self.forward_requests, args=(client, server), daemon=True)
+            requests.start()
+            with contextlib.suppress(OSError):
+                while data := server.recv(65536):
+                    client.sendall(data)
+            with contextlib.suppress(OSError):
+                client.shutdown(socket.SHUT_RDWR)
+            requests.join()
+
+    def forward_requests(self, client, server):
         total = 0
         with contextlib.suppress(OSError):
-            while total < self.limit and (data := source.recv(65536)):
-                target.sendall(data)
-                total += len(data) * counts
-                self.carried += len(data) * counts
+            while total < self.limit and (data := client.recv(65536)):
+                server.sendall(data)
+                total += len(data)
+                self.carried += len(data)
         self.cuts += total >= self.limit
-        for each in (source, target):
-            with contextlib.suppress(OSError):
-                each.shutdown(socket.SHUT_RDWR)
-        source.close()
+        with contextlib.suppress(OSError):
+            server.shutdown(socket.SHUT_WR)
 
 
 class Migrate(DaemonTest):
