@@ -27,7 +27,8 @@ TEST_CASE("an agent's command has its environment, user, folder and status", "[a
 
   auto lost = agent_command({"true"});
   lost.cwd = "/no/such/folder";
-  CHECK(execute(*world.client, std::move(lost)).code.error().code == fault::invalid);
+  auto refused = execute(*world.client, std::move(lost));
+  CHECK(refused.code.error().code == fault::invalid);
   CHECK(execute(*world.client, agent_command({})).code.error().code == fault::invalid);
 }
 

@@ -59,7 +59,7 @@ TEST_CASE("the templates of common images render as with LXD") {
 
 TEST_CASE("template values, filters and operators") {
   CHECK(render("no tags { } {x} }} %}") == "no tags { } {x} }} %}");
-  CHECK(render("{{ nothing }}{{ container.nothing }}{{ a.b.c }}") == "");
+  CHECK(render("{{ nothing }}{{ container.nothing }}{{ a.b.c }}").empty());
   CHECK(render("{{ config.user.a }} {{ devices.eth0.network }}") == "1 br0");
   CHECK(
       render(
@@ -85,7 +85,7 @@ TEST_CASE("template loops, comments and trimming") {
   CHECK(render("a{# {{ not.evaluated }} \" #}b") == "ab");
   CHECK(render("a \n {{- path -}} \n b") == "a/etc/hostnameb");
   CHECK(render("a\n{%- if true -%}\n b \n{%- endif %}\nc") == "ab\nc");
-  CHECK(render("") == "");
+  CHECK(render("").empty());
 }
 
 TEST_CASE("what the template engine does not know is an error that names it") {

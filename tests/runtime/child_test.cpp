@@ -256,6 +256,7 @@ TEST_CASE("many threads start children at once and each learns of its own") {
   loop l{"child"};
   std::atomic<int> wrong = 0, failed = 0;
   std::vector<std::thread> starters;
+  starters.reserve(4);
   for (int t = 0; t < 4; ++t)
     starters.emplace_back([&, t] {
       for (int i = 0; i < 25; ++i) {

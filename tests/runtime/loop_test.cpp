@@ -50,6 +50,7 @@ TEST_CASE("no post of many threads is lost") {
   {
     loop l{"busy"};
     std::vector<std::thread> posters;
+    posters.reserve(4);
     for (int t = 0; t < 4; ++t)
       posters.emplace_back([&] {
         for (int i = 0; i < 5000; ++i) l.post([&ran] { ++ran; });

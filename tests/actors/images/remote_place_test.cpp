@@ -18,7 +18,10 @@ struct remote_stage {
   folder home;
   std::unique_ptr<store> db = open_db(home.path);
 
-  void write(batch change) { REQUIRE(db->commit(std::array{std::move(change)}).front().has_value()); }
+  void write(batch change) {
+    auto results = db->commit(std::array{std::move(change)});
+    REQUIRE(results.front().has_value());
+  }
   void write(troupe::write record) {
     batch change;
     change.writes.push_back(std::move(record));

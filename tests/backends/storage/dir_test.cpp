@@ -28,6 +28,7 @@ struct timespec changed(const std::string& path) {
 TEST_CASE("pools that are opened at the same time do not wait for each other", "[storage]") {
   scratch_folder folder;
   std::vector<std::thread> all;
+  all.reserve(32);
   std::atomic<int> works = 0;
   for (int i = 0; i < 32; ++i)
     all.emplace_back([&, scratch = folder.path() + "/probe" + std::to_string(i)] {

@@ -161,7 +161,7 @@ TEST_CASE("many small messages from another thread arrive in order and in few re
   CHECK(reads < count / 10);
   size_t at = 0;
   for (int i = 0; i < count; ++i) {
-    auto size = static_cast<size_t>(all[at + 1]);
+    size_t size = static_cast<unsigned char>(all[at + 1]);
     REQUIRE(all.substr(at + 2, size) == std::to_string(i));
     at += 2 + size;
   }
@@ -229,5 +229,5 @@ TEST_CASE("a paused websocket makes the peer wait and loses nothing") {
   CHECK(received == 0);
   socket->pause(false);
   sender.join();
-  CHECK(eventually([&] { return received == 100 * 100000; }));
+  CHECK(eventually([&] { return received == size_t{100} * 100000; }));
 }
