@@ -102,9 +102,14 @@ foreach(part RANGE 1 4)
   troupe_script(saga_kill_test_${part} 900 ${CMAKE_CURRENT_SOURCE_DIR}/fault/saga_kill_test.py TROUPE_PART=${part}/4)
 endforeach()
 # CI must end within an hour on two cores. It runs the extended tests only if the compiler cache has saved it the time.
-set_tests_properties(e2e_host_smoke_test e2e_cloud_init_test e2e_saga_kill_test_1 e2e_saga_kill_test_2 e2e_ui_test e2e_package_test
-  e2e_cluster_members_test e2e_cluster_healing_test e2e_cluster_moves_test e2e_ui_machine_test e2e_ui_access_test e2e_machine_migration_test
-  e2e_ansible_test e2e_backup_jobs_test e2e_machine_images_test e2e_machine_state_test e2e_cloud_test PROPERTIES LABELS extended)
+foreach(name host_smoke cloud cloud_init package install debian ansible oidc backup_jobs drivers misbehaving image_tree public_images
+    ui ui_machine ui_access machines machine_images machine_migration machine_state volume_migration migration_streams
+    cluster_members cluster_healing cluster_moves cluster_placement cluster_upkeep cluster_shared cluster_releases
+    ovn_acl ovn_debian ovn_moves ovn_tenants ovn_ui)
+  set_tests_properties(e2e_${name}_test PROPERTIES LABELS extended)
+endforeach()
+set_tests_properties(e2e_saga_kill_test_1 e2e_saga_kill_test_2 PROPERTIES LABELS extended)
+# These take longer still.
 set_tests_properties(e2e_saga_kill_test_3 e2e_saga_kill_test_4 e2e_drivers_fault_test e2e_ovn_faults_test e2e_vm_live_migration_test
   e2e_machine_devices_test e2e_vm_hardware_test e2e_warm_test PROPERTIES LABELS long)
 # The longest are begun first, in this order, so that at the end nobody waits for one of them. Some of these mostly wait
@@ -114,6 +119,7 @@ foreach(name e2e_host_smoke_test e2e_cloud_init_test e2e_saga_kill_test_1 e2e_ui
     e2e_cluster_members_test e2e_cluster_healing_test e2e_cluster_moves_test e2e_cluster_upkeep_test e2e_cluster_shared_test e2e_cluster_backup_test e2e_cluster_client_test e2e_cluster_events_test
     e2e_saga_kill_test_3 e2e_ui_machine_test e2e_ui_access_test e2e_machines_test e2e_machine_migration_test e2e_vm_live_migration_test e2e_vm_hardware_test e2e_snapshots_test e2e_saga_kill_test_4 e2e_ansible_test
     e2e_migration_test e2e_backup_jobs_test e2e_volume_migration_test e2e_machine_images_test e2e_warm_test e2e_volumes_test e2e_machine_state_test e2e_micro_test e2e_oidc_test
+    e2e_debian_test e2e_ovn_test e2e_cluster_placement_test e2e_ovn_ui_test e2e_drivers_test e2e_ovn_moves_test e2e_ovn_debian_test e2e_ovn_acl_test
     e2e_migration_streams_test e2e_misbehaving_test gateway e2e_install_test e2e_backups_test persist e2e_trust_test e2e_power_cut_test
     e2e_remote_images_test e2e_lifecycle_test e2e_actor_kill_test e2e_keys_test e2e_bus_tls_test e2e_devices_test e2e_sinks_test
     e2e_bus_test e2e_kill_test e2e_cluster_test e2e_cluster_faults_test actors)
