@@ -103,9 +103,9 @@ foreach(part RANGE 1 4)
 endforeach()
 # CI must end within an hour on two cores. It runs the extended tests only if the compiler cache has saved it the time.
 foreach(name host_smoke cloud cloud_init package install debian ansible oidc backup_jobs drivers misbehaving image_tree public_images
-    ui ui_machine ui_access machines machine_images machine_migration machine_state volume_migration migration_streams
+    ui ui_machine ui_access machines machine_images machine_migration machine_state micro migration volume_migration migration_streams
     cluster_members cluster_healing cluster_moves cluster_placement cluster_upkeep cluster_shared cluster_releases
-    ovn_acl ovn_debian ovn_moves ovn_tenants ovn_ui)
+    ovn ovn_acl ovn_debian ovn_moves ovn_tenants ovn_ui)
   set_tests_properties(e2e_${name}_test PROPERTIES LABELS extended)
 endforeach()
 set_tests_properties(e2e_saga_kill_test_1 e2e_saga_kill_test_2 PROPERTIES LABELS extended)
