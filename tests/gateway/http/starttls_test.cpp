@@ -164,9 +164,9 @@ TEST_CASE("trust behind STARTTLS never falls back to the rights of the socket's 
   client_key own;
   tls_client nobody{fixture.connect(), nullptr, in_one_packet}, stranger{fixture.connect(), &own.pair, in_one_packet};
   CHECK(nobody.ask(test::get_request).body == "tls  " + none + " ");
-  auto judged = stranger.ask(test::get_request).body; // with the reason
-  CHECK(judged.starts_with("tls  " + none + " "));
-  CHECK(judged.size() > 8);
+  auto identity = stranger.ask(test::get_request).body; // with the reason
+  CHECK(identity.starts_with("tls  " + none + " "));
+  CHECK(identity.size() > 8);
   raw_client peer{fixture.path};
   CHECK(ask(peer, test::get_request).body.starts_with("unix "));
 }
