@@ -65,7 +65,7 @@ std::string in_fstab(const std::string& path) {
 
 void add_mounts(settings& out, const boot_plan& plan, const host_facts& host) {
   bool privileged = plan.ids.size == 0;
-  // In a user namespace the kernel itself protects /proc/sys and /sys, and services (sysctl, udev) expect to write.
+  // In a user namespace the kernel itself protects /proc/sys and /sys. helper/udev_support.hpp may unlock /sys.
   out.emplace_back("lxc.mount.auto",
                    privileged ? "proc:mixed sys:mixed cgroup:mixed:force" : "proc:rw sys:mixed cgroup:rw:force");
   if (host.fuse) out.emplace_back("lxc.mount.entry", "/dev/fuse dev/fuse none bind,create=file,optional 0 0");

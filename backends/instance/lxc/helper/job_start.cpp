@@ -7,6 +7,7 @@
 #include "backends/instance/lxc/helper/lxcfs_view.hpp"
 #include "backends/instance/lxc/helper/policy_copy.hpp"
 #include "backends/instance/lxc/helper/root_view.hpp"
+#include "backends/instance/lxc/helper/udev_support.hpp"
 #include "backends/instance/lxc/proc_facts.hpp"
 #include "messages/config_map.hpp"
 
@@ -143,6 +144,7 @@ outcome<void> run_start(job_context& job, schema::StartJob::Reader request) {
   // liblxc gives init a keyring of its own, but only logs a warning if it cannot.
   if (auto isolated = isolate_next_process(); !isolated) return isolated;
   forget_entrance(job);
+  allow_udev(request);
   policy_copy policy;
   auto deadline = std::chrono::steady_clock::now() + address_timeout;
   while (!c->start(c, 0, nullptr)) {
