@@ -1,5 +1,6 @@
 #include "backends/host/apparmor.hpp"
 #include "backends/instance/lxc/apparmor_profile.hpp"
+#include "runtime/base/text.hpp"
 #include "tests/backends/lxc_fixture.hpp"
 #include "tests/support/catch.hpp"
 
@@ -35,6 +36,23 @@ TEST_CASE("everything but some names, in a language that has no such word", "[ap
     INFO(path);
     CHECK(covers(globs, path));
   }
+}
+
+TEST_CASE("only an unprivileged container with nesting may write its sysctls through a detached procfs", "[apparmor]") {
+  for (bool privileged : {false, true})
+    for (bool nesting : {false, true}) {
+      std::vector<std::string> denied;
+      auto profile = lxc::apparmor_profile({"t-1-c1", "t-1-c1", privileged, nesting});
+      for (auto line : troupe::split(profile, '\n'))
+        if (line.ends_with(" wklx,")) denied.emplace_back(split_nonempty(line, ' ').at(1));
+      for (std::string own : {"/sys/net/ipv4/ip_forward", "/sys/kernel/shmmax", "/sys/fs/mqueue/msg_max"}) {
+        CHECK(covers(denied, own) == (privileged || !nesting));
+        CHECK_FALSE(covers(denied, "/proc" + own));
+      }
+      for (auto* hosts : {"/proc/sys/kernel/core_pattern", "/sys/kernel/core_pattern", "/sys/vm/drop_caches",
+                          "/sys/devices/virtual/block/loop0/uevent"})
+        CHECK(covers(denied, hosts));
+    }
 }
 
 TEST_CASE("a profile allows what only newer parsers know of, in words that the older ones never see", "[apparmor]") {

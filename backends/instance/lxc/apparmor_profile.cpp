@@ -5,7 +5,7 @@
 namespace troupe::lxc {
 namespace {
 
-enum class whose : uint8_t { all, privileged, nesting }; // privileged: but for nesting, which needs more
+enum class whose : uint8_t { all, privileged, unprivileged, nesting }; // privileged: but for nesting, which needs more
 
 struct rule_row {
   whose for_whom;
@@ -37,6 +37,9 @@ constexpr rule_row rules[] = {
     // somebody who wants the host: apparmor_parser 3.0.8 takes narrower rules for much wider ones.
     {whose::privileged,
      "deny mount fstype in (proc, sysfs, debugfs, tracefs, securityfs, configfs, pstore, efivarfs, bpf)"},
+    // Of the host's hardware, only files named "uevent": udev finds a NIC that was passed through by writing to it.
+    // The kernel gives that file to the container's root together with the NIC.
+    {whose::unprivileged, "deny /sys/devices/{[^v],v[^i],vi[^r]}**{[^t],[^n]t,[^e]nt,[^v]ent,[^e]vent,[^u]event} wklx"},
     // Unobstructed ones, there for the kernel to see and not for use.
     {whose::nesting, "deny /dev/.lxc/proc/** rw"},
     {whose::nesting, "deny /dev/.lxc/sys/** rw"},
@@ -47,18 +50,21 @@ struct kernel_row {
   std::string_view folder;
   std::vector<std::string_view> kept;
 };
-std::vector<kernel_row> kernel_rows(bool own_policy) {
-  std::vector<kernel_row> rows = {
-      {"/proc/sys/", {"kernel", "net", "fs/mqueue", "user"}},
-      {"/proc/sys/kernel/", {"hos*", "dom*", "msg*", "sem*", "shm*", "ns_*"}},
-      {"/sys/", {"class/net", "devices/virtual/net", "fs/cgroup", "fs/fuse"}},
-  };
-  if (own_policy) rows.back().kept.emplace_back("kernel/security/apparmor");
-  return rows;
+std::vector<kernel_row> kernel_rows(const confinement& of) {
+  const kernel_row sysctls{"/proc/sys/",
+                           {"net", "fs/mqueue", "user", "kernel/hos*", "kernel/dom*", "kernel/msg*", "kernel/sem*",
+                            "kernel/shm*", "kernel/ns_*"}};
+  kernel_row sys{"/sys/", {"class/net", "fs/cgroup", "fs/fuse", of.privileged ? "devices/virtual/net" : "devices"}};
+  if (!of.space.empty()) sys.kept.emplace_back("kernel/security/apparmor");
+  if (of.privileged) return {sysctls, sys};
+  // runc writes sysctls through a detached procfs, in which AppArmor sees /proc/sys/net as /sys/net.
+  if (of.nesting) sys.kept.insert(sys.kept.end(), sysctls.kept.begin(), sysctls.kept.end());
+  return {sysctls, sys, {"/sys/devices/virtual/", {"net"}}};
 }
 
 bool applies(whose row, const confinement& to) {
   if (row == whose::all) return true;
+  if (row == whose::unprivileged) return !to.privileged;
   return row == whose::nesting ? to.nesting : to.privileged && !to.nesting;
 }
 
@@ -92,7 +98,7 @@ std::string apparmor_profile(const confinement& of) {
   auto add = [&](std::string_view rule) { text.append("  ").append(rule).append(",\n"); };
   for (auto& row : rules)
     if (applies(row.for_whom, of) && of.parser >= row.since) add(row.rule);
-  for (auto& row : kernel_rows(!of.space.empty()))
+  for (auto& row : kernel_rows(of))
     for (auto& glob : all_but(std::string{row.folder}, row.kept)) add("deny " + glob + " wklx");
   if (!of.space.empty()) {
     add("change_profile -> \":" + of.space + ":*\"");
