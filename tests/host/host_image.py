@@ -18,6 +18,7 @@ FOR_TESTS = ("python3 openssl lxd-client qemu-system-x86 qemu-utils ovmf swtpm n
 FOR_STORAGE = "lvm2 thin-provisioning-tools btrfs-progs lxd acl attr libcap2-bin openssh-client strace".split()
 FOR_VARIANTS = {"firewalls": "ufw firewalld systemd-resolved libnss-resolve".split(),
                 "cloud": ["ethtool"],
+                "lvm": ["lvm2", "thin-provisioning-tools"],
                 "ovn": "openvswitch-switch ovn-central ovn-host ethtool ldnsutils".split(),
                 "shared-storage": "ceph-common ceph-mon ceph-mgr ceph-osd ceph-mds radosgw nfs-kernel-server lxd".split()}
 # The suite that ZFS comes from, after the release's code name. Debian 12 has ZFS 2.1, and 2.3 in its backports.

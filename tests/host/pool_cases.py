@@ -11,9 +11,7 @@ from troupe_e2e import DaemonTest, eventually, run
 POOLS = "/1.0/storage-pools"
 
 
-class PoolCases(Api):
-    """A subclass says how its tools list (`stored`), add and remove what is in a zpool or a volume group."""
-
+class Pools(Api):
     def disk(self, mib=256):
         file = self.daemon.home / f"disk{len(list(self.daemon.home.glob('disk*')))}"
         run("truncate", "-s", f"{mib}M", file)
@@ -34,6 +32,10 @@ class PoolCases(Api):
     def events(self, pool):
         found = self.daemon.get("/1.0/events/history?type=lifecycle&filter=*.storage-pool.*.*&limit=1000")
         return [each["metadata"]["action"] for each in found if each["metadata"]["source"] == pool]
+
+
+class PoolCases(Pools):
+    """A subclass says how its tools list (`stored`), add and remove what is in a zpool or a volume group."""
 
     def test_parts_have_the_names_that_lxd_gives_them(self):
         name, disk = self.history("one", "now"), self.volume("block", size="8MiB")

@@ -54,6 +54,13 @@ class StableHost(ZfsCases, WithStorage):
         self.run_cases(storage_cases=both, pool_cases="LvmPools", lxd_storage_cases="OnLvm VolumesOnLvm", storage_fault_cases=both)
 
 
+class LvmHost(WithStorage):
+    variant = "lvm"
+
+    def test_shared_groups(self):
+        self.run_cases(lvm_cases="SharedGroups")
+
+
 class BackportsHost(ZfsCases, WithStorage):
     variant = "zfs-backports"
 

@@ -16,14 +16,14 @@ namespace {
 
 constexpr const char* clearing_tag = "troupe.clearing";
 
-std::string lvm_bytes(uint64_t bytes) { return std::to_string((bytes + 511) / 512 * 512) + 'b'; }
-
 std::string lvm_name_by_handle(std::string handle) {
   std::erase(handle, '-');
   return "troupe_" + handle;
 }
 
 } // namespace
+
+std::string lvm_bytes(uint64_t bytes) { return std::to_string((bytes + 511) / 512 * 512) + 'b'; }
 
 std::string lvm_name_of(std::string_view group, const part_name& name, bool is_disk) {
   constexpr std::string_view reserved[] = {"_cdata", "_cmeta",  "_corig", "_cpool",   "_cvol",   "_imeta",
@@ -137,18 +137,13 @@ outcome<void> lvm_store::clone_part(const part_request& part) {
   return add_part(part, {.bytes = source.bytes}, {"--snapshot", group_.path_of(source.name)});
 }
 
-// A thick snapshot has space for a change of every block of its origin, so that it can never overflow.
 outcome<void> lvm_store::snapshot_parts(std::span<const part_request> parts) {
   std::shared_lock naming{naming_};
-  bool is_thick = thin_pool().empty();
   for (auto& part : parts) {
     auto source = TRY(find_part(part.source));
-    std::vector<std::string> words{"--snapshot", group_.path_of(source.name)};
-    if (is_thick) {
-      TRY(group_.activate(source.name));
-      words.insert(words.end(), {"--extents", "100%ORIGIN"});
-    }
-    TRY(add_part(part, {.bytes = source.bytes, .origin = is_thick ? part.source : "", .is_snapshot = true}, words));
+    TRY(thin_pool().empty() ? add_thick_snapshot(part)
+                            : add_part(part, {.bytes = source.bytes, .is_snapshot = true},
+                                       {"--snapshot", group_.path_of(source.name)}));
   }
   return {};
 }
@@ -202,9 +197,11 @@ outcome<void> lvm_store::extend_thick_disk(const part_request& wanted) {
 outcome<void> lvm_store::resize(const part_request& wanted) {
   std::shared_lock naming{naming_};
   auto part = TRY(find_part(wanted.handle));
+  bool has_snapshots = !snapshots_of(wanted.handle).empty();
   if (wanted.bytes <= part.bytes) return {};
+  if (has_snapshots) TRY(check_snapshots_can_grow(wanted.handle, wanted.bytes));
   auto path = group_.path_of(part.name);
-  if (!snapshots_of(wanted.handle).empty() && !group_.change({"lvchange", "--yes", "--activate", "n", path}))
+  if (has_snapshots && !group_.change({"lvchange", "--yes", "--activate", "n", path}))
     return fail(fault::wrong_state, "LVM cannot enlarge a thick volume with snapshots while it is in use; stop its "
                                     "instances, or delete the snapshots");
   if (thin_pool().empty() && wanted.handle.ends_with(disk_suffix)) {
@@ -214,11 +211,12 @@ outcome<void> lvm_store::resize(const part_request& wanted) {
   } else {
     TRY(group_.change({"lvextend", "--size", lvm_bytes(wanted.bytes), path}));
   }
+  auto enlarged = has_snapshots ? enlarge_snapshots(wanted.handle) : outcome<void>{};
   auto active = TRY(group_.activate(TRY(find_part(wanted.handle)).name));
   auto bytes = TRY(open_path(active.node(), O_RDONLY).and_then(disk_size));
   std::lock_guard lock{mutex_};
   parts_[wanted.handle].bytes = bytes;
-  return {};
+  return enlarged;
 }
 
 outcome<uint64_t> lvm_store::usage(const std::string& handle, usage_of what) {
@@ -270,9 +268,7 @@ outcome<bool> lvm_store::remove(const std::string& handle, const handle_test&) {
     if (active = group_.mapped(lvm_name_by_handle(handle)); active && active->open_count > 0)
       return fail(fault::in_use, "The deleted volume " + part->name + " is held by " + holder_of(active->number));
   }
-  TRY(group_.change({"lvremove", "--select",
-                     "lv_tags={\"" + std::string{part_tag} + handle + "\"} && vg_name=\"" + group_.name() + '"',
-                     "--force", "--yes"}));
+  TRY(group_.remove_tagged(std::string{part_tag} + handle));
   std::lock_guard lock{mutex_};
   names_.erase(parts_[handle].name);
   parts_.erase(handle);

@@ -215,6 +215,8 @@ outcome<void> lvm_store::open(const config_map& config, const std::string& catal
   thin_pool_ = thin;
   lock.unlock();
   TRY(load_parts());
+  // Older releases, LXD and an interrupted resize leave small snapshots. `check` reports those that stay so.
+  if (thin.empty()) static_cast<void>(enlarge_snapshots());
   if (!thin.empty() && !thin_status()) TRY(group_.activate(thin));
   TRY(mount_catalog(TRY(group_.activate(catalog_volume)).node(), "ext4", catalog));
   is_open_ = true;
@@ -241,6 +243,10 @@ outcome<void> lvm_store::destroy(const config_map& config) {
   is_open_ = false;
   bool is_loop = get(config, "source") == loop_file_of(place_);
   bool is_gone = !TRY(group_.find(config));
+  if (is_gone && is_loop && access(loop_file_of(place_).c_str(), F_OK) == 0)
+    if (auto renamed = TRY(group_.name_on(loop_file_of(place_))); !renamed.empty())
+      return fail(fault::in_use, "The loop file of the storage pool holds the volume group " + renamed +
+                                     "; run: vgrename " + renamed + ' ' + group_.name());
   if (!is_gone) {
     auto volumes = TRY(group_.volumes());
     auto* catalog = named(volumes, catalog_volume);
@@ -255,7 +261,7 @@ outcome<void> lvm_store::destroy(const config_map& config) {
       std::erase_if(volumes, [&](auto& each) { return each.name == name; });
     }
     is_gone = volumes.empty() && is_tagged(TRY(group_.facts()).tags, config);
-    if (is_gone) TRY(group_.change({"vgremove", "--yes", group_.name()}));
+    if (is_gone) TRY(group_.change({"vgremove", group_.name()}));
     if (is_gone && !is_loop && group_.disks().size() == 1)
       TRY(group_.change({"pvremove", "--yes", group_.disks().front()}));
   }
@@ -323,7 +329,10 @@ pool_health lvm_store::check() {
   if (!is_open_) return unavailable("The volume group is not active");
   for (auto& disk : group_.disks())
     if (access(disk.c_str(), F_OK) != 0) return unavailable("The disk " + disk + " is missing");
-  if (thin_pool().empty()) return {};
+  if (thin_pool().empty()) {
+    auto trouble = snapshot_trouble();
+    return trouble.empty() ? pool_health{} : pool_health{{{pool_trouble::degraded, trouble}}};
+  }
   auto name = "The thin pool " + group_.path_of(thin_pool());
   auto status = thin_status();
   // LVM deactivates a thin pool for a moment when it gets its first volume. This command waits for that one.

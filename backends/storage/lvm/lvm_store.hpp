@@ -13,7 +13,8 @@ inline constexpr const char *catalog_volume = "troupe_catalog", *snapshot_tag = 
 inline constexpr std::string_view part_tag = "troupe.part=";
 
 /// Parts are logical volumes, thin or thick, which carry their handle as a tag. The pool's calls are in lvm_pool.cpp,
-/// those of parts in lvm_parts.cpp, and those of a takeover in lvm_takeover.cpp.
+/// those of parts in lvm_parts.cpp, those of thick snapshots in lvm_snapshots.cpp, and those of a takeover in
+/// lvm_takeover.cpp.
 class lvm_store final : public part_store {
 public:
   lvm_store(pool_place place, const config_map& config);
@@ -72,6 +73,14 @@ private:
   outcome<void> extend_thick_disk(const part_request& wanted);
   outcome<bool> set_name(const std::string& handle, const std::string& name);
 
+  outcome<void> add_thick_snapshot(const part_request& part);
+  /// Whether the group has the space for a thick volume and its snapshots to grow to that size.
+  outcome<void> check_snapshots_can_grow(const std::string& origin, uint64_t bytes);
+  /// Enlarges the thick snapshots of that part, or of all parts, that could overflow.
+  outcome<void> enlarge_snapshots(const std::string& origin = {});
+  /// Names the active thick snapshots that have overflowed or could overflow; empty if there is none.
+  std::string snapshot_trouble() const;
+
   const pool_place place_;
   volume_group group_;
   std::atomic<bool> is_open_ = false;
@@ -83,6 +92,8 @@ private:
   std::chrono::steady_clock::time_point ask_for_space_at_ = {};
 };
 
+/// A size as an argument of LVM.
+std::string lvm_bytes(uint64_t bytes);
 /// The tag of what was created for the pool.
 std::string tag_of_pool(const config_map& config);
 /// The name of a part as LXD spells it; empty if LVM would refuse it in that group.

@@ -3,6 +3,7 @@
 #include "backends/storage/pool_disks.hpp"
 #include "backends/storage/root_disk.hpp"
 #include "backends/storage/run_program.hpp"
+#include "messages/config_key.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
@@ -14,14 +15,22 @@ namespace troupe {
 namespace {
 
 // Guests' disks are never scanned. The daemon enlarges thin pools itself, and an archive of each change would pile up.
-// A discard could undo the clearing of extents. Notices would be printed in the middle of a report.
-constexpr const char* lvm_settings = "devices{scan_lvs=0 issue_discards=0} backup{archive=0} log{silent=1} "
-                                     "activation{monitoring=0 thin_pool_autoextend_threshold=100 error_when_full=0}";
+// A discard could undo the clearing of extents. A RAID volume must not be activated without a disk that is only hidden.
+constexpr const char* lvm_settings =
+    "devices{scan_lvs=0 issue_discards=0} backup{archive=0} activation{monitoring=0 "
+    "thin_pool_autoextend_threshold=100 error_when_full=0 activation_mode=\"complete\"}";
 
-// Without `disks`, all disks of the host.
+// All other commands refuse to write the metadata of a partial group. These would mark the unseen disks as missing.
+bool may_write_partial_group(const std::vector<std::string>& words) {
+  auto only_activates = [](auto& word) { return word == "--activate" || word == "--refresh"; };
+  return has_word("lvremove lvchange vgremove vgchange", words.front()) && std::ranges::none_of(words, only_activates);
+}
+
+// Without `disks`, all disks of the host. Notices would be printed in the middle of a report.
 outcome<std::string> run_lvm(std::vector<std::string> words, const std::vector<std::string>& disks, int lock = -1) {
+  auto settings = std::string{lvm_settings} + (may_write_partial_group(words) ? " log{silent=0}" : " log{silent=1}");
   words.insert(words.begin() + 1,
-               {"--config", lvm_settings, disks.empty() ? "--devicesfile" : "--devices", joined(disks, ",")});
+               {"--config", settings, disks.empty() ? "--devicesfile" : "--devices", joined(disks, ",")});
   words.insert(words.begin(), "lvm");
   return run_program(std::move(words), {lock});
 }
@@ -43,6 +52,19 @@ uint64_t number_at(const config_map& row, std::string_view field) {
   return parse_number<uint64_t>(get(row, field)).value_or(0);
 }
 
+/// The disks of the host's groups with that name, by the group's UUID.
+outcome<std::map<std::string, std::vector<std::string>>> groups_named(const std::string& name) {
+  std::map<std::string, std::vector<std::string>> out;
+  for (auto all = TRY(rows_of(run_lvm(report("pvs", "pv_name,vg_name,vg_uuid", ""), {}), "pv")); auto& row : all)
+    if (get(row, "vg_name") == name) out[row["vg_uuid"]].push_back(row["pv_name"]);
+  return out;
+}
+
+outcome<void> check_no_disk_missing(const std::string& group, const std::vector<std::string>& disks) {
+  if (std::ranges::count(disks, "[unknown]") == 0) return {};
+  return fail(fault::wrong_state, "A disk of the volume group " + group + " is missing");
+}
+
 } // namespace
 
 std::string logical_volume::tag(std::string_view prefix) const {
@@ -60,20 +82,28 @@ outcome<std::string> volume_group::device_of(const std::string& source) {
 
 // Two groups may have one name. `on` is a disk of the one that is meant, if that is known.
 outcome<bool> volume_group::find_disks(const std::string& group, const std::string& on) {
-  auto all = TRY(rows_of(run_lvm(report("pvs", "pv_name,vg_name,vg_uuid", ""), {}), "pv"));
-  std::map<std::string, std::vector<std::string>> groups;
-  for (auto& row : all)
-    if (get(row, "vg_name") == group) groups[row["vg_uuid"]].push_back(row["pv_name"]);
+  auto groups = TRY(groups_named(group));
+  std::lock_guard lock{mutex_};
+  if (groups.contains(uuid_)) std::erase_if(groups, [&](auto& each) { return each.first != uuid_; });
   if (!on.empty()) std::erase_if(groups, [&](auto& each) { return std::ranges::count(each.second, on) == 0; });
   if (groups.size() > 1) // a guest may have given its own group that name
     std::erase_if(groups, [](auto& each) { return each.second.front().starts_with("/dev/zd"); });
   if (groups.size() > 1) return fail(fault::wrong_state, "The host has several volume groups named " + group);
-  if (!groups.empty() && std::ranges::count(groups.begin()->second, "[unknown]") > 0)
-    return fail(fault::wrong_state, "A disk of the volume group " + group + " is missing");
-  std::lock_guard lock{mutex_};
   name_ = group;
-  if (!groups.empty()) disks_ = groups.begin()->second;
-  return !groups.empty();
+  if (groups.empty()) return false;
+  TRY(check_no_disk_missing(group, groups.begin()->second));
+  std::tie(uuid_, disks_) = *groups.begin();
+  return true;
+}
+
+outcome<void> volume_group::refresh_disks() {
+  auto groups = TRY(groups_named(name()));
+  std::lock_guard lock{mutex_};
+  auto own = groups.find(uuid_);
+  if (own == groups.end()) return fail(fault::wrong_state, "The volume group " + name_ + " is missing");
+  TRY(check_no_disk_missing(name_, own->second));
+  disks_ = own->second;
+  return {};
 }
 
 outcome<bool> volume_group::find(const config_map& config) {
@@ -103,8 +133,11 @@ outcome<void> volume_group::create(const config_map& config, const std::string& 
   TRY(run_lvm({"vgcreate", "--setautoactivation", "n", "--addtag", tag, "--metadatasize",
                std::to_string(metadata_mib) + "m", group, device},
               {device}, lock.get()));
+  auto created = TRY(rows_of(run_lvm(report("vgs", "vg_uuid", group), {device}), "vg"));
+  if (created.size() != 1) return fail(fault::backend_failed, "LVM did not create the volume group " + group);
   std::lock_guard guard{mutex_};
   name_ = group;
+  uuid_ = created.front()["vg_uuid"];
   disks_ = {device};
   return {};
 }
@@ -135,12 +168,42 @@ outcome<std::string> volume_group::run(std::vector<std::string> words) {
   auto before = disks();
   auto printed = run_lvm(words, before, lock.get());
   if (printed || printed.error().code != fault::backend_failed || before.empty()) return printed;
-  if (!find_disks(name(), before.front()).value_or(false) || disks() == before) return printed;
+  if (!refresh_disks() || disks() == before) return printed;
   return run_lvm(std::move(words), disks(), lock.get());
 }
 
+// LVM evaluates the selection under its lock of the group, so no vgextend comes in between. It exits with 0 if nothing
+// is selected; only its notices tell. False: the group is complete, and has nothing that `selection` matches.
+outcome<bool> volume_group::change_if_complete(std::vector<std::string> words, const std::string& selection) {
+  {
+    std::lock_guard lock{mutex_};
+    words.insert(words.begin() + 1, {"--select", "vg_uuid=\"" + uuid_ + "\" && vg_missing_pv_count=0" +
+                                                     (selection.empty() ? "" : " && " + selection)});
+  }
+  for (std::vector<std::string> seen; seen != disks();) {
+    seen = disks();
+    auto notices = TRY(run(words));
+    if (notices.find(" successfully removed") != notices.npos || notices.find(" changed") != notices.npos) return true;
+    TRY(refresh_disks());
+  }
+  if (number_at(TRY(group_row()), "vg_missing_pv_count") == 0) return false;
+  return fail(fault::backend_failed,
+              "A disk of the volume group " + name() + " is marked as missing; see pvs, and vgextend --restoremissing");
+}
+
 outcome<void> volume_group::change(std::vector<std::string> words) {
-  return run(std::move(words)).map([](auto&&) {});
+  if (!may_write_partial_group(words)) return run(std::move(words)).map([](auto&&) {});
+  if (TRY(change_if_complete(words))) return {};
+  return fail(fault::backend_failed, "LVM has changed nothing: " + joined(words, " "));
+}
+
+// The tag is looked for again if LVM reports no removal.
+outcome<void> volume_group::remove_tagged(const std::string& tag) {
+  if (TRY(change_if_complete({"lvremove", "--force", "--yes"}, "lv_tags={\"" + tag + "\"}"))) return {};
+  for (auto all = TRY(volumes()); auto& each : all)
+    if (std::ranges::count(each.tags, tag) > 0)
+      return fail(fault::backend_failed, "LVM did not remove " + path_of(each.name));
+  return {};
 }
 
 outcome<std::vector<logical_volume>> volume_group::volumes() {
@@ -158,15 +221,18 @@ outcome<std::vector<logical_volume>> volume_group::volumes() {
   return out;
 }
 
-outcome<volume_group_facts> volume_group::facts() {
-  auto read = [&] { return rows_of(run(report("vgs", "vg_size,vg_free,vg_tags,vg_missing_pv_count", name())), "vg"); };
-  auto rows = TRY(read());
-  if (!rows.empty() && number_at(rows.front(), "vg_missing_pv_count") > 0) {
-    TRY(find_disks(name(), disks().front()));
-    rows = TRY(read());
-  }
+outcome<config_map> volume_group::group_row() {
+  auto* fields = "vg_size,vg_free,vg_extent_size,vg_tags,vg_missing_pv_count";
+  auto rows = TRY(rows_of(run(report("vgs", fields, name())), "vg"));
   if (rows.empty()) return fail(fault::wrong_state, "The volume group " + name() + " is missing");
-  return volume_group_facts{number_at(rows[0], "vg_size"), number_at(rows[0], "vg_free"), words_of(rows[0]["vg_tags"])};
+  return rows.front();
+}
+
+outcome<volume_group_facts> volume_group::facts() {
+  auto row = TRY(group_row());
+  if (number_at(row, "vg_missing_pv_count") > 0) row = TRY(refresh_disks().and_then([&] { return group_row(); }));
+  return volume_group_facts{number_at(row, "vg_size"), number_at(row, "vg_free"), number_at(row, "vg_extent_size"),
+                            words_of(row["vg_tags"])};
 }
 
 outcome<mapped_device> volume_group::activate(const std::string& volume) {

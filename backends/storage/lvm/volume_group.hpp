@@ -22,11 +22,12 @@ struct logical_volume {
 };
 
 struct volume_group_facts {
-  uint64_t bytes = 0, free = 0;
+  uint64_t bytes = 0, free = 0, extent = 0;
   std::vector<std::string> tags;
 };
 
-/// A volume group, through the `lvm` program. Commands read only the group's own disks. Thread-safe.
+/// A volume group, through the `lvm` program. Commands read only the group's own disks, and change nothing unless
+/// they see all of them. Thread-safe.
 class volume_group {
 public:
   explicit volume_group(pool_place place) : place_{std::move(place)} {}
@@ -47,6 +48,10 @@ public:
   /// `words`: an LVM command and its arguments.
   outcome<std::string> run(std::vector<std::string> words);
   outcome<void> change(std::vector<std::string> words);
+  /// Removes the volume with that tag, if there is one.
+  outcome<void> remove_tagged(const std::string& tag);
+  /// Looks the disks up again by the group's UUID, as an administrator may add and remove some.
+  outcome<void> refresh_disks();
   outcome<std::vector<logical_volume>> volumes();
   outcome<volume_group_facts> facts();
   /// Activates it unless it is active.
@@ -55,10 +60,12 @@ public:
 private:
   outcome<std::string> device_of(const std::string& source);
   outcome<bool> find_disks(const std::string& group, const std::string& on);
+  outcome<bool> change_if_complete(std::vector<std::string> words, const std::string& selection = {});
+  outcome<config_map> group_row();
 
   const pool_place place_;
   mutable std::mutex mutex_;
-  std::string name_;
+  std::string name_, uuid_;
   std::vector<std::string> disks_;
   loop_device loop_;
 };
