@@ -6,6 +6,7 @@
 #include "actors/messaging/warnings.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/shared_pools.hpp"
 
 namespace troupe {
 namespace {
@@ -46,10 +47,8 @@ void heal_volume(const job_ptr& job, const volume_failover& one, size_t tried, c
   });
 }
 
-// After the instances, which have taken their own volumes along.
-void heal_volumes(const job_ptr& job, member_id lost, bool rescue, const job_then& then) {
-  if (!is_revoked(find_lease(job->with.db.read(), lost))) return then({}); // its member is back
-  auto plan = plan_volume_failover(job->with.db.read(), lost, rescue);
+void heal_volumes(const job_ptr& job, member_id lost, const std::vector<volume_failover>& plan, const job_then& then) {
+  if (plan.empty() || !is_revoked(find_lease(job->with.db.read(), lost))) return then({}); // its member is back
   std::vector<job_task> tasks;
   tasks.reserve(plan.size());
   for (auto& one : plan) {
@@ -62,6 +61,28 @@ void heal_volumes(const job_ptr& job, member_id lost, bool rescue, const job_the
     tasks.push_back({one.volume.key(), heal});
   }
   run_tasks(job, std::move(tasks), healing_width, "Some storage volumes did not fail over", then);
+}
+
+// An instance takes its own volumes along. The volumes of one that has failed stay with it for the next attempt.
+void heal_instances_then_volumes(const job_ptr& job, member_id lost, bool rescue, const job_then& then) {
+  auto plan = plan_failover(job->with.db.read(), lost, rescue);
+  std::vector<job_task> tasks;
+  tasks.reserve(plan.size());
+  for (auto& one : plan) {
+    auto heal = [job, lost, one, rescue](const job_then& healed) {
+      heal_instance(job, lost, one, rescue, 0, [job, key = one.key, healed](const outcome<void>& done) {
+        auto project = key.substr(0, key.find('/')), name = key.substr(project.size() + 1);
+        note_healing(job->with, warnings::not_healed, project, url_of_in("instances", project, name), done);
+        healed(done);
+      });
+    };
+    tasks.push_back({one.key, heal, one.needs_own_id_range});
+  }
+  run_tasks(
+      job, std::move(tasks), healing_width, "Some instances did not fail over", [=](const outcome<void>& instances) {
+        auto rest = plan_volume_failover(job->with.db.read(), lost, rescue && instances);
+        heal_volumes(job, lost, rest, [=](const outcome<void>& volumes) { then(instances ? volumes : instances); });
+      });
 }
 
 } // namespace
@@ -121,24 +142,13 @@ outcome<void> check_lease_has_ended(const snapshot& records, member_id lost) {
                                "\" still has a lease; its instances fail over automatically when that expires");
 }
 
+// A volume of several instances follows none of them. In a rescue it goes first, and they follow it.
 void heal_instances(const job_ptr& job, member_id lost, bool rescue, const job_then& then) {
-  auto plan = plan_failover(job->with.db.read(), lost, rescue);
-  std::vector<job_task> tasks;
-  tasks.reserve(plan.size());
-  for (auto& one : plan) {
-    auto heal = [job, lost, one, rescue](const job_then& healed) {
-      heal_instance(job, lost, one, rescue, 0, [job, key = one.key, healed](const outcome<void>& done) {
-        auto project = key.substr(0, key.find('/')), name = key.substr(project.size() + 1);
-        note_healing(job->with, warnings::not_healed, project, url_of_in("instances", project, name), done);
-        healed(done);
-      });
-    };
-    tasks.push_back({one.key, heal, one.needs_own_id_range});
-  }
-  run_tasks(
-      job, std::move(tasks), healing_width, "Some instances did not fail over", [=](const outcome<void>& instances) {
-        heal_volumes(job, lost, rescue, [=](const outcome<void>& volumes) { then(instances ? volumes : instances); });
-      });
+  auto shared = rescue ? plan_volume_failover(job->with.db.read(), lost, true) : std::vector<volume_failover>{};
+  std::erase_if(shared, [&](auto& one) { return instances_with_volume(job->with.db.read(), one.volume).size() < 2; });
+  heal_volumes(job, lost, shared, [=](const outcome<void>& volumes) {
+    heal_instances_then_volumes(job, lost, rescue, [=](const outcome<void>& rest) { then(volumes ? rest : volumes); });
+  });
 }
 
 } // namespace troupe

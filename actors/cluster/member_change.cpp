@@ -6,8 +6,10 @@
 #include "actors/records/leases.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/lost_member.hpp"
 #include "actors/records/names.hpp"
 #include "messages/json.hpp"
+#include "messages/try.hpp"
 #include "messages/version.hpp"
 #include "runtime/base/uuid.hpp"
 
@@ -45,7 +47,7 @@ outcome<void> check_member_config(const config_map& config) {
   for (auto& [key, value] : config) {
     if (key == "scheduler.instance" && value != "all" && value != "group" && value != "manual")
       return fail(fault::invalid, "\"scheduler.instance\" must be all, group or manual");
-    if (key != "scheduler.instance" && !key.starts_with("user."))
+    if (key != "scheduler.instance" && key != lost_pools_key && !key.starts_with("user."))
       return fail(fault::invalid, "Unknown config key of a cluster member: \"" + key + '"');
     if (auto good = check_text(key, value); !good) return good;
   }
@@ -194,6 +196,7 @@ outcome<batch> plan_member_removal(const snapshot& records, const header& head, 
   mark_roster(out, records);
   change_member(out, *member, [](schema::MemberSpec::Builder m) { m.setState(member_state::LEAVING); });
   if (!force || things_at(records, member->location()).empty()) return out;
+  if (!member->online || is_shut_out(records, member->fingerprint)) TRY(check_survivors_have_moved(records, *member));
   if (is_shut_out(records, member->fingerprint)) {
     forget_things_of(out, records, head, *member);
     return out;

@@ -8,6 +8,7 @@
 #include "actors/instances/migrating_disks.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/lost_member.hpp"
 
 namespace troupe {
 namespace {
@@ -111,6 +112,18 @@ void drop_older_targets(planned_move& one) {
   if (one.to.empty()) one.refusal = {fault::unsupported, "The members that could take it over need a newer release"};
 }
 
+// Instances may have to follow these volumes, so the members that accept instances of the lost one come first.
+std::vector<member_facts> members_for_volumes(const snapshot& records, member_id lost) {
+  auto architecture = [](const member_facts& of) {
+    return of.record.read([](auto m) { return text(m.getArchitecture()); });
+  };
+  auto wanted = architecture(find_member(records, lost).value_or(member_facts{}));
+  auto out = all_members(records);
+  std::stable_partition(out.begin(), out.end(),
+                        [&](auto& one) { return scheduler_of(one) == "all" && architecture(one) == wanted; });
+  return out;
+}
+
 int64_t priority_of(const snapshot& records, const spec_record& spec) {
   auto config = spec.read([&](auto s) { return expand(records, s).config; });
   return std::strtoll(std::string{get(config, "boot.autostart.priority")}.c_str(), nullptr, 10);
@@ -186,8 +199,8 @@ move_plan plan_failover(const snapshot& records, member_id lost, bool all) {
   std::multimap<int64_t, spec_record, std::greater<>> by_priority;
   for (auto& [where, key] : things_at(records, location_of_member(lost))) {
     auto spec = where == table::instances ? load<schema::InstanceSpec>(records, where, key) : std::nullopt;
-    if (spec && !holder_of(records, lost, spec->read([](auto s) { return text(s.getPool()); })).empty())
-      by_priority.emplace(priority_of(records, *spec), *spec);
+    if (spec && survives_member(records, {where, key}))
+      by_priority.emplace(priority_of(records, *spec), all ? without_lost_disks(records, *spec) : *spec);
   }
   move_plan out;
   auto places = placer_without(records, lost);
@@ -209,14 +222,15 @@ move_plan plan_failover(const snapshot& records, member_id lost, bool all) {
 
 std::vector<volume_failover> plan_volume_failover(const snapshot& records, member_id lost, bool all) {
   std::vector<volume_failover> out;
+  auto members = members_for_volumes(records, lost);
   for (auto& [where, key] : things_at(records, location_of_member(lost))) {
     auto record = where == table::custom_volumes ? load<schema::VolumeSpec>(records, where, key) : std::nullopt;
-    if (!record || !check_not_server_volume(*record)) continue;
+    if (!record || !survives_member(records, {where, key})) continue;
     auto place = place_of(*record);
     if (!can_take_volumes(records, lost, lost, place.pool)) continue;
     if (!all && !is_concurrent_pool(records, place.pool) && !instances_with_volume(records, place).empty()) continue;
     auto& one = out.emplace_back(volume_failover{place});
-    for (auto& member : all_members(records))
+    for (auto& member : members)
       if (member.id != lost && member.online && member.state == member_state::ACTIVE &&
           one.to.size() < failover_targets_max && !holder_of(records, member.id, place.pool).empty())
         one.to.push_back(member.id);

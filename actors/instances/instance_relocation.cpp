@@ -6,6 +6,7 @@
 #include "actors/records/cluster_features.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/lost_member.hpp"
 #include "actors/records/move_records.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/placement_groups.hpp"
@@ -225,12 +226,13 @@ outcome<std::shared_ptr<saga>> plan_takeover(const services& with, const envelop
   if (!is_revoked(find_lease(records, from)))
     return fail(fault::wrong_state, "The instance's member has not lost its lease");
   auto before = *load<schema::InstanceSpec>(records, table::instances, key);
+  bool may_start = !request.body.read([](auto takeover) { return takeover.getStopped(); });
+  if (!may_start) before = without_lost_disks(records, before);
   auto spec = as_arrived(with, records, before, before.read([&](auto s) { return expand(records, s).config; }), key);
   if (!spec) return tl::unexpected{spec.error()};
   auto reported =
       load<schema::InstanceStatus>(records, table::reports, report_key(location_of_member(from), table::statuses, key))
           .value_or(status_record{});
-  bool may_start = !request.body.read([](auto takeover) { return takeover.getStopped(); });
   auto plan =
       std::make_shared<saga>(saga{"instance.takeover", "Taking over instance of an offline member", request.head});
   auto status = status_record::make([&](auto s) {
@@ -238,7 +240,7 @@ outcome<std::shared_ptr<saga>> plan_takeover(const services& with, const envelop
     s.setGoneDown(may_start && was_running(records, from, key, reported));
   });
   commit_arrival(*plan, records, whom, *spec, status, "instance-healed");
-  if (!may_start) plan->commit.writes.push_back(placement_waiver()); // else its member's removal would delete it
+  if (!may_start) plan->commit.writes.push_back(placement_waiver()); // else its member could not be removed
   // This member may be lost as well before it has reported anything.
   plan->commit.writes.push_back(put(table::reports, report_key(own_location(records), table::statuses, key), status));
   plan->commit.conditions.push_back(unchanged(records, table::leases, location_of_member(from)));

@@ -13,6 +13,7 @@
 #include "actors/messaging/settle_store.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "actors/records/lost_member.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/names.hpp"
 #include "actors/storage/pools.hpp"
@@ -154,11 +155,16 @@ void cluster_management::remove_member(const std::string& name, bool force, cons
       result&& now && now->state != member_state::LEAVING ? it.change(plan, marked) : marked(result);
     });
   };
-  if (!force || member->online || !plan_member_removal(with.db.read(), *head, name, force)) return remove({});
-  // An instance that cannot be taken over gets a warning, and is forgotten like those on local pools.
-  auto rescuing = [it = *this, remove, then](const outcome<operation_record>& begun) {
+  if (!force || member->online) return remove({});
+  if (auto plan = plan_member_removal(with.db.read(), *head, name, force); !plan && plan.error().code != fault::in_use)
+    return then(tl::unexpected{plan.error()});
+  auto rescued = [it = *this, member = *member, remove, then](const outcome<void>& result) {
+    auto moved = result ? result : check_survivors_have_moved(it.with.db.read(), member);
+    moved ? remove({}) : then(fail(moved.error().code, result.error().message + ". " + moved.error().message));
+  };
+  auto rescuing = [it = *this, rescued, then](const outcome<operation_record>& begun) {
     !begun&& begun.error().code == fault::busy ? then(tl::unexpected{begun.error()})
-                                               : after_operation(it, begun, remove);
+                                               : after_operation(it, begun, rescued);
   };
   ask_through<operation_record>(door, with, role::moves, rescuing,
                                 heal_member{member->id, heal_member::cause::removal, head});

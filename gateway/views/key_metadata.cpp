@@ -29,11 +29,14 @@ void add_keys(json& section, std::span<const config_key> keys) {
   }
 }
 
-constexpr config_key cluster_member_keys[] = {{"scheduler.instance",
-                                               forms::text,
-                                               "all",
-                                               "Which new instances the member gets without being their target",
-                                               {.choices = "all group manual"}}};
+constexpr config_key cluster_member_keys[] = {
+    {"scheduler.instance",
+     forms::text,
+     "all",
+     "Which new instances the member gets without being their target",
+     {.choices = "all group manual"}},
+    {"storage.lost_pools", forms::text, "",
+     "Shared pools whose instances and volumes a forced removal of the member forgets"}};
 
 /// Sorts keys into LXD's sections by their first part. `named` lists the parts that have a section of their own.
 json sections_of(std::span<const config_key> keys, std::string_view named, std::string_view others) {
