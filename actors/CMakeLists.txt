@@ -1,4 +1,4 @@
-troupe_library(actors USES troupe_runtime troupe_persist troupe_backends troupe_net troupe_scheduling argon2::argon2)
+troupe_library(actors USES troupe_runtime troupe_persist troupe_backends troupe_net troupe_scheduling argon2::argon2 re2::re2)
 troupe_compile_fast(troupe_actors)
 troupe_prelude(troupe_actors actors/prelude.hpp)
 

@@ -5,7 +5,8 @@
 
 namespace troupe::cloud {
 
-/// A filter of MicroCloud's preseed: `size > 10GiB && type == nvme`. As there, `&&` and `||` apply from left to right.
+/// A filter of MicroCloud's preseed: `size > 10GiB && type == nvme`. As there, `&&` and `||` apply from left to right,
+/// and a text is a regular expression.
 class disk_matcher {
 public:
   /// fault::invalid, with the part that is wrong.

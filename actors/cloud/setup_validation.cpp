@@ -104,6 +104,10 @@ void design_storage(cloud_spec& spec, const assignments& planned, const known_se
                          std::to_string(layout_for(hosts, {}).replicas) +
                          " of three copies, and is not highly available");
   bool has_local = std::ranges::any_of(planned, [](auto& one) { return !one.local_disk.path.empty(); });
+  if (!spec.has_ceph && !spec.setup.ceph_filters.empty())
+    into.problems.emplace_back("The filters for Ceph find no usable disk, and Ceph cannot be added later");
+  if (!has_local && !spec.setup.local_filters.empty())
+    into.problems.emplace_back("The filters for the local pool find no usable disk");
   bool has_zfs = std::ranges::all_of(servers, [](auto& one) { return component_of(one.has, "zfs").problem.empty(); });
   spec.local_driver = has_local ? has_zfs ? "zfs" : "btrfs" : spec.has_ceph ? "" : "dir";
   if (spec.local_driver == "btrfs")
@@ -122,7 +126,8 @@ bool is_taken(const server_setup& server, const inventory& has, const host_disk&
 // As in MicroCloud, a filter never selects a disk with partitions, even if it wipes.
 bool may_select(const disk_filter& filter, const host_disk& disk) {
   auto contents = words_of(disk.contents);
-  bool has_partitions = std::ranges::any_of(contents, [](auto& type) { return has_word("gpt dos PMBR", type); });
+  bool has_partitions = get(disk.properties, "partitions", "0") != "0" ||
+                        std::ranges::any_of(contents, [](auto& type) { return has_word("gpt dos PMBR", type); });
   return disk.problem.empty() && (contents.empty() || (filter.wipe && !has_partitions));
 }
 
