@@ -74,6 +74,7 @@ struct CloudPost {
   disks       @4 :List(CloudDiskChoice);
   force       @5 :Bool;
   skipInstall @6 :Bool;                   # upgrade
+  replaces    @7 :Text;                   # the plan of add: as if this member were removed
 }
 
 # ---- replies
@@ -103,7 +104,13 @@ struct Cloud {
     disks    @4 :List(Disk);
     versions @5 :List(Json.KeyValue) $Json.map;
   }
-  struct Disk { path @0 :Text; osd @1 :Int32; state @2 :Text; }   # osd: -1 until it has a number
+  struct Disk {
+    path   @0 :Text;                      # a path that leads to it now, if it is present
+    osd    @1 :Int32;                     # -1 until it has a number
+    state  @2 :Text;
+    device @3 :Text;                      # the kernel's name, such as /dev/sdb; empty: its label was not found
+    serial @4 :Text;
+  }
 }
 
 # ---- records of the table `cloud` (actors/cloud/cloud_records.hpp)
@@ -183,7 +190,7 @@ struct CloudMemberStatus {
   installProblem  @7 :Text;
   controlRestarts @8 :UInt32;
   diskRestarts    @9 :UInt32;
-  struct Osd { uuid @0 :Text; number @1 :Int32; }
+  struct Osd { uuid @0 :Text; number @1 :Int32; device @2 :Text; serial @3 :Text; }
 }
 
 struct CloudJob {

@@ -2,11 +2,15 @@
 
 #include "actors/cloud/cloud_job.hpp"
 #include "actors/cloud/coordinator.hpp"
+#include "actors/cloud/disk_removal.hpp"
 #include "actors/cloud/inventory.hpp"
 #include "actors/cloud/setup_plan.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/lost_member.hpp"
 #include "actors/records/ovn_records.hpp"
 #include "messages/try.hpp"
+#include "messages/version.hpp"
+#include "runtime/base/size.hpp"
 #include "runtime/base/text.hpp"
 
 namespace troupe::cloud {
@@ -40,19 +44,87 @@ void check_all_online(const snapshot& records, planned_change& plan) {
       plan.found.problems.push_back(member->name + " is offline");
 }
 
-void check_copies_fit(const snapshot& records, planned_change& plan,
-                      const std::function<bool(const assigned_disk&)>& goes) {
-  auto members = all_assignments(records);
-  if (std::erase_if(std::ranges::find(members, plan.job.members.front(), &assignment::id)->disks, goes) == 0) return;
-  auto hosts = storage_hosts_of(records, members);
+// Such a member erases a disk as soon as it is marked for draining, and reports no labels.
+void check_releases_drain(const snapshot& records, findings& into) {
+  constexpr const char* last_without_drain = "1.0.39";
+  for (auto& member : all_members(records)) {
+    auto version = member.record.read([](auto m) { return text(m.getVersion()); });
+    if (!member.is_witness && version != TROUPE_VERSION && ::strverscmp(version.c_str(), last_without_drain) <= 0)
+      into.problems.push_back(member.name + " has Troupe " + version +
+                              ", which erases disks before their data has moved; upgrade it first");
+  }
+}
+
+// An estimate that spares a hopeless wait. An OSD that an administrator has added counts as a failure domain of its
+// own.
+outcome<void> check_space_remains(cloud_host& host, planned_change& plan, const assignments& remaining) {
+  auto space = TRY(host.ceph.space());
+  auto records = host.with.db.read();
+  auto type = wanted_layout(records, plan.spec, remaining).type;
+  std::map<int, std::string> domains;
+  for (auto& member : remaining)
+    for (auto& osd : status_of(records, member.id).osds) {
+      auto disk = std::ranges::find(member.disks, osd.uuid, &assigned_disk::uuid);
+      if (disk == member.disks.end() || disk->state > disk_state::active) space[osd.number].capacity = 0;
+      if (type == "host") domains[osd.number] = member.service_name;
+      if (type == "rack") domains[osd.number] = get(plan.spec.crush_domains, member.service_name, member.service_name);
+    }
+  uint64_t total = 0;
+  std::map<std::string, uint64_t> capacities;
+  for (auto& [number, osd] : space) {
+    total += osd.data;
+    capacities[domains.contains(number) ? domains[number] : "osd." + std::to_string(number)] += osd.capacity;
+  }
+  if (!has_space_for_copies(capacities, total, plan.spec.replicas))
+    plan.found.problems.push_back("The other disks that are up lack the space for " +
+                                  std::to_string(plan.spec.replicas) + " copies of " +
+                                  size_text(total / plan.spec.replicas) + "; add a disk first");
+  return {};
+}
+
+/// Validates the removal of some disks of the plan's member, and names them. `has`: from `inventory_with_osds`.
+outcome<void> plan_erasure(cloud_host& host, planned_change& plan, const std::vector<assigned_disk>& disks,
+                           const inventory& has) {
+  auto id = plan.job.members.front();
+  auto members = all_assignments(host.with.db.read());
+  for (auto status = status_of(host.with.db.read(), id); auto& disk : disks) {
+    auto osd = osd_of(status, disk);
+    auto* device = labelled_device(has, disk);
+    auto details = osd.number < 0 ? ""
+                                  : " (osd." + std::to_string(osd.number) +
+                                        (osd.serial.empty() ? "" : ", serial number " + osd.serial) + ')';
+    plan.found.notes.push_back(
+        has.name + ": " +
+        (device ? device->path + " is ERASED"
+                : "The disk that was added as " + disk.path + " has no readable label, and is only removed from Ceph") +
+        details);
+    for (auto& member : members) std::erase_if(member.disks, [&](auto& it) { return it.uuid == disk.uuid; });
+  }
+  if (!disks.empty()) check_releases_drain(host.with.db.read(), plan.found);
+  if (std::ranges::count(disks, disk_state::active, &assigned_disk::state) == 0) return {};
+  auto hosts = storage_hosts_of(host.with.db.read(), members);
   auto copies = std::to_string(plan.spec.replicas) + " copies";
   if (hosts.empty())
     plan.found.problems.emplace_back("These are the last disks of Ceph");
-  else if (!holds_all_copies(hosts, {plan.spec.crush_type, plan.spec.replicas}) && !plan.job.request.force)
-    plan.found.problems.push_back("The other disks have no place for all " + copies +
-                                  "; add a disk or a member first, or use --force");
   else if (plan.job.request.force)
     plan.found.notes.push_back("Ceph has fewer than " + copies + " until it has restored them on other disks");
+  else if (!holds_all_copies(hosts, {plan.spec.crush_type, plan.spec.replicas}))
+    plan.found.problems.push_back("The other disks have no place for all " + copies +
+                                  "; add a disk or a member first, or use --force");
+  else
+    return check_space_remains(host, plan, members);
+  return {};
+}
+
+/// Also describes the member's OSDs that are no physical disks, and the paths in `asked`.
+outcome<inventory> inventory_with_osds(const cloud_host& host, const assignment& member,
+                                       const std::vector<disk_choice>& asked = {}) {
+  names paths;
+  for (auto status = status_of(host.with.db.read(), member.id); auto& disk : member.disks)
+    paths.push_back(present_path(status, disk));
+  for (auto& one : asked)
+    if (one.path.starts_with('/')) paths.push_back(one.path);
+  return inventory_of(host, member.id, paths);
 }
 
 // ---- one function for each action
@@ -71,7 +143,7 @@ void check_unused(const snapshot& records, const std::string& url, findings& int
   if (!users.empty()) into.problems.push_back(url + " is used by " + joined(users, ", "));
 }
 
-// Ceph may also hold pools that an administrator has created since.
+// Ceph may also hold pools and RBD images that an administrator has created since, and the volumes of former members.
 void check_no_foreign_pools(cloud_host& host, planned_change& plan) {
   auto pools = host.ceph.pools();
   if (!pools)
@@ -79,6 +151,13 @@ void check_no_foreign_pools(cloud_host& host, planned_change& plan) {
   for (auto& pool : *pools)
     if (!has_word("lxd_remote lxd_cephfs_meta lxd_cephfs_data device_health_metrics .mgr", pool))
       plan.found.problems.push_back("Ceph has the OSD pool " + pool + ", which the cloud has not created");
+  auto images = std::ranges::count(*pools, "lxd_remote") > 0 ? host.ceph.rbd_images("lxd_remote") : names{};
+  if (!images) return plan.found.problems.push_back("Ceph may hold other data: " + images.error().message);
+  std::erase_if(*images, [](auto& name) {
+    return name == "lxd_lxd_remote" || name.starts_with("image_") || name.starts_with("zombie_troupe_");
+  });
+  if (!images->empty())
+    plan.found.problems.push_back("The OSD pool lxd_remote has the RBD images " + joined(*images, ", "));
 }
 
 outcome<void> plan_undo(cloud_host& host, planned_change& plan) {
@@ -96,7 +175,9 @@ outcome<void> plan_undo(cloud_host& host, planned_change& plan) {
     if (network.id().key() != in_project("default", default_network))
       plan.found.problems.push_back("The network " + network.id().key() + " uses the cloud's OVN");
   for (auto& member : all_assignments(records)) {
-    for (auto& disk : member.disks) plan.found.notes.push_back(member.server + ": " + disk.path + " is ERASED");
+    for (auto& disk : member.disks)
+      plan.found.notes.push_back(member.server + ": " + present_path(status_of(records, member.id), disk) +
+                                 " is ERASED");
     if (member.local_disk.state == disk_state::active)
       plan.found.notes.push_back(member.server + ": " + member.local_disk.path + " is ERASED");
   }
@@ -104,8 +185,20 @@ outcome<void> plan_undo(cloud_host& host, planned_change& plan) {
   return {};
 }
 
-outcome<void> plan_removal(cloud_host& host, planned_change& plan) {
-  auto records = host.with.db.read();
+void note_lost_member(const snapshot& records, const member_facts& member, findings& into) {
+  into.notes.push_back("The instances and volumes on the local pools of " + member.name + " are LOST");
+  for (auto& resource : things_at(records, member.location())) {
+    bool survives = survives_member(records, resource);
+    into.notes.push_back("The " + title_of_resource(resource) + (survives ? " moves to another member" : " is LOST"));
+    auto spec = survives && resource.first == table::instances
+                    ? load<schema::InstanceSpec>(records, table::instances, resource.second)
+                    : std::nullopt;
+    if (auto disks = spec ? lost_disks_of(records, *spec) : names{}; !disks.empty())
+      into.notes.back() += ", without its disk " + joined(disks, ", ");
+  }
+}
+
+outcome<assignment> leaving_member(const snapshot& records, planned_change& plan) {
   auto member = TRY(named_member(records, plan));
   auto& name = plan.job.request.member;
   if (member.id == own_member(records)) return fail(fault::invalid, "Run this on another member than " + name);
@@ -115,10 +208,14 @@ outcome<void> plan_removal(cloud_host& host, planned_change& plan) {
     return fail(fault::wrong_state, "The member " + name + " is offline; use --force if it is lost for good");
   if (!plan.job.is_lost && member.maintenance)
     return fail(fault::wrong_state, "The member " + name + " is in maintenance; end that first");
-  if (!plan.job.is_lost) check_copies_fit(records, plan, [](auto&) { return true; });
-  if (plan.job.is_lost)
-    plan.found.notes.push_back("The instances and volumes on the local pools of " + name + " are LOST");
-  return {};
+  if (known && plan.job.is_lost) note_lost_member(records, *known, plan.found);
+  return member;
+}
+
+outcome<void> plan_removal(cloud_host& host, planned_change& plan) {
+  auto member = TRY(leaving_member(host.with.db.read(), plan));
+  if (plan.job.is_lost || member.disks.empty()) return {};
+  return plan_erasure(host, plan, member.disks, TRY(inventory_with_osds(host, member)));
 }
 
 outcome<void> plan_new_disks(cloud_host& host, planned_change& plan) {
@@ -136,10 +233,15 @@ outcome<void> plan_new_disks(cloud_host& host, planned_change& plan) {
     auto is_it = [&](auto& disk) { return found && !found->identity.empty() && disk.identity == found->identity; };
     if (std::ranges::any_of(plan.job.disks, is_it) || is_it(member.local_disk))
       return fail(fault::invalid, "The disk " + one.path + " is named twice, or belongs to the local pool");
-    auto known = std::ranges::find_if(member.disks, is_it);
-    if (known != member.disks.end() && known->state > disk_state::active)
+    auto label = found ? get(found->properties, "osd_uuid") : "";
+    auto known = std::ranges::find(member.disks, label, &assigned_disk::uuid);
+    if (known == member.disks.end()) known = std::ranges::find_if(member.disks, is_it);
+    if (known != member.disks.end() && known->state == disk_state::removed)
       return fail(fault::busy, "The disk " + one.path + " is being removed");
+    if (known != member.disks.end() && known->state != disk_state::creating)
+      plan.found.notes.push_back(has.name + ": " + one.path + " is a disk of Ceph already, and stays with its data");
     plan.job.disks.push_back(known != member.disks.end() ? *known : plan_disk(has, one, "Ceph", plan.found));
+    if (known == member.disks.end()) check_not_an_osd(host.with.db.read(), has, plan.job.disks.back(), plan);
   }
   return {};
 }
@@ -148,24 +250,13 @@ outcome<void> plan_new_disks(cloud_host& host, planned_change& plan) {
 outcome<void> plan_disk_removal(cloud_host& host, planned_change& plan) {
   auto member = TRY(online_member(host.with.db.read(), plan));
   if (plan.job.request.disks.empty()) return fail(fault::invalid, "No disk is named");
-  auto osds = status_of(host.with.db.read(), member.id).osds;
+  auto status = status_of(host.with.db.read(), member.id);
+  auto has = TRY(inventory_with_osds(host, member, plan.job.request.disks));
   for (auto& asked : plan.job.request.disks) {
-    auto has = asked.path.starts_with('/') ? TRY(inventory_of(host, member.id, {asked.path})) : inventory{};
-    auto* device = find_disk(has, asked.path);
-    auto found = std::ranges::find_if(member.disks, [&](auto& disk) {
-      auto osd = std::ranges::find(osds, disk.uuid, &osd_number::uuid);
-      if (osd != osds.end() && asked.path == "osd." + std::to_string(osd->number)) return true;
-      return disk.path == asked.path || (device && device->identity == disk.identity);
-    });
-    if (found == member.disks.end())
-      return fail(fault::not_found, member.server + " has no Ceph disk " + asked.path + "; see troupe cloud status");
-    plan.job.disks.push_back(*found);
-    plan.found.notes.push_back(plan.job.request.member + ": " + found->path + " is ERASED");
+    auto disk = TRY(resolve_disk(asked.path, member, status, has));
+    if (std::ranges::count(plan.job.disks, disk.uuid, &assigned_disk::uuid) == 0) plan.job.disks.push_back(disk);
   }
-  check_copies_fit(host.with.db.read(), plan, [&](auto& disk) {
-    return disk.state == disk_state::active && std::ranges::count(plan.job.disks, disk.uuid, &assigned_disk::uuid) > 0;
-  });
-  return {};
+  return plan_erasure(host, plan, plan.job.disks, has);
 }
 
 outcome<void> plan_maintenance(cloud_host& host, planned_change& plan) {

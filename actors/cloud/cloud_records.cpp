@@ -31,12 +31,12 @@ CLOUD_FIELDS(server_setup, name, address, uplink, underlay, local_disk, ceph_dis
 CLOUD_FIELDS(ceph_setup, cephfs, public_network, internal_network)
 CLOUD_FIELDS(network_setup, type, vlan, ipv4_gateway, ipv4_range, ipv6_gateway, dns_servers)
 CLOUD_FIELDS(cloud_setup, servers, local_filters, ceph_filters, ceph, network, skip_gateway_test)
-CLOUD_FIELDS(change_request, action, setup, inventories, member, disks, force, skip_install)
+CLOUD_FIELDS(change_request, action, setup, inventories, member, disks, force, skip_install, replaces)
 CLOUD_FIELDS(assigned_disk, uuid, path, identity, wipe, state)
 CLOUD_FIELDS(assignment, id, server, service_name, address, ceph_address, underlay, uplink, local_disk, disks, control,
              control_serial, power, maintenance, leaving, released, was_member, https_address, installs,
              control_restarts, disk_restarts, revision)
-CLOUD_FIELDS(osd_number, uuid, number)
+CLOUD_FIELDS(osd_number, uuid, number, device, serial)
 CLOUD_FIELDS(member_status, revision, problem, is_fatal, osds, chassis, versions, installs, install_problem,
              control_restarts, disk_restarts)
 CLOUD_FIELDS(cloud_origin, was_clustered, config, devices, created, https_address)

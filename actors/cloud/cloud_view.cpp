@@ -39,9 +39,14 @@ json view_of_member(const snapshot& records, const cloud_spec& spec, const assig
   auto name = name_of(records, one), word = status_word_of(records, one, status);
   auto disks = json::array();
   for (auto& disk : one.disks) {
-    auto osd = std::ranges::find(status.osds, disk.uuid, &osd_number::uuid);
-    disks.push_back({{"path", disk.path},
-                     {"osd", osd == status.osds.end() ? -1 : osd->number},
+    auto osd = osd_of(status, disk);
+    if (disk.state == disk_state::draining && word != "Removed" && !find_job(records))
+      problems.push_back(name + ": The removal of " + present_path(status, disk) +
+                         " was interrupted; repeat it, or keep the disk with troupe cloud disk add");
+    disks.push_back({{"path", present_path(status, disk)},
+                     {"osd", osd.number},
+                     {"device", osd.device},
+                     {"serial", osd.serial},
                      {"state", disk_words[static_cast<size_t>(disk.state)]}});
   }
   if (word == "Offline") problems.push_back(name + " is offline");

@@ -85,15 +85,8 @@ private:
 
   // The OSD of a member that is gone stays while Ceph lacks data that it may have.
   outcome<void> remove_disk(const assignment& one, const assigned_disk& disk) {
-    if (holds_data(disk) && !is_gone(one)) return {};
+    if (disk.state != disk_state::removed && !is_gone(one)) return {};
     auto osd = TRY(host_.ceph.osds())[disk.uuid];
-    if (disk.state == disk_state::draining && !is_gone(one)) {
-      if (osd.has_been_up) TRY(host_.ceph.drain_osd(osd.number));
-      return edit_member(one, nullptr, {}, [&](assignment& member) {
-        for (auto& it : member.disks)
-          if (it.uuid == disk.uuid) it.state = disk_state::removed;
-      });
-    }
     if (auto status = status_of(records(), one.id);
         !is_gone(one) &&
         (status.revision != one.revision || std::ranges::count(status.osds, disk.uuid, &osd_number::uuid) > 0))

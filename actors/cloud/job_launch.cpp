@@ -96,6 +96,8 @@ void reach_fault_point(const services& with, const char* moment) {
 } // namespace
 
 outcome<operation_record> begin_job(cloud_host& host, const change_request& request, const header& head) {
+  if (!request.replaces.empty())
+    return fail(fault::invalid, "Only a plan takes \"replaces\"; remove that member first");
   std::lock_guard lock{host.request_mutex};
   auto& with = host.with;
   auto job_unchanged = unchanged(with.db.read(), table::cloud, job_key);

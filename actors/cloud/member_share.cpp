@@ -164,8 +164,11 @@ private:
     if (!runs_osd(disk)) return {};
     if (disk.state == disk_state::creating && !is_current()) return tl::unexpected{no_majority()};
     auto osd = TRY(prepare_osd(of_, host_.ceph, disk));
-    if (std::ranges::count(status_.osds, disk.uuid, &osd_number::uuid) == 0)
-      status_.osds.push_back({disk.uuid, osd.number});
+    auto shown = std::ranges::find(status_.osds, disk.uuid, &osd_number::uuid);
+    if (shown == status_.osds.end()) shown = status_.osds.insert(shown, {disk.uuid, osd.number});
+    auto device = device_of(of_, disk);
+    if (!device.empty() && device != shown->device) shown->serial = serial_of(device);
+    shown->device = device;
     return host_.processes.keep(osd_service(disk), osd.command, [&] { return grant_osd_disk(of_, disk); });
   }
 
@@ -189,7 +192,7 @@ private:
       if (known[disk.uuid].is_up)
         disks_up_.insert(disk.uuid);
       else if (runs_osd(disk))
-        note(fail(fault::unavailable, "The OSD on " + disk.path + " is not up"));
+        note(fail(fault::unavailable, "The OSD on " + present_path(status_, disk) + " is not up"));
     return {};
   }
 
@@ -203,8 +206,11 @@ private:
     host_.ceph.disconnect();
     for (auto& disk : own_.disks) TRY(destroy_osd(of_, disk));
     auto& local = own_.local_disk;
-    if (of_.spec.state == cloud_state::undoing && local.state == disk_state::active && is_same_disk(local))
-      TRY(erase_disk(local.path));
+    if (of_.spec.state == cloud_state::undoing && local.state == disk_state::active) {
+      auto erased = erase_pool_disk(local, local_pool);
+      if (!erased && erased.error().code != fault::precondition) return erased;
+      if (!erased) log().warn("{}, and is not erased", erased.error().message);
+    }
     status_.osds.clear();
     TRY(remove_path(of_.directory));
     ::rmdir((host_.with.dir.path + "/cloud").c_str()); // unless it has the data of a former cloud

@@ -13,37 +13,72 @@ namespace {
 
 member_id subject_of(const cloud_job& job) { return job.record.members.front(); }
 
-outcome<void> await_disks_removed(const cloud_job& job) {
-  return job.await(long_patience, [&](const snapshot& records) -> outcome<void> {
-    for (auto& disk : find_assignment(records, subject_of(job)).value_or(assignment{}).disks)
-      if (disk.state > disk_state::active)
-        return not_yet((disk.state == disk_state::draining ? "Ceph is moving the data off " : "Erasing ") + disk.path);
-    return {};
+using disk_test = std::function<bool(const assigned_disk&)>;
+
+std::vector<assigned_disk> disks_of(const cloud_job& job, const disk_test& selects) {
+  auto out = find_assignment(job.records(), subject_of(job)).value_or(assignment{}).disks;
+  std::erase_if(out, std::not_fn(selects));
+  return out;
+}
+
+outcome<void> advance_disks(const cloud_job& job, const disk_test& selects, disk_state to) {
+  return job.edit([&](cloud_edit& cloud) {
+    if (auto* member = cloud.find(subject_of(job)))
+      for (auto& disk : member->disks)
+        if (selects(disk)) disk.state = std::max(disk.state, to);
   });
 }
 
-/// Has Ceph move the data off the disks. With `force` they go at once, as long as Ceph keeps serving all data.
-outcome<void> remove_disks(const cloud_job& job, const std::function<bool(const assigned_disk&)>& goes) {
-  auto id = subject_of(job);
-  bool force = job.record.request.force;
-  auto disks = find_assignment(job.records(), id).value_or(assignment{}).disks;
-  std::erase_if(disks, [&](auto& disk) {
-    return !goes(disk) || disk.state == disk_state::creating || disk.state == disk_state::removed;
-  });
-  if (force && !disks.empty()) {
-    auto known = TRY(job.host.ceph.osds());
-    std::vector<int> running;
-    for (auto& disk : disks)
-      if (known[disk.uuid].is_up) running.push_back(known[disk.uuid].number);
-    TRY(job.host.ceph.check_all_data_available());
-    TRY(job.host.ceph.check_may_stop(running));
+/// Whether Ceph can do without these disks now. Without `force`, it also has Ceph move their data.
+outcome<void> check_disks_dispensable(const cloud_job& job, const disk_test& selects, std::set<int>& drained) {
+  auto& ceph = job.host.ceph;
+  auto known = TRY(ceph.osds());
+  std::vector<int> used, running;
+  for (auto& disk : disks_of(job, selects)) {
+    auto osd = known[disk.uuid];
+    if (osd.has_been_up) used.push_back(osd.number);
+    if (osd.is_up) running.push_back(osd.number);
   }
-  TRY(job.edit([&](cloud_edit& cloud) {
-    if (auto* member = cloud.find(id))
-      for (auto& disk : member->disks)
-        if (goes(disk)) disk.state = std::max(disk.state, force ? disk_state::removed : disk_state::draining);
-  }));
-  return await_disks_removed(job);
+  if (used.empty()) return {};
+  if (job.record.request.force)
+    return ceph.check_all_data_available().and_then([&] { return ceph.check_may_stop(running); });
+  for (int number : used) {
+    if (!drained.contains(number)) TRY(ceph.drain_osd(number));
+    drained.insert(number);
+  }
+  return ceph.check_may_destroy(used);
+}
+
+// Ceph answers from statistics that the OSDs send every five seconds. A "yes" counts when it has outlasted two rounds.
+outcome<void> await_disks_dispensable(const cloud_job& job, const disk_test& selects) {
+  using clock = std::chrono::steady_clock;
+  constexpr std::chrono::seconds confirmation{11}, forced_patience{60};
+  std::set<int> drained;
+  std::optional<clock::time_point> since;
+  return job.retry(job.record.request.force ? forced_patience : long_patience, [&]() -> outcome<void> {
+    if (auto verdict = check_disks_dispensable(job, selects, drained); !verdict) {
+      since.reset();
+      return verdict;
+    }
+    if (!since) since = clock::now();
+    return clock::now() - *since >= confirmation ? outcome<void>{}
+                                                 : not_yet("Waiting for Ceph to confirm that the data is safe");
+  });
+}
+
+// Only the job marks a disk for erasure, so a cancellation keeps the data.
+outcome<void> remove_disks(const cloud_job& job, const disk_test& selects) {
+  auto is_pending = [&](const assigned_disk& disk) { return selects(disk) && disk.state != disk_state::removed; };
+  if (!disks_of(job, is_pending).empty()) {
+    if (!job.record.request.force) TRY(advance_disks(job, is_pending, disk_state::draining));
+    TRY(await_disks_dispensable(job, is_pending));
+    TRY(advance_disks(job, is_pending, disk_state::removed));
+  }
+  return job.await(long_patience, [&](const snapshot& records) -> outcome<void> {
+    for (auto& disk : find_assignment(records, subject_of(job)).value_or(assignment{}).disks)
+      if (selects(disk)) return not_yet("Erasing " + present_path(status_of(records, subject_of(job)), disk));
+    return {};
+  });
 }
 
 // ---- a member that runs
@@ -104,7 +139,24 @@ bool is_named(const cloud_job& job, const assigned_disk& disk) {
   return std::ranges::count(job.record.disks, disk.uuid, &assigned_disk::uuid) > 0;
 }
 
+// Ends an interrupted removal of these disks.
+outcome<void> keep_draining_disks(const cloud_job& job) {
+  auto is_draining = [&](auto& disk) { return is_named(job, disk) && disk.state == disk_state::draining; };
+  for (auto& kept : disks_of(job, is_draining)) {
+    auto osd = TRY(job.host.ceph.osds())[kept.uuid];
+    if (osd.has_been_up) TRY(job.host.ceph.refill_osd(osd.number));
+    TRY(job.edit([&](cloud_edit& cloud) {
+      if (auto* member = cloud.find(subject_of(job)))
+        for (auto& disk : member->disks)
+          if (disk.uuid == kept.uuid && is_draining(disk))
+            disk.state = osd.has_been_up ? disk_state::active : disk_state::creating;
+    }));
+  }
+  return {};
+}
+
 outcome<void> add_disks(const cloud_job& job) {
+  TRY(keep_draining_disks(job));
   TRY(job.edit([&](cloud_edit& cloud) {
     auto* member = cloud.find(subject_of(job));
     for (auto& disk : job.record.disks)
@@ -125,7 +177,7 @@ cloud_steps removal_steps(const job_record& job) {
   cloud_step forget{"forget", "Remove " + name + " from Ceph and OVN", await_forgotten};
   if (job.is_lost)
     return {{"failover", "Start the instances of " + name + " on other members", await_failover},
-            {"leave", "Remove " + name + " from the cluster, with what did not fail over",
+            {"leave", "Remove " + name + " from the cluster, with what is on its local pools",
              [](auto& it) { return leave_cluster(it, true); }},
             forget};
   return {

@@ -126,7 +126,7 @@ outcome<void> hold_all_data(const cloud_job& job) {
 outcome<void> await_pools(const cloud_job& job) {
   if (!job.spec().has_ceph) return {};
   return job.retry(std::chrono::minutes{10}, [&]() -> outcome<void> {
-    TRY(job.host.ceph.check_all_data_available());
+    TRY(job.host.ceph.check_all_active());
     TRY(job.host.ceph.set_noout("", false));
     for (auto id : online_members(job.records()))
       for (auto& pool : TRY(job.call(id, "GET", "/1.0/storage-pools?recursion=1")))

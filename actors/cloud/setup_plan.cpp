@@ -41,7 +41,7 @@ outcome<known_server> look_at(cloud_host& host, const change_request& request, s
   auto member = member_named(host.with.db.read(), asked.name);
   auto given = std::ranges::find(request.inventories, asked.name, &inventory::name);
   if (member && member->is_witness) return fail(fault::invalid, "It is a witness, which has no part in the cloud");
-  if (member && member->state != member_state::JOINING) {
+  if (member && member->state != member_state::JOINING && asked.name != request.replaces) {
     if (!member->online) return fail(fault::unavailable, "It is offline");
     asked.address = member->address;
     auto has = TRY(inventory_of(host, member->id, disks_named_by(asked)));
@@ -117,7 +117,26 @@ outcome<void> plan_repetition(const snapshot& records, planned_change& plan) {
   return {};
 }
 
+void check_address_free(const snapshot& records, const assignment& server, planned_change& plan) {
+  for (auto& member : all_members(records))
+    if (member.address == server.address && member.name != server.server && member.name != plan.job.request.replaces)
+      plan.found.problems.push_back(server.server + ": The member " + member.name + " has its address");
+}
+
 } // namespace
+
+// The removal of a replaced member ends only when Ceph can do without its OSDs.
+void check_not_an_osd(const snapshot& records, const inventory& has, const assigned_disk& chosen,
+                      planned_change& plan) {
+  auto* device = find_disk(has, chosen.path);
+  if (!device) return;
+  for (auto& member : all_assignments(records))
+    if (auto name = name_of(records, member);
+        name != plan.job.request.replaces &&
+        std::ranges::count(member.disks, get(device->properties, "osd_uuid"), &assigned_disk::uuid) > 0)
+      plan.found.problems.push_back(has.name + ": The disk " + chosen.path + " is a Ceph disk of " + name +
+                                    "; remove it there first");
+}
 
 outcome<void> plan_init(cloud_host& host, planned_change& plan) {
   auto& asked = plan.job.request.setup;
@@ -143,12 +162,15 @@ outcome<void> plan_init(cloud_host& host, planned_change& plan) {
 outcome<void> plan_addition(cloud_host& host, planned_change& plan) {
   auto& asked = plan.job.request.setup;
   TRY(check_server_names(asked.servers));
+  auto& replaced = plan.job.request.replaces;
   std::vector<server_setup> servers;
   for (auto& one : asked.servers) {
-    std::erase_if(plan.spec.planned, [&](auto& planned) { return planned.server == one.name && planned.id == 0; });
+    std::erase_if(plan.spec.planned, [&](auto& planned) {
+      return planned.server == one.name && (planned.id == 0 || one.name == replaced);
+    });
     auto member = member_named(host.with.db.read(), one.name);
     if (std::ranges::count(plan.spec.planned, one.name, &assignment::server) > 0) continue;
-    if (member && find_assignment(host.with.db.read(), member->id))
+    if (member && one.name != replaced && find_assignment(host.with.db.read(), member->id))
       plan.found.notes.push_back(one.name + " is a member of the cloud already");
     else
       servers.push_back(one);
@@ -160,6 +182,14 @@ outcome<void> plan_addition(cloud_host& host, planned_change& plan) {
       plan.found.problems.push_back(one.asked.name +
                                     ": It has joined the cluster already, and has created its local pool then");
   auto planned = plan_servers(plan.spec, asked, known, reference, false, plan.found);
+  for (size_t i = 0; i < planned.size(); ++i) {
+    check_address_free(host.with.db.read(), planned[i], plan);
+    check_not_an_osd(host.with.db.read(), known[i].has, planned[i].local_disk, plan);
+    for (auto& disk : planned[i].disks) check_not_an_osd(host.with.db.read(), known[i].has, disk, plan);
+  }
+  if (!replaced.empty() && servers.empty())
+    plan.found.problems.push_back("No new server replaces " + replaced +
+                                  "; troupe cloud remove --force only removes it");
   plan.spec.planned.insert(plan.spec.planned.end(), planned.begin(), planned.end());
   return {};
 }

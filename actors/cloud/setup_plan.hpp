@@ -15,4 +15,7 @@ bool is_same_setup(cloud_setup a, cloud_setup b);
 /// The servers that have yet to join, as CloudPlan.joins.
 nlohmann::json joins_of(const snapshot& records, const planned_change& plan);
 
+/// Adds a problem if the chosen disk has the label of one of the cloud's OSDs, as a disk from another member has.
+void check_not_an_osd(const snapshot& records, const inventory& has, const assigned_disk& chosen, planned_change& plan);
+
 } // namespace troupe::cloud

@@ -1,5 +1,6 @@
 #include "backends/cloud/ceph_admin.hpp"
 
+#include "backends/storage/run_program.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
@@ -10,8 +11,10 @@ using nlohmann::json;
 
 constexpr std::string_view own_rule_prefix = "troupe-";
 
-json list_in(const json& object, const char* key) {
-  return object.is_object() ? object.value(key, json::array()) : json::array();
+json osd_ids(const std::vector<int>& osds) {
+  auto ids = json::array();
+  for (int number : osds) ids.push_back(std::to_string(number));
+  return {{"ids", ids}};
 }
 
 std::string osd_name(int number) { return "osd." + std::to_string(number); }
@@ -41,28 +44,32 @@ outcome<ceph_health> ceph_admin::health() {
                   {},
                   status.value("/pgmap/bytes_total"_json_pointer, uint64_t{0}),
                   status.value("/pgmap/bytes_used"_json_pointer, uint64_t{0})};
+  if (out.status.empty()) return fail(fault::backend_failed, "Ceph has returned no health");
   for (auto& check : status.value("/health/checks"_json_pointer, json::object()))
     if (!check.value("muted", false)) out.problems.push_back(check.value("/summary/message"_json_pointer, ""));
   return out;
 }
 
 outcome<void> ceph_admin::check_in_quorum(const std::string& monitor) {
-  auto quorum = list_in(TRY(run("quorum_status")), "quorum_names");
+  auto quorum = TRY(run("quorum_status")).value("quorum_names", json::array());
   if (std::find(quorum.begin(), quorum.end(), monitor) != quorum.end()) return {};
   return fail(fault::unavailable, "The Ceph monitor " + monitor + " is not in the quorum");
 }
 
 outcome<std::string> ceph_admin::keyring_of(const std::string& user, const names& capabilities) {
   auto users = TRY(run("auth get-or-create", {{"entity", user}, {"caps", capabilities}}));
-  if (!users.is_array() || users.empty()) return fail(fault::backend_failed, "Ceph has returned no key for " + user);
+  if (!users.is_array() || users.empty() || users[0].value("key", "").empty())
+    return fail(fault::backend_failed, "Ceph has returned no key for " + user);
   return '[' + user + "]\nkey = " + users[0].value("key", "") + '\n';
 }
 
-outcome<std::map<std::string, osd_facts>> ceph_admin::osds() {
-  std::map<std::string, osd_facts> out;
-  for (auto& osd : list_in(TRY(run("osd dump")), "osds"))
-    out[osd.value("uuid", "")] = {osd.value("osd", -1), osd.value("up", 0) != 0, osd.value("up_from", 0) != 0};
-  return out;
+outcome<osd_map> ceph_admin::map() { return run("osd dump").and_then(parse_osd_map); }
+
+outcome<std::map<std::string, osd_facts>> ceph_admin::osds() { return TRY(map()).osds; }
+
+outcome<std::map<int, osd_space>> ceph_admin::space() {
+  auto now = TRY(map());
+  return parse_osd_space(TRY(run("osd df")), now);
 }
 
 outcome<int> ceph_admin::register_osd(const std::string& uuid) {
@@ -72,39 +79,49 @@ outcome<int> ceph_admin::register_osd(const std::string& uuid) {
 
 // With the weight, the other disks of the host get the same share as after the removal, so the data moves once.
 outcome<void> ceph_admin::drain_osd(int number) {
-  json ids{{"ids", {std::to_string(number)}}};
-  if (run("osd safe-to-destroy", ids)) return {};
-  auto tree = list_in(TRY(run("osd tree")), "nodes");
-  if (std::any_of(tree.begin(), tree.end(),
-                  [&](auto& node) { return node.value("id", -1) == number && node.value("crush_weight", 0.0) > 0; }))
-    TRY(run("osd crush reweight", {{"name", osd_name(number)}, {"weight", 0.0}}));
-  TRY(run("osd out", ids));
-  return run("osd safe-to-destroy", ids).map([](auto&&) {});
+  TRY(unless_missing(run("osd crush reweight", {{"name", osd_name(number)}, {"weight", 0.0}})));
+  return run("osd out", osd_ids({number})).map([](auto&&) {});
+}
+
+outcome<void> ceph_admin::refill_osd(int number) {
+  auto bytes = parse_number<uint64_t>(TRY(run("osd metadata", {{"id", number}})).value("bluestore_bdev_size", ""));
+  if (!bytes) return fail(fault::backend_failed, "Ceph has returned no size of " + osd_name(number));
+  TRY(run("osd crush reweight",
+          {{"name", osd_name(number)}, {"weight", std::ldexp(static_cast<double>(*bytes), -40)}}));
+  return run("osd in", osd_ids({number})).map([](auto&&) {});
+}
+
+// An empty OSD that is in can get data at any moment.
+outcome<void> ceph_admin::check_may_destroy(const std::vector<int>& osds) {
+  for (auto now = TRY(map()); auto& [uuid, osd] : now.osds)
+    if (osd.is_in && std::ranges::count(osds, osd.number) > 0)
+      return fail(fault::unavailable, osd_name(osd.number) + " was marked in again");
+  TRY(check_safe_to_destroy(TRY(run("osd safe-to-destroy", osd_ids(osds))), osds));
+  return check_all_data_available();
 }
 
 outcome<void> ceph_admin::purge_osd(int number) {
-  TRY(run("osd down", {{"ids", {std::to_string(number)}}}));
+  TRY(run("osd down", osd_ids({number})));
   return unless_missing(run("osd purge-actual", {{"id", number}, {"yes_i_really_mean_it", true}}));
 }
 
 outcome<void> ceph_admin::check_may_stop(const std::vector<int>& osds) {
-  names ids;
-  for (int number : osds) ids.push_back(std::to_string(number));
-  return ids.empty() ? outcome<void>{} : run("osd ok-to-stop", {{"ids", ids}}).map([](auto&&) {});
+  return osds.empty() ? outcome<void>{} : run("osd ok-to-stop", osd_ids(osds)).and_then(check_ok_to_stop);
 }
 
+// This command has no JSON reply, and fails if the answer is no.
 outcome<void> ceph_admin::check_may_stop(const std::string& monitor) {
   return run("mon ok-to-stop", {{"ids", {monitor}}}).map([](auto&&) {});
 }
 
+outcome<void> ceph_admin::check_all_active() {
+  auto groups = TRY(run("pg dump", {{"dumpcontents", {"pgs_brief"}}}));
+  return check_groups_active(groups, TRY(map()));
+}
+
 outcome<void> ceph_admin::check_all_data_available() {
-  auto summary = TRY(run("pg stat"));
-  if (!summary.value("pg_ready", true)) return fail(fault::unavailable, "Ceph's manager has no statistics yet");
-  for (auto& group : list_in(summary.value("pg_summary", summary), "num_pg_by_state"))
-    if (auto state = group.value("name", ""); state.find("active") == state.npos || state.find("stale") != state.npos)
-      return fail(fault::unavailable,
-                  "Ceph has " + std::to_string(group.value("num", 0)) + " placement groups in the state " + state);
-  return {};
+  TRY(check_all_active());
+  return run("status").and_then(check_none_unfound);
 }
 
 outcome<void> ceph_admin::set_noout(const std::string& host, bool on) {
@@ -142,11 +159,10 @@ outcome<void> ceph_admin::set_layout(const std::string& type, uint32_t replicas,
               {{"who", "global"}, {"name", "osd_pool_default_crush_rule"}, {"value", std::to_string(id)}}));
   auto size = std::to_string(replicas);
   TRY(run("config set", {{"who", "global"}, {"name", "osd_pool_default_size"}, {"value", size}}));
-  for (auto& pool : list_in(TRY(run("osd dump")), "pools")) {
-    if (!own_rules.contains(pool.value("crush_rule", -1))) continue;
-    auto name = pool.value("pool_name", "");
+  for (auto now = TRY(map()); auto& [name, its_rule, its_size] : now.pools) {
+    if (!own_rules.contains(its_rule)) continue;
     TRY(run("osd pool set", {{"pool", name}, {"var", "crush_rule"}, {"val", rule}}));
-    if (replicas != former_replicas && pool.value("size", 0u) == former_replicas)
+    if (replicas != former_replicas && its_size == former_replicas)
       TRY(run("osd pool set", {{"pool", name}, {"var", "size"}, {"val", size}, {"yes_i_really_mean_it", true}}));
   }
   return {};
@@ -154,8 +170,16 @@ outcome<void> ceph_admin::set_layout(const std::string& type, uint32_t replicas,
 
 outcome<names> ceph_admin::pools() {
   names out;
-  for (auto& pool : list_in(TRY(run("osd dump")), "pools")) out.push_back(pool.value("pool_name", ""));
+  for (auto now = TRY(map()); auto& pool : now.pools) out.push_back(pool.name);
   return out;
+}
+
+outcome<names> ceph_admin::rbd_images(const std::string& pool) {
+  auto printed =
+      TRY(run_program({"rbd", "list", "--format=json", "--pool=" + pool}, {.deadline = std::chrono::seconds{30}}));
+  auto images = json::parse(printed, nullptr, false);
+  if (!images.is_array()) return fail(fault::backend_failed, "rbd has printed no list of images");
+  return images.get<names>();
 }
 
 outcome<void> ceph_admin::finish_upgrade() {

@@ -1,14 +1,10 @@
 #pragma once
 
+#include "backends/cloud/ceph_replies.hpp"
 #include "backends/cloud/cloud_model.hpp"
 #include "backends/storage/ceph/ceph_calls.hpp"
 
 namespace troupe::cloud {
-
-struct osd_facts {
-  int number = -1;
-  bool is_up = false, has_been_up = false;
-};
 
 struct ceph_health {
   std::string status; // HEALTH_OK, HEALTH_WARN or HEALTH_ERR
@@ -31,14 +27,21 @@ public:
   /// By UUID.
   outcome<std::map<std::string, osd_facts>> osds();
   outcome<int> register_osd(const std::string& uuid);
-  /// Moves the data off an OSD. Succeeds once it holds none.
+  outcome<std::map<int, osd_space>> space();
+  /// Has Ceph start to move the data off an OSD.
   outcome<void> drain_osd(int number);
+  /// Reverses `drain_osd`.
+  outcome<void> refill_osd(int number);
   outcome<void> purge_osd(int number);
 
   /// Succeed if Ceph keeps serving all data without them.
   outcome<void> check_may_stop(const std::vector<int>& osds);
   outcome<void> check_may_stop(const std::string& monitor);
+  /// Succeeds if they are out, and Ceph needs none of their data.
+  outcome<void> check_may_destroy(const std::vector<int>& osds);
   /// Succeeds if every placement group is active.
+  outcome<void> check_all_active();
+  /// Also requires that no object is unfound.
   outcome<void> check_all_data_available();
 
   /// Keeps Ceph from moving data off OSDs that are down. `host` empty: all OSDs.
@@ -53,6 +56,7 @@ public:
   /// and no rule of an administrator.
   outcome<void> set_layout(const std::string& type, uint32_t replicas, uint32_t former_replicas);
   outcome<names> pools();
+  outcome<names> rbd_images(const std::string& pool);
   /// Enables the features of the release that all OSDs run.
   outcome<void> finish_upgrade();
 
@@ -62,6 +66,7 @@ public:
 private:
   outcome<nlohmann::json> run(const std::string& prefix, nlohmann::json arguments);
   outcome<nlohmann::json> run(const std::string& prefix);
+  outcome<osd_map> map();
 
   ceph_calls calls_;
 };

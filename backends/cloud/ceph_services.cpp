@@ -121,28 +121,41 @@ outcome<void> give_device(const std::string& device, file_owner user) {
   return fail_errno(errno, "Cannot change the owner of " + device);
 }
 
-std::string device_of(const share& of, const assigned_disk& disk) {
-  return find_osd_device(disk.uuid, {osd_directory(of, disk) + "/block", disk.path});
+// The marker tells that the disk was blank or has been wiped. An interrupted run may have written to it since, but no
+// signature other than its label.
+bool is_own_disk(const share& of, const assigned_disk& disk, const disk_labels& found) {
+  auto data = osd_directory(of, disk);
+  return found.osd == disk.uuid || (found.identity == disk.identity && found.osd.empty() && found.signatures.empty() &&
+                                    path_exists(data + ".claimed") && !path_exists(data));
 }
 
-// The marker tells that the disk was blank or has been wiped, so that what an interrupted run wrote may be erased.
-outcome<std::string> blank_device(const share& of, const assigned_disk& disk) {
-  auto marker = osd_directory(of, disk) + ".claimed";
-  if (auto labelled = device_of(of, disk); !labelled.empty()) return erase_disk(labelled).map([&] { return labelled; });
-  auto claimed = disk;
-  claimed.wipe |= path_exists(marker);
-  TRY(claim_disk(claimed));
+outcome<std::string> blank_device(const share& of, const assigned_disk& disk,
+                                  const std::map<std::string, osd_facts>& osds) {
+  auto marker = osd_directory(of, disk) + ".claimed", device = device_of(of, disk);
+  if (device.empty()) device = disk.path;
+  auto erased = erase_disk(device, [&](const disk_labels& found) -> outcome<void> {
+    auto refuse = [&](const std::string& why) { return fail(fault::precondition, "The disk " + device + why); };
+    if (is_own_disk(of, disk, found)) return {};
+    if (found.identity != disk.identity) return refuse(" is no longer the one that was chosen");
+    if (osds.contains(found.osd))
+      return refuse(" is osd." + std::to_string(osds.at(found.osd).number) + " of this cloud");
+    if (found.contents.empty() || (disk.wipe && !path_exists(marker))) return {};
+    return refuse(" holds data (" + found.contents + "), and is not named for wiping");
+  });
+  if (!erased && erased.error().code == fault::precondition) erased.error().code = fault::invalid;
+  TRY(erased);
   TRY(ensure_file(marker, "", 0600));
-  return disk.path;
+  return device;
 }
 
 // Both Ceph and our records must say that the OSD has never run before its disk is formatted.
 outcome<void> create_osd_directory(const share& of, ceph_admin& ceph, const assigned_disk& disk, file_owner user) {
   auto data = osd_directory(of, disk), draft = data + ".draft";
   auto lock = TRY(try_lock(data + ".lock"));
-  auto known = TRY(ceph.osds())[disk.uuid];
+  auto osds = TRY(ceph.osds());
+  auto known = osds[disk.uuid];
   bool is_new = disk.state == disk_state::creating && !known.has_been_up;
-  auto device = is_new ? TRY(blank_device(of, disk)) : device_of(of, disk);
+  auto device = is_new ? TRY(blank_device(of, disk, osds)) : device_of(of, disk);
   if (device.empty()) return fail(fault::not_found, "The Ceph disk " + disk.path + " is missing");
   if (!is_new && known.number < 0) return fail(fault::invalid, "Ceph no longer knows the OSD on " + device);
   auto id = std::to_string(known.number < 0 ? TRY(ceph.register_osd(disk.uuid)) : known.number);
@@ -165,6 +178,10 @@ outcome<void> create_osd_directory(const share& of, ceph_admin& ceph, const assi
 }
 
 } // namespace
+
+std::string device_of(const share& of, const assigned_disk& disk) {
+  return find_osd_device(disk.uuid, {osd_directory(of, disk) + "/block", disk.path});
+}
 
 std::string make_ceph_key() {
   constexpr char header[] = {1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 16, 0}; // AES, no time of creation, 16 bytes
@@ -234,11 +251,11 @@ outcome<void> destroy_osd(const share& of, const assigned_disk& disk) {
   if (!path_exists(data + ".lock")) return {};
   auto lock = TRY(try_lock(data + ".lock"));
   auto device = device_of(of, disk);
-  if (device.empty() && path_exists(data + ".claimed") && !path_exists(data) && is_same_disk(disk)) device = disk.path;
-  if (!device.empty()) {
-    TRY(give_device(device, {}));
-    TRY(erase_disk(device));
-  }
+  if (device.empty() && !path_exists(data)) device = disk.path;
+  auto erased = erase_disk(device, [&](const disk_labels& found) {
+    return is_own_disk(of, disk, found) ? give_device(device, {}) : fail(fault::precondition, "It is another disk");
+  });
+  if (!erased && erased.error().code != fault::precondition) return erased;
   for (auto* suffix : {".claimed", ".draft", "", ".lock"}) TRY(remove_path(data + suffix));
   return {};
 }

@@ -27,7 +27,9 @@ struct prepared_osd {
 outcome<prepared_osd> prepare_osd(const share& of, ceph_admin& ceph, const assigned_disk& disk);
 /// Lets the user `ceph` open the OSD's disk. udev takes that permission away whenever the disk changes.
 outcome<void> grant_osd_disk(const share& of, const assigned_disk& disk);
-/// Erases the disk of a stopped OSD, if it can be found, and deletes its directory.
+/// The device that has the OSD's label now; empty if there is none.
+std::string device_of(const share& of, const assigned_disk& disk);
+/// Erases the disk of a stopped OSD, if its label is found, and deletes its directory.
 outcome<void> destroy_osd(const share& of, const assigned_disk& disk);
 
 } // namespace troupe::cloud

@@ -2,6 +2,7 @@
 
 #include "messages/config_map.hpp"
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -76,6 +77,7 @@ struct change_request {
   std::string member = {};
   std::vector<disk_choice> disks = {};
   bool force = false, skip_install = false;
+  std::string replaces = {};
 };
 
 // ---- records
@@ -112,6 +114,7 @@ using assignments = std::vector<assignment>;
 struct osd_number {
   std::string uuid;
   int number = -1;
+  std::string device = {}, serial = {};
 };
 struct member_status {
   uint32_t revision = 0;
@@ -124,6 +127,18 @@ struct member_status {
   std::string install_problem = {};
   uint32_t control_restarts = 0, disk_restarts = 0;
 };
+
+/// The number is -1 if the disk has no OSD yet.
+inline osd_number osd_of(const member_status& status, const assigned_disk& disk) {
+  auto found = std::ranges::find(status.osds, disk.uuid, &osd_number::uuid);
+  return found == status.osds.end() ? osd_number{disk.uuid} : *found;
+}
+
+/// The recorded path is that of the day when the disk was added. Only one by ID cannot lead to another disk by now.
+inline std::string present_path(const member_status& status, const assigned_disk& disk) {
+  auto device = osd_of(status, disk).device;
+  return device.empty() || disk.path.starts_with("/dev/disk/by-id/") ? disk.path : device;
+}
 
 enum class cloud_state : uint8_t { creating, ready, stopped, undoing };
 struct cloud_origin {

@@ -3,6 +3,7 @@
 #include "backends/cloud/service_files.hpp"
 #include "backends/storage/pool_disks.hpp"
 #include "backends/storage/run_program.hpp"
+#include "messages/config_key.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
@@ -115,6 +116,37 @@ std::string problem_of(const host_disk& disk, const nlohmann::json& listed) {
   return open_path(disk.path, O_RDONLY | O_EXCL) ? "" : "is in use";
 }
 
+std::string osd_label_in(const unique_fd& device) {
+  constexpr std::string_view magic = "bluestore block device\n";
+  constexpr size_t uuid_length = 36;
+  std::string found(magic.size() + uuid_length, '\0');
+  ::posix_fadvise(device.get(), 0, disk_end_bytes, POSIX_FADV_DONTNEED); // BlueStore writes past the page cache
+  if (::pread(device.get(), found.data(), found.size(), 0) <= 0 || !found.starts_with(magic)) return {};
+  auto uuid = found.substr(magic.size());
+  return uuid.find_first_not_of("0123456789abcdef-") == uuid.npos ? uuid : "";
+}
+
+/// The UUID of the OSD on that device; empty if it has none, or cannot be read.
+std::string osd_label_at(const std::string& path) {
+  return kernel_name(path).empty() ? "" : open_path(path, O_RDONLY).map(osd_label_in).value_or("");
+}
+
+// Where LXD, and so MicroCloud, reports other values than lsblk. For example, it calls a SAS disk "scsi".
+void add_lxd_properties(config_map& out, const std::string& device) {
+  config_map udev;
+  auto database = read_whole_file("/run/udev/data/b" + attribute_of(device, "dev")).value_or("");
+  for (auto line : split(database, '\n'))
+    if (auto equals = line.find('='); line.starts_with("E:") && equals != line.npos)
+      udev.emplace(line.substr(2, equals - 2), line.substr(equals + 1));
+  std::error_code none;
+  auto subsystem = fs::canonical(block_class + device + "/device/subsystem", none).filename().string();
+  out["lxd_type"] = get(udev, "ID_USB_DRIVER") == "usb-storage" ? "usb"
+                    : get(udev, "ID_ATA_SATA") == "1"           ? "sata"
+                                                                : subsystem;
+  if (auto rpm = get(udev, "ID_ATA_ROTATION_RATE_RPM", "0"); rpm != "0") out["rpm"] = rpm;
+  if (auto version = attribute_of(device, "device/firmware_rev"); !version.empty()) out["firmware_version"] = version;
+}
+
 // With the names of the fields of GET /1.0/resources, which MicroCloud's filters use.
 config_map properties_of(const std::string& device, const nlohmann::json& listed, const names& links) {
   auto field = [&](const char* name) {
@@ -140,6 +172,8 @@ config_map properties_of(const std::string& device, const nlohmann::json& listed
           {"rpm", field("rota") == "true" ? "1" : "0"},
           {"read_only", field("ro")},
           {"removable", field("rm")},
+          {"partitions", std::to_string(partitions_on(device).size())},
+          {"osd_uuid", osd_label_at("/dev/" + device)},
           {"device_id", link_in("/dev/disk/by-id/")},
           {"device_path", link_in("/dev/disk/by-path/")}};
 }
@@ -152,18 +186,24 @@ outcome<host_disk> describe_disk(const std::string& device) {
   if (!all.is_object()) return fail(fault::backend_failed, "lsblk has printed no JSON");
   auto listed = all.value("/blockdevices/0"_json_pointer, nlohmann::json::object());
   out.properties = properties_of(device, listed, out.aliases);
+  add_lxd_properties(out.properties, device);
   out.problem = problem_of(out, listed);
   if (out.problem.empty() || out.problem == "is in use") out.contents = TRY(contents_of(device));
   return out;
 }
 
-bool has_osd_label(const std::string& path, const std::string& uuid) {
-  auto label = "bluestore block device\n" + uuid + '\n';
-  std::string found(label.size(), '\0');
-  auto file = kernel_name(path).empty() ? fail(fault::not_found, "") : open_path(path, O_RDONLY);
-  // BlueStore writes past the page cache.
-  if (file) ::posix_fadvise(file->get(), 0, disk_end_bytes, POSIX_FADV_DONTNEED);
-  return file && ::pread(file->get(), found.data(), found.size(), 0) > 0 && found == label;
+outcome<disk_labels> labels_of(const std::string& device, const unique_fd& file) {
+  auto osd = osd_label_in(file);
+  auto contents = TRY(contents_of(device));
+  disk_labels out{identity_of(device), contents, osd, {}};
+  names command{"wipefs", "--noheadings", "--output", "TYPE,LABEL", "--", "/dev/" + device};
+  for (auto& partition : partitions_on(device)) command.push_back("/dev/" + partition);
+  auto listed = TRY(run_program(command));
+  for (auto line : split_nonempty(listed, '\n')) {
+    auto type = line.substr(0, line.find(' '));
+    out.signatures.push_back({std::string{type}, std::string{trimmed(line.substr(type.size()))}});
+  }
+  return out;
 }
 
 } // namespace
@@ -189,35 +229,32 @@ outcome<std::vector<host_disk>> list_disks(const names& named) {
 
 std::string find_osd_device(const std::string& uuid, const names& hints) {
   for (auto& path : hints)
-    if (has_osd_label(path, uuid)) return "/dev/" + kernel_name(path);
+    if (osd_label_at(path) == uuid) return "/dev/" + kernel_name(path);
   for (auto& disk : physical_disks()) {
     auto devices = partitions_on(disk);
     devices.push_back(disk);
     for (auto& device : devices)
-      if (has_osd_label("/dev/" + device, uuid)) return "/dev/" + device;
+      if (osd_label_at("/dev/" + device) == uuid) return "/dev/" + device;
   }
   return {};
 }
 
-bool is_same_disk(const assigned_disk& disk) {
-  auto device = kernel_name(disk.path);
-  return !device.empty() && identity_of(device) == disk.identity;
-}
-
-outcome<void> claim_disk(const assigned_disk& disk) {
-  if (!is_same_disk(disk))
-    return fail(fault::invalid, "The path " + disk.path + " no longer leads to the disk that was chosen");
-  auto contents = TRY(contents_of(kernel_name(disk.path)));
-  if (contents.empty()) return {};
-  if (disk.wipe) return erase_disk(disk.path);
-  return fail(fault::invalid, "The disk " + disk.path + " holds data (" + contents + "), and is not named for wiping");
+std::string serial_of(const std::string& path) {
+  return std::string{
+      trimmed(run_program({"lsblk", "--nodeps", "--noheadings", "--output", "SERIAL", path}).value_or(""))};
 }
 
 // The start comes last: an interrupted run leaves the label by which the next one finds the disk.
-outcome<void> erase_disk(const std::string& path) {
+outcome<void> erase_disk(const std::string& path, const std::function<outcome<void>(const disk_labels&)>& check) {
   auto device = kernel_name(path);
-  auto file = open_path(path, O_WRONLY | O_EXCL);
-  if (!file) return fail(fault::in_use, file.error().message);
+  if (device.empty()) return fail(fault::precondition, "The disk " + path + " does not exist");
+  auto file = open_path("/dev/" + device, O_RDWR | O_EXCL);
+  if (!file) { // a disk that is not to be erased may well be in use
+    auto shared = TRY(open_path("/dev/" + device, O_RDONLY));
+    TRY(labels_of(device, shared).and_then(check));
+    return fail(fault::in_use, file.error().message);
+  }
+  TRY(labels_of(device, *file).and_then(check));
   auto offsets = end_offsets(size_of(device));
   for (auto offset : {offsets.back(), offsets.front()}) {
     TRY(write_all(file->get(), std::string(disk_end_bytes, '\0'), path, offset));
@@ -225,7 +262,19 @@ outcome<void> erase_disk(const std::string& path) {
   }
   if (!partitions_on(device).empty()) ::ioctl(file->get(), BLKRRPART); // fails only if one is in use
   file->reset();
-  return wipe_disk(path);
+  return wipe_disk("/dev/" + device);
+}
+
+// ZFS partitions a whole disk, and leaves its labels when a pool is destroyed.
+outcome<void> erase_pool_disk(const assigned_disk& disk, const std::string& pool) {
+  return erase_disk(disk.path, [&](const disk_labels& found) -> outcome<void> {
+    auto is_of_pool = [&](auto& it) { return has_word("btrfs zfs_member", it.type) && it.label == pool; };
+    auto is_expected = [&](auto& it) {
+      return is_of_pool(it) || (has_word("gpt PMBR", it.type) && std::ranges::any_of(found.signatures, is_of_pool));
+    };
+    if (found.identity == disk.identity && std::ranges::all_of(found.signatures, is_expected)) return {};
+    return fail(fault::precondition, "The disk " + disk.path + " no longer belongs to the pool " + pool);
+  });
 }
 
 } // namespace troupe::cloud

@@ -18,13 +18,23 @@ namespace {
 
 host_and_port waiting_place(const std::string& address) { return {split_address(address, "").host, cloud_join_port}; }
 
+/// The identity and the contents of the disk at that path; empty if the inventory lacks it.
+std::string disk_facts(const json& inventory, const std::string& path) {
+  for (auto& disk : inventory.value("disks", json::array()))
+    if (auto aliases = disk.value("aliases", json::array());
+        text_of(disk, "path") == path || std::count(aliases.begin(), aliases.end(), path) > 0)
+      return text_of(disk, "identity") + '\n' + text_of(disk, "contents");
+  return {};
+}
+
 } // namespace
 
 outcome<std::vector<std::string>> server_gathering::members() const {
   std::vector<std::string> out;
   if (TRY(member_name(daemon_)).empty()) return out;
   for (auto& one : TRY(daemon_.get("/1.0/cluster/members?recursion=1")))
-    if (text_of(one, "status") != "Joining" && listed(one, "roles", " ").find("witness") == std::string::npos)
+    if (text_of(one, "status") != "Joining" && text_of(one, "server_name") != replaced_ &&
+        listed(one, "roles", " ").find("witness") == std::string::npos)
       out.push_back(text_of(one, "server_name"));
   return out;
 }
@@ -95,10 +105,20 @@ outcome<void> server_gathering::complete(json& request) {
     std::vector<std::string> disks;
     if (auto path = server.value("/local_disk/path"_json_pointer, ""); !path.empty()) disks.push_back(path);
     for (auto& disk : server.value("ceph_disks", json::array())) disks.push_back(text_of(disk, "path"));
-    request["inventories"].push_back(TRY(inventory(name, disks)));
+    inventories_[name] = TRY(inventory(name, disks));
+    request["inventories"].push_back(inventories_[name]);
     server["address"] = addresses_[name];
   }
   return {};
+}
+
+// The join formats the local disk by its path, which may be long after the plan.
+outcome<void> server_gathering::check_disk_unchanged(const candidate& server, const std::string& path,
+                                                     const interrupt& stop) const {
+  auto now = TRY(inspect_candidate(server, {path}, key_, stop)).value("inventory", json::object());
+  auto planned = inventories_.find(server.name);
+  if (planned != inventories_.end() && disk_facts(planned->second, path) == disk_facts(now, path)) return {};
+  return fail(fault::invalid, "The disk " + path + " has changed since the plan");
 }
 
 // A server that waits is in no cluster, so a member of its name is left over from an interrupted join.
@@ -106,6 +126,8 @@ outcome<void> server_gathering::admit(const json& join, const interrupt& stop) c
   auto name = text_of(join, "name"), url = "/1.0/cluster/members/" + percent_encoded(name);
   auto waits = waiting_.find(name);
   if (waits == waiting_.end()) return fail(fault::not_found, "The server is not waiting");
+  for (auto& key : join["member_config"])
+    if (text_of(key, "key") == "source") TRY(check_disk_unchanged(waits->second, text_of(key, "value"), stop));
   if (text_of(daemon_.get(url).value_or(json::object()), "status") == "Joining")
     TRY(daemon_.change("DELETE", url + "?force=1", {}));
   return admit_candidate(daemon_, waits->second, key_, stop,

@@ -3,14 +3,17 @@
 #include "cli/base/command.hpp"
 #include "cli/cluster/form/search.hpp"
 
+#include <nlohmann/json.hpp>
+
 namespace troupe {
 
 /// The servers that `cloud init` or `cloud add` works on: this one, members of its cluster, and servers that wait.
 class server_gathering {
 public:
-  /// `own_name`: of this server, also before it is in a cluster.
-  server_gathering(server daemon, std::string own_name, std::string key)
-      : daemon_{std::move(daemon)}, own_name_{std::move(own_name)}, key_{std::move(key)} {}
+  /// `own_name`: of this server, also before it is in a cluster. `replaced`: a member that counts as removed.
+  server_gathering(server daemon, std::string own_name, std::string key, std::string replaced = {})
+      : daemon_{std::move(daemon)}, own_name_{std::move(own_name)}, key_{std::move(key)}, replaced_{
+                                                                                              std::move(replaced)} {}
 
   /// The members that have completed their join.
   outcome<std::vector<std::string>> members() const;
@@ -27,10 +30,13 @@ public:
   outcome<void> admit(const nlohmann::json& join, const interrupt& stop) const;
 
 private:
+  outcome<void> check_disk_unchanged(const candidate& server, const std::string& path, const interrupt& stop) const;
+
   server daemon_;
-  std::string own_name_, key_;
+  std::string own_name_, key_, replaced_;
   std::map<std::string, candidate> waiting_;
-  std::map<std::string, std::string> addresses_; // that they would have as members
+  std::map<std::string, std::string> addresses_;      // that they would have as members
+  std::map<std::string, nlohmann::json> inventories_; // that the plan was made from
 };
 
 } // namespace troupe

@@ -34,6 +34,7 @@ struct setup_run {
   json cloud;
   bool is_member = false;
   std::string own_name = {}, own_address = {};
+  std::string replaced = {}; // the lost member that is removed before the new servers join
 
   bool is_init() const { return action == "init"; }
 };
@@ -58,7 +59,7 @@ outcome<void> put_self_first(const setup_run& run, json& servers) {
   return {};
 }
 
-outcome<void> remove_replaced(const setup_run& run) {
+outcome<void> find_replaced(setup_run& run) {
   auto lost = run.is_init() ? "" : run.call.text("--replace");
   auto members = run.cloud.value("members", json::array());
   auto found = std::find_if(members.begin(), members.end(), [&](auto& one) { return text_of(one, "name") == lost; });
@@ -68,18 +69,12 @@ outcome<void> remove_replaced(const setup_run& run) {
   if (!has_word("Offline Removed", text_of(*found, "status")))
     return fail(fault::wrong_state,
                 "The member " + lost + " is not offline; add the new server first, and then use `troupe cloud remove`");
-  return change_cloud({run.daemon, "default"}, run.call, {{"action", "remove"}, {"member", lost}, {"force", true}},
-                      run.call.flag("--preseed") ? "" : "Remove " + lost + " from the cloud?", lost + " is removed");
+  run.replaced = lost;
+  return {};
 }
 
-outcome<void> carry_out(const setup_run& run, server_gathering& servers, json setup, bool asks) {
-  if (run.call.flag("--skip-gateway-test")) setup["skip_gateway_test"] = true;
-  json request{{"action", run.action}, {"setup", std::move(setup)}};
-  TRY(servers.complete(request));
-  if (run.is_init() && !run.is_member) TRY(put_self_first(run, request["setup"]["servers"]));
-  auto plan = TRY(show_cloud_plan(run.daemon, request));
-  if (run.call.flag("--dry-run") || plan["steps"].empty()) return {};
-  if (asks) TRY(confirm(run.call, "Go ahead?"));
+outcome<void> run_planned(const setup_run& run, const server_gathering& servers, const json& request,
+                          const json& plan) {
   interrupt stop;
   auto job = TRY(task::begin({run.daemon, "default"}, stop, "Cloud", "POST", "/1.0/cloud", request));
   for (auto& join : plan["joins"]) {
@@ -92,6 +87,34 @@ outcome<void> carry_out(const setup_run& run, server_gathering& servers, json se
   TRY(job.finish());
   std::cout << "The cloud is ready" << std::endl;
   return {};
+}
+
+// Both halves are validated before the first one starts.
+outcome<void> replace_member(const setup_run& run, const server_gathering& servers, const json& request, bool asks) {
+  json removal{{"action", "remove"}, {"member", run.replaced}, {"force", true}}, trial = request;
+  trial["replaces"] = run.replaced;
+  TRY(show_cloud_plan(run.daemon, removal));
+  TRY(show_cloud_plan(run.daemon, trial));
+  if (run.call.flag("--dry-run")) return {};
+  if (asks) TRY(confirm(run.call, "Remove " + run.replaced + " from the cloud, and add the new servers?"));
+  {
+    interrupt stop;
+    TRY(do_task({run.daemon, "default"}, stop, "Cloud", "POST", "/1.0/cloud", removal));
+  }
+  std::cout << printable(run.replaced) << " is removed" << std::endl;
+  return run_planned(run, servers, request, TRY(run.daemon.change("POST", "/1.0/cloud/plan", request)));
+}
+
+outcome<void> carry_out(const setup_run& run, server_gathering& servers, json setup, bool asks) {
+  if (run.call.flag("--skip-gateway-test")) setup["skip_gateway_test"] = true;
+  json request{{"action", run.action}, {"setup", std::move(setup)}};
+  TRY(servers.complete(request));
+  if (run.is_init() && !run.is_member) TRY(put_self_first(run, request["setup"]["servers"]));
+  if (!run.replaced.empty()) return replace_member(run, servers, request, asks);
+  auto plan = TRY(show_cloud_plan(run.daemon, request));
+  if (run.call.flag("--dry-run") || plan["steps"].empty()) return {};
+  if (asks) TRY(confirm(run.call, "Go ahead?"));
+  return run_planned(run, servers, request, plan);
 }
 
 // ---- with a preseed
@@ -139,8 +162,8 @@ outcome<void> set_up_by_preseed(setup_run run) {
     return run.call.flag("--dry-run") ? run.call.misuse("Only the initiator takes --dry-run")
                                       : wait_for_initiator(run, {cloud_selector, cloud_join_port, key, until});
   }
-  TRY(remove_replaced(run));
-  server_gathering servers{run.daemon, run.own_name, key};
+  TRY(find_replaced(run));
+  server_gathering servers{run.daemon, run.own_name, key, run.replaced};
   TRY(servers.find(systems, until));
   return carry_out(run, servers, preseed.setup, false);
 }
@@ -180,10 +203,10 @@ outcome<void> set_up_by_questions(setup_run run) {
     return fail(fault::already_exists, "There is a cloud already; `troupe cloud add` extends it");
   if (!run.is_init() && state != "ready")
     return fail(fault::wrong_state, "There is no cloud that is ready; see `troupe cloud status`");
-  TRY(remove_replaced(run));
+  TRY(find_replaced(run));
   auto passphrase = TRY(make_passphrase());
   if (state == "none" || !run.is_init()) {
-    server_gathering servers{run.daemon, run.own_name, passphrase};
+    server_gathering servers{run.daemon, run.own_name, passphrase, run.replaced};
     return carry_out(run, servers, TRY(ask_setup_of(run, servers)), true);
   }
   auto setup = run.cloud["setup"];

@@ -19,7 +19,10 @@ std::string disks_cell(const json& member) {
   for (auto& disk : member.value("disks", json::array())) {
     auto state = text_of(disk, "state");
     int osd = disk.value("osd", -1);
-    lines.push_back((osd < 0 ? "" : "osd." + std::to_string(osd) + ' ') + text_of(disk, "path") +
+    auto path = text_of(disk, "path"), device = text_of(disk, "device"), serial = text_of(disk, "serial");
+    if (!serial.empty() && path.find(serial) == path.npos) path += ' ' + serial;
+    if (!device.empty() && device != text_of(disk, "path")) path += ' ' + device;
+    lines.push_back((osd < 0 ? "" : "osd." + std::to_string(osd) + ' ') + path +
                     (state == "active" ? "" : " (" + state + ')'));
   }
   return joined(lines, "\n");

@@ -24,6 +24,28 @@ PRIVATE_PATHS = """set -e
 for path in /run /etc/ceph /var/log; do mkdir -p "$0/private$path"; mount --bind "$0/private$path" $path; done
 mkdir -p /run/lock"""
 
+# Writes objects of seeded random bytes, or counts those that read back unchanged.
+OBJECTS = """
+import random, sys, rados
+with rados.Rados(conffile="", conf={"rados_osd_op_timeout": "120"}) as ceph, ceph.open_ioctx("lxd_remote") as pool:
+    contents = {f"data{number}": random.Random(f"{sys.argv[3]} {number}").randbytes(1 << 16) for number in range(int(sys.argv[2]))}
+    if sys.argv[1] == "write":
+        for name, content in contents.items():
+            pool.write_full(name, content)
+    print(sum(pool.read(name, 1 << 17) == content for name, content in contents.items()))
+"""
+
+
+def head_of(device):
+    """The first MiB of a disk, read past the page cache."""
+    with open(device, "rb") as disk:
+        os.posix_fadvise(disk.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        return disk.read(1 << 20)
+
+
+def is_osd(device):
+    return head_of(device).startswith(b"bluestore block device")
+
 
 class Cloud(Cluster):
     """Each host has the interfaces `eth0` and `ext`. The switch is the gateway of `ext`."""
@@ -90,6 +112,21 @@ class Cloud(Cluster):
 
     def ceph(self, *args, at=None):
         return json.loads((at or self[0]).there("ceph", "--format", "json", "--connect-timeout", "60", *args).stdout.strip() or "null")
+
+    def objects(self, verb, count, seed=0, at=None):
+        """`verb`: "write" or "read". Returns how many of the objects have their content."""
+        return int((at or self[0]).there("/usr/bin/python3", "-c", OBJECTS, verb, str(count), str(seed), timeout=CLOUD_SECONDS).stdout)
+
+    def hold_recovery(self, holds):
+        for flag in ("norecover", "nobackfill"):
+            self.ceph("osd", "set" if holds else "unset", flag)
+
+    def await_progress(self, words):
+        """Returns the URL of the running operation once its progress has these words."""
+        def found():
+            running = self[0].get("/1.0/operations?recursion=1").get("running", [])
+            return next((one["id"] for one in running if words in (one["metadata"] or {}).get("cloud_progress", "")), None)
+        return "/1.0/operations/" + eventually(found, f"the progress {words!r}", CLOUD_SECONDS)
 
     def ovn_servers(self, at=None):
         """The addresses of the members of both databases' clusters."""
@@ -162,9 +199,7 @@ class Cloud(Cluster):
     def footprint(self, member):
         """All that `cloud init` may change on a server."""
         facts = member.get("/1.0")
-        with open(member.disk, "rb") as disk:
-            os.posix_fadvise(disk.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-            is_blank = not any(disk.read(1 << 20))
+        is_blank = not any(head_of(member.disk))
         return {"clustered": facts["environment"]["server_clustered"], "config": facts["config"], "cloud": member.get("/1.0/cloud")["state"],
                 "pools": member.get("/1.0/storage-pools"), "instances": member.get("/1.0/instances"), "profile": member.get("/1.0/profiles/default")["devices"],
                 "networks": [one["name"] for one in member.get("/1.0/networks?recursion=1") if one["managed"]],

@@ -1,4 +1,5 @@
 #include "actors/cloud/disk_filter.hpp"
+#include "actors/cloud/disk_removal.hpp"
 #include "actors/cloud/setup_validation.hpp"
 #include "runtime/base/text.hpp"
 #include "tests/support/catch.hpp"
@@ -79,6 +80,50 @@ TEST_CASE("a disk filter reads MicroCloud's syntax") {
   CHECK(!matches("type == nvme || type == sata && size > 1TiB", one)); // from left to right
   for (auto* wrong : {"", "size", "size >", "size > big", "colour == red", "type > nvme", "size = 1", "size > 1 &&"})
     CHECK(!disk_matcher::parse(wrong));
+}
+
+TEST_CASE("the text of a disk filter is a pattern, and any name of a disk excludes it") {
+  host_disk one{.path = "/dev/sdb",
+                .aliases = {"/dev/disk/by-id/usb-BACKUP_lxd_disk1", "/dev/disk/by-id/wwn-0x5"},
+                .properties = {{"type", "sas"}, {"lxd_type", "scsi"}, {"model", "Disk (2TB)"}, {"removable", "true"}}};
+  for (std::string test : {"device_id ? usb-.*", "device_id ? *lxd_disk1", "device_id ? ^USB", "device_id ? wwn-0x5",
+                           "device_id ? usb|nvme", "type ? scsi", "type ? sas", "model ? 'Disk (2TB)'", "removable ? 1",
+                           "removable ? True"}) {
+    INFO(test);
+    auto with = [&](const char* comparison) { return std::string{test}.replace(test.find('?'), 1, comparison); };
+    CHECK(matches(with("=="), one));
+    CHECK(!matches(with("!="), one));
+    CHECK(!matches("! " + with("=="), one));
+  }
+  for (auto* other : {"device_id == usb", "device_id == BACKUP.*", "model == Disk", "model == ("})
+    CHECK(!matches(other, one));
+  for (auto* wrong :
+       {"removable != yes", "type != usb and size > 1GiB", "model != 'a", "model != 'a' 'b'", "model != a b"})
+    CHECK(!disk_matcher::parse(wrong));
+}
+
+TEST_CASE("the path of a disk to remove is resolved by the label that is there now") {
+  assignment member{.disks = {{"first", "/dev/sdb", "old"}, {"second", "/dev/sdc", "old"}}};
+  member_status status{.osds = {{"first", 0}, {"second", 1}}};
+  inventory has{.name = "m1", .disks = {disk("sdb", 8), disk("sdc", 8)}};
+  auto resolved = [&](const char* name) {
+    auto found = resolve_disk(name, member, status, has);
+    return found ? found->uuid : found.error().message;
+  };
+  has.disks[0].properties["osd_uuid"] = "second";
+  CHECK(resolved("/dev/sdb") ==
+        "/dev/sdb can mean osd.0, which is missing, or osd.1, which is there now; name the OSD instead");
+  CHECK(resolved("/dev/sdc").starts_with("m1 has no Ceph disk"));
+  CHECK(resolved("osd.0") == "first");
+  has.disks[1].properties["osd_uuid"] = "first";
+  CHECK(resolved("/dev/sdb") == "second");
+  CHECK(resolved("/dev/sdc") == "first");
+}
+
+TEST_CASE("a failure domain holds at most one copy") {
+  CHECK(has_space_for_copies({{"a", 10}, {"b", 10}, {"c", 5}, {"d", 5}}, 30, 3));
+  CHECK(!has_space_for_copies({{"a", 100}, {"b", 100}, {"c", 9}}, 30, 3));
+  CHECK(!has_space_for_copies({{"a", 100}, {"b", 100}, {"c", 0}}, 0, 3));
 }
 
 TEST_CASE("filters choose the local disk first, and leave disks with data alone") {
