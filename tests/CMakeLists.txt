@@ -53,7 +53,7 @@ target_link_libraries(trouped_with_loops PRIVATE loop_volumes troupe_gateway CLI
 
 # Whole programs against the real daemon; each script is one test, needs root and cleans up after itself.
 file(GLOB scripts CONFIGURE_DEPENDS e2e/*_test.py fault/*_test.py)
-list(FILTER scripts EXCLUDE REGEX "saga_kill_test")
+list(FILTER scripts EXCLUDE REGEX "saga_kill_test|cloud_disks_test")
 function(troupe_script name seconds script)
   troupe_test(e2e_${name} ${seconds} /usr/bin/python3 ${script})
   set_tests_properties(e2e_${name} PROPERTIES ENVIRONMENT "TROUPE_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};${ARGN}" SKIP_RETURN_CODE 77)
@@ -79,13 +79,16 @@ troupe_script(host_nfs_test 5400 ${CMAKE_CURRENT_SOURCE_DIR}/host/nfs_test.py)
 troupe_script(host_passthrough_test 7200 ${CMAKE_CURRENT_SOURCE_DIR}/host/passthrough_test.py)
 troupe_script(host_arm64_test 5400 ${CMAKE_CURRENT_SOURCE_DIR}/host/arm64_test.py)
 troupe_script(host_takeover_test 14400 ${CMAKE_CURRENT_SOURCE_DIR}/host/takeover_test.py)
-set_tests_properties(e2e_host_arm64_test e2e_host_passthrough_test e2e_host_takeover_test PROPERTIES RUN_SERIAL TRUE LABELS long)
+troupe_script(host_guests_test 5400 ${CMAKE_CURRENT_SOURCE_DIR}/host/guests_test.py)
+set_tests_properties(e2e_host_arm64_test e2e_host_guests_test e2e_host_passthrough_test e2e_host_takeover_test PROPERTIES RUN_SERIAL TRUE LABELS long)
 set_tests_properties(e2e_host_smoke_test PROPERTIES RUN_SERIAL TRUE)
 set_tests_properties(e2e_host_ceph_test e2e_host_cloud_test e2e_host_kvm_test e2e_host_kernel_features_test e2e_host_network_test e2e_host_nfs_test e2e_host_ovn_test e2e_host_storage_test PROPERTIES RUN_SERIAL TRUE LABELS long)
 # These cut or freeze Ceph. Meanwhile the sync() of any container on the machine would hang, so they run alone.
 set_tests_properties(e2e_ceph_test e2e_ceph_cluster_test e2e_ceph_faults_test e2e_cephfs_test e2e_cephfs_cluster_test PROPERTIES RUN_SERIAL TRUE LABELS long)
 set_tests_properties(e2e_cloud_test PROPERTIES RUN_SERIAL TRUE)
-set_tests_properties(e2e_cloud_upkeep_test e2e_cloud_ui_test e2e_cloud_faults_test PROPERTIES RUN_SERIAL TRUE LABELS long)
+troupe_script(cloud_disks_test 1800 "${CMAKE_CURRENT_SOURCE_DIR}/e2e/cloud_disks_test.py;OneServer")
+troupe_script(cloud_disks_long_test 5400 "${CMAKE_CURRENT_SOURCE_DIR}/e2e/cloud_disks_test.py;Damage;Members")
+set_tests_properties(e2e_cloud_upkeep_test e2e_cloud_disks_long_test e2e_cloud_ui_test e2e_cloud_faults_test PROPERTIES RUN_SERIAL TRUE LABELS long)
 set_tests_properties(e2e_ceph_buckets_test e2e_ceph_transfer_test PROPERTIES LABELS long)
 troupe_test(acl_rule_sets 3600 $<TARGET_FILE:test_net> "nftables agrees with the ACL evaluator")
 set_tests_properties(acl_rule_sets PROPERTIES ENVIRONMENT TROUPE_ROUNDS=10000 LABELS long)
@@ -115,7 +118,7 @@ set_tests_properties(e2e_saga_kill_test_3 e2e_saga_kill_test_4 e2e_drivers_fault
 # The longest are begun first, in this order, so that at the end nobody waits for one of them. Some of these mostly wait
 # (cloud_init, package, backends, snapshots), and stand beside others that need the processor.
 set(cost 1000)
-foreach(name e2e_host_smoke_test e2e_cloud_init_test e2e_saga_kill_test_1 e2e_ui_test e2e_package_test e2e_machine_devices_test backends e2e_saga_kill_test_2
+foreach(name e2e_host_smoke_test e2e_cloud_disks_test e2e_cloud_init_test e2e_saga_kill_test_1 e2e_ui_test e2e_package_test e2e_machine_devices_test backends e2e_saga_kill_test_2
     e2e_cluster_members_test e2e_cluster_healing_test e2e_cluster_moves_test e2e_cluster_upkeep_test e2e_cluster_shared_test e2e_cluster_backup_test e2e_cluster_client_test e2e_cluster_events_test
     e2e_saga_kill_test_3 e2e_ui_machine_test e2e_ui_access_test e2e_machines_test e2e_machine_migration_test e2e_vm_live_migration_test e2e_vm_hardware_test e2e_snapshots_test e2e_saga_kill_test_4 e2e_ansible_test
     e2e_migration_test e2e_backup_jobs_test e2e_volume_migration_test e2e_machine_images_test e2e_warm_test e2e_volumes_test e2e_machine_state_test e2e_micro_test e2e_oidc_test

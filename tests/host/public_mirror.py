@@ -4,8 +4,10 @@ The metadata, templates and network configuration follow what distrobuilder and 
 
 import hashlib
 import io
+import os
 import tarfile
 
+from host_image import BUILD_SECONDS, CACHE
 from image_server import ImageServer
 from kept_images import DEBIAN, take_debian
 from stock_vm_images import build_stock_vm
@@ -43,6 +45,10 @@ templates:
     "templates/hostname.tpl": "{{ container.name }}\n",
     "templates/hosts.tpl": "127.0.1.1\t{{ container.name }}\n127.0.0.1\tlocalhost\n",
 }
+CURRENT_PACKAGES = "systemd-sysv,dbus,udev,netplan.io,iproute2,runc,busybox-static"
+NETPLAN = "network: {version: 2, ethernets: {eth0: {dhcp4: true}}}\n"
+SERVE = (f"echo 127.0.0.1 {' '.join(HOSTS)} >>/etc/hosts; cat /mnt/mirror/server.crt >>/etc/ssl/certs/ca-certificates.crt\n"
+         "python3 /mnt/tests/host/serve_mirror.py /mnt/mirror >/var/log/mirror.log 2>&1\n")
 NETWORK = "[Match]\nName=eth0\n[Network]\nDHCP=true\n[DHCPv4]\nUseDomains=true\n[DHCP]\nClientIdentifier=mac\n"
 
 
@@ -74,9 +80,26 @@ def _add_ubuntu(server, daemon, work):
     server.add("com.ubuntu.cloud:server:24.04:amd64", "24.04,n,noble", "20260101", items, os="ubuntu", release="noble", release_title="24.04 LTS", version="24.04")
 
 
-def write_mirror(daemon, work, into):
+def add_current_container(server, daemon, work):
+    """Stands for Ubuntu's container image: systemd with udev and netplan, and runc. Debian unstable has their current versions."""
+    kept = CACHE / f"guest.{hashlib.sha256((CURRENT_PACKAGES + NETPLAN).encode()).hexdigest()[:16]}.squashfs"
+    if not kept.exists():
+        tree = work / "current"
+        os.chmod(work, 0o711)
+        run("mmdebstrap", "--variant=essential", "--include=" + CURRENT_PACKAGES, *(f"--dpkgopt=path-exclude=/usr/share/{name}/*" for name in ("doc", "locale")),
+            '--aptopt=Acquire::Check-Valid-Until "false"', "unstable", tree, timeout=BUILD_SECONDS)  # a mirror may be a snapshot
+        (tree / "etc/netplan/10-image.yaml").touch(0o600)
+        (tree / "etc/netplan/10-image.yaml").write_text(NETPLAN)
+        (tree / "etc/machine-id").write_text("")
+        CACHE.mkdir(parents=True, exist_ok=True)
+        run("mksquashfs", tree, kept.with_suffix(".part"), "-quiet", "-noappend", "-comp", "lz4", timeout=BUILD_SECONDS)
+        kept.with_suffix(".part").rename(kept)
+    server.add_split("com.ubuntu.cloud:server:24.04:amd64", "24.04,n,noble", SERIAL, _metadata(), kept.read_bytes(), "squashfs", os="ubuntu")
+
+
+def write_mirror(daemon, work, into, servers=((_add_debian, "www"), (_add_ubuntu, "www/releases"))):
     """Fills `into` with the servers' files (www) and their certificate. `daemon` builds the images."""
-    for add, top in ((_add_debian, "www"), (_add_ubuntu, "www/releases")):
+    for add, top in servers:
         server = ImageServer(None)
         server.close()
         add(server, daemon, work)

@@ -45,6 +45,7 @@ class RealHostTest(unittest.TestCase):
     slow_clock = False  # see EmulatedHost
     disks = 0
     packages = ("troupe", "troupe-client")
+    installer = "dpkg -i"
     build = BIN.parent  # what the packages are made of
 
     @classmethod
@@ -73,7 +74,7 @@ class RealHostTest(unittest.TestCase):
             cls.addClassCleanup(cls.host.close)
             cls.host.await_boot()
         with timed("installation"):
-            cls.host.run("dpkg -i " + " ".join(f"/mnt/{package.relative_to(payload)}" for package in packages) + LINK_PROGRAMS)
+            cls.host.run(f"{cls.installer} " + " ".join(f"/mnt/{package.relative_to(payload)}" for package in packages) + LINK_PROGRAMS)
 
     @classmethod
     def _fill(cls, work, payload):

@@ -6,7 +6,7 @@ import unittest
 
 from real_host import RealHostTest
 from kept_images import DEBIAN
-from public_mirror import HOSTS, write_mirror
+from public_mirror import SERVE, write_mirror
 from troupe_e2e import eventually
 
 GUEST_SECONDS = 600
@@ -36,9 +36,7 @@ class SmokeTest(RealHostTest):
 
     def test_1_the_host_is_like_a_users(self):
         self.assertEqual(self.host.run("stat -fc %T /sys/fs/cgroup; cat /sys/module/apparmor/parameters/enabled /proc/1/comm").split(), ["cgroup2fs", "Y", "systemd"])
-        self.host.run(f"echo 127.0.0.1 {' '.join(HOSTS)} >>/etc/hosts; cat /mnt/mirror/server.crt >>/etc/ssl/certs/ca-certificates.crt\n"
-                      "python3 /mnt/tests/host/serve_mirror.py /mnt/mirror >/var/log/mirror.log 2>&1\n"
-                      "troupe init --auto")
+        self.host.run(SERVE + "troupe init --auto")
         self.assertEqual(self.get("/1.0")["environment"]["vm_accelerator"], "kvm")
 
     def test_2_a_public_container_image_launches_twice(self):
