@@ -1,4 +1,5 @@
 #include "cli/migrate/source.hpp"
+#include "cli/migrate/truncation.hpp"
 #include "cli/migrate/xml.hpp"
 #include "messages/config_key.hpp"
 #include "messages/percent.hpp"
@@ -137,7 +138,11 @@ outcome<block_source_ptr> appliance_disk(const xml_element& envelope, const appl
   if (!files.contains(name)) name = percent_decoded(name).value_or(name); // it is a URL, which not all programs encode
   if (!files.contains(name)) return fail(fault::not_found, "The disk " + name + " is missing");
   auto& file = files.at(name);
-  return image_blocks(file.path, file.offset, file.size);
+  auto blocks = TRY(image_blocks(file.path, file.offset, file.size));
+  // A raw image does not record its size. Other formats do, and may have been repacked.
+  auto declared = parse_number<uint64_t>(reference ? reference->attribute("size") : "").value_or(0);
+  if (blocks->size() == file.size && file.size < declared) return truncation_error(name, file.size, declared);
+  return blocks;
 }
 
 outcome<void> take_hardware_item(migration_source& out, const xml_element& envelope, const appliance_files& files,

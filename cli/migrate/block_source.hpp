@@ -26,7 +26,7 @@ block_source_ptr file_blocks(unique_fd file, std::string name, uint64_t offset, 
 /// A block device that may be in use. Writes to it are traced from now on. `name` is the kernel's: "sda".
 outcome<block_source_ptr> device_blocks(const std::string& name);
 /// A disk image in any format that qemu-img reads, or one that is a range of an archive. Refuses an image that names
-/// files outside of its directory.
+/// files outside of its directory, or is truncated.
 outcome<block_source_ptr> image_blocks(const std::string& path, uint64_t offset = 0, uint64_t size = 0);
 
 } // namespace troupe

@@ -3,9 +3,11 @@
 #include "cli/base/interrupt.hpp"
 #include "cli/base/scratch_dir.hpp"
 #include "cli/migrate/block_source.hpp"
+#include "cli/migrate/truncation.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/sync_protocol.hpp"
+#include "runtime/base/text.hpp"
 
 #include <filesystem>
 #include <sys/un.h>
@@ -84,8 +86,7 @@ outcome<std::string> run_qemu_tool(const std::vector<std::string>& words, const 
 }
 
 // Other files could be any of this host, whose content the VM would get.
-outcome<void> check_self_contained(const std::string& path, const std::string& options, bool is_in_archive) {
-  auto info = nlohmann::json::parse(TRY(run_qemu_tool({"qemu-img", "info", "--output=json", options}, path)));
+outcome<void> check_self_contained(const std::string& path, const nlohmann::json& info, bool is_in_archive) {
   auto details = info.value("/format-specific/data"_json_pointer, nlohmann::json::object());
   auto refusal = fail(fault::invalid, path + " refers to other files; convert it with qemu-img if you trust it");
   if (info.contains("backing-filename") || details.contains("data-file")) return refusal;
@@ -100,9 +101,52 @@ outcome<void> check_self_contained(const std::string& path, const std::string& o
   return {};
 }
 
-} // namespace
+/// A range of a file that stores a part of the disk.
+struct image_extent {
+  std::string path;
+  uint64_t offset, size;
+  bool has_tables = true;
+};
+using image_extents = std::map<uint64_t, image_extent>; // by where they end on the disk
 
-outcome<block_source_ptr> image_blocks(const std::string& given, uint64_t offset, uint64_t size) {
+image_extents extents_of_image(const nlohmann::json& info, const image_extent& whole) {
+  image_extents out;
+  uint64_t end = 0;
+  for (auto& extent : info.value("/format-specific/data/extents"_json_pointer, nlohmann::json::array())) {
+    if (whole.offset > 0) break; // an image in an archive has no other files
+    auto name = text_of(extent, "filename");
+    end += extent.value("virtual-size", uint64_t{0});
+    out[end] = {name, 0, std::filesystem::file_size(name), extent.contains("cluster-size")};
+  }
+  if (out.empty()) out[UINT64_MAX] = whole;
+  return out;
+}
+
+// The map has a line for each range, and can have millions.
+outcome<void> check_not_truncated(const std::string& path, const std::string& options, const image_extents& extents) {
+  for (auto& [end, extent] : extents) {
+    auto file = file_blocks(TRY(open_path(extent.path, O_RDONLY)), extent.path, extent.offset, extent.size);
+    if (extent.has_tables) TRY(check_image_tables(*file, extent.path));
+  }
+  auto ranges = TRY(run_qemu_tool({"qemu-img", "map", "--output=json", options}, path));
+  for (auto line : split_nonempty(trimmed(ranges, "[]\n"), '\n')) {
+    auto range = nlohmann::json::parse(trimmed(line, ","));
+    auto extent = extents.upper_bound(range.value("start", uint64_t{0}));
+    if (!range.value("data", false) || !range.contains("offset") || extent == extents.end()) continue;
+    auto needed = range.value("offset", uint64_t{0}) + range.value("length", uint64_t{0});
+    if (needed > extent->second.size) return truncation_error(extent->second.path, extent->second.size, needed);
+  }
+  return {};
+}
+
+// A fixed VHD is a raw disk with a footer.
+outcome<block_source_ptr> with_footer_if_vhd(block_source_ptr disk, const std::string& path) {
+  if (!lower(path).ends_with(".vhd") || disk->size() < 512) return disk;
+  if (TRY(disk->read(disk->size() - 512, 512)).find("conectix") != std::string_view::npos) return disk;
+  return fail(fault::corrupt, path + " is truncated: it has no VHD footer. If it is a raw image, rename it");
+}
+
+outcome<block_source_ptr> open_disk_image(const std::string& given, uint64_t offset, uint64_t size) {
   auto file = TRY(open_path(given, O_RDONLY));
   auto path = std::filesystem::canonical(given).string();
   bool is_in_archive = offset > 0;
@@ -112,7 +156,8 @@ outcome<block_source_ptr> image_blocks(const std::string& given, uint64_t offset
     return fail_errno(number, "Cannot read " + path);
   auto* magic = std::ranges::find_if(
       image_magics, [&](auto& each) { return head.compare(each.offset, each.bytes.size(), each.bytes) == 0; });
-  if (magic == std::end(image_magics)) return file_blocks(std::move(file), path, offset, size);
+  if (magic == std::end(image_magics))
+    return with_footer_if_vhd(file_blocks(std::move(file), path, offset, size), path);
   if (!*magic->format) return fail(fault::invalid, "The disk in " + path + " is compressed; unpack it first");
   // A VMDK without a capacity of its own is a list of other files.
   if (is_in_archive && magic->format == std::string_view{"vmdk"} &&
@@ -122,12 +167,22 @@ outcome<block_source_ptr> image_blocks(const std::string& given, uint64_t offset
   if (is_in_archive)
     below = {{"driver", "raw"}, {"offset", offset}, {"size", (size + 511) / 512 * 512}, {"file", below}};
   auto options = "json:" + nlohmann::json{{"driver", magic->format}, {"file", below}}.dump();
-  TRY(check_self_contained(path, options, is_in_archive));
+  auto info = nlohmann::json::parse(TRY(run_qemu_tool({"qemu-img", "info", "--output=json", options}, path)));
+  TRY(check_self_contained(path, info, is_in_archive));
+  TRY(check_not_truncated(path, options, extents_of_image(info, {path, offset, size})));
   auto scratch = TRY(scratch_dir::make("nbd"));
   auto socket = scratch.path() + "/socket";
   TRY(run_qemu_tool({"qemu-nbd", "--read-only", "--fork", "--socket", socket, options},
                     path)); // it ends with its client
   return nbd_source::connect_to_socket(socket, path);
+}
+
+} // namespace
+
+outcome<block_source_ptr> image_blocks(const std::string& path, uint64_t offset, uint64_t size) {
+  auto disk = TRY(open_disk_image(path, offset, size));
+  TRY(check_disk_layout(*disk, "The disk in " + path));
+  return disk;
 }
 
 } // namespace troupe

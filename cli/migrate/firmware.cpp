@@ -1,3 +1,4 @@
+#include "cli/migrate/byte_order.hpp"
 #include "cli/migrate/source.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/encoding.hpp"
@@ -8,13 +9,6 @@ namespace troupe {
 namespace {
 
 constexpr const char* global_variable = "-8be4df61-93ca-11d2-aa0d-00e098032b8c";
-
-uint64_t little_endian(std::string_view bytes, size_t offset, size_t size) {
-  uint64_t out = 0;
-  for (size_t i = size; i > 0 && offset + size <= bytes.size(); --i)
-    out = out << 8 | static_cast<uint8_t>(bytes[offset + i - 1]);
-  return out;
-}
 
 bool has_system_partition(std::string_view start) {
   constexpr std::string_view type{"\x28\x73\x2a\xc1\x1f\xf8\xd2\x11\xba\x4b\x00\xa0\xc9\x3e\xc9\x3b", 16};

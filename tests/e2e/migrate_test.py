@@ -231,6 +231,47 @@ class Migrate(DaemonTest):
                 self.assertEqual(self.instance()["config"]["boot.mode"], "bios")
                 self.daemon.delete(self.name)
 
+    def test_truncated_images_of_each_format_are_refused(self):
+        raw = self.work / "disk.raw"
+        raw.write_bytes(random.Random(1).randbytes(MIB).hex().encode())  # it can be compressed
+        vmdks = [f"vmdk -o subformat={kind}" for kind in ("monolithicSparse", "monolithicFlat", "twoGbMaxExtentSparse", "streamOptimized")]
+        for number, form in enumerate(("qcow2", "qcow2 -c", "qcow2 -o extended_l2=on", "vdi", "vhdx -o block_size=1M", "vpc", "vpc -o subformat=fixed", *vmdks)):
+            with self.subTest(form):
+                image = self.work / str(number) / ("disk." + form.split()[0].replace("vpc", "vhd"))
+                image.parent.mkdir()
+                run("qemu-img", "convert", "-O", *form.split(), raw, image)
+                self.migrate(image, "--until", "created")
+                self.daemon.delete(self.name)
+                data = max(image.parent.iterdir(), key=lambda file: file.stat().st_size)
+                size = len(data.read_bytes().rstrip(b"\0"))
+                for rest in (size - 2000, size // 2, 12_000, 0):
+                    os.truncate(data, rest)
+                    self.assertRegex(self.refusal(image), "is truncated|Could not open")
+                self.assertEqual(self.daemon.request("GET", f"/1.0/instances/{self.name}")[0], 404)
+
+    def test_a_raw_disk_that_ends_before_its_content_is_refused(self):
+        mbr = lambda kind, sectors: struct.pack("<446x4xB3xII48xH", kind, 1, sectors, 0xAA55)
+        gpt = mbr(0xEE, 2**32 - 1) + struct.pack("<8s64xQII424x", b"EFI PART", 2, 128, 128) + struct.pack("<32sQQ", b"type", 2048, 4095)
+        ext4 = struct.pack("<1028xI16xI28xH", 512, 2, 0xEF53)
+        raw = self.work / "disk.raw"
+        for start in (mbr(0x83, 4095), gpt, ext4):
+            raw.write_bytes(start.ljust(2 * MIB - 512, b"\0"))
+            self.assertIn("is truncated", self.refusal(raw))
+            os.truncate(raw, 2 * MIB)
+            self.migrate(raw)
+            self.daemon.delete(self.name)
+
+    def test_an_appliance_with_a_truncated_disk_is_refused(self):
+        raw, disk, descriptor, ova = self.raw_disk(), self.work / "disk 1.vmdk", self.work / "vm.ovf", self.work / "vm.ova"
+        descriptor.write_text(OVF.format(encoding="UTF-8", mac=1).replace('ovf:id="file1"', f'ovf:id="file1" ovf:size="{8 * MIB}"'))
+        for form in ("vmdk", "raw"):
+            run("qemu-img", "convert", "-O", form, raw, disk)
+            size = disk.stat().st_size
+            os.truncate(disk, size - 512)
+            run("tar", "-C", self.work, "-cf", ova, descriptor.name, disk.name)
+            for source in (descriptor, ova):
+                self.assertIn(f"it has {size - 512} bytes, but needs at least {size}", self.refusal(source))
+
     def test_images_that_name_other_files_are_refused(self):
         raw, inner = self.raw_disk(), self.work / "inner"
         inner.mkdir()
