@@ -32,6 +32,7 @@ constexpr config_key backup_job_keys[] = {
      "",
      "Encrypts the repository. Nothing can be restored without it",
      {.required = true, .secret = true}},
+    {"paused", forms::boolean, "false", "Whether the job is prevented from running. A recovered job starts paused"},
     {"projects", forms::line, "", "Patterns of project names. If unset, all projects"},
     {"repository", repository_form, "", "Location of the restic repository", {.required = true}},
     {"s3.access_key", forms::line, "", "Access key ID of an S3 repository"},

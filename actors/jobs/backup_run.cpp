@@ -20,8 +20,6 @@
 namespace troupe {
 namespace {
 
-constexpr int64_t creation_claim_seconds = 90;
-
 /// An instance or custom volume, and what its backup does.
 struct backup_source {
   repository_order order;
@@ -31,38 +29,6 @@ struct backup_source {
 };
 
 std::string digests_directory(const job_run& run) { return backup_cache_of(run.with) + '/' + run.job.name + "/disks"; }
-
-// Two members that create a repository at once would each write their own key. A claim expires, because its member may
-// have died.
-outcome<void> create_repository_once(job_run& run, const restic_repository& repository) {
-  auto key = job_state_prefix(*run.job.kind, run.job.name) + "creating";
-  auto claim = [&](const snapshot& records) -> outcome<batch> {
-    auto since = parse_number<int64_t>(records.get(table::counters, key).value_or("")).value_or(0);
-    if (is_clustered(records) && now_seconds() - since < creation_claim_seconds)
-      return fail(fault::busy, "Another member is creating the repository");
-    return batch{{unchanged(records, table::counters, key)}, {{table::counters, key, std::to_string(now_seconds())}}};
-  };
-  for (auto claimed = run.commit(claim); !claimed; claimed = run.commit(claim)) {
-    pollfd cancelled{run.stop.fd(), POLLIN, 0};
-    if (claimed.error().code != fault::busy || poll(&cancelled, 1, 1000) != 0) return claimed;
-  }
-  auto done = open_repository(repository, run.stop);
-  if (!done && done.error().code == fault::not_found) done = create_repository(repository, run.stop);
-  TRY(run.commit([&](const snapshot&) { return batch{{}, {erase(table::counters, key)}}; }));
-  return done;
-}
-
-// A repository that has existed is never created again: its file system may only be unmounted.
-outcome<void> prepare_repository(job_run& run) {
-  auto repository = repository_of(run);
-  auto location = sha256_hex(run.setting("repository"));
-  auto known = [&](const snapshot& records) { return stored_job_state(records, run.job, own_member(records)); };
-  bool has_existed = known(run.with.db.read()).read([&](auto s) { return view(s.getRepository()) == location; });
-  auto opened = open_repository(repository, run.stop);
-  if (has_existed || (!opened && opened.error().code != fault::not_found)) return opened;
-  if (!opened) TRY(create_repository_once(run, repository));
-  return run.change_state([&](schema::JobState::Builder state) { state.setRepository(location); });
-}
 
 outcome<backup_source> source_of_instance(const snapshot& records, const std::string& key) {
   auto spec = own_instance(records, key);
@@ -83,6 +49,7 @@ outcome<backup_source> source_of_instance(const snapshot& records, const std::st
                       .event_kind = "instance",
                       .event_entity = name,
                       .url = url_of_in("instances", project, name)};
+    out.order.of.origin = backup_origin(*spec);
     if (auto writer = TRY(find_copied(records, is))) out.writers.push_back(*writer);
     for (auto& [device, options] : expand(records, is).devices)
       if (is_vm && !out.writers.empty() && is_root(options)) out.order.running = {instance_key(project, name), device};
@@ -106,6 +73,7 @@ outcome<backup_source> source_of_volume(const snapshot& records, const std::stri
       .event_kind = "storage-volume",
       .event_entity = where.pool + "/custom/" + where.name,
       .url = where.url()};
+  out.order.of.origin = backup_origin(*volume);
   if (content == "iso") return out;
   std::vector<vm_disk> attachments;
   for (auto& user : running_users(records, where)) {
@@ -199,6 +167,8 @@ outcome<void> keep_digests_of(const job_run& run, const backup_selection& select
   return {};
 }
 
+} // namespace
+
 bool stores_configuration(const job_run& run) {
   auto records = run.with.db.read();
   if (!is_true(run.setting("configuration"))) return false;
@@ -206,18 +176,6 @@ bool stores_configuration(const job_run& run) {
     if (member.online && !member.is_witness) return member.id == own_member(records);
   return true;
 }
-
-outcome<void> remove_expired_backups(job_run& run) {
-  std::vector<std::string> options;
-  for (auto& [key, value] : run.job.config)
-    if (key.starts_with("keep.") && parse_number<int>(value) > 0)
-      options.push_back("--keep-" + key.substr(5) + '=' + value);
-  if (options.empty()) return {};
-  run.show("Removing old backups");
-  return apply_retention(repository_of(run), run.setting("host"), run.job.name, options, run.stop);
-}
-
-} // namespace
 
 std::string backup_cache_of(const services& with) { return with.dir.path + "/backup-cache"; }
 
@@ -252,7 +210,8 @@ outcome<void> run_backups(job_run& run) {
   auto total = selected.instances.size() + selected.volumes.size();
   bool with_configuration = stores_configuration(run);
   run.metadata["stored"] = "0";
-  if (total == 0 && !with_configuration) return {};
+  run.note("The selection", selected.completeness);
+  if (total == 0 && !with_configuration) return run.result();
   TRY(prepare_repository(run));
   TRY(keep_digests_of(run, selected));
   size_t number = 0, stored = 0;

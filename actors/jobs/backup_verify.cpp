@@ -77,22 +77,49 @@ outcome<void> try_backup(job_run& run, const stored_backup& backup) {
   return booted ? deleted : booted;
 }
 
-outcome<void> boot_latest_backups(job_run& run) {
-  std::map<std::string, stored_backup> latest;
-  for (auto& backup : TRY(list_backups(repository_of(run), run.stop)))
-    if (backup.of.job == run.job.name && backup.of.host == run.setting("host") && backup.of.pool.empty())
-      latest[in_project(backup.of.project, backup.of.name)] = backup;
+/// The latest backup of the instance or volume, also from before a rename. `backups`: the job's, newest first.
+outcome<stored_backup> latest_backup_of(job_run& run, const std::vector<stored_backup>& backups, const std::string& key,
+                                        const std::string& origin) {
+  for (auto& backup : backups) {
+    auto& of = backup.of;
+    if (of.origin == origin) return backup;
+    if (in_project(of.project, of.pool.empty() ? of.name : in_project(of.pool, of.name)) != key) continue;
+    // A recovery gives everything a new origin, which its paused jobs cannot have stored.
+    if (is_paused(run.job) || TRY(stored_origin(run, backup)) == origin) return backup;
+  }
+  return fail(fault::not_found, "The repository has no backup of it");
+}
+
+/// Notes each selected instance and volume that has no backup. Returns the instances' latest backups by their keys.
+outcome<std::map<std::string, stored_backup>> find_selected_backups(job_run& run, const backup_selection& selected) {
+  auto backups = TRY(list_backups(repository_of(run), run.stop));
+  std::erase_if(backups, [&](auto& one) { return one.of.job != run.job.name || one.of.host != run.setting("host"); });
+  std::ranges::reverse(backups);
+  if (stores_configuration(run) && std::ranges::none_of(backups, [](auto& one) { return one.of.type == "server"; }))
+    run.note("The configuration", fail(fault::not_found, "The repository has no backup of it"));
+  for (auto& key : selected.volumes)
+    if (auto volume = own_volume(run.with.db.read(), key))
+      run.note("Storage volume " + key, latest_backup_of(run, backups, key, backup_origin(*volume)).map([](auto&&) {}));
+  std::map<std::string, stored_backup> out;
+  for (auto& key : selected.instances)
+    if (auto spec = own_instance(run.with.db.read(), key))
+      run.note("Instance " + key,
+               latest_backup_of(run, backups, key, backup_origin(*spec)).map([&](const stored_backup& found) {
+                 out[key] = found;
+               }));
+  return out;
+}
+
+void boot_backups(job_run& run, const std::map<std::string, stored_backup>& latest) {
   size_t booted = 0;
-  auto selected = select_for_backup(run.with.db.read(), run.job);
-  for (auto& key : selected.instances) {
-    if (!latest.contains(key) || run.stop.cancelled()) continue;
+  for (auto& [key, backup] : latest) {
+    if (run.stop.cancelled()) break;
     run.show("Booting the backup of " + key);
-    auto done = try_backup(run, latest[key]);
+    auto done = try_backup(run, backup);
     booted += done ? 1 : 0;
     run.note("Instance " + key, done);
   }
   run.metadata["booted"] = std::to_string(booted);
-  return run.result();
 }
 
 /// This member has stored nothing, and another has.
@@ -122,11 +149,17 @@ outcome<void> delete_verifications(job_run& run) {
 
 outcome<void> verify_backups(job_run& run) {
   TRY(delete_verifications(run));
-  if (is_left_to_other_members(run.with.db.read(), run.job)) return {};
+  auto selected = select_for_backup(run.with.db.read(), run.job);
+  run.note("The selection", selected.completeness);
+  bool stores_nothing = selected.instances.empty() && selected.volumes.empty() && !stores_configuration(run);
+  if (stores_nothing && is_left_to_other_members(run.with.db.read(), run.job)) return run.result();
   TRY(open_repository(repository_of(run), run.stop));
+  TRY(check_repository_keys(repository_of(run), run.stop));
   run.show("Checking the repository");
   TRY(check_repository(repository_of(run), parse_number<int>(run.setting("verify.data")).value_or(0), run.stop));
-  return is_true(run.setting("verify.boot")) ? boot_latest_backups(run) : outcome<void>{};
+  auto latest = TRY(find_selected_backups(run, selected));
+  if (is_true(run.setting("verify.boot"))) boot_backups(run, latest);
+  return run.result();
 }
 
 } // namespace troupe

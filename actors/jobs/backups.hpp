@@ -3,6 +3,8 @@
 #include "actors/instances/instance_import.hpp"
 #include "actors/jobs/job_run.hpp"
 #include "actors/jobs/jobs.hpp"
+#include "actors/records/instance_records.hpp"
+#include "actors/records/volume_records.hpp"
 #include "backends/backup/repository.hpp"
 
 namespace troupe {
@@ -14,8 +16,26 @@ namespace troupe {
 /// Holds a directory for each job, with restic's cache and the digests of disks. Losing it costs only time.
 std::string backup_cache_of(const services& with);
 restic_repository repository_of(const job_run& run);
+/// Whether this member stores the configuration.
+bool stores_configuration(const job_run& run);
 /// Stores what the job selects on this member, and applies the retention.
 outcome<void> run_backups(job_run& run);
+
+// repository_creation.cpp
+
+/// Opens the job's repository, and creates it if no job has used it before.
+outcome<void> prepare_repository(job_run& run);
+
+// backup_retention.cpp
+
+/// What distinguishes an instance, a volume or a job's configuration from its namesakes. A rename keeps it.
+std::string backup_origin(const spec_record& instance);
+std::string backup_origin(const volume_record& volume);
+std::string backup_origin(const job_record& job);
+/// The same for one of the job's backups. If the backup has no such tag, its index is read once.
+outcome<std::string> stored_origin(job_run& run, const stored_backup& backup);
+/// Deletes the backups that the keep.* keys do not keep. Only newer backups of the same origin expire a backup.
+outcome<void> remove_expired_backups(job_run& run);
 
 // backup_restore.cpp
 

@@ -2,6 +2,7 @@
 #include "actors/daemon/server.hpp"
 #include "actors/jobs/backups.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/member_parts.hpp"
 #include "actors/records/members.hpp"
 #include "actors/resources/hooks.hpp"
 #include "actors/store/restore_plan.hpp"
@@ -47,6 +48,25 @@ config_map former_members(const snapshot& records, const cluster_backup& backup)
   return out;
 }
 
+/// When each instance and volume of the backup was created. An earlier backup of that name is of a namesake.
+config_map creation_times(const cluster_backup& backup) {
+  config_map out;
+  auto created_at = [](auto record) { return to_rfc3339(record.getCreatedAt()); };
+  for (auto& [key, bytes] : backup.records_of(table::instances))
+    out["instance " + key] = spec_record::from_bytes(bytes).read(created_at);
+  for (auto& [key, bytes] : backup.records_of(table::custom_volumes))
+    out["storage volume " + key] = volume_record::from_bytes(bytes).read(created_at);
+  return out;
+}
+
+// The server that had the job may still run it.
+std::string as_paused_job(const std::string& bytes) {
+  auto job = message<schema::JobSpec>::from_bytes(bytes);
+  auto config = config_in(job);
+  config["paused"] = "true";
+  return std::string{with_config(job, config).bytes()};
+}
+
 class configuration_restorer {
 public:
   configuration_restorer(job_run& run, const cluster_backup& backup) : run_{run}, backup_{backup} {}
@@ -70,6 +90,7 @@ public:
     run_.metadata["created"] = nlohmann::json(created).dump();
     run_.metadata["missing"] = nlohmann::json(data_missing_from(records(), backup_)).dump();
     run_.metadata["members"] = nlohmann::json(former_members(records(), backup_)).dump();
+    run_.metadata["creation_times"] = nlohmann::json(creation_times(backup_)).dump();
     return run_.result();
   }
 
@@ -130,6 +151,7 @@ private:
     auto names = id.names;
     if (!exists) names.pop_back();
     auto stored = id.kind->type == "sink" ? with_secrets_in_config(bytes) : bytes;
+    if (is_job_table(table_of(*id.kind))) stored = as_paused_job(bytes);
     return request(role::resources, read_spec(*id.kind, stored, [&](capnp::DynamicStruct::Reader spec) {
                      return change_resource{run_.head_in(id.kind->in_project() ? id.project : "default"),
                                             *id.kind,
@@ -205,7 +227,8 @@ outcome<void> store_configuration(job_run& run) {
   files.push_back(TRY(text_mount("backup/index.yaml", "type: server\n")));
   files.push_back(TRY(text_mount(database_file, encode_cluster_backup(run.with.db.read()))));
   files.push_back(TRY(text_mount(server_file, server.dump(2))));
-  backup_identity of{.host = run.setting("host"), .job = run.job.name, .type = "server"};
+  backup_identity of{
+      .host = run.setting("host"), .job = run.job.name, .type = "server", .origin = backup_origin(run.job)};
   return store_backup(repository_of(run), of, files, UINT64_MAX, nullptr, run.stop).map([](auto&&) {});
 }
 

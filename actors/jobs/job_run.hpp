@@ -8,6 +8,9 @@
 
 namespace troupe {
 
+/// A paused job has no schedule, and refuses to run.
+inline bool is_paused(const job_record& job) { return is_true(get(job.config, "paused")); }
+
 /// One piece of a job's work, on a thread that may block.
 class job_run {
 public:

@@ -163,7 +163,7 @@ void cancel_runs(const job_agenda& me, const std::function<bool(const job_run&)>
 int64_t review_job(const job_agenda_ptr& me, const job_record& job, const job_state& state) {
   auto next = INT64_MAX;
   for (auto& action : scheduled_actions) {
-    if (action.type != job.kind->type) continue;
+    if (action.type != job.kind->type || is_paused(job)) continue;
     auto stored = state.read([&](auto s) { return (action.verifies() ? s.getVerify() : s.getRun()).getEndedAt(); });
     auto last = std::max(stored, me->ended[job.url() + ' ' + std::string{action.name}]);
     auto due = scheduled_after(job, action.schedule_key, last).value_or(INT64_MAX);
@@ -182,8 +182,9 @@ int64_t review_job(const job_agenda_ptr& me, const job_record& job, const job_st
   auto last = state.read([](auto s) { return s.getRun().getSucceededAt(); });
   if (me->overdue.insert(job.url()).second)
     raise_warning(me->with, warning, "", job.url(),
-                  last == 0 ? "The job has never succeeded"
-                            : "The job last succeeded at " + to_rfc3339(last / second_ns * second_ns));
+                  is_paused(job) ? "The job is paused"
+                  : last == 0    ? "The job has never succeeded"
+                                 : "The job last succeeded at " + to_rfc3339(last / second_ns * second_ns));
   return next;
 }
 
@@ -255,6 +256,8 @@ answers<operation_record> start_action(const job_agenda_ptr& me, const start_job
   if (!fails_over && request.action.read([](auto post) { return post.getForce() || post.getInstances().size() > 0; }))
     return error{fault::invalid, "The fields instances and force apply only to a failover"};
   if (!runs_here(me->with.db.read(), *job)) return error{fault::invalid, "The job does not run on this cluster member"};
+  if (name == "run" && is_paused(*job))
+    return error{fault::wrong_state, "The job is paused. Make sure that no other server runs it, and set paused=false"};
   auto running = me->busy.find(job->url());
   if (running != me->busy.end() && (!fails_over || running->second.verb != "run" || running->second.next))
     return error{fault::busy, "The job is already running"};

@@ -3,6 +3,7 @@
 #include "actors/records/expander.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/project_homes.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
 #include <fnmatch.h>
@@ -33,7 +34,39 @@ bool has_matching_key(std::string_view condition, const config_map& config) {
   return !value.empty() && (!is_boolean(value) || is_true(value));
 }
 
+// Without a key that asks for something, a job may be meant to store only the configuration.
+bool may_select_nothing(const config_map& job) {
+  for (auto* key : {"instances", "volumes", "projects", "match"})
+    for (auto& pattern : words_of(get(job, key)))
+      if (!pattern.empty() && !pattern.starts_with('!')) return false;
+  return is_true(get(job, "configuration", "true"));
+}
+
+outcome<void> check_backup_selection(const snapshot& records, const config_map& job, bool is_empty) {
+  std::set<std::string> names; // NAME of an instance; NAME and POOL/NAME of a volume
+  for (auto [where, key] : {std::pair{table::instances, "instances"}, {table::custom_volumes, "volumes"}}) {
+    for (auto& record : keys_of(records, where))
+      if (matches_names(get(job, "projects"), record.substr(0, record.find('/'))))
+        names.insert({record.substr(record.find('/') + 1), record.substr(record.rfind('/') + 1)});
+    TRY(check_listed_names(job, key, std::exchange(names, {})));
+  }
+  for (auto& project : keys_of(records, table::projects)) names.insert(project);
+  TRY(check_listed_names(job, "projects", names));
+  if (is_empty && !may_select_nothing(job)) return fail(fault::not_found, "The job selects no instance and no volume");
+  return {};
+}
+
 } // namespace
+
+outcome<void> check_listed_names(const config_map& job, const char* key, const std::set<std::string>& existing) {
+  auto missing = words_of(get(job, key));
+  std::erase_if(missing, [&](auto& name) {
+    return name.empty() || name.find_first_of("!*?[\\") != name.npos || existing.contains(name);
+  });
+  if (missing.empty()) return {};
+  return fail(fault::not_found,
+              std::string{"The key "} + key + " lists names that do not exist: " + joined(missing, ", "));
+}
 
 bool matches_names(std::string_view patterns, const std::string& name) { return matches_any(patterns, {name}); }
 
@@ -51,6 +84,7 @@ bool is_verification(schema::InstanceSpec::Reader instance) {
 backup_selection select_for_backup(const snapshot& records, const job_record& job) {
   backup_selection out;
   bool names_instances = job.config.contains("instances"), names_volumes = job.config.contains("volumes");
+  bool is_empty = true; // on all members
   std::set<std::string> attached;
   expander expanded{records};
   // The volume of another member's instance may be this member's.
@@ -61,6 +95,7 @@ backup_selection select_for_backup(const snapshot& records, const job_record& jo
       if ((names_volumes && !names_instances) || is_verification(spec) ||
           !selects_instance(job.config, project, text(spec.getName()), effective.config))
         return;
+      is_empty = false;
       if (expanded.members().is_here(view(spec.getLocation()))) out.instances.emplace_back(key);
       for (auto& [name, device] : effective.devices)
         if (is_custom_disk(device))
@@ -69,7 +104,8 @@ backup_selection select_for_backup(const snapshot& records, const job_record& jo
     });
     return true;
   });
-  each_own_volume(records, "", [&](const std::string& key, const volume_record& volume) {
+  for (auto& key : keys_of(records, table::custom_volumes)) {
+    auto volume = *load<schema::VolumeSpec>(records, table::custom_volumes, key);
     auto where = place_of(volume);
     std::vector spellings{where.name, in_project(where.pool, where.name)};
     auto patterns = get(job.config, "volumes");
@@ -80,8 +116,11 @@ backup_selection select_for_backup(const snapshot& records, const job_record& jo
         matches_names(get(job.config, "projects"), where.project) &&
         has_matching_key(get(job.config, "match"), volume.read([](auto v) { return to_map(v.getConfig()); }));
     bool goes_along = attached.contains(key) && matches_any(joined(exclusions, ","), spellings);
-    if ((is_named || goes_along) && check_not_server_volume(volume)) out.volumes.push_back(key);
-  });
+    if (!(is_named || goes_along) || !check_not_server_volume(volume)) continue;
+    is_empty = false;
+    if (own_volume(records, key)) out.volumes.push_back(key);
+  }
+  out.completeness = check_backup_selection(records, job.config, is_empty);
   return out;
 }
 

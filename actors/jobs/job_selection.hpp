@@ -4,6 +4,8 @@
 #include "actors/records/job_records.hpp"
 #include "actors/records/volume_records.hpp"
 
+#include <set>
+
 namespace troupe {
 
 /// Whether the name matches a comma-separated list of shell patterns. One that starts with "!" excludes. A list that
@@ -14,8 +16,13 @@ bool matches_names(std::string_view patterns, const std::string& name);
 bool selects_instance(const config_map& job, const std::string& project, const std::string& name,
                       const config_map& config);
 
+/// `not_found` if the job's key lists a name without wildcards that is not among `existing`.
+outcome<void> check_listed_names(const config_map& job, const char* key, const std::set<std::string>& existing);
+
 struct backup_selection {
   std::vector<std::string> instances, volumes; // the keys of their records
+  /// An error if the job selects nothing on any member, or lists a name that does not exist.
+  outcome<void> completeness;
 };
 /// What a backup job stores on this server or member.
 backup_selection select_for_backup(const snapshot& records, const job_record& job);

@@ -2,6 +2,7 @@
 
 #include "actors/config/schedule.hpp"
 #include "actors/config/server_keys.hpp"
+#include "actors/jobs/job_run.hpp"
 #include "messages/json.hpp"
 #include "runtime/base/text.hpp"
 
@@ -54,7 +55,7 @@ job_state shown_job_state(const snapshot& records, const job_record& job, member
   auto stored = stored_job_state(records, job, member);
   return changed(stored, [&](schema::JobState::Builder state) {
     state.setLocation(shown_location(records, location_of_member(std::max(member, first_member))));
-    state.setNextRunAt(scheduled_after(job, "schedule", now_ns()).value_or(0) * second_ns);
+    if (!is_paused(job)) state.setNextRunAt(scheduled_after(job, "schedule", now_ns()).value_or(0) * second_ns);
     state.setOverdue(overdue_at(job, stored).value_or(INT64_MAX) <= now_seconds());
   });
 }

@@ -22,6 +22,7 @@ constexpr config_key replication_job_keys[] = {
      "Patterns of the source's instance names, separated by commas. A pattern with ! excludes"},
     {"match", forms::line, "", "Select only instances with user.KEY, or user.KEY=VALUE"},
     {"member", forms::line, "", "Cluster member that holds the replicas. If unset, the member that creates the job"},
+    {"paused", forms::boolean, "false", "Whether the job is prevented from running. A recovered job starts paused"},
     {"pool", forms::line, "",
      "Storage pool of the replicas. If unset, the pool with the name that it has on the source"},
     {"projects", forms::line, "", "Patterns of project names. If unset, all projects"},

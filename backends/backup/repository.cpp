@@ -17,7 +17,7 @@ constexpr const char* own_tag = "troupe";
 
 constexpr std::pair<std::string_view, std::string backup_identity::*> identity_tags[] = {
     {"job=", &backup_identity::job},   {"type=", &backup_identity::type}, {"project=", &backup_identity::project},
-    {"pool=", &backup_identity::pool}, {"name=", &backup_identity::name},
+    {"pool=", &backup_identity::pool}, {"name=", &backup_identity::name}, {"origin=", &backup_identity::origin},
 };
 
 nlohmann::json restic_object(std::string_view line) {
@@ -39,6 +39,41 @@ outcome<void> run_quietly(const restic_repository& repository, restic_call call,
   return run_restic(repository, call, stop).map([](auto&&) {});
 }
 
+std::vector<stored_backup> backups_in(const nlohmann::json& snapshots) {
+  std::vector<stored_backup> out;
+  for (auto& snapshot : snapshots) out.push_back(backup_in(snapshot));
+  return out;
+}
+
+struct restic_listing {
+  nlohmann::json items; // null: restic has printed no list
+  std::string remarks;  // all other output
+};
+
+outcome<restic_listing> read_listing(const restic_repository& repository, restic_call call, const cancel_token& stop) {
+  restic_listing out;
+  call.take_line = [&](std::string_view line) -> outcome<void> {
+    if (line.starts_with("[{") || line == "[]")
+      out.items = TRY(parse_json_text(line));
+    else
+      out.remarks.append(line).append("\n");
+    return {};
+  };
+  TRY(run_restic(repository, call, stop));
+  return out;
+}
+
+/// The names of the files in the repository's directory "keys" or "snapshots".
+outcome<std::vector<std::string>> repository_files(const restic_repository& repository, const char* directory,
+                                                   const cancel_token& stop) {
+  restic_call call{.arguments = {"list", directory, "--no-lock"}, .patience = list_patience};
+  auto output = TRY(run_restic(repository, call, stop));
+  std::vector<std::string> out;
+  for (auto line : split(output, '\n'))
+    if (check_backup_id(line)) out.emplace_back(line);
+  return out;
+}
+
 } // namespace
 
 std::string backup_identity::path() const {
@@ -55,11 +90,31 @@ outcome<void> create_repository(const restic_repository& repository, const cance
   return run_quietly(repository, {.arguments = {"init"}, .patience = open_patience}, stop);
 }
 
+// If the hinted key has another password, restic tries the other keys.
+outcome<void> check_repository_keys(const restic_repository& repository, const cancel_token& stop) {
+  auto keys = TRY(repository_files(repository, "keys", stop));
+  if (keys.size() < 2) return {};
+  for (auto& key : keys) {
+    auto hinted = repository;
+    hinted.options.push_back("--key-hint=" + key);
+    auto opened = open_repository(hinted, stop);
+    if (!opened && opened.error().code == fault::corrupt)
+      return fail(fault::corrupt, "The repository was created twice; move the file keys/" + key + " out of it");
+    TRY(opened);
+  }
+  return {};
+}
+
+// restic skips a snapshot that it cannot read, and succeeds. Its warning differs between versions, but has the ID.
 outcome<std::vector<stored_backup>> list_backups(const restic_repository& repository, const cancel_token& stop) try {
   restic_call call{.arguments = {"snapshots", "--json", "--no-lock", "--tag", own_tag}, .patience = list_patience};
-  std::vector<stored_backup> out;
-  for (auto& snapshot : TRY(parse_json_text(TRY(run_restic(repository, call, stop)))))
-    out.push_back(backup_in(snapshot));
+  auto listing = TRY(read_listing(repository, call, stop));
+  auto out = backups_in(listing.items);
+  if (!listing.remarks.empty())
+    for (auto& id : TRY(repository_files(repository, "snapshots", stop)))
+      if (listing.remarks.find(id.substr(0, 8)) != std::string::npos &&
+          std::ranges::count(out, id, &stored_backup::id) == 0)
+        out.push_back({id, 0, {.type = unreadable_backup}});
   std::ranges::stable_sort(out, {}, &stored_backup::created_at);
   return out;
 } catch (const nlohmann::json::exception& problem) {
@@ -97,12 +152,27 @@ outcome<std::pair<std::string, uint64_t>> store_backup(const restic_repository& 
   return tl::unexpected{done.error()};
 }
 
-outcome<void> apply_retention(const restic_repository& repository, const std::string& host, const std::string& job,
-                              const std::vector<std::string>& options, const cancel_token& stop) {
-  restic_call call{{"forget", "--prune", "--group-by=paths", "--host=" + host,
+outcome<std::vector<retention_group>> plan_retention(const restic_repository& repository, const std::string& host,
+                                                     const std::string& job, const std::vector<std::string>& options,
+                                                     const cancel_token& stop) {
+  restic_call call{{"forget", "--dry-run", "--json", "--host=" + host,
                     std::string{"--tag="} + own_tag + ",job=" + percent_encoded(job)}};
   call.arguments.insert(call.arguments.end(), options.begin(), options.end());
-  return run_quietly(repository, call, stop);
+  auto listing = TRY(read_listing(repository, call, stop));
+  std::vector<retention_group> out;
+  for (auto& group : listing.items) out.push_back({backups_in(group["keep"]), backups_in(group["remove"])});
+  return out;
+}
+
+outcome<void> forget_backups(const restic_repository& repository, const std::set<std::string>& ids,
+                             const cancel_token& stop) {
+  constexpr size_t arguments_max = 10'000;
+  for (auto next = ids.begin(); next != ids.end();) {
+    restic_call call{{"forget", "--prune"}};
+    while (next != ids.end() && call.arguments.size() < arguments_max) call.arguments.push_back(*next++);
+    TRY(run_quietly(repository, call, stop));
+  }
+  return {};
 }
 
 // restic ignores an ID that it does not know.
@@ -111,7 +181,10 @@ outcome<void> delete_backup(const restic_repository& repository, const std::stri
   auto all = TRY(list_backups(repository, stop));
   std::erase_if(all, [&](auto& one) { return !one.id.starts_with(id); });
   if (all.size() != 1) return fail(fault::not_found, "Backup not found");
-  return run_quietly(repository, {{"forget", "--prune", all.front().id}}, stop);
+  if (all.front().of.type == unreadable_backup)
+    return fail(fault::corrupt,
+                "The backup is unreadable; move the file snapshots/" + all.front().id + " out of the repository");
+  return forget_backups(repository, {all.front().id}, stop);
 }
 
 outcome<void> check_repository(const restic_repository& repository, int percent, const cancel_token& stop) {

@@ -43,6 +43,7 @@ outcome<stored_backups> typed_backups(const invocation& call) {
 outcome<stored_backups> chosen_backups(const invocation& call) {
   if (call.flag("--id") && call.flag("--at")) return call.misuse("Specify either --id or --at");
   auto out = TRY(typed_backups(call));
+  if (!call.flag("--id")) TRY(out.check_readable());
   TRY(out.keep_until(call));
   std::erase_if(out.all.get_ref<json::array_t&>(),
                 [&](const json& one) { return !text_of(one, "id").starts_with(call.text("--id")); });
@@ -57,7 +58,10 @@ outcome<stored_backups> chosen_backups(const invocation& call) {
 } // namespace
 
 outcome<void> run_backup_list(const invocation& call) {
-  return print_ordered_list(call, stored_backup_columns, TRY(typed_backups(call)).all);
+  auto backups = TRY(typed_backups(call));
+  if (auto readable = backups.check_readable(); !readable)
+    std::cerr << "Warning: " << printable(readable.error().message) << '\n';
+  return print_ordered_list(call, stored_backup_columns, backups.all);
 }
 
 outcome<void> run_backup_restore(const invocation& call) {
@@ -68,8 +72,7 @@ outcome<void> run_backup_restore(const invocation& call) {
       {"name", call.text("NEW-NAME")}, {"pool", call.text("--storage")}, {"project", call.text("--target-project")}};
   auto done =
       TRY(do_task(chosen.on, stop, "Restoring " + call.text("WHAT"), "POST", chosen.url(backup, "/restore"), as));
-  for (auto& created : done["metadata"]["created"])
-    std::cout << "Created " << printable(created.get<std::string>()) << '\n';
+  print_created_resources(done["metadata"]["created"]);
   std::cout << "Restored the backup of " << local_time(text_of(backup, "created_at"), time_detail::seconds) << '\n';
   return {};
 }

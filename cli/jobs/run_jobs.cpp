@@ -1,9 +1,11 @@
+#include "cli/base/fields.hpp"
 #include "cli/base/interrupt.hpp"
 #include "cli/jobs/commands.hpp"
 #include "cli/list/local_time.hpp"
 #include "cli/list/text.hpp"
 #include "cli/resources/kinds.hpp"
 #include "cli/tasks/task.hpp"
+#include "messages/config_map.hpp"
 
 #include <iostream>
 
@@ -37,7 +39,8 @@ std::string job_health(const json& state) {
 
 constexpr column job_columns[] = {
     field_column('n', "NAME", "name"),
-    {'s', "STATE", [](const json& job) { return member_lines(job, job_health); }},
+    {'s', "STATE",
+     [](const json& job) { return is_true(config_of(job, "paused")) ? "PAUSED" : member_lines(job, job_health); }},
     {'l', "LAST SUCCESS",
      [](const json& job) {
        return member_lines(job, [](const json& state) { return local_time(text_of(state["run"], "succeeded_at")); });

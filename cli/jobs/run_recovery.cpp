@@ -5,6 +5,8 @@
 #include "cli/list/text.hpp"
 #include "cli/resources/kinds.hpp"
 #include "cli/tasks/task.hpp"
+#include "messages/percent.hpp"
+#include "messages/time.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <iostream>
@@ -17,7 +19,9 @@ namespace {
 
 constexpr const char* recovering_key = "user.troupe.recovering"; // while the job has it, it restores no backup job
 
-/// Restores the configuration, and the instances and volumes that it lists.
+int64_t time_of_backup(const json& backup) { return from_rfc3339(text_of(backup, "created_at")).value_or(0); }
+
+/// Restores the configuration, the instances and volumes that it lists, and those that were stored after it.
 class server_recovery {
 public:
   server_recovery(stored_backups backups, const interrupt& stop) : backups_{std::move(backups)}, stop_{stop} {
@@ -36,18 +40,17 @@ public:
     std::cout << "Restoring the server as of " << local_time(text_of(latest_[""], "created_at")) << '\n';
     TRY(restore_configuration());
     for (auto* kind : {"storage volume ", "instance "}) {
-      for (auto& title : missing_)
-        if (title.starts_with(kind)) TRY(restore(title));
+      for (auto& entry : latest_)
+        if (entry.first.starts_with(kind)) TRY(restore_if_wanted(entry.first));
       TRY(restore_configuration());
     }
     if (failures_.empty() && configuration_error_.empty()) {
       TRY(backups_.on.at.change("PATCH", job_url, {{"config", {{recovering_key, ""}}}}));
       TRY(restore_configuration());
     }
-    for (auto& title : missing_)
-      if (!latest_.contains(title)) std::cout << "Not in the repository: " << printable(title) << '\n';
+    auto completeness = report_missing();
     if (!configuration_error_.empty()) failures_.push_back(configuration_error_);
-    if (failures_.empty()) return {};
+    if (failures_.empty()) return completeness;
     return fail(fault::backend_failed,
                 joined(failures_, "; ") +
                     ". Remove the cause, and run the command again; it restores the backup jobs last");
@@ -62,14 +65,55 @@ private:
     configuration_error_ = text_of(operation, "err");
     auto& lists = operation["metadata"];
     if (!lists.contains("missing")) return fail(fault::backend_failed, configuration_error_);
-    for (auto& created : lists["created"]) std::cout << "Created " << printable(created.get<std::string>()) << '\n';
+    print_created_resources(lists["created"]);
     missing_ = lists["missing"].get<std::vector<std::string>>();
+    creation_times_ = lists.value("creation_times", json::object());
     members_ = lists.value("members", json::object());
     return {};
   }
 
+  bool has_own_backup(const std::string& title) const {
+    return latest_.contains(title) &&
+           time_of_backup(latest_.at(title)) >= from_rfc3339(creation_times_.value(title, "")).value_or(0);
+  }
+
+  // Images are never stored.
+  outcome<void> report_missing() const {
+    std::vector<std::string> lost;
+    for (auto& title : missing_) {
+      if (has_own_backup(title)) continue;
+      std::cout << "Not in the repository: " << printable(title) << '\n';
+      if (!title.starts_with("image ")) lost.push_back(title);
+    }
+    if (lost.empty()) return {};
+    return fail(fault::not_found,
+                "Everything else is restored, but the repository has no backup of: " + joined(lost, ", "));
+  }
+
+  outcome<bool> exists_on_server(const json& backup) const {
+    auto pool = text_of(backup, "pool");
+    auto collection =
+        pool.empty() ? "/1.0/instances/" : "/1.0/storage-pools/" + percent_encoded(pool) + "/volumes/custom/";
+    auto found = backups_.on.at.get(collection + percent_encoded(text_of(backup, "name")) +
+                                    "?project=" + percent_encoded(text_of(backup, "project")));
+    if (!found && found.error().code == fault::not_found) return false;
+    return found.map([](auto&&) { return true; });
+  }
+
+  outcome<void> restore_if_wanted(const std::string& title) {
+    auto skip = [&](const char* reason) {
+      std::cout << "Skipped " << printable(title) << ": " << reason << '\n';
+      return outcome<void>{};
+    };
+    if (std::ranges::count(missing_, title) > 0)
+      return has_own_backup(title) ? restore(title) : skip("the backups are of an earlier one with that name");
+    if (creation_times_.contains(title) || TRY(exists_on_server(latest_[title])))
+      return skip("it exists on this server");
+    if (time_of_backup(latest_[title]) > time_of_backup(latest_[""])) return restore(title);
+    return skip("it was deleted or renamed after its last backup");
+  }
+
   outcome<void> restore(const std::string& title) {
-    if (!latest_.contains(title)) return {};
     stored_backups there{backups_.on, backups_.path};
     there.on.member = members_.value(title, "");
     auto done =
@@ -86,12 +130,14 @@ private:
   const interrupt& stop_;
   std::map<std::string, json> latest_; // by their titles in the list "missing"; "": the configuration
   std::vector<std::string> missing_, failures_;
-  json members_; // by title: where it is restored
+  json creation_times_; // by title: of all that the configuration lists
+  json members_;        // by title: where it is restored
   std::string configuration_error_;
 };
 
 outcome<void> recover_through(const invocation& call, const remote& on, const std::string& job, const interrupt& stop) {
   auto backups = TRY(stored_backups::list(call, on, job));
+  TRY(backups.check_readable());
   TRY(backups.keep_until(call));
   TRY(backups.check_one_host());
   return server_recovery{std::move(backups), stop}.run("/1.0/backup-jobs/" + job);

@@ -1,11 +1,13 @@
 #include "cli/jobs/stored_backups.hpp"
 
 #include "cli/base/fields.hpp"
+#include "cli/list/text.hpp"
 #include "messages/percent.hpp"
 #include "messages/time.hpp"
 #include "messages/try.hpp"
 
 #include <ctime>
+#include <iostream>
 #include <set>
 
 namespace troupe {
@@ -13,6 +15,10 @@ namespace troupe {
 outcome<stored_backups> stored_backups::list(const invocation& call, remote on, const std::string& job) {
   stored_backups out{std::move(on), "/1.0/backup-jobs/" + percent_encoded(job) + "/backups"};
   out.all = TRY(out.on.at.get(out.on.url(out.path)));
+  auto is_unreadable = [](const nlohmann::json& one) { return text_of(one, "type") == "unreadable"; };
+  for (auto& one : out.all)
+    if (is_unreadable(one)) out.unreadable.push_back(text_of(one, "id"));
+  std::erase_if(out.all.get_ref<nlohmann::json::array_t&>(), is_unreadable);
   if (auto& host = call.text("--host"); !host.empty())
     std::erase_if(out.all.get_ref<nlohmann::json::array_t&>(), [&](auto& one) { return text_of(one, "host") != host; });
   return out;
@@ -39,10 +45,26 @@ outcome<void> stored_backups::check_one_host() const {
               "The repository has such backups of several hosts; choose one with --host: " + joined(hosts, ", "));
 }
 
+outcome<void> stored_backups::check_readable() const {
+  if (unreadable.empty()) return {};
+  return fail(fault::corrupt, "The repository is damaged, and the latest backup may be unreadable. Repair these files, "
+                              "or move them out of it to use the other backups: snapshots/" +
+                                  joined(unreadable, ", snapshots/"));
+}
+
 std::string subject_of_backup(const nlohmann::json& backup) {
   if (text_of(backup, "type") == "server") return "@config";
   auto pool = text_of(backup, "pool");
   return (pool.empty() ? "" : pool + '/') + text_of(backup, "name");
+}
+
+void print_created_resources(const nlohmann::json& titles) {
+  for (auto& each : titles) {
+    auto title = each.get<std::string>();
+    bool is_job = title.starts_with("backup job ") || title.starts_with("replication job ");
+    std::cout << "Created " << printable(title)
+              << (is_job ? " (paused; set paused=false when no other server runs it)\n" : "\n");
+  }
 }
 
 // The list shows "2026/01/31 14:00:05 CET", which must be accepted too.

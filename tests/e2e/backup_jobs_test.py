@@ -1,5 +1,6 @@
 """Backup jobs with containers and custom volumes: what is stored, how it comes back, and how failures are reported."""
 
+import concurrent.futures
 import io
 import json
 import os
@@ -10,6 +11,7 @@ import shutil
 import tarfile
 import unittest
 
+from identities import free_port
 from jobs_e2e import PASSWORD, BackupJob, job_metric, open_warnings
 from troupe_e2e import Daemon, DaemonTest, eventually, require, run, sha256
 from volume_tree import describe, differences, root_of, tree_of
@@ -234,14 +236,114 @@ class Failures(JobTest):
 
     def test_a_schedule_runs_and_a_job_without_success_is_overdue(self):
         self.container("timed")
+        paused = self.job("paused", {"schedule": "* * * * *", "paused": "true"})
         good = self.job("good", {"schedule": "* * * * *"})
         bad = self.job("bad", {"schedule": "* * * * *", "schedule.grace": "1S", "repository": "/proc/none"})
         eventually(lambda: job_metric(self.daemon, "troupe_job_last_success_timestamp_seconds", good.name) > 0, "the scheduled run")
         eventually(lambda: "Backup is overdue" in open_warnings(self.daemon), "the warning")
         self.assertEqual([job_metric(self.daemon, "troupe_job_overdue", job.name) for job in (good, bad)], [0, 1])
         self.assertIn("good,OK,", self.daemon.troupe("backup-job", "list", "-f", "csv").stdout)
+        self.assertFalse(os.path.exists(paused.repository))
         bad.delete()
         eventually(lambda: not any(kind.startswith("Backup") for kind in open_warnings(self.daemon)), "the end of the warnings")
+
+
+class Guards(JobTest):
+    driver = "dir"
+
+    def spare(self):
+        spare = Daemon("dir")
+        self.addCleanup(spare.close)
+        return spare.start()
+
+    def test_only_backups_of_the_same_instance_or_volume_expire_a_backup(self):
+        name, volume = self.container("db"), self.volume("data")
+        job = self.job("namesakes", {"keep.last": "1"})
+
+        def store(text):
+            self.write(name, text)
+            (volume / "file").write_text(text)
+            job.run()
+
+        def recreate():
+            self.daemon.delete(name)
+            self.daemon.lxc("storage", "volume", "delete", "default", "data")
+            self.container("db")
+            self.volume("data")
+
+        store("first")
+        recreate()
+        store("expires")
+        # Release 1.0.39 wrote no origins.
+        job.shell("restic tag --remove " + ",".join(tag for one in job.snapshots() for tag in one["tags"] if tag.startswith("origin=")))
+        store("second")
+        recreate()
+        self.assertEqual(job.act("verify")["err"].count("has no backup of it"), 2)
+        store("third")
+        paths = {"custom": "volume/file", "container": "container/rootfs/root/file"}
+        self.assertEqual([job.shell(f"restic dump --no-lock {one['id']} /backup/{paths[one['type']]}") for one in job.backups()],
+                         ["first", "first", "second", "second", "third", "third"])
+
+    def test_a_repository_is_created_once(self):
+        path = self.daemon.home / "shared"
+        config = lambda spelling: {"repository": spelling, "configuration": "true"}
+        jobs = [self.job("one", config(str(path))), self.job("two", config(f"{path}/")), BackupJob(self.spare(), "three", config(str(path)))]
+        with concurrent.futures.ThreadPoolExecutor() as threads:
+            list(threads.map(BackupJob.run, jobs))
+        self.assertEqual((len(list(path.glob("keys/*"))), len(jobs[0].backups())), (1, 3))
+        jobs[0].shell(f"restic init -r {path}-other; cp {path}-other/keys/* {path}/keys")
+        self.assertRegex(jobs[0].act("verify")["err"], "created twice|is damaged")  # by the order of the keys
+        path.rename(f"{path}-unmounted")
+        self.assertIn("the job one has used it", self.job("four", config(f"{path}/.")).act()["err"])
+        self.assertFalse(path.exists())
+
+    def test_a_job_fails_if_its_selection_or_its_backups_are_missing(self):
+        name = self.container("db")
+        bystander = f"verify-{name}"
+        self.daemon.lxc("init", "busybox", bystander)
+        self.addCleanup(self.daemon.delete, bystander)
+        self.write(bystander, "not a verification")
+        job = self.job("gaps", {"instances": "web-*"})
+        self.assertIn("selects no instance", job.act()["err"])
+        job.set({"instances": f"{name},renamed", "configuration": "true"})
+        self.assertIn("do not exist: renamed", job.act()["err"])
+        job.set({"instances": name})
+        self.assertIn("Backup not found", self.daemon.troupe("backup", "delete", job.name, "0" * 8, check=False).stderr)
+        job.run("verify")
+        job.shell("rm snapshots/*", job.repository)
+        self.assertRegex(job.act("verify")["err"], f"The configuration: .*no backup.*{name}: .*no backup")
+        self.assertEqual(self.read(bystander), "not a verification")
+
+    def test_a_recovery_names_every_gap_and_pauses_the_jobs(self):
+        real, spare = self.spare(), self.spare()
+        real.lxc("storage", "create", "default", "dir")
+        real.lxc("profile", "device", "add", "default", "root", "disk", "path=/", "pool=default")
+        real.add_busybox()
+        real.lxc("storage", "volume", "create", "default", "data")
+        real.troupe("replication-job", "create", "site", f"source.address=127.0.0.1:{free_port()}", "source.fingerprint=" + "0" * 64)
+        job = BackupJob(real, "nightly", {"configuration": "true", "schedule": "0 0 29 2 *"})
+        job.run()
+        late = real.name("late")
+        real.lxc("init", "busybox", late)
+        real.lxc("file", "push", "-", f"{late}/root/file", stdin="late")
+        BackupJob(real, "hourly", {"repository": job.repository, "instances": late}).run()
+        damaged = pathlib.Path(job.repository, "snapshots", job.backups()[0]["id"])
+        damaged.write_bytes(damaged.read_bytes()[::-1])
+        recover = lambda: spare.troupe("backup", "recover", f"repository={job.repository}", f"password={PASSWORD}", check=False)
+        self.assertIn(f"snapshots/{damaged.name}", recover().stderr)
+        self.assertEqual(spare.get("/1.0/instances"), [])
+        damaged.unlink()
+        done = recover()
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn("has no backup of: storage volume default/default/data", done.stderr)
+        self.assertEqual(spare.lxc_out("file", "pull", f"{late}/root/file", "-"), "late")
+        for kind, name in (("backup-job", job.name), ("replication-job", "site")):
+            self.assertEqual(spare.troupe(kind, "list", "-c", "sN", "-f", "csv").stdout, "PAUSED,\n")
+            self.assertIn("The job is paused", spare.troupe(kind, "run", name, check=False).stderr)
+        self.assertEqual(len(job.backups()), 2)
+        spare.troupe("backup-job", "set", job.name, "paused=false", "keep.last=1")
+        spare.troupe("backup-job", "run", job.name)
+        self.assertEqual(len(job.backups()), 4)
 
 
 class Recovery(JobTest):

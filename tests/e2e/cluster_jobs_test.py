@@ -25,6 +25,8 @@ class Jobs(ClusterTest):
         self.cluster[1].troupe("backup-job", "run", job.name)
         self.assertEqual(sorted(one["name"] for one in job.backups()), ["", *self.names])
         self.assertEqual([(one["location"], one["run"]["error"]) for one in first.get(f"{job.url}/state")], [("m1", ""), ("m2", ""), ("m3", "")])
+        self.assertEqual(len(job.shell("ls keys", job.repository).split()), 1)
+        first.troupe("backup-job", "verify", job.name)
         restored = first.name("restored")
         job.restore(self.names[2], restored, "--target", "m2")
         self.assertEqual((first.locations()[restored], self.read(restored)), ("m2", "m3"))

@@ -74,7 +74,7 @@ const storedColumns: Column<StoredBackup>[] = [
 
 function Stored({ job }: { job: string }) {
   const actions = (backup: StoredBackup) => [
-    backup.type !== "server" && {
+    !["server", "unreadable"].includes(backup.type) && {
       label: "Restore",
       icon: History,
       run: () => openDialog(<RestoreForm job={job} backup={backup} />),
@@ -126,7 +126,11 @@ function jobView(type: "backup" | "replication", hint: string, usual: string[]):
     home: [["backups", `${type}-jobs`], "Backups"],
     hint,
     columns: [
-      { title: "Last run", cell: ({ name }) => <LastResult url={urlOf(name)} /> },
+      {
+        title: "Last run",
+        cell: ({ name, config }) =>
+          config.paused === "true" ? <Badge text="paused" /> : <LastResult url={urlOf(name)} />,
+      },
       { title: "Schedule", value: ({ config }) => scheduleText(config.schedule), minor: true },
       { title: "Destination", value: ({ config }) => config[usual[0] ?? ""] ?? "", look: "code", minor: true },
       descriptionColumn,

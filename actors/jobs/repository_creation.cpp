@@ -1,0 +1,122 @@
+// Two concurrent calls of `restic init` both succeed, and leave a key that does not fit the repository. A location has
+// many spellings, so a server or cluster creates only one repository at a time.
+#include "actors/jobs/backups.hpp"
+#include "actors/jobs/job_status.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
+#include "runtime/base/sha256.hpp"
+#include "runtime/base/text.hpp"
+
+#include <filesystem>
+#include <poll.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+
+namespace troupe {
+namespace {
+
+constexpr const char* creation_claim_key = "backup repository creation";
+constexpr int64_t creation_claim_seconds = 200; // longer than the time limits of a creation
+constexpr int creation_retry_ms = 250, directory_lock_attempts = 240;
+
+outcome<void> wait_before_retry(const job_run& run) {
+  pollfd cancelled{run.stop.fd(), POLLIN, 0};
+  poll(&cancelled, 1, creation_retry_ms);
+  return run.stop.cancelled() ? run.result() : outcome<void>{};
+}
+
+outcome<unique_fd> lock_for_creation(const job_run& run, const std::string& path, int flags, int attempts) {
+  auto file = TRY(open_path(path, flags));
+  while (flock(file.get(), LOCK_EX | LOCK_NB) != 0) {
+    if (errno != EWOULDBLOCK) {
+      log().warn("Cannot lock {}, so no other server may create the repository now", path);
+      break;
+    }
+    if (--attempts == 0) return fail(fault::busy, "Another server is creating the repository");
+    TRY(wait_before_retry(run));
+  }
+  return file;
+}
+
+// A claim expires, because its member may have died.
+outcome<void> claim_creation(const job_run& run) {
+  auto claim = [](const snapshot& records) -> outcome<batch> {
+    auto since = parse_number<int64_t>(records.get(table::counters, creation_claim_key).value_or("")).value_or(0);
+    if (is_clustered(records) && now_seconds() - since < creation_claim_seconds)
+      return fail(fault::busy, "Another member is creating a repository");
+    return batch{{unchanged(records, table::counters, creation_claim_key)},
+                 {{table::counters, creation_claim_key, std::to_string(now_seconds())}}};
+  };
+  for (;;) {
+    auto claimed = run.commit(claim);
+    if (claimed || claimed.error().code != fault::busy) return claimed;
+    TRY(wait_before_retry(run));
+  }
+}
+
+std::string normalized_repository(const job_record& job) {
+  std::string location{get(job.config, "repository")};
+  if (location.starts_with('/')) location = std::filesystem::path{location}.lexically_normal();
+  return std::string{trimmed(location, "/")};
+}
+
+bool has_used_repository(const snapshot& records, const job_record& job, member_id member) {
+  auto location = sha256_hex(get(job.config, "repository"));
+  return stored_job_state(records, job, member).read([&](auto s) { return view(s.getRepository()) == location; });
+}
+
+// A repository that has existed is never created again: its file system may only be unmounted.
+outcome<void> check_never_existed(const job_run& run) {
+  auto records = run.with.db.read();
+  for (auto& job : all_jobs(records))
+    for (auto member : members_of_job(records, job))
+      if (normalized_repository(job) == normalized_repository(run.job) && has_used_repository(records, job, member))
+        return fail(fault::not_found, "The repository does not exist or cannot be reached, but the job " + job.name +
+                                          " has used it" +
+                                          (member == own_member(records) ? "" : " on another cluster member"));
+  return {};
+}
+
+// The lock file excludes other servers that share the directory.
+outcome<void> create_in_directory(const job_run& run, const std::string& directory) {
+  std::error_code problem;
+  if (std::filesystem::create_directories(directory, problem)) chmod(directory.c_str(), 0700);
+  if (problem) return fail_errno(problem.value(), "Cannot create " + directory);
+  auto path = directory + "/creation.lock";
+  auto lock = TRY(lock_for_creation(run, path, O_RDWR | O_CREAT | O_NOFOLLOW, directory_lock_attempts));
+  bool exists = access((directory + "/config").c_str(), F_OK) == 0;
+  TRY((exists ? open_repository : create_repository)(repository_of(run), run.stop));
+  unlink(path.c_str());
+  return {};
+}
+
+outcome<void> open_or_create_repository(const job_run& run) {
+  auto opened = open_repository(repository_of(run), run.stop);
+  if (opened || opened.error().code != fault::not_found) return opened;
+  TRY(check_never_existed(run));
+  auto location = run.setting("repository");
+  return location.starts_with('/') ? create_in_directory(run, location)
+                                   : create_repository(repository_of(run), run.stop);
+}
+
+outcome<void> remember_repository(const job_run& run) {
+  return run.change_state(
+      [&](schema::JobState::Builder state) { state.setRepository(sha256_hex(run.setting("repository"))); });
+}
+
+} // namespace
+
+outcome<void> prepare_repository(job_run& run) {
+  auto repository = repository_of(run);
+  auto member = own_member(run.with.db.read());
+  if (has_used_repository(run.with.db.read(), run.job, member)) return open_repository(repository, run.stop);
+  auto lock = TRY(lock_for_creation(run, backup_cache_of(run.with), O_RDONLY, INT_MAX));
+  TRY(claim_creation(run));
+  auto done = open_or_create_repository(run)
+                  .and_then([&] { return check_repository_keys(repository, run.stop); })
+                  .and_then([&] { return remember_repository(run); });
+  TRY(run.commit([](const snapshot&) { return batch{{}, {erase(table::counters, creation_claim_key)}}; }));
+  return done;
+}
+
+} // namespace troupe
