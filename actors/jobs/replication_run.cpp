@@ -1,9 +1,11 @@
 #include "actors/instances/instance.hpp"
 #include "actors/jobs/job_selection.hpp"
+#include "actors/jobs/replica_guards.hpp"
 #include "actors/jobs/replication.hpp"
 #include "actors/jobs/replication_source.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/member_parts.hpp"
 #include "actors/records/project_homes.hpp"
 #include "messages/json_read.hpp"
 #include "messages/percent.hpp"
@@ -15,11 +17,9 @@
 namespace troupe {
 namespace {
 
-// The keys of a replica. Those that end in "job" hold the job's name.
-constexpr const char *replica_job_key = "user.troupe.replica.job", *replica_status_key = "user.troupe.replica.status",
-                     *replica_time_key = "user.troupe.replica.updated_at",
-                     *failed_over_key = "user.troupe.failover.job", *start_protection = "security.protection.start";
-constexpr std::string_view member_replica_suffix = "-replica"; // names are unique in a cluster
+constexpr const char* replica_status_key = "user.troupe.replica.status";
+constexpr const char* failed_over_key = "user.troupe.failover.job"; // holds the job's name
+constexpr std::string_view member_replica_suffix = "-replica";      // names are unique in a cluster
 constexpr int source_stop_seconds = 120;
 
 std::string in_url(const std::string& project, const std::string& path) {
@@ -49,20 +49,47 @@ outcome<void> update_replica(job_run& run, const std::string& project, const std
   return run.perform(role::instances, letter_to_instance{{project, name}, request}).map([](auto&&) {});
 }
 
+/// An empty value unsets the key.
+outcome<void> set_replica_volume_key(const job_run& run, const volume_place& where, const char* key,
+                                     const std::string& value) {
+  return run.commit([&](const snapshot& records) -> outcome<batch> {
+    auto volume = TRY(find_volume(records, where));
+    auto config = config_in(volume);
+    config.erase(key);
+    if (!value.empty()) config[key] = value;
+    return batch{{unchanged(records, table::custom_volumes, where.key())},
+                 {put(table::custom_volumes, where.key(), with_config(volume, config))}};
+  });
+}
+
+/// A custom volume that is attached to an instance of the source.
+struct replicated_volume {
+  std::string source_pool, url;
+  volume_place replica;
+};
+
 class replicator {
 public:
   replicator(job_run& run, replication_source source) : run_{run}, source_{std::move(source)} {}
 
-  outcome<std::vector<source_instance>> selected() const {
+  outcome<std::vector<source_instance>> selected() {
     std::vector<source_instance> out;
     for (auto& shown : TRY(source_.call("GET", "/1.0/instances?recursion=1&all-projects=true"))) {
       source_instance one{shown};
+      if (matches_names(run_.setting("projects"), one.project)) source_names_.insert(one.name);
       auto config = shown.value("expanded_config", config_map{});
       if (!config.contains(replica_job_key) && !config.contains(verification_key) && !is_covered_by_cluster(one) &&
           selects_instance(run_.job.config, one.project, one.name, config))
         out.push_back(std::move(one));
     }
+    for (auto& one : out)
+      for (auto& volume : volumes_of(one)) source_pools_[volume.replica.key()].insert(volume.source_pool);
     return out;
+  }
+
+  /// Requires a call of `selected`.
+  outcome<void> check_listed_instances() const {
+    return check_listed_names(run_.job.config, "instances", source_names_);
   }
 
   std::string replica_name(const source_instance& of) const {
@@ -77,14 +104,15 @@ public:
     auto before = own_instance(run_.with.db.read(), key);
     auto had = before ? config_of_replica(*before) : config_map{};
     if (get(had, failed_over_key) == run_.job.name) {
+      if (auto origin = source_instance_origin(of.shown); get(had, replica_origin_key, origin) != origin)
+        return fail(fault::already_exists, "Another instance of that name has failed over to this server");
       if (!of.runs()) return {};
       return fail(fault::wrong_state, "It has failed over to this server, but also runs on the source");
     }
-    if (before && get(had, replica_job_key) != run_.job.name)
-      return fail(fault::already_exists, "An instance of that name exists here, and is not a replica of this job");
     auto started_at = to_rfc3339(now_seconds() * second_ns);
-    for (auto& [name, device] : of.expanded_devices())
-      if (is_custom_disk(device) && !source_.is_own_cluster()) TRY(pull_volume(of.project, device));
+    TRY(check_replicas(of));
+    for (auto& volume : volumes_of(of)) TRY(pull_volume(of.project, volume));
+    TRY(check_instance(of)); // the volumes may have taken hours
     auto body = settings_of(of);
     body["config"][replica_status_key] = status;
     body["config"][replica_time_key] = started_at;
@@ -94,8 +122,9 @@ public:
     post["source"]["refresh"] = before.has_value();
     auto request = TRY(message_from<schema::CreateInstance>(post));
     TRY(run_.await(TRY(TRY(peers())->receive({request, run_.head_in(of.project)}))));
-    auto after = before ? own_instance(run_.with.db.read(), key) : std::nullopt;
-    if (!after) return {};
+    auto after = own_instance(run_.with.db.read(), key);
+    if (!after) return fail(fault::not_found, "The replica has been deleted");
+    body["config"][replica_creation_key] = to_rfc3339(after->read([](auto s) { return s.getCreatedAt(); }));
     for (auto& [name, value] : config_of_replica(*after)) // a refresh keeps the old settings
       if (name.starts_with("volatile.")) body["config"].emplace(name, value);
     return update_replica(run_, of.project, replica_name(of), body);
@@ -105,6 +134,7 @@ public:
   outcome<bool> hand_over(const source_instance& of) {
     TRY(address(of));
     if (of.shown.value("ephemeral", false)) return fail(fault::unsupported, "It is ephemeral: a stop would delete it");
+    TRY(check_replicas(of));
     if (of.runs()) TRY(source_.change("PUT", of.url("/state"), {{"action", "stop"}, {"timeout", source_stop_seconds}}));
     auto done = replicate(of, of.shown.value("status", "")).and_then([&] { return protect_from_start(of); });
     if (done) return done;
@@ -162,9 +192,11 @@ private:
     std::erase_if(config, [&](auto& entry) {
       bool is_kept = entry.first == "volatile.base_image" || entry.first == "volatile.cloud-init.instance-id" ||
                      (entry.first.ends_with(".hwaddr") && !source_.is_own_cluster());
-      return entry.first == failed_over_key || (entry.first.starts_with("volatile.") && !is_kept);
+      return entry.first == failed_over_key || entry.first == replica_creation_key ||
+             (entry.first.starts_with("volatile.") && !is_kept);
     });
     config[replica_job_key] = run_.job.name;
+    config[replica_origin_key] = source_instance_origin(of.shown);
     config[start_protection] = "true";
     auto devices = of.shown.value("devices", device_map{});
     if (auto pool = run_.setting("pool"); !pool.empty())
@@ -178,46 +210,85 @@ private:
             {"devices", devices}};
   }
 
-  outcome<void> pull_volume(const std::string& project, const config_map& device) {
-    std::string from{get(device, "pool")}, name{split(get(device, "source"), '/').front()};
-    auto pool = run_.setting("pool").empty() ? from : run_.setting("pool");
-    auto head = run_.head_in(project);
-    auto before = find_volume(run_.with.db.read(), place_of(run_.with.db.read(), *head, pool, name));
-    if (before && get(before->read([](auto v) { return to_map(v.getConfig()); }), replica_job_key) != run_.job.name)
-      return fail(fault::already_exists, "The volume \"" + name + "\" exists here, and is not a replica of this job");
-    auto url =
-        in_url(project, "/1.0/storage-pools/" + percent_encoded(from) + "/volumes/custom/" + percent_encoded(name));
-    auto shown = TRY(source_.call("GET", url));
+  std::vector<replicated_volume> volumes_of(const source_instance& of) const {
+    std::vector<replicated_volume> out;
+    for (auto& entry : of.expanded_devices()) {
+      if (!is_custom_disk(entry.second) || source_.is_own_cluster()) continue;
+      std::string from{get(entry.second, "pool")}, name{split(get(entry.second, "source"), '/').front()};
+      auto pool = run_.setting("pool").empty() ? from : run_.setting("pool");
+      auto path = "/1.0/storage-pools/" + percent_encoded(from) + "/volumes/custom/" + percent_encoded(name);
+      out.push_back(
+          {from, in_url(of.project, path), place_of(run_.with.db.read(), *run_.head_in(of.project), pool, name)});
+    }
+    return out;
+  }
+
+  // The source is asked again, because another instance may have got the name since it was listed.
+  outcome<void> check_instance(const source_instance& of) const {
+    auto now = TRY(source_.call("GET", of.url()));
+    if (source_instance_origin(now) != source_instance_origin(of.shown))
+      return fail(fault::busy, "It was replaced on the source during the run");
+    auto records = run_.with.db.read();
+    auto replica = own_instance(records, in_project(of.project, replica_name(of)));
+    if (!replica) return {};
+    return check_instance_replica(records, *replica, run_.job.name, now, !source_.is_own_cluster());
+  }
+
+  /// Returns the volume as the source shows it, if its replica may be written.
+  outcome<nlohmann::json> checked_volume(const replicated_volume& volume) const {
+    auto shown = TRY(source_.call("GET", volume.url));
+    auto records = run_.with.db.read();
+    auto replica = find_volume(records, volume.replica);
+    auto& pools = source_pools_.at(volume.replica.key());
+    if (pools.size() > 1 && !(replica && config_in(*replica).contains(replica_origin_key)))
+      return fail(fault::already_exists,
+                  "The volumes \"" + volume.replica.name + "\" of the pools " + joined(pools, " and ") +
+                      " would have the same replica. Rename one of them, or unset the job's key pool");
+    if (replica) TRY(check_volume_replica(records, *replica, run_.job.name, shown, volume.source_pool));
+    return shown;
+  }
+
+  /// Checks the instance and all its volumes, so that a refusal leaves them consistent.
+  outcome<void> check_replicas(const source_instance& of) const {
+    TRY(check_instance(of));
+    for (auto& volume : volumes_of(of)) TRY(checked_volume(volume));
+    return {};
+  }
+
+  outcome<void> pull_volume(const std::string& project, const replicated_volume& volume) {
+    auto shown = TRY(checked_volume(volume));
+    auto origin = source_volume_origin(shown, volume.source_pool);
+    auto before = find_volume(run_.with.db.read(), volume.replica);
+    if (before && !config_in(*before).contains(replica_origin_key))
+      TRY(set_replica_volume_key(run_, volume.replica, replica_origin_key, origin));
     auto config = shown.value("config", config_map{});
     std::erase_if(config, [](auto& entry) { return entry.first.starts_with("volatile."); });
     config[replica_job_key] = run_.job.name;
-    nlohmann::json post{
-        {"name", name}, {"type", "custom"}, {"content_type", shown.value("content_type", "")}, {"config", config}};
-    post["source"] = TRY(source_.offer(url));
+    config[replica_origin_key] = origin;
+    nlohmann::json post{{"name", volume.replica.name},
+                        {"type", "custom"},
+                        {"content_type", shown.value("content_type", "")},
+                        {"config", config}};
+    post["source"] = TRY(source_.offer(volume.url));
     post["source"]["refresh"] = before.has_value();
     auto request = TRY(message_from<schema::VolumesPost>(post));
-    return run_.await(TRY(TRY(peers())->receive(pool, {request, head}))).map([](auto&&) {});
+    return run_.await(TRY(TRY(peers())->receive(volume.replica.pool, {request, run_.head_in(project)})))
+        .map([](auto&&) {});
   }
 
   job_run& run_;
   replication_source source_;
+  std::set<std::string> source_names_;                        // of all instances in the selected projects
+  std::map<std::string, std::set<std::string>> source_pools_; // by the key of a volume's replica
 };
 
 /// Its volumes are no replicas any more, so that no run overwrites them.
 outcome<void> release_volumes(job_run& run, const std::string& project, const device_map& devices) {
   for (auto& entry : devices) {
     if (!is_custom_disk(entry.second)) continue;
-    TRY(run.commit([&](const snapshot& records) -> outcome<batch> {
-      auto where = place_of(records, *run.head_in(project), std::string{get(entry.second, "pool")},
-                            std::string{split(get(entry.second, "source"), '/').front()});
-      auto released = changed(TRY(find_volume(records, where)), [](schema::VolumeSpec::Builder volume) {
-        auto config = to_map(volume.asReader().getConfig());
-        config.erase(replica_job_key);
-        fill(volume.initConfig(count(config)), config);
-      });
-      return batch{{unchanged(records, table::custom_volumes, where.key())},
-                   {put(table::custom_volumes, where.key(), released)}};
-    }));
+    auto where = place_of(run.with.db.read(), *run.head_in(project), std::string{get(entry.second, "pool")},
+                          std::string{split(get(entry.second, "source"), '/').front()});
+    TRY(set_replica_volume_key(run, where, replica_job_key, ""));
   }
   return {};
 }
@@ -228,7 +299,7 @@ outcome<void> promote_replica(job_run& run, const std::string& project, const st
   TRY(release_volumes(run, project, spec->read([&](auto s) { return expand(run.with.db.read(), s).devices; })));
   auto config = config_of_replica(*spec);
   bool starts = get(config, replica_status_key) != "Stopped";
-  for (auto* key : {replica_job_key, replica_status_key, start_protection}) config.erase(key);
+  for (auto* key : {replica_job_key, replica_status_key, replica_creation_key, start_protection}) config.erase(key);
   config[failed_over_key] = run.job.name;
   TRY(update_replica(run, project, name, spec->read([&](schema::InstanceSpec::Reader s) {
     return nlohmann::json{{"architecture", text(s.getArchitecture())},
@@ -249,7 +320,7 @@ std::vector<to_instance> replicas_of(const job_run& run, const std::string& patt
     auto name = text(spec.getName());
     bool has_suffix = run.setting("source.address").empty() && name.ends_with(member_replica_suffix);
     auto original = name.substr(0, name.size() - (has_suffix ? member_replica_suffix.size() : 0));
-    if (get(to_map(spec.getConfig()), replica_job_key) == run.job.name && matches_names(patterns, original))
+    if (is_replica_of_job(spec, run.job.name) && matches_names(patterns, original))
       out.push_back({text(spec.getProject()), name});
   });
   return out;
@@ -294,7 +365,10 @@ struct ready_replica {
 outcome<void> run_replication(job_run& run) {
   replicator work{run, TRY(replication_source::connect(run))};
   size_t replicated = 0;
-  for (auto& one : TRY(work.selected())) {
+  auto selected = TRY(work.selected());
+  run.note("The selection",
+           selected.empty() ? fail(fault::not_found, "The job selects no instance") : work.check_listed_instances());
+  for (auto& one : selected) {
     if (run.stop.cancelled()) break;
     auto title = "Instance " + in_project(one.project, one.name);
     run.show(title);

@@ -24,6 +24,77 @@ class Replication(Pair):
     def fail_over(self, *words):
         return self.far.troupe("replication-job", "failover", "standby", *words).stdout
 
+    def refusal(self):
+        return self.replicate(check=False).stderr
+
+    def volume_file(self, daemon, volume, pool="default"):
+        return next((daemon.dir / "storage-pools" / pool).glob(f"*/default_{volume}")) / "file"
+
+    def attach_new_volume(self, name, volume, text, pool="default"):
+        self.near.lxc("storage", "volume", "create", pool, volume)
+        self.near.lxc("storage", "volume", "attach", pool, volume, name, "/data")
+        self.volume_file(self.near, volume, pool).write_text(text)
+
+    def test_a_namesake_does_not_overwrite_a_replica(self):
+        name = self.stopped("same")
+        self.attach_new_volume(name, "same", "first")
+        self.job("same-*")
+        self.replicate()
+        urls = "/1.0/storage-pools/default/volumes/custom/same", f"/1.0/instances/{name}"
+        # Release 1.0.39 did not set these keys.
+        unmark = lambda url: self.far.outcome("PATCH", url, {"config": {"user.troupe.replica.origin": "", "user.troupe.replica.created_at": ""}})
+        for url in urls:
+            self.assertEqual(unmark(url), (200, ""))
+        self.near.lxc("snapshot", name, "one")
+        self.replicate()
+        self.assertTrue(all(self.far.get(url)["config"]["user.troupe.replica.origin"] for url in urls))
+        self.near.lxc("restore", name, "one")
+        self.replicate()
+        self.near.lxc("storage", "volume", "detach", "default", "same", name)
+        self.near.lxc("storage", "volume", "delete", "default", "same")
+        self.attach_new_volume(name, "same", "new")
+        for _ in range(2):
+            self.assertIn("another volume of that name", self.refusal())
+            unmark(urls[0])
+        self.near.delete(name)
+        self.assertIn("selects no instance", self.refusal())
+        self.stopped("same", "new")
+        for _ in range(2):
+            self.assertIn("another instance of that name", self.refusal())
+            unmark(urls[1])
+        self.assertIn("another instance of that name", self.far.troupe("replication-job", "failover", "standby", check=False).stderr)
+        self.assertEqual((self.read(name), self.volume_file(self.far, "same").read_text()), ("first", "first"))
+
+    def test_two_volumes_are_not_merged(self):
+        self.near.lxc("storage", "create", "fast", "dir")
+        for pool in ("default", "fast"):
+            self.attach_new_volume(self.stopped(f"twin-{pool}"), "twin", pool, pool)
+        self.job("twin-*")
+        self.far.troupe("replication-job", "set", "standby", "pool=default")
+        self.assertEqual(self.refusal().count("would have the same replica"), 2)
+        self.far.troupe("replication-job", "set", "standby", "instances=twin-fast-*")
+        self.replicate()
+        self.far.troupe("replication-job", "set", "standby", "instances=twin-default-*")
+        self.assertIn("another volume of that name", self.refusal())
+        self.assertEqual(self.volume_file(self.far, "twin").read_text(), "fast")
+
+    def test_a_used_replica_and_its_volume_are_not_overwritten(self):
+        name, other, copy = self.stopped("used-a"), self.stopped("used-b"), self.name("copy")
+        self.attach_new_volume(name, "used", "first")
+        self.near.lxc("storage", "volume", "attach", "default", "used", other, "/data")
+        self.job("used-*")
+        self.replicate()
+        self.far.lxc("config", "unset", name, "security.protection.start")
+        self.assertIn("no longer protected", self.refusal())
+        self.far.turn("start", name)
+        self.far.exec(name, "sh", "-c", "rm /data/file; printf own | tee /root/file >/data/file")
+        self.far.turn("stop", name, force=True)
+        self.far.lxc("config", "set", name, "security.protection.start=true")
+        self.assertEqual(self.refusal().count("was started here"), 2)
+        self.far.lxc("copy", other, copy)
+        self.assertNotIn(copy, self.fail_over("--force"))
+        self.assertEqual((self.read(name), self.volume_file(self.far, "used").read_text()), ("own", "own"))
+
     def test_replicas_follow_their_sources_and_cannot_start(self):
         name, other = self.stopped("web"), self.stopped("other")
         self.near.lxc("snapshot", name, "one")
