@@ -1,6 +1,7 @@
 #include "actors/operations/helper_steps.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/member_parts.hpp"
 #include "actors/storage/pool_site.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_owner.hpp"
@@ -23,6 +24,18 @@ using json = nlohmann::json;
 
 bool is_recorded(const services& with, const std::string& pool) {
   return with.db.read().get(table::pools, pool).has_value();
+}
+
+// Whether the adopted pool was deleted, and a pool on other storage has its name.
+bool is_replaced_pool(const snapshot& records, const json& pool) {
+  auto now = load<schema::PoolSpec>(records, table_here(records, table::pools), pool.at("name").get<std::string>());
+  if (!now) return false;
+  foreign_pool was = pool.at("stored");
+  if (now->read([](auto p) { return text(p.getDriver()); }) != was.driver) return true;
+  auto config = config_in(*now);
+  for (auto* key : {"volatile.fs_uuid", "volatile.holder", "source"})
+    if (was.config.contains(key)) return get(was.config, key) != get(config, key);
+  return false;
 }
 
 outcome<void> remove_release_mark(const services& with, const std::string& pool) {
@@ -120,6 +133,8 @@ takeover_answer compare_pools(const takeover_call& call) {
                                  volume.snapshot);
     }
   for (auto& [volume, title] : recorded) out["added"].push_back(title);
+  for (auto& pool : call.body)
+    if (is_replaced_pool(records, pool)) out["added"].push_back("storage pool " + pool.at("name").get<std::string>());
   return out;
 }
 
@@ -154,7 +169,8 @@ takeover_answer return_pool(const takeover_call& call) {
 
 takeover_answer finish_pools(const takeover_call& call) {
   for (auto& pool : call.body)
-    if (std::string name = pool.at("name"); is_recorded(call.with, name))
+    if (std::string name = pool.at("name");
+        is_recorded(call.with, name) && !is_replaced_pool(call.with.db.read(), pool))
       TRY(drop_foreign_leftovers(*TRY(await_driver(call.with, name))));
   return json::object();
 }

@@ -103,7 +103,7 @@ outcome<void> release_storage(takeover_journal& journal) {
   announce_step("Stopping the instances in Troupe");
   TRY(await_requests(daemon)); // or a shutdown that a killed client has begun would be cut short
   TRY(stop_in_order(daemon, TRY(running_instances(daemon))));
-  auto added = listed(TRY(ask_daemon(daemon, "compare", journal.inventory["pools"])), "added", ", ");
+  auto added = listed(TRY(review_undo(journal)), "added", ", ");
   if (!added.empty()) return fail(fault::wrong_state, "These were created meanwhile: " + added);
   announce_step("Releasing the storage pools");
   return ask_daemon(daemon, "release", journal.inventory["pools"]).map([](auto&&) {});

@@ -60,6 +60,7 @@ public:
     TRY(for_all(all_["volumes"], [&](const json& each) { return adopt("volume", "storage volume", each); }));
     TRY(take_profiles());
     TRY(for_all(all_["instances"], [&](const json& each) { return adopt("instance", "instance", each); }));
+    TRY(record_identities(journal_));
     announce_step("Taking over clients and addresses");
     TRY(take_access());
     return journal_.enter(takeover_phase::starting);

@@ -113,11 +113,13 @@ outcome<void> take_over_server(const invocation& call, takeover_journal& journal
 }
 
 outcome<void> undo_takeover(const invocation& call, takeover_journal& journal) {
-  auto compared = TRY(ask_daemon(journal.daemon(), "compare", journal.inventory["pools"]));
+  auto compared = TRY(review_undo(journal));
   auto& title = journal.old.title;
   std::cout << title << " gets the present data, and the configuration from before the takeover.\n";
   print_sentences("These were deleted in Troupe. " + title + " will list them until you delete them there:",
                   compared["deleted"]);
+  print_sentences("These were created in Troupe, and will be deleted. Export them to keep them:", compared["dropped"]);
+  print_sentences("These will be privileged again:", compared["privileged"]);
   print_sentences(title + " does not know these. Export and delete them, or give them their former names:",
                   compared["added"]);
   if (!compared["added"].empty()) return fail(fault::wrong_state, "The takeover cannot be undone as it is");
@@ -135,6 +137,11 @@ outcome<void> undo_takeover(const invocation& call, takeover_journal& journal) {
 
 outcome<void> finish_takeover(const invocation& call, takeover_journal& journal) {
   if (call.flag("--dry-run")) return call.misuse("--finish has no dry run");
+  auto endangered = TRY(data_lost_by_purge(journal));
+  print_sentences("Purging the package of " + journal.old.title + " would delete these:", endangered);
+  if (!endangered.empty())
+    return fail(fault::wrong_state, "The takeover cannot be finished while data is in the old server's directories. "
+                                    "Move or delete it, as how-to/takeover.md in the manual describes");
   TRY(confirm_switch(call, "Afterwards the takeover cannot be undone. Finish it?"));
   TRY(ask_daemon(journal.daemon(), "finish", journal.inventory["pools"]));
   TRY(journal.enter(takeover_phase::none));

@@ -16,6 +16,19 @@ outcome<void> switch_to_troupe(takeover_journal& journal);
 /// From any pending phase but `starting`, to `none`. If the pools cannot be released, a finished takeover stays.
 outcome<void> switch_back(takeover_journal& journal);
 
+// ---- undo_review.cpp
+
+/// Writes the creation times and UUIDs that the adopted instances and volumes have in Troupe into the inventory.
+outcome<void> record_identities(takeover_journal& journal);
+/// Lists what has changed since the takeover. "added" prevents an undo, and includes what has taken another's name.
+/// "deleted" is gone, "dropped" is deleted by the undo, and "privileged" becomes privileged again.
+outcome<nlohmann::json> review_undo(const takeover_journal& journal);
+
+// ---- purged_data.cpp
+
+/// Lists the data that purging the old server's package or snap would delete, each path with its user.
+outcome<nlohmann::json> data_lost_by_purge(const takeover_journal& journal);
+
 // ---- host_files.cpp
 
 /// The server's certificate, key and CA files in that state directory, by name.
