@@ -210,6 +210,10 @@ class TakeoverCases(FurnishedServer):
     def assert_no_traces(self):
         self.assertEqual([path.name for path in (self.old.dir / "storage-pools/default").iterdir() if path.name[0] == "." or path.name in ("snapshots", "disks")], [])
 
+    def finish_and_keep_foreign_snapshots(self):
+        """A subclass adds an administrator's snapshot, if its driver has those."""
+        self.takeover("--finish")
+
     def delete_other_pools(self):
         """Those that a subclass has added."""
 
@@ -298,7 +302,7 @@ class TakeoverCases(FurnishedServer):
 
     def test_f_after_the_finish_everything_can_be_deleted(self):
         self.takeover()
-        self.takeover("--finish")
+        self.finish_and_keep_foreign_snapshots()
         self.assertIn("no takeover to undo", self.takeover("--undo", check=False).stderr)
         for project, name in self.instances():
             self.daemon.lxc("delete", "-f", name, "--project", project)

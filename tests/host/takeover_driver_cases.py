@@ -16,6 +16,13 @@ class LxdOnZfs(takeover_cases.TakeoverCases):
     def assert_no_traces(self):
         self.assertNotIn("troupe", run("zfs", "get", "-r", "-s", "local", "-o", "name,property", "all", "lxd").stdout)
 
+    def finish_and_keep_foreign_snapshots(self):
+        mine = f"lxd/containers/{self.first}@backup-monday"
+        run("zfs", "snapshot", mine)
+        super().finish_and_keep_foreign_snapshots()
+        self.assertNotIn("troupe", run("zfs", "get", "-s", "local", "-o", "property", "all", mine).stdout)
+        run("zfs", "destroy", mine)
+
     def assert_pool_is_gone(self):
         self.assertNotIn("lxd", run("zpool", "list").stdout)
 

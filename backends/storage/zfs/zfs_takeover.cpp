@@ -15,7 +15,11 @@ bool is_lxd_leftover(std::string_view own) {
   auto at = own.find('@');
   auto depth = std::ranges::count(own, '/');
   if (own.starts_with("deleted/")) return depth == 2 && !own.starts_with("deleted/views/");
-  return depth == 1 && at != own.npos && matches_key("copy-* deleted-* migration-* backup-*", own.substr(at + 1));
+  if (depth != 1 || at == own.npos) return false;
+  // LXD's names end in a UUID. An administrator's snapshot may have the same prefix.
+  for (std::string_view prefix : {"@copy-", "@deleted-", "@migration-", "@migration-send-", "@backup-"})
+    if (own.substr(at).starts_with(prefix) && is_handle(own.substr(at + prefix.size()))) return true;
+  return false;
 }
 
 } // namespace
