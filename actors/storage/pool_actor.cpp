@@ -1,5 +1,6 @@
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/cluster_view.hpp"
+#include "actors/records/member_parts.hpp"
 #include "actors/records/members.hpp"
 #include "actors/storage/bucket_steps.hpp"
 #include "actors/storage/pool_data.hpp"
@@ -7,6 +8,7 @@
 #include "actors/storage/volume_options.hpp"
 #include "actors/storage/volumes.hpp"
 #include "backends/storage/disk_import.hpp"
+#include "backends/storage/foreign_files.hpp"
 #include "backends/storage/volume_tree.hpp"
 
 #include <caf/event_based_actor.hpp>
@@ -73,6 +75,19 @@ void import_upload(const pool_ptr& me, const step_act& act, const step_promise& 
   });
 }
 
+// A dir or btrfs pool with a UUID has a file system of its own, which is destroyed with all that is in it.
+void vacate_for_deletion(const pool_ptr& me, const step_act& act, const step_promise& promise) {
+  auto records = me->with.db.read();
+  auto record = load<schema::PoolSpec>(records, table_here(records, table::pools), me->name);
+  bool is_erased =
+      has_word("dir btrfs", me->driver->traits().name) && record && config_in(*record).contains("volatile.fs_uuid");
+  auto directory = me->with.dir.storage_pools + '/' + me->name;
+  run_step(me, act, promise, [is_erased, directory](const volume_work& at, const saga_step& step) {
+    auto checked = is_erased ? check_no_foreign_files(directory) : outcome<void>{};
+    return checked ? act_in_pool(at, step) : checked;
+  });
+}
+
 // A daemon that has just started may have old records, and would bring back a key that was deleted since.
 void with_current_records(const pool_ptr& me, const std::function<void()>& then) {
   constexpr std::chrono::milliseconds catch_up_pause{200};
@@ -92,6 +107,7 @@ void perform(const pool_ptr& me, const step_act& act, const step_promise& promis
   auto from = act.arg("from_pool");
   std::string image{act.arg("image")};
   if (is_bucket_step(act.kind())) return perform_on_bucket(me, act, promise);
+  if (act.kind() == "pool.vacate") return vacate_for_deletion(me, act, promise);
   if (act.kind() == "volume.import") return import_upload(me, act, promise);
   if (act.kind() == "volume.copy" && !from.empty() && from != me->name) return copy_from_pool(me, act, promise);
   if (act.kind() == "image.unload") return unload_image(me, image, promise);

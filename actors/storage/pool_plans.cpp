@@ -3,6 +3,7 @@
 #include "actors/records/names.hpp"
 #include "actors/storage/pool_site.hpp"
 #include "actors/storage/volume_options.hpp"
+#include "backends/storage/foreign_files.hpp"
 #include "messages/try.hpp"
 
 namespace troupe {
@@ -35,7 +36,8 @@ outcome<config_map> complete_pool(const services& with, const std::string& name,
   auto driver = make_driver(with, name, kind, given);
   if (!driver) return fail(fault::invalid, "Unknown storage driver: \"" + kind + "\"");
   TRY(check_pool_defaults(kind, given));
-  if (!found) return driver->complete(given);
+  if (!found)
+    return check_outside_volumes(std::string{get(given, "source")}).and_then([&] { return driver->complete(given); });
   auto config = driver->recognise(given);
   if (auto own = config ? check_site(with, {name, *config}) : outcome<void>{}; !own) return tl::unexpected{own.error()};
   return config;
@@ -191,6 +193,7 @@ pool_plan plan_pool(const services& with, const follow_record_of& request) {
                        : adapt_pool_here(*plan, with, records, name, wanted);
   if (is_found && !config && config.error().code == fault::not_found) { // after other errors its data may still exist
     is_found = false;
+    wanted.erase("source.wipe"); // it was meant for the disk that had this path when the pool was created
     config = complete_pool(with, name, driver, wanted, false);
   }
   if (!config) return tl::unexpected{config.error()};

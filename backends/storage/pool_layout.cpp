@@ -2,6 +2,7 @@
 
 #include "backends/host/replace_file.hpp"
 #include "backends/storage/btrfs/btrfs_subvolumes.hpp"
+#include "backends/storage/foreign_files.hpp"
 #include "backends/storage/pool_config.hpp"
 #include "backends/storage/volume_labels.hpp"
 #include "runtime/base/uuid.hpp"
@@ -189,6 +190,33 @@ outcome<void> pool_layout::complete() const {
 bool pool_layout::is_only_ours() const {
   auto names = read_names(directory_);
   return names && std::all_of(names->begin(), names->end(), is_ours);
+}
+
+outcome<void> check_no_foreign_files(const std::string& directory) {
+  std::error_code problem;
+  for (std::filesystem::recursive_directory_iterator at{directory, problem}, end; !problem && at != end;
+       at.increment(problem)) {
+    if (at.depth() == 0 && is_ours(at->path().filename().native()))
+      at.disable_recursion_pending();
+    else if (!at->is_directory(problem))
+      return fail(fault::in_use, "The storage pool holds " + at->path().string() +
+                                     ", which is not part of a volume; move or delete it first");
+  }
+  return problem ? fail_errno(problem.value(), "Cannot read the directory " + directory) : outcome<void>{};
+}
+
+// A pool of block devices mounts its volumes in .mounts, next to its catalog.
+outcome<void> check_outside_volumes(const std::string& source) {
+  if (!source.starts_with('/')) return {};
+  std::error_code missing; // the driver reports that
+  for (auto path = std::filesystem::canonical(source, missing); path.has_relative_path(); path = path.parent_path()) {
+    auto pool = path.parent_path();
+    if ((is_kind(path.filename().native()) && is_there(pool / ".sealed")) ||
+        (path.filename() == ".mounts" && is_there(pool / ".catalog")))
+      return fail(fault::invalid, "The source " + source + " is in a volume of the storage pool in " + pool.string() +
+                                      ", and would be deleted with that volume");
+  }
+  return {};
 }
 
 outcome<void> pool_layout::unmake() const {

@@ -59,8 +59,7 @@ outcome<config_map> btrfs_driver::complete(config_map config) {
 }
 
 outcome<void> btrfs_driver::complete_loop(config_map& config) const {
-  TRY(complete_loop_size(place_, config));
-  config.insert_or_assign("source", loop_file());
+  TRY(complete_new_loop(place_, config));
   config.try_emplace("volatile.fs_uuid", make_uuid_v4());
   return {};
 }
