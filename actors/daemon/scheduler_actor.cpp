@@ -188,7 +188,7 @@ void remove_expired(const agenda_ptr& me, const snapshot& records, schema::Insta
   for (auto& taken : snapshots_of(records, view(spec.getProject()), view(spec.getName()))) {
     auto [name, expires] = taken.read([](auto s) { return std::pair{text(s.getName()), s.getExpiresAt()}; });
     if (expires <= 0 || expires > now_ns()) continue;
-    change_snapshot gone{mail::Edit::REMOVE, head_in(view(spec.getProject())), name};
+    change_snapshot gone{mail::Edit::REMOVE, head_in(view(spec.getProject())), name, "", "", expires};
     request(me, in_project(view(spec.getProject()), view(spec.getName())), std::move(gone));
   }
   for (auto& backup : backups_of(records, view(spec.getProject()), view(spec.getName()))) {
@@ -233,6 +233,7 @@ void serve_volume(const agenda_ptr& me, const snapshot& records, const volume_re
     if (expires <= 0 || expires > now_ns()) continue;
     change_volume_snapshot gone{change_volume_snapshot::verb::remove, of.pool, of.name, name};
     gone.head = head_in(of.project);
+    gone.expires_at = expires;
     request_of_volume(me, of, std::move(gone));
   }
   for (auto& backup : backups_of(records, of)) {

@@ -88,6 +88,9 @@ message<schema::UpdateInstance> as_it_was(const snapshot_record& taken, const st
 
 outcome<std::shared_ptr<saga>> plan_removal(const instance_data& me, const snapshot& records,
                                             const change_snapshot& request, const snapshot_record& taken) {
+  // The scheduler names the expiry that it has seen, because its request may wait behind other changes.
+  if (auto seen = request->getExpiresAt(); seen != 0 && seen != taken.read([](auto s) { return s.getExpiresAt(); }))
+    return fail(fault::precondition, "The snapshot is kept, because its expiry has changed");
   auto plan = new_saga(me, request.head, "snapshot.delete", "Deleting snapshot", text(request->getName()));
   remove_snapshot(*plan, records, me, *request.head, taken);
   if (TRY(includes_volumes(view(request->getDiskVolumesMode()))))

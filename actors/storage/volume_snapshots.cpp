@@ -185,6 +185,9 @@ outcome<plan_ptr> plan_of(const snapshot& records, const change_volume_snapshot&
   auto taken = TRY(find_volume_snapshot(records, of, request.snapshot));
   using verb = change_volume_snapshot::verb;
   if (request.what == verb::remove) {
+    // The scheduler names the expiry that it has seen, because its request may wait behind other changes.
+    if (request.expires_at && *request.expires_at != taken.read([](auto s) { return s.getExpiresAt(); }))
+      return fail(fault::precondition, "The snapshot is kept, because its expiry has changed");
     auto plan =
         snapshot_saga(of, request.head, "volume.snapshot.delete", "Deleting storage volume snapshot", request.snapshot);
     add_snapshot_removal(*plan, records, of, taken);
