@@ -4,6 +4,7 @@
 #include "cli/list/local_time.hpp"
 #include "cli/tasks/task.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <algorithm>
 
@@ -51,6 +52,20 @@ outcome<std::string> disk_volumes_mode(const invocation& call, const remote& on)
   return fail(fault::unsupported, "The server does not support --disk-volumes=all-exclusive");
 }
 
+// The old snapshot is kept under another name until `create` has succeeded.
+outcome<void> replace_snapshot(const snapshot_place& at, const std::string& mode, const interrupt& stop,
+                               const std::function<outcome<void>()>& create) {
+  snapshot_place old{at.on, at.instance, "replaced-" + make_uuid_v4()};
+  auto renamed = at.on.at.change("POST", at.url(), {{"name", old.snapshot}});
+  if (!renamed) return renamed.error().code == fault::not_found ? create() : tl::unexpected{renamed.error()};
+  auto done = create();
+  if (!done && at.on.at.change("POST", old.url(), {{"name", at.snapshot}})) return done;
+  if (done)
+    done = do_task(at.on, stop, "Deleting the old snapshot", "DELETE", old.url(mode), nullptr).map([](auto&&) {});
+  if (!done) done.error().message += "; the old snapshot is now named " + old.snapshot;
+  return done;
+}
+
 constexpr column snapshot_columns[] = {
     {'n', "NAME",
      [](const json& each) {
@@ -68,15 +83,14 @@ outcome<void> run_snapshot_create(const invocation& call) {
   auto at = TRY(find_snapshot(call, call.text("INSTANCE"), call.text("NAME")));
   auto mode = TRY(disk_volumes_mode(call, at.on));
   interrupt stop;
-  if (call.flag("--reuse") && !at.snapshot.empty()) {
-    auto gone = do_task(at.on, stop, "Deleting the old snapshot", "DELETE", at.url(mode), nullptr);
-    if (!gone && gone.error().code != fault::not_found) return tl::unexpected{gone.error()};
-  }
   json body{{"name", at.snapshot}, {"stateful", call.flag("--stateful")}};
   if (call.flag("--no-expiry")) body["expires_at"] = never;
   if (!mode.empty()) body["disk_volumes_mode"] = mode;
-  return do_task(at.on, stop, "Creating a snapshot of " + at.instance, "POST", at.on.url(at.path()), body)
-      .map([](auto&&) {});
+  auto create = [&] {
+    return do_task(at.on, stop, "Creating a snapshot of " + at.instance, "POST", at.on.url(at.path()), body)
+        .map([](auto&&) {});
+  };
+  return call.flag("--reuse") && !at.snapshot.empty() ? replace_snapshot(at, mode, stop, create) : create();
 }
 
 outcome<void> run_snapshot_list(const invocation& call) {
