@@ -84,7 +84,7 @@ outcome<void> run_cluster_backup(const invocation& call) {
     return call.misuse("Specify one file, after an optional REMOTE:");
   auto found = TRY(find_remote(call, words.size() == 2 ? words[0] : ""));
   auto path = std::filesystem::absolute(words.back());
-  auto file = TRY(arriving_file::create(path.parent_path(), path.filename(), 0600));
+  auto file = TRY(arriving_file::create(path.parent_path(), path.filename().string() + ".part", 0600));
   TRY(found.on.at.download({.target = "/1.0/cluster/backup",
                             .taker = [&](std::string_view, std::string_view bytes) { return file.write(bytes); }}));
   TRY(file.keep(path.filename()));
