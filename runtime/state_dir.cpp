@@ -63,11 +63,25 @@ outcome<unique_fd> make_directory(const std::string& path, mode_t mode, bool& fr
   return dir;
 }
 
+// Each start empties the spool, so a directory such as /var must not become a state directory.
+outcome<void> check_no_foreign_spool(const std::filesystem::path& top) {
+  std::error_code missing;
+  if (std::filesystem::is_regular_file(top / "lock", missing) ||
+      std::filesystem::exists(top / "storage-pools", missing))
+    return {};
+  for (auto& each : std::filesystem::directory_iterator{top / "spool", missing})
+    if (each.path().filename() != "lost+found")
+      return fail(fault::invalid,
+                  top.string() + " is not a state directory, and using it would delete " + each.path().string());
+  return {};
+}
+
 outcome<std::string> make_top(const std::string& wanted) {
   std::error_code failed;
   auto absolute = std::filesystem::absolute(wanted, failed).lexically_normal();
   if (wanted.empty() || failed) return fail(fault::invalid, "The path of the state directory is empty");
   if (!absolute.has_filename()) absolute = absolute.parent_path();
+  if (auto own = check_no_foreign_spool(absolute); !own) return tl::unexpected{own.error()};
   std::filesystem::create_directories(absolute.parent_path(), failed);
   if (failed) return fail_errno(failed.value(), "Cannot create the directory " + absolute.parent_path().string());
   bool fresh = false;
