@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks the manual (README.md and docs/), or the given pages: links must lead somewhere, and the text must use the field's words."""
+"""Checks the manual (README.md and docs/), or the given pages: links must lead somewhere, the tests of data-safety.md must exist, and the text must use the field's words."""
 
 import pathlib
 import re
@@ -23,6 +23,26 @@ def anchors(page: pathlib.Path) -> set[str]:
     return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
+def has_case(file: pathlib.Path, case: str) -> bool:
+    name = re.escape(case)
+    return file.is_file() and bool(re.search(rf'def {name}\(|TEST_CASE\w*\([^"]*"{name}"', file.read_text()))
+
+
+def missing_tests(page: pathlib.Path) -> Iterator[str]:
+    """Each row of the page's table must name existing tests in its last column, as `FILE`: `CASE`, `CASE`."""
+    rows = [(number, line) for number, line in enumerate(page.read_text().splitlines(), 1) if line.startswith("|")]
+    for number, row in rows[2:]:
+        file, cases = pathlib.Path(), []
+        for word in re.findall(r"`([^`]+)`", row.rstrip("| ").rpartition("|")[2]):
+            if word.endswith((".py", ".cpp")):
+                file = pathlib.Path("tests", word.removeprefix("tests/"))
+            else:
+                cases.append((file, word))
+        if not cases:
+            yield f"{page}:{number}: the row names no test"
+        yield from (f"{page}:{number}: {file} has no test {case}" for file, case in cases if not has_case(file, case))
+
+
 def problems(page: pathlib.Path) -> Iterator[str]:
     def at(text: str, offset: int) -> str:
         return f"{page}:{text.count(chr(10), 0, offset) + 1}"
@@ -37,6 +57,8 @@ def problems(page: pathlib.Path) -> Iterator[str]:
             yield f"{at(text, found.start())}: broken link: {found[1]}"
         elif found[2] and found[2] not in anchors(target):
             yield f"{at(text, found.start())}: broken link: {target.name} has no heading {found[2]}"
+    if page.name == "data-safety.md":
+        yield from missing_tests(page)
 
 
 def main() -> int:

@@ -116,17 +116,25 @@ class UnityTest(unittest.TestCase):
 
 
 class ManualTest(unittest.TestCase):
-    def found(self, text):
+    def found(self, text, page="page.md"):
         with tempfile.TemporaryDirectory() as directory:
-            pathlib.Path(directory, "page.md").write_text(text)
+            pathlib.Path(directory, page).write_text(text)
+            pathlib.Path(directory, "tests").mkdir()
+            pathlib.Path(directory, "tests/a.py").write_text("def test_one(self):")
+            pathlib.Path(directory, "tests/b.cpp").write_text('TEST_CASE("it stays", "[tag]") {')
             pathlib.Path(directory, "other.md").write_text("# Static IP, or `DHCP`\n```\n# comment\n```\n")
-            done = subprocess.run([sys.executable, pathlib.Path(PROGRAM).with_name("manual.py"), "page.md"], cwd=directory, stdout=subprocess.PIPE, text=True)
+            done = subprocess.run([sys.executable, pathlib.Path(PROGRAM).with_name("manual.py"), page], cwd=directory, stdout=subprocess.PIPE, text=True)
         self.assertEqual(done.returncode, 1 if done.stdout else 0)
         return done.stdout.splitlines()
 
     def test_words_are_refused_in_prose_only(self):
         self.assertEqual(self.found("    card\n\nA virtual machine, a wildcard, `card` and \"the card\".\n```\ncard\n```\nThe Cards.\n"),
                          ['page.md:7: "Cards": write NIC, network interface or GPU'])
+
+    def test_the_guards_of_data_need_existing_tests(self):
+        table = "| a | test |\n|---|---|\n| `x` | `a.py`: `test_one`; `b.cpp`: `it stays` |\n| x | `a.py`: `test_on` |\n| x | `c.py`: `test_one` |\n| `x` | `a.py` |\n"
+        self.assertEqual(self.found(table, "data-safety.md"), ["data-safety.md:4: tests/a.py has no test test_on", "data-safety.md:5: tests/c.py has no test test_one",
+                                                              "data-safety.md:6: the row names no test"])
 
     def test_links_need_their_page_and_heading(self):
         self.assertEqual(self.found("# Top\n[a](#top) [b](other.md#static-ip-or-dhcp) [c](https://example.org)\n[d](none.md)\n[e](other.md#comment)\n"),
