@@ -176,7 +176,10 @@ void end_move(const instance_ptr& me, const move_ended& move) {
   send_later(me->self, move_guard::pause_after_copy, resume{resume_if_kept});
 }
 
-outcome<std::shared_ptr<saga>> plan_guarded_delete(instance_data& me, const delete_instance& request) {
+outcome<std::shared_ptr<saga>> plan_guarded_delete(instance_data& me, const delete_instance& request,
+                                                   bool follows_stop) {
+  if (auto spec = me.spec(); follows_stop && spec && !spec->read([](auto s) { return s.getEphemeral(); }))
+    return fail(fault::precondition, "The instance is no longer ephemeral");
   auto plan = plan_delete(me, request);
   if (!plan || !me.moved.is_active()) return plan;
   auto guard = me.moved;
@@ -239,7 +242,9 @@ caf::behavior instance(caf::event_based_actor* self, services& with, std::string
         return change(me, [me, request] { return plan_volume_notes(*me, request); });
       },
       [me](const delete_instance& request) {
-        return change(me, [me, request] { return plan_guarded_delete(*me, request); });
+        // The actor sends this to itself only when an ephemeral instance has stopped.
+        bool follows_stop = me->self->current_sender() == me->self->ctrl();
+        return change(me, [me, request, follows_stop] { return plan_guarded_delete(*me, request, follows_stop); });
       },
       [me](const move_began& move) { me->moved.begin(move.sent(), last_boot(*me)); },
       [me](const move_ended& move) { end_move(me, move); },
