@@ -1,6 +1,7 @@
 #include "actors/store/restore_plan.hpp"
 
 #include "actors/records/instance_records.hpp"
+#include "actors/records/job_records.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/network_records.hpp"
@@ -113,6 +114,13 @@ private:
   outcome<std::string> adapted(table where, const std::string& was, std::optional<std::string_view> now) const {
     if (where == network_tables().forwards) return on_same_member<schema::NetworkForward>(was);
     if (where == network_tables().load_balancers) return on_same_member<schema::NetworkLoadBalancer>(was);
+    if (is_job_table(where) &&
+        (!now || is_true(get(config_in(message<schema::JobSpec>::from_bytes(*now)), "paused")))) {
+      auto job = message<schema::JobSpec>::from_bytes(was);
+      auto config = config_in(job);
+      config["paused"] = "true"; // the cluster of the backup may still run it
+      return std::string{with_config(job, config).bytes()};
+    }
     if (!now) return was;
     if (where == table::pools)
       return same_as_now<schema::PoolSpec>(was, *now, [](auto p) { return text(p.getDriver()); });
@@ -144,6 +152,8 @@ private:
     for (auto& [key, was] : saved) {
       auto now = records_.get(row.where, key);
       auto value = adapted(row.where, was, now);
+      if (value && is_job_table(row.where) && *value != was)
+        out_.left.push_back(title(key) + ": it is paused; set paused=false if no other cluster runs it");
       if (!value)
         out_.left.push_back(title(key) + ": " + value.error().message);
       else if (now != *value)
