@@ -538,7 +538,8 @@ interface Metadata extends(Handle(Metadata)) {
 interface Files extends(Handle(Files)) {
   view          @0 (path :Text) -> FileView $reads;
   read          @1 (path :Text, to :ByteStream) -> FileView $reads;   # answered when all is sent
-  write         @2 (path :Text, append :Bool, owner :Owner) -> (to :ByteStream);
+  write         @2 (path :Text, append :Bool, owner :Owner, modifyExisting :Bool) -> (to :ByteStream);
+  # modifyExisting: an existing file also gets the values that `owner` gives
   makeDirectory @3 (path :Text, owner :Owner);
   makeLink      @4 (path :Text, target :Text, owner :Owner);
   remove        @5 (path :Text);

@@ -2,6 +2,7 @@
 
 #include "messages/json_read.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/text.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -20,7 +21,9 @@ file_facts facts_of(const http_reply& head) {
   auto mode = header_of(head, "x-lxd-mode");
   return {header_of(head, "x-lxd-type"),
           mode.empty() ? 0644 : static_cast<mode_t>(std::strtoul(mode.c_str(), nullptr, 8) & 07777),
-          std::strtoull(header_of(head, "content-length").c_str(), nullptr, 10)};
+          std::strtoull(header_of(head, "content-length").c_str(), nullptr, 10),
+          parse_number<long>(header_of(head, "x-lxd-uid")).value_or(0),
+          parse_number<long>(header_of(head, "x-lxd-gid")).value_or(0)};
 }
 
 } // namespace
@@ -101,6 +104,7 @@ outcome<void> send_file(const place& at, const std::string& path, const char* ty
     std::snprintf(octal, sizeof octal, "0%lo", static_cast<unsigned long>(*rights.mode) & 07777);
     post.headers.emplace_back("X-LXD-mode", octal);
   }
+  if (!rights.modified.empty()) post.headers.emplace_back("X-LXD-modify-perm", joined(rights.modified, ","));
   post.body = std::move(content);
   post.progress = progress;
   auto done = at.on.at.request(post);

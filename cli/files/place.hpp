@@ -25,6 +25,7 @@ struct file_facts {
   std::string type; // "file", "directory" or "symlink"
   mode_t mode = 0644;
   uint64_t size = 0;
+  long uid = 0, gid = 0;
 };
 
 /// Facts first, then the content as it comes: of a directory its names as JSON, of a link where it leads.
@@ -42,6 +43,7 @@ outcome<std::optional<file_facts>> look_at(const place& at, const std::string& p
 
 struct file_rights {
   std::optional<long> uid, gid, mode;
+  std::vector<std::string> modified = {}; // of "uid", "gid" and "mode": those that an existing file gets too
 };
 outcome<void> send_file(const place& at, const std::string& path, const char* type, const file_rights& rights,
                         std::vector<body_piece> content, const std::function<void(uint64_t, uint64_t)>& progress = {});

@@ -42,8 +42,7 @@ public:
     // Files in /proc and /sys occupy no blocks, and report a size of zero or one page whatever they contain.
     bool size_unknown = info.st_blocks == 0 && info.st_size <= ::getpagesize();
     if (!S_ISREG(info.st_mode) || size_unknown) return send_stream(file.get(), path, rights_of(info));
-    return send_file(to_, path, "file", rights_of(info), {body_file{file.get(), static_cast<uint64_t>(info.st_size)}},
-                     progress());
+    return send_content(path, rights_of(info), {file.get(), static_cast<uint64_t>(info.st_size)});
   }
 
   /// Its length must be known first: it waits in a file without a name.
@@ -63,7 +62,7 @@ public:
         return fail_errno(errno, "Cannot write a temporary file");
       size += static_cast<uint64_t>(got);
     }
-    return send_file(to_, path, "file", rights, {body_file{file.get(), size}}, progress());
+    return send_content(path, rights, {file.get(), size});
   }
 
 private:
@@ -74,6 +73,29 @@ private:
 
   std::function<void(uint64_t, uint64_t)> progress() {
     return [this](uint64_t done, uint64_t total) { shown_.amount(done, total); };
+  }
+
+  outcome<void> send_content(const std::string& path, file_rights rights, body_file content) {
+    if (wanted_.uid) rights.modified.emplace_back("uid");
+    if (wanted_.gid) rights.modified.emplace_back("gid");
+    if (wanted_.mode) rights.modified.emplace_back("mode");
+    if (!rights.modified.empty()) TRY(check_server_modifies(path));
+    return send_file(to_, path, "file", rights, {content}, progress());
+  }
+
+  /// An older server would write the content, keep the file's owner and mode, and report success.
+  outcome<void> check_server_modifies(const std::string& path) {
+    if (extensions_.is_null())
+      extensions_ = TRY(to_.on.at.get(to_.on.url("/1.0"))).value("api_extensions", nlohmann::json::array());
+    if (std::count(extensions_.begin(), extensions_.end(), "instances_files_modify_permissions") > 0) return {};
+    auto there = TRY(look_at(to_, path));
+    auto is_met = [](const std::optional<long>& wanted, long now) { return wanted.value_or(now) == now; };
+    if (!there ||
+        (is_met(wanted_.uid, there->uid) && is_met(wanted_.gid, there->gid) && is_met(wanted_.mode, there->mode)))
+      return {};
+    return fail(fault::unsupported,
+                to_.instance + path +
+                    ": this server cannot change the owner or mode of an existing file; delete the file first");
   }
 
   outcome<void> send_folder(const std::string& from, const std::string& path, const struct stat& info) {
@@ -94,6 +116,7 @@ private:
   file_rights wanted_;
   bool recursive_, inside_ = false;
   transfer& shown_;
+  nlohmann::json extensions_; // of the server; null until they are needed
 };
 
 outcome<file_rights> wanted_rights(const invocation& call) {
@@ -172,7 +195,8 @@ outcome<void> remove(const place& at, const std::string& path, bool recursive) {
 outcome<void> run_file_delete(const invocation& call) {
   for (auto& typed : call.words) {
     auto at = TRY(find_place(call, typed));
-    if (at.path == "/") return fail(fault::invalid, "Refusing to delete the root directory of " + at.instance);
+    if (fs::path{at.path}.lexically_normal() == "/")
+      return fail(fault::invalid, "Refusing to delete the root directory of " + at.instance);
     TRY(remove(at, at.path, call.flag("--recursive")));
   }
   return {};

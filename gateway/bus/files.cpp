@@ -2,6 +2,8 @@
 #include "gateway/bus/inside.hpp"
 #include "gateway/bus/methods.hpp"
 #include "gateway/views/file_events.hpp"
+#include "gateway/views/file_permissions.hpp"
+#include "messages/try.hpp"
 
 namespace troupe::on_bus {
 namespace {
@@ -55,8 +57,10 @@ file_write how_to_write(char type, bus::Files::Owner::Reader owner) {
 
 using open_file = std::shared_ptr<const unique_fd>;
 
-kj::Promise<open_file> make_file(const call_ptr& c, const std::string& path, const file_write& how) {
-  return with_root(c->at, file_access::write, [path, how](const located_root& root) -> outcome<open_file> {
+kj::Promise<open_file> make_file(const call_ptr& c, const std::string& path, const file_write& how,
+                                 const file_permissions& modified = {}) {
+  return with_root(c->at, file_access::write, [path, how, modified](const located_root& root) -> outcome<open_file> {
+    TRY(set_file_permissions(*root.driver, root, path, modified));
     auto file = root.driver->write_file(root, path, how);
     if (!file) return tl::unexpected{file.error()};
     auto held = std::make_shared<std::pair<unique_fd, std::shared_ptr<void>>>(std::move(*file), root.visit);
@@ -93,7 +97,8 @@ kj::Promise<void> write_file(const call_ptr& c) {
   auto path = absolute(params.getPath());
   auto how = how_to_write('f', params.getOwner());
   how.append = params.getAppend();
-  return make_file(c, path, how).then([c, path](open_file&& file) {
+  auto modified = params.getModifyExisting() ? file_permissions{how.uid, how.gid, how.mode} : file_permissions{};
+  return make_file(c, path, how, modified).then([c, path](open_file&& file) {
     auto told = [at = c->at, path] { tell(at, "instance-file-pushed", path); };
     c->results<bus::Files::WriteResults>().setTo(receive_inside(c->at, file, told));
   });

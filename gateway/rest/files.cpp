@@ -2,7 +2,9 @@
 #include "gateway/rest/request.hpp"
 #include "gateway/rest/routes.hpp"
 #include "gateway/views/file_events.hpp"
+#include "gateway/views/file_permissions.hpp"
 #include "gateway/views/json_lists.hpp"
+#include "runtime/base/text.hpp"
 
 #include <chrono>
 #include <ctime>
@@ -115,6 +117,22 @@ outcome<file_write> write_of(const rest_request& from) {
   return how;
 }
 
+/// The values of `how` that also apply to an existing file.
+outcome<file_permissions> modified_permissions(const rest_request& from, const file_write& how) {
+  file_permissions out;
+  for (const auto& field : words_of(from.http->header("X-LXD-modify-perm"))) {
+    if (field == "uid")
+      out.uid = how.uid;
+    else if (field == "gid")
+      out.gid = how.gid;
+    else if (field == "mode")
+      out.mode = how.mode;
+    else
+      return fail(fault::invalid, "X-LXD-modify-perm must be a list of uid, gid and mode");
+  }
+  return how.type == 'f' ? out : file_permissions{};
+}
+
 // An instance that takes what it gets byte by byte is not waited for: at least so much of a second.
 constexpr uint64_t slowest = 256 << 10;
 constexpr auto patience = std::chrono::seconds{60};
@@ -170,7 +188,11 @@ void post_file(const rest_request& from) {
   auto how = write_of(from);
   if (!how) return reply_error(from, how.error());
   if (how->type == 'l') how->target = read_spool(from);
-  with_path(from, file_access::write, [from, how = *how](const located_root& root, const std::string& path) {
+  auto modified = modified_permissions(from, *how);
+  if (!modified) return reply_error(from, modified.error());
+  with_path(from, file_access::write, [from, how = *how, modified](const located_root& root, const std::string& path) {
+    if (auto done = set_file_permissions(*root.driver, root, path, *modified); !done)
+      return reply_error(from, done.error());
     auto file = root.driver->write_file(root, path, how);
     if (!file) return reply_error(from, file.error());
     if (how.type == 'f' && from.http->spool_size > 0)

@@ -258,6 +258,7 @@ constexpr std::string_view extension_names[] = {
     "vm_limits_cpu_pin_strategy",
     "shared_custom_block_volumes",
     "instance_create_start",
+    "instances_files_modify_permissions",
     "instance_protection_start",
     "entities_with_entitlements",
     "profiles_all_projects",

@@ -2,6 +2,7 @@
 
 import contextlib
 import http.client
+import json
 import os
 import pathlib
 import resource
@@ -35,6 +36,47 @@ class FileFailures(DaemonTest):
         push = lambda target: self.daemon.outcome("POST", f"/1.0/instances/{self.name}/files?path=/root/link", target, {"X-LXD-type": "symlink"})[0]
         self.assertEqual([push(target) for target in (b"there", b"there", b"the", b"therefore")], [200, 200, 409, 409])
         self.assertEqual(self.daemon.exec(self.name, "readlink", "/root/link").stdout, "there\n")
+
+    def test_a_push_over_a_file_sets_only_the_permissions_that_it_names(self):
+        def state():
+            return self.daemon.exec(name, "sh", "-c", "stat -c '%a %u %g' /key; cat /key").stdout.split()
+
+        def post(text, modified, uid="7"):
+            headers = {"X-LXD-uid": uid, "X-LXD-gid": "8", "X-LXD-mode": "04750", "X-LXD-modify-perm": modified}
+            return self.daemon.outcome("POST", f"/1.0/instances/{name}/files?path=/key", text, headers)[0]
+
+        name, local = self.daemon.launch("modes"), self.daemon.home / "local"
+        self.addCleanup(self.daemon.delete, name)
+        local.write_text("local")
+        for flags, expected in (("--mode=666 --uid=3 --gid=4", "666 3 4"), ("", "666 3 4"), ("--mode=600", "600 3 4"), ("--uid=5", "600 5 4")):
+            self.daemon.troupe("file", "push", *flags.split(), local, f"{name}/key")
+            self.assertEqual(state(), [*expected.split(), "local"])
+        self.assertEqual([post(b"kept", ""), post(b"lost", "owner"), post(b"lost", "uid,mode", "4000000000")], [200, 400, 400])
+        self.assertEqual(state(), ["600", "5", "4", "kept"])
+        post(b"running", "gid,mode")
+        self.assertEqual(state(), ["4750", "5", "8", "running"])
+        self.daemon.turn("stop", name, force=True)
+        self.daemon.troupe("file", "push", "--mode=400", "--gid=9", "-", f"{name}/key", stdin="stopped")
+        self.daemon.turn("start", name)
+        self.assertEqual(state(), ["400", "5", "9", "stopped"])
+        request = {"path": "/key", "append": True, "owner": {"mode": 0o440}, "modify_existing": True}
+        self.daemon.troupe("bus", "call", f"instances.get({name}).files.write", json.dumps(request))
+        self.assertEqual(state(), ["440", "5", "9", "stopped"])
+
+    def test_a_deletion_spares_the_root_and_the_targets_of_links(self):
+        self.daemon.exec(self.name, "sh", "-c", "mkdir /kept /links; echo data >/kept/file; ln -s /kept /links/kept")
+        for root in ("/", "/.", "/kept/.."):
+            self.assertIn("root directory", self.daemon.troupe("file", "delete", "-r", self.name + root, check=False).stderr)
+        self.assertIn("not empty", self.daemon.troupe("file", "delete", f"{self.name}/kept", check=False).stderr)
+        self.daemon.troupe("file", "delete", "-r", f"{self.name}/links")
+        self.assertEqual(self.daemon.exec(self.name, "cat", "/kept/file").stdout, "data\n")
+
+    def test_a_refused_pull_keeps_the_local_file(self):
+        local = self.daemon.home / "pulled"
+        local.write_text("data")
+        for path in ("missing", "etc"):
+            self.assertEqual(self.daemon.troupe("file", "pull", f"{self.name}/{path}", local, check=False).returncode, 1)
+        self.assertEqual(local.read_text(), "data")
 
     def test_a_file_that_cannot_be_read_is_an_error(self):
         """Its first read fails with EIO. The job may die before or after the daemon has begun the stream."""

@@ -27,6 +27,8 @@ class Micro(MachineTest):
         here.write_text("content")
         self.daemon.lxc("file", "push", here, f"{self.vm}/root/file")
         self.assertEqual(self.daemon.exec(self.vm, "cat", "/root/file").stdout, "content")
+        self.daemon.troupe("file", "push", "--mode=600", "--uid=5", "-", f"{self.vm}/root/file", stdin="secret")
+        self.assertEqual(self.daemon.exec(self.vm, "sh", "-c", "stat -c '%a %u %g' /root/file; cat /root/file").stdout, "600 5 0\nsecret")
 
     def test_it_has_no_firmware(self):
         self.assertEqual(self.daemon.exec(self.vm, "ls", "/sys/firmware/efi", check=False).returncode, 1)
