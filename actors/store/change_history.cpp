@@ -1,7 +1,6 @@
 #include "actors/store/change_history.hpp"
 
 #include "actors/config/server_keys.hpp"
-#include "actors/records/field_values.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/resources/hooks.hpp"
 #include "messages/certificate.capnp.h"
@@ -86,12 +85,26 @@ nlohmann::json record_as_json(const tracked_table& of, std::string_view bytes) {
   });
 }
 
-/// By the last word of the name, which catches the secrets that users keep in environment.* and user.* keys.
+/// By the last word of the name, or by any word of a name that users choose.
 bool has_secret_name(const std::string& name) {
   auto key = lower(name);
   std::ranges::replace(key, '-', '_');
-  return std::ranges::any_of(split("password passwd passphrase secret token credentials _key .key apikey", ' '),
+  if (key.starts_with("environment.") || key.starts_with("user."))
+    for (auto part : split(key, '.'))
+      for (auto word : split_nonempty(part, '_'))
+        if (has_word("pass password passwd passphrase secret token credentials apikey", word)) return true;
+  return std::ranges::any_of(split("password passwd passphrase secret token credentials _key .key _pwd apikey", ' '),
                              [&](std::string_view end) { return key.ends_with(end); });
+}
+
+bool has_url_password(std::string_view text) {
+  constexpr std::string_view mark = "://";
+  for (auto at = text.find(mark); at != std::string_view::npos; at = text.find(mark)) {
+    text.remove_prefix(at + mark.size());
+    auto authority = text.substr(0, text.find_first_of("/ \t\r\n"));
+    if (auto end = authority.rfind('@'); end != std::string_view::npos && authority.find(':') < end) return true;
+  }
+  return false;
 }
 
 bool is_secret_field(const field_path& path, std::span<const config_key> keys) {
@@ -102,10 +115,11 @@ bool is_secret_field(const field_path& path, std::span<const config_key> keys) {
 void redact_change(field_change& change) {
   change.is_redacted = true;
   for (auto* value : {&change.before, &change.after})
-    if (!value->is_null()) *value = "[redacted]";
+    if (!value->is_null()) *value = redacted_value;
 }
 
 field_changes without_secrets(field_changes changes, std::span<const config_key> keys) {
+  changes = with_secrets_redacted(std::move(changes));
   size_t total = 0;
   for (auto& one : changes) {
     auto size = one.before.dump().size() + one.after.dump().size();
@@ -134,6 +148,7 @@ public:
       auto project = one.key.substr(0, slash == 0 ? 0 : slash - 1);
       auto path = path_of_names(tracked->url, name_of(one, before).substr(slash));
       note_record(*tracked, event_about(project, path), before, one.value);
+      if (!one.value) note_deleted_child(*tracked, project, path, *before);
       bool is_own = one.where == table::own_pools || one.where == table::own_networks;
       if (auto key = applied_key(project, path); !is_own && (!before || !one.value) && is_recorded(key))
         forgotten.push_back(erase(table::counters, key));
@@ -198,6 +213,23 @@ private:
     }
   }
 
+  // A zone's records and a project's default profile have no events of their own when their parent is deleted.
+  void note_deleted_child(const tracked_table& of, const std::string& project, const std::string& path,
+                          const std::string& before) {
+    bool is_profile = path == "/1.0/profiles/default";
+    if (of.kind == nullptr || (of.kind->parent.empty() && !is_profile)) return;
+    if (is_profile && fields_of(record_as_json(of, before), "config devices").empty()) return;
+    auto parent = is_profile ? "/1.0/projects/" + project : path.substr(0, path.rfind('/', path.rfind('/') - 1));
+    auto event = event_about(project, parent);
+    if (!event || !change_.events[*event].read([](auto e) { return view(e.getAction()).ends_with("-deleted"); }))
+      return;
+    auto& changes = found_[*event];
+    field_path counted{deleted_with_field, std::string{of.kind->table}};
+    auto at = std::ranges::find(changes, counted, &field_change::path);
+    if (at == changes.end()) return changes.push_back({counted, 1, nullptr});
+    at->before = at->before.get<int>() + 1;
+  }
+
   void note_server_key(const write& one) {
     auto event = event_about("", "/1.0");
     if (!event) return;
@@ -236,6 +268,17 @@ bool announces_change(const message<schema::Event>& event) {
 }
 
 } // namespace
+
+bool is_secret_value(const field_path& path, const nlohmann::json& value) {
+  return path.size() > 1 && value.is_string() &&
+         (has_secret_name(path.back()) || has_url_password(value.get_ref<const std::string&>()));
+}
+
+field_changes with_secrets_redacted(field_changes changes) {
+  for (auto& one : changes)
+    if (is_secret_value(one.path, one.before) || is_secret_value(one.path, one.after)) redact_change(one);
+  return changes;
+}
 
 void add_change_history(const store& db, batch& change) try {
   if (change.writes.empty() || std::ranges::none_of(change.events, announces_change)) return;
