@@ -118,6 +118,9 @@ private:
     if (takes_value(option) || (!value.empty() && value != "true")) check_choice(option, name, value);
     if (option.what == kind::number && !value.empty() && !is_number(value))
       refuse(name + " must be a whole number, not \"" + value + "\"");
+    // A later value overrides an earlier one, but a file that is dropped would be missing from the result.
+    if (name == "--file" && !out_.call.values[name].empty() && out_.call.values[name] != value)
+      refuse("--file can be given only once");
     if (option.what == kind::texts)
       out_.call.lists[name].push_back(value);
     else
