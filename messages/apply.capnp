@@ -9,6 +9,7 @@ using FieldChange = import "event.capnp".FieldChange;
 struct ApplyPost {
   document @0 :Text $Json.raw;   # a JSON object; see docs/how-to/apply.md
   prune    @1 :Bool;             # delete what earlier applies of this document have managed, and it no longer lists
+  deletionsDigest @2 :Text $Json.omitEmpty;   # from the plan that was confirmed: refuse if the deletions are others now
 }
 struct RevertPost { force @0 :Bool; }   # also overwrite values that have changed since the event
 
@@ -16,6 +17,9 @@ struct ChangePlan {
   resources @0 :List(Resource);  # in the order in which they are changed
   unchanged @1 :UInt32;          # resources of the document that need no change
   unlisted  @2 :List(Text);      # the URLs that `prune` would delete
+  deletionsDigest @3 :Text;      # identifies the resources that this plan deletes
+  adopted   @4 :List(Text);      # the URLs of existing resources that the document lists for the first time
+  released  @5 :List(Text);      # the URLs that it no longer lists, and that no prune of it deletes
   struct Resource {
     action    @0 :Text;          # create, update, rename, delete, start, stop, freeze or unfreeze
     type      @1 :Text;          # "instance", "network_acl"

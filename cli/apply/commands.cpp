@@ -20,7 +20,7 @@ constexpr argument document_export_arguments[] = {
 constexpr argument revert_arguments[] = {
     {"EVENT", required_positional, "number from `troupe history`, or a cursor; also after REMOTE:"},
     {"--dry-run", flag, "only show the plan"},
-    {"--force", flag, "also overwrite values that have changed since the event"},
+    {"--force", flag, "overwrite values that have changed since the event; accept an incomplete revert"},
     yes_flag,
     plan_format};
 

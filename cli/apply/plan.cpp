@@ -33,14 +33,22 @@ void print_planned_resource(const json& one, const std::string& usual_project) {
               << (change.value("drift", false) ? "  (drift: changed since the last apply)" : "") << '\n';
 }
 
+void print_urls(const json& plan, const char* field, const char* heading) {
+  auto urls = plan.value(field, json::array());
+  if (!urls.empty()) std::cout << heading << ":\n";
+  for (auto& url : urls) std::cout << "    " << printable(url.get<std::string>()) << '\n';
+}
+
 void print_plan(const json& plan, const std::string& project) {
   const auto& resources = plan["resources"];
   for (auto& one : resources) print_planned_resource(one, project);
   if (resources.empty()) std::cout << "No changes\n";
   if (auto keys = listed(plan, "at_restart", ", "); !keys.empty())
     std::cout << "Takes effect at the next start: " << printable(keys) << '\n';
-  if (auto unlisted = listed(plan, "unlisted", "\n    "); !unlisted.empty())
-    std::cout << "No longer in the document, and kept without --prune:\n    " << printable(unlisted) << '\n';
+  print_urls(plan, "adopted",
+             "Already there, and managed by this document from now on (a later --prune can delete them)");
+  print_urls(plan, "unlisted", "No longer in the document, and kept without --prune");
+  print_urls(plan, "released", "No longer in the document, and kept because they do not belong to it alone");
 }
 
 } // namespace
@@ -58,11 +66,15 @@ outcome<json> show_plan(const invocation& call, const change_request& request) {
 
 outcome<void> plan_and_run(const invocation& call, const change_request& request, const std::string& subject) {
   auto plan = TRY(show_plan(call, request));
-  if (std::ranges::any_of(plan["resources"], [](auto& one) { return one.value("loses_data", false); }))
+  if (std::ranges::any_of(plan["resources"], [](auto& one) { return one.value("loses_data", false); })) {
+    if (call.flag("--quiet") && !call.flag("--yes")) print_plan(plan, request.on.project); // the question is about it
     TRY(confirm(call, "Delete this data for good?"));
+  }
   std::cout.flush();
+  auto body = request.body;
+  if (body.value("prune", false)) body["deletions_digest"] = text_of(plan, "deletions_digest");
   interrupt stop;
-  TRY(do_task(request.on, stop, subject, "POST", request.on.url(request.path), request.body));
+  TRY(do_task(request.on, stop, subject, "POST", request.on.url(request.path), body));
   auto count = plan["resources"].size();
   if (count > 0 && !call.flag("--quiet") && call.text("--format") != "json")
     std::cout << "Done: " << count << (count == 1 ? " change\n" : " changes\n");

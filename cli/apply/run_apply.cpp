@@ -9,6 +9,7 @@
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
+#include <filesystem>
 #include <iostream>
 #include <yaml-cpp/yaml.h>
 
@@ -58,6 +59,24 @@ outcome<change_request> apply_request_of(const invocation& call) {
   return change_request{std::move(on), "/1.0/apply", {{"document", document}, {"prune", call.flag("--prune")}}};
 }
 
+/// `troupe history` ignores the default remote and LXD_DIR, and every server has its own event numbers. Refuses if the
+/// same words there would have shown the events of another daemon.
+outcome<void> check_server_of_history(const invocation& call, const remote& chosen, bool has_remote,
+                                      const std::string& event) {
+  auto history = call;
+  history.usual = usual_server::this_host;
+  const char* named = std::getenv("TROUPE_DIR");
+  if (!call.flag("--dir") && (named == nullptr || *named == '\0')) history.dir = "/var/lib/troupe";
+  auto socket = TRY(find_remote(history, has_remote ? chosen.name + ':' : "")).on.at.http().where().socket;
+  std::error_code missing;
+  auto shown = std::filesystem::canonical(socket, missing);
+  if (missing || shown == std::filesystem::canonical(chosen.at.http().where().socket, missing)) return {};
+  auto other = chosen.name == "local" ? "--dir " + call.dir + ' ' : chosen.name + ':';
+  return call.misuse("`troupe history` shows the daemon in " + history.dir +
+                     ", but your default server is another one. Name the server of the event: `troupe revert --dir " +
+                     history.dir + ' ' + event + "` or `troupe revert " + other + event + '`');
+}
+
 } // namespace
 
 outcome<void> run_apply(const invocation& call) { return plan_and_run(call, TRY(apply_request_of(call)), "Applying"); }
@@ -84,6 +103,8 @@ outcome<void> run_revert(const invocation& call) {
   bool has_remote = known.find(split_name(typed).remote).has_value(); // a cursor has colons too
   auto there = TRY(find_remote(call, has_remote ? typed : ""));
   auto event = has_remote ? there.name : typed;
+  TRY(check_server_of_history(call, there.on, has_remote, event));
+  if (!call.flag("--quiet")) std::cerr << "Event " << event << " of the server " << there.on.name << '\n';
   change_request request{
       there.on, "/1.0/events/history/" + percent_encoded(event) + "/revert", {{"force", call.flag("--force")}}};
   if (call.flag("--dry-run")) return show_plan(call, request).map([](auto&&) {});

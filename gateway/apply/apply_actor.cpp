@@ -19,6 +19,7 @@ struct apply_data {
   local_api& api;
   blocking_pool& threads;
   std::set<std::string> beginning = {}; // the entities of sagas that are not in the journal yet
+  std::map<std::string, std::weak_ptr<const change_set>> begun = {}; // by entity; some may have ended
 
   api_session session_of(const header& head) const { return {with, api, {head.who, head.project}}; }
 
@@ -52,12 +53,30 @@ bool has_running_operation(const snapshot& records, const std::string& entity) {
   });
 }
 
+bool deletes_listed(const change_set& deleting, const change_set& listing) {
+  return std::ranges::any_of(listing.declared, [&](const auto& one) { return deleting.includes("delete", one.of); });
+}
+
+// The records show what a document lists only after its apply has committed.
+bool conflicts_with_running(const apply_data& me, const change_set& changes) {
+  return std::ranges::any_of(me.begun, [&](const auto& entry) {
+    auto other = entry.second.lock();
+    return other && (deletes_listed(changes, *other) || deletes_listed(*other, changes)) &&
+           (me.beginning.contains(entry.first) || has_running_operation(me.with.db.read(), entry.first));
+  });
+}
+
 // The rollback of one apply would delete what a second one of the same document takes as given.
 void begin_exclusively(const apply_ptr& me, const change_set_ptr& changes, const std::shared_ptr<const header>& head,
                        const operation_promise& promise) {
   const auto& entity = changes->entity;
+  std::erase_if(me->begun, [](const auto& entry) { return entry.second.expired(); });
+  if (conflicts_with_running(*me, *changes))
+    return promise.deliver(error{fault::busy, "Another operation is running, and one of the two deletes a resource "
+                                              "that the other lists; wait for it, or cancel it"});
   if (has_running_operation(me->with.db.read(), entity) || !me->beginning.insert(entity).second)
     return promise.deliver(error{fault::busy, "Another operation is making these changes; wait for it, or cancel it"});
+  me->begun[entity] = changes;
   ask<operation_record>(me->self, me->with.find(role::operations), begin_saga{saga_of(changes, head)},
                         [me, entity, promise](const outcome<operation_record>& begun) {
                           me->beginning.erase(entity);

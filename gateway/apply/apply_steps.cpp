@@ -2,7 +2,9 @@
 
 #include "actors/messaging/warnings.hpp"
 #include "actors/records/members.hpp"
+#include "gateway/apply/applied_record.hpp"
 #include "gateway/apply/resource_actions.hpp"
+#include "gateway/apply/resource_trail.hpp"
 #include "gateway/cluster/member_headers.hpp"
 #include "messages/config_key.hpp"
 #include "messages/try.hpp"
@@ -17,6 +19,7 @@ namespace {
 
 constexpr warning_kind partial_rollback{"Apply was not rolled back completely", schema::Warning::Severity::MODERATE};
 constexpr int update_attempts = 5;
+constexpr int late_event_seconds = 60; // until the event of another cluster member is in this one's log
 
 // The operation's own journal is public, so the values that a step needs for its undo are stored beside it.
 struct step_journal {
@@ -24,8 +27,11 @@ struct step_journal {
   std::vector<planned_change> changes; // one, except in the record of the deletions
   local_request request = {};
   std::string result = {}; // "done" or "failed"; empty: it is not known. Of the deletions: why some have failed
+  // 1.0.39 and earlier did not store these.
+  uint64_t since = 0;        // the number of the last event before the request
+  std::string document = {}; // that prunes
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(step_journal, caller, changes, request, result)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(step_journal, caller, changes, request, result, since, document)
 
 bool has_unknown_outcome(const error& why) { return why.code == fault::unavailable || why.code == fault::cancelled; }
 
@@ -55,17 +61,8 @@ public:
   outcome<step_result> record(const change_set& all) const {
     TRY(check_deletions(session_, all));
     step_result out;
-    for (const auto& one : all.declared) {
-      auto live = TRY(session_.find(one.of));
-      if (!live) return failure_of(one.of, {fault::precondition, "It was deleted during the apply"});
-      auto observed = fields_of(live->metadata, one.fields);
-      std::erase_if(observed, [](const auto& field) { return field.first.back().starts_with("volatile."); });
-      auto bytes = nlohmann::json(applied_record{all.document, one.of, one.values, observed}).dump();
-      if (session_.with.db.read().get(table::counters, one.of.key()) != bytes)
-        out.more.writes.push_back({table::counters, one.of.key(), bytes});
-    }
-    for (const auto& key : all.released) out.more.writes.push_back(erase(table::counters, key));
-    step_journal deletions{caller_text(session_.head.who)};
+    out.more = TRY(record_apply(session_, all));
+    step_journal deletions{.caller = caller_text(session_.head.who), .since = last_event(), .document = all.document};
     std::ranges::copy_if(all.changes, std::back_inserter(deletions.changes),
                          [](const auto& one) { return one.action == "delete"; });
     deletions.request.method = all.document.empty() ? "" : "prune";
@@ -77,9 +74,7 @@ public:
   outcome<step_result> delete_all() {
     if (!journal_) return step_result{};
     for (const auto& one : std::exchange(journal_->changes, {})) {
-      // The record goes with its resource, so a repeat cannot delete a new one of the same name.
-      if (journal_->request.method == "prune" && !session_.with.db.read().get(table::counters, one.of.key())) continue;
-      auto done = while_unavailable(session_, [&] { return delete_resource(session_, one.of, one.created_at); });
+      auto done = while_unavailable(session_, [&] { return delete_planned(one); });
       if (!done && has_unknown_outcome(done.error())) return failure_of(one.of, done.error());
       if (!done)
         journal_->result += (journal_->result.empty() ? "" : "; ") + failure_of(one.of, done.error()).value().message;
@@ -108,6 +103,25 @@ private:
         ask_and_wait(session_.with.system, session_.with.find(role::store), propose{{{}, {std::move(one)}}}));
   }
   outcome<void> store_journal() const { return commit_write({table::meta, key_, nlohmann::json(*journal_).dump()}); }
+
+  uint64_t last_event() const { return session_.with.db.read().last_seq(); }
+
+  bool is_replaced(const resource_ref& of, uint64_t since) const {
+    return since != 0 && !is_same_since(session_.with.db, of, since);
+  }
+
+  // Neither a late deletion nor its repeat may hit a new resource of the same name.
+  outcome<void> delete_planned(const planned_change& one) const {
+    if (journal_->request.method == "prune") {
+      auto record = find_applied_record(session_.with.db.read(), one.of); // it is erased with its resource
+      if (!record) return {};
+      if (!journal_->document.empty() && !record->is_prunable_by(journal_->document))
+        return fail(fault::in_use, "Another document lists it now");
+    } else if (is_replaced(one.of, journal_->since)) {
+      return {};
+    }
+    return delete_resource(session_, one.of, one.created_at);
+  }
 
   // The values that the resource has now are those that an undo restores.
   outcome<local_request> prepare_update(planned_change& change) const {
@@ -140,7 +154,7 @@ private:
     auto request = TRY(prepare(change));
     if (!change.of.path.starts_with("/1.0/cluster/")) // those requests start no operation
       request.idempotency_key = key_ + '/' + std::to_string(attempt);
-    journal_ = step_journal{caller_text(session_.head.who), {std::move(change)}, std::move(request)};
+    journal_ = step_journal{caller_text(session_.head.who), {std::move(change)}, std::move(request), "", last_event()};
     TRY(store_journal());
     auto done = send_request();
     is_retried_ = !done && done.error().code == fault::precondition && journal_->changes.front().action == "update";
@@ -151,15 +165,27 @@ private:
   // A repeat with the same idempotency key tells the outcome of the first request. If that never arrived, the repeat
   // makes the change, so either way the outcome is known afterwards.
   outcome<void> send_request() {
-    auto& change = journal_->changes.front();
     auto done = session_.call(journal_->request);
     if (!done && has_unknown_outcome(done.error())) return tl::unexpected{done.error()};
-    bool may_have_committed = done || done.error().code == fault::backend_failed;
-    if (may_have_committed && change.action == "create")
-      if (auto live = TRY(session_.with_all_permissions().find(change.of)); live && change.of.has_data())
-        change.created_at = live->metadata.value("created_at", "");
-    journal_->result = may_have_committed ? "done" : "failed";
+    journal_->result = done ? "done" : "failed";
     return done.map([](auto&&) {});
+  }
+
+  // A request can fail after its commit, and succeed without creating anything. Only its own event proves a change.
+  outcome<std::optional<message<schema::Event>>> own_event() const {
+    const auto& change = journal_->changes.front();
+    bool may_be_late = change.action == "create" && journal_->result == "done" && is_clustered(session_.with.db.read());
+    for (int attempt = 1;; ++attempt) {
+      auto event = event_of_request(session_.with.db, journal_->since, session_.head.parent,
+                                    journal_->request.idempotency_key, change);
+      if (event || !may_be_late || attempt == late_event_seconds) return event;
+      if (!session_.api.pause(std::chrono::seconds{1})) return fail(fault::cancelled, "The daemon is stopping");
+    }
+  }
+
+  outcome<void> leave_in_place(const resource_ref& of, const std::string& why) const {
+    raise_warning(session_.with, partial_rollback, of.project, of.url(), why);
+    return {};
   }
 
   outcome<void> take_back() {
@@ -168,24 +194,47 @@ private:
       if (journal_->result.empty()) return repeated;
       TRY(store_journal());
     }
-    if (journal_->result != "done") return {};
+    auto event = TRY(own_event());
+    if (!event && journal_->result != "done") return {};
     auto session = session_.with_all_permissions();
     const auto& change = journal_->changes.front();
-    if (change.action == "update") return take_back_update(session, change);
+    uint64_t number = event ? event->read([](auto e) { return e.getSeq(); }) : 0;
+    if (is_replaced(subject_after(change), std::max(number, journal_->since)))
+      return leave_in_place(change.of, "It was renamed or deleted during the apply");
+    if (change.action == "update") return take_back_update(session, change, number);
     if (change.action == "rename") return rename_back(session, change);
     if (change.action != "create") return restore_power_state(session, change);
-    if (change.of.has_data() && change.created_at.empty()) return {}; // the request has left nothing
-    return delete_resource(session, change.of, change.created_at, true);
+    if (!event)
+      return leave_in_place(change.of, "It was not deleted, because no event shows that the apply created it");
+    return take_back_creation(session, change.of, event->read([](auto e) { return to_changes(e.getChanges()); }));
   }
 
-  static outcome<void> take_back_update(const api_session& session, const planned_change& change) {
+  outcome<void> take_back_creation(const api_session& session, const resource_ref& of,
+                                   const field_changes& committed) const {
+    if (find_applied_record(session.with.db.read(), of))
+      return leave_in_place(of, "It was not deleted, because another document lists it now");
+    if (auto alone = check_no_children(session.with.db.read(), of); !alone)
+      return leave_in_place(of, alone.error().message);
+    auto created = std::ranges::find(committed, field_path{"created_at"}, &field_change::path);
+    bool has_time = created != committed.end() && !created->is_redacted;
+    return delete_resource(session, of, has_time ? created->after.get<std::string>() : "", true);
+  }
+
+  // A value that was set after the step's own event (0: unknown) is not the step's any more.
+  outcome<void> take_back_update(const api_session& session, const planned_change& change, uint64_t event) const {
     auto reverse = reversed(change.changes);
+    auto updated = event == 0 ? std::set<field_path>{} : fields_updated_since(session.with.db, change.of, event);
+    auto is_theirs = [&](const field_change& one) {
+      auto is_same = [&](const field_path& path) { // half a device would not be valid
+        return path == one.path || (path[0] == "devices" && one.path[0] == "devices" && path[1] == one.path[1]);
+      };
+      return std::ranges::any_of(updated, is_same);
+    };
+    std::erase_if(reverse, is_theirs);
     auto done = update_fields(session, change.of, reverse);
     if (done || has_unknown_outcome(done.error()) || std::erase_if(reverse, may_only_grow) == 0) return done;
     TRY(update_fields(session, change.of, reverse));
-    raise_warning(session.with, partial_rollback, change.of.project, change.of.url(),
-                  "It keeps its new size or limits: " + done.error().message);
-    return {};
+    return leave_in_place(change.of, "It keeps its new size or limits: " + done.error().message);
   }
 
   api_session session_;

@@ -1,8 +1,11 @@
 #include "gateway/apply/change_set.hpp"
 
+#include "actors/resources/resource_id.hpp"
+#include "actors/store/change_history.hpp"
 #include "messages/config_key.hpp"
 #include "messages/percent.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/sha256.hpp"
 #include "runtime/base/text.hpp"
 
 namespace troupe {
@@ -36,10 +39,7 @@ outcome<bool> goes_with_project(const api_session& session, const resource_ref& 
 outcome<void> check_deletion(const api_session& session, const resource_ref& of, const std::set<std::string>& leaving) {
   auto found = TRY(session.with_all_permissions().find(of));
   if (!found) return {};
-  if (auto allowed =
-          session.call({"DELETE", of.url() + (of.url().find('?') == std::string::npos ? "?" : "&") + "plan=true"});
-      !allowed && (allowed.error().code == fault::forbidden || allowed.error().code == fault::not_found))
-    return tl::unexpected{allowed.error()};
+  if (!TRY(session.may("DELETE", of))) return fail(fault::forbidden, "not authorized");
   auto config = found->metadata.value("expanded_config", config_map{});
   if (of.type == "instance" && is_true(get(config, "security.protection.delete")))
     return fail(fault::forbidden, "It is protected from deletion (security.protection.delete)");
@@ -50,6 +50,14 @@ outcome<void> check_deletion(const api_session& session, const resource_ref& of,
                                      (session.head.who.level == trust::full ? user.get<std::string>() : "something") +
                                      " uses it");
   return {};
+}
+
+std::string dry_run_target(const std::string& url) {
+  return url + (url.find('?') == std::string::npos ? "?plan=true" : "&plan=true");
+}
+
+void fill_urls(capnp::List<capnp::Text>::Builder into, const std::vector<resource_ref>& from) {
+  for (unsigned i = 0; i < into.size(); ++i) into.set(i, from[i].url());
 }
 
 } // namespace
@@ -73,6 +81,19 @@ bool resource_ref::has_data() const {
   return has_word("instance instance_snapshot instance_backup image storage_pool storage_bucket storage_volume "
                   "storage_volume_snapshot storage_volume_backup",
                   type);
+}
+
+bool change_set::includes(std::string_view action, const resource_ref& of) const {
+  return std::ranges::any_of(changes, [&](const planned_change& one) {
+    return one.action == action && one.of.path == of.path && one.of.project == of.project;
+  });
+}
+
+std::string change_set::deletions_digest() const {
+  std::set<std::string> deleted;
+  for (const auto& one : changes)
+    if (one.action == "delete") deleted.insert(one.of.url() + ' ' + one.created_at);
+  return sha256_hex(joined(deleted, "\n"));
 }
 
 std::shared_ptr<saga> saga_of(const std::shared_ptr<const change_set>& changes, std::shared_ptr<const header> head) {
@@ -108,12 +129,14 @@ message<schema::ChangePlan> shown_plan(const change_set& changes) {
       list[i].setName(one.of.type == "server" ? "" : one.of.name());
       list[i].setUrl(one.of.url());
       list[i].setLosesData(one.action == "delete" && one.of.has_data());
-      fill(list[i].initChanges(count(one.changes)), one.changes);
+      fill(list[i].initChanges(count(one.changes)), with_secrets_redacted(one.changes));
     }
     out.setUnchanged(static_cast<uint32_t>(
         std::ranges::count_if(changes.declared, [&](const auto& one) { return !touched.contains(one.of.key()); })));
-    auto unlisted = out.initUnlisted(count(changes.unlisted));
-    for (unsigned i = 0; i < unlisted.size(); ++i) unlisted.set(i, changes.unlisted[i].url());
+    fill_urls(out.initUnlisted(count(changes.unlisted)), changes.unlisted);
+    fill_urls(out.initAdopted(count(changes.adopted)), changes.adopted);
+    fill_urls(out.initReleased(count(changes.released)), changes.released);
+    out.setDeletionsDigest(changes.deletions_digest());
   });
 }
 
@@ -125,10 +148,19 @@ outcome<std::optional<local_reply>> api_session::find(const resource_ref& of) co
 }
 
 outcome<std::string> api_session::dry_run(local_request request) const {
-  request.target += request.target.find('?') == std::string::npos ? "?plan=true" : "&plan=true";
+  request.target = dry_run_target(request.target);
   auto plan = TRY(call(request)).metadata;
   if (plan.value("possible", false)) return plan.value("location", "");
   return fail(fault::invalid, plan.value("/restrictions/0/message"_json_pointer, "The request would be refused"));
+}
+
+// A request is authorized before it is routed or planned, so any later refusal means yes.
+outcome<bool> api_session::may(const std::string& method, const resource_ref& of) const {
+  if (head.who.level == trust::full) return true;
+  auto planned = call({method, dry_run_target(of.url())});
+  if (planned) return true;
+  if (planned.error().code == fault::cancelled) return tl::unexpected{planned.error()};
+  return planned.error().code != fault::forbidden && planned.error().code != fault::not_found;
 }
 
 api_session api_session::with_all_permissions() const {
@@ -155,6 +187,19 @@ tl::unexpected<error> failure_of(const resource_ref& of, const error& why) {
   return fail(why.code, of.title() + ": " + why.message, of.url());
 }
 
+outcome<void> check_no_children(const snapshot& records, const resource_ref& of, const change_set& planned) {
+  for (const auto& kind : resource_kinds()) {
+    if (kind.parent != of.type) continue;
+    for (const auto& key : keys_of(records, table_of(kind), in_project(of.project, of.name()) + '/')) {
+      resource_ref child{std::string{kind.type}, of.project, resource_id::of_key(kind, key).url()};
+      if (!planned.includes("delete", child))
+        return fail(fault::in_use,
+                    "Its " + kind.noun() + " \"" + child.name() + "\" would be deleted with it; delete that first");
+    }
+  }
+  return {};
+}
+
 outcome<void> check_deletions(const api_session& session, const change_set& changes,
                               const std::set<std::string>& changing) {
   auto leaving = changing;
@@ -164,9 +209,12 @@ outcome<void> check_deletions(const api_session& session, const change_set& chan
       if (one.of.type == "project")
         leaving.insert(resource_ref{"profile", one.of.name(), "/1.0/profiles/default"}.key());
     }
-  for (const auto& one : changes.changes)
-    if (one.action == "delete")
-      if (auto good = check_deletion(session, one.of, leaving); !good) return failure_of(one.of, good.error());
+  for (const auto& one : changes.changes) {
+    if (one.action != "delete") continue;
+    auto good = check_deletion(session, one.of, leaving);
+    if (good) good = check_no_children(session.with.db.read(), one.of, changes);
+    if (!good) return failure_of(one.of, good.error());
+  }
   return {};
 }
 

@@ -46,19 +46,17 @@ struct change_set {
   std::string document = {};             // PROJECT/NAME
   std::vector<declared_resource> declared = {};
   std::vector<resource_ref> unlisted = {}; // managed by the document, but no longer in it
-  std::vector<std::string> released = {};  // keys of records that it no longer needs
+  std::vector<resource_ref> released = {}; // no longer in it, and not its to prune
+  std::vector<resource_ref> adopted = {};  // in it for the first time, but not new
+
+  bool includes(std::string_view action, const resource_ref& of) const;
+  /// Identifies the resources that it deletes.
+  std::string deletions_digest() const;
 };
 
 std::shared_ptr<saga> saga_of(const std::shared_ptr<const change_set>& changes, std::shared_ptr<const header> head);
+/// With the secrets redacted.
 message<schema::ChangePlan> shown_plan(const change_set& changes);
-
-/// What the last apply has stored about a resource.
-struct applied_record {
-  std::string document;
-  resource_ref of;
-  field_values declared, observed;
-};
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(applied_record, document, of, declared, observed)
 
 /// The REST API in the name of one caller. Its calls block.
 struct api_session {
@@ -71,6 +69,8 @@ struct api_session {
   outcome<std::optional<local_reply>> find(const resource_ref& of) const;
   /// Why the server would refuse the request. On success, the cluster member that would serve it, or "".
   outcome<std::string> dry_run(local_request request) const;
+  /// Whether the resource's route lets the caller use this method, whatever the request's body.
+  outcome<bool> may(const std::string& method, const resource_ref& of) const;
   api_session with_all_permissions() const;
 };
 
@@ -80,6 +80,10 @@ local_request update_request(const resource_ref& of, const local_reply& current,
 std::string power_state_of(const nlohmann::json& instance);
 /// Puts the resource's title in front of an error.
 tl::unexpected<error> failure_of(const resource_ref& of, const error& why);
+
+/// Refuses if the deletion of `of` would also delete a resource below it, such as a zone's record, that `planned` does
+/// not delete.
+outcome<void> check_no_children(const snapshot& records, const resource_ref& of, const change_set& planned = {});
 
 /// Whether the caller may delete these, and nothing else uses them. Users that are in `changing` do not count.
 outcome<void> check_deletions(const api_session& session, const change_set& changes,

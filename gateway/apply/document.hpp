@@ -39,7 +39,7 @@ outcome<apply_document> parse_document(std::string_view text, const std::string&
 /// whether it would accept the changes that do not depend on earlier ones.
 outcome<change_set> plan_document(const api_session& session, schema::ApplyPost::Reader post, bool validates);
 
-/// The document of what the caller can see in the session's project, or in all projects.
+/// The document of what the caller can see in the session's project, or in all projects. Secrets are redacted.
 outcome<nlohmann::json> export_document(const api_session& session, bool all_projects);
 
 } // namespace troupe

@@ -1,6 +1,8 @@
 #include "gateway/apply/document.hpp"
 
 #include "actors/records/project_homes.hpp"
+#include "actors/store/change_history.hpp"
+#include "messages/config_key.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
@@ -28,9 +30,19 @@ nlohmann::json exported_entry(const document_list& list, const nlohmann::json& l
   nlohmann::json out{{list.name_field, live[list.name_field]}};
   for (const auto& [path, value] : fields_of(live, list.fields + ' ' + list.fixed))
     if (path[0] != "config" || !(path[1].starts_with("volatile.") || path[1].starts_with("image.")))
-      set_field(out, path, value);
+      set_field(out, path, is_secret_value(path, value) ? nlohmann::json(redacted_value) : value);
   if (list.type == "instance") add_instance_fields(out, live);
   return out;
+}
+
+// GET omits some secrets for a viewer. Without their placeholders, the apply of its export would unset them.
+outcome<void> add_omitted_secrets(const api_session& session, const resource_ref& of, nlohmann::json& entry) {
+  if (session.head.who.level == trust::full || !has_word("network network_zone", of.type)) return {};
+  auto whole = TRY(session.with_all_permissions().find(of));
+  if (!whole) return {};
+  for (const auto& [path, value] : fields_of(whole->metadata, "config"))
+    if (is_secret_value(path, value)) set_field(entry, path, redacted_value);
+  return {};
 }
 
 std::vector<std::string> parents_in(const api_session& session, const nlohmann::json& document,
@@ -49,7 +61,10 @@ outcome<void> export_list(const api_session& session, nlohmann::json& document, 
   for (const auto& parent : parents_in(session, document, list, project))
     for (const auto& live : TRY(list_collection(session, list.ref(project, parent, "")))) {
       if (!live.value("managed", true) || live.value("ephemeral", false)) continue;
+      auto name = live.value(list.name_field, "");
+      if (name.find('/') != std::string::npos) continue; // a snapshot among the volumes
       auto entry = exported_entry(list, live);
+      TRY(add_omitted_secrets(session, list.ref(project, parent, name), entry));
       entry["project"] = project;
       if (!parent.empty()) entry[list.parent] = parent;
       document[list.name].push_back(std::move(entry));

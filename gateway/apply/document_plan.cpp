@@ -2,7 +2,8 @@
 
 #include "actors/records/cluster_features.hpp"
 #include "actors/records/project_homes.hpp"
-#include "gateway/views/event_scope.hpp"
+#include "actors/store/change_history.hpp"
+#include "gateway/apply/applied_record.hpp"
 #include "messages/config_key.hpp"
 #include "messages/try.hpp"
 
@@ -19,6 +20,28 @@ bool is_set_by_server(const field_path& path) {
   return path[0] == "config" && (path.back().starts_with("volatile.") || path.back().starts_with("image."));
 }
 
+/// An export has this in place of a secret.
+bool is_placeholder(const field_path& path, const nlohmann::json& value) {
+  return path.size() > 1 && value == redacted_value;
+}
+
+outcome<void> check_placeholders(const field_values& declared, const field_values& live) {
+  for (const auto& [path, value] : declared)
+    if (is_placeholder(path, value) && !live.contains(path))
+      return fail(fault::invalid, field_name(path) + " is " + redacted_value +
+                                      ", but the server has no value to keep; put the secret into the document");
+  return {};
+}
+
+/// Whether a client that may not change the resource may still plan and apply the entry. It must be what the record
+/// has already, and the comparison must not confirm a guess of a secret that GET hides.
+bool repeats_last_apply(const field_values& declared, const applied_record* last, const field_values& live) {
+  return last != nullptr && last->declared == declared && std::ranges::none_of(declared, [&](const auto& field) {
+           const auto& [path, value] = field;
+           return is_secret_value(path, value) && !is_placeholder(path, value) && !live.contains(path);
+         });
+}
+
 /// The value that a field is to have. The server completes and normalizes what it is given, so a field that the
 /// document has not changed since `last` keeps the value that it had after that apply.
 nlohmann::json wanted_value(const field_path& path, const field_values& declared, const applied_record* last,
@@ -26,11 +49,14 @@ nlohmann::json wanted_value(const field_path& path, const field_values& declared
   const auto& now = value_at(live, path);
   bool was_declared = last != nullptr && last->declared.contains(path);
   if (auto at = declared.find(path); at != declared.end()) {
+    if (is_placeholder(path, at->second)) return now;
     if (was_declared && last->declared.at(path) == at->second) return value_at(last->observed, path);
     bool keeps_choice = !was_declared && at->second == "auto" && path.back().ends_with(".address") && now.is_string();
     return keeps_choice && now != "none" ? now : at->second;
   }
   if (was_declared) return path[0] == "profiles" ? nlohmann::json::array({"default"}) : nlohmann::json{};
+  // Only a document that names this key changes the protection.
+  if (path.back() == "security.protection.delete") return now;
   if (path[0] == "devices" && declares_device(declared, path[1]) &&
       (last == nullptr || !declares_device(last->declared, path[1])))
     return {};
@@ -91,8 +117,8 @@ public:
 private:
   void read_applied_records() {
     session_.with.db.read().scan(table::counters, applied_prefix, [&](std::string_view key, std::string_view bytes) {
-      auto record = nlohmann::json::parse(bytes).get<applied_record>();
-      if (record.document == out_.document) applied_.emplace(key, std::move(record));
+      auto record = applied_record::parse(bytes);
+      if (record.listings.contains(out_.document)) applied_.emplace(key, std::move(record));
       return true;
     });
   }
@@ -120,16 +146,23 @@ private:
     if (!live) return plan_new(entry);
     TRY(check_fixed_fields(entry, live->metadata));
     auto at = applied_.find(entry.of.key());
-    const auto* last = at == applied_.end() ? nullptr : &at->second;
-    if (last == nullptr && !session_.head.who.may("can_edit", guard_of_path(entry.of.project, entry.of.path)))
-      return fail(fault::forbidden, "not authorized");
+    const auto* last = at != applied_.end() && at->second.document == out_.document ? &at->second : nullptr;
+    auto fields = fields_of(live->metadata, entry.fields);
+    bool may_edit = TRY(session_.may("PUT", entry.of));
+    if (!may_edit && !repeats_last_apply(entry.values, last, fields)) return fail(fault::forbidden, "not authorized");
+    if (may_edit) TRY(check_placeholders(entry.values, fields));
+    if (at == applied_.end() && !document_.name.empty()) out_.adopted.push_back(entry.of);
     if (entry.values.contains({"state"})) plan_power(entry, power_state_of(live->metadata), last);
-    auto changes = changes_of_entry(entry, last, fields_of(live->metadata, entry.fields));
+    auto changes = changes_of_entry(entry, last, fields);
+    if (!may_edit) // a secret that GET hides is not drift
+      std::erase_if(changes,
+                    [](const auto& one) { return one.before.is_null() && is_secret_value(one.path, one.after); });
     if (changes.empty()) return {};
     return add_change(entry, {"update", entry.of, changes}, update_request(entry.of, *live, changes));
   }
 
   outcome<void> plan_new(const document_entry& entry) {
+    TRY(check_placeholders(entry.values, {}));
     auto changes = changes_of_entry(entry, nullptr, {});
     if (entry.of.type == "profile" && entry.of.name() == "default") // it comes with its project
       return add_change(entry, {.action = "update", .of = entry.of, .changes = changes, .overwrites = true}, {});
@@ -165,23 +198,38 @@ private:
     return {};
   }
 
+  // The default profile is deleted with its project.
+  outcome<void> check_default_profile(const resource_ref& project) const {
+    resource_ref profile{"profile", project.name(), "/1.0/profiles/default"};
+    auto listings = find_applied_record(session_.with.db.read(), profile).value_or(applied_record{}).listings;
+    std::erase_if(listings, [&](const auto& one) { return one.first == out_.document || one.first.ends_with('/'); });
+    auto is_profile = [&](const auto& one) { return one.of.key() == profile.key(); };
+    if (listings.empty() && std::ranges::none_of(out_.declared, is_profile)) return {};
+    return failure_of(project, {fault::in_use, "It cannot be deleted while a document lists its default profile"});
+  }
+
   // Users before what they use: the reverse of the order of creation.
   outcome<void> plan_unlisted(bool prunes) {
     const auto& lists = document_lists();
     // The resources of project default go last, because other projects may use them.
-    std::multimap<std::tuple<bool, ptrdiff_t, size_t>, resource_ref, std::greater<>> ordered;
+    std::multimap<std::tuple<bool, ptrdiff_t, size_t>, planned_change, std::greater<>> ordered;
     for (const auto& [key, record] : applied_) {
       bool is_permanent = record.of.name() == "default" && has_word("project profile", record.of.type);
-      auto live = is_permanent ? std::nullopt : TRY(session_.find(record.of));
+      if (is_permanent || !record.is_prunable_by(out_.document)) {
+        if (TRY(session_.may("PUT", record.of))) out_.released.push_back(record.of);
+        continue;
+      }
+      auto live = TRY(session_.find(record.of));
+      if (!live) continue;
       auto list = std::ranges::find(lists, record.of.type, &document_list::type) - lists.begin();
-      if (live)
-        ordered.emplace(std::tuple{record.of.project != "default", list, SIZE_MAX - live->metadata["used_by"].size()},
-                        record.of);
-      if (is_permanent) out_.released.push_back(key);
+      ordered.emplace(
+          std::tuple{record.of.project != "default", list, SIZE_MAX - live->metadata["used_by"].size()},
+          planned_change{.action = "delete", .of = record.of, .created_at = live->metadata.value("created_at", "")});
     }
     for (const auto& [_, one] : ordered) {
-      if (prunes) out_.changes.push_back({"delete", one});
-      if (!prunes) out_.unlisted.push_back(one);
+      if (prunes && one.of.type == "project") TRY(check_default_profile(one.of));
+      if (prunes) out_.changes.push_back(one);
+      if (!prunes) out_.unlisted.push_back(one.of);
     }
     return {};
   }
@@ -202,7 +250,11 @@ outcome<change_set> plan_document(const api_session& session, schema::ApplyPost:
   if (post.getPrune() && document.name.empty())
     return fail(fault::invalid, "Only a document with a \"name\" can be pruned: the name identifies its resources");
   TRY(check_known_to_all(session.with.db.read(), {{}, {{table::counters, std::string{applied_prefix}, ""}}}));
-  return document_planner{session, std::move(document), validates}.plan(post.getPrune());
+  auto changes = TRY(document_planner(session, std::move(document), validates).plan(post.getPrune()));
+  if (auto confirmed = view(post.getDeletionsDigest()); !confirmed.empty() && confirmed != changes.deletions_digest())
+    return fail(fault::precondition, "The resources to delete have changed since the plan was shown, so nothing was "
+                                     "changed; apply the document again");
+  return changes;
 }
 
 } // namespace troupe

@@ -75,11 +75,18 @@ outcome<void> update_fields(const api_session& session, const resource_ref& of, 
   });
 }
 
+resource_ref subject_after(const planned_change& change) {
+  auto out = change.of;
+  if (change.action != "rename") return out;
+  const auto& name = change.changes.front();
+  out.path.replace(out.path.size() - name.before.get<std::string>().size(), std::string::npos,
+                   name.after.get<std::string>());
+  return out;
+}
+
 outcome<void> rename_back(const api_session& session, const planned_change& change) {
   const auto& name = change.changes.front();
-  auto renamed = change.of;
-  renamed.path.replace(renamed.path.size() - name.before.get<std::string>().size(), std::string::npos,
-                       name.after.get<std::string>());
+  auto renamed = subject_after(change);
   return send_for_effect(session, {"POST", renamed.url(), {{"name", name.before}, {"server_name", name.before}}});
 }
 
@@ -87,6 +94,7 @@ outcome<void> delete_resource(const api_session& session, const resource_ref& of
                               bool is_unprotected) {
   return with_current(session, of, [&](const local_reply& live) -> outcome<void> {
     if (!created_at.empty() && live.metadata.value("created_at", "") != created_at) return {};
+    TRY(check_no_children(session.with.db.read(), of));
     if (of.type == "instance") TRY(prepare_instance_deletion(session, of, live.metadata, is_unprotected));
     if (of.type == "project") TRY(delete_cached_images(session, of.name()));
     return send_for_effect(session, {"DELETE", of.url()});

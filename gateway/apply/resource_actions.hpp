@@ -12,6 +12,8 @@ local_request power_request(const resource_ref& instance, const std::string& act
 outcome<void> restore_power_state(const api_session& session, const planned_change& change);
 
 outcome<void> update_fields(const api_session& session, const resource_ref& of, const field_changes& changes);
+/// The change's resource, under its new name if that is a rename.
+resource_ref subject_after(const planned_change& change);
 outcome<void> rename_back(const api_session& session, const planned_change& change);
 
 /// Stops an instance first, and deletes the cached images of a project. Unless `created_at` is empty, a resource with

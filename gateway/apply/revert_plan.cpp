@@ -2,6 +2,8 @@
 
 #include "actors/events/subscription.hpp"
 #include "actors/records/members.hpp"
+#include "actors/store/change_history.hpp"
+#include "gateway/apply/resource_trail.hpp"
 #include "gateway/views/event_scope.hpp"
 #include "messages/config_key.hpp"
 #include "messages/resource_kinds.hpp"
@@ -39,24 +41,47 @@ outcome<message<schema::Event>> find_event(const api_session& session, const std
   return *event;
 }
 
-resource_ref subject_of_event(schema::Event::Reader event) {
-  auto action = view(event.getAction());
-  std::string type{action.substr(0, action.rfind('-'))}, path{path_of_source(event)};
-  std::ranges::replace(type, '-', '_');
-  if (type == "config") type = "server";
-  if (type == "auth_group") type = "group";
-  auto guard = guard_of_path(view(event.getProject()), path);
-  return {type, guard.type == "project" ? "" : guard.project, path};
-}
-
 tl::unexpected<error> irreversible(const std::string& why) { return fail(fault::unsupported, why); }
 
-std::string shown_value(const nlohmann::json& value) { return value.is_null() ? "unset" : value.dump(); }
+std::string shown_value(const field_path& path, const nlohmann::json& value) {
+  if (value.is_null()) return "unset";
+  return is_secret_value(path, value) ? redacted_value : value.dump();
+}
+
+// A deleted resource is created again, so it is the resources around it that must be the same.
+outcome<void> check_same_subject(const api_session& session, const resource_ref& of, schema::Event::Reader event) {
+  bool is_deleted = view(event.getAction()).ends_with("-deleted");
+  if (!is_resource_type(of.type) || (is_deleted ? of.has_data() : !TRY(session.find(of)))) return {};
+  const auto& db = session.with.db;
+  bool is_in_project = is_in_same_project(db.read(), of, event);
+  if (is_in_project && is_same_since(db, is_deleted ? of.collection() : of, event.getSeq())) return {};
+  return fail(fault::precondition, is_deleted ? "Its project or parent was deleted or renamed since the event"
+                                              : "It is another one of the same name");
+}
+
+// A move to another project is announced as a creation and a deletion, in one commit.
+bool is_move_between_projects(const snapshot& records, schema::Event::Reader created) {
+  auto next = load<schema::Event>(records, table::events, event_key(created.getSeq() + 1));
+  return next && next->read([&](schema::Event::Reader e) {
+    return view(e.getAction()) == "instance-deleted" && e.getOperation() == created.getOperation();
+  });
+}
 
 outcome<void> check_not_redacted(const field_changes& changes) {
   for (const auto& one : changes)
     if (one.is_redacted && !one.before.is_null())
       return irreversible("The old value of " + field_name(one.path) + " is secret or too long, and was not recorded");
+  return {};
+}
+
+// A redacted value cannot be compared, and the revert would unset its successor for good.
+outcome<void> check_secrets_unchanged(const api_session& session, const resource_ref& of, uint64_t event,
+                                      const field_changes& reverse) {
+  if (std::ranges::none_of(reverse, &field_change::is_redacted)) return {};
+  auto updated = fields_updated_since(session.with.db, of, event);
+  for (const auto& one : reverse)
+    if (one.is_redacted && updated.contains(one.path))
+      return fail(fault::precondition, field_name(one.path) + " has changed again; force the revert to unset it");
   return {};
 }
 
@@ -67,7 +92,8 @@ outcome<field_changes> remaining_reverse(const field_changes& changes, const nlo
     auto now = value_at(fields_of(live, one.path[0]), one.path);
     if (now == one.after && !(one.is_redacted && one.after.is_null() && live.contains("secrets"))) continue;
     if (now != one.before && !one.is_redacted && !force)
-      return fail(fault::precondition, field_name(one.path) + " has changed again and is " + shown_value(now) +
+      return fail(fault::precondition, field_name(one.path) + " has changed again and is " +
+                                           shown_value(one.path, now) +
                                            " now; revert the later change first, or force the revert");
     if (!one.is_redacted) one.before = now;
     if (one.is_redacted && live.contains("secrets")) one.after = ""; // a sink keeps a secret that a PUT omits
@@ -87,6 +113,7 @@ outcome<planned_changes> revert_update(const api_session& session, resource_ref 
   if (!live) return fail(fault::not_found, "It no longer exists");
   auto reverse = TRY(remaining_reverse(changes, live->metadata, force));
   if (reverse.empty()) return planned_changes{};
+  if (!force) TRY(check_secrets_unchanged(session, of, event.getSeq(), reverse));
   if (!of.path.starts_with("/1.0/cluster/")) TRY(session.dry_run(update_request(of, *live, reverse)));
   return planned_changes{{.action = "update", .of = of, .changes = reverse, .overwrites = force}};
 }
@@ -95,19 +122,24 @@ outcome<planned_changes> revert_creation(const api_session& session, const resou
                                          schema::Event::Reader event, bool force) {
   auto live = TRY(session.find(of));
   if (!live) return planned_changes{};
+  if (is_move_between_projects(session.with.db.read(), event))
+    return irreversible("It was moved here from another project; move it back instead");
   auto changes = to_changes(event.getChanges());
   auto created = std::ranges::find(changes, field_path{"created_at"}, &field_change::path);
   if (of.has_data() && created == changes.end())
     return irreversible("The event does not identify it beyond its name; delete it directly");
   if (created != changes.end() && created->after != live->metadata["created_at"])
     return fail(fault::precondition, "It is another one of the same name");
-  if (!of.has_data() && find_resource_kind(of.type) != nullptr) TRY(remaining_reverse(changes, live->metadata, force));
+  if (!of.has_data() && find_resource_kind(of.type) != nullptr) {
+    auto reverse = TRY(remaining_reverse(changes, live->metadata, force));
+    if (!force) TRY(check_secrets_unchanged(session, of, event.getSeq(), reverse));
+  }
   return planned_changes{
       {.action = "delete", .of = of, .created_at = created == changes.end() ? "" : created->after.get<std::string>()}};
 }
 
 outcome<planned_changes> revert_deletion(const api_session& session, const resource_ref& of,
-                                         schema::Event::Reader event) {
+                                         schema::Event::Reader event, bool force) {
   if (of.has_data()) return irreversible("Its data was deleted; restore it from a backup");
   const auto* kind = find_resource_kind(of.type);
   if (kind == nullptr) return irreversible("The history does not hold all that is needed to create it again");
@@ -116,6 +148,11 @@ outcome<planned_changes> revert_deletion(const api_session& session, const resou
     return irreversible("The event records no old values");
   TRY(check_not_redacted(changes));
   if (TRY(session.find(of))) return fail(fault::already_exists, "It exists again");
+  auto is_loss = [](const field_change& one) { return one.path[0] == deleted_with_field; };
+  if (auto lost = std::ranges::find_if(changes, is_loss); lost != changes.end() && !force)
+    return irreversible("The history does not hold the " + lost->path.back() + " that were deleted with it (" +
+                        lost->before.dump() + "); force the revert to create it without them");
+  std::erase_if(changes, is_loss);
   nlohmann::json body{{kind->name_field, of.name()}};
   for (const auto& one : changes)
     if (!one.is_member_only) set_field(body, one.path, one.before);
@@ -150,12 +187,14 @@ outcome<planned_changes> revert_power(const api_session& session, const resource
 outcome<planned_changes> revert_event(const api_session& session, const resource_ref& of, schema::Event::Reader event,
                                       bool force) {
   auto action = view(event.getAction());
+  TRY(check_same_subject(session, of, event));
   for (const auto& row : power_reverses)
     if (row.event == action) return revert_power(session, of, row);
   if (action.ends_with("-updated")) return revert_update(session, of, event, force);
   if (action.ends_with("-renamed")) return revert_rename(session, of, event);
-  if (action.ends_with("-created") && of.path != "/1.0/cloud") return revert_creation(session, of, event, force);
-  if (action.ends_with("-deleted") && !action.ends_with("-file-deleted")) return revert_deletion(session, of, event);
+  if (action.ends_with("-created") && is_resource_type(of.type)) return revert_creation(session, of, event, force);
+  if (action.ends_with("-deleted") && !action.ends_with("-file-deleted"))
+    return revert_deletion(session, of, event, force);
   return irreversible("An event of the type " + std::string{action} + " cannot be reverted");
 }
 

@@ -7,6 +7,7 @@ import unittest
 
 from cluster_e2e import ClusterTest
 from https_e2e import Client
+from resource_state import state_of
 from troupe_e2e import eventually, run, sha256
 
 
@@ -275,6 +276,26 @@ class OneSystem(ClusterTest):
         metrics = self.m1.request("GET", "/1.0/metrics?target=m3")[1].decode()
         self.assertEqual([member for member, name in self.names.items() if name in metrics], ["m3"])
         self.assertIn("default", self.m1.get("/1.0/cluster/members/m2/state")["storage_pools"])
+
+    def test_apply_and_revert_follow_resources_on_all_members(self):
+        def revert(action):
+            events = lambda: [one for one in self.m2.get("/1.0/events/history?type=lifecycle&limit=10000") if one["metadata"]["action"] == action]
+            return self.m2.outcome("POST", f"/1.0/events/history/{eventually(events, action)[-1]['cursor']}/revert", {})[1]
+
+        network, before = "n" + self.m1.tag, state_of(self.m1)
+        instances = [{"name": self.m1.name(f"new-{member}"), "target": member, "source": {"type": "none"}, "state": "stopped"} for member in self.names]
+        document = {"name": "all", "instances": instances, "storage_volumes": [{"name": member, "pool": "default", "target": member} for member in self.names],
+                    "networks": [{"name": network, "config": {"ipv4.address": "none", "ipv6.address": "none"}}]}
+        broken = {**document, "instances": [*instances, {"name": "broken", "image": "missing"}]}
+        self.assertIn("broken", self.m1.outcome("POST", "/1.0/apply", {"document": broken})[1])
+        self.assertEqual(state_of(self.m1), before)
+        self.m1.must("POST", "/1.0/apply", {"document": document})
+        self.m2.must("PATCH", f"/1.0/networks/{network}", {"description": "changed"})
+        self.assertEqual(revert("network-updated"), "")
+        self.m1.must("POST", "/1.0/apply", {"document": {"name": "all"}, "prune": True})
+        self.assertEqual(state_of(self.m1), before)
+        self.assertIn("cannot be reverted", revert("cluster-token-created"))  # its URL is that of the member
+        self.assertEqual(len(self.m1.get("/1.0/cluster/members")), 3)
 
     def test_a_renamed_member_keeps_its_instances(self):
         self.refused(self.m1, "cluster", "rename", "m3", "m2", saying="already")

@@ -6,7 +6,7 @@ import random
 import unittest
 
 from resource_state import must, state_of
-from troupe_e2e import DaemonTest
+from troupe_e2e import BIN, Daemon, DaemonTest, run
 
 
 class Revert(DaemonTest):
@@ -44,6 +44,78 @@ class Revert(DaemonTest):
         self.assertEqual({one["new"] for one in changed["metadata"]["changes"]}, {"[redacted]"})
         self.assertNotIn("-secret", json.dumps(self.events()))
         self.assertIn("secret", self.daemon.troupe("revert", str(self.number(changed)), check=False).stderr)
+        first = [one for one in self.events() if one["metadata"]["action"] == "config-updated"][-2]
+        self.assertIn("changed again", self.revert(first).stderr)
+        self.assertEqual(self.daemon.get("/1.0")["config"]["user.api_token"], "second-secret")
+
+    def revert(self, event, *words):
+        return self.daemon.troupe("revert", str(self.number(event)), "--yes", *words, check=False)
+
+    def test_an_event_is_not_reverted_on_another_resource_of_the_same_name(self):
+        for collection, more in (("/1.0/instances", {"source": {"type": "none"}}), ("/1.0/profiles", {}), ("/1.0/projects", {}),
+                                 ("/1.0/storage-pools/default/volumes/custom", {})):
+            for method in ("DELETE", "POST"):
+                name, start = self.daemon.name(method.lower()), self.number()
+                url = f"{collection}/{name}"
+                must(self.daemon, "POST", collection, {"name": name, "description": "first", **more})
+                must(self.daemon, "POST", url, {"name": name + "-away"})
+                must(self.daemon, "POST", url + "-away", {"name": name})
+                must(self.daemon, "PATCH", url, {"config": {"user.a": "1"}})
+                events = [one for one in self.events(start) if one["metadata"]["source"] == url and one["metadata"].get("changes")]
+                must(self.daemon, method, url, {"name": name + "-away"})
+                must(self.daemon, "POST", collection, {"name": name, "config": {"user.a": "1"}, **more})
+                self.assertEqual(len(events), 3)
+                for event in events:
+                    self.assertIn("same name", self.revert(event, "--force").stderr, event)
+                self.assertEqual(self.daemon.get(url)["config"]["user.a"], "1")
+                for left in (url, url + "-away"):
+                    self.daemon.outcome("DELETE", left)
+
+    def test_children_are_neither_deleted_nor_omitted_silently(self):
+        zone = "/1.0/network-zones/a.test"
+        must(self.daemon, "POST", "/1.0/network-zones", {"name": "a.test"})
+        for name in ("www", "mail"):
+            must(self.daemon, "POST", f"{zone}/records", {"name": name})
+        must(self.daemon, "DELETE", f"{zone}/records/mail")
+        self.assertIn('"www" would be deleted', self.revert(self.last("network-zone-created")).stderr)
+        self.daemon.get(f"{zone}/records/www")
+        must(self.daemon, "DELETE", zone)
+        deleted = self.last("network-zone-deleted")
+        self.assertIn("network_zone_records", self.revert(deleted).stderr)
+        must(self.daemon, "POST", "/1.0/network-zones", {"name": "a.test"})
+        self.assertIn("parent", self.revert(self.last("network-zone-record-deleted")).stderr)
+        must(self.daemon, "DELETE", zone)
+        self.assertEqual(self.revert(deleted, "--force").returncode, 0)
+        must(self.daemon, "DELETE", zone)
+
+    def test_events_in_other_projects(self):
+        name, volumes = self.daemon.name("moved"), "/1.0/storage-pools/default/volumes/custom"
+        for own in ("true", "false"):
+            must(self.daemon, "POST", "/1.0/projects", {"name": "team", "config": {"features.profiles": "false", "features.storage.volumes": own}})
+            must(self.daemon, "POST", f"{volumes}?project=team", {"name": "data"})
+            self.assertEqual(self.revert(self.last("storage-volume-created")).returncode, 0)
+            self.assertEqual(self.daemon.request("GET", f"{volumes}/data?project=team")[0], 404)
+            must(self.daemon, "POST", "/1.0/instances?project=team", {"name": name, "source": {"type": "none"}})
+            must(self.daemon, "POST", f"/1.0/instances/{name}?project=team", {"name": name, "project": "default", "migration": True})
+            self.assertIn("move it back", self.revert(self.last("instance-created")).stderr)
+            must(self.daemon, "DELETE", f"/1.0/instances/{name}")
+            must(self.daemon, "DELETE", "/1.0/projects/team")
+
+    def test_a_number_of_the_history_is_not_sent_to_another_server(self):
+        def installed(*words, **env):
+            """In a mount namespace in which this daemon has the default directory."""
+            script = 'mount -t tmpfs lib /var/lib && ln -s "$0" /var/lib/troupe && exec "$@"'
+            return run("unshare", "-m", "sh", "-c", script, self.daemon.dir, BIN / "troupe", *words, check=False, env={**far.env, "TROUPE_DIR": "", "LXD_DIR": "", **env})
+
+        far = Daemon("dir").start()
+        self.addCleanup(far.close)
+        (far.conf / "config.yml").write_text(f"default-remote: far\nremotes:\n  far:\n    addr: unix://{far.dir}/unix.socket\n")
+        must(far, "POST", "/1.0/profiles", {"name": "there"})
+        number = str(self.number(far.get("/1.0/events/history?type=lifecycle")[-1]))
+        self.assertIn(f"troupe revert far:{number}", installed("revert", number).stderr)
+        self.assertIn(f"--dir {far.dir}", installed("revert", number, LXD_DIR=str(far.dir)).stderr)
+        far.get("/1.0/profiles/there")
+        self.assertIn("delete profile there", installed("revert", f"far:{number}").stdout)
 
     def random_change(self, chance, serial):
         """A request that the server may refuse: what it names may not exist."""

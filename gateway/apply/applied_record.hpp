@@ -1,0 +1,24 @@
+#pragma once
+
+#include "gateway/apply/change_set.hpp"
+
+namespace troupe {
+
+/// What applies have stored about a resource. A document is PROJECT/NAME, and its name may be empty.
+struct applied_record {
+  std::string document; // of the last apply, which has left `declared` and `observed`
+  resource_ref of;
+  field_values declared, observed;
+  /// The documents that list it, and whether each may prune it: only if a caller that may delete it has listed it.
+  std::map<std::string, bool> listings;
+
+  static applied_record parse(std::string_view bytes);
+  bool is_prunable_by(const std::string& pruning) const;
+};
+
+std::optional<applied_record> find_applied_record(const snapshot& records, const resource_ref& of);
+
+/// The writes of the records after the changes were made. Each needs the permission to change its resource. Blocks.
+outcome<batch> record_apply(const api_session& session, const change_set& changes);
+
+} // namespace troupe

@@ -1,0 +1,146 @@
+#include "gateway/apply/resource_trail.hpp"
+
+#include "actors/records/project_homes.hpp"
+#include "gateway/views/event_scope.hpp"
+#include "messages/config_key.hpp"
+#include "messages/resource_kinds.hpp"
+
+namespace troupe {
+namespace {
+
+/// Visits the lifecycle events after that number until `visit` returns false. No read view is held for long.
+void scan_lifecycle(const store& db, uint64_t after,
+                    const std::function<bool(const snapshot&, const message<schema::Event>&)>& visit) {
+  constexpr size_t events_per_view = 8192;
+  for (size_t seen = events_per_view; seen == events_per_view;) {
+    seen = 0;
+    auto records = db.read();
+    records.scan_from(table::events, event_key(after + 1), [&](std::string_view key, std::string_view bytes) {
+      after = event_seq(key);
+      auto event = message<schema::Event>::from_bytes(bytes);
+      bool is_lifecycle = event.read([](auto e) { return e.getType() == schema::Event::Type::LIFECYCLE; });
+      return (!is_lifecycle || visit(records, event)) && ++seen < events_per_view;
+    });
+  }
+}
+
+std::string holding_project(const snapshot& records, const resource_ref& of) {
+  if (of.type.starts_with("storage_volume")) return home_of(records, of.project, feature::volumes);
+  const auto* kind = find_resource_kind(of.type);
+  if (kind == nullptr || !kind->in_project()) return of.project;
+  return home_of(records, of.project, feature_named(kind->feature));
+}
+
+// The source of a volume's event names the volume's project and then the request's, each unless it is default.
+std::string holding_project(schema::Event::Reader event, const resource_ref& subject) {
+  if (!subject.type.starts_with("storage_volume")) return subject.project;
+  constexpr std::string_view mark = "?project=";
+  auto query = view(event.getSource()).substr(subject.path.size());
+  if (subject.project != "default") query = query.substr(0, query.rfind(mark));
+  return query.empty() ? "default" : std::string{query.substr(mark.size())};
+}
+
+/// A path that starts with that of each resource that contains this one.
+std::string nested_path(const std::string& project, const std::string& path) {
+  return project.empty() ? path : "/1.0/projects/" + project + path;
+}
+
+class resource_follower {
+public:
+  explicit resource_follower(std::string path) : path_{std::move(path)} {}
+
+  bool is_at(const std::string& path) const { return deleted_by_ == 0 && !is_replaced_ && path_ == path; }
+
+  void take(schema::Event::Reader event) {
+    auto action = view(event.getAction()), verb = action.substr(action.rfind('-') + 1);
+    if (action == "cluster-member-events-missed") is_replaced_ = true; // it may have been
+    if (deleted_by_ != 0) {
+      bool is_own_revert = action == "event-reverted" && event.getOriginCursor().size() == 0; // numbers are per member
+      if (is_own_revert && view(event.getEntity()) == std::to_string(deleted_by_)) deleted_by_ = 0;
+      return;
+    }
+    if (!has_word("created renamed deleted removed", verb)) return;
+    auto subject = subject_of_event(event);
+    if (!is_resource_type(subject.type)) return;
+    auto path = nested_path(holding_project(event, subject), subject.path);
+    bool is_alias = subject.type == "image_alias"; // its name may have slashes
+    auto concerns = [&](const std::string& one) { return path_ == one || (!is_alias && path_.starts_with(one + '/')); };
+    if (verb == "deleted" || verb == "removed") {
+      if (concerns(path)) deleted_by_ = event.getSeq();
+    } else if (concerns(path)) {
+      is_replaced_ = true; // it had left without an event under its own URL, as a volume does to another pool
+    } else if (verb == "renamed") {
+      auto before = path.substr(0, path.size() - (is_alias ? event.getEntity().size() : subject.name().size()));
+      before += get(to_map(event.getContext()), "old_name");
+      if (concerns(before)) path_.replace(0, before.size(), path);
+    }
+  }
+
+private:
+  std::string path_;
+  uint64_t deleted_by_ = 0; // the number of that event
+  bool is_replaced_ = false;
+};
+
+} // namespace
+
+resource_ref subject_of_event(schema::Event::Reader event) {
+  auto action = view(event.getAction());
+  std::string type{action.substr(0, action.rfind('-'))}, path{path_of_source(event)};
+  std::ranges::replace(type, '-', '_');
+  if (type == "config") type = "server";
+  if (type == "auth_group") type = "group";
+  auto guard = guard_of_path(view(event.getProject()), path);
+  return {type, guard.type == "project" ? "" : guard.project, path};
+}
+
+bool is_resource_type(const std::string& type) {
+  return resource_ref{type}.has_data() || find_resource_kind(type) != nullptr ||
+         has_word("certificate identity image_alias cluster_group cluster_member", type);
+}
+
+bool is_same_since(const store& db, const resource_ref& of, uint64_t event) {
+  auto path = nested_path(holding_project(db.read(), of), of.path);
+  resource_follower follower{path};
+  scan_lifecycle(db, event, [&](const snapshot&, const message<schema::Event>& later) {
+    later.read([&](auto e) { follower.take(e); });
+    return true;
+  });
+  return follower.is_at(path);
+}
+
+std::set<field_path> fields_updated_since(const store& db, const resource_ref& of, uint64_t event) {
+  auto project = holding_project(db.read(), of);
+  std::set<field_path> out;
+  scan_lifecycle(db, event, [&](const snapshot&, const message<schema::Event>& later) {
+    later.read([&](schema::Event::Reader e) {
+      if (path_of_source(e) != of.path || !view(e.getAction()).ends_with("-updated")) return;
+      if (holding_project(e, subject_of_event(e)) != project) return;
+      for (auto one : e.getChanges()) out.insert(to_vector(one.getPath()));
+    });
+    return true;
+  });
+  return out;
+}
+
+bool is_in_same_project(const snapshot& records, const resource_ref& of, schema::Event::Reader event) {
+  return holding_project(records, of) == holding_project(event, of);
+}
+
+std::optional<message<schema::Event>> event_of_request(const store& db, uint64_t since, std::string_view operation,
+                                                       std::string_view key, const planned_change& change) {
+  std::optional<message<schema::Event>> out;
+  auto is_request = [&](auto op) { return view(op.getParent()) == operation && view(op.getRequestId()) == key; };
+  scan_lifecycle(db, since, [&](const snapshot& records, const message<schema::Event>& event) {
+    event.read([&](schema::Event::Reader e) {
+      if (e.getOperation().size() == 0 || !view(e.getAction()).ends_with('-' + change.action + 'd')) return;
+      if (subject_of_event(e).type != change.of.type) return;
+      auto cause = load<schema::Operation>(records, table::operations, view(e.getOperation()));
+      if (cause && cause->read(is_request)) out = event;
+    });
+    return !out;
+  });
+  return out;
+}
+
+} // namespace troupe

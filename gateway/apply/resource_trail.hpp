@@ -1,0 +1,30 @@
+#pragma once
+
+#include "gateway/apply/change_set.hpp"
+
+namespace troupe {
+
+// Most resources have no ID, so these functions follow them through this member's event log. They block.
+
+/// The resource that a lifecycle event is about, by the name that it had then.
+resource_ref subject_of_event(schema::Event::Reader event);
+
+/// False for what has events like a resource, but under the URL of another one: a file, a log, a join token.
+bool is_resource_type(const std::string& type);
+
+/// Whether `of` names the same resource as right after the event with that number. A rename or deletion that was
+/// reverted does not count. For a collection, this is about the resources that contain it.
+bool is_same_since(const store& db, const resource_ref& of, uint64_t event);
+
+/// The fields that updates under this name have changed after the event with that number.
+std::set<field_path> fields_updated_since(const store& db, const resource_ref& of, uint64_t event);
+
+/// Whether `of` still leads to the project that held the event's resource. A project's features can change that.
+bool is_in_same_project(const snapshot& records, const resource_ref& of, schema::Event::Reader event);
+
+/// The event of that create, update or rename, if the child of `operation` with this idempotency key has committed it
+/// after the event `since`.
+std::optional<message<schema::Event>> event_of_request(const store& db, uint64_t since, std::string_view operation,
+                                                       std::string_view key, const planned_change& change);
+
+} // namespace troupe

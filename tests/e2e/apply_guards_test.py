@@ -1,0 +1,223 @@
+"""What an apply must not delete, record or show: the resources of others, unconfirmed deletions, and secrets."""
+
+import contextlib
+import json
+import socket
+import subprocess
+import unittest
+
+from https_e2e import RolesTest
+from identities import Identity
+from troupe_e2e import BIN, COMMAND_SECONDS
+
+VOLUMES, ZONES = "/1.0/storage-pools/default/volumes/custom", "/1.0/network-zones"
+TSIG_KEY = "bWFya2VyLXRzaWch"
+
+
+def volumes(document, *names):
+    return {"name": document, "storage_volumes": [{"name": name, "pool": "default"} for name in names]}
+
+
+def instance_from(server, name):
+    return {"name": name, "source": {"type": "image", "alias": "any", "protocol": "simplestreams", "server": f"https://127.0.0.1:{server.getsockname()[1]}"}}
+
+
+class ApplyGuards(RolesTest):
+    driver = "dir"
+    process_env = {"no_proxy": "127.0.0.1"}
+
+    def tearDown(self):
+        for url in [*self.daemon.get(VOLUMES), *self.daemon.get(ZONES), *self.daemon.get("/1.0/profiles")]:
+            if "/snapshots/" not in url and url != "/1.0/profiles/default":
+                self.must("DELETE", url)
+        super().tearDown()
+
+    def apply(self, document, *words, **more):
+        return self.daemon.troupe("apply", *words, "-f", "-", stdin=document if isinstance(document, str) else json.dumps(document), **more)
+
+    def prune(self, document, **more):
+        return self.apply(document, "--prune", "--yes", **more)
+
+    def exists(self, url):
+        return self.daemon.request("GET", url)[0] == 200
+
+    def file_of(self, name, document):
+        (self.folder / name).write_text(json.dumps(document))
+        return self.folder / name
+
+    def member(self, *entitlements):
+        who = Identity(self.folder, "member")
+        self.group("members", *(("project", "/1.0/projects/default", one) for one in entitlements))
+        self.must("POST", f"{self.IDENTITIES}/tls", {"name": "member", "certificate": who.base64, "groups": ["members"]})
+        return who
+
+    def error_of(self, who, document):
+        status, reply = self.call("POST", "/1.0/apply", {"document": document}, who)
+        return self.daemon.get(reply["operation"] + "/wait")["err"] if status == 202 else reply["error"]
+
+    @contextlib.contextmanager
+    def failing_apply(self, document):
+        """The block runs after the document's changes, and before their rollback."""
+        with socket.create_server(("127.0.0.1", 0)) as server:
+            server.settimeout(COMMAND_SECONDS)
+            reply = self.daemon.request("POST", "/1.0/apply", {"document": {**document, "instances": [instance_from(server, "never")]}})[1]
+            with server.accept()[0]:
+                server.close()
+                yield
+        self.assertIn("never", self.daemon.get(reply["operation"] + "/wait")["err"])
+        self.assertEqual(self.daemon.get(reply["operation"] + "?recursion=1")["left_behind"], [])
+
+    def test_a_failed_creation_does_not_delete_the_holder_of_the_name(self):
+        name = self.daemon.launch("db")
+        self.addCleanup(self.daemon.delete, name)
+        self.daemon.exec(name, "sh", "-c", "echo orders >/root/data")
+        with socket.socket() as refusing:
+            refusing.bind(("127.0.0.1", 0))
+            self.assertIn(name, self.error_of(self.member("can_create_instances"), {"instances": [instance_from(refusing, name)]}))
+        self.assertEqual(self.daemon.exec(name, "cat", "/root/data").stdout, "orders\n")
+
+    def test_a_rollback_spares_what_others_have_created_or_listed(self):
+        self.must("POST", "/1.0/profiles", {"name": "updated", "description": "old"})
+        document = {**volumes("first", "own", "replaced", "listed"), "network_zones": [{"name": "a.test"}],
+                    "profiles": [{"name": "replaced"}, {"name": "updated", "description": "new"}]}
+        replaced = [(VOLUMES, "replaced"), ("/1.0/profiles", "replaced"), ("/1.0/profiles", "updated")]
+        with self.failing_apply(document):
+            for collection, name in replaced:
+                self.must("DELETE", f"{collection}/{name}")
+                self.must("POST", collection, {"name": name, "description": "theirs"})
+            self.must("POST", f"{ZONES}/a.test/records", {"name": "www"})
+            self.apply(volumes("second", "listed"))
+        self.assertEqual([self.daemon.get(f"{collection}/{name}")["description"] for collection, name in replaced], ["theirs"] * 3)
+        self.assertEqual([self.exists(url) for url in (f"{VOLUMES}/own", f"{VOLUMES}/listed", f"{ZONES}/a.test/records/www")], [False, True, True])
+
+    def test_a_rollback_keeps_a_value_that_was_set_since(self):
+        self.must("POST", "/1.0/profiles", {"name": "web", "config": {"user.a": "old", "user.b": "old"}})
+        with self.failing_apply({"profiles": [{"name": "web", "config": {"user.a": "new", "user.b": "new"}}]}):
+            self.must("PATCH", "/1.0/profiles/web", {"config": {"user.b": "theirs"}})
+        self.assertEqual(self.daemon.get("/1.0/profiles/web")["config"], {"user.a": "old", "user.b": "theirs"})
+
+    def test_only_a_client_that_may_edit_changes_the_record(self):
+        url, restricted = f"/1.0/networks/{self.daemon.bridge}", Identity(self.folder, "restricted")
+        self.trust(restricted, restricted=True, projects=["default"])
+        document = {"name": "site", "networks": [{"name": self.daemon.bridge, "config": {"dns.domain": "site.test"}}]}
+        self.apply(document)
+        before = self.daemon.get(url)["config"]
+        for who in (self.member("viewer"), restricted):
+            exported = self.call("GET", "/1.0/apply/export", identity=who)[1]["metadata"]["networks"]
+            for name in ("site", "other"):
+                self.assertIn("not authorized", self.error_of(who, {"name": name, "networks": exported}))
+            self.assertEqual(self.error_of(who, document), "")
+        self.assertEqual(self.apply(document).stdout, "No changes\n")
+        self.assertEqual(self.daemon.get(url)["config"], before)
+
+    def test_a_client_that_may_not_delete_cannot_have_it_pruned(self):
+        self.must("POST", VOLUMES, {"name": "data"})
+        self.assertEqual(self.error_of(self.member("viewer", "can_edit_storage_volumes"), volumes("shop", "data")), "")
+        self.prune(volumes("shop"))
+        self.assertTrue(self.exists(f"{VOLUMES}/data"))
+
+    def test_a_prune_deletes_only_what_was_confirmed(self):
+        def replace():
+            self.must("DELETE", f"{VOLUMES}/old")
+            self.apply(volumes("shop", "old"))
+
+        self.apply(volumes("shop", "old"))
+        command = [BIN / "troupe", "apply", "--prune", "-f", self.file_of("empty", volumes("shop"))]
+        for meanwhile in (replace, lambda: self.apply(volumes("shop", "old", "orders"))):
+            with subprocess.Popen(command, env=self.daemon.env, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as asking:
+                self.assertIn("delete storage volume old", asking.stdout.readline())
+                meanwhile()
+                self.assertIn("since the plan", asking.communicate("yes\n", COMMAND_SECONDS)[1])
+        request = {"request": {"document": volumes("shop"), "prune": True, "deletions_digest": "0"}}
+        self.assertIn("since the plan", self.daemon.troupe("bus", "call", "apply", json.dumps(request), "--wait", check=False).stderr)
+        self.assertEqual(len(self.daemon.get(VOLUMES)), 2)
+
+    def test_only_the_last_document_that_lists_a_resource_prunes_it(self):
+        for first, last in (("database", "reports"), ("reports", "database")):
+            self.apply(volumes("database", "data"))
+            self.assertIn("from now on", self.apply(volumes("reports", "data")).stdout)
+            self.assertIn("kept because", self.prune(volumes(first)).stdout)
+            self.prune(volumes(first))
+            self.assertTrue(self.exists(f"{VOLUMES}/data"))
+            self.prune(volumes(last))
+            self.assertFalse(self.exists(f"{VOLUMES}/data"))
+
+    def test_a_prune_spares_what_a_running_apply_lists(self):
+        self.apply(volumes("database", "data"))
+        with self.failing_apply(volumes("reports", "data")):
+            self.assertIn("Another operation", self.prune(volumes("database"), check=False).stderr)
+        self.assertTrue(self.exists(f"{VOLUMES}/data"))
+
+    def test_a_prune_spares_a_new_resource_of_the_same_name(self):
+        self.apply(volumes("shop", "data"))
+        self.must("POST", f"{VOLUMES}/data", {"name": "renamed"})
+        self.must("POST", VOLUMES, {"name": "data"})
+        self.prune(volumes("shop"))
+        self.assertEqual(len(self.daemon.get(VOLUMES)), 2)
+
+    def test_a_prune_does_not_delete_children_with_their_parent(self):
+        for parent, child, url in (({"network_zones": [{"name": "a.test"}]}, {"network_zone_records": [{"name": "www", "network_zone": "a.test"}]}, f"{ZONES}/a.test/records/www"),
+                                   ({"projects": [{"name": "team"}]}, {"profiles": [{"name": "default", "project": "team"}]}, "/1.0/profiles/default?project=team")):
+            self.apply({"name": "parent", **parent})
+            self.apply({"name": "child", **child})
+            self.assertRegex(self.prune({"name": "parent"}, check=False).stderr, "deleted with it|default profile")
+            self.assertTrue(self.exists(url))
+            self.apply({"name": "parent", **parent, **child})
+            self.prune({"name": "child"})
+            self.prune({"name": "parent"})
+            self.assertFalse(self.exists(url))
+
+    def test_a_second_file_is_refused(self):
+        self.apply(volumes("shop", "orders"))
+        files = "-f", self.file_of("one", volumes("shop", "orders")), "--file", self.file_of("two", volumes("shop"))
+        self.assertIn("only once", self.daemon.troupe("apply", *files, "--prune", "--yes", check=False).stderr)
+        self.assertTrue(self.exists(f"{VOLUMES}/orders"))
+
+    def test_a_protection_that_was_set_by_hand_stays(self):
+        name = self.daemon.name("kept")
+        document = {"name": "kept", "instances": [{"name": name, "source": {"type": "none"}, "state": "stopped"}]}
+        self.apply(document)
+        self.daemon.troupe("config", "set", name, "security.protection.delete=true")
+        self.apply(document)
+        self.assertIn("protected", self.prune({"name": "kept"}, check=False).stderr)
+        self.daemon.troupe("config", "unset", name, "security.protection.delete")
+        self.apply(document)
+        self.prune({"name": "kept"})
+
+    def test_secrets_are_hidden_and_survive_the_apply_of_an_export(self):
+        secrets = {"environment.DB_PASS": "marker-1", "environment.SECRET_KEY_BASE": "marker-2", "environment.DATABASE_URL": "postgres://app:marker-3@db/app"}
+        document = {"name": "app", "profiles": [{"name": "app", "config": secrets}], "network_zones": [{"name": "a.test", "config": {"peers.ns.key": TSIG_KEY}}]}
+        shown = [self.apply(document).stdout, self.apply(json.dumps(document).replace("marker", "marker-new"), "diff").stdout]
+        self.assertIn("DB_PASS: [redacted] -> [redacted]", shown[1])
+        self.must("POST", VOLUMES, {"name": "data"})
+        self.must("POST", f"{VOLUMES}/data/snapshots", {"name": "first"})
+        viewer = self.member("viewer")
+        exports = [self.daemon.troupe("apply", "export", "--name", "app").stdout, {"name": "app", **self.call("GET", "/1.0/apply/export", identity=viewer)[1]["metadata"]}]
+        for number, exported in enumerate(exports):
+            secrets["environment.DB_PASS"] = f"marker-rotated-{number}"
+            self.must("PATCH", "/1.0/profiles/app", {"config": secrets})
+            self.assertIn("No changes", self.apply(exported).stdout)
+            self.assertEqual(self.daemon.get("/1.0/profiles/app")["config"], secrets)
+            self.assertEqual(self.daemon.get(f"{ZONES}/a.test")["config"]["peers.ns.key"], TSIG_KEY)
+        plan = self.call("POST", "/1.0/apply?plan=true", {"document": exports[1]}, viewer)[1]["metadata"]
+        self.assertEqual(plan.get("resources"), [], plan)
+        shown += [self.daemon.troupe("bus", "call", "exportDocument").stdout, self.daemon.get("/1.0/events/history?limit=1000")]
+        self.assertNotRegex(json.dumps([shown, exports]), f"marker|{TSIG_KEY}")
+        self.must("DELETE", "/1.0/profiles/app")
+        self.assertIn("no value to keep", self.apply(exports[0], check=False).stderr)
+        self.assertFalse(self.exists("/1.0/profiles/app"))
+
+    def test_a_plan_does_not_show_a_secret_that_get_hides(self):
+        self.must("POST", ZONES, {"name": "a.test", "config": {"peers.ns.key": TSIG_KEY}})
+        document = {"name": "dns", "network_zones": [{"name": "a.test"}]}
+        self.apply(document)
+        viewer = self.member("viewer", "can_create_placement_groups")
+        earlier = {"placement_groups": [{"name": "test", "config": {"policy": "spread", "rigor": "strict"}}]}
+        plan = self.call("POST", "/1.0/apply?plan=true", {"document": document | earlier}, viewer)[1]["metadata"]
+        self.assertEqual([one["type"] for one in plan["resources"]], ["placement_group"])
+        self.assertEqual(self.error_of(viewer, document), "")
+        self.assertEqual(self.apply(document).stdout, "No changes\n")
+
+
+if __name__ == "__main__":
+    unittest.main()
