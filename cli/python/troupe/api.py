@@ -721,9 +721,9 @@ class Api(Routes):
         """Get a file's type, owner and mode as X-LXD headers."""
         return cast("Mapping[str, str]", await self._send("HEAD", f"/1.0/instances/{part(name)}/files", None, {"path": path, "project": project}, {}))
 
-    async def post_instance_files(self, name: str, body: bytes | None = None, *, gid: int | None = None, mode: str | None = None, type: str | None = None, uid: int | None = None, write: str | None = None, path: str | None = None, project: str | None = None) -> m.Empty:
+    async def post_instance_files(self, name: str, body: bytes | None = None, *, gid: int | None = None, mode: str | None = None, modify_perm: str | None = None, type: str | None = None, uid: int | None = None, write: str | None = None, path: str | None = None, project: str | None = None) -> m.Empty:
         """Write a file, directory or symbolic link."""
-        return cast("m.Empty", await self._send("POST", f"/1.0/instances/{part(name)}/files", body, {"path": path, "project": project}, {"X-LXD-gid": gid, "X-LXD-mode": mode, "X-LXD-type": type, "X-LXD-uid": uid, "X-LXD-write": write}))
+        return cast("m.Empty", await self._send("POST", f"/1.0/instances/{part(name)}/files", body, {"path": path, "project": project}, {"X-LXD-gid": gid, "X-LXD-mode": mode, "X-LXD-modify-perm": modify_perm, "X-LXD-type": type, "X-LXD-uid": uid, "X-LXD-write": write}))
 
     async def get_instance_logs(self, name: str, *, project: str | None = None) -> list[str]:
         """List the log files."""

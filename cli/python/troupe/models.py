@@ -12,6 +12,7 @@ Actor = TypedDict("Actor", {
     "waiting_for": str,
 }, total=False)
 ApplyPost = TypedDict("ApplyPost", {
+    "deletions_digest": str,
     "document": Any,
     "prune": bool,
 }, total=False)
@@ -1013,7 +1014,9 @@ Operation = TypedDict("Operation", {
     "updated_at": str,
 }, total=False)
 OperationPlan = TypedDict("OperationPlan", {
+    "adopted": list[str],
     "at_restart": list[str],
+    "deletions_digest": str,
     "description": str,
     "entity": str,
     "kind": str,
@@ -1021,6 +1024,7 @@ OperationPlan = TypedDict("OperationPlan", {
     "may_cancel": bool,
     "needs_restart": bool,
     "possible": bool,
+    "released": list[str],
     "resources": "list[ChangePlanResource]",
     "restrictions": "list[OperationPlanRestriction]",
     "steps": "list[Step]",
