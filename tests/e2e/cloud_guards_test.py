@@ -36,6 +36,19 @@ class Guards(CloudTest):
         cloud.command(m1, "init", "--undo", "--yes")
         self.assertTrue((head_of(excluded), head_of(chosen)) == (before, reused), "a disk was written to")
 
+    def test_a_disk_that_gets_data_after_the_plan_is_not_formatted(self):
+        cloud = self.new_cloud(1)
+        m1 = cloud[0]
+        m1.must("POST", "/internal/faults", {"arm": "cloud.init/services/begun=fail"})
+        preseed = cloud.preseed(uplink="")
+        self.assertIn("Injected fault", cloud.apply(preseed, check=False).stderr)
+        m1.must("POST", "/internal/faults", {"arm": ""})
+        run("mkfs.ext4", "-q", m1.disk)
+        before = head_of(m1.disk)
+        self.assertIn("holds data (ext4)", cloud.apply(preseed, check=False).stderr)
+        cloud.command(m1, "init", "--undo", "--yes")
+        self.assertTrue(head_of(m1.disk) == before, "the disk was written to")
+
     def test_a_replacement_is_validated_before_the_removal(self):
         cloud = self.new_cloud(2)
         m1, m2 = cloud
