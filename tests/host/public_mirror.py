@@ -45,7 +45,7 @@ templates:
     "templates/hostname.tpl": "{{ container.name }}\n",
     "templates/hosts.tpl": "127.0.1.1\t{{ container.name }}\n127.0.0.1\tlocalhost\n",
 }
-CURRENT_PACKAGES = "systemd-sysv,dbus,udev,netplan.io,iproute2,runc,busybox-static"
+CURRENT_PACKAGES = "systemd-sysv,mount,dbus,udev,netplan.io,iproute2,runc,busybox-static"
 NETPLAN = "network: {version: 2, ethernets: {eth0: {dhcp4: true}}}\n"
 SERVE = (f"echo 127.0.0.1 {' '.join(HOSTS)} >>/etc/hosts; cat /mnt/mirror/server.crt >>/etc/ssl/certs/ca-certificates.crt\n"
          "python3 /mnt/tests/host/serve_mirror.py /mnt/mirror >/var/log/mirror.log 2>&1\n")
