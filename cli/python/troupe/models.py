@@ -127,8 +127,10 @@ Cloud = TypedDict("Cloud", {
     "state": str,
 }, total=False)
 CloudDisk = TypedDict("CloudDisk", {
+    "device": str,
     "osd": int,
     "path": str,
+    "serial": str,
     "state": str,
 }, total=False)
 CloudDiskChoice = TypedDict("CloudDiskChoice", {
@@ -200,6 +202,7 @@ CloudPost = TypedDict("CloudPost", {
     "force": bool,
     "inventories": "list[CloudInventory]",
     "member": str,
+    "replaces": str,
     "setup": "CloudSetup",
     "skip_install": bool,
 }, total=False)
