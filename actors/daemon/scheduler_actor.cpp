@@ -239,9 +239,9 @@ void serve_volume(const agenda_ptr& me, const snapshot& records, const volume_re
   for (auto& backup : backups_of(records, of)) {
     auto [name, expires] = backup.read([](auto b) { return std::pair{text(b.getName()), b.getExpiresAt()}; });
     if (expires <= 0 || expires > now_ns()) continue;
-    request_of_volume(me, of,
-                      change_volume_backup{change_volume_backup::verb::remove, of.pool, of.name, name, "",
-                                           head_in(of.project), expires});
+    request_of_volume(
+        me, of,
+        change_volume_backup{change_volume_backup::verb::remove, of.pool, of.name, name, "", head_in(of.project)});
   }
   if (schedule_of(volume).next_after(moment - 1) != moment) return;
   auto post = message<schema::VolumeSnapshotsPost>::make([](auto) {});

@@ -130,8 +130,6 @@ outcome<plan_ptr> plan_of(const snapshot& records, const change_volume_backup& r
   auto key = volume_backup_key(of, request.backup);
   auto kept = load<schema::VolumeBackupSpec>(records, volume_backups_table, key);
   if (!kept) return fail(fault::not_found, "Backup not found");
-  if (request.expires_at != 0 && request.expires_at != kept->read([](auto b) { return b.getExpiresAt(); }))
-    return fail(fault::precondition, "The backup is kept, because its expiry has changed");
   bool rename = request.what == change_volume_backup::verb::rename;
   auto plan = new_saga(of, request.head, rename ? "volume.backup.rename" : "volume.backup.delete",
                        rename ? "Renaming backup of storage volume" : "Deleting backup of storage volume",

@@ -26,7 +26,6 @@ struct change_volume_backup {
   std::string pool, name; // of the volume
   std::string backup, new_name;
   std::shared_ptr<const header> head;
-  int64_t expires_at = 0; // unless 0, the backup must have this expiry: the request may wait behind a rename
 };
 
 outcome<std::shared_ptr<saga>> plan_of(const snapshot& records, const back_up_volume& request);

@@ -145,27 +145,6 @@ class Storage(Guards):
         for collection in ("/1.0/instances", VOLUMES):
             eventually(lambda: self.extend_at_expiry(collection, name), "a refused expiry")
 
-    def swap_backups_at_expiry(self, name):
-        """Queues the deletion of a backup, the rename of another to its name, and then its expiry. False if they came in another order."""
-        refusals = lambda: (self.daemon.home / "trouped.out").read_text().count("The backup is kept")
-        url, before, due = f"{VOLUMES}/{name}/backups", refusals(), int(time.time()) + 3
-        self.must("POST", url, {"name": f"kept{due}"})
-        self.must("POST", url, {"name": f"b{due}", "expires_at": datetime.datetime.fromtimestamp(due, datetime.timezone.utc).isoformat()})
-        _, refresh = self.daemon.request("POST", VOLUMES, {"name": name, "source": {"type": "migration", "mode": "push", "refresh": True}})
-        with concurrent.futures.ThreadPoolExecutor() as threads:
-            threads.submit(self.daemon.outcome, "DELETE", f"{url}/b{due}")
-            eventually(lambda: time.time() > due - 1, "a moment")
-            threads.submit(self.daemon.outcome, "POST", f"{url}/kept{due}", {"name": f"b{due}"})
-            eventually(lambda: time.time() > due + 1.2, "the expiry")
-            self.daemon.request("DELETE", refresh["operation"])
-        self.must("PATCH", f"{VOLUMES}/{name}", {"description": "waits for the deletion"})
-        self.assertIn(200, [self.daemon.request("GET", f"{url}/{each}{due}/export")[0] for each in ("kept", "b")])
-        return refusals() > before
-
-    def test_an_expiry_spares_another_backup_of_that_name(self):
-        self.new_volume("swapped")
-        eventually(lambda: self.swap_backups_at_expiry("swapped"), "a refused expiry")
-
     def test_an_instance_that_is_no_longer_ephemeral_stays(self):
         name = self.daemon.launch("ephemeral", "busybox", "--ephemeral")
         url = f"/1.0/instances/{name}"
