@@ -4,6 +4,7 @@
 #include "actors/storage/pool_data.hpp"
 #include "actors/storage/pool_site.hpp"
 #include "actors/storage/volumes.hpp"
+#include "backends/image/image_files.hpp"
 #include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/root_disk.hpp"
 #include "backends/storage/volume_tree.hpp"
@@ -150,7 +151,8 @@ void stop_waiting_for_image(const pool_ptr& me, const std::string& operation) {
 // An overlay stood on them when their image was deleted, or their unpacking was cut off.
 outcome<void> sweep_images(const store& db, const std::string& pool, storage_driver& driver) {
   for (auto there = TRY(driver.list()); auto& volume : there)
-    if (volume.kind == "images" && !db.read().get(table::image_volumes, pool + "/image/" + volume.name))
+    if (volume.kind == "images" && is_fingerprint(volume.name) &&
+        !db.read().get(table::image_volumes, pool + "/image/" + volume.name))
       static_cast<void>(driver.destroy_volume(volume)); // in use: stays until the next start
   return {};
 }

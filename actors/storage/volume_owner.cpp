@@ -4,6 +4,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/pools.hpp"
+#include "backends/image/image_files.hpp"
 #include "backends/storage/volume_labels.hpp"
 
 #include <algorithm>
@@ -179,7 +180,7 @@ outcome<void> vacate_pool(const volume_work& at, bool for_good) {
   if (!all) return tl::unexpected{all.error()};
   auto records = at.db.read(); // one state of them for all: snapshots have no record by their names
   auto stays = std::find_if(all->begin(), all->end(), [&](const volume_id& volume) {
-    if (volume.kind == "images") return false;
+    if (volume.kind == "images") return !is_fingerprint(volume.name); // else an administrator has put it there
     bool is_left = is_marked(volume.maker) &&
                    (for_good || (!is_at_work(records, volume.maker) && !is_lost(records, at.pool, at.driver, volume)));
     return !is_left || has_record(records, at.pool, volume);

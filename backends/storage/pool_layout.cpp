@@ -196,7 +196,7 @@ outcome<void> check_no_foreign_files(const std::string& directory) {
   std::error_code problem;
   for (std::filesystem::recursive_directory_iterator at{directory, problem}, end; !problem && at != end;
        at.increment(problem)) {
-    if (at.depth() == 0 && is_ours(at->path().filename().native()))
+    if (at.depth() == 0 && is_ours(at->path().filename().native()) && at->path().filename() != "lost+found")
       at.disable_recursion_pending();
     else if (!at->is_directory(problem))
       return fail(fault::in_use, "The storage pool holds " + at->path().string() +

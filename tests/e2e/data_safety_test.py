@@ -69,6 +69,17 @@ class Storage(Guards):
             file.unlink()
             self.must("DELETE", f"{POOLS}/{driver}")
 
+    def test_foreign_files_in_a_pools_own_directories_stay(self):
+        self.must("POST", POOLS, {"name": "isos", "driver": "dir", "config": {"size": "256MiB"}})
+        for path in ("images/my.iso", "lost+found/#12"):
+            file = precious(self.daemon.dir / "storage-pools/isos" / path)
+            self.daemon.stop()
+            self.daemon.start()
+            self.assertIn(path, self.refusal("DELETE", f"{POOLS}/isos"))
+            self.assert_kept(file)
+            file.unlink()
+        self.must("DELETE", f"{POOLS}/isos")
+
     def test_a_pool_is_not_created_in_a_volume(self):
         source = self.new_volume("outer").with_name("pool")
         source.mkdir()

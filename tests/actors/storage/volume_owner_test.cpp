@@ -235,7 +235,7 @@ TEST_CASE("What a release without marks has begun is undone by what the records 
 
 TEST_CASE("A pool is vacated of what nobody uses") {
   owner_scene s;
-  REQUIRE(s.driver->create_volume({"images", "1234"}));
+  REQUIRE(s.driver->create_volume({"images", std::string(64, '1')}));
   REQUIRE(s.make("old", a));
   REQUIRE(s.commit({s.record("b", "")}));
   REQUIRE(s.make("older", {"snapshots", "5678"}));
