@@ -8,6 +8,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/lost_member.hpp"
 #include "actors/records/ovn_records.hpp"
+#include "backends/image/image_files.hpp"
 #include "messages/try.hpp"
 #include "messages/version.hpp"
 #include "runtime/base/size.hpp"
@@ -154,7 +155,8 @@ void check_no_foreign_pools(cloud_host& host, planned_change& plan) {
   auto images = std::ranges::count(*pools, "lxd_remote") > 0 ? host.ceph.rbd_images("lxd_remote") : names{};
   if (!images) return plan.found.problems.push_back("Ceph may hold other data: " + images.error().message);
   std::erase_if(*images, [](auto& name) {
-    return name == "lxd_lxd_remote" || name.starts_with("image_") || name.starts_with("zombie_troupe_");
+    return name == "lxd_lxd_remote" || (name.starts_with("image_") && is_fingerprint(name.substr(6, 64))) ||
+           name.starts_with("zombie_troupe_");
   });
   if (!images->empty())
     plan.found.problems.push_back("The OSD pool lxd_remote has the RBD images " + joined(*images, ", "));

@@ -155,6 +155,22 @@ outcome<void> keep_draining_disks(const cloud_job& job) {
   return {};
 }
 
+// Another disk of the member may be dead, and be the reason for adding these.
+outcome<void> await_named_disks(const cloud_job& job) {
+  return job.retry(std::chrono::minutes{10}, [&]() -> outcome<void> {
+    auto known = TRY(job.host.ceph.osds());
+    auto member = find_assignment(job.records(), subject_of(job)).value_or(assignment{});
+    auto is_pending = [&](auto& disk) {
+      return is_named(job, disk) && (disk.state != disk_state::active || !known[disk.uuid].is_up);
+    };
+    if (std::ranges::none_of(member.disks, is_pending)) return {};
+    auto status = status_of(job.records(), member.id);
+    if (status.revision != member.revision || status.problem.empty()) return not_yet("Waiting for the OSDs");
+    return fail(status.is_fatal ? fault::invalid : fault::unavailable,
+                job.record.request.member + ": " + status.problem);
+  });
+}
+
 outcome<void> add_disks(const cloud_job& job) {
   TRY(keep_draining_disks(job));
   TRY(job.edit([&](cloud_edit& cloud) {
@@ -166,7 +182,7 @@ outcome<void> add_disks(const cloud_job& job) {
                                   config_map{{"member", job.record.request.member}, {"path", disk.path}});
       }
   }));
-  TRY(job.await_members({subject_of(job)}));
+  TRY(await_named_disks(job));
   return await_coordinator(job);
 }
 

@@ -17,6 +17,14 @@ json osd_ids(const std::vector<int>& osds) {
   return {{"ids", ids}};
 }
 
+outcome<json> rbd_listing(names words) {
+  words.insert(words.begin(), "rbd");
+  words.emplace_back("--format=json");
+  auto list = json::parse(TRY(run_program(words, {.deadline = std::chrono::seconds{30}})), nullptr, false);
+  if (!list.is_array()) return fail(fault::backend_failed, "`" + joined(words, " ") + "` has printed no list");
+  return list;
+}
+
 std::string osd_name(int number) { return "osd." + std::to_string(number); }
 
 std::string bucket_of_domain(std::string domain) {
@@ -175,11 +183,13 @@ outcome<names> ceph_admin::pools() {
 }
 
 outcome<names> ceph_admin::rbd_images(const std::string& pool) {
-  auto printed =
-      TRY(run_program({"rbd", "list", "--format=json", "--pool=" + pool}, {.deadline = std::chrono::seconds{30}}));
-  auto images = json::parse(printed, nullptr, false);
-  if (!images.is_array()) return fail(fault::backend_failed, "rbd has printed no list of images");
-  return images.get<names>();
+  auto out = TRY(rbd_listing({"list", pool})).get<names>();
+  for (auto spaces = TRY(rbd_listing({"namespace", "list", pool})); auto& space : spaces) {
+    auto name = space.at("name").get<std::string>();
+    for (auto images = TRY(rbd_listing({"list", pool + '/' + name})); auto& image : images)
+      out.push_back(name + '/' + image.get<std::string>());
+  }
+  return out;
 }
 
 outcome<void> ceph_admin::finish_upgrade() {

@@ -56,6 +56,7 @@ public:
   /// and no rule of an administrator.
   outcome<void> set_layout(const std::string& type, uint32_t replicas, uint32_t former_replicas);
   outcome<names> pools();
+  /// Those in an RBD namespace as NAMESPACE/IMAGE.
   outcome<names> rbd_images(const std::string& pool);
   /// Enables the features of the release that all OSDs run.
   outcome<void> finish_upgrade();

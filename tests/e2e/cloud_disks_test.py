@@ -52,8 +52,8 @@ class OneServer(WithData):
         cloud, (link,) = self.one_server(1)
         m1, old, new = cloud[0], link.readlink(), cloud[0].disk
         self.assertIn("the last disks", cloud.command(m1, "disk", "remove", "m1", link, "--force", "--yes", check=False).stderr)
-        m1.there("rbd", "create", "--size", "1M", "lxd_remote/theirs")
-        self.assertIn("RBD images theirs", cloud.command(m1, "init", "--undo", "--yes", check=False).stderr)
+        m1.there("sh", "-ec", "rbd namespace create lxd_remote/k8s; for name in image_theirs k8s/pv; do rbd create --size 1M lxd_remote/$name; done")
+        self.assertIn("RBD images image_theirs, k8s/pv", cloud.command(m1, "init", "--undo", "--yes", check=False).stderr)
 
         # The old disk has the only copy for as long as the recovery is held.
         cloud.hold_recovery(True)
@@ -130,7 +130,8 @@ class Damage(WithData):
         before = head_of(second)
         m1.start()
         eventually(lambda: all(one["acting"] == [0] for one in groups()), "the loss of osd.1", CLOUD_SECONDS)
-        self.assertIn("no readable label", cloud.command(m1, "disk", "remove", "m1", second, "--force", "--yes").stdout)
+        cloud.command(m1, "disk", "add", "m1", m1.disk)
+        self.assertIn("no readable label", cloud.command(m1, "disk", "remove", "m1", second, "--yes").stdout)
         self.assertEqual((head_of(second) == before, cloud.objects("read", COUNT, seed=1)), (True, COUNT))
 
 
