@@ -59,6 +59,19 @@ config_map creation_times(const cluster_backup& backup) {
   return out;
 }
 
+/// The titles that the configuration has for the subjects of stored backups, by the backup's ID. A rename changes them.
+config_map titles_of_backups(const cluster_backup& backup, const std::vector<stored_backup>& stored) {
+  std::multimap<std::string, std::string> titles; // by origin
+  for (auto& [key, bytes] : backup.records_of(table::instances))
+    titles.emplace(backup_origin(spec_record::from_bytes(bytes)), "instance " + key);
+  for (auto& [key, bytes] : backup.records_of(table::custom_volumes))
+    titles.emplace(backup_origin(volume_record::from_bytes(bytes)), "storage volume " + key);
+  config_map out;
+  for (auto& one : stored)
+    if (one.of.type != "server" && titles.count(one.of.origin) == 1) out[one.id] = titles.find(one.of.origin)->second;
+  return out;
+}
+
 // The server that had the job may still run it.
 std::string as_paused_job(const std::string& bytes) {
   auto job = message<schema::JobSpec>::from_bytes(bytes);
@@ -73,6 +86,8 @@ public:
 
   // One resource may need another, in either order, so what has failed is tried again while anything succeeds.
   outcome<void> restore(const nlohmann::json& server) {
+    auto stored = TRY(list_backups(repository_of(run_), run_.stop));
+    run_.metadata["titles"] = nlohmann::json(titles_of_backups(backup_, stored)).dump();
     add_pools();
     for (auto& kind : resource_kinds())
       if (kind.lineage().front()->type != "storage_pool") add_resources(kind);

@@ -25,12 +25,7 @@ int64_t time_of_backup(const json& backup) { return from_rfc3339(text_of(backup,
 class server_recovery {
 public:
   server_recovery(stored_backups backups, const interrupt& stop) : backups_{std::move(backups)}, stop_{stop} {
-    for (auto& one : backups_.all) {
-      auto type = text_of(one, "type");
-      auto title =
-          (type == "custom" ? "storage volume " : "instance ") + text_of(one, "project") + '/' + subject_of_backup(one);
-      latest_[type == "server" ? "" : title] = one;
-    }
+    choose_backups(json::object());
   }
 
   // A profile may need a volume, and a group's permissions an instance, so the configuration comes after each.
@@ -57,6 +52,25 @@ public:
   }
 
 private:
+  /// `titles`: by ID, for the backups that are known to be of an instance or volume of the configuration.
+  void choose_backups(const json& titles) {
+    latest_.clear();
+    for (auto& one : backups_.all) {
+      auto type = text_of(one, "type");
+      auto title =
+          (type == "custom" ? "storage volume " : "instance ") + text_of(one, "project") + '/' + subject_of_backup(one);
+      if (!titles.contains(text_of(one, "id"))) latest_[type == "server" ? "" : title] = one;
+    }
+    // A namesake counts only if it was stored after the configuration, and so has replaced the listed one.
+    for (auto& one : backups_.all) {
+      auto title = titles.value(text_of(one, "id"), "");
+      if (!title.empty() &&
+          (!latest_.contains(title) ||
+           time_of_backup(latest_[title]) <= std::max(time_of_backup(one), time_of_backup(latest_[""]))))
+        latest_[title] = one;
+    }
+  }
+
   // A failed operation has the lists too.
   outcome<void> restore_configuration() {
     http_call post{"POST", backups_.url(latest_[""], "/restore"), {{"Content-Type", "application/json"}}, {"{}"}};
@@ -69,19 +83,19 @@ private:
     missing_ = lists["missing"].get<std::vector<std::string>>();
     creation_times_ = lists.value("creation_times", json::object());
     members_ = lists.value("members", json::object());
+    choose_backups(lists.value("titles", json::object()));
     return {};
   }
 
-  bool has_own_backup(const std::string& title) const {
-    return latest_.contains(title) &&
-           time_of_backup(latest_.at(title)) >= from_rfc3339(creation_times_.value(title, "")).value_or(0);
+  bool predates_its_subject(const std::string& title) const {
+    return time_of_backup(latest_.at(title)) < from_rfc3339(creation_times_.value(title, "")).value_or(0);
   }
 
   // Images are never stored.
   outcome<void> report_missing() const {
-    std::vector<std::string> lost;
+    auto lost = doubtful_;
     for (auto& title : missing_) {
-      if (has_own_backup(title)) continue;
+      if (latest_.contains(title)) continue;
       std::cout << "Not in the repository: " << printable(title) << '\n';
       if (!title.starts_with("image ")) lost.push_back(title);
     }
@@ -105,8 +119,12 @@ private:
       std::cout << "Skipped " << printable(title) << ": " << reason << '\n';
       return outcome<void>{};
     };
-    if (std::ranges::count(missing_, title) > 0)
-      return has_own_backup(title) ? restore(title) : skip("the backups are of an earlier one with that name");
+    if (std::ranges::count(missing_, title) > 0) {
+      // The listed one may have been restored from that backup.
+      if (predates_its_subject(title))
+        doubtful_.push_back(title + " (it now has the data of an earlier one with that name)");
+      return restore(title);
+    }
     if (creation_times_.contains(title) || TRY(exists_on_server(latest_[title])))
       return skip("it exists on this server");
     if (time_of_backup(latest_[title]) > time_of_backup(latest_[""])) return restore(title);
@@ -116,8 +134,10 @@ private:
   outcome<void> restore(const std::string& title) {
     stored_backups there{backups_.on, backups_.path};
     there.on.member = members_.value(title, "");
-    auto done =
-        do_task(there.on, stop_, "Restoring " + title, "POST", there.url(latest_[title], "/restore"), json::object());
+    auto key = title.substr(title.rfind(' ', title.find('/')) + 1);
+    auto parts = split(key, '/'); // PROJECT/NAME, or PROJECT/POOL/NAME
+    json as{{"project", parts.front()}, {"name", parts.back()}, {"pool", parts.size() == 3 ? parts[1] : ""}};
+    auto done = do_task(there.on, stop_, "Restoring " + title, "POST", there.url(latest_[title], "/restore"), as);
     if (done)
       std::cout << "Restored " << printable(title) << " as of " << local_time(text_of(latest_[title], "created_at"))
                 << '\n';
@@ -129,7 +149,7 @@ private:
   stored_backups backups_;
   const interrupt& stop_;
   std::map<std::string, json> latest_; // by their titles in the list "missing"; "": the configuration
-  std::vector<std::string> missing_, failures_;
+  std::vector<std::string> missing_, failures_, doubtful_;
   json creation_times_; // by title: of all that the configuration lists
   json members_;        // by title: where it is restored
   std::string configuration_error_;

@@ -314,6 +314,26 @@ class Guards(JobTest):
         self.assertRegex(job.act("verify")["err"], f"The configuration: .*no backup.*{name}: .*no backup")
         self.assertEqual(self.read(bystander), "not a verification")
 
+    def test_a_recovery_follows_renames_and_restores(self):
+        real, spare = self.spare(), self.spare()
+        real.lxc("storage", "create", "default", "dir")
+        real.lxc("profile", "device", "add", "default", "root", "disk", "path=/", "pool=default")
+        real.lxc("storage", "volume", "create", "default", "data")
+        for name in ("next", "web"):
+            real.lxc("init", "--empty", name)
+            real.lxc("file", "push", "-", f"{name}/file", stdin=name)
+        job = BackupJob(real, "nightly", {})
+        job.run()
+        real.lxc("delete", "web")
+        real.lxc("rename", "next", "web")
+        real.lxc("storage", "volume", "delete", "default", "data")
+        real.troupe("backup", "restore", job.name, "default/data")
+        BackupJob(real, "settings", {"repository": job.repository, "configuration": "true", "instances": "!*"}).run()
+        done = spare.troupe("backup", "recover", f"repository={job.repository}", f"password={PASSWORD}", check=False)
+        self.assertIn("default/data (it now has the data of an earlier one", done.stderr)
+        self.assertEqual((spare.get("/1.0/instances"), spare.lxc_out("file", "pull", "web/file", "-")), (["/1.0/instances/web"], "next"))
+        self.assertEqual(spare.get("/1.0/storage-pools/default/volumes/custom/data")["name"], "data")
+
     def test_a_recovery_names_every_gap_and_pauses_the_jobs(self):
         real, spare = self.spare(), self.spare()
         real.lxc("storage", "create", "default", "dir")
