@@ -326,6 +326,27 @@ std::vector<to_instance> replicas_of(const job_run& run, const std::string& patt
   return out;
 }
 
+/// Refuses a failover after which a renamed instance would run twice. `sources`: their origins, by the keys of their
+/// replicas.
+outcome<void> check_none_renamed(const job_run& run, const std::vector<to_instance>& replicas,
+                                 const config_map& sources) {
+  config_map names; // by origin
+  for (auto& [key, origin] : sources) names[origin] = key;
+  for (auto& replica : replicas) {
+    auto key = in_project(replica.project, replica.name);
+    auto spec = own_instance(run.with.db.read(), key);
+    auto origin = spec ? config_of_replica(*spec)[replica_origin_key] : "";
+    if (origin.empty() || sources.contains(key)) continue;
+    if (auto [other, is_first] = names.emplace(origin, key); !is_first)
+      return fail(
+          fault::wrong_state,
+          key + " and " + other->second +
+              " are one instance that was renamed. Run the job if the "
+              "source answers. Then delete the replica with the former name, or name the instances to fail over");
+  }
+  return {};
+}
+
 /// Empty: the two use no custom volume in common.
 std::string common_volume(const job_run& run, const to_instance& one, const to_instance& other) {
   auto volumes_of = [&, records = run.with.db.read()](const to_instance& replica) {
@@ -396,6 +417,10 @@ outcome<void> fail_over_replicas(job_run& run, const message<schema::JobStatePos
     auto source = replication_source::connect(run);
     if (source || source.error().code != fault::unavailable) sources = TRY(work.emplace(run, TRY(source)).selected());
   }
+  config_map origins;
+  for (auto& one : sources)
+    origins[in_project(one.project, work->replica_name(one))] = source_instance_origin(one.shown);
+  TRY(check_none_renamed(run, replicas, origins));
   // Instances may share a volume, so all sources are stopped and replicated before any replica is promoted.
   std::vector<ready_replica> ready;
   for (auto& replica : replicas) {

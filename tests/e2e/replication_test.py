@@ -35,6 +35,18 @@ class Replication(Pair):
         self.near.lxc("storage", "volume", "attach", pool, volume, name, "/data")
         self.volume_file(self.near, volume, pool).write_text(text)
 
+    def test_a_renamed_instance_does_not_fail_over_twice(self):
+        old, new = self.stopped("name-old"), self.name("name-new")
+        self.job("name-*")
+        self.replicate()
+        self.near.lxc("rename", old, new)
+        self.write(new, "second")
+        for flags in ((), ("--force",)):
+            self.assertIn("was renamed", self.far.troupe("replication-job", "failover", "standby", *flags, check=False).stderr)
+            self.replicate()
+        self.fail_over(new)
+        self.assertEqual((self.read(old), self.read(new)), ("first", "second"))
+
     def test_a_namesake_does_not_overwrite_a_replica(self):
         name = self.stopped("same")
         self.attach_new_volume(name, "same", "first")
