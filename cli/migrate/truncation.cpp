@@ -119,6 +119,11 @@ outcome<void> check_disk_layout(block_source& disk, const std::string& name) {
   bounded_reader reader{disk, name};
   auto start = TRY(reader.read(0, std::clamp(disk.size(), image_sector, 2 * superblock)));
   if (start.substr(510, 2) == "\x55\xaa") return check_mbr_partitions(reader, start);
+  if (start.starts_with("XFSB")) return reader.require(0, big_endian(start, 4, 4) * big_endian(start, 8, 8));
+  constexpr uint64_t btrfs_superblock = 0x10000, btrfs_magic = 0x40, btrfs_device_bytes = 0xd1;
+  if (disk.size() >= btrfs_superblock + image_sector)
+    if (auto btrfs = TRY(reader.read(btrfs_superblock, image_sector)); btrfs.substr(btrfs_magic, 8) == "_BHRfS_M")
+      return reader.require(0, little_endian(btrfs, btrfs_device_bytes, 8));
   auto block_bits = 10 + little_endian(start, superblock + 24, 4);
   if (little_endian(start, superblock + 56, 2) != ext4_magic || block_bits > 16) return {};
   return reader.require(0, little_endian(start, superblock + 4, 4) << block_bits);

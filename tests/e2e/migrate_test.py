@@ -254,7 +254,8 @@ class Migrate(DaemonTest):
         gpt = mbr(0xEE, 2**32 - 1) + struct.pack("<8s64xQII424x", b"EFI PART", 2, 128, 128) + struct.pack("<32sQQ", b"type", 2048, 4095)
         ext4 = struct.pack("<1028xI16xI28xH", 512, 2, 0xEF53)
         raw = self.work / "disk.raw"
-        for start in (mbr(0x83, 4095), gpt, ext4):
+        xfs, btrfs = struct.pack(">4sIQ", b"XFSB", 4096, 512), struct.pack("<65600x8s137xQ", b"_BHRfS_M", 2 * MIB)
+        for start in (mbr(0x83, 4095), gpt, ext4, xfs, btrfs):
             raw.write_bytes(start.ljust(2 * MIB - 512, b"\0"))
             self.assertIn("is truncated", self.refusal(raw))
             os.truncate(raw, 2 * MIB)
