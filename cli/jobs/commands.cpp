@@ -101,8 +101,8 @@ std::span<const command> job_commands() {
       {"backup delete", "Delete backups from the repository", backup_delete_arguments, run_backup_delete},
       {"backup recover", "Restore a whole server from a repository", backup_recover_arguments, run_backup_recover,
        "    troupe backup recover repository=sftp:vault:/backups password=- <password.txt\n\n"
-       "It creates only what the server lacks, so it can be repeated. Instances are not started, and jobs are "
-       "paused.\n"},
+       "It creates only what the server lacks, so it can be repeated. Instances are not started.\n"
+       "The recovered jobs are paused.\n"},
       {"replication-job list", "List replication jobs with their last result", job_list_arguments, run_job_list, "",
        usual, replication},
       {"replication-job run", "Update the replicas of a job now", replication_job_arguments, run_job_run, "", usual,
