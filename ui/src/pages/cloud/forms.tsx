@@ -147,7 +147,11 @@ export function RemoveDisksForm({ member }: { member: CloudMember }) {
       jobs={disks.length > 0 ? [[change]] : "Choose the disks."}
       danger
     >
-      <ManyField label="Disks" of={paths} options={member.disks.map(({ path, osd }) => (osd < 0 ? path : [`osd.${osd}`, `${path} (osd.${osd})`]))} />
+      <ManyField
+        label="Disks"
+        of={paths}
+        options={member.disks.map(({ path, osd }) => (osd < 0 ? path : [`osd.${osd}`, `${path} (osd.${osd})`]))}
+      />
       <CheckField label="Force: do not move the data off first" of={force} />
     </ReviewDialog>
   );
