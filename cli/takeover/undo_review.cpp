@@ -5,6 +5,8 @@
 #include "messages/time.hpp"
 #include "messages/try.hpp"
 
+#include <set>
+
 namespace troupe {
 namespace {
 
