@@ -86,6 +86,8 @@ set_tests_properties(e2e_host_ceph_test e2e_host_cloud_test e2e_host_kvm_test e2
 # These cut or freeze Ceph. Meanwhile the sync() of any container on the machine would hang, so they run alone.
 set_tests_properties(e2e_ceph_test e2e_ceph_cluster_test e2e_ceph_faults_test e2e_cephfs_test e2e_cephfs_cluster_test PROPERTIES RUN_SERIAL TRUE LABELS long)
 set_tests_properties(e2e_cloud_test PROPERTIES RUN_SERIAL TRUE)
+# A mount namespace that another test creates would keep the disk of a deleted pool busy.
+set_tests_properties(e2e_data_safety_test PROPERTIES RUN_SERIAL TRUE)
 troupe_script(cloud_disks_test 1800 "${CMAKE_CURRENT_SOURCE_DIR}/e2e/cloud_disks_test.py;OneServer")
 troupe_script(cloud_disks_long_test 5400 "${CMAKE_CURRENT_SOURCE_DIR}/e2e/cloud_disks_test.py;Damage;Members")
 set_tests_properties(e2e_cloud_upkeep_test e2e_cloud_disks_long_test e2e_cloud_ui_test e2e_cloud_faults_test PROPERTIES RUN_SERIAL TRUE LABELS long)
