@@ -131,7 +131,7 @@ class Damage(WithData):
         m1.start()
         eventually(lambda: all(one["acting"] == [0] for one in groups()), "the loss of osd.1", CLOUD_SECONDS)
         cloud.command(m1, "disk", "add", "m1", m1.disk)
-        self.assertIn("no readable label", cloud.command(m1, "disk", "remove", "m1", second, "--yes").stdout)
+        self.assertIn("no readable label", cloud.command(m1, "disk", "remove", "m1", second, "--force", "--yes").stdout)
         self.assertEqual((head_of(second) == before, cloud.objects("read", COUNT, seed=1)), (True, COUNT))
 
 
