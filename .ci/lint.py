@@ -46,6 +46,9 @@ PRODUCT = r"(?!tests/)" + CPP
 RULES = [
     Rule(PRODUCT, r"(?<![.>\w])(?:std::|::)?(?:system|popen)\([^)]", "no shell: spawn with an argument vector"),
     Rule(PRODUCT, r"sleep_for|sleep_until|\bu?sleep\(|nanosleep\(", "wait for an event instead of sleeping"),
+    # A parser with a callback is another instantiation in any case.
+    Rule(r"(?!tests/|examples/|messages/json_text)" + CPP, r"json::(?:parse|accept)\((?!\w+, (?!nullptr))|(?:\.|->)dump\(",
+         "use messages/json_text.hpp, which compiles the parser and the serializer once"),
     Rule(CPP, r"\b(?:TODO|FIXME|XXX|HACK)\b", "finish it, or say it in an issue"),
     Rule(r"(?!LICENSE)", r"(?<![\w.])/(?:work|home)/[a-z]+/", "no paths of one machine"),
     # runtime/ stands below the letters; there CAF reads the messages itself.

@@ -1,6 +1,7 @@
 #include "messages/json_read.hpp"
 
 #include "messages/json_plan.hpp"
+#include "messages/json_text.hpp"
 #include "messages/time.hpp"
 #include "messages/unknown_fields.hpp"
 
@@ -110,7 +111,7 @@ outcome<void> read_field(const json& from, DynamicStruct::Builder into, const fi
     return {};
   }
   if (plan.raw) {
-    into.set(plan.field, capnp::Text::Reader{from.dump()});
+    into.set(plan.field, capnp::Text::Reader{dump_json(from)});
     return {};
   }
   auto type = plan.field.getType();
@@ -195,7 +196,7 @@ outcome<json> parse_json_text(std::string_view text) {
   if (is_nested_too_deep(text))
     return fail(fault::invalid, "The JSON is nested deeper than " + std::to_string(json_nesting_max) + " levels");
   try {
-    return json::parse(text);
+    return parse_json(text);
   } catch (const json::parse_error& bad) {
     return fail(fault::invalid, "The request body is not valid JSON (byte " + std::to_string(bad.byte) + ")");
   } catch (const json::out_of_range&) {

@@ -9,6 +9,7 @@
 #include "actors/records/security_event.hpp"
 #include "messages/far_time.hpp"
 #include "messages/json.hpp"
+#include "messages/json_text.hpp"
 #include "messages/time.hpp"
 #include "runtime/base/uuid.hpp"
 
@@ -84,9 +85,9 @@ std::string token_metadata(const issue_token& request, int64_t expires_at) {
   auto json = nlohmann::json{{"secret", listed_secret},
                              {"fingerprint", request.server_fingerprint},
                              {"addresses", request.addresses},
-                             {"request", nlohmann::json::parse(to_json(asked_for(request.request)))}};
+                             {"request", parse_json(to_json(asked_for(request.request)))}};
   if (expires_at) json["expiresAt"] = to_rfc3339(time_of_seconds(expires_at));
-  return json.dump();
+  return dump_json(json);
 }
 
 outcome<void> check_token(const trust_ptr& me, const issue_token& request) {

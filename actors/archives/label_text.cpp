@@ -7,6 +7,7 @@
 #include "actors/storage/volume_snapshots.hpp"
 #include "backends/image/bounded_yaml.hpp"
 #include "messages/json.hpp"
+#include "messages/json_text.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -21,7 +22,7 @@ template <class Reader>
 json fields_of(Reader spec) {
   std::string text = "{";
   write_json_fields(text, spec);
-  return json::parse(text + "}");
+  return parse_json(text + "}");
 }
 
 template <class Schema>

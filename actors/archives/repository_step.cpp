@@ -4,6 +4,7 @@
 #include "backends/backup/stored_volume.hpp"
 #include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/root_disk.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/sha256.hpp"
 
@@ -27,7 +28,7 @@ outcome<disk_digests> digests_of_copy(const services& with, const repository_ord
                                       config_map& metadata, const progress_sink& progress, const cancel_token& stop) {
   auto digests = load_digests(order.digests);
   auto changed = changes_since(with, order, digests);
-  if (!changed) metadata["full_read_reason"] = nlohmann::json(changed.error().message).dump();
+  if (!changed) metadata["full_read_reason"] = dump_json(nlohmann::json(changed.error().message));
   auto disk = TRY(open_disk_at_rest(copy.disk, false));
   metadata["disk_read_bytes"] =
       std::to_string(TRY(update_digests(digests, disk, changed ? &*changed : nullptr, progress, stop)));
@@ -39,7 +40,7 @@ outcome<disk_digests> digests_of_copy(const services& with, const repository_ord
 }
 
 std::string index_line(const char* key, const std::string& value) {
-  return std::string{key} + ": " + nlohmann::json(value).dump() + '\n';
+  return std::string{key} + ": " + dump_json(nlohmann::json(value)) + '\n';
 }
 
 } // namespace
@@ -69,7 +70,7 @@ outcome<step_done> store_in_repository(const services& with, const step_act& act
     mounts.push_back(TRY(text_mount("backup/" + backup_tree(order->kind) + "/backup.yaml", order->description)));
   auto bytes_max = holes_max + digests.disk_bytes + driver->space().value_or(pool_space{}).total;
   auto [id, added] = TRY(store_backup(order->repository, order->of, mounts, bytes_max, progress, stop));
-  result.metadata["backup"] = nlohmann::json(id).dump();
+  result.metadata["backup"] = dump_json(nlohmann::json(id));
   result.metadata["added_bytes"] = std::to_string(added);
   return step_done{result};
 }

@@ -14,6 +14,7 @@
 #include "messages/cloud.capnp.h"
 #include "messages/json.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <nlohmann/json.hpp>
@@ -115,7 +116,7 @@ void follow_cloud_records(const cloud_ptr& me, const std::set<record_key>& chang
 
 template <class Schema>
 change_request request_in(const message<Schema>& body) {
-  return request_from(nlohmann::json::parse(to_json(body)));
+  return request_from(parse_json(to_json(body)));
 }
 
 /// Answers with what `work` returns on one of the cloud's threads.

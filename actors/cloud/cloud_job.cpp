@@ -2,6 +2,7 @@
 
 #include "actors/cloud/coordinator.hpp"
 #include "actors/operations/operations.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 namespace troupe::cloud {
@@ -94,7 +95,7 @@ outcome<void> cloud_job::await_members(const std::vector<member_id>& members) co
 }
 
 outcome<json> cloud_job::begin(member_id whom, std::string method, std::string target, const json& body) const {
-  return host.request(whom, {std::move(method), std::move(target), body.is_null() ? "" : body.dump(), head},
+  return host.request(whom, {std::move(method), std::move(target), body.is_null() ? "" : dump_json(body), head},
                       is_cancelled_.get());
 }
 

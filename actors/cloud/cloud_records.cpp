@@ -4,6 +4,7 @@
 #include "messages/cloud.capnp.h"
 #include "messages/json.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <nlohmann/json.hpp>
@@ -55,7 +56,7 @@ template <class Schema, class Value>
 std::optional<Value> find_value(const snapshot& records, const std::string& key) {
   auto record = load<Schema>(records, table::cloud, key);
   if (!record) return std::nullopt;
-  return nlohmann::json::parse(to_json(*record)).template get<Value>();
+  return parse_json(to_json(*record)).template get<Value>();
 }
 
 template <class Schema, class Value>

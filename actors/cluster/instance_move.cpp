@@ -3,6 +3,7 @@
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/records/location.hpp"
+#include "messages/json_text.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <nlohmann/json.hpp>
@@ -180,7 +181,7 @@ struct running_move : std::enable_shared_from_this<running_move> {
     auto [changes, caller] = move.read([](auto m) {
       return std::pair{text(m.getChanges()), principal_of(m.getCaller())};
     });
-    auto wanted = nlohmann::json::parse(changes);
+    auto wanted = parse_json(changes);
     auto pool = spec.read([](auto s) { return text(s.getPool()); });
     if (wanted.value("name", whom.name) == whom.name && wanted.value("project", whom.project) == whom.project &&
         wanted.value("pool", pool) == pool)

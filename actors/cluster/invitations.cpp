@@ -8,6 +8,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
 #include "messages/far_time.hpp"
+#include "messages/json_text.hpp"
 #include "runtime/base/certificate.hpp"
 
 #include <nlohmann/json.hpp>
@@ -97,13 +98,12 @@ begin_live join_token_operation(const snapshot& records, const invite_member& re
   live.description = "Cluster join token";
   live.entity = "cluster-member/" + request.name;
   live.head = std::move(head);
-  live.metadata = nlohmann::json{{"serverName", request.name},
-                                 {"secret", listed_secret},
-                                 {"fingerprint",
-                                  parse_certificate(cluster_certificate(records)).value_or(certificate{}).fingerprint},
-                                 {"addresses", addresses},
-                                 {"expiresAt", to_rfc3339(expires_at)}}
-                      .dump();
+  live.metadata = dump_json(nlohmann::json{
+      {"serverName", request.name},
+      {"secret", listed_secret},
+      {"fingerprint", parse_certificate(cluster_certificate(records)).value_or(certificate{}).fingerprint},
+      {"addresses", addresses},
+      {"expiresAt", to_rfc3339(expires_at)}});
   return live;
 }
 

@@ -12,6 +12,7 @@
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
@@ -145,7 +146,7 @@ outcome<job_request> plan_job(services& with, caf::event_based_actor* self, cons
       if (!rest.empty()) TRY(check_rename(*it, request.request, to.id));
       auto move = changed(new_move(records, is, to.id, post.getLive()), [&](schema::InstanceMove::Builder m) {
         if (rest.empty()) return;
-        m.setChanges(rest.dump());
+        m.setChanges(dump_json(rest));
         fill(m.initCaller(), head->who);
       });
       auto [live, restarts] = move.read([](auto m) { return std::pair{m.getLive(), m.getStarts()}; });
@@ -153,7 +154,8 @@ outcome<job_request> plan_job(services& with, caf::event_based_actor* self, cons
       job_request out{instance_job(head, request.name, is.getType(), "instance.relocate", "Migrating instance"),
                       {{*spec, key, action, "", {to}, restarts}},
                       [move](const job_ptr& job, const job_then& then) { run_move(job, move, then); }};
-      out.operation.metadata = nlohmann::json{{"target", to.name}, {"instance_id", std::to_string(is.getId())}}.dump();
+      out.operation.metadata =
+          dump_json(nlohmann::json{{"target", to.name}, {"instance_id", std::to_string(is.getId())}});
       return out;
     });
   });
@@ -191,7 +193,8 @@ outcome<job_request> plan_job(services& with, const copy_to_member& request) {
     });
   };
   job_request out{instance_job(head, name, type, "instance.copy", "Creating instance"), {}, run};
-  out.operation.metadata = nlohmann::json{{"target", shown_location(records, location_of_member(request.to))}}.dump();
+  out.operation.metadata =
+      dump_json(nlohmann::json{{"target", shown_location(records, location_of_member(request.to))}});
   return out;
 }
 
@@ -210,7 +213,7 @@ outcome<job_request> plan_job(services& with, const envelope<schema::ClusterMemb
                    .description = restores ? "Restoring cluster member" : "Evacuating cluster member",
                    .entity = "cluster-member/" + own_name(records, {}),
                    .head = request.head,
-                   .metadata = nlohmann::json{{"mode", mode}}.dump()},
+                   .metadata = dump_json(nlohmann::json{{"mode", mode}})},
                   {},
                   [restores, mode = mode](const job_ptr& job, const job_then& then) {
                     (restores ? restore_member : evacuate_member)(job, mode, then);
@@ -242,7 +245,7 @@ outcome<job_request> plan_job(services& with, const heal_member& request) {
                       .description = "Healing cluster member",
                       .entity = "cluster-member/" + name,
                       .head = request.head,
-                      .metadata = nlohmann::json{{"member_id", request.lost}, {"stopped", rescue}}.dump()},
+                      .metadata = dump_json(nlohmann::json{{"member_id", request.lost}, {"stopped", rescue}})},
                      std::move(plan),
                      run};
 }
@@ -253,7 +256,7 @@ void resume_job(const job_ptr& job, const operation_record& record, const job_th
   });
   if (kind == "cluster.rebalance") // its plan is out of date, and each of its moves is a job of its own
     return then(fail(fault::cancelled, "The daemon was restarted; the moves that had started are completed"));
-  auto metadata = nlohmann::json::parse(stored, nullptr, false);
+  auto metadata = try_parse_json(stored);
   if (!metadata.is_object() ||
       !(metadata.contains("target") || metadata.contains("mode") || metadata.contains("member_id")))
     return then(fail(fault::cancelled, "The daemon was upgraded during the operation; repeat it"));

@@ -1,6 +1,7 @@
 #include "actors/devices/hardware.hpp"
 
 #include "backends/host/host_use.hpp"
+#include "messages/json_text.hpp"
 #include "net/links.hpp"
 #include "net/virtual_function.hpp"
 #include "runtime/base/text.hpp"
@@ -153,7 +154,7 @@ outcome<std::vector<device_claim>> claim_hardware(const host_device& it, const h
   auto all = TRY(device_claims::open());
   auto options = it.config;
   std::erase_if(options, [](auto& entry) { return entry.first.starts_with("user."); });
-  auto request = nlohmann::json(options).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  auto request = dump_json(nlohmann::json(options), {.on_bad_utf8 = bad_utf8::replace});
   std::vector<device_claim> own;
   for (auto& claim : all.all())
     if (claim.instance == it.table && claim.device == it.name && claim.request == request) own.push_back(claim);

@@ -4,6 +4,7 @@
 #include "actors/projects/instance_admission.hpp"
 #include "actors/records/image_records.hpp"
 #include "actors/records/names.hpp"
+#include "messages/json_text.hpp"
 #include "messages/rights.hpp"
 
 #include <nlohmann/json.hpp>
@@ -96,7 +97,7 @@ outcome<std::shared_ptr<saga>> plan_copy(const services& with, const copy_image&
   });
   auto plan = image_saga(in_project_asked(request.head, request.asked), "image.copy", "Copying image", fingerprint);
   plan->resources = {{"images", {url_of_in("images", project, fingerprint)}}};
-  plan->metadata = nlohmann::json{{"fingerprint", fingerprint}, {"size", size}}.dump();
+  plan->metadata = dump_json(nlohmann::json{{"fingerprint", fingerprint}, {"size", size}});
   if (auto step = fetch_step(records, project, answer)) plan->before.push_back(std::move(*step));
   plan->may_cancel = !plan->before.empty();
   plan->admit = [request, found = *found](const snapshot& now) { return adopt(now, request, found); };

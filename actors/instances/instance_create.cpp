@@ -18,6 +18,7 @@
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "backends/instance/qemu/guest_hardware.hpp"
+#include "messages/json_text.hpp"
 #include "messages/rights.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"
@@ -221,7 +222,7 @@ saga_step volume_step(const admitted_instance& it, const beginning& from, const 
   if (!from.comes) return make_volume_step(it.type, pool, volume, from.image.fingerprint, size);
   auto step = receive_step(whom, pool, volume, size, from.with_snapshots);
   if (from.moves) step.args.emplace("moves", "true");
-  if (overrides) step.args.emplace("profiles", nlohmann::json(it.wanted().profiles).dump());
+  if (overrides) step.args.emplace("profiles", dump_json(nlohmann::json(it.wanted().profiles)));
   return step;
 }
 

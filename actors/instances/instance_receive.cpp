@@ -10,6 +10,7 @@
 #include "actors/records/instance_records.hpp"
 #include "actors/records/names.hpp"
 #include "messages/architecture_table.hpp"
+#include "messages/json_text.hpp"
 #include "messages/rights.hpp"
 #include "messages/time.hpp"
 #include "runtime/base/encoding.hpp"
@@ -164,7 +165,7 @@ outcome<std::vector<snapshot_record>> judge_offer(const snapshot& records, const
   auto profiles = get(step.args, "profiles"); // that the snapshots get instead of their own
   for (auto& offered : offers) {
     auto offer = offered;
-    if (!profiles.empty()) offer.profiles = nlohmann::json::parse(profiles).get<std::vector<std::string>>();
+    if (!profiles.empty()) offer.profiles = parse_json(profiles).get<std::vector<std::string>>();
     bool may_keep = static_cast<size_t>(&offered - offers.data()) < kept_most;
     if (may_keep && std::ranges::any_of(there, [&](auto& each) { return is_same(each, offer); })) continue;
     auto record = judge(records, in, std::string{get(step.args, "pool")}, type, offer);

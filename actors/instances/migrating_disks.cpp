@@ -7,6 +7,7 @@
 #include "actors/storage/volume_plans.hpp"
 #include "actors/storage/volume_taking.hpp"
 #include "actors/storage/volume_transfer.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
@@ -38,7 +39,7 @@ void add_disk_step(saga& plan, saga_step step, const std::string& device, bool i
   auto& own = *std::ranges::find(plan.before, "instance.receive", &saga_step::kind);
   auto disks = following_disks(own);
   disks[device] = is_mirrored;
-  own.args["disks"] = nlohmann::json(disks).dump();
+  own.args["disks"] = dump_json(nlohmann::json(disks));
   step.args["device"] = device;
   if (is_mirrored) step.args["mirrored"] = "true";
   plan.before.insert(std::ranges::find(plan.before, "instance.boot", &saga_step::kind), std::move(step));
@@ -71,12 +72,12 @@ void add_departing_disks(saga_step& departure, const snapshot& records, const mi
                    {"name", where.name},
                    {"volumes", joined(volume_with_snapshots(records, record), ",")}};
   }
-  departure.args["disks"] = all.dump();
+  departure.args["disks"] = dump_json(all);
 }
 
 std::vector<std::pair<std::string, saga_step>> departing_disks(const saga_step& departure) {
   std::vector<std::pair<std::string, saga_step>> out;
-  auto all = nlohmann::json::parse(get(departure.args, "disks", "{}"));
+  auto all = parse_json(get(departure.args, "disks", "{}"));
   for (auto& [device, args] : all.items()) {
     out.emplace_back(device, saga_step{departure.kind, args.get<config_map>()});
     out.back().second.args.insert({{"custom", "true"}, {"to", std::string{get(departure.args, "to")}}});
@@ -131,7 +132,7 @@ void add_created_disks(saga& plan, const admitted_instance& it) {
 }
 
 std::map<std::string, bool> following_disks(const saga_step& receive) {
-  return nlohmann::json::parse(get(receive.args, "disks", "{}")).get<std::map<std::string, bool>>();
+  return parse_json(get(receive.args, "disks", "{}")).get<std::map<std::string, bool>>();
 }
 
 } // namespace troupe

@@ -1,5 +1,7 @@
 #include "actors/instances/move_guard.hpp"
 
+#include "messages/json_text.hpp"
+
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
@@ -14,7 +16,7 @@ std::string settings_part(schema::InstanceSpec::Reader spec) {
   auto all =
       nlohmann::json::array({text(spec.getDescription()), to_vector(spec.getProfiles()), config,
                              to_map(spec.getDevices()), text(notes.getDescription()), to_map(notes.getConfig())});
-  return "settings/" + etag_of(all.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+  return "settings/" + etag_of(dump_json(all, {.on_bad_utf8 = bad_utf8::replace}));
 }
 
 } // namespace

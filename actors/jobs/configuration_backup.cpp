@@ -9,6 +9,7 @@
 #include "backends/backup/stored_volume.hpp"
 #include "backends/host/replace_file.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "messages/sink.capnp.h"
 #include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
@@ -87,7 +88,7 @@ public:
   // One resource may need another, in either order, so what has failed is tried again while anything succeeds.
   outcome<void> restore(const nlohmann::json& server) {
     auto stored = TRY(list_backups(repository_of(run_), run_.stop));
-    run_.metadata["titles"] = nlohmann::json(titles_of_backups(backup_, stored)).dump();
+    run_.metadata["titles"] = dump_json(nlohmann::json(titles_of_backups(backup_, stored)));
     add_pools();
     for (auto& kind : resource_kinds())
       if (kind.lineage().front()->type != "storage_pool") add_resources(kind);
@@ -102,10 +103,10 @@ public:
     };
     while (!run_.stop.cancelled() && parts_.remove_if(succeeds) > 0) continue;
     for (auto& part : parts_) run_.note("Cannot restore the " + part.title, part.result);
-    run_.metadata["created"] = nlohmann::json(created).dump();
-    run_.metadata["missing"] = nlohmann::json(data_missing_from(records(), backup_)).dump();
-    run_.metadata["members"] = nlohmann::json(former_members(records(), backup_)).dump();
-    run_.metadata["creation_times"] = nlohmann::json(creation_times(backup_)).dump();
+    run_.metadata["created"] = dump_json(nlohmann::json(created));
+    run_.metadata["missing"] = dump_json(nlohmann::json(data_missing_from(records(), backup_)));
+    run_.metadata["members"] = dump_json(nlohmann::json(former_members(records(), backup_)));
+    run_.metadata["creation_times"] = dump_json(nlohmann::json(creation_times(backup_)));
     return run_.result();
   }
 
@@ -241,7 +242,7 @@ outcome<void> store_configuration(job_run& run) {
   std::vector<restic_mount> files;
   files.push_back(TRY(text_mount("backup/index.yaml", "type: server\n")));
   files.push_back(TRY(text_mount(database_file, encode_cluster_backup(run.with.db.read()))));
-  files.push_back(TRY(text_mount(server_file, server.dump(2))));
+  files.push_back(TRY(text_mount(server_file, dump_json(server, {.indent = 2}))));
   backup_identity of{
       .host = run.setting("host"), .job = run.job.name, .type = "server", .origin = backup_origin(run.job)};
   return store_backup(repository_of(run), of, files, UINT64_MAX, nullptr, run.stop).map([](auto&&) {});

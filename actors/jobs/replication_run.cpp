@@ -8,6 +8,7 @@
 #include "actors/records/member_parts.hpp"
 #include "actors/records/project_homes.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "messages/percent.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
@@ -456,7 +457,7 @@ outcome<void> fail_over_replicas(job_run& run, const message<schema::JobStatePos
                        {"source_protected", is_source_protected},
                        {"data_from", config_of_replica(*spec)[replica_time_key]}});
   }
-  run.metadata["failed_over"] = results.dump();
+  run.metadata["failed_over"] = dump_json(results);
   return run.result();
 }
 

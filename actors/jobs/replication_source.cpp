@@ -1,6 +1,7 @@
 #include "actors/jobs/replication_source.hpp"
 
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "messages/percent.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
@@ -45,7 +46,7 @@ outcome<void> replication_source::choose_member(const std::string& name) {
 outcome<nlohmann::json> replication_source::call(const char* method, const std::string& target,
                                                  const nlohmann::json& body) const {
   if (run_->stop.cancelled()) return fail(fault::cancelled, "The operation was cancelled");
-  member_rest_request request{method, target, body.is_null() ? "" : body.dump()};
+  member_rest_request request{method, target, body.is_null() ? "" : dump_json(body)};
   if (is_own_cluster()) {
     auto result = std::make_shared<std::promise<outcome<std::string>>>();
     call_member_by_rest(run_->with, member_.id, request,

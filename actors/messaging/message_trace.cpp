@@ -2,6 +2,7 @@
 
 #include "actors/records/records.hpp"
 #include "messages/json_plan.hpp"
+#include "messages/json_text.hpp"
 
 #include <cxxabi.h>
 #include <nlohmann/json.hpp>
@@ -85,8 +86,8 @@ std::string name_of_letter(const letter& sent) {
 
 std::string redacted_json(const typed_bytes& content) try {
   return message<capnp::AnyPointer>::from_bytes(content.bytes).read([&](capnp::AnyPointer::Reader any) {
-    return redact_struct(any.getAs<capnp::DynamicStruct>(content.schema))
-        .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+    return dump_json(redact_struct(any.getAs<capnp::DynamicStruct>(content.schema)),
+                     {.on_bad_utf8 = bad_utf8::replace});
   });
 } catch (const kj::Exception&) {
   return R"("malformed")"; // a client's message must not fail the traced actor

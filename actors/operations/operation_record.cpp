@@ -4,6 +4,7 @@
 #include "actors/records/members.hpp"
 #include "actors/records/records.hpp"
 #include "messages/config_key.hpp"
+#include "messages/json_text.hpp"
 #include "messages/percent.hpp"
 #include "runtime/base/uuid.hpp"
 
@@ -176,7 +177,7 @@ operation_record with_step(const operation_record& from, size_t step, schema::St
 }
 
 operation_record with_progress_text(const operation_record& record, const operation_progress& progress) {
-  return with_metadata(record, {{progress->getKey(), nlohmann::json(text(progress->getText())).dump()}});
+  return with_metadata(record, {{progress->getKey(), dump_json(nlohmann::json(text(progress->getText())))}});
 }
 
 operation_record with_progress(const operation_record& from, size_t step, const operation_progress& progress) {
@@ -195,12 +196,12 @@ operation_record with_progress(const operation_record& from, size_t step, const 
 operation_record with_metadata(const operation_record& from, const config_map& keys) {
   if (keys.empty()) return from;
   return changed(from, [&](schema::Operation::Builder op) {
-    auto object = nlohmann::json::parse(op.getMetadata().size() ? op.getMetadata().cStr() : "{}");
+    auto object = parse_json(op.getMetadata().size() ? op.getMetadata().cStr() : "{}");
     for (auto& [key, value] : keys) {
       if (is_progress(key)) forget_progress(object);
-      object[key] = nlohmann::json::parse(value);
+      object[key] = parse_json(value);
     }
-    op.setMetadata(object.dump());
+    op.setMetadata(dump_json(object));
     op.setUpdatedAt(now_ns());
   });
 }

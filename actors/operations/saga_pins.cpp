@@ -5,6 +5,7 @@
 #include "actors/records/names.hpp"
 #include "actors/records/volume_records.hpp"
 #include "backends/storage/storage_driver.hpp"
+#include "messages/json_text.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -110,7 +111,7 @@ private:
 
   // The custom volumes that go with a running VM.
   void add_departing_volumes(const saga_step& step) {
-    for (auto& disk : nlohmann::json::parse(get(step.args, "disks", "{}")))
+    for (auto& disk : parse_json(get(step.args, "disks", "{}")))
       for (auto& volume : words_of(disk.value("volumes", ""))) add_removal(volume_pin(disk.value("pool", ""), volume));
   }
 

@@ -1,6 +1,7 @@
 #include "actors/records/field_values.hpp"
 
 #include "messages/config_map.hpp"
+#include "messages/json_text.hpp"
 #include "runtime/base/text.hpp"
 
 namespace troupe {
@@ -36,9 +37,7 @@ void unset_field(nlohmann::json& object, const field_path& path, size_t depth) {
     at->clear(); // a request that omits a top-level field may mean "keep it"
 }
 
-std::string value_text(const nlohmann::json& value) {
-  return value.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
-}
+std::string value_text(const nlohmann::json& value) { return dump_json(value, {.on_bad_utf8 = bad_utf8::replace}); }
 
 } // namespace
 
@@ -97,8 +96,8 @@ void fill(capnp::List<schema::FieldChange>::Builder into, const field_changes& f
 field_changes to_changes(capnp::List<schema::FieldChange>::Reader from) {
   field_changes out;
   for (auto one : from)
-    out.push_back({to_vector(one.getPath()), nlohmann::json::parse(view(one.getOld())),
-                   nlohmann::json::parse(view(one.getNew())), one.getRedacted(), one.getMemberOnly(), one.getDrift()});
+    out.push_back({to_vector(one.getPath()), parse_json(view(one.getOld())), parse_json(view(one.getNew())),
+                   one.getRedacted(), one.getMemberOnly(), one.getDrift()});
   return out;
 }
 

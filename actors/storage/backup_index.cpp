@@ -9,6 +9,7 @@
 #include "messages/architecture_table.hpp"
 #include "messages/json.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "messages/time.hpp"
 
 #include <algorithm>
@@ -156,7 +157,7 @@ template <class Reader>
 json shown(const snapshot& records, std::string_view project, Reader spec) {
   std::string fields = "{";
   write_json_fields(fields, spec);
-  auto out = json::parse(fields + "}");
+  auto out = parse_json(fields + "}");
   auto effective =
       expand(records, project, to_vector(spec.getProfiles()), to_map(spec.getConfig()), to_map(spec.getDevices()));
   out["expanded_config"] = effective.config;
@@ -373,7 +374,7 @@ std::string describe_volume(const snapshot& records, schema::VolumeSpec::Reader 
   auto fields = [](auto spec) {
     std::string text = "{";
     write_json_fields(text, spec);
-    return json::parse(text + "}");
+    return parse_json(text + "}");
   };
   auto pool = pool_json(records, view(volume.getPool()));
   json index{{"name", text(volume.getName())},

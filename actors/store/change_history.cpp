@@ -6,6 +6,7 @@
 #include "messages/certificate.capnp.h"
 #include "messages/identity.capnp.h"
 #include "messages/json.hpp"
+#include "messages/json_text.hpp"
 #include "messages/sink.capnp.h"
 #include "messages/volume_snapshot.capnp.h"
 #include "runtime/base/text.hpp"
@@ -77,7 +78,7 @@ nlohmann::json record_as_json(const tracked_table& of, std::string_view bytes) {
     auto record = any.getAs<capnp::DynamicStruct>(of.schema);
     std::string shown;
     write_json(shown, record);
-    auto out = nlohmann::json::parse(shown);
+    auto out = parse_json(shown);
     if (of.where == table::members || of.where == table::member_groups) // their schemas show it as a list
       out["config"] = to_map(record.get("config").as<capnp::List<schema::KeyValue>>());
     if (of.where == table::sinks) out["secrets"] = to_map(record.as<schema::SinkSpec>().getSecrets());
@@ -122,7 +123,7 @@ field_changes without_secrets(field_changes changes, std::span<const config_key>
   changes = with_secrets_redacted(std::move(changes));
   size_t total = 0;
   for (auto& one : changes) {
-    auto size = one.before.dump().size() + one.after.dump().size();
+    auto size = dump_json(one.before).size() + dump_json(one.after).size();
     if (is_secret_field(one.path, keys) || size > 2 * history_value_max || total + size > history_event_max)
       redact_change(one);
     else

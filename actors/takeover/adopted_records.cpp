@@ -10,6 +10,7 @@
 #include "backends/instance/qemu/uefi_variables.hpp"
 #include "backends/transfer/received_volume.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
@@ -24,7 +25,7 @@ using json = nlohmann::json;
 // The readers of backups expect YAML, in which booleans are text.
 json as_in_backup(json entry) {
   for (auto& field : entry)
-    if (field.is_boolean()) field = field.dump();
+    if (field.is_boolean()) field = dump_json(field);
   return entry;
 }
 

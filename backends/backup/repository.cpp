@@ -1,6 +1,7 @@
 #include "backends/backup/repository.hpp"
 
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "messages/percent.hpp"
 #include "messages/time.hpp"
 #include "messages/try.hpp"
@@ -136,8 +137,9 @@ outcome<std::pair<std::string, uint64_t>> store_backup(const restic_repository& 
     if (type == "summary") stored = {told.value("snapshot_id", ""), told.value("data_added", uint64_t{0})};
     if (type == "status" && progress) progress(std::min(told.value("bytes_done", uint64_t{0}), total), total);
     if (type == "error")
-      return fail(fault::backend_failed, "restic cannot back up " + told["item"].dump(-1, ' ', true).substr(0, 300) +
-                                             ": " + told["error"].dump(-1, ' ', true).substr(0, 300));
+      return fail(fault::backend_failed, "restic cannot back up " +
+                                             dump_json(told["item"], {.ascii_only = true}).substr(0, 300) + ": " +
+                                             dump_json(told["error"], {.ascii_only = true}).substr(0, 300));
     if (total <= bytes_max) return {};
     return fail(fault::too_large, "The files are larger than " + size_text(bytes_max) + " with their holes");
   };

@@ -5,6 +5,7 @@
 #include "backends/storage/root_disk.hpp"
 #include "backends/storage/tpm_state.hpp"
 #include "backends/storage/tree_walk.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
@@ -19,9 +20,8 @@ namespace {
 constexpr int directory_flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
 
 bool survives_json(const std::string& text) {
-  using handling = nlohmann::json::error_handler_t;
-  return nlohmann::json(text).dump(-1, ' ', false, handling::ignore) ==
-         nlohmann::json(text).dump(-1, ' ', false, handling::replace);
+  return dump_json(nlohmann::json(text), {.on_bad_utf8 = bad_utf8::ignore}) ==
+         dump_json(nlohmann::json(text), {.on_bad_utf8 = bad_utf8::replace});
 }
 
 // restic before 0.16.1 silently alters the target of a symlink that is not UTF-8.
@@ -32,7 +32,7 @@ outcome<void> check_link_targets(const std::string& directory) {
     auto size = entry.type == DT_DIR ? -1 : readlinkat(entry.parent, entry.name, target, sizeof target);
     if (size < 0) return unique_fd{openat(entry.parent, entry.name, directory_flags)};
     if (survives_json({target, static_cast<size_t>(size)})) return unique_fd{};
-    auto name = nlohmann::json(entry.name).dump(-1, ' ', true, nlohmann::json::error_handler_t::replace);
+    auto name = dump_json(nlohmann::json(entry.name), {.ascii_only = true, .on_bad_utf8 = bad_utf8::replace});
     return fail(fault::unsupported, "The target of the symlink " + name +
                                         " is not UTF-8, which restic can store only from version 0.16.1 on");
   });

@@ -1,6 +1,7 @@
 #include "backends/cloud/ceph_admin.hpp"
 
 #include "backends/storage/run_program.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
@@ -20,7 +21,7 @@ json osd_ids(const std::vector<int>& osds) {
 outcome<json> rbd_listing(names words) {
   words.insert(words.begin(), "rbd");
   words.emplace_back("--format=json");
-  auto list = json::parse(TRY(run_program(words, {.deadline = std::chrono::seconds{30}})), nullptr, false);
+  auto list = try_parse_json(TRY(run_program(words, {.deadline = std::chrono::seconds{30}})));
   if (!list.is_array()) return fail(fault::backend_failed, "`" + joined(words, " ") + "` has printed no list");
   return list;
 }

@@ -1,5 +1,6 @@
 #include "backends/cloud/ceph_replies.hpp"
 
+#include "messages/json_text.hpp"
 #include "runtime/base/text.hpp"
 
 #include <nlohmann/json.hpp>
@@ -93,7 +94,7 @@ outcome<void> check_groups_active(const json& reply, const osd_map& map) {
         return fail(fault::unavailable, named + " is " + state);
       for (auto& osd : list_at(group, "acting"))
         if (!up.contains(osd.get<int>()))
-          return fail(fault::unavailable, named + " has not reported since osd." + osd.dump() + " stopped");
+          return fail(fault::unavailable, named + " has not reported since osd." + dump_json(osd) + " stopped");
     }
     return {};
   });

@@ -4,6 +4,7 @@
 #include "backends/storage/pool_disks.hpp"
 #include "backends/storage/run_program.hpp"
 #include "messages/config_key.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
@@ -151,7 +152,7 @@ void add_lxd_properties(config_map& out, const std::string& device) {
 config_map properties_of(const std::string& device, const nlohmann::json& listed, const names& links) {
   auto field = [&](const char* name) {
     auto value = listed.value(name, nlohmann::json{});
-    return value.is_null() ? "" : value.is_string() ? std::string{trimmed(value.get<std::string>())} : value.dump();
+    return value.is_null() ? "" : value.is_string() ? std::string{trimmed(value.get<std::string>())} : dump_json(value);
   };
   auto link_in = [&](std::string_view directory) {
     auto at = std::ranges::find_if(links, [&](auto& link) { return link.starts_with(directory); });
@@ -182,7 +183,7 @@ outcome<host_disk> describe_disk(const std::string& device) {
   host_disk out{"/dev/" + device, links_to(device), identity_of(device), size_of(device)};
   auto* columns = "NAME,MAJ:MIN,TYPE,TRAN,MODEL,SERIAL,WWN,REV,SIZE,PHY-SEC,ROTA,RO,RM,MOUNTPOINTS";
   auto printed = TRY(run_program({"lsblk", "--json", "--bytes", "--all", "--output", columns, out.path}));
-  auto all = nlohmann::json::parse(printed, nullptr, false);
+  auto all = try_parse_json(printed);
   if (!all.is_object()) return fail(fault::backend_failed, "lsblk has printed no JSON");
   auto listed = all.value("/blockdevices/0"_json_pointer, nlohmann::json::object());
   out.properties = properties_of(device, listed, out.aliases);

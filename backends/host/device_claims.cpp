@@ -1,6 +1,7 @@
 #include "backends/host/device_claims.hpp"
 
 #include "backends/host/replace_file.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
@@ -23,7 +24,7 @@ std::string claims_file(const std::string& directory, const std::string& instanc
 outcome<std::vector<device_claim>> read_claims(const std::string& path) {
   auto text = TRY(read_whole_file(path));
   try {
-    return nlohmann::json::parse(text).get<std::vector<device_claim>>();
+    return parse_json(text).get<std::vector<device_claim>>();
   } catch (const nlohmann::json::exception&) {
     return fail(fault::corrupt, "The list of passed-through devices is damaged: " + path);
   }
@@ -76,7 +77,7 @@ outcome<void> device_claims::store(const std::string& instance) const {
   for (auto& claim : all_)
     if (claim.instance == instance) own.push_back(claim);
   auto path = claims_file(directory_, instance);
-  if (!own.empty()) return replace_file(path, own.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+  if (!own.empty()) return replace_file(path, dump_json(own, {.on_bad_utf8 = bad_utf8::replace}));
   return ::unlink(path.c_str()) == 0 || errno == ENOENT ? outcome<void>{} : fail_errno(errno, "Cannot delete " + path);
 }
 

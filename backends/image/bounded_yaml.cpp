@@ -1,5 +1,7 @@
 #include "backends/image/bounded_yaml.hpp"
 
+#include "messages/json_text.hpp"
+
 #include <algorithm>
 #include <map>
 #include <nlohmann/json.hpp>
@@ -275,7 +277,7 @@ private:
     } else if (from.is_string()) {
       add_scalar(from.get_ref<const std::string&>(), YAML_DOUBLE_QUOTED_SCALAR_STYLE);
     } else {
-      add_scalar(from.dump(), YAML_PLAIN_SCALAR_STYLE);
+      add_scalar(dump_json(from), YAML_PLAIN_SCALAR_STYLE);
     }
   }
 

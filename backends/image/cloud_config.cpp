@@ -1,5 +1,7 @@
 #include "backends/image/cloud_config.hpp"
 
+#include "messages/json_text.hpp"
+
 #include <algorithm>
 #include <map>
 #include <nlohmann/json.hpp>
@@ -61,7 +63,7 @@ private:
 
 tl::unexpected<error> not_added(const std::string& why) { return fail(fault::unsupported, why); }
 
-std::string as_flow(const json& value) { return value.dump(-1, ' ', false, json::error_handler_t::replace); }
+std::string as_flow(const json& value) { return dump_json(value, {.on_bad_utf8 = bad_utf8::replace}); }
 
 /// Of each user an entry of the list "users", as JSON.
 using user_entries = std::map<std::string, json, std::less<>>;

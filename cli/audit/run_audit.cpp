@@ -5,6 +5,7 @@
 #include "cli/list/list.hpp"
 #include "cli/list/terminal.hpp"
 #include "cli/list/text.hpp"
+#include "messages/json_text.hpp"
 
 #include <algorithm>
 #include <iostream>
@@ -62,7 +63,7 @@ constexpr column finding_columns[] = {
 constexpr column topic_columns[] = {
     field_column('t', "CIS TOPIC", "topic"),
     {'c', "CHECKS", [](const json& one) { return listed(one, "checks", "\n"); }},
-    {'f', "FINDINGS", [](const json& one) { return one["findings"].dump(); }},
+    {'f', "FINDINGS", [](const json& one) { return dump_json(one["findings"]); }},
 };
 
 json topics_of(const std::vector<judged>& found) {

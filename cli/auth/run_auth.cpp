@@ -5,6 +5,7 @@
 #include "cli/list/list.hpp"
 #include "cli/list/output.hpp"
 #include "cli/remote/chosen_server.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/encoding.hpp"
 
@@ -92,7 +93,7 @@ outcome<void> change_list(const invocation& call, const std::string& path, const
   auto at = std::find(list.begin(), list.end(), entry);
   if (add == (at != list.end()))
     return fail(add ? fault::already_exists : fault::not_found,
-                "The " + std::string{field} + (add ? " already include " : " do not include ") + entry.dump());
+                "The " + std::string{field} + (add ? " already include " : " do not include ") + dump_json(entry));
   add ? list.push_back(entry) : void(list.erase(at));
   return change_there(call, "PATCH", path, {{field, list}});
 }
@@ -143,7 +144,7 @@ outcome<void> run_identity_create(const invocation& call) {
     body["token"] = true;
     auto there = TRY(chosen_server(call));
     auto token = TRY(there.at.change("POST", std::string{identities} + "/tls", body));
-    std::cout << to_base64(token.dump()) << '\n';
+    std::cout << to_base64(dump_json(token)) << '\n';
     return {};
   }
   auto facts = TRY(load_certificate(call.text("FILE")));

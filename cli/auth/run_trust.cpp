@@ -9,6 +9,7 @@
 #include "cli/remote/chosen_server.hpp"
 #include "cli/remote/join_token.hpp"
 #include "cli/yaml/typed_yaml.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <iostream>
@@ -41,7 +42,7 @@ outcome<void> issue_token(const invocation& call) {
   http_call post;
   post.method = "POST";
   post.target = certificates;
-  post.body.emplace_back(body.dump());
+  post.body.emplace_back(dump_json(body));
   auto there = chosen_server(call);
   auto envelope = there ? there->at.request(post) : tl::unexpected{there.error()};
   if (!envelope) return tl::unexpected{envelope.error()};

@@ -5,6 +5,7 @@
 #include "messages/json.hpp"
 #include "messages/json_plan.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include <troupe/client.hpp>
@@ -69,7 +70,7 @@ outcome<capnp::DynamicCapability::Client> lead_on(capnp::RemotePromise<capnp::Dy
 json to_shown(capnp::DynamicStruct::Reader results) {
   std::string out;
   write_json(out, results);
-  auto shown = json::parse(out);
+  auto shown = parse_json(out);
   for (auto field : results.getSchema().getFields()) {
     std::string name = field.getProto().getName().cStr();
     if (field.getType().isInterface() && results.has(field))
@@ -114,7 +115,7 @@ outcome<void> run_path(bus_client& client, const std::vector<bus_step>& steps, c
     auto shown = to_shown(results);
     if (wait)
       if (auto end = wait_for_it(client, results); !end.is_null()) shown = end;
-    if (!shown.empty()) std::cout << shown.dump(2) << '\n';
+    if (!shown.empty()) std::cout << dump_json(shown, {.indent = 2}) << '\n';
     if (wait && shown.value("state", "succeeded") != "succeeded")
       return fail(fault::backend_failed, shown.value("err", ""));
   }

@@ -5,6 +5,7 @@
 #include "cli/cluster/kinds.hpp"
 #include "cli/cluster/member_address.hpp"
 #include "cli/list/text.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/encoding.hpp"
 
@@ -50,12 +51,12 @@ outcome<invitation> invite_member(const server& daemon, const std::string& name)
   auto envelope = TRY(daemon.request({.method = "POST",
                                       .target = member_kind.collection,
                                       .headers = {{"Content-Type", "application/json"}},
-                                      .body = {json{{"server_name", name}}.dump()}}));
+                                      .body = {dump_json(json{{"server_name", name}})}}));
   auto& made = envelope["metadata"]["metadata"];
   if (text_of(made, "secret").empty()) return fail(fault::backend_failed, "The server's response contains no token");
   json token{{"server_name", name}, {"expires_at", made["expiresAt"]}};
   for (auto* key : {"fingerprint", "addresses", "secret"}) token[key] = made[key];
-  return invitation{to_base64(token.dump()), text_of(envelope, "operation")};
+  return invitation{to_base64(dump_json(token)), text_of(envelope, "operation")};
 }
 
 outcome<json> read_member_key(const member_key_owner& of, const std::string& typed) {

@@ -3,6 +3,7 @@
 #include "cli/list/local_time.hpp"
 #include "cli/list/text.hpp"
 #include "cli/remote/chosen_server.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <iostream>
@@ -14,7 +15,7 @@ using nlohmann::json;
 namespace {
 
 std::string if_measured(const json& member, const char* field, const char* unit) {
-  return member.value("measured", false) ? member.value(field, json{}).dump() + unit : "";
+  return member.value("measured", false) ? dump_json(member.value(field, json{})) + unit : "";
 }
 
 constexpr column health_columns[] = {

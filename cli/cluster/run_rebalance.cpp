@@ -4,6 +4,7 @@
 #include "cli/list/text.hpp"
 #include "cli/remote/chosen_server.hpp"
 #include "cli/tasks/task.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
@@ -56,7 +57,7 @@ outcome<json> fetch_or_run_plan(const invocation& call) {
     return operation["metadata"]["plan"];
   }
   std::string query;
-  for (auto& [name, value] : options.items()) query += (query.empty() ? '?' : '&') + name + '=' + value.dump();
+  for (auto& [name, value] : options.items()) query += (query.empty() ? '?' : '&') + name + '=' + dump_json(value);
   return on.at.get(rebalance_path + query);
 }
 

@@ -1,6 +1,7 @@
 #include "cli/events/change_line.hpp"
 
 #include "cli/base/fields.hpp"
+#include "messages/json_text.hpp"
 
 namespace troupe {
 namespace {
@@ -9,7 +10,7 @@ std::string changed_value_text(const nlohmann::json& value) {
   if (value.is_null()) return "(unset)";
   bool is_plain = value.is_string() && !value.get_ref<const std::string&>().empty() &&
                   value.get_ref<const std::string&>().find('\n') == std::string::npos;
-  return is_plain ? value.get<std::string>() : value.dump();
+  return is_plain ? value.get<std::string>() : dump_json(value);
 }
 
 } // namespace

@@ -3,6 +3,7 @@
 #include "cli/base/fields.hpp"
 #include "cli/list/local_time.hpp"
 #include "cli/list/text.hpp"
+#include "messages/json_text.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -12,7 +13,7 @@ using nlohmann::json;
 
 namespace {
 
-std::string number(const json& object, const char* key) { return object.contains(key) ? object[key].dump() : "?"; }
+std::string number(const json& object, const char* key) { return object.contains(key) ? dump_json(object[key]) : "?"; }
 
 const json& metadata_of(const json& frame) {
   static const json none = json::object();
@@ -24,7 +25,7 @@ std::string context_of(const json& metadata) {
   std::string out;
   if (auto at = metadata.find("context"); at != metadata.end() && at->is_object())
     for (auto& [key, value] : at->items())
-      out += "  " + key + "=" + (value.is_string() ? value.get<std::string>() : value.dump());
+      out += "  " + key + "=" + (value.is_string() ? value.get<std::string>() : dump_json(value));
   return out;
 }
 

@@ -6,6 +6,7 @@
 #include "cli/list/output.hpp"
 #include "cli/remote/remote.hpp"
 #include "cli/resources/entity_name.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <iostream>
@@ -27,7 +28,7 @@ std::string context_cell(const json& event) {
   std::string out;
   auto context = event_part(event, "context");
   for (auto& [key, value] : context.items())
-    out += (out.empty() ? "" : " ") + key + "=" + (value.is_string() ? value.get<std::string>() : value.dump());
+    out += (out.empty() ? "" : " ") + key + "=" + (value.is_string() ? value.get<std::string>() : dump_json(value));
   return out;
 }
 
@@ -97,7 +98,7 @@ outcome<void> run_history(const invocation& call) {
     for (auto& event : events) event["of_many"] = true;
   if (call.text("--format") != "json")
     return print_old_list(call, history_columns, events, of_many ? "nterdb" : "tecbp");
-  for (auto& event : events) std::cout << event.dump() << '\n'; // one a line, as `monitor` has them
+  for (auto& event : events) std::cout << dump_json(event) << '\n'; // one a line, as `monitor` has them
   return {};
 }
 

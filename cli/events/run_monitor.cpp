@@ -4,6 +4,7 @@
 #include "cli/http/event_stream.hpp"
 #include "cli/http/server.hpp"
 #include "cli/remote/chosen_server.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
@@ -57,7 +58,7 @@ outcome<void> run_monitor(const invocation& call) {
   std::string cursor;
   size_t failures = 0; // since the last frame
   auto print = [&](const std::string& frame) {
-    auto parsed = is_pretty || servers.size() > 1 ? nlohmann::json::parse(frame, nullptr, false) : nlohmann::json{};
+    auto parsed = is_pretty || servers.size() > 1 ? try_parse_json(frame) : nlohmann::json{};
     if (parsed.is_object() && parsed.contains("cursor")) cursor = text_of(parsed, "cursor");
     was_served = true;
     failures = 0;

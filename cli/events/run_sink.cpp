@@ -4,6 +4,7 @@
 #include "cli/list/list.hpp"
 #include "cli/list/output.hpp"
 #include "cli/remote/chosen_server.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
@@ -125,7 +126,7 @@ outcome<void> run_sink_dead_letters(const invocation& call) {
   auto path = sink_path(call) + "/dead-letters";
   if (call.flag("--delete")) return change_there(call, "DELETE", path, nullptr);
   auto letters = TRY(get_there(call, path));
-  for (auto& letter : letters) std::cout << letter.dump() << '\n';
+  for (auto& letter : letters) std::cout << dump_json(letter) << '\n';
   return {};
 }
 

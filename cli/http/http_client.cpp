@@ -3,6 +3,7 @@
 #include "cli/base/interrupt.hpp"
 #include "cli/http/token_source.hpp"
 #include "messages/http_feeder.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "messages/version.hpp"
 #include "runtime/base/encoding.hpp"
@@ -270,7 +271,7 @@ outcome<http_client::upgraded> http_client::upgrade(const std::string& target, c
   TRY(talk.read_reply(true));
   if (talk.status() != 101) {
     TRY(talk.read_reply(false));
-    auto envelope = nlohmann::json::parse(talk.take().body, nullptr, false);
+    auto envelope = try_parse_json(talk.take().body);
     auto why = envelope.is_object() ? envelope.value("error", "") : "";
     return fail(fault::backend_failed, !why.empty() ? why
                                                     : "The server refused a " + protocol + " on " + target +

@@ -2,6 +2,7 @@
 
 #include "cli/base/fields.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <nlohmann/json.hpp>
@@ -85,7 +86,7 @@ outcome<json> server::change(const std::string& method, const std::string& targe
   http_call call{.method = method, .target = target};
   if (!body.is_null()) {
     call.headers.emplace_back("Content-Type", "application/json");
-    call.body.emplace_back(body.dump());
+    call.body.emplace_back(dump_json(body));
   }
   auto envelope = TRY(request(call));
   if (text_of(envelope, "type") == "async") return finish(envelope);

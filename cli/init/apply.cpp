@@ -5,6 +5,7 @@
 #include "cli/init/lxd_dump.hpp"
 #include "cli/init/preseed.hpp"
 #include "cli/init/storage_drivers.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <nlohmann/json.hpp>
@@ -73,7 +74,7 @@ std::string collection_of(const kind& of, const json& wanted) {
 
 std::string shown_value(const json& object, const std::string& key) {
   auto at = object.find(key);
-  return at == object.end() ? "nothing" : at->is_string() ? at->get<std::string>() : at->dump();
+  return at == object.end() ? "nothing" : at->is_string() ? at->get<std::string>() : dump_json(*at);
 }
 
 /// What a refused change was about: "size from 14GiB to 20GiB".

@@ -5,6 +5,7 @@
 #include "cli/text/subnet.hpp"
 #include "cli/text/words.hpp"
 #include "messages/architecture_table.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <algorithm>
@@ -42,7 +43,7 @@ instance_test field_test(const std::string& field, const std::string& value) {
     wanted.emplace_back(field == "architecture" ? std::string{kernel_architecture(each)} : each);
   return [field, wanted](const json& instance) {
     auto found = instance.value(field, json(""));
-    auto text = found.is_string() ? found.get<std::string>() : found.dump();
+    auto text = found.is_string() ? found.get<std::string>() : dump_json(found);
     return std::ranges::any_of(wanted, [&](auto& each) { return each.matches(text); });
   };
 }

@@ -1,6 +1,7 @@
 #include "cli/instances/console.hpp"
 #include "cli/instances/runs.hpp"
 #include "cli/instances/streams.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <iostream>
@@ -29,7 +30,7 @@ outcome<void> open_console(const remote& on, const std::string& instance, std::s
   http_call post{.method = "POST", .target = on.url("/1.0/instances/" + percent_encoded(instance) + "/console")};
   post.headers.emplace_back("Content-Type", "application/json");
   post.body.emplace_back(
-      json{{"type", is_screen ? "vga" : "console"}, {"width", size.width}, {"height", size.height}}.dump());
+      dump_json(json{{"type", is_screen ? "vga" : "console"}, {"width", size.width}, {"height", size.height}}));
   auto begun = TRY(on.at.request(post));
   if (is_screen) return show_screen(on, begun, instance);
   std::cerr << "To detach from the console, press Ctrl-a q.\n";

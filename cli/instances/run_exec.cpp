@@ -2,6 +2,7 @@
 #include "cli/instances/streams.hpp"
 #include "cli/list/text.hpp"
 #include "cli/tasks/task.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <iostream>
@@ -59,7 +60,7 @@ outcome<void> run_inside(const invocation& call, const std::vector<std::string>&
   auto& on = found.on;
   http_call post{.method = "POST", .target = on.url("/1.0/instances/" + percent_encoded(found.name) + "/exec")};
   post.headers.emplace_back("Content-Type", "application/json");
-  post.body.emplace_back(body.dump());
+  post.body.emplace_back(dump_json(body));
   auto begun = on.at.request(post);
   if (!begun) return tl::unexpected{about(found.name, begun.error())};
   auto tied = TRY(tie_streams(on, *begun, {interactive, !call.flag("--disable-stdin"), false}));

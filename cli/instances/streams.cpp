@@ -2,6 +2,7 @@
 
 #include "cli/base/raw_terminal.hpp"
 #include "cli/http/websocket.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <array>
@@ -183,7 +184,7 @@ private:
       said = {{"command", "window-resize"},
               {"args", {{"width", std::to_string(width)}, {"height", std::to_string(height)}}}};
     }
-    at->second->send(websocket::frame::text, said.dump());
+    at->second->send(websocket::frame::text, dump_json(said));
   }
 
   streams_wish wish_;

@@ -4,6 +4,7 @@
 #include "cli/http/event_stream.hpp"
 #include "cli/tasks/task.hpp"
 #include "messages/far_time.hpp"
+#include "messages/json_text.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -57,7 +58,7 @@ outcome<void> wait_for_state(const remote& on, const interrupt& stop, const std:
     return there && !*there;
   };
   auto take = [&](const std::string& text) {
-    auto event = json::parse(text, nullptr, false);
+    auto event = try_parse_json(text);
     auto source = event.is_object() ? event.value("/metadata/source"_json_pointer, "") : "";
     source.resize(std::min(source.size(), source.find('?')));
     return source != path || look();

@@ -3,6 +3,7 @@
 #include "cli/jobs/commands.hpp"
 #include "cli/jobs/download.hpp"
 #include "cli/resources/kinds.hpp"
+#include "messages/json_text.hpp"
 #include "messages/percent.hpp"
 #include "runtime/base/io.hpp"
 
@@ -27,7 +28,7 @@ outcome<void> export_archive(const invocation& call, const resource& what, json 
   http_call post{"POST",
                  what.on.url(what.path + "/backups"),
                  {{"Content-Type", "application/json"}, {"Accept", "application/octet-stream"}},
-                 {options.dump()}};
+                 {dump_json(options)}};
   return download_to(what.on, post, call.text("FILE"), "Exporting " + what.name);
 }
 

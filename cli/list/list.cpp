@@ -5,6 +5,7 @@
 #include "cli/list/table.hpp"
 #include "cli/list/terminal.hpp"
 #include "cli/list/text.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <algorithm>
@@ -65,7 +66,7 @@ std::string field_cell(const json& object, std::string_view field) {
   if (field == "used_by") return std::to_string(value.size());
   if (value.is_array())
     return value.empty() || value[0].is_string() ? listed(object, field, "\n") : std::to_string(value.size());
-  return value.is_string() || value.is_null() ? text_of(object, field) : value.dump();
+  return value.is_string() || value.is_null() ? text_of(object, field) : dump_json(value);
 }
 
 /// Programs get what people would not want to read: whole ids and moments in UTC.

@@ -2,6 +2,7 @@
 
 #include "cli/list/table.hpp"
 #include "cli/list/text.hpp"
+#include "messages/json_text.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -63,7 +64,7 @@ void emit(YAML::Emitter& out, const json& value) {
   } else if (value.is_null()) {
     out << YAML::Null;
   } else {
-    out << value.dump();
+    out << dump_json(value);
   }
 }
 
@@ -75,7 +76,7 @@ std::string to_yaml(const json& value) {
   return escaped(out.c_str()) + "\n"; // what steers a terminal is only in double quotes
 }
 
-std::string to_json_text(const json& value) { return escaped(value.dump(2)); }
+std::string to_json_text(const json& value) { return escaped(dump_json(value, {.indent = 2})); }
 
 std::string to_table(const std::vector<std::string>& head, const std::vector<std::vector<std::string>>& rows) {
   return to_text({head, rows}, {.form = table_form::ruled});

@@ -4,6 +4,7 @@
 #include "cli/base/scratch_dir.hpp"
 #include "cli/migrate/block_source.hpp"
 #include "cli/migrate/truncation.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/sync_protocol.hpp"
@@ -130,7 +131,7 @@ outcome<void> check_not_truncated(const std::string& path, const std::string& op
   }
   auto ranges = TRY(run_qemu_tool({"qemu-img", "map", "--output=json", options}, path));
   for (auto line : split_nonempty(trimmed(ranges, "[]\n"), '\n')) {
-    auto range = nlohmann::json::parse(trimmed(line, ","));
+    auto range = parse_json(trimmed(line, ","));
     auto extent = extents.upper_bound(range.value("start", uint64_t{0}));
     if (!range.value("data", false) || !range.contains("offset") || extent == extents.end()) continue;
     auto needed = range.value("offset", uint64_t{0}) + range.value("length", uint64_t{0});
@@ -166,8 +167,8 @@ outcome<block_source_ptr> open_disk_image(const std::string& given, uint64_t off
   nlohmann::json below{{"driver", "file"}, {"filename", path}};
   if (is_in_archive)
     below = {{"driver", "raw"}, {"offset", offset}, {"size", (size + 511) / 512 * 512}, {"file", below}};
-  auto options = "json:" + nlohmann::json{{"driver", magic->format}, {"file", below}}.dump();
-  auto info = nlohmann::json::parse(TRY(run_qemu_tool({"qemu-img", "info", "--output=json", options}, path)));
+  auto options = "json:" + dump_json(nlohmann::json{{"driver", magic->format}, {"file", below}});
+  auto info = parse_json(TRY(run_qemu_tool({"qemu-img", "info", "--output=json", options}, path)));
   TRY(check_self_contained(path, info, is_in_archive));
   TRY(check_not_truncated(path, options, extents_of_image(info, {path, offset, size})));
   auto scratch = TRY(scratch_dir::make("nbd"));

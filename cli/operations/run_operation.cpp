@@ -10,6 +10,7 @@
 #include "cli/remote/chosen_server.hpp"
 #include "cli/resources/entity_name.hpp"
 #include "cli/tasks/operation_text.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <algorithm>
@@ -165,7 +166,7 @@ outcome<void> run_operation_follow(const invocation& call) {
       return true;
     };
     auto take = [&](const std::string& text) {
-      auto event = json::parse(text, nullptr, false);
+      auto event = try_parse_json(text);
       return event.is_discarded() || event.value(json::json_pointer{"/metadata/id"}, "") != id || look();
     };
     if (running()) TRY(read_messages(daemon.http(), "/1.0/events?type=operation", look, take));

@@ -1,6 +1,7 @@
 #include "cli/remote/join_token.hpp"
 
 #include "cli/base/fields.hpp"
+#include "messages/json_text.hpp"
 #include "runtime/base/encoding.hpp"
 
 #include <nlohmann/json.hpp>
@@ -8,7 +9,7 @@
 namespace troupe {
 
 std::optional<join_token> read_join_token(std::string_view text) {
-  auto content = nlohmann::json::parse(from_base64(text).value_or(""), nullptr, false);
+  auto content = try_parse_json(from_base64(text).value_or(""));
   if (!content.is_object()) return std::nullopt;
   join_token out{text_of(content, "client_name"), text_of(content, "fingerprint"), {}, text_of(content, "server_name")};
   if (auto at = content.find("addresses"); at != content.end() && at->is_array())
@@ -25,7 +26,7 @@ std::string token_text(const nlohmann::json& operation) {
                        {"addresses", metadata.value("addresses", nlohmann::json::array())},
                        {"secret", metadata.value("secret", "")},
                        {"expires_at", metadata.value("expiresAt", "0001-01-01T00:00:00Z")}};
-  return to_base64(token.dump());
+  return to_base64(dump_json(token));
 }
 
 } // namespace troupe

@@ -4,6 +4,7 @@
 #include "cli/base/fields.hpp"
 #include "cli/remote/oidc_provider.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "messages/time.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
@@ -90,7 +91,7 @@ private:
                {"expiry", to_rfc3339(ns_from_now(std::chrono::seconds{std::max(lifetime - margin, lifetime / 2)}))},
                {"issuer", at.issuer},
                {"client_id", at.client}};
-    return replace_file(file_.parent_path(), file_.filename(), stored_.dump(), 0600);
+    return replace_file(file_.parent_path(), file_.filename(), dump_json(stored_), 0600);
   }
 
   std::filesystem::path file_;

@@ -4,6 +4,7 @@
 #include "cli/resources/stream_images.hpp"
 #include "cli/text/pattern.hpp"
 #include "messages/architecture_table.hpp"
+#include "messages/json_text.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
@@ -34,7 +35,8 @@ image_test key_value_filter(const std::string& key, const std::string& value) {
         kernel_architecture(value) == kernel_architecture(text_of(image, "architecture")))
       return true;
     auto field = image.find(key);
-    if (field != image.end() && (field->is_string() ? field->get<std::string>() : field->dump()) == value) return true;
+    if (field != image.end() && (field->is_string() ? field->get<std::string>() : dump_json(*field)) == value)
+      return true;
     auto properties = image.value("properties", json::object());
     for (auto& [name, text] : properties.items())
       if (abbreviates_key(key, name) && wanted.matches(text.get<std::string>())) return true;

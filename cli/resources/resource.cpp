@@ -4,6 +4,7 @@
 #include "cli/list/output.hpp"
 #include "cli/list/text.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <algorithm>
@@ -59,7 +60,7 @@ outcome<void> put(const resource& one, const json& wanted, const std::string& et
   http_call call{.method = "PUT", .target = one.url()};
   call.headers.emplace_back("Content-Type", "application/json");
   if (!etag.empty()) call.headers.emplace_back("If-Match", etag);
-  call.body.emplace_back(wanted.dump());
+  call.body.emplace_back(dump_json(wanted));
   auto envelope = TRY(one.on.at.request(call));
   if (envelope.value("type", "") != "async") return {};
   auto done = one.on.at.finish(envelope);

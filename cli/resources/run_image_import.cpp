@@ -6,6 +6,7 @@
 #include "cli/resources/resource.hpp"
 #include "cli/resources/runs.hpp"
 #include "messages/architecture_table.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <cerrno>
@@ -38,7 +39,7 @@ outcome<void> write_metadata(const std::string& path, const std::string& archite
                       {"creation_date", made},
                       {"properties", {{"architecture", architecture}, {"description", name}, {"name", name}}}};
   auto tar = TRY(tar_file::create(path, tar_file::compression::gzip, made));
-  return tar.file("metadata.yaml", text.dump(-1, ' ', true, nlohmann::json::error_handler_t::replace) + "\n")
+  return tar.file("metadata.yaml", dump_json(text, {.ascii_only = true, .on_bad_utf8 = bad_utf8::replace}) + "\n")
       .and_then([&] { return tar.finish(); });
 }
 

@@ -4,6 +4,7 @@
 #include "cli/remote/remote.hpp"
 #include "cli/text/words.hpp"
 #include "messages/architecture_table.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <algorithm>
@@ -127,7 +128,7 @@ public:
         url = resolved(url, location->second);
         continue;
       }
-      auto out = json::parse(reply.body, nullptr, false);
+      auto out = try_parse_json(reply.body);
       if (reply.status == 200 && out.is_object()) return out;
       return fail(fault::backend_failed, url + " is not an image index (status " + std::to_string(reply.status) + ")");
     }

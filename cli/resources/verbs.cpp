@@ -3,6 +3,7 @@
 #include "cli/list/output.hpp"
 #include "cli/list/terminal.hpp"
 #include "cli/list/text.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <algorithm>
@@ -25,7 +26,7 @@ const char* map_of(const resource& one) {
   return has_config ? "config" : "properties";
 }
 
-std::string shown(const json& value) { return value.is_string() ? value.get<std::string>() : value.dump(); }
+std::string shown(const json& value) { return value.is_string() ? value.get<std::string>() : dump_json(value); }
 
 outcome<const yaml_field*> find_property(const resource& one, const std::string& name, const json& writable) {
   std::string known;

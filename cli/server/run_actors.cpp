@@ -6,6 +6,7 @@
 #include "cli/remote/chosen_server.hpp"
 #include "cli/resources/entity_name.hpp"
 #include "cli/server/runs.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <iomanip>
@@ -73,7 +74,7 @@ std::string trace_text(const json& message, bool with_body) {
       << duration_of(message, "wait_ns") << "  handling " << std::setw(duration_width)
       << duration_of(message, "handling_ns");
   if (auto problem = text_of(message, "error"); !problem.empty()) out << "  error: " << problem;
-  if (auto body = message.value("body", json{}); with_body && !body.is_null()) out << "\n    " << body.dump();
+  if (auto body = message.value("body", json{}); with_body && !body.is_null()) out << "\n    " << dump_json(body);
   return printable(out.str());
 }
 
@@ -92,7 +93,7 @@ outcome<void> run_trace(const invocation& call) {
   std::string query;
   if (!name.empty()) query = "resource=" + percent_encoded(TRY(find_entity(on.at, name, on.project)).of_operations());
   return read_messages(on.at.http(), on.targeted(call).url("/1.0/actors/trace", query), [&](const std::string& frame) {
-    auto message = call.text("--format") == "text" ? json::parse(frame, nullptr, false) : json{};
+    auto message = call.text("--format") == "text" ? try_parse_json(frame) : json{};
     std::cout << (message.is_object() ? trace_text(message, call.flag("--body")) : escaped(frame)) << std::endl;
     return static_cast<bool>(std::cout);
   });

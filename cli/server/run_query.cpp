@@ -2,6 +2,7 @@
 #include "cli/remote/chosen_server.hpp"
 #include "cli/server/runs.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
@@ -25,7 +26,7 @@ outcome<void> run_query(const invocation& call) {
       if (c <= ' ' || c == 0x7f)
         return fail(fault::invalid, "Spaces and control characters must be percent-encoded in a path");
   if (auto& data = call.text("--data"); !data.empty()) {
-    if (!json::accept(data)) return fail(fault::invalid, "The data is not valid JSON");
+    if (try_parse_json(data).is_discarded()) return fail(fault::invalid, "The data is not valid JSON");
     request.headers.emplace_back("Content-Type", "application/json");
     request.body.emplace_back(data);
   }
@@ -46,7 +47,7 @@ outcome<void> run_query(const invocation& call) {
     auto done = TRY(daemon.finish(envelope));
     shown = std::move(done);
   }
-  std::cout << shown.dump(2) << '\n';
+  std::cout << dump_json(shown, {.indent = 2}) << '\n';
   return {};
 }
 

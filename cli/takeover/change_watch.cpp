@@ -2,6 +2,7 @@
 
 #include "cli/base/fields.hpp"
 #include "messages/config_key.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
@@ -37,7 +38,7 @@ change_watch::~change_watch() {
 }
 
 void change_watch::take(std::string_view event) {
-  auto parsed = nlohmann::json::parse(event, nullptr, false);
+  auto parsed = try_parse_json(event);
   if (!first_change_.empty() || !parsed.contains("metadata")) return;
   auto action = text_of(parsed["metadata"], "action");
   if (has_word(changing_verbs, action.substr(action.rfind('-') + 1)) && !matches_key(harmless_actions, action))

@@ -1,6 +1,7 @@
 #include "cli/takeover/journal.hpp"
 
 #include "cli/base/arriving_file.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
@@ -19,7 +20,7 @@ outcome<takeover_journal> takeover_journal::open(const std::string& state_direct
   if (flock(out.lock_.get(), LOCK_EX) != 0) return fail_errno(errno, "Cannot lock " + out.directory());
   auto text = read_whole_file(out.directory() + "/journal.json");
   if (!text && text.error().code == fault::not_found) return out;
-  auto stored = nlohmann::json::parse(TRY(std::move(text)));
+  auto stored = parse_json(TRY(std::move(text)));
   out.phase_ = stored.at("phase");
   out.old = stored.at("old");
   out.inventory = std::move(stored.at("inventory"));
@@ -37,7 +38,7 @@ outcome<void> takeover_journal::enter(takeover_phase next) {
   if (next == takeover_phase::none)
     unlink((directory() + "/journal.json").c_str());
   else
-    TRY(replace_file(directory(), "journal.json", all.dump(), 0600));
+    TRY(replace_file(directory(), "journal.json", dump_json(all), 0600));
   if (!is_pending()) unlink((directory() + "/pending").c_str());
   return sync_folder(directory());
 }

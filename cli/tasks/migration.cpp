@@ -2,6 +2,7 @@
 
 #include "cli/base/interrupt.hpp"
 #include "cli/tasks/task.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 namespace troupe {
@@ -38,7 +39,7 @@ outcome<address> address_of(const remote& at, const interrupt& stop) {
 outcome<json> offer(const remote& at, const interrupt& stop, const std::string& path, const json& body) {
   http_call post{.method = "POST", .target = at.url(path)};
   post.headers.emplace_back("Content-Type", "application/json");
-  post.body.emplace_back(body.dump());
+  post.body.emplace_back(dump_json(body));
   auto begun = TRY(at.at.until(stop).request(post));
   auto operation = begun.value("operation", "");
   return json{{"operation", operation.substr(0, operation.find('?'))},

@@ -5,6 +5,7 @@
 #include "cli/http/event_stream.hpp"
 #include "cli/tasks/operation_text.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <chrono>
@@ -50,7 +51,7 @@ outcome<task> task::begin(const remote& on, const interrupt& stop, std::string s
   http_call call{.method = method, .target = target};
   if (!body.is_null()) {
     call.headers.emplace_back("Content-Type", "application/json");
-    call.body.emplace_back(body.dump());
+    call.body.emplace_back(dump_json(body));
   }
   auto envelope = TRY(on.at.until(stop).request(call));
   return task{on, stop, std::move(subject), std::move(envelope)};

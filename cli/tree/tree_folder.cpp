@@ -2,6 +2,7 @@
 
 #include "cli/base/arriving_file.hpp"
 #include "cli/tree/product_list.hpp"
+#include "messages/json_text.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -52,7 +53,7 @@ std::set<std::string> names_in(const json& products) {
 outcome<json> read_products(const std::string& path) {
   if (!fs::exists(path)) return json{{"products", json::object()}};
   std::ifstream file{path};
-  auto out = json::parse(file, nullptr, false);
+  auto out = try_parse_json(std::string{std::istreambuf_iterator<char>{file}, {}});
   if (!out.is_object() || out.value("content_id", json{}) != tree_content_id)
     return fail(fault::wrong_state, path + " was not created by this command: choose another directory");
   return out;
@@ -100,8 +101,8 @@ std::map<std::string, json> tree_folder::known_items() const {
 outcome<size_t> tree_folder::publish(const json& index, const json& products) const {
   auto lists = path_ + lists_folder;
   return sync_folder(images())
-      .and_then([&] { return replace_file(lists, products_name, products.dump(1)); })
-      .and_then([&] { return replace_file(lists, index_name, index.dump(1)); })
+      .and_then([&] { return replace_file(lists, products_name, dump_json(products, {.indent = 1})); })
+      .and_then([&] { return replace_file(lists, index_name, dump_json(index, {.indent = 1})); })
       .and_then([&] { return remove_others(names_in(products)); });
 }
 

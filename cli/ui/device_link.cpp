@@ -2,6 +2,7 @@
 #include "cli/remote/remote.hpp"
 #include "cli/ui/runs.hpp"
 #include "cli/web/address.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/encoding.hpp"
 #include "runtime/base/text.hpp"
@@ -32,7 +33,7 @@ outcome<std::string> token_with_all_rights(const server& daemon, const std::stri
   post.method = "POST";
   post.target = "/1.0/certificates";
   post.body.emplace_back(
-      nlohmann::json{{"type", "client"}, {"name", name}, {"token", true}, {"expiry", link_expiry}}.dump());
+      dump_json(nlohmann::json{{"type", "client"}, {"name", name}, {"token", true}, {"expiry", link_expiry}}));
   return daemon.request(post).map([](nlohmann::json envelope) { return token_text(envelope["metadata"]); });
 }
 
@@ -40,7 +41,7 @@ outcome<std::string> token_with_groups(const server& daemon, const std::string& 
   nlohmann::json body{
       {"name", name}, {"token", true}, {"expiry", link_expiry}, {"groups", split_nonempty(groups, ',')}};
   return daemon.change("POST", "/1.0/auth/identities/tls", body).map([](auto token) {
-    return to_base64(token.dump());
+    return to_base64(dump_json(token));
   });
 }
 

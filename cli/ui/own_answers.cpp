@@ -1,5 +1,7 @@
 #include "cli/ui/own_answers.hpp"
 
+#include "messages/json_text.hpp"
+
 #include <nlohmann/json.hpp>
 
 namespace troupe {
@@ -35,7 +37,7 @@ std::string refusal_of(const message_head& request, int status, const std::strin
   nlohmann::json envelope{{"type", "error"},      {"status", ""}, {"status_code", 0},   {"operation", ""},
                           {"error_code", status}, {"error", why}, {"metadata", nullptr}};
   return answer_of(status, "Content-Type: application/json\r\n",
-                   envelope.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + '\n');
+                   dump_json(envelope, {.on_bad_utf8 = bad_utf8::replace}) + '\n');
 }
 
 std::string way_to_ui(int status, const std::string& text, const std::string& cookie) {

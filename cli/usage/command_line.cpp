@@ -8,6 +8,7 @@
 #include "cli/usage/help_text.hpp"
 #include "cli/usage/hints.hpp"
 #include "cli/usage/parser.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "messages/version.hpp"
 #include "runtime/base/text.hpp"
@@ -36,7 +37,7 @@ void find_dir(invocation& call) {
 
 bool is_utf8(const std::string& text) {
   try {
-    static_cast<void>(nlohmann::json(text).dump());
+    static_cast<void>(dump_json(nlohmann::json(text)));
     return true;
   } catch (const nlohmann::json::exception&) {
     return false;

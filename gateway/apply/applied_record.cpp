@@ -1,5 +1,6 @@
 #include "gateway/apply/applied_record.hpp"
 
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 namespace troupe {
@@ -9,7 +10,7 @@ NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(applied_record, document, of, de
 namespace {
 
 void replace_record(batch& into, const condition& stored, const applied_record& record) {
-  auto bytes = record.listings.empty() ? std::nullopt : std::optional{nlohmann::json(record).dump()};
+  auto bytes = record.listings.empty() ? std::nullopt : std::optional{dump_json(nlohmann::json(record))};
   if (bytes == stored.value) return;
   into.conditions.push_back(stored);
   into.writes.push_back({table::counters, stored.key, bytes});
@@ -48,7 +49,7 @@ void record_release(batch& into, const snapshot& records, const std::string& doc
 } // namespace
 
 applied_record applied_record::parse(std::string_view bytes) {
-  auto out = nlohmann::json::parse(bytes).get<applied_record>();
+  auto out = parse_json(bytes).get<applied_record>();
   if (out.listings.empty()) out.listings.emplace(out.document, true); // stored by 1.0.39 or earlier
   return out;
 }

@@ -4,6 +4,7 @@
 #include "gateway/apply/apply_steps.hpp"
 #include "gateway/apply/document.hpp"
 #include "gateway/apply/revert_plan.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <caf/event_based_actor.hpp>
@@ -118,7 +119,7 @@ caf::behavior apply_actor(caf::event_based_actor* self, services& with, local_ap
       },
       [me](const export_resources& request) {
         return answer_by_work<std::string>(me, [session = me->session_of(*request.head), request] {
-          return export_document(session, request.all_projects).map([](const auto& found) { return found.dump(); });
+          return export_document(session, request.all_projects).map([](const auto& found) { return dump_json(found); });
         });
       },
       [me](const step_act& act) {

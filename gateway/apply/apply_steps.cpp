@@ -7,6 +7,7 @@
 #include "gateway/apply/resource_trail.hpp"
 #include "gateway/cluster/member_headers.hpp"
 #include "messages/config_key.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 namespace troupe {
@@ -46,7 +47,7 @@ public:
         key_{"apply/" + step.operation() + '/' + std::string{step.arg("number")}} {
     auto stored = unchanged(with.db.read(), table::meta, key_).value;
     if (!stored) return;
-    journal_ = nlohmann::json::parse(*stored).get<step_journal>();
+    journal_ = parse_json(*stored).get<step_journal>();
     session_.head.who = caller_from_text(journal_->caller, with.db.read());
   }
 
@@ -66,7 +67,8 @@ public:
     std::ranges::copy_if(all.changes, std::back_inserter(deletions.changes),
                          [](const auto& one) { return one.action == "delete"; });
     deletions.request.method = all.document.empty() ? "" : "prune";
-    if (!deletions.changes.empty()) out.more.writes.push_back({table::meta, key_, nlohmann::json(deletions).dump()});
+    if (!deletions.changes.empty())
+      out.more.writes.push_back({table::meta, key_, dump_json(nlohmann::json(deletions))});
     return out;
   }
 
@@ -79,7 +81,7 @@ public:
       if (!done)
         journal_->result += (journal_->result.empty() ? "" : "; ") + failure_of(one.of, done.error()).value().message;
     }
-    return step_result{{{}, {{table::meta, key_, nlohmann::json(*journal_).dump()}}}};
+    return step_result{{{}, {{table::meta, key_, dump_json(nlohmann::json(*journal_))}}}};
   }
 
   outcome<step_result> report() const {
@@ -102,7 +104,9 @@ private:
     return read_answer<void>(
         ask_and_wait(session_.with.system, session_.with.find(role::store), propose{{{}, {std::move(one)}}}));
   }
-  outcome<void> store_journal() const { return commit_write({table::meta, key_, nlohmann::json(*journal_).dump()}); }
+  outcome<void> store_journal() const {
+    return commit_write({table::meta, key_, dump_json(nlohmann::json(*journal_))});
+  }
 
   uint64_t last_event() const { return session_.with.db.read().last_seq(); }
 

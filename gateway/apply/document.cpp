@@ -5,6 +5,7 @@
 #include "messages/json.hpp"
 #include "messages/json_plan.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "runtime/base/text.hpp"
 
 namespace troupe {
@@ -30,7 +31,7 @@ void turn_into_text(nlohmann::json& value) {
   if (value.is_structured())
     for (auto& each : value) turn_into_text(each);
   else if (value.is_number() || value.is_boolean())
-    value = value.dump();
+    value = dump_json(value);
 }
 
 // REST ignores unknown fields, but a misspelt one must not drop a rule's restriction.
@@ -86,7 +87,7 @@ outcome<nlohmann::json> canonical_form(const document_list& list, const nlohmann
   TRY(read_json(body, post));
   std::string shown;
   write_json(shown, post.asReader());
-  return nlohmann::json::parse(shown);
+  return parse_json(shown);
 }
 
 outcome<document_entry> parse_entry(const document_list& list, nlohmann::json entry, const std::string& project,

@@ -5,6 +5,7 @@
 #include "actors/store/change_history.hpp"
 #include "gateway/apply/applied_record.hpp"
 #include "messages/config_key.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 namespace troupe {
@@ -81,7 +82,7 @@ outcome<void> check_fixed_fields(const document_entry& entry, const nlohmann::js
   for (std::string field : {"type", "content_type"})
     if (auto given = entry.body.value(field, nlohmann::json{});
         given.is_string() && !given.get_ref<const std::string&>().empty() && given != live[field])
-      return fail(fault::invalid, "Its " + field + " is " + live[field].dump() + ", which cannot be changed");
+      return fail(fault::invalid, "Its " + field + " is " + dump_json(live[field]) + ", which cannot be changed");
   return {};
 }
 
@@ -186,7 +187,7 @@ private:
 
   // By a search of its text, which may see a dependency where there is none. That only skips a validation.
   bool depends_on_earlier_change(const document_entry& entry) const {
-    auto mentions = entry.body.dump() + entry.of.path + " default " + entry.of.project;
+    auto mentions = dump_json(entry.body) + entry.of.path + " default " + entry.of.project;
     auto is_mentioned = [&](const planned_change& one) { return mentions.find(one.of.name()) != std::string::npos; };
     return !stops_.empty() || std::ranges::any_of(out_.changes, is_mentioned);
   }

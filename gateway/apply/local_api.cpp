@@ -2,6 +2,7 @@
 
 #include "gateway/http/http_exchange.hpp"
 #include "gateway/http/http_parser.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
@@ -62,7 +63,7 @@ bool local_api::pause(std::chrono::milliseconds time) {
 outcome<http_response> local_api::exchange(const header& head, const local_request& request) {
   auto http = std::make_shared<http_request>(http_request{.method = request.method, .target = request.target});
   if (!split_target(*http)) return fail(fault::invalid, "The URL " + request.target + " is malformed");
-  if (!request.body.is_null()) http->body = request.body.dump();
+  if (!request.body.is_null()) http->body = dump_json(request.body);
   if (!request.etag.empty()) http->headers.emplace_back("If-Match", request.etag);
   if (!request.idempotency_key.empty()) http->headers.emplace_back("Idempotency-Key", request.idempotency_key);
   auto result = std::make_shared<std::optional<http_response>>();
@@ -87,7 +88,7 @@ outcome<http_response> local_api::exchange(const header& head, const local_reque
 
 outcome<local_reply> local_api::call(const header& head, const local_request& request) {
   auto response = TRY(exchange(head, request));
-  auto reply = nlohmann::json::parse(TRY(whole_body(response)), nullptr, false);
+  auto reply = try_parse_json(TRY(whole_body(response)));
   if (!reply.is_object()) return fail(fault::unavailable, "The answer to " + request.target + " is incomplete");
   if (response.status >= 400) return tl::unexpected{error_of_response(response.status, reply.value("error", ""))};
   if (reply.value("type", "") != "async")

@@ -6,6 +6,7 @@
 #include "gateway/apply/resource_trail.hpp"
 #include "gateway/views/event_scope.hpp"
 #include "messages/config_key.hpp"
+#include "messages/json_text.hpp"
 #include "messages/resource_kinds.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
@@ -45,7 +46,7 @@ tl::unexpected<error> irreversible(const std::string& why) { return fail(fault::
 
 std::string shown_value(const field_path& path, const nlohmann::json& value) {
   if (value.is_null()) return "unset";
-  return is_secret_value(path, value) ? redacted_value : value.dump();
+  return is_secret_value(path, value) ? redacted_value : dump_json(value);
 }
 
 // A deleted resource is created again, so it is the resources around it that must be the same.
@@ -151,7 +152,7 @@ outcome<planned_changes> revert_deletion(const api_session& session, const resou
   auto is_loss = [](const field_change& one) { return one.path[0] == deleted_with_field; };
   if (auto lost = std::ranges::find_if(changes, is_loss); lost != changes.end() && !force)
     return irreversible("The history does not hold the " + lost->path.back() + " that were deleted with it (" +
-                        lost->before.dump() + "); force the revert to create it without them");
+                        dump_json(lost->before) + "); force the revert to create it without them");
   std::erase_if(changes, is_loss);
   nlohmann::json body{{kind->name_field, of.name()}};
   for (const auto& one : changes)

@@ -4,6 +4,7 @@
 #include "gateway/apply/apply.hpp"
 #include "gateway/trust/door.hpp"
 #include "gateway/trust/trust.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <nlohmann/json.hpp>
@@ -84,7 +85,7 @@ void user_projects::begin_apply(uint32_t uid) {
   auto apply = [&]() -> outcome<void> {
     if (with_.db.read().get(table::projects, project_of_user(uid))) return {};
     auto user = TRY(find_host_user(uid));
-    auto document = document_for(user, TRY(pool_for_users(with_.db.read()))).dump();
+    auto document = dump_json(document_for(user, TRY(pool_for_users(with_.db.read()))));
     auto post = message<schema::ApplyPost>::make([&](auto out) { out.setDocument(document); });
     return run_operation_and_wait(with_, role::apply,
                                   begin_changes{{std::make_shared<header>(header{unix_principal(uid)}), post}});

@@ -5,6 +5,7 @@
 #include "gateway/bus/page.hpp"
 #include "gateway/trust/tls_listeners.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 
 #include <kj/encoding.h>
 #include <nlohmann/json.hpp>
@@ -35,7 +36,7 @@ std::string token_text(const issued_token& issued) {
                        {"addresses", told.value("addresses", nlohmann::json::array())},
                        {"secret", issued.secret},
                        {"expires_at", told.value("expiresAt", "0001-01-01T00:00:00Z")}};
-  auto text = token.dump();
+  auto text = dump_json(token);
   return kj::encodeBase64(kj::StringPtr{text.c_str(), text.size()}.asBytes()).cStr();
 }
 

@@ -7,6 +7,7 @@
 #include "gateway/bus/methods.hpp"
 #include "gateway/views/member_view.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "persist/log_record.hpp"
 
 #include <kj/encoding.h>
@@ -52,12 +53,11 @@ kj::Promise<void> change_member_group(const call_ptr& c, member_group_change req
 // As `lxc cluster add` prints it.
 std::string join_token_text(const invited_member& invited) {
   auto told = value_of(invited.record.read([](auto op) { return parse_json_text(view(op.getMetadata())); }));
-  auto token = nlohmann::json{{"server_name", told["serverName"]},
-                              {"fingerprint", told["fingerprint"]},
-                              {"addresses", told["addresses"]},
-                              {"secret", invited.secret},
-                              {"expires_at", told["expiresAt"]}}
-                   .dump();
+  auto token = dump_json(nlohmann::json{{"server_name", told["serverName"]},
+                                        {"fingerprint", told["fingerprint"]},
+                                        {"addresses", told["addresses"]},
+                                        {"secret", invited.secret},
+                                        {"expires_at", told["expiresAt"]}});
   return kj::encodeBase64(kj::StringPtr{token.c_str(), token.size()}.asBytes()).cStr();
 }
 

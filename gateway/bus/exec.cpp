@@ -4,6 +4,7 @@
 #include "gateway/streams/exec_streams.hpp"
 #include "messages/cancellation.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 
 #include <csignal>
 #include <nlohmann/json.hpp>
@@ -45,7 +46,7 @@ public:
   kj::Promise<void> signal(SignalContext context) override {
     auto number = context.getParams().getNumber();
     if (number < 1 || number > SIGRTMAX) refuse(fault::invalid, "There is no signal " + std::to_string(number));
-    return if_there(seat_->say("control", json{{"command", "signal"}, {"signal", number}}.dump(), false));
+    return if_there(seat_->say("control", dump_json(json{{"command", "signal"}, {"signal", number}}), false));
   }
   kj::Promise<void> resize(ResizeContext context) override {
     if (!interactive_) refuse(fault::wrong_state, "The command has no terminal");

@@ -5,6 +5,7 @@
 #include "gateway/bus/methods.hpp"
 #include "gateway/bus/page.hpp"
 #include "gateway/views/permission_lists.hpp"
+#include "messages/json_text.hpp"
 #include "runtime/base/certificate.hpp"
 
 #include <kj/encoding.h>
@@ -129,7 +130,7 @@ kj::Promise<void> invite_identity(const call_ptr& c) {
         })
         .then([c, made = std::move(made)](operation_record&& ended) {
           check_success(ended);
-          auto token = made.token.dump();
+          auto token = dump_json(made.token);
           c->results<bus::Identities::InviteResults>().setToken(
               kj::encodeBase64(kj::StringPtr{token.c_str(), token.size()}.asBytes()));
           reply_operation(c, ended, identity_at(c->at, made.id));

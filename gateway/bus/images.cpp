@@ -9,6 +9,7 @@
 #include "gateway/bus/check.hpp"
 #include "gateway/bus/methods.hpp"
 #include "gateway/bus/page.hpp"
+#include "messages/json_text.hpp"
 
 #include <fcntl.h>
 #include <nlohmann/json.hpp>
@@ -65,7 +66,7 @@ bus::Image::Client image_made_by(const place& at, const std::string& operation) 
       .then([at](operation_record&& ended) -> bus::Image::Client {
         check_success(ended);
         auto metadata = ended.read([](auto op) { return text(op.getMetadata()); });
-        auto json = nlohmann::json::parse(metadata, nullptr, false);
+        auto json = try_parse_json(metadata);
         if (!json.is_object() || !json.contains("fingerprint"))
           refuse(fault::internal, "The operation does not report the image's fingerprint");
         return handle_of<bus::Image>(at.below(json["fingerprint"].get<std::string>()));

@@ -1,6 +1,7 @@
 #include "gateway/bus/seat.hpp"
 
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -68,7 +69,7 @@ kj::Promise<void> seat::say(const std::string& stream, std::string data, bool bi
 
 kj::Promise<void> seat::say_size(uint16_t width, uint16_t height) {
   nlohmann::json size{{"width", std::to_string(width)}, {"height", std::to_string(height)}};
-  return say("control", nlohmann::json{{"command", "window-resize"}, {"args", size}}.dump(), false);
+  return say("control", dump_json(nlohmann::json{{"command", "window-resize"}, {"args", size}}), false);
 }
 
 bus::ByteStream::Client seat::input() { return kj::heap<seat_input>(shared_from_this()); }

@@ -6,6 +6,7 @@
 #include "gateway/views/metrics_text.hpp"
 #include "gateway/views/server_facts.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "messages/version.hpp"
 
 #include <capnp/schema-loader.h>
@@ -14,7 +15,7 @@
 namespace troupe::on_bus {
 namespace {
 
-std::string etag_of_config(const config_map& config) { return etag_of(nlohmann::json(config).dump()); }
+std::string etag_of_config(const config_map& config) { return etag_of(dump_json(nlohmann::json(config))); }
 
 // Of a thing; the others (Process, ByteStream, ...) are classes of their own and serve all they have.
 bool is_handle(capnp::InterfaceSchema type) { return type.getSuperclasses().size() > 0; }

@@ -6,6 +6,7 @@
 #include "actors/records/location.hpp"
 #include "actors/store/restore_plan.hpp"
 #include "messages/json.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <nlohmann/json.hpp>
@@ -49,9 +50,9 @@ public:
 
   config_map metadata() {
     for (auto& one : data_missing_from(job_.with.db.read(), backup_)) lists_["missing"].insert(one);
-    config_map out{{"backup_created_at", nlohmann::json(to_rfc3339(backup_.created_at)).dump()}};
+    config_map out{{"backup_created_at", dump_json(nlohmann::json(to_rfc3339(backup_.created_at)))}};
     for (auto name : {"created", "changed", "deleted", "missing", "left"})
-      out[name] = nlohmann::json(lists_[name]).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+      out[name] = dump_json(nlohmann::json(lists_[name]), {.on_bad_utf8 = bad_utf8::replace});
     return out;
   }
 

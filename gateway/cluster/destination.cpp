@@ -11,6 +11,7 @@
 #include "actors/records/project_homes.hpp"
 #include "gateway/cluster/cluster_door.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "messages/rights.hpp"
 
 #include <nlohmann/json.hpp>
@@ -140,9 +141,8 @@ outcome<member_id> to_new_instance(const routing& it) {
 }
 
 outcome<member_id> to_published_instance(const routing& it) {
-  auto body = it.request.pattern == "/1.0/images" && !it.reads() && it.request.body
-                  ? nlohmann::json::parse(it.request.body(), nullptr, false)
-                  : nlohmann::json{};
+  auto body = it.request.pattern == "/1.0/images" && !it.reads() && it.request.body ? try_parse_json(it.request.body())
+                                                                                    : nlohmann::json{};
   if (!body.is_object()) return this_member;
   auto& source = body["source"]; // a copy would recurse as deep as the client has nested
   if (!source.is_object() || !source["name"].is_string() || source["type"] == "image" || source["type"] == "url")

@@ -7,6 +7,7 @@
 #include "gateway/http/http_spool.hpp"
 #include "gateway/http/stream_relay.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -53,7 +54,7 @@ private:
     if (!json.is_object() || !json["error"].is_string())
       return fail(fault::backend_failed, "The answer of the other server cannot be parsed");
     if (head_.status >= 400) return fail(fault_of_status(head_.status), json["error"].get<std::string>());
-    return json["metadata"].dump();
+    return dump_json(json["metadata"]);
   }
 
   answer_wait wait_;

@@ -2,6 +2,7 @@
 
 #include "gateway/http/tls_identity.hpp"
 #include "gateway/trust/trust.hpp"
+#include "messages/json_text.hpp"
 #include "persist/origins.hpp"
 #include "persist/replication/log.hpp"
 
@@ -18,11 +19,11 @@ NLOHMANN_JSON_SERIALIZE_ENUM(trust, {{trust::none, "none"},
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(principal, username, protocol, address, uid, level, projects, groups)
 
 std::string caller_text(const principal& who) {
-  return nlohmann::json(who).dump(-1, ' ', true, nlohmann::json::error_handler_t::replace);
+  return dump_json(nlohmann::json(who), {.ascii_only = true, .on_bad_utf8 = bad_utf8::replace});
 }
 
 principal caller_from_text(std::string_view text, const snapshot& records) {
-  auto who = nlohmann::json::parse(text).get<principal>();
+  auto who = parse_json(text).get<principal>();
   if (who.level == trust::granted) give_rights(who, records);
   return who;
 }

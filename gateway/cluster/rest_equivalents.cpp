@@ -3,6 +3,7 @@
 #include "messages/config_map.hpp"
 #include "messages/json.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "messages/percent.hpp"
 #include "messages/try.hpp"
 
@@ -82,12 +83,12 @@ outcome<rest_equivalent> rest_equivalent_of(schema::MemberRequest::Reader reques
     case request_kind::MOVE_INSTANCE: {
       auto move = request.getMoveInstance();
       nlohmann::json body{{"migration", true}, {"live", move.getLive()}};
-      return rest{"POST", instance, query_part("target", move.getTo()), body.dump()};
+      return rest{"POST", instance, query_part("target", move.getTo()), dump_json(body)};
     }
     case request_kind::MOVE_VOLUME: {
       auto move = request.getMoveVolume();
       nlohmann::json body{{"name", name}, {"migration", true}, {"source", {{"location", text(move.getFrom())}}}};
-      return rest{"POST", below(volumes, name), query_part("target", move.getTo()), body.dump()};
+      return rest{"POST", below(volumes, name), query_part("target", move.getTo()), dump_json(body)};
     }
     case request_kind::ARRIVE:
       return rest{"POST", cluster_internal("arrivals"), query_part("pool", request.getPool()),

@@ -8,6 +8,7 @@
 #include "gateway/trust/door.hpp"
 #include "gateway/views/image_export.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 
 #include <algorithm>
 #include <fcntl.h>
@@ -30,7 +31,7 @@ http_response plain(int status, std::string_view type, std::string body) {
 }
 
 void send(const request_ptr& from, const json& body) {
-  from->answer.send(plain(200, "application/json", body.dump(-1, ' ', false, json::error_handler_t::replace) + "\n"));
+  from->answer.send(plain(200, "application/json", dump_json(body, {.on_bad_utf8 = bad_utf8::replace}) + "\n"));
 }
 void send_text(const request_ptr& from, std::string body) {
   from->answer.send(plain(200, "application/octet-stream", std::move(body)));

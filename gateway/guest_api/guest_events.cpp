@@ -2,6 +2,7 @@
 
 #include "actors/records/records.hpp"
 #include "gateway/trust/event_follower.hpp"
+#include "messages/json_text.hpp"
 #include "messages/time.hpp"
 
 #include <list>
@@ -90,9 +91,9 @@ void guest_events::data::compare(entry& one) {
   auto wants = [&](const char* type) { return one.who.types.empty() || one.who.types.contains(type); };
   auto before = std::exchange(one.last, *now);
   if (wants("config"))
-    for (auto& change : config_changes(before.config, now->config)) one.who.tell(change.dump());
+    for (auto& change : config_changes(before.config, now->config)) one.who.tell(dump_json(change));
   if (wants("device"))
-    for (auto& change : device_changes(before.devices, now->devices)) one.who.tell(change.dump());
+    for (auto& change : device_changes(before.devices, now->devices)) one.who.tell(dump_json(change));
 }
 
 void guest_events::data::take(const message<schema::Event>& event) {

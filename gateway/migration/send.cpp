@@ -12,6 +12,7 @@
 #include "gateway/migration/rounds.hpp"
 #include "gateway/migration/stream_session.hpp"
 #include "messages/json.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <algorithm>
@@ -88,12 +89,12 @@ std::pair<nlohmann::json, nlohmann::json> describe_root_volumes(const outgoing& 
 }
 
 std::pair<nlohmann::json, nlohmann::json> describe_custom_volumes(const outgoing& what, const transfer_header& offer) {
-  auto volume = nlohmann::json::parse(to_json(*what.custom));
+  auto volume = parse_json(to_json(*what.custom));
   volume["location"] = "";
   if (what.kind() == backup_kind::volume) volume["config"][idmap_key(what.kind())] = offer.idmap;
   auto snapshots = nlohmann::json::array();
   for (auto& each : what.custom_snapshots) {
-    auto entry = nlohmann::json::parse(to_json(each));
+    auto entry = parse_json(to_json(each));
     entry["config"] = offer.snapshots.at(snapshots.size()).config;
     snapshots.push_back(std::move(entry));
   }
@@ -103,14 +104,13 @@ std::pair<nlohmann::json, nlohmann::json> describe_custom_volumes(const outgoing
 /// LXD's description of the volume and of its snapshots.
 std::string index_of(const outgoing& what, const transfer_header& offer) {
   auto [volume, snapshots] = what.custom ? describe_custom_volumes(what, offer) : describe_root_volumes(what);
-  return nlohmann::json{{"config",
-                         {{"Container", nullptr},
-                          {"Snapshots", nullptr},
-                          {"Pool", nullptr},
-                          {"Profiles", nullptr},
-                          {"Volume", volume},
-                          {"VolumeSnapshots", snapshots}}}}
-      .dump();
+  return dump_json(nlohmann::json{{"config",
+                                   {{"Container", nullptr},
+                                    {"Snapshots", nullptr},
+                                    {"Pool", nullptr},
+                                    {"Profiles", nullptr},
+                                    {"Volume", volume},
+                                    {"VolumeSnapshots", snapshots}}}});
 }
 
 outcome<void> send_index(message_channel& data, std::string index) {
@@ -118,7 +118,7 @@ outcome<void> send_index(message_channel& data, std::string index) {
     return fail(fault::backend_failed, "The other server has closed the connection");
   auto answer = data.receive_part(header_time, answer_bytes_max);
   if (!answer) return tl::unexpected{answer.error()};
-  auto json = nlohmann::json::parse(*answer, nullptr, false);
+  auto json = try_parse_json(*answer);
   if (!json.is_object()) return fail(fault::backend_failed, "The other server's answer cannot be parsed");
   return {};
 }
@@ -205,7 +205,7 @@ outcome<void> send_subvolume_list(message_channel& data, volume_streams& streams
     auto uuid = TRY(streams.id_of(each.volume));
     list.push_back({{"path", "/"}, {"snapshot", each.snapshot}, {"readonly", !each.snapshot.empty()}, {"uuid", uuid}});
   }
-  if (data.send(nlohmann::json{{"subvolumes", list}}.dump()) && data.end_part()) return {};
+  if (data.send(dump_json(nlohmann::json{{"subvolumes", list}})) && data.end_part()) return {};
   return fail(fault::backend_failed, "The other server has closed the connection");
 }
 
@@ -368,7 +368,7 @@ outcome<void> send_attached_volume(transfer_link& to, const outgoing& volume, co
                           {"content_type", text(is.getContentType())},
                           {"config", to_map(is.getConfig())}};
   });
-  if (!to.data().send(description.dump()) || !to.data().end_part())
+  if (!to.data().send(dump_json(description)) || !to.data().end_part())
     return fail(fault::backend_failed, "The other server has closed the connection");
   return send_volumes(to, volume, rsync, report).map([](auto&&) {});
 }

@@ -1,6 +1,7 @@
 #include "gateway/migration/stream_session.hpp"
 
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/memory.hpp"
@@ -77,7 +78,8 @@ outcome<void> receive_part_into(stream_series& series, stream_part part, const v
 outcome<void> send_guids(message_channel& over, const snapshot_guids& snapshots) {
   auto list = nlohmann::json::array();
   for (auto& [name, guid] : snapshots) list.push_back({{"name", name}, {"guid", guid}});
-  return over.send(nlohmann::json{{"snapshot_datasets", list}}.dump()) && over.end_part() ? outcome<void>{} : gone();
+  return over.send(dump_json(nlohmann::json{{"snapshot_datasets", list}})) && over.end_part() ? outcome<void>{}
+                                                                                              : gone();
 }
 
 outcome<snapshot_guids> receive_guids(message_channel& over) try {

@@ -10,6 +10,7 @@
 #include "gateway/migration/rounds.hpp"
 #include "gateway/migration/stream_session.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/size.hpp"
 
@@ -135,7 +136,7 @@ outcome<nlohmann::json> volume_receiver::answer(const std::vector<std::string>& 
   auto idmap = nlohmann::json::json_pointer{"/config/Volume/config"} / idmap_key(kind_);
   if (kind_ == backup_kind::volume && index->contains(idmap) && index->at(idmap).is_string())
     idmaps_[""] = index->at(idmap).get<std::string>();
-  auto reply = nlohmann::json{{"StatusCode", 200}, {"Error", ""}, {"Refresh", is_refresh_}}.dump();
+  auto reply = dump_json(nlohmann::json{{"StatusCode", 200}, {"Error", ""}, {"Refresh", is_refresh_}});
   if (!from_.data().send(std::move(reply)) || !from_.data().end_part()) return sender_has_left();
   return std::move(*index);
 }

@@ -1,6 +1,7 @@
 #include "gateway/migration/wire.hpp"
 
 #include "messages/far_time.hpp"
+#include "messages/json_text.hpp"
 #include "messages/time.hpp"
 #include "migration.pb.h"
 
@@ -68,7 +69,7 @@ offered_snapshot read_offer(const wire::SnapshotOffer& from) {
 
 // The fields are signed, and IDs are not.
 void fill_idmap(wire::Header& into, const std::string& idmap) {
-  for (auto& range : nlohmann::json::parse(idmap)) {
+  for (auto& range : parse_json(idmap)) {
     auto* added = into.add_idmap();
     added->set_isuid(range["Isuid"]);
     added->set_isgid(range["Isgid"]);
@@ -86,7 +87,7 @@ std::string read_idmap(const wire::Header& from) {
                    {"Hostid", static_cast<uint32_t>(range.hostid())},
                    {"Nsid", static_cast<uint32_t>(range.nsid())},
                    {"Maprange", static_cast<uint32_t>(range.maprange())}});
-  return out.dump();
+  return dump_json(out);
 }
 
 /// Their words go into our records and logs.

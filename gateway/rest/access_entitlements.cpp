@@ -3,6 +3,7 @@
 #include "actors/records/project_homes.hpp"
 #include "gateway/rest/routes.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 
 #include <nlohmann/json.hpp>
 #include <sstream>
@@ -134,7 +135,7 @@ outcome<std::string> with_entitlements(const rest_request& from, std::string_vie
     for (auto& item : *shown) rights.add_to(item);
   else
     rights.add_to(*shown);
-  return shown->dump();
+  return dump_json(*shown);
 }
 
 } // namespace troupe

@@ -2,6 +2,7 @@
 
 #include "actors/operations/helper_steps.hpp"
 #include "gateway/views/identity_access.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 namespace troupe {
@@ -19,7 +20,7 @@ void post_bearer_token(const rest_request& from) {
     auto expiry = TRY(body_of<schema::IdentityBearerTokenPost>(from)).read([](auto p) { return text(p.getExpiry()); });
     auto issue = TRY(plan_bearer_token(from.head, from.with(), from.context.listeners, from.parameters, expiry));
     TRY(run_operation_and_wait(from.with(), role::identities, issue.change));
-    return nlohmann::json{{"token", issue.token}}.dump();
+    return dump_json(nlohmann::json{{"token", issue.token}});
   });
 }
 

@@ -8,6 +8,7 @@
 #include "gateway/trust/tls_listeners.hpp"
 #include "gateway/views/certificate_access.hpp"
 #include "gateway/views/json_lists.hpp"
+#include "messages/json_text.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -60,7 +61,7 @@ void issue(const rest_request& from, const message<schema::CertificatesPost>& po
       from, role::certificates,
       [from](const outcome<issued_token>& token) {
         if (!token) return reply_error(from, token.error());
-        reply_operation(from, token->record, nlohmann::json{{"secret", token->secret}}.dump());
+        reply_operation(from, token->record, dump_json(nlohmann::json{{"secret", token->secret}}));
       },
       issue_token{from.head, post, identity->own().fingerprint, addresses});
 }

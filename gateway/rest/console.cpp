@@ -5,6 +5,7 @@
 #include "gateway/streams/exec_request.hpp"
 #include "gateway/views/file_events.hpp"
 #include "gateway/views/instance_logs.hpp"
+#include "messages/json_text.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <algorithm>
@@ -49,7 +50,7 @@ void open_streams(const rest_request& from, const std::string& type, const char*
         std::map<std::string, std::string> secrets{{"0", random_hex(32)}, {"control", random_hex(32)}};
         from.context.streams.open(id, from.head->who.username, secrets, {required}, make(id));
         emit_console_event(from, "instance-console", {{"type", type}});
-        reply_operation(from, *record, nlohmann::json{{"fds", secrets}}.dump());
+        reply_operation(from, *record, dump_json(nlohmann::json{{"fds", secrets}}));
       },
       console_operation(from.head, kind, from.parameter(0)));
 }

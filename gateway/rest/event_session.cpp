@@ -3,6 +3,7 @@
 #include "actors/records/lifecycle_event.hpp"
 #include "gateway/views/event_scope.hpp"
 #include "messages/json.hpp"
+#include "messages/json_text.hpp"
 
 #include <array>
 #include <mutex>
@@ -86,7 +87,7 @@ std::string gap_warning(const delivery& gap) {
   nlohmann::json out{{"type", "logging"},
                      {"metadata", {{"message", message}, {"level", "warning"}, {"context", nlohmann::json::object()}}},
                      {"location", gap.at.member}};
-  return out.dump();
+  return dump_json(out);
 }
 
 } // namespace
@@ -98,7 +99,7 @@ void event_session::begin(std::shared_ptr<websocket> socket, const subscription_
   socket->on_message([self](const std::string& text, bool) { self->hear(text); });
   socket->on_drain([self] { self->top_up(1); });
   socket->on_close([events] { events->close(); });
-  if (position_) send(nlohmann::json{{"type", "position"}, {"position", *position_}}.dump());
+  if (position_) send(dump_json(nlohmann::json{{"type", "position"}, {"position", *position_}}));
   events->grant(window);
 }
 
@@ -150,7 +151,7 @@ void event_session::ended(const error& why) {
 // {"ack": "epoch:member:seq"}: everything up to there is done. An LXD client may say what it likes.
 void event_session::hear(const std::string& text) {
   if (speaks_ == dialect::lxd) return;
-  auto said = nlohmann::json::parse(text, nullptr, false);
+  auto said = try_parse_json(text);
   if (!said.is_object() || said.size() != 1 || !said.contains("ack") || !said["ack"].is_string())
     return ended({fault::invalid, "The only supported message is {\"ack\": \"EPOCH:MEMBER:SEQ\"}"});
   auto cursor = parse_event_cursor(said["ack"].get<std::string>());

@@ -7,6 +7,7 @@
 #include "gateway/streams/socket_guard.hpp"
 #include "gateway/views/event_scope.hpp"
 #include "gateway/views/json_lists.hpp"
+#include "messages/json_text.hpp"
 #include "messages/time.hpp"
 #include "runtime/keyed_work.hpp"
 
@@ -91,21 +92,21 @@ outcome<open_subscription> subscription_of(const rest_request& from) {
 
 std::string durable_json(const durable_facts& facts) {
   auto& filter = facts.filter;
-  return nlohmann::json{{"name", facts.name},
-                        {"filter",
-                         {{"subjects", filter.subjects},
-                          {"types", filter.types},
-                          {"level", level_names[static_cast<size_t>(filter.least_level) % std::size(level_names)]},
-                          {"operation", filter.operation},
-                          {"principal", filter.principal}}},
-                        {"acknowledged", to_string(facts.acknowledged)},
-                        {"created_at", to_rfc3339(facts.created_at)},
-                        {"acknowledged_at", to_rfc3339(facts.acknowledged_at)},
-                        {"owner", facts.owner},
-                        {"connected", facts.connected},
-                        {"location", facts.location},
-                        {"lag", facts.lag}}
-      .dump();
+  return dump_json(
+      nlohmann::json{{"name", facts.name},
+                     {"filter",
+                      {{"subjects", filter.subjects},
+                       {"types", filter.types},
+                       {"level", level_names[static_cast<size_t>(filter.least_level) % std::size(level_names)]},
+                       {"operation", filter.operation},
+                       {"principal", filter.principal}}},
+                     {"acknowledged", to_string(facts.acknowledged)},
+                     {"created_at", to_rfc3339(facts.created_at)},
+                     {"acknowledged_at", to_rfc3339(facts.acknowledged_at)},
+                     {"owner", facts.owner},
+                     {"connected", facts.connected},
+                     {"location", facts.location},
+                     {"lag", facts.lag}});
 }
 
 outcome<uint64_t> number_of(const rest_request& from, std::string_view name, uint64_t fallback) {

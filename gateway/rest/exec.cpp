@@ -4,6 +4,7 @@
 #include "gateway/streams/exec_request.hpp"
 #include "gateway/streams/exec_streams.hpp"
 #include "gateway/streams/live_streams.hpp"
+#include "messages/json_text.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <caf/typed_event_based_actor.hpp>
@@ -54,7 +55,7 @@ void post_exec(const rest_request& from) {
           streams->expect(required);
           from.context.streams.open(id, owner, secrets, required, streams);
           from.with().io.post([streams] { streams->prepare(); }); // before anybody can connect
-          reply_operation(from, *record, nlohmann::json{{"fds", secrets}}.dump());
+          reply_operation(from, *record, dump_json(nlohmann::json{{"fds", secrets}}));
         },
         exec_operation(from.head, type_of(from.with().db.read(), from.head->project, from.parameter(0)),
                        from.parameter(0), post));
@@ -91,7 +92,7 @@ void attach_operation(const rest_request& from) {
         from.context.streams.attach(from.parameter(0), from.head->who.username, size,
                                     [from](const outcome<live_streams::secret_map>& secrets) {
                                       if (!secrets) return reply_error(from, secrets.error());
-                                      reply_sync(from, nlohmann::json{{"fds", *secrets}}.dump());
+                                      reply_sync(from, dump_json(nlohmann::json{{"fds", *secrets}}));
                                     });
       },
       find_operation{from.parameter(0)});

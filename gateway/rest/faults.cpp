@@ -1,5 +1,6 @@
 #include "actors/operations/saga.hpp"
 #include "gateway/rest/routes.hpp"
+#include "messages/json_text.hpp"
 
 #include <caf/send.hpp>
 #include <nlohmann/json.hpp>
@@ -48,7 +49,7 @@ void get_faults(const rest_request& from) {
   auto* points = points_of(from);
   if (!points) return;
   std::vector<std::string> sagas{saga_kinds().begin(), saga_kinds().end()};
-  reply_sync(from, json{{"sagas", sagas}, {"moments", all_moments()}}.dump());
+  reply_sync(from, dump_json(json{{"sagas", sagas}, {"moments", all_moments()}}));
 }
 
 void post_faults(const rest_request& from) {

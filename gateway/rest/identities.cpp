@@ -6,6 +6,7 @@
 #include "gateway/trust/join_secret.hpp"
 #include "gateway/views/json_lists.hpp"
 #include "gateway/views/permission_lists.hpp"
+#include "messages/json_text.hpp"
 #include "runtime/base/certificate.hpp"
 
 #include <map>
@@ -76,14 +77,13 @@ void reply_token(const rest_request& from, const nlohmann::json& token, const st
   http_response out;
   out.status = 201;
   out.headers = {{"Content-Type", "application/json"}, {"Location", url_of_identity("tls", id)}};
-  out.body.emplace_back(nlohmann::json{{"type", "sync"},
-                                       {"status", "Success"},
-                                       {"status_code", 200},
-                                       {"operation", ""},
-                                       {"error_code", 0},
-                                       {"error", ""},
-                                       {"metadata", token}}
-                            .dump() +
+  out.body.emplace_back(dump_json(nlohmann::json{{"type", "sync"},
+                                                 {"status", "Success"},
+                                                 {"status_code", 200},
+                                                 {"operation", ""},
+                                                 {"error_code", 0},
+                                                 {"error", ""},
+                                                 {"metadata", token}}) +
                         "\n");
   from.answer.send(std::move(out));
 }

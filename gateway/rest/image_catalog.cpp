@@ -1,6 +1,7 @@
 #include "actors/images/remote_catalog.hpp"
 #include "gateway/rest/page_routes.hpp"
 #include "gateway/views/json_lists.hpp"
+#include "messages/json_text.hpp"
 #include "messages/time.hpp"
 
 #include <nlohmann/json.hpp>
@@ -26,7 +27,7 @@ nlohmann::json shown_entry(const catalog_entry& entry) {
 
 std::string catalog_json(const image_catalog& all) {
   json_list list;
-  for (auto& entry : all) list.next() += shown_entry(entry).dump();
+  for (auto& entry : all) list.next() += dump_json(shown_entry(entry));
   return std::move(list).take();
 }
 

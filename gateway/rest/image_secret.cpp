@@ -4,6 +4,7 @@
 #include "actors/operations/operation_record.hpp"
 #include "backends/image/image_files.hpp"
 #include "gateway/rest/overviews.hpp"
+#include "messages/json_text.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -50,7 +51,7 @@ void expect_image(const rest_request& from, const message<schema::ImagesPost>& p
       [from](const outcome<operation_record>& record) {
         if (!record) return reply_error(from, record.error());
         auto secret = make_push_secret(from.project, id_of(*record));
-        reply_operation(from, *record, nlohmann::json{{"secret", secret}}.dump());
+        reply_operation(from, *record, dump_json(nlohmann::json{{"secret", secret}}));
         troupe::post(from.with().find(role::operations), finish_live{id_of(*record), true});
       },
       live);
@@ -64,7 +65,7 @@ void post_image_secret(const rest_request& from) {
       [from, fingerprint = *fingerprint](const outcome<operation_record>& record) {
         if (!record) return reply_error(from, record.error());
         auto secret = make_image_secret(from.project, fingerprint);
-        reply_operation(from, *record, nlohmann::json{{"secret", secret}}.dump());
+        reply_operation(from, *record, dump_json(nlohmann::json{{"secret", secret}}));
         post(from.with().find(role::operations), finish_live{id_of(*record), true});
       },
       token_operation(from, *fingerprint));

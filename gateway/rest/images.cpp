@@ -11,6 +11,7 @@
 #include "gateway/views/filter.hpp"
 #include "gateway/views/image_export.hpp"
 #include "gateway/views/json_lists.hpp"
+#include "messages/json_text.hpp"
 #include "messages/percent.hpp"
 #include "messages/time.hpp"
 
@@ -258,7 +259,7 @@ void post_images(const rest_request& from) {
     ask_operation(in_project_asked(from), role::images, std::move(*upload),
                   [from, secret](const outcome<operation_record>& record) {
                     if (!record) return reply_error(from, record.error());
-                    reply_operation(from, *record, nlohmann::json{{"secret", secret}}.dump());
+                    reply_operation(from, *record, dump_json(nlohmann::json{{"secret", secret}}));
                   });
   });
   if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});

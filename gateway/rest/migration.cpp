@@ -4,13 +4,16 @@
 #include "actors/storage/volumes.hpp"
 #include "gateway/migration/beginning.hpp"
 #include "gateway/rest/cluster/routes.hpp"
+#include "messages/json_text.hpp"
 
 #include <nlohmann/json.hpp>
 
 namespace troupe {
 namespace {
 
-std::string shown(const migration_secrets& secrets) { return secrets.empty() ? "" : nlohmann::json(secrets).dump(); }
+std::string shown(const migration_secrets& secrets) {
+  return secrets.empty() ? "" : dump_json(nlohmann::json(secrets));
+}
 
 void send(const rest_request& from, const outcome<sending>& what) {
   if (!what) return reply_error(from, what.error());

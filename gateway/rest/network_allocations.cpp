@@ -7,6 +7,7 @@
 #include "gateway/rest/request.hpp"
 #include "gateway/views/json_lists.hpp"
 #include "gateway/views/network_view.hpp"
+#include "messages/json_text.hpp"
 #include "messages/percent.hpp"
 #include "runtime/base/text.hpp"
 
@@ -41,14 +42,13 @@ struct allocation {
 
 void write_allocation(std::string& out, const allocation& one, const std::string& network, const config_map& config) {
   bool six = one.address.find(':') != std::string::npos;
-  out += nlohmann::json{{"addresses", one.address},
-                        {"used_by", shown_url(one.used_by)},
-                        {"type", one.type},
-                        {"hwaddr", one.hwaddr},
-                        {"network", one.type == "uplink" ? std::string{get(config, "network")} : network},
-                        {"nat", !one.type.starts_with("network-") && one.type != "uplink" &&
-                                    is_true(get(config, six ? "ipv6.nat" : "ipv4.nat"))}}
-             .dump();
+  out += dump_json(nlohmann::json{{"addresses", one.address},
+                                  {"used_by", shown_url(one.used_by)},
+                                  {"type", one.type},
+                                  {"hwaddr", one.hwaddr},
+                                  {"network", one.type == "uplink" ? std::string{get(config, "network")} : network},
+                                  {"nat", !one.type.starts_with("network-") && one.type != "uplink" &&
+                                              is_true(get(config, six ? "ipv6.nat" : "ipv4.nat"))}});
 }
 
 /// The network's own addresses, and those of its instances.

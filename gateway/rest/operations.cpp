@@ -6,6 +6,7 @@
 #include "gateway/streams/live_streams.hpp"
 #include "gateway/views/json_lists.hpp"
 #include "gateway/views/visible_operation.hpp"
+#include "messages/json_text.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -171,9 +172,9 @@ void show_running(const rest_request& from, const operation_record& live) {
     return reply_sync(from, shown(from, live));
   auto with_secrets = [from, text = shown(from, live)](const live_streams::secret_map& secrets) {
     if (secrets.empty()) return reply_sync(from, text);
-    auto operation = nlohmann::json::parse(text);
+    auto operation = parse_json(text);
     for (auto& [stream, secret] : secrets) operation["metadata"][stream] = secret;
-    reply_sync(from, operation.dump());
+    reply_sync(from, dump_json(operation));
   };
   from.context.streams.unused_secrets(from.parameter(0), from.head->who.username, with_secrets);
 }

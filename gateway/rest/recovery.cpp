@@ -1,6 +1,7 @@
 #include "actors/archives/recovery.hpp"
 #include "gateway/rest/request.hpp"
 #include "gateway/rest/routes.hpp"
+#include "messages/json_text.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -37,7 +38,7 @@ json json_of(const recovery_plan& plan) {
                                      {"snapshotCount", each.snapshots},
                                      {"project", each.project},
                                      {"pool", each.pool}});
-  for (auto& each : plan.pools) out["Pools"].push_back(json::parse(to_json(each)));
+  for (auto& each : plan.pools) out["Pools"].push_back(parse_json(to_json(each)));
   return out;
 }
 
@@ -48,7 +49,7 @@ void post_recover_validate(const rest_request& from) {
   if (!pools) return reply_error(from, pools.error());
   reply_from_blocking_thread(from, [&with = from.with(), pools = std::move(*pools)]() -> outcome<std::string> {
     auto plan = plan_recovery(with, pools);
-    return plan ? outcome<std::string>{json_of(*plan).dump()} : tl::unexpected{plan.error()};
+    return plan ? outcome<std::string>{dump_json(json_of(*plan))} : tl::unexpected{plan.error()};
   });
 }
 

@@ -5,6 +5,7 @@
 #include "actors/records/members.hpp"
 #include "gateway/rest/access_entitlements.hpp"
 #include "gateway/trust/refusals.hpp"
+#include "messages/json_text.hpp"
 #include "messages/percent.hpp"
 #include "runtime/base/text.hpp"
 
@@ -28,11 +29,11 @@ std::string sync_envelope(std::string_view metadata) {
 // The part of an operation's JSON before its metadata's end: where secrets are put in.
 std::string with_secrets(std::string operation, const std::string& secrets) {
   if (secrets.empty()) return operation;
-  auto json = nlohmann::json::parse(operation);
-  auto more = nlohmann::json::parse(secrets);
+  auto json = parse_json(operation);
+  auto more = parse_json(secrets);
   if (!json["metadata"].is_object()) json["metadata"] = nlohmann::json::object();
   json["metadata"].update(more);
-  return json.dump();
+  return dump_json(json);
 }
 
 } // namespace

@@ -9,6 +9,7 @@
 #include "gateway/views/json_lists.hpp"
 #include "gateway/views/key_metadata.hpp"
 #include "gateway/views/server_facts.hpp"
+#include "messages/json_text.hpp"
 #include "messages/version.hpp"
 
 #include <nlohmann/json.hpp>
@@ -48,7 +49,7 @@ cached_server make_server(const services& with, config_map config, announcement 
   std::string body =
       R"({"type":"sync","status":"Success","status_code":200,"operation":"","error_code":0,"error":"","metadata":)";
   body.append(metadata, 0, metadata.size() - 1);
-  auto etag = etag_of(nlohmann::json(config).dump());
+  auto etag = etag_of(dump_json(nlohmann::json(config)));
   return {std::make_shared<const std::string>(std::move(body)), std::move(config), std::move(announced),
           std::move(etag), accelerator};
 }
@@ -60,13 +61,13 @@ void change_config(const rest_request& from, bool patch) {
     return reply_error(from, {fault::invalid, "Field \"config\" must be an object"});
   change_server_config request{from.head, {}, patch, from.etag()};
   if (auto etag = from.etag();
-      !etag.empty() && etag != etag_of(nlohmann::json(shown_server_config(from.with().db.read())).dump()))
+      !etag.empty() && etag != etag_of(dump_json(nlohmann::json(shown_server_config(from.with().db.read())))))
     return reply_error(from,
                        {fault::precondition, "The configuration was changed in the meantime (ETag does not match)"});
   for (auto& [key, value] : (*json)["config"].items()) {
     if (value.is_structured())
       return reply_error(from, {fault::invalid, "Field \"config." + key + "\" must be a string"});
-    request.config[key] = value.is_string() ? value.get<std::string>() : value.is_null() ? "" : value.dump();
+    request.config[key] = value.is_string() ? value.get<std::string>() : value.is_null() ? "" : dump_json(value);
   }
   ask_sync(from, role::server, "", request);
 }

@@ -2,6 +2,7 @@
 #include "gateway/rest/request.hpp"
 #include "gateway/rest/routes.hpp"
 #include "gateway/trust/tls_listeners.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
@@ -31,7 +32,7 @@ outcome<std::string> run_takeover_step(const rest_request& from, const takeover_
   auto shared = step.runs_alone ? std::shared_lock<std::shared_mutex>{} : std::shared_lock{running};
   auto alone = step.runs_alone ? std::unique_lock{running} : std::unique_lock<std::shared_mutex>{};
   auto body = TRY(parse_json_text(TRY(read_all(from.http->spool.get(), "the request"))));
-  return TRY(step.run({from.with(), from.head, body})).dump();
+  return dump_json(TRY(step.run({from.with(), from.head, body})));
 } catch (const std::exception& problem) {
   return fail(fault::invalid, problem.what());
 }

@@ -4,6 +4,7 @@
 #include "actors/records/instance_lifecycle.hpp"
 #include "gateway/views/visible_operation.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 
 #include <algorithm>
 #include <fcntl.h>
@@ -107,7 +108,7 @@ begin_live exec_operation(std::shared_ptr<const header> head, schema::InstanceTy
   live.kind = "instance.exec";
   live.description = "Executing command";
   nlohmann::json metadata{{"command", to_vector(post.getCommand())}, {"interactive", post.getInteractive()}};
-  live.metadata = metadata.dump();
+  live.metadata = dump_json(metadata);
   return live;
 }
 

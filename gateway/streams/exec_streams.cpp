@@ -4,6 +4,7 @@
 #include "gateway/trust/door.hpp"
 #include "gateway/views/instance_logs.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 
 #include <csignal>
 #include <fcntl.h>
@@ -285,7 +286,7 @@ void exec_streams::peer_is_gone(bool gone) {
 void exec_streams::tell_lost(uint64_t bytes) {
   if (auto control = open_.find("control"); bytes > 0 && control != open_.end())
     control->second->send_text(
-        std::make_shared<const std::string>(nlohmann::json{{"command", "lost"}, {"bytes", bytes}}.dump()));
+        std::make_shared<const std::string>(dump_json(nlohmann::json{{"command", "lost"}, {"bytes", bytes}})));
 }
 
 void exec_streams::on_control(const std::string& text) {
@@ -374,7 +375,7 @@ void exec_streams::finish(bool succeeded, error why, int status) {
     nlohmann::json urls;
     for (auto stream : {"1", "2"})
       urls[stream] = "/1.0/instances/" + facts_.instance + "/logs/exec-output/" + recording_name(operation_, stream);
-    metadata.emplace("output", urls.dump());
+    metadata.emplace("output", dump_json(urls));
   }
   record_end({operation_, succeeded, why, metadata});
   context_.streams.close(operation_);

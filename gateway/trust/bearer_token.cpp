@@ -2,6 +2,7 @@
 
 #include "gateway/http/http_parser.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "runtime/base/encoding.hpp"
 #include "runtime/base/sha256.hpp"
 #include "runtime/base/text.hpp"
@@ -31,7 +32,7 @@ std::string make_bearer_token(const std::string& identity, const std::string& se
                         {"iat", now_seconds()},
                         {"exp", expires_at},
                         {"server_cert_fingerprint", server_fingerprint}};
-  return to_base64url(R"({"alg":"HS256","typ":"JWT"})") + '.' + to_base64url(claims.dump()) + '.' +
+  return to_base64url(R"({"alg":"HS256","typ":"JWT"})") + '.' + to_base64url(dump_json(claims)) + '.' +
          to_base64url(random_bytes(32));
 }
 

@@ -1,5 +1,6 @@
 #include "gateway/trust/join_secret.hpp"
 
+#include "messages/json_text.hpp"
 #include "runtime/base/encoding.hpp"
 
 #include <nlohmann/json.hpp>
@@ -8,7 +9,7 @@ namespace troupe {
 
 nlohmann::json token_fields(std::string given) {
   std::erase_if(given, [](unsigned char c) { return std::isspace(c); }); // a terminal or a mail may have wrapped it
-  return nlohmann::json::parse(from_base64(given).value_or(""), nullptr, false);
+  return try_parse_json(from_base64(given).value_or(""));
 }
 
 std::string join_secret(std::string given) {

@@ -1,6 +1,7 @@
 #include "gateway/views/bond_view.hpp"
 
 #include "gateway/views/sys_files.hpp"
+#include "messages/json_text.hpp"
 
 #include <nlohmann/json.hpp>
 #include <sstream>
@@ -34,7 +35,7 @@ nlohmann::json bond_at(const std::filesystem::path& at) {
 
 std::string with_bond(std::string state, const std::string& link) {
   state.pop_back(); // the brace
-  return state + ",\"bond\":" + bond_at(std::filesystem::path{"/sys/class/net"} / link / "bonding").dump() + '}';
+  return state + ",\"bond\":" + dump_json(bond_at(std::filesystem::path{"/sys/class/net"} / link / "bonding")) + '}';
 }
 
 } // namespace troupe

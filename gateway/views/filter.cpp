@@ -1,5 +1,7 @@
 #include "gateway/views/filter.hpp"
 
+#include "messages/json_text.hpp"
+
 #include <nlohmann/json.hpp>
 #include <re2/re2.h>
 
@@ -104,13 +106,13 @@ bool list_filter::holds(const term& t, const nlohmann::json& object) {
   else if (have && have->is_boolean())
     equal = (*have ? "true" : "false") == t.value;
   else if (have && have->is_number())
-    equal = have->dump() == t.value;
+    equal = dump_json(*have) == t.value;
   return (equal != t.not_equal) != t.negated;
 }
 
 bool list_filter::matches(const std::string& text) const {
   if (terms_.empty()) return true;
-  auto object = nlohmann::json::parse(text, nullptr, false);
+  auto object = try_parse_json(text);
   bool result = true;
   for (auto& t : terms_) result = t.with_or ? result || holds(t, object) : result && holds(t, object);
   return result;

@@ -9,6 +9,7 @@
 #include "backends/sink/sink_config.hpp"
 #include "backends/storage/storage_drivers.hpp"
 #include "messages/entitlements.hpp"
+#include "messages/json_text.hpp"
 #include "net/network_driver.hpp"
 
 #include <nlohmann/json.hpp>
@@ -92,7 +93,7 @@ json entities() {
 
 std::shared_ptr<const std::string> key_metadata_json() {
   static const auto made =
-      std::make_shared<const std::string>(json{{"configs", all_configs()}, {"entities", entities()}}.dump());
+      std::make_shared<const std::string>(dump_json(json{{"configs", all_configs()}, {"entities", entities()}}));
   return made;
 }
 

@@ -8,6 +8,7 @@
 #include "actors/storage/pools.hpp"
 #include "gateway/views/json_lists.hpp"
 #include "gateway/views/volume_view.hpp"
+#include "messages/json_text.hpp"
 
 #include <nlohmann/json.hpp>
 #include <sys/sysinfo.h>
@@ -125,8 +126,8 @@ std::string own_state_json(const services& with) {
   for (auto& name : keys_of(with.db.read(), table::own_pools))
     if (auto space =
             driver_of_pool(with, name).and_then([](const driver_ptr& driver) { return measure_pool(*driver); }))
-      out["storage_pools"][name] = nlohmann::json::parse(to_json(*space));
-  return out.dump();
+      out["storage_pools"][name] = parse_json(to_json(*space));
+  return dump_json(out);
 }
 
 void write_presence(std::string& out, const snapshot& records, const record_key& thing, bool is_available) {

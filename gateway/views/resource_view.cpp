@@ -4,6 +4,7 @@
 #include "actors/store/references.hpp"
 #include "gateway/views/json_lists.hpp"
 #include "messages/json_plan.hpp"
+#include "messages/json_text.hpp"
 #include "net/network_keys.hpp"
 #include "runtime/base/text.hpp"
 
@@ -99,9 +100,9 @@ std::string resource_metadata_json() {
                    {"columns", words_of(columns)},
                    {"create_fields", fields_json(hooks.post)},
                    {"update_fields", fields_json(hooks.put)},
-                   {"example", nlohmann::json::parse(hooks.example)}});
+                   {"example", parse_json(hooks.example)}});
   }
-  return out.dump();
+  return dump_json(out);
 }
 
 } // namespace troupe

@@ -1,6 +1,7 @@
 #include "gateway/views/host_devices.hpp"
 #include "gateway/views/server_facts.hpp"
 #include "gateway/views/sys_files.hpp"
+#include "messages/json_text.hpp"
 #include "runtime/base/text.hpp"
 
 #include <filesystem>
@@ -177,7 +178,7 @@ std::string resources_json() {
            {"usb", usb_devices()},
            {"pci", pci_devices()},
            {"system", machine()}};
-  return out.dump(-1, ' ', false, json::error_handler_t::replace);
+  return dump_json(out, {.on_bad_utf8 = bad_utf8::replace});
 }
 
 } // namespace troupe

@@ -1,5 +1,6 @@
 #include "net/ovsdb/client.hpp"
 
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "net/ovsdb/connection.hpp"
 #include "runtime/base/text.hpp"
@@ -23,7 +24,7 @@ constexpr ovsdb_table database_table{.name = "Database", .texts = "name", .flags
 std::string monitor_params(const std::string& database, ovsdb_schema schema) {
   auto tables = json::object();
   for (auto& table : schema) tables[std::string{table.name}] = {{"columns", table.columns()}};
-  return json::array({database, database, tables}).dump();
+  return dump_json(json::array({database, database, tables}));
 }
 
 std::vector<ovsdb_change> parse_changes(ovsdb_schema schema, const json& tables) {
@@ -57,7 +58,7 @@ outcome<std::vector<ovsdb_rows>> select_at(const ovsdb_endpoint& endpoint, const
   }
   auto deadline = ovsdb_connection::clock::now() + connect_patience;
   auto connection = TRY(ovsdb_connection::open(endpoint, server, deadline, -1));
-  auto results = TRY(call(connection, "transact", params.dump(), deadline, -1));
+  auto results = TRY(call(connection, "transact", dump_json(params), deadline, -1));
   std::vector<ovsdb_rows> out;
   for (auto& query : queries) {
     auto& rows = results.at(out.size()).at("rows");

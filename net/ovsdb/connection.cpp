@@ -1,5 +1,6 @@
 #include "net/ovsdb/connection.hpp"
 
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "net/netlink.hpp"
 
@@ -159,10 +160,10 @@ outcome<bool> ovsdb_connection::exchange_bytes() {
 
 outcome<nlohmann::json> ovsdb_connection::next_message() {
   while (auto text = input_.next()) {
-    auto message = nlohmann::json::parse(*text, nullptr, false);
+    auto message = try_parse_json(*text);
     if (!message.is_object()) return unreachable("It has sent invalid JSON");
     if (message["method"] != "echo") return message;
-    output_ += nlohmann::json{{"id", message["id"]}, {"result", message["params"]}, {"error", nullptr}}.dump();
+    output_ += dump_json(nlohmann::json{{"id", message["id"]}, {"result", message["params"]}, {"error", nullptr}});
   }
   if (input_.is_broken()) return unreachable("It does not speak OVSDB");
   return nullptr;
@@ -181,7 +182,7 @@ outcome<void> check_ovsdb_tls(const ovsdb_endpoint& endpoint) {
 
 outcome<nlohmann::json> ovsdb_result(nlohmann::json reply) {
   auto refusal = [](nlohmann::json& why) {
-    auto words = [](nlohmann::json& part) { return part.is_string() ? part.get<std::string>() : part.dump(); };
+    auto words = [](nlohmann::json& part) { return part.is_string() ? part.get<std::string>() : dump_json(part); };
     auto text = !why.is_object() ? words(why)
                                  : words(why["error"]) + (why.contains("details") ? ": " + words(why["details"]) : "");
     return fail(fault::backend_failed, text.substr(0, 500));

@@ -1,6 +1,7 @@
 #include "net/ovsdb/rows.hpp"
 
 #include "messages/config_key.hpp"
+#include "messages/json_text.hpp"
 #include "runtime/base/text.hpp"
 
 #include <nlohmann/json.hpp>
@@ -10,7 +11,7 @@ namespace {
 
 std::string atom_text(const nlohmann::json& atom) {
   if (atom.is_array()) return atom.at(1).get<std::string>();
-  return atom.is_string() ? atom.get<std::string>() : atom.dump();
+  return atom.is_string() ? atom.get<std::string>() : dump_json(atom);
 }
 
 ovsdb_value parse_ovsdb_value(const nlohmann::json& from) {

@@ -1,6 +1,7 @@
 #include "net/ovsdb/transaction.hpp"
 
 #include "messages/config_key.hpp"
+#include "messages/json_text.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -132,19 +133,19 @@ size_t ovsdb_transaction::reconcile(const ovsdb_replica& has, const wanted_rows&
     else
       found.insert(found.uuids.at(key), row);
   }
-  for (auto& operation : found.operations) add(operation.dump(-1, ' ', false, json::error_handler_t::replace));
+  for (auto& operation : found.operations) add(dump_json(operation, {.on_bad_utf8 = bad_utf8::replace}));
   return found.operations.size();
 }
 
 void ovsdb_transaction::set_entries(const ovsdb_table& table, std::string_view column, const config_map& entries) {
   json operation{{"op", "mutate"}, {"table", table.name}, {"where", json::array()}, {"mutations", json::array()}};
   add_map_mutations(operation["mutations"], column, entries);
-  add(operation.dump());
+  add(dump_json(operation));
 }
 
 void ovsdb_transaction::increment(const ovsdb_table& table, std::string_view column) {
   auto mutations = json::array({json::array({column, "+=", 1})});
-  add(json{{"op", "mutate"}, {"table", table.name}, {"where", json::array()}, {"mutations", mutations}}.dump());
+  add(dump_json(json{{"op", "mutate"}, {"table", table.name}, {"where", json::array()}, {"mutations", mutations}}));
 }
 
 void ovsdb_transaction::add(std::string_view operation) {

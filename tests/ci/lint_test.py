@@ -17,6 +17,7 @@ spec.loader.exec_module(lint)
 BROKEN = {
     "no shell: spawn with an argument vector": ("net/a.cpp", "int x;\nint y = std::system(command);"),
     "wait for an event instead of sleeping": ("net/a.cpp", "std::this_thread::sleep_for(1s);"),
+    "use messages/json_text.hpp, which compiles the parser and the serializer once": ("net/a.cpp", "auto text = value.dump();"),
     "finish it, or say it in an issue": ("tests/a.hpp", "int x; // TO" + "DO: more"),
     "no paths of one machine": ("docs/a.md", "see /ho" + "me/somebody/notes"),
     "a behaviour of plain functions gets no letters: return handlers{…}":

@@ -3,6 +3,7 @@
 #include "backends/instance/qemu/qmp_values.hpp"
 #include "backends/instance/sockets.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 
 #include <algorithm>
 #include <array>
@@ -82,7 +83,7 @@ private:
 std::string command(const char* name, json arguments) {
   json out{{"execute", name}};
   if (!arguments.empty()) out["arguments"] = std::move(arguments);
-  return out.dump() + '\n';
+  return dump_json(out) + '\n';
 }
 
 guest_report::address address_of(const json& from) {

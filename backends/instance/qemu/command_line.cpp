@@ -1,5 +1,7 @@
 #include "backends/instance/qemu/command_line.hpp"
 
+#include "messages/json_text.hpp"
+
 namespace troupe::qemu {
 
 std::string doubled_commas(std::string text) {
@@ -14,8 +16,8 @@ std::string option_text(const json& values, std::string_view but) {
     text += "," + name + "=";
     if (value.is_string()) text += doubled_commas(value.get<std::string>());
     if (value.is_boolean()) text += value == true ? "on" : "off";
-    if (value.is_number()) text += value.dump();
-    if (value.is_array() && value.size() == 1) text += value[0].dump();
+    if (value.is_number()) text += dump_json(value);
+    if (value.is_array() && value.size() == 1) text += dump_json(value[0]);
   }
   return text;
 }

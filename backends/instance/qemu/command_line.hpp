@@ -2,6 +2,7 @@
 
 #include "backends/instance/qemu/machine_arguments.hpp"
 #include "backends/instance/qemu/machine_layout.hpp"
+#include "messages/json_text.hpp"
 
 namespace troupe::qemu {
 
@@ -23,7 +24,7 @@ public:
     add(std::move(option));
     add(std::move(value));
   }
-  void add_json(std::string option, const json& value) { add(std::move(option), value.dump()); }
+  void add_json(std::string option, const json& value) { add(std::move(option), dump_json(value)); }
   /// Uses QEMU's older form. QEMU creates all devices of that form before the first that comes as JSON, and those of
   /// raw.qemu must come after ours.
   void add_device(const json& device);

@@ -1,6 +1,7 @@
 #include "backends/instance/qemu/config_overrides.hpp"
 
 #include "backends/instance/qemu/command_line.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
@@ -106,7 +107,7 @@ outcome<void> parse_override_line(std::string_view line, std::vector<override_se
 }
 
 option_values values_of(const section_type& type, std::string text) {
-  if (text.starts_with('{')) text = option_text(json::parse(text)).substr(1);
+  if (text.starts_with('{')) text = option_text(parse_json(text)).substr(1);
   std::vector<std::string> parts{""};
   for (size_t at = 0; at < text.size(); ++at) {
     if (text[at] == ',' && text[at + 1] != ',')

@@ -3,6 +3,7 @@
 #include "backends/instance/lxc/proc_facts.hpp"
 #include "backends/instance/qemu/qmp_values.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
 
@@ -59,7 +60,7 @@ std::optional<guest_hardware> guest_hardware_in(const nlohmann::json& from) {
 outcome<void> write_guest_hardware(const std::string& directory, const guest_hardware& hardware) {
   auto path = directory + hardware_file;
   return open_path(path, O_WRONLY | O_CREAT | O_TRUNC).and_then([&](const unique_fd& file) {
-    return write_all(file.get(), json_of(hardware).dump(), path);
+    return write_all(file.get(), dump_json(json_of(hardware)), path);
   });
 }
 

@@ -4,6 +4,7 @@
 #include "backends/instance/qemu/machine_memory.hpp"
 #include "backends/instance/qemu/qmp_values.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <algorithm>
@@ -119,7 +120,7 @@ outcome<std::string> place_of(qmp_client& of, const std::string& device) {
   auto bus = TRY(property(of, path, "parent_bus"));
   auto name = bus.is_string() ? bus.get<std::string>() : std::string{};
   name.erase(0, name.rfind('/') + 1);
-  if (name == layout_scsi_bus) return TRY(property(of, path, "scsi-id")).dump();
+  if (name == layout_scsi_bus) return dump_json(TRY(property(of, path, "scsi-id")));
   if (name.starts_with(port_prefix) || name.starts_with(sata_prefix)) return name;
   auto port = name == usb_bus ? TRY(property(of, path, "port")) : json{};
   return port.is_string() ? usb_prefix + port.get<std::string>() : any_place;
@@ -169,7 +170,7 @@ std::string to_text(const machine_layout& layout) {
            {"hardware", layout.hardware == hardware_layout::lxd ? "lxd" : "legacy"},
            {"guest", json_of(layout.guest)}};
   out.update(json_of_sizes(layout));
-  return out.dump(-1, ' ', false, json::error_handler_t::replace);
+  return dump_json(out, {.on_bad_utf8 = bad_utf8::replace});
 }
 
 outcome<machine_layout> parse_layout(std::string_view text) {

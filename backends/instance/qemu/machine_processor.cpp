@@ -4,6 +4,7 @@
 #include "backends/instance/sockets.hpp"
 #include "backends/storage/run_program.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "runtime/base/io.hpp"
 
 #include <nlohmann/json.hpp>
@@ -68,7 +69,7 @@ abilities probe_abilities(const architecture& arch, bool kvm) {
   std::string words;
   for (const auto& each : {json{{"execute", "qmp_capabilities"}},
                            json{{"execute", expansion}, {"arguments", expansion_of(model)}}, json{{"execute", "quit"}}})
-    words += each.dump() + "\n";
+    words += dump_json(each) + "\n";
   if (send_with(sockets->ours.get(), words, -1) != static_cast<ssize_t>(words.size())) return {};
   auto done = run_program({program.substr(program.rfind('/') + 1), "-nodefaults", "-no-user-config", "-S", "-display",
                            "none", "-machine", arch.machine, "-m", "16", "-accel", kvm ? "kvm" : "tcg", "-cpu", model,

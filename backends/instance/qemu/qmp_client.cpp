@@ -3,6 +3,7 @@
 #include "backends/instance/qemu/qmp_values.hpp"
 #include "backends/instance/sockets.hpp"
 #include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 
 #include <array>
 #include <cerrno>
@@ -69,7 +70,7 @@ outcome<uint64_t> qmp_client::submit(std::string_view command, json arguments, i
   auto id = ++last_id_;
   json request{{"execute", command}, {"id", id}};
   if (!arguments.empty()) request["arguments"] = std::move(arguments);
-  sending message{id, request.dump(-1, ' ', false, json::error_handler_t::replace) + "\n", 0, {}};
+  sending message{id, dump_json(request, {.on_bad_utf8 = bad_utf8::replace}) + "\n", 0, {}};
   if (fd >= 0) {
     message.fd.reset(::fcntl(fd, F_DUPFD_CLOEXEC, 0));
     if (!message.fd) return fail_errno(errno, "Cannot pass a descriptor to QEMU");

@@ -1,6 +1,7 @@
 #include "backends/sink/module/log_entry.hpp"
 
 #include "messages/json.hpp"
+#include "messages/json_text.hpp"
 #include "messages/percent.hpp"
 #include "runtime/base/text.hpp"
 
@@ -11,7 +12,7 @@ namespace {
 
 void add_log_fields(config_map& into, const std::string& prefix, const nlohmann::json& object) {
   for (const auto& [key, value] : object.items())
-    into.emplace(prefix + key, value.is_string() ? value.get<std::string>() : value.dump());
+    into.emplace(prefix + key, value.is_string() ? value.get<std::string>() : dump_json(value));
 }
 
 size_t rank_of_level(std::string_view level) {
@@ -22,7 +23,7 @@ size_t rank_of_level(std::string_view level) {
 } // namespace
 
 log_entry::log_entry(const sink_record& record) {
-  auto event = nlohmann::json::parse(record.data);
+  auto event = parse_json(record.data);
   auto& metadata = event["metadata"];
   type = event.value("type", "");
   level = metadata.value("level", type == "gap" || metadata.value("status", "") == "Failure" ? "warning" : "info");
@@ -34,14 +35,14 @@ log_entry::log_entry(const sink_record& record) {
     name = percent_decoded(split(record.subject, '.').at(2)).value_or("");
     message = metadata.value("action", "");
     fields.insert({{"action", message}, {"source", metadata.value("source", "")}});
-    if (metadata.contains("changes")) fields.emplace("changes", metadata["changes"].dump());
+    if (metadata.contains("changes")) fields.emplace("changes", dump_json(metadata["changes"]));
   } else if (type == "operation") {
     message = metadata.value("description", "");
     fields.insert({{"id", metadata.value("id", "")}, {"status", metadata.value("status", "")}});
     if (auto problem = metadata.value("err", ""); !problem.empty()) fields.emplace("error", problem);
   } else if (type == "gap") {
-    message =
-        "Events " + metadata["from"].dump() + " to " + metadata["to"].dump() + " were deleted before their delivery";
+    message = "Events " + dump_json(metadata["from"]) + " to " + dump_json(metadata["to"]) +
+              " were deleted before their delivery";
   } else {
     message = metadata.value(type == "security" ? "description" : "message", "");
     fields.emplace("level", level);

@@ -2,6 +2,7 @@
 #include "backends/sink/module/http_sink.hpp"
 #include "backends/sink/module/log_entry.hpp"
 #include "backends/sink/sink_config.hpp"
+#include "messages/json_text.hpp"
 #include "messages/time.hpp"
 #include "runtime/base/text.hpp"
 
@@ -54,7 +55,7 @@ private:
     if (by_labels.empty()) return {};
     nlohmann::json body;
     for (const auto& [labels, values] : by_labels) body["streams"].push_back({{"stream", labels}, {"values", values}});
-    return {"application/json", body.dump()};
+    return {"application/json", dump_json(body)};
   }
 
   const std::string instance_, level_;

@@ -6,6 +6,7 @@
 #include "backends/storage/ceph/cephfs_mounter.hpp"
 #include "backends/storage/mounts.hpp"
 #include "backends/storage/pool_layout.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/sha256.hpp"
@@ -39,18 +40,18 @@ struct mapping_record {
   std::string image, client; // the client is empty while the image is being mapped
 
   static mapping_record read(const std::string& place) {
-    auto in = nlohmann::json::parse(read_whole_file(place).value_or(""), nullptr, false);
+    auto in = try_parse_json(read_whole_file(place).value_or(""));
     if (!in.is_object()) return {};
     return {{in.value("cluster", ""), in.value("user", ""), in.value("pool", "")},
             in.value("image", ""),
             in.value("client", "")};
   }
   outcome<void> write(const std::string& place) const {
-    return replace_file(
-        place,
-        nlohmann::json{
-            {"cluster", site.cluster}, {"user", site.user}, {"pool", site.pool}, {"image", image}, {"client", client}}
-            .dump());
+    return replace_file(place, dump_json(nlohmann::json{{"cluster", site.cluster},
+                                                        {"user", site.user},
+                                                        {"pool", site.pool},
+                                                        {"image", image},
+                                                        {"client", client}}));
   }
   /// Mappings that an administrator has made have other clients.
   std::vector<rbd_mapping> mappings() const {

@@ -1,4 +1,5 @@
 #include "backends/storage/ceph/ceph_store.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <future>
@@ -45,7 +46,7 @@ nlohmann::json ceph_store::rbd_part::address() const {
 outcome<std::optional<ceph_store::rbd_part>> ceph_store::find_part(const std::string& handle) const {
   auto text = TRY(calls_->value_of(part_key(handle)));
   if (text.empty()) return std::nullopt;
-  auto in = nlohmann::json::parse(text, nullptr, false);
+  auto in = try_parse_json(text);
   if (!in.is_object()) return fail(fault::corrupt, "The catalog entry " + part_key(handle) + " cannot be read");
   return rbd_part{in.value("id", ""), in.contains("snapshot"), in.value("snapshot", uint64_t{0}), in.value("depth", 0)};
 }
@@ -62,7 +63,7 @@ outcome<nlohmann::json> ceph_store::address_of(const std::string& handle) const 
 outcome<void> ceph_store::store_part(const std::string& handle, const rbd_part& part) {
   auto value = part.address();
   value["depth"] = part.depth;
-  return calls_->set({{part_key(handle), value.dump()}});
+  return calls_->set({{part_key(handle), dump_json(value)}});
 }
 
 // Unless Ceph says that the part is missing, its volume must not go to the trash.

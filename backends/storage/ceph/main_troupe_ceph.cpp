@@ -5,6 +5,7 @@
 // The answer is {"errno": N, "value": …}, or {"errno": N, "detail": TEXT}.
 #include "backends/instance/frame.hpp"
 #include "backends/storage/ceph/helper/ceph_library.hpp"
+#include "messages/json_text.hpp"
 
 #include <cerrno>
 #include <optional>
@@ -17,7 +18,7 @@ using namespace troupe::ceph;
 constexpr int socket_fd = 3;
 
 json answer_to(std::optional<connection>& to, const troupe::frame& sent) try {
-  auto request = json::parse(sent.bytes);
+  auto request = troupe::parse_json(sent.bytes);
   request["stream"] = sent.fds.size() > 1 ? sent.fds[1].get() : -1;
   if (!to) to.emplace(request.at("site"));
   std::string name = request.at("call");
@@ -39,7 +40,7 @@ int main() {
   for (;;) {
     auto request = troupe::receive_frame(socket_fd);
     if (!request) _exit(0);
-    auto answer = answer_to(to, *request).dump(-1, ' ', false, json::error_handler_t::replace);
+    auto answer = troupe::dump_json(answer_to(to, *request), {.on_bad_utf8 = troupe::bad_utf8::replace});
     request->fds.clear();
     if (!troupe::send_frame(socket_fd, answer)) _exit(0);
   }

@@ -1,5 +1,6 @@
 #include "backends/storage/ceph/rbd_attachments.hpp"
 
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/uuid.hpp"
@@ -27,11 +28,11 @@ std::string view_image(const std::string& view) { return "troupe_view_" + view; 
 } // namespace
 
 std::string rbd_attachments::record::text() const {
-  return nlohmann::json{{"holder", holder}, {"image", image}, {"client", client}}.dump();
+  return dump_json(nlohmann::json{{"holder", holder}, {"image", image}, {"client", client}});
 }
 
 rbd_attachments::record rbd_attachments::record::parse(const std::string& text) {
-  auto in = nlohmann::json::parse(text, nullptr, false);
+  auto in = try_parse_json(text);
   return in.is_object() ? record{in.value("holder", ""), in.value("image", ""), in.value("client", "")} : record{};
 }
 

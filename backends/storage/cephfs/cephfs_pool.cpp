@@ -3,6 +3,7 @@
 #include "backends/storage/cephfs/cephfs_driver.hpp"
 #include "backends/storage/mounts.hpp"
 #include "backends/storage/pool_volumes.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/base/uuid.hpp"
@@ -20,7 +21,7 @@ constexpr const char* members_object = "troupe.members";
 constexpr const char* top_directories[] = {"/.members", "/.volumes", "/custom"};
 
 std::string field_of(const std::string& json, const char* name) {
-  auto parsed = nlohmann::json::parse(json, nullptr, false);
+  auto parsed = try_parse_json(json);
   return parsed.is_object() ? parsed.value(name, "") : "";
 }
 
@@ -159,8 +160,7 @@ outcome<void> cephfs_driver::register_client() {
   auto size = getxattr(root_.c_str(), "ceph.client_id", client, sizeof client);
   std::string id{trimmed({client, static_cast<size_t>(std::max<ssize_t>(size, 0))}, "client.")};
   nlohmann::json facts{{"pool", place_.name}, {"path", site().path}, {"client", id}};
-  return calls_->set({{holder_, facts.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace)}}, {},
-                     members_object);
+  return calls_->set({{holder_, dump_json(facts, {.on_bad_utf8 = bad_utf8::replace})}}, {}, members_object);
 }
 
 outcome<std::string> cephfs_driver::client_of(const std::string& holder) {

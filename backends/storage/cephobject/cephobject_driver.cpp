@@ -3,6 +3,7 @@
 #include "backends/storage/cephobject/s3_request.hpp"
 #include "backends/storage/pool_config.hpp"
 #include "backends/storage/run_program.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
@@ -125,7 +126,7 @@ outcome<std::string> cephobject_driver::administer(std::vector<std::string> word
 outcome<user_json> cephobject_driver::read_user(const std::string& name) const {
   auto printed = administer({"metadata", "get", "user:" + name});
   if (!printed && printed.error().message.find("can't get key: (2)") != std::string::npos) return user_json{};
-  auto parsed = user_json::parse(TRY(std::move(printed)), nullptr, false);
+  auto parsed = try_parse_json(TRY(std::move(printed)));
   if (parsed.is_object() && parsed["data"].is_object()) return parsed;
   return fail(fault::backend_failed, "The output of radosgw-admin cannot be parsed");
 }
@@ -144,7 +145,7 @@ outcome<void> cephobject_driver::create_bucket(const bucket_id& id) {
     return name_is_taken(id);
   auto printed = TRY(
       administer({"user", "create", "--uid", id.name, "--display-name", display_name_of(id), "--max-buckets", "1"}));
-  auto user = user_json::parse(printed, nullptr, false);
+  auto user = try_parse_json(printed);
   auto key = user.is_object() ? user.value("/keys/0"_json_pointer, user_json::object()) : user_json::object();
   auto url = std::string{trimmed(setting("cephobject.radosgw.endpoint"), "/")} + '/' + id.name;
   auto answer =
@@ -163,7 +164,7 @@ outcome<bool> cephobject_driver::configure_bucket(const bucket_id& id,
   auto changed = with_settings(user["data"], id, TRY(wanted()));
   if (settings_in(changed) == settings_in(user["data"])) return false;
   user["data"] = std::move(changed);
-  auto written = administer({"metadata", "put", "user:" + id.name}, user.dump());
+  auto written = administer({"metadata", "put", "user:" + id.name}, dump_json(user));
   if (!written && written.error().message.find("(17)") != std::string::npos)
     return fail(fault::already_exists, "The access key is already in use");
   return written.map([](auto&&) { return true; });

@@ -1,5 +1,6 @@
 #include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/ids/id_translation.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <algorithm>
@@ -55,7 +56,7 @@ std::string idmap_json(const id_maps& maps) {
 outcome<id_maps> parse_idmap_json(std::string_view json) {
   if (json.empty()) return id_maps{};
   if (json.size() > idmap_bytes_max) return bad_idmap("it is too long");
-  auto entries = nlohmann::json::parse(json, nullptr, false);
+  auto entries = try_parse_json(json);
   if (!entries.is_array() && !entries.is_null()) return bad_idmap("it is not a JSON list");
   if (entries.empty()) return id_maps{};
   std::vector<id_extent> users, groups;

@@ -4,6 +4,7 @@
 #include "backends/storage/root_disk.hpp"
 #include "backends/storage/run_program.hpp"
 #include "messages/config_key.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
@@ -43,7 +44,7 @@ std::vector<std::string> report(const char* command, const char* fields, const s
 
 outcome<std::vector<config_map>> rows_of(const outcome<std::string>& printed, const char* kind) try {
   if (!printed) return tl::unexpected{printed.error()};
-  return nlohmann::json::parse(*printed).at("report").at(0).at(kind).get<std::vector<config_map>>();
+  return parse_json(*printed).at("report").at(0).at(kind).get<std::vector<config_map>>();
 } catch (const nlohmann::json::exception& problem) {
   return fail(fault::backend_failed, std::string{"The report of LVM cannot be parsed: "} + problem.what());
 }

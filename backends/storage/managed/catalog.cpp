@@ -2,6 +2,7 @@
 
 #include "backends/host/replace_file.hpp"
 #include "backends/storage/pool_layout.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <cerrno>
@@ -48,11 +49,11 @@ std::string entry_text(const volume_entry& entry) {
   if (!entry.others.empty()) out["others"] = entry.others;
   if (!entry.options.empty()) out["options"] = entry.options;
   if (entry.idmap) out["idmap"] = *entry.idmap;
-  return out.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  return dump_json(out, {.on_bad_utf8 = bad_utf8::replace});
 }
 
 std::optional<volume_entry> parse_entry(const std::string& text) try {
-  auto in = nlohmann::json::parse(text);
+  auto in = parse_json(text);
   volume_entry out;
   for (auto& [name, field] : entry_texts) out.*field = in.value(name, "");
   for (auto& [name, field] : entry_flags) out.*field = in.value(name, false);

@@ -4,6 +4,7 @@
 #include "backends/instance/frame.hpp"
 #include "backends/program_start.hpp"
 #include "backends/storage/run_program.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
@@ -30,7 +31,7 @@ storage_worker::~storage_worker() { abandon_program(pid_); }
 outcome<void> storage_worker::send(const nlohmann::json& request, int lock, int stream) {
   std::vector<int> descriptors{lock, stream};
   std::erase(descriptors, -1);
-  return send_frame(socket_.get(), request.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace), descriptors);
+  return send_frame(socket_.get(), dump_json(request, {.on_bad_utf8 = bad_utf8::replace}), descriptors);
 }
 
 outcome<nlohmann::json> storage_worker::receive(std::chrono::milliseconds deadline) {
@@ -41,7 +42,7 @@ outcome<nlohmann::json> storage_worker::receive(std::chrono::milliseconds deadli
   if (ready == 0) return fail(fault::timed_out, program_.silence);
   auto frame = receive_frame(socket_.get());
   if (!frame) return fail(fault::backend_failed, "The program " + std::string{program_.name} + " has ended");
-  return nlohmann::json::parse(frame->bytes, nullptr, false);
+  return try_parse_json(frame->bytes);
 }
 
 outcome<nlohmann::json> worker_pool::call(const nlohmann::json& request, int lock, std::chrono::seconds deadline) {

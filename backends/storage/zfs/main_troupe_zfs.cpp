@@ -3,6 +3,7 @@
 // Descriptors: 3 the socket. Each frame is a JSON request. Its first descriptor is a lock that is kept for the call,
 // and its second one a stream. The answer is {"errno": N, "value": …}.
 #include "backends/instance/frame.hpp"
+#include "messages/json_text.hpp"
 
 #include <cerrno>
 #include <dlfcn.h>
@@ -95,7 +96,7 @@ json answer_to(const troupe::frame& request) try {
     }
   }
   nvlist* result = nullptr;
-  int number = perform(json::parse(request.bytes), request.fds.size() > 1 ? request.fds[1].get() : -1, &result);
+  int number = perform(troupe::parse_json(request.bytes), request.fds.size() > 1 ? request.fds[1].get() : -1, &result);
   list_ptr owned{result};
   return {{"errno", number}, {"value", json_of(result)}};
 } catch (const std::exception& failure) {
@@ -108,7 +109,7 @@ int main() {
   for (;;) {
     auto request = troupe::receive_frame(socket_fd);
     if (!request) return 0;
-    auto answer = answer_to(*request).dump(-1, ' ', false, json::error_handler_t::replace);
+    auto answer = troupe::dump_json(answer_to(*request), {.on_bad_utf8 = troupe::bad_utf8::replace});
     request->fds.clear(); // the reader of a stream sees its end before the answer
     if (!troupe::send_frame(socket_fd, answer)) return 0;
   }

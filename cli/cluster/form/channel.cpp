@@ -1,5 +1,7 @@
 #include "cli/cluster/form/channel.hpp"
 
+#include "messages/json_text.hpp"
+
 #include <cstdio>
 #include <nlohmann/json.hpp>
 #include <openssl/ssl.h>
@@ -49,7 +51,7 @@ outcome<passphrase_channel> passphrase_channel::open(unique_fd socket, client_st
 }
 
 outcome<void> passphrase_channel::send(const json& message) {
-  return stream_.write(message.dump() + '\n', std::chrono::steady_clock::now() + short_wait);
+  return stream_.write(dump_json(message) + '\n', std::chrono::steady_clock::now() + short_wait);
 }
 
 outcome<json> passphrase_channel::receive(std::chrono::seconds patience) {
@@ -61,7 +63,7 @@ outcome<json> passphrase_channel::receive(std::chrono::seconds patience) {
     if (!got) return tl::unexpected{got.error()};
     if (*got == 0) return fail(fault::unavailable, "The peer closed the connection");
   }
-  auto message = json::parse(line, nullptr, false);
+  auto message = try_parse_json(line);
   if (!message.is_object()) return fail(fault::invalid, "The peer sent an invalid message");
   return message;
 }

@@ -1,5 +1,6 @@
 // Calls of librados: commands of the monitors, and the key-value maps (omap) of objects.
 #include "backends/storage/ceph/helper/ceph_library.hpp"
+#include "messages/json_text.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -129,7 +130,7 @@ constexpr call_row rados_calls[] = {
 
 json run_command(connection& to, json command) {
   command["format"] = "json";
-  auto text = command.dump();
+  auto text = dump_json(command);
   const char* words = text.c_str();
   char *output = nullptr, *status = nullptr;
   size_t output_size = 0, status_size = 0;
@@ -140,7 +141,7 @@ json run_command(connection& to, json command) {
   CEPH(rados_buffer_free)(status);
   if (result < 0) throw failure{-result, said};
   checked(CEPH(rados_wait_for_latest_osdmap)(to.cluster()));
-  auto parsed = json::parse(printed, nullptr, false);
+  auto parsed = try_parse_json(printed);
   return parsed.is_discarded() ? json::object() : parsed;
 }
 
