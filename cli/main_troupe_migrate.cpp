@@ -1,6 +1,6 @@
 #include "cli/list/text.hpp"
 #include "cli/migrate/run_migrate.hpp"
-#include "messages/version.hpp"
+#include "messages/release.hpp"
 
 #include <CLI/CLI.hpp>
 #include <csignal>
@@ -35,7 +35,7 @@ constexpr troupe::argument arguments[] = {
 int migrate(int argc, char** argv) {
   CLI::App app{"Copy a host, a disk, an OVA or an LXC container into an instance of a Troupe server.\n"
                "Run the same command again to resume."};
-  app.set_version_flag("--version", TROUPE_VERSION);
+  app.set_version_flag("--version", troupe::release_version());
   const char* directory = std::getenv("TROUPE_DIR");
   troupe::invocation call{directory ? directory : "/var/lib/troupe", directory != nullptr};
   for (auto& each : arguments) {

@@ -9,5 +9,5 @@ if(series_commit)
   execute_process(COMMAND git rev-list --count ${series_commit}..HEAD OUTPUT_VARIABLE patch ${quietly})
 endif()
 set(release ${series}.${patch})
-# A header instead of a compiler flag, so that a new version rebuilds only the files that show it.
+# A header instead of a compiler flag, so that a new version rebuilds only messages/release.cpp.
 file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/messages/version.hpp CONTENT "#pragma once\n#define TROUPE_VERSION \"${release}\"\n")

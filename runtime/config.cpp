@@ -1,5 +1,5 @@
 #include "runtime/config.hpp"
-#include "messages/version.hpp"
+#include "messages/release.hpp"
 
 #include <CLI/CLI.hpp>
 #include <filesystem>
@@ -29,13 +29,13 @@ outcome<daemon_config> parse_command_line(int argc, const char* const* argv) {
       ->type_name("DIR")
       ->capture_default_str();
   app.add_flag("--debug", made.debug, "Enable debug logging");
-  app.set_version_flag("--version", std::string{TROUPE_VERSION});
+  app.set_version_flag("--version", release_version());
   try {
     app.parse(argc, argv);
   } catch (const CLI::CallForHelp&) {
     made.say = app.help();
   } catch (const CLI::CallForVersion&) {
-    made.say = std::string{"trouped "} + TROUPE_VERSION + "\n";
+    made.say = std::string{"trouped "} + release_version() + "\n";
   } catch (const CLI::ParseError& e) {
     return fail(fault::invalid, e.what());
   }

@@ -9,8 +9,8 @@
 #include "actors/records/lost_member.hpp"
 #include "actors/records/ovn_records.hpp"
 #include "backends/image/image_files.hpp"
+#include "messages/release.hpp"
 #include "messages/try.hpp"
-#include "messages/version.hpp"
 #include "runtime/base/size.hpp"
 #include "runtime/base/text.hpp"
 
@@ -50,7 +50,7 @@ void check_releases_drain(const snapshot& records, findings& into) {
   constexpr const char* last_without_drain = "1.0.39";
   for (auto& member : all_members(records)) {
     auto version = member.record.read([](auto m) { return text(m.getVersion()); });
-    if (!member.is_witness && version != TROUPE_VERSION && ::strverscmp(version.c_str(), last_without_drain) <= 0)
+    if (!member.is_witness && version != release_version() && ::strverscmp(version.c_str(), last_without_drain) <= 0)
       into.problems.push_back(member.name + " has Troupe " + version +
                               ", which erases disks before their data has moved; upgrade it first");
   }

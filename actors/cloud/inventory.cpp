@@ -6,8 +6,8 @@
 #include "backends/cloud/components.hpp"
 #include "backends/cloud/host_disks.hpp"
 #include "messages/percent.hpp"
+#include "messages/release.hpp"
 #include "messages/try.hpp"
-#include "messages/version.hpp"
 #include "net/links.hpp"
 #include "runtime/base/text.hpp"
 
@@ -52,7 +52,7 @@ outcome<inventory> own_inventory(const services& with, const names& disks) {
   bool runs_cloud = false;
   {
     auto records = with.db.read();
-    out = {own_name(records, with.server_name.substr(0, with.server_name.find('.'))), TROUPE_VERSION,
+    out = {own_name(records, with.server_name.substr(0, with.server_name.find('.'))), release_version(),
            server_text(records, "core.https_address")};
     if (auto may = check_may_join(records, false); !may) out.join_refusal = may.error().message;
     if (!is_clustered(records) && find_spec(records))

@@ -9,8 +9,8 @@
 #include "actors/records/lost_member.hpp"
 #include "actors/records/names.hpp"
 #include "messages/json.hpp"
+#include "messages/release.hpp"
 #include "messages/try.hpp"
-#include "messages/version.hpp"
 #include "runtime/base/uuid.hpp"
 
 namespace troupe {
@@ -254,13 +254,13 @@ void note_own_address(batch& into, const snapshot& records) {
 void note_own_version(batch& into, const snapshot& records, uint32_t format) {
   auto member = find_member(records, own_member(records));
   if (!member ||
-      member->record.read([&](auto m) { return view(m.getVersion()) == TROUPE_VERSION && m.getFormat() == format; }))
+      member->record.read([&](auto m) { return view(m.getVersion()) == release_version() && m.getFormat() == format; }))
     return;
   change_member(into, *member, [&](schema::MemberSpec::Builder m) {
-    m.setVersion(TROUPE_VERSION);
+    m.setVersion(release_version());
     m.setFormat(format);
   });
-  into.events.push_back(member_event({}, member->name, "cluster-member-updated", {{"version", TROUPE_VERSION}}));
+  into.events.push_back(member_event({}, member->name, "cluster-member-updated", {{"version", release_version()}}));
 }
 
 } // namespace troupe

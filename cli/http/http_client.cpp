@@ -4,8 +4,8 @@
 #include "cli/http/token_source.hpp"
 #include "messages/http_feeder.hpp"
 #include "messages/json_text.hpp"
+#include "messages/release.hpp"
 #include "messages/try.hpp"
-#include "messages/version.hpp"
 #include "runtime/base/encoding.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/base/uuid.hpp"
@@ -84,8 +84,8 @@ public:
   }
 
   outcome<void> write_request(const std::string& authorization) {
-    std::string head = call_.method + " " + call_.target + " HTTP/1.1\r\nHost: " + host_ +
-                       "\r\nUser-Agent: troupe " TROUPE_VERSION "\r\n" + authorization;
+    std::string head = call_.method + " " + call_.target + " HTTP/1.1\r\nHost: " + host_ + "\r\nUser-Agent: troupe " +
+                       release_version() + "\r\n" + authorization;
     for (auto& [name, value] : call_.headers) head.append(name).append(": ").append(value).append("\r\n");
     if (total_ > 0 || call_.method == "POST" || call_.method == "PUT" || call_.method == "PATCH")
       head += "Content-Length: " + std::to_string(total_) + "\r\n";

@@ -3,7 +3,7 @@
 #include "cli/list/terminal.hpp"
 #include "cli/remote/chosen_server.hpp"
 #include "cli/server/runs.hpp"
-#include "messages/version.hpp"
+#include "messages/release.hpp"
 
 #include <iostream>
 #include <nlohmann/json.hpp>
@@ -50,9 +50,9 @@ outcome<void> run_version(const invocation& call) {
     version = about.value("troupe_version", about.value("server_version", "unknown"));
   }
   if (call.text("--format") == "json")
-    std::cout << to_json_text({{"client", TROUPE_VERSION}, {"server", version}}) << '\n';
+    std::cout << to_json_text({{"client", release_version()}, {"server", version}}) << '\n';
   else
-    std::cout << "Client version: " TROUPE_VERSION "\nServer version: " << version << '\n';
+    std::cout << "Client version: " + release_version() + "\nServer version: " << version << '\n';
   return {};
 }
 

@@ -9,8 +9,8 @@
 #include "cli/usage/hints.hpp"
 #include "cli/usage/parser.hpp"
 #include "messages/json_text.hpp"
+#include "messages/release.hpp"
 #include "messages/try.hpp"
-#include "messages/version.hpp"
 #include "runtime/base/text.hpp"
 
 #include <cerrno>
@@ -101,7 +101,7 @@ int run_command_line(int argc, char** argv) {
   if (!line.problem.empty())
     return misused(line.problem, line.at.path, hint_for_misuse(line.at.path, line.unknown_command));
   if (line.wants_version) {
-    std::cout << TROUPE_VERSION "\n";
+    std::cout << release_version() + "\n";
     return 0;
   }
   if (line.wants_help) {

@@ -2,8 +2,8 @@
 #include "cli/usage/help_text.hpp"
 #include "cli/usage/parser.hpp"
 #include "cli/usage/runs.hpp"
+#include "messages/release.hpp"
 #include "messages/try.hpp"
-#include "messages/version.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -90,7 +90,7 @@ std::string see_also(std::string path) {
 std::string head_of(const std::string& name, const std::string& summary) {
   std::string title = name;
   title = upper(title);
-  return ".TH " + roff_escaped(title) + " 1 \"\" \"troupe " TROUPE_VERSION "\" \"User Commands\"\n.SH NAME\n" +
+  return ".TH " + roff_escaped(title) + " 1 \"\" \"troupe " + release_version() + "\" \"User Commands\"\n.SH NAME\n" +
          roff_escaped(name) + " \\- " + roff_escaped(summary) + "\n";
 }
 

@@ -7,7 +7,7 @@
 #include "gateway/views/server_facts.hpp"
 #include "messages/json_read.hpp"
 #include "messages/json_text.hpp"
-#include "messages/version.hpp"
+#include "messages/release.hpp"
 
 #include <capnp/schema-loader.h>
 #include <nlohmann/json.hpp>
@@ -29,7 +29,7 @@ kj::Promise<void> view_server(const call_ptr& c) {
       parse_json_text(server_json(c->with(), config, announced_by(c->at.of->context.listeners, c->with().db.read()))));
   auto results = c->results<bus::Bus::ServerResults>();
   value_of(read_json(shown, results.initServer()));
-  results.getServer().getEnvironment().setServerVersion(TROUPE_VERSION); // not LXD's: no client of it comes here
+  results.getServer().getEnvironment().setServerVersion(release_version()); // not LXD's: no client of it comes here
   results.setEtag(etag_of_config(config));
   return kj::READY_NOW;
 }

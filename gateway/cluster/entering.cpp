@@ -15,7 +15,7 @@
 #include "gateway/trust/tls_listeners.hpp"
 #include "messages/json.hpp"
 #include "messages/json_read.hpp"
-#include "messages/version.hpp"
+#include "messages/release.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -67,7 +67,7 @@ message<schema::JoinRequest> introduction_of(const services& with, const cluster
     r.setAddress(entry.address);
     r.setFingerprint(parse_certificate(own.certificate)->fingerprint);
     r.setArchitecture(host_architecture());
-    r.setVersion(TROUPE_VERSION);
+    r.setVersion(release_version());
     r.setFormat(own_format(with));
     entry.request.read([&](auto put) { r.setMemberConfig(put.getMemberConfig()); });
   });

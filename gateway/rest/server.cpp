@@ -10,7 +10,7 @@
 #include "gateway/views/key_metadata.hpp"
 #include "gateway/views/server_facts.hpp"
 #include "messages/json_text.hpp"
-#include "messages/version.hpp"
+#include "messages/release.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -40,7 +40,7 @@ std::string caller_fields(const principal& who) {
 std::string shown_server(const services& with, const config_map& config, const announcement& announced) {
   constexpr std::string_view environment = "\"environment\":{";
   auto out = server_json(with, config, announced);
-  return out.insert(out.find(environment) + environment.size(), R"("troupe_version":")" TROUPE_VERSION R"(",)");
+  return out.insert(out.find(environment) + environment.size(), R"("troupe_version":")" + release_version() + R"(",)");
 }
 
 cached_server make_server(const services& with, config_map config, announcement announced) {

@@ -1,4 +1,4 @@
-#include "messages/version.hpp"
+#include "messages/release.hpp"
 #include "runtime/config.hpp"
 #include "runtime/limits.hpp"
 #include "tests/support/catch.hpp"
@@ -71,7 +71,7 @@ TEST_CASE("a command line that makes no sense is refused, questions are answered
   CHECK(parse({"--dir"}).error().code == fault::invalid);
   CHECK(parse({"--dir", ""}).error().code == fault::invalid);
   CHECK(parse({"stray"}).error().code == fault::invalid);
-  CHECK(parse({"--version"})->say == "trouped " TROUPE_VERSION "\n");
+  CHECK(parse({"--version"})->say == "trouped " + release_version() + "\n");
   CHECK(parse({"--help"})->say.find("--dir") != std::string::npos);
   CHECK(parse({})->say.empty());
 }

@@ -1,7 +1,7 @@
 #include "backends/sink/module/http_sink.hpp"
 
 #include "backends/sink/sink_config.hpp"
-#include "messages/version.hpp"
+#include "messages/release.hpp"
 
 #include <algorithm>
 
@@ -101,7 +101,7 @@ CURL* http_sink::prepared() {
   curl_easy_setopt(made, CURLOPT_PROXY, "");
   curl_easy_setopt(made, CURLOPT_NOSIGNAL, 1L);
   curl_easy_setopt(made, CURLOPT_TIMEOUT_MS, static_cast<long>(timeout_.count()));
-  curl_easy_setopt(made, CURLOPT_USERAGENT, "troupe/" TROUPE_VERSION);
+  curl_easy_setopt(made, CURLOPT_USERAGENT, ("troupe/" + release_version()).c_str());
   curl_easy_setopt(made, CURLOPT_ERRORBUFFER, problem_);
   curl_easy_setopt(made, CURLOPT_WRITEFUNCTION, &http_sink::on_bytes);
   curl_easy_setopt(made, CURLOPT_WRITEDATA, this);

@@ -1,7 +1,7 @@
 #include "backends/web/module/entry.hpp"
 #include "backends/web/module/proxy_exemptions.hpp"
 #include "backends/web/public_address.hpp"
-#include "messages/version.hpp"
+#include "messages/release.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -232,7 +232,7 @@ void prepare(exchange& of, curl_slist* headers, char* problem) {
   curl_easy_setopt(to, CURLOPT_TIMEOUT, static_cast<long>(what.whole_max.count()));
   curl_easy_setopt(to, CURLOPT_LOW_SPEED_LIMIT, 1L);
   curl_easy_setopt(to, CURLOPT_LOW_SPEED_TIME, static_cast<long>(what.silence_max.count()));
-  curl_easy_setopt(to, CURLOPT_USERAGENT, "troupe/" TROUPE_VERSION);
+  curl_easy_setopt(to, CURLOPT_USERAGENT, ("troupe/" + release_version()).c_str());
   curl_easy_setopt(to, CURLOPT_ERRORBUFFER, problem);
   curl_easy_setopt(to, CURLOPT_HTTPHEADER, headers);
   curl_easy_setopt(to, CURLOPT_WRITEFUNCTION, on_bytes);
