@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Checks the manual (README.md and docs/), or the given pages: links must lead somewhere, the tests of data-safety.md must exist, and the text must use the field's words."""
+"""Checks the manual (README.md and docs/), or the given pages: links must lead somewhere, the tests of data-safety.md must exist,
+and the text must use the field's words and name no commit."""
 
 import pathlib
 import re
@@ -11,6 +12,9 @@ from plain_words import refused_words
 # Code, link targets and quoted messages of the programs are not checked.
 NOT_PROSE = re.compile(r"^```.*?^```|^    [^\n]*|`[^`\n]*`|\]\([^)]*\)|\"[^\"\n]*\"", re.MULTILINE | re.DOTALL)
 FENCED = re.compile(r"^```.*?^```", re.MULTILINE | re.DOTALL)
+EXAMPLES = re.compile(r"^```.*?^```|^    [^\n]*", re.MULTILINE | re.DOTALL)
+# 7 to 40 hexadecimal digits with a letter and a digit, unless they are part of a UUID or an event cursor.
+COMMIT_HASH = re.compile(r"(?<![\w@-])(?=[a-f]*\d)(?=\d*[a-f])[0-9a-f]{7,40}(?![\w-])")
 
 
 def blank(pattern: re.Pattern[str], text: str) -> str:
@@ -50,6 +54,9 @@ def problems(page: pathlib.Path) -> Iterator[str]:
     prose = blank(NOT_PROSE, page.read_text())
     for offset, advice in refused_words(prose):
         yield f"{at(prose, offset)}: {advice}"
+    text = blank(EXAMPLES, page.read_text())
+    for found in COMMIT_HASH.finditer(text):
+        yield f'{at(text, found.start())}: "{found[0]}" looks like a commit: name the release by its version'
     text = blank(FENCED, page.read_text())
     for found in re.finditer(r"\]\((?!\w+:)([^)#]*)(?:#([^)]*))?\)", text):
         target = page.parent / found[1] if found[1] else page

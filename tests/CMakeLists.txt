@@ -41,6 +41,7 @@ target_link_options(test_backends PRIVATE -Wl,--no-as-needed ${archive_LINK_LIBR
 
 troupe_test(lint_rules 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/lint_test.py)
 troupe_test(lint_wording 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/wording_test.py)
+troupe_test(lint_manual 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/manual_test.py)
 troupe_test(lint_tidy 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/tidy_test.py)
 troupe_test(deadline 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/deadline_test.py)
 
