@@ -3,6 +3,7 @@
 #include "actors/config/device_options.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/messaging/ask.hpp"
+#include "actors/operations/operation_record.hpp"
 #include "actors/operations/pins.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/member_parts.hpp"
@@ -38,6 +39,29 @@ outcome<void> lend_concurrent(const services& with, concurrent_volumes& pool, co
   return {};
 }
 
+// The replacement exists under a name of its own from before the commit until it takes the volume's place.
+outcome<void> check_no_replacement(const services& with, const storage_driver& driver, const std::string& pool,
+                                   const std::string& volume) {
+  auto operations = advancing_operations(with.db.read());
+  for (auto& record : operations)
+    for (auto& step : steps_of(record, true))
+      if (step.kind == "volume.replace" && get(step.args, "pool") == pool && get(step.args, "volume") == volume &&
+          !driver.maker_of(volume_named(get(step.args, "by"))).empty())
+        return fail(fault::busy, "The restore or refresh of the storage volume has not finished; see /1.0/operations/" +
+                                     id_of(record));
+  return {};
+}
+
+// An instance that got the old content would lose its writes. An operation whose last steps have failed holds no pins,
+// but is completed later, so the journal decides.
+outcome<void> await_replacement(const services& with, const storage_driver& driver, const std::string& pool,
+                                const std::string& volume) {
+  if (check_no_replacement(with, driver, pool, volume)) return {};
+  pin reads{volume_pin(pool, volume), pin_kind::read};
+  auto pinned = TRY(take_pins_and_wait(with, {{reads}, "Attaching storage volume"}));
+  return check_no_replacement(with, driver, pool, volume);
+}
+
 outcome<disk_volume> lend(const services& with, const volume_place& place, const config_map& device,
                           const volume_user* user) {
   if (is_ceph_disk(device)) return lend_ceph_disk(with, device);
@@ -48,6 +72,7 @@ outcome<disk_volume> lend(const services& with, const volume_place& place, const
   out.content = record ? content_of(*record) : is_folder(device) ? "filesystem" : "block";
   out.shared = is_true(get(config, "security.shared"));
   auto driver = TRY(await_driver(with, place.pool));
+  if (user) TRY(await_replacement(with, *driver, place.pool, place.volume(out.content)));
   // A volume that is being moved to another pool would lose what the instance writes.
   pin writes{volume_pin(place.pool, place.volume(out.content)), pin_kind::write};
   auto pinned = TRY(take_pins_and_wait(with, {{writes}, "Attaching storage volume", {}}));

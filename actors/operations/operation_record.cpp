@@ -280,6 +280,16 @@ void add_copy(batch& into, const operation_record& record) {
   record.read([&](auto op) { add_to_history(into, op); });
 }
 
+std::vector<operation_record> advancing_operations(const snapshot& records) {
+  std::vector<operation_record> out;
+  records.scan(table::journal, "", [&](std::string_view id, std::string_view phase) {
+    if (phase == journal_undoing) return true;
+    if (auto record = load<schema::Operation>(records, table::operations, id)) out.push_back(*record);
+    return true;
+  });
+  return out;
+}
+
 std::vector<std::string> running_operations(const snapshot& records) {
   auto out = keys_of(records, table::journal);
   for (auto& key : keys_of(records, table::meta, running_elsewhere))

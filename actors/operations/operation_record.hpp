@@ -68,6 +68,8 @@ uint32_t member_in_id(std::string_view id);
 void add_copy(batch& into, const operation_record& record);
 /// The ids of those that have not ended, here and on the other members.
 std::vector<std::string> running_operations(const snapshot& records);
+/// This server's operations that may still run steps: those in the journal that are not being rolled back.
+std::vector<operation_record> advancing_operations(const snapshot& records);
 
 /// The smallest id of that moment: ids are UUIDv7, whose first 48 bits are milliseconds.
 std::string first_id_of(int64_t ns);

@@ -1,12 +1,16 @@
 #include "actors/storage/volume_plans.hpp"
 
 #include "actors/config/volume_content.hpp"
+#include "actors/operations/operation_record.hpp"
 #include "actors/projects/project_limits.hpp"
+#include "actors/records/expander.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/shared_pools.hpp"
 #include "actors/storage/pools.hpp"
 #include "messages/try.hpp"
+
+#include <algorithm>
 
 namespace troupe {
 namespace {
@@ -94,8 +98,36 @@ outcome<void> check_no_running_user(const snapshot& records, const volume_place&
   return fail(fault::in_use, "The storage volume is in use by the running instance \"" + users.front().second + '"');
 }
 
+namespace {
+
+bool boots_user_of(const snapshot& records, const saga_step& step, const volume_place& of) {
+  if (step.kind != "instance.boot") return false;
+  auto project = get(step.args, "project");
+  auto spec = load<schema::InstanceSpec>(records, table::instances, in_project(project, get(step.args, "name")));
+  if (!spec) return false;
+  auto devices = spec->read([&](auto is) { return expand(records, is).devices; });
+  return std::ranges::any_of(devices, [&](auto& each) { return is_disk_of(records, project, each.second, of); });
+}
+
+// A start does not wait for its status to be stored before it mounts its volumes. It is in the journal by then.
+outcome<void> check_no_starting_user(const snapshot& records, const volume_place& of) {
+  for (auto& record : advancing_operations(records))
+    for (bool after_commit : {false, true})
+      for (auto& step : steps_of(record, after_commit))
+        if (boots_user_of(records, step, of))
+          return fail(fault::in_use, "The storage volume is in use by the starting instance \"" +
+                                         std::string{get(step.args, "name")} + '"');
+  return {};
+}
+
+} // namespace
+
 outcome<void> require_no_running_user(saga& plan, const snapshot& records, const volume_place& of) {
-  also_admit(plan, [of](const snapshot& now) { return check_no_running_user(now, of).map([] { return batch{}; }); });
+  also_admit(plan, [of](const snapshot& now) -> outcome<batch> {
+    TRY(check_no_running_user(now, of));
+    TRY(check_no_starting_user(now, of));
+    return batch{};
+  });
   return check_no_running_user(records, of);
 }
 

@@ -102,6 +102,26 @@ class Storage(Guards):
         self.assertEqual(self.daemon.exec(name, "cat", "/root/new", "/used/new").stdout, "new\nnew\n")
         self.daemon.delete(name)
 
+    def user_of_changed_volume(self, volume):
+        """A stopped instance with the volume at /data, and the volume's directory. Its file has changed since the snapshot "old"."""
+        file, name = self.new_volume(volume), self.create()
+        self.must("POST", f"{VOLUMES}/{volume}/snapshots", {"name": "old"})
+        file.write_text("changed")
+        self.must("PATCH", f"/1.0/instances/{name}", {"devices": {"data": {"type": "disk", "pool": "default", "source": volume, "path": "/data"}}})
+        return name, file.parent
+
+    def test_no_instance_starts_between_the_commit_of_a_restore_and_its_last_step(self):
+        name, directory = self.user_of_changed_volume("restored")
+        run("mount", "--bind", directory, directory)  # a mount point cannot be replaced
+        try:
+            self.refusal("PUT", f"{VOLUMES}/restored", {"restore": "old"})
+            self.assertIn("has not finished", self.refusal("PUT", f"/1.0/instances/{name}/state", {"action": "start"}))
+        finally:
+            run("umount", "--lazy", directory)
+        eventually(lambda: self.daemon.outcome("PATCH", f"{VOLUMES}/restored", {"description": "next"})[0] == 200, "a change, which completes the restore")
+        self.daemon.turn("start", name)
+        self.assertEqual(self.daemon.exec(name, "cat", "/data/file").stdout, "precious")
+
     def test_a_failed_snapshot_keeps_the_one_that_it_replaces(self):
         name = self.daemon.name("reuse")
         snapshots = lambda: [(each["name"], each["created_at"]) for each in self.daemon.get(f"/1.0/instances/{name}/snapshots?recursion=1")]
