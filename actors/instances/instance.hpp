@@ -9,6 +9,7 @@
 #include "actors/records/instance_lifecycle.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/records.hpp"
+#include "actors/storage/backup_names.hpp"
 #include "runtime/child.hpp"
 
 #include <deque>
@@ -100,6 +101,7 @@ struct instance_data {
   bool busy = false;     // from a request's acceptance to its operation's end
   std::string claimed;   // for which instance (PROJECT/NAME) the operation took of a project's limits; empty: none
   std::deque<std::function<void()>> queue;
+  backup_starter backups;
 
   expansion live;           // the devices and limits that the running one has
   device_map booted;        // the devices it began with

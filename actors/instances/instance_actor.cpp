@@ -233,7 +233,8 @@ caf::behavior instance(caf::event_based_actor* self, services& with, std::string
       },
       [me](const prune_snapshots& request) { return change(me, [me, request] { return plan_prune(*me, request); }); },
       [me](const envelope<schema::BackupsPost>& request) {
-        return aside(me, [me, request] { return plan_backup(*me, request); });
+        auto plan = while_here(me, [me, request] { return plan_backup(*me, request); });
+        return me->backups.start(me->self, me->with, plan());
       },
       [me](const change_backup& request) {
         return aside(me, [me, request] { return plan_backup_change(*me, request); });

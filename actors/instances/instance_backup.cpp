@@ -36,10 +36,8 @@ std::shared_ptr<saga> new_backup_saga(const instance_data& me, const std::shared
 
 // "backup0", or the next number that is free.
 std::string next_name(const snapshot& records, const instance_data& me) {
-  for (uint64_t number = 0;; ++number)
-    if (auto name = "backup" + std::to_string(number);
-        !records.get(backups_table, backup_key(me.project, me.name, name)))
-      return name;
+  return free_backup_name(records, backups_table, backup_key(me.project, me.name, ""),
+                          me.backups.names_in_use(records, "instance/" + me.id()));
 }
 
 // Clients of before names had rules of their own sent it with the instance's in front.

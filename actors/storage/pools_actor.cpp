@@ -30,6 +30,7 @@ struct pools_data {
   // PROJECT/POOL/VOLUME, or POOL/ for the pool itself -> what waits for the end of its change.
   std::map<std::string, std::deque<std::function<void()>>> changing;
   std::map<std::string, std::pair<std::string, std::string>> ends; // operation -> what it changes, and what it claimed
+  backup_starter backups;
 };
 using pools_ptr = std::shared_ptr<pools_data>;
 
@@ -323,7 +324,9 @@ caf::behavior pools(caf::event_based_actor* self, services& with) {
       [me](const change_volume_snapshot& request) { return change_volume(me, request.name, request); },
       [me](const import_volume_backup& request) { return change_volume(me, request.name, request); },
       // These wait for no other change, and none waits for them: packing takes its time.
-      [me](const back_up_volume& request) { return begin(me, plan_of(me->with.db.read(), request)); },
+      [me](const back_up_volume& request) {
+        return me->backups.start(me->self, me->with, plan_of(me->with.db.read(), request, me->backups));
+      },
       [me](const change_volume_backup& request) { return begin(me, plan_of(me->with.db.read(), request)); },
       [me](const operation_ended& over) { on_end(me, over); },
       [me](const borrow_volume& request) { return to_pool(me, request->getPool(), request); },

@@ -43,9 +43,6 @@ void tell(saga& plan, const volume_place& of, const std::string& name, const cha
 
 outcome<std::string> new_name(const snapshot& records, const volume_place& of, std::string_view wanted) {
   std::string name{wanted};
-  for (uint64_t number = 0; name.empty(); ++number)
-    if (auto next = "backup" + std::to_string(number); !records.get(volume_backups_table, volume_backup_key(of, next)))
-      name = next;
   if (auto good = check_plain_name("Backup", name); !good) return tl::unexpected{good.error()};
   if (records.get(volume_backups_table, volume_backup_key(of, name)))
     return fail(fault::already_exists, "Backup \"" + name + "\" already exists");
@@ -85,7 +82,7 @@ std::vector<volume_backup> backups_of(const snapshot& records, const volume_plac
 }
 
 // As with instances, a copy is packed: it is of one moment, and the volume is free for all else.
-outcome<plan_ptr> plan_of(const snapshot& records, const back_up_volume& request) {
+outcome<plan_ptr> plan_of(const snapshot& records, const back_up_volume& request, const backup_starter& others) {
   auto& head = request.request.head;
   auto of = place_of(records, *head, request.pool, request.name);
   auto record = find_volume(records, of);
@@ -97,7 +94,11 @@ outcome<plan_ptr> plan_of(const snapshot& records, const back_up_volume& request
   return request.request.body.read([&](schema::VolumeBackupsPost::Reader post) -> outcome<plan_ptr> {
     if (auto good = check_optimized_export(records, of.pool, post.getOptimizedStorage()); !good)
       return tl::unexpected{good.error()};
-    auto name = new_name(records, of, view(post.getName()));
+    auto wanted = text(post.getName());
+    if (wanted.empty())
+      wanted = free_backup_name(records, volume_backups_table, volume_backup_key(of, ""),
+                                others.names_in_use(records, "storage-volume/" + of.key()));
+    auto name = new_name(records, of, wanted);
     if (!name) return tl::unexpected{name.error()};
     auto chosen = chosen_compression(records, head->project, "backups.compression_algorithm",
                                      view(post.getCompressionAlgorithm()));

@@ -3,6 +3,7 @@
 #include "actors/operations/operations.hpp"
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/backup_index.hpp"
+#include "actors/storage/backup_names.hpp"
 #include "messages/backup.capnp.h"
 
 namespace troupe {
@@ -28,7 +29,8 @@ struct change_volume_backup {
   std::shared_ptr<const header> head;
 };
 
-outcome<std::shared_ptr<saga>> plan_of(const snapshot& records, const back_up_volume& request);
+outcome<std::shared_ptr<saga>> plan_of(const snapshot& records, const back_up_volume& request,
+                                       const backup_starter& others = {});
 outcome<std::shared_ptr<saga>> plan_of(const snapshot& records, const change_volume_backup& request);
 
 /// What becomes of the backups when their volume goes, or gets another name, pool or project.

@@ -1,5 +1,6 @@
 """Publishing, backups and importing them, as the stock client drives them. See docs/how-to/backups.md."""
 
+import concurrent.futures
 import io
 import json
 import platform
@@ -161,6 +162,16 @@ class Backups:
         self.assertEqual(self.kept_files()["backups"], before["backups"] + 1)
         self.daemon.lxc("delete", new)
         self.assertEqual(self.kept_files()["backups"], before["backups"])
+
+    def test_unnamed_backups_at_the_same_time_get_different_names(self):
+        volumes, count = "/1.0/storage-pools/default/volumes/custom", 4
+        self.daemon.lxc("storage", "volume", "create", "default", "together")
+        self.addCleanup(self.daemon.outcome, "DELETE", f"{volumes}/together")
+        for url in (f"/1.0/instances/{self.launch('together')}/backups", f"{volumes}/together/backups"):
+            with self.subTest(url), concurrent.futures.ThreadPoolExecutor(count) as together:
+                results = together.map(lambda _: self.daemon.outcome("POST", url, {"compression_algorithm": "none"}), range(count))
+                self.assertEqual(list(results), [(200, "")] * count)
+                self.assertEqual(sorted(self.daemon.get(url)), [f"{url}/backup{number}" for number in range(count)])
 
     def test_a_backup_that_has_expired_goes_by_itself(self):
         name = self.launch("expire")
