@@ -64,7 +64,7 @@ class OnCephfs(ClusterTest):
             names = list(threads.map(self.launch, self.cluster.members))
         for name in names:
             self.shell(name, "hostname >>/data/names")
-        # BusyBox's cat uses sendfile, which repeats the last line on Linux 6.1; see docs/limits.md.
+        # BusyBox's cat uses sendfile, which repeats the last line on Linux 6.1; see docs/reference/storage-drivers.md.
         self.assertEqual(self.shell(names[0], "dd status=none </data/names; stat -c %u /data/names").split(), [*names, "0"])
         self.third.must("POST", f"{VOLUMES}/data/snapshots", {"name": "one"})
         self.second.must("POST", f"{VOLUMES}/data?target={self.third.member}", {"name": "data", "migration": True, "source": {"location": self.first.member}})

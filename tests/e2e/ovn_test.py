@@ -321,7 +321,7 @@ class NetworksTest(OvnTest):
             self.await_reply(self.outside, "198.51.100.9", 22, f"a 22 {GATEWAY}", kind=kind)
         self.await_reply(self.outside, "2001:db8:100::9", 80, f"b 80 {GATEWAY6}")
         tenant.must("POST", forwards, {"listen_address": "198.51.100.11", "ports": ports})
-        for client, external in ((a, "198.51.100.9"), (b, "198.51.100.11")):  # b is the target itself; see docs/limits.md
+        for client, external in ((a, "198.51.100.9"), (b, "198.51.100.11")):  # b is the target itself; see docs/how-to/ovn.md
             for address in (external, "10.1.0.200"):
                 self.await_reply(client, address, 8002, "b 82")
         tenant.must("DELETE", f"{forwards}/198.51.100.11")
