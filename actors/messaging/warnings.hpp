@@ -53,6 +53,7 @@ inline constexpr warning_kind no_kvm{"Virtual machines run without KVM", schema:
 inline constexpr warning_kind not_applied{"Configuration is not applied to a running instance",
                                           schema::Warning::Severity::MODERATE};
 inline constexpr warning_kind autostart_failed{"Failed to autostart instance", schema::Warning::Severity::MODERATE};
+inline constexpr warning_kind not_unpacked{"Image or backup not unpacked completely", schema::Warning::Severity::LOW};
 } // namespace warnings
 
 /// Records it; nobody waits. `url`: of the entity. Any thread.

@@ -1,5 +1,6 @@
 #include "actors/storage/backup_volumes.hpp"
 
+#include "actors/messaging/warnings.hpp"
 #include "actors/storage/backup_files.hpp"
 #include "actors/storage/backup_index.hpp"
 #include "actors/storage/volume_options.hpp"
@@ -39,9 +40,21 @@ outcome<void> rewind_stream(const unique_fd& file) {
   return lseek(file.get(), 0, SEEK_SET) == 0 ? outcome<void>{} : fail_errno(errno, "Cannot read the stream");
 }
 
+// The warning is about the instance or volume that the operation creates.
+void warn_of_skipped(const services& with, const step_act& act, const std::string& skipped) {
+  auto url = "/1.0/operations/" + act.operation();
+  if (auto record = load<schema::Operation>(with.db.read(), table::operations, act.operation()))
+    record->read([&](schema::Operation::Reader running) {
+      auto resources = running.getResources();
+      if (resources.size() > 0 && resources[0].getItems().size() > 0) url = text(resources[0].getItems()[0]);
+    });
+  raise_warning(with, warnings::not_unpacked, act.head->project, url, skipped);
+}
+
 // The last volume is begun first, so that a name which is taken is found before any work.
 outcome<description_text> unpack_trees(const volume_work& at, const volume_request& request, const unpack_order& order,
-                                       const progress_sink& progress, const cancel_token& stop) {
+                                       const progress_sink& progress, const cancel_token& stop,
+                                       const skip_sink& skipped) {
   std::string description;
   TRY(take_name(at, order.volumes.back().id, [&](const volume_id& own) -> outcome<void> {
     std::vector<new_volume_ptr> begun;
@@ -56,7 +69,7 @@ outcome<description_text> unpack_trees(const volume_work& at, const volume_reque
     if (order.source)
       TRY(order.source(order.kind, *begun.front(), stop));
     else
-      description = TRY(unpack_backup(order.kind, order.file, targets, progress, &stop));
+      description = TRY(unpack_backup(order.kind, order.file, targets, progress, &stop, skipped));
     for (auto& each : order.volumes) {
       if (!layout_of(order.kind).has_disk)
         TRY(write_disk_idmap(begun.back()->directory(), order.kind == backup_kind::volume, each.idmap));
@@ -156,8 +169,9 @@ outcome<description_text> unpack_volumes(const services& with, storage_driver& d
   auto request = volume_request_of(act.step());
   request.is_vm = order.kind == backup_kind::machine;
   volume_work at{with.db, std::string{act.arg("pool")}, driver, act.operation()};
+  auto warn = [&](const std::string& skipped) { warn_of_skipped(with, act, skipped); };
   return order.is_optimized ? unpack_streams_of(with, at, request, order, progress, stop)
-                            : unpack_trees(at, request, order, progress, stop);
+                            : unpack_trees(at, request, order, progress, stop, warn);
 }
 
 } // namespace troupe

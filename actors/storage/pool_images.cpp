@@ -1,4 +1,5 @@
 #include "actors/messaging/commit.hpp"
+#include "actors/messaging/warnings.hpp"
 #include "actors/records/location.hpp"
 #include "actors/storage/image_replicas.hpp"
 #include "actors/storage/pool_data.hpp"
@@ -67,7 +68,11 @@ struct stored_image {
 // The helpers write a disk to a file only. For a pool of block devices, that file is in the spool.
 outcome<void> unpack_into(services& with, const stored_image& image, bool needs_spool, new_volume& into,
                           const progress_sink& progress, const cancel_token* stop) {
-  if (!needs_spool) return with.image_files.unpack(image.fingerprint, image.is_split, into.directory(), progress, stop);
+  auto warn = [&](const std::string& skipped) {
+    raise_warning(with, warnings::not_unpacked, "", "/1.0/images/" + image.fingerprint, skipped);
+  };
+  if (!needs_spool)
+    return with.image_files.unpack(image.fingerprint, image.is_split, into.directory(), progress, stop, warn);
   root_mount scratch{with.dir.spool + '/' + make_uuid_v4()};
   scratch.disk = scratch.path + '/' + root_disk_name;
   if (mkdir(scratch.path.c_str(), 0700) != 0) return fail_errno(errno, "Cannot create " + scratch.path);

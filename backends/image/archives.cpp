@@ -126,9 +126,11 @@ outcome<helper_call::order> packer(std::vector<archive_part>& parts, const compr
   return what;
 }
 
-outcome<std::string> run(helper_call::order what, const progress_sink& progress, const cancel_token* stop) {
+outcome<std::string> run(helper_call::order what, const progress_sink& progress, const cancel_token* stop,
+                         const skip_sink& skipped = nullptr) {
   auto call = TRY(helper_call::start(std::move(what)));
   auto found = TRY(call.wait(progress, stop));
+  if (skipped && !found.skipped.empty()) skipped(found.skipped);
   return std::move(found.text);
 }
 
@@ -226,7 +228,7 @@ outcome<std::string> read_backup_index(const unique_fd& archive, const cancel_to
 
 outcome<std::string> unpack_backup(backup_kind kind, const unique_fd& archive,
                                    const std::vector<backup_target>& targets, const progress_sink& progress,
-                                   const cancel_token* stop) {
+                                   const cancel_token* stop, const skip_sink& skipped) {
   auto& layout = layout_of(kind);
   auto what = TRY(unpacker("unpack", layout.word, archive, layout.has_disk));
   int next = first_target;
@@ -242,7 +244,7 @@ outcome<std::string> unpack_backup(backup_kind kind, const unique_fd& archive,
   what.output = std::move(ends.read);
   what.descriptors.push_back({std::move(ends.write), disk_records_fd});
   what.take = [&](std::string_view bytes) { return disks.take(bytes); };
-  return run(std::move(what), progress, stop);
+  return run(std::move(what), progress, stop, skipped);
 }
 
 outcome<std::string> unpack_streams(backup_kind kind, const unique_fd& archive, const std::vector<std::string>& trees,

@@ -65,7 +65,7 @@ struct backup_target {
 /// Returns the backup.yaml beside an instance; empty: there was none.
 outcome<std::string> unpack_backup(backup_kind kind, const unique_fd& archive,
                                    const std::vector<backup_target>& targets, const progress_sink& progress,
-                                   const cancel_token* stop);
+                                   const cancel_token* stop, const skip_sink& skipped = nullptr);
 
 /// The streams of an optimised backup, into an empty file for each tree; all must be there, and nothing else. Returns
 /// its optimized_header.yaml, if it has one.

@@ -241,6 +241,10 @@ outcome<void> helper_call::obey(std::string_view line, const progress_sink& prog
       findings_.text.clear();
       text_left_ = first;
       return {};
+    case 's':
+      if (findings_.skipped.size() < complaint_max)
+        findings_.skipped += (findings_.skipped.empty() ? "" : ". ") + printable(std::string{rest});
+      return {};
     case 'e': {
       if (!take_number(rest, first) || first < 1 || first > static_cast<uint64_t>(fault::internal)) return nonsense();
       refusal_ = error{static_cast<fault>(first), printable(std::string{rest})};

@@ -21,6 +21,7 @@ public:
     bool virtual_machine = false;
     uint64_t disk_size = 0; // of a virtual machine whose disk was in the archive
     std::string text;       // a file of the archive that was asked for: metadata.yaml, index.yaml, backup.yaml
+    std::string skipped;    // what was not unpacked, for a warning; empty: nothing
   };
   struct given {
     unique_fd ours;

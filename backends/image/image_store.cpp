@@ -215,7 +215,7 @@ outcome<std::string> image_store::extension(const unique_fd& file) {
 }
 
 outcome<void> image_store::unpack(const std::string& fingerprint, bool split, const std::string& volume_dir,
-                                  const progress_sink& progress, const cancel_token* stop) {
+                                  const progress_sink& progress, const cancel_token* stop, const skip_sink& skipped) {
   auto files = TRY(open(fingerprint, split));
   unique_fd target{::open(volume_dir.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC)};
   if (!target) return fail_errno(errno, "Cannot open " + volume_dir);
@@ -226,6 +226,7 @@ outcome<void> image_store::unpack(const std::string& fingerprint, bool split, co
   const bool apart = format == image_format::qcow2; // then all the work is in the disk
   auto call = TRY(start_unpacker(unpack_program_, archives, target.get()));
   auto done = TRY(call.wait(apart ? nullptr : progress, stop));
+  if (skipped && !done.skipped.empty()) skipped(done.skipped);
   if (!done.virtual_machine) return {};
   if (unlinkat(target.get(), "rootfs", AT_REMOVEDIR) != 0 && errno != ENOENT)
     return fail_errno(errno, "Cannot remove the empty rootfs of " + volume_dir);

@@ -18,6 +18,8 @@
 namespace troupe {
 
 using progress_sink = std::function<void(uint64_t done, uint64_t total)>; // bytes
+/// Called at most once, with a description of the device nodes and attributes that were not unpacked.
+using skip_sink = std::function<void(const std::string& description)>;
 
 /// An uploaded image before it is stored: unnamed temporary files, gone if we die.
 struct image_upload {
@@ -67,7 +69,8 @@ public:
   /// Unpacks into a volume directory that is empty, or has an empty rootfs/: metadata.yaml, templates/, and rootfs/ or,
   /// of a virtual machine, root.img, raw and sparse. Hostile content cannot leave it.
   outcome<void> unpack(const std::string& fingerprint, bool split, const std::string& volume_dir,
-                       const progress_sink& progress, const cancel_token* stop = nullptr);
+                       const progress_sink& progress, const cancel_token* stop = nullptr,
+                       const skip_sink& skipped = nullptr);
   /// Fingerprints of whole images on disk, sorted, to reconcile with; sweeps halves that a crash left.
   outcome<std::vector<std::string>> list();
 

@@ -109,6 +109,10 @@ outcome<void> walk_image(const order& what, tree_sink& sink, unpack_rules& rules
   TRY(sink.finish());
   to.kind(vm_root || rules.virtual_machine());
   if (auto* checked = dynamic_cast<check_sink*>(&sink)) TRY(tell(*checked, to));
+  if (auto* written = dynamic_cast<disk_sink*>(&sink)) {
+    to.skipped("device nodes, which are not created from images", rules.skipped_devices());
+    to.skipped("trusted.* attributes, which the pool cannot store", written->skipped_attributes());
+  }
   to.done();
   return {};
 }
@@ -149,6 +153,9 @@ outcome<void> take_backup(const order& what, std::vector<unique_fd> roots) {
   auto judge = what.backup ? backup_judge{*what.backup, what.trees, all, limits} : backup_judge{};
   TRY(walk_backup(judge, to, file));
   for (auto& sink : sinks) TRY(sink.finish());
+  for (size_t i = 0; i < sinks.size(); ++i)
+    to.skipped("device nodes in backup/" + what.trees[i] + ", which this server may not create",
+               sinks[i].skipped_devices());
   to.text(judge.text());
   to.done();
   return {};

@@ -122,6 +122,7 @@ outcome<std::optional<placement>> unpack_rules::place(std::string path, const ar
                                                       archive_form form) {
   placement out;
   auto kind = entry.kind == entry_kind::device && !limits_.keeps_devices ? entry_kind::skipped : entry.kind;
+  if (kind != entry.kind && !path.starts_with("rootfs/dev/")) skipped_devices_.add(path);
   if (kind == entry_kind::symlink) {
     if (entry.link.empty() || entry.link.size() > limits_.path_max || entry.link.find('\0') != entry.link.npos)
       return fail(fault::invalid, the_ + " has a broken symbolic link, " + shown(path));

@@ -40,6 +40,15 @@ struct unpack_limits {
 
 inline constexpr uint64_t metadata_size_max = 1 << 20;
 
+/// Counts what was not unpacked, for a warning.
+struct omissions {
+  uint64_t count = 0;
+  std::string first_path;
+  void add(const std::string& path) {
+    if (count++ == 0) first_path = path;
+  }
+};
+
 /// Which archive of an image is being read.
 enum class archive_form : uint8_t { unified, metadata, rootfs };
 
@@ -55,6 +64,8 @@ public:
   /// Whether all that there must be was seen.
   outcome<void> finish(bool needs_rootfs, bool needs_metadata = true) const;
   bool virtual_machine() const noexcept { return virtual_machine_; }
+  /// Without those in /dev, which a container's own /dev hides.
+  const omissions& skipped_devices() const noexcept { return skipped_devices_; }
 
   /// Parts of `admit`, for who judges where an entry belongs first.
   outcome<std::string> normalise(archive_form form, std::string_view path) const;
@@ -68,6 +79,7 @@ private:
   std::string the_;                                   // begins the sentences
   std::unordered_map<std::string, entry_kind> known_; // everything placed so far, and implied directories
   std::string last_parent_;                           // known to be a directory; entries come in runs
+  omissions skipped_devices_;
   uint64_t entries_ = 0;
   uint64_t bytes_ = 0;
   bool virtual_machine_ = false;

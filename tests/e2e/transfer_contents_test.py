@@ -2,11 +2,13 @@
 
 import concurrent.futures
 import os
+import pathlib
 import stat
+import subprocess
 import unittest
 
 from pair_e2e import Pair
-from troupe_e2e import eventually
+from troupe_e2e import Daemon, eventually
 from volume_tree import add_small_image, differences, root_of, tree_of
 
 CHANGED = "has changed since it was copied"
@@ -21,6 +23,12 @@ def add_docker_layer(root):
     os.mkfifo(layer / "fifo")
     for name in ("link", "fifo", "deleted"):
         os.setxattr(layer / name, "trusted.overlay.origin", name.encode(), follow_symlinks=False)
+
+
+def skipped_in(daemon, url):
+    """The message of the warning about what was not unpacked."""
+    return eventually(lambda: [each["last_message"] for each in daemon.get("/1.0/warnings?recursion=1")
+                               if (each["type"], each["entity_url"]) == ("Image or backup not unpacked completely", url)], f"a warning about {url}")[0]
 
 
 class Contents(Pair):
@@ -69,6 +77,41 @@ class Contents(Pair):
         for node in ("kmsg", "loop"):
             self.assertRegex(self.near.exec(copy, "head", "-c1", f"/root/{node}", check=False).stderr, "not permitted|denied")
             self.assertNotEqual(self.near.request("GET", f"/1.0/instances/{copy}/files?path=/root/{node}")[0], 200)
+
+    def with_device_nodes(self, word, *paths):
+        name = self.small(word)
+        with root_of(self.near, name) as root:
+            for path in paths:
+                (root / path).parent.mkdir(exist_ok=True)
+                os.mknod(root / path, stat.S_IFCHR | 0o644, os.makedev(1, 3))
+        return name
+
+    def test_skipped_device_nodes_of_an_image_raise_a_warning(self):
+        self.near.lxc("publish", self.with_device_nodes("published", "dev/null", "root/null"), "--alias", "nodes", "--compression=none")
+        self.near.lxc("init", "nodes", self.name("unpacked"))
+        url = "/1.0/images/" + self.near.get("/1.0/images/aliases/nodes")["target"]
+        self.assertRegex(skipped_in(self.near, url), 'device nodes.*: 1, the first at "rootfs/root/null"')
+
+    def daemon_in_user_namespace(self):
+        daemon = Daemon("dir")
+        self.addCleanup(lambda: self.assertEqual(daemon.close(), []))
+        holder = self.enterContext(subprocess.Popen(["unshare", "--user", "--mount", "--net", "sh", "-c", "echo; exec cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        holder.stdout.readline()
+        for ids in ("uid_map", "gid_map"):
+            pathlib.Path(f"/proc/{holder.pid}/{ids}").write_text("0 0 4294967294\n")  # with all IDs, the daemon would take it for the host's namespace
+        daemon.launcher = ["nsenter", f"--target={holder.pid}", "--user", "--mount", "--net"]
+        daemon.start()
+        daemon.lxc("storage", "create", "default", "dir")
+        daemon.lxc("profile", "device", "add", "default", "root", "disk", "path=/", "pool=default")
+        return daemon
+
+    def test_skipped_device_nodes_of_a_backup_raise_a_warning(self):
+        name, file = self.with_device_nodes("exported", "root/a", "root/b"), self.folder / "nodes.tar"
+        self.near.lxc("export", name, file, "--compression=none")
+        nested = self.daemon_in_user_namespace()
+        nested.lxc("import", file)
+        self.assertEqual(sorted(tree_of(nested, name)), ["etc", "etc/a", "etc/b", "root"])
+        self.assertRegex(skipped_in(nested, f"/1.0/instances/{name}"), 'device nodes.*: 2, the first at "rootfs/root/[ab]"')
 
     def test_a_running_container_is_copied_as_it_was_at_one_moment(self):
         name, copy = self.name("renames"), self.name("renames-copy")

@@ -53,7 +53,10 @@ outcome<void> disk_sink::set_xattrs(const std::string& path, const attributes& a
       if (auto marked = mark_no_layer(); !marked) return marked;
     if (set(name, value) == 0) continue;
     // A host that cannot store these cannot have containers that use them, and must still be able to launch the image.
-    if (is_image_ && name.starts_with("trusted.") && (errno == EPERM || errno == ENOTSUP)) continue;
+    if (is_image_ && name.starts_with("trusted.") && (errno == EPERM || errno == ENOTSUP)) {
+      skipped_attributes_.add(path);
+      continue;
+    }
     return failed("set an extended attribute of", path);
   }
   return {};
@@ -157,7 +160,10 @@ outcome<void> disk_sink::node(const placement& at, const attributes& attrs) {
   if (attrs.type == S_IFCHR && attrs.device == 0)
     if (auto marked = mark_no_layer(); !marked) return marked;
   bool made = mknodat(*parent, name, attrs.type | 0600, attrs.device) == 0;
-  if (!made && errno == EPERM && attrs.device != 0) return {}; // in a user namespace, where no device could be used
+  if (!made && errno == EPERM && attrs.device != 0) { // in a user namespace, where no device could be used
+    skipped_devices_.add(at.path);
+    return {};
+  }
   if (!made || fchownat(*parent, name, attrs.uid, attrs.gid, AT_SYMLINK_NOFOLLOW) != 0 ||
       fchmodat(*parent, name, attrs.mode, 0) != 0 || utimensat(*parent, name, times, AT_SYMLINK_NOFOLLOW) != 0)
     return failed("create the node", at.path);

@@ -24,6 +24,8 @@ public:
   outcome<void> write(uint64_t offset, const char* data, size_t size) override;
   outcome<void> end_file(const attributes& attrs) override;
   outcome<void> finish() override;
+  const omissions& skipped_devices() const noexcept { return skipped_devices_; }
+  const omissions& skipped_attributes() const noexcept { return skipped_attributes_; }
 
 private:
   outcome<unique_fd> open_beneath(const std::string& path);
@@ -39,6 +41,7 @@ private:
 
   unique_fd root_;
   const bool is_image_;
+  omissions skipped_devices_, skipped_attributes_;
   std::optional<uint64_t> tree_;
   unique_fd parent_; // of the last entry: entries come in runs
   std::string parent_path_;

@@ -37,6 +37,14 @@ void report::disk(uint64_t size) { say("v " + std::to_string(size) + "\n"); }
 
 void report::text(const std::string& content) { say("m " + std::to_string(content.size()) + "\n" + content); }
 
+void report::skipped(const std::string& what, const omissions& which) {
+  if (which.count == 0) return;
+  auto path = which.first_path.substr(0, 200);
+  std::replace_if(
+      path.begin(), path.end(), [](unsigned char c) { return c < 0x20 || c >= 0x7f; }, '?');
+  say("s Skipped " + what + ": " + std::to_string(which.count) + ", the first at \"" + path + "\"\n");
+}
+
 void report::done() { say("d\n"); }
 
 void report::failed(const error& why) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "backends/image/unpack_rules.hpp"
 #include "messages/error.hpp"
 
 #include <cstdint>
@@ -12,6 +13,7 @@ namespace troupe::unpack {
 ///   k container|vm        what the image is
 ///   v SIZE                bytes of the disk of a virtual machine
 ///   m LENGTH              metadata.yaml, index.yaml or backup.yaml follows, LENGTH bytes
+///   s SENTENCE            something was skipped
 ///   e CODE SENTENCE       failed (fault code as a number)
 ///   d                     done
 class report {
@@ -22,6 +24,8 @@ public:
   void kind(bool virtual_machine);
   void disk(uint64_t size);
   void text(const std::string& content);
+  /// Reports nothing if the count is 0. `what` names the kind and the reason.
+  void skipped(const std::string& what, const omissions& which);
   void done();
   static void failed(const error& why);
 

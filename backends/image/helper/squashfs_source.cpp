@@ -180,9 +180,12 @@ entry_kind kind_of(const sqfs_inode_generic_t& inode) {
     case SQFS_INODE_EXT_FIFO:
       return entry_kind::fifo;
     case SQFS_INODE_CDEV:
-      return inode.data.dev.devno == 0 ? entry_kind::whiteout : entry_kind::skipped;
+      return inode.data.dev.devno == 0 ? entry_kind::whiteout : entry_kind::device;
     case SQFS_INODE_EXT_CDEV:
-      return inode.data.dev_ext.devno == 0 ? entry_kind::whiteout : entry_kind::skipped;
+      return inode.data.dev_ext.devno == 0 ? entry_kind::whiteout : entry_kind::device;
+    case SQFS_INODE_BDEV:
+    case SQFS_INODE_EXT_BDEV:
+      return entry_kind::device;
     default:
       return entry_kind::skipped;
   }
