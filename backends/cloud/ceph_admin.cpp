@@ -106,6 +106,7 @@ outcome<void> ceph_admin::check_may_destroy(const std::vector<int>& osds) {
     if (osd.is_in && std::ranges::count(osds, osd.number) > 0)
       return fail(fault::unavailable, osd_name(osd.number) + " was marked in again");
   TRY(check_safe_to_destroy(TRY(run("osd safe-to-destroy", osd_ids(osds))), osds));
+  TRY(check_groups_recovered(TRY(run("pg dump", {{"dumpcontents", {"pgs_brief"}}}))));
   return check_all_data_available();
 }
 

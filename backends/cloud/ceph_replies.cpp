@@ -27,6 +27,12 @@ bool has_state(const std::string& states, std::string_view state) {
   return std::ranges::count(split(states, '+'), state) > 0;
 }
 
+bool is_recovered(const std::string& states) {
+  if (!has_state(states, "active") || states.find("recover") != std::string::npos) return false;
+  if (!has_state(states, "degraded")) return true;
+  return has_state(states, "undersized") && states.find("backfill") == std::string::npos;
+}
+
 } // namespace
 
 outcome<osd_map> parse_osd_map(const json& reply) {
@@ -96,6 +102,17 @@ outcome<void> check_groups_active(const json& reply, const osd_map& map) {
         if (!up.contains(osd.get<int>()))
           return fail(fault::unavailable, named + " has not reported since osd." + dump_json(osd) + " stopped");
     }
+    return {};
+  });
+}
+
+outcome<void> check_groups_recovered(const json& reply) {
+  return read_reply_of("pg dump", [&]() -> outcome<void> {
+    if (list_at(reply, "pg_stats").empty()) return fail(fault::unavailable, "Ceph's manager has no statistics yet");
+    for (auto& group : list_at(reply, "pg_stats"))
+      if (auto state = group.at("state").get<std::string>(); !is_recovered(state))
+        return fail(fault::unavailable, "Ceph still needs the data for its placement group " +
+                                            group.at("pgid").get<std::string>() + ", which is " + state);
     return {};
   });
 }

@@ -41,6 +41,9 @@ outcome<void> check_safe_to_destroy(const nlohmann::json& reply, const std::vect
 outcome<void> check_ok_to_stop(const nlohmann::json& reply);
 /// `pg dump pgs_brief`: every placement group is active on OSDs that are up in `map`, which is more recent.
 outcome<void> check_groups_active(const nlohmann::json& reply, const osd_map& map);
+/// `pg dump pgs_brief`: no placement group waits for objects. Its OSDs may be fetching the only copy from an OSD that
+/// is out, which `osd safe-to-destroy` lists nevertheless. Copies for which there is no OSD do not count.
+outcome<void> check_groups_recovered(const nlohmann::json& reply);
 /// `status`: an active placement group can still lack objects that only a stopped OSD has.
 outcome<void> check_none_unfound(const nlohmann::json& reply);
 

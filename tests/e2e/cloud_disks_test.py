@@ -82,6 +82,9 @@ class OneServer(WithData):
         cloud.ceph("osd", "in", "5")
 
         removal = self.begin(cloud, "disk", "remove", "m1", *old)
+        # From then on, `osd safe-to-destroy` lists the old OSDs, although only they have the objects.
+        eventually(lambda: all(min(one["up"], default=0) >= 3 and "active" in one["state"] for one in cloud.ceph("pg", "dump", "pgs_brief")["pg_stats"]),
+                   "that all placement groups belong to the new OSDs", CLOUD_SECONDS)
         self.cancel(cloud, removal, self.assert_waits(cloud, removal, old))
         self.assertIn("was interrupted", cloud.command(m1, "status", check=False).stdout)
         cloud.command(m1, "disk", "add", "m1", old[0], "--wipe")

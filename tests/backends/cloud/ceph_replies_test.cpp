@@ -15,6 +15,7 @@ TEST_CASE("an unknown reply of Ceph means no", "[cloud]") {
     CHECK(!cloud::check_safe_to_destroy(reply, {0}));
     CHECK(!cloud::check_ok_to_stop(reply));
     CHECK(!cloud::check_groups_active(reply, {}));
+    CHECK(!cloud::check_groups_recovered(reply));
     CHECK(!cloud::check_none_unfound(reply));
   }
 }
@@ -23,6 +24,24 @@ TEST_CASE("only the OSDs that Ceph lists are safe to destroy", "[cloud]") {
   auto reply = R"({"safe_to_destroy": [1], "active": [0], "missing_stats": [], "stored_pgs": []})"_json;
   CHECK(cloud::check_safe_to_destroy(reply, {1}));
   CHECK(cloud::check_safe_to_destroy(reply, {0, 1, 2}).error().message == "Ceph still needs the data on osd.0, osd.2");
+}
+
+TEST_CASE("a placement group that waits for objects is not recovered", "[cloud]") {
+  auto is_recovered = [](const char* state) {
+    auto reply = R"({"pg_stats": [{"pgid": "1.0", "state": "active+clean"}, {"pgid": "1.1"}]})"_json;
+    reply["pg_stats"][1]["state"] = state;
+    return cloud::check_groups_recovered(reply).has_value();
+  };
+  for (auto* state :
+       {"active+recovery_wait+degraded", "active+recovering", "active+recovery_toofull+undersized+degraded",
+        "active+degraded", "active+undersized+degraded+remapped+backfill_wait", "peering"}) {
+    INFO(state);
+    CHECK(!is_recovered(state));
+  }
+  for (auto* state : {"active+clean+scrubbing", "active+undersized+degraded", "active+remapped+backfilling"}) {
+    INFO(state);
+    CHECK(is_recovered(state));
+  }
 }
 
 TEST_CASE("statistics from before the stop of an OSD prove nothing", "[cloud]") {
