@@ -94,15 +94,15 @@ outcome<json> ask_setup(questions& ask, const server& daemon, const surroundings
   if (new_pool) {
     auto wish = TRY(ask_pool(ask, daemon, found, dir));
     pool = wish.name;
-    setup["storage_pools"] = {pool_entry(wish)};
+    setup["storage_pools"] = json::array({pool_entry(wish)});
   }
   auto new_bridge = TRY(ask.yes_no("Would you like to create a new local network bridge?", found.bridge.empty()));
   if (new_bridge) {
     auto chosen = TRY(ask_bridge(ask, found, setup.contains("cluster")));
     bridge = chosen.name;
-    setup["networks"] = {network_entry(chosen)};
+    setup["networks"] = json::array({network_entry(chosen)});
   }
-  setup["profiles"] = {profile_entry(found, pool, bridge)};
+  setup["profiles"] = json::array({profile_entry(found, pool, bridge)});
   if (setup.contains("cluster")) return setup; // a member is on the network anyway
   auto config = TRY(ask_network_access(ask));
   if (!config.empty()) setup["config"] = config;

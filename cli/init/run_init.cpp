@@ -123,8 +123,8 @@ outcome<void> without_questions(const server& daemon, const invocation& call, co
     if (auto done = make_pool(daemon, *found, *wish, call.flag("--minimal")); !done) return done;
   json setup = json::object();
   auto bridge = found->bridge.empty() ? found->free_bridge_name : found->bridge;
-  if (found->bridge.empty()) setup["networks"] = {network_entry({.name = bridge})};
-  setup["profiles"] = {profile_entry(*found, pool, bridge)};
+  if (found->bridge.empty()) setup["networks"] = json::array({network_entry({.name = bridge})});
+  setup["profiles"] = json::array({profile_entry(*found, pool, bridge)});
   return apply_setup(daemon, setup, say);
 }
 
