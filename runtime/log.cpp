@@ -16,6 +16,10 @@
 #include <unistd.h>
 #include <vector>
 
+#ifdef __clang__ // which mangles the name otherwise than the compiler of Debian's libfmt
+template void fmt::detail::vformat_to<char>(buffer<char>&, string_view, format_args, locale_ref);
+#endif
+
 namespace troupe {
 namespace {
 

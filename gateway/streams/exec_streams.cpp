@@ -323,7 +323,7 @@ void exec_streams::hand_over(bool attend, std::function<void(found_exec)> then) 
   watch_.reset(); // its end is told again to whoever comes next
   auto work = [self, attend, then] {
     auto found = std::make_shared<outcome<found_exec>>(self->with().containers.find_exec(self->operation_, attend));
-    self->with().io.post([self, found, attend, then] { self->handed_over(std::move(*found), then); });
+    self->with().io.post([self, found, then] { self->handed_over(std::move(*found), then); });
   };
   if (with().blocking.submit(work)) return;
   moving_ = false;

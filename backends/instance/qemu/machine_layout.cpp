@@ -62,7 +62,7 @@ outcome<void> read_dimms(qmp_client& of, machine_layout& into) {
   for (const auto& each : TRY(of.call("query-memory-devices"))) {
     auto& dimm = member_of(each, "data");
     auto slot = static_cast<size_t>(number_of(dimm, "slot"));
-    if (slot >= dimm_slots || text_of(dimm, "id") != dimm_device(into.guest, slot)["id"]) continue; // of raw.qemu
+    if (slot >= dimm_slots || dimm_device(into.guest, slot)["id"] != text_of(dimm, "id")) continue; // of raw.qemu
     into.dimms.resize(std::max(into.dimms.size(), slot + 1));
     into.dimms[slot] = {static_cast<uint64_t>(number_of(dimm, "size")), static_cast<uint64_t>(number_of(dimm, "addr"))};
   }

@@ -227,7 +227,7 @@ json export_diff(connection& to, const json& request) {
 json import_diff(connection& to, const json& request) {
   int stream = request.at("stream");
   auto header = read_header(stream);
-  if (header.from != request.at("from")) refuse_diff("does not start from the snapshot that was sent before it");
+  if (request.at("from") != header.from) refuse_diff("does not start from the snapshot that was sent before it");
   if (!header.size || *header.size > request.at("bytes_max")) refuse_diff("has no size, or one that is too large");
   auto image = open_image(to, request, true);
   if (*header.size != size_of(image)) checked(CEPH(rbd_resize)(image.get(), *header.size));
