@@ -1,5 +1,6 @@
 #include "runtime/blocking_pool.hpp"
 
+#include "runtime/jitter.hpp"
 #include "runtime/keyed_work.hpp"
 #include "runtime/log.hpp"
 
@@ -21,6 +22,7 @@ namespace {
 constexpr size_t stack_bytes = 512 << 10;
 
 void run_guarded(std::function<void()> work) {
+  jitter(4, std::chrono::milliseconds{30});
   try {
     work();
   } catch (const std::exception& e) {

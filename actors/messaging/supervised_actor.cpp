@@ -1,6 +1,7 @@
 #include "actors/messaging/supervised_actor.hpp"
 
 #include "runtime/actor_error.hpp"
+#include "runtime/jitter.hpp"
 
 namespace troupe {
 namespace {
@@ -62,6 +63,7 @@ void supervised_actor::enqueue(caf::mailbox_element_ptr message, caf::execution_
 }
 
 caf::invoke_message_result supervised_actor::consume(caf::mailbox_element& message) {
+  jitter(50, std::chrono::milliseconds{10});
   std::optional<traced_message> seen; // taken now, because a handler may consume the sender and the id
   if (directory_->trace.is_on()) seen = describe_element(message, *info_);
   auto begun = steady::now();

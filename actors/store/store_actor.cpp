@@ -17,6 +17,7 @@
 #include "actors/store/references.hpp"
 #include "actors/store/warning_writer.hpp"
 #include "messages/time.hpp"
+#include "runtime/jitter.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
@@ -348,6 +349,7 @@ caf::behavior store_actor(caf::event_based_actor* self, services& with) {
       },
       [warnings](const warning_update& update) { warnings->add(update); },
       [self, state](flush) {
+        jitter(4, std::chrono::milliseconds{30});
         state->flushing = false;
         commit_all(self, *state);
       },
