@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """The rules of `./dev lint` that need no compiler: who may include whom, words that may not be there, files that grow too long,
-names that can break a unity build (unity.py).
+names that can break a unity build (unity.py), calls that depend on the compiler (argument_order.py).
 Prints a line for each place that breaks one, and fails if there are any. tests/ci/lint_test.py has an example of each."""
 
 import os
@@ -9,6 +9,7 @@ import subprocess
 import sys
 from collections import namedtuple
 
+import argument_order
 import unity
 
 LINES_MAX = 500
@@ -45,10 +46,12 @@ PRODUCT = r"(?!tests/)" + CPP
 
 RULES = [
     Rule(PRODUCT, r"(?<![.>\w])(?:std::|::)?(?:system|popen)\([^)]", "no shell: spawn with an argument vector"),
-    Rule(PRODUCT, r"sleep_for|sleep_until|\bu?sleep\(|nanosleep\(", "wait for an event instead of sleeping"),
+    Rule(r"(?!runtime/jitter)" + PRODUCT, r"sleep_for|sleep_until|\bu?sleep\(|nanosleep\(", "wait for an event instead of sleeping"),
     # A parser with a callback is another instantiation in any case.
     Rule(r"(?!tests/|examples/|messages/json_text)" + CPP, r"json::(?:parse|accept)\((?!\w+, (?!nullptr))|(?:\.|->)dump\(",
          "use messages/json_text.hpp, which compiles the parser and the serializer once"),
+    Rule(CPP, r'(?:\["\w+"\] = |\bjson(?: \w+(?: = )?)?)\{[a-z_][\w.:]*(?:\([^()]*\))?\}',
+         "braces around one JSON value are an array for g++ and a copy for clang: write json::array({…})"),
     Rule(CPP, r"\b(?:TODO|FIXME|XXX|HACK)\b", "finish it, or say it in an issue"),
     Rule(r"(?!LICENSE)", r"(?<![\w.])/(?:work|home)/[a-z]+/", "no paths of one machine"),
     # runtime/ stands below the letters; there CAF reads the messages itself.
@@ -97,6 +100,7 @@ def main():
             found += broken(path, text, [rule for rule in rules if re.match(rule.files, path)])
             if re.match(CPP, path):
                 sources[path] = text
+                found += argument_order.unordered_moves(path, text)
     found += unity.clashes(sources)
     print("\n".join(found), end="\n" if found else "")
     return 1 if found else 0

@@ -18,6 +18,8 @@ BROKEN = {
     "no shell: spawn with an argument vector": ("net/a.cpp", "int x;\nint y = std::system(command);"),
     "wait for an event instead of sleeping": ("net/a.cpp", "std::this_thread::sleep_for(1s);"),
     "use messages/json_text.hpp, which compiles the parser and the serializer once": ("net/a.cpp", "auto text = value.dump();"),
+    "braces around one JSON value are an array for g++ and a copy for clang: write json::array({…})": ("cli/a.cpp", 'setup["pools"] = {entry(a, b)};'),
+    "plan is moved and used in the same call": ("net/a.cpp", "auto done = start(plan.name, [plan = std::move(plan)] {});"),
     "finish it, or say it in an issue": ("tests/a.hpp", "int x; // TO" + "DO: more"),
     "no paths of one machine": ("docs/a.md", "see /ho" + "me/somebody/notes"),
     "a behaviour of plain functions gets no letters: return handlers{…}":
@@ -37,6 +39,7 @@ FINE = {
     "runtime/a.cpp": "caf::behavior supervise() {\n  return {[](caf::get_atom) {}};\n}\n",
     "cli/a.cpp": '#include "runtime/base/text.hpp"\n',
     "tests/net/a_test.cpp": "std::this_thread::sleep_for(1s);\n",
+    "net/a.cpp": "auto done = start({plan.name, std::move(plan)}, other.plan, [&] { use(plan); });\n",
     "docs/a.md": "It works in the home/office.\n",
 }
 
