@@ -7,7 +7,7 @@
 namespace troupe::unpack {
 namespace {
 
-constexpr std::string_view index_path = "backup/index.yaml", header_path = "backup/optimized_header.yaml";
+constexpr std::string_view stream_index_path = "backup/index.yaml", header_path = "backup/optimized_header.yaml";
 
 } // namespace
 
@@ -34,7 +34,7 @@ outcome<std::optional<entry_judge::verdict>> stream_judge::judge(const archive_e
   if (!path) return tl::unexpected{path.error()};
   if (entry.kind == entry_kind::directory) return std::nullopt;
   auto named = std::find_if(streams_.begin(), streams_.end(), [&](auto& each) { return each.path == *path; });
-  bool known = named != streams_.end(), index = *path == index_path, header = *path == header_path;
+  bool known = named != streams_.end(), index = *path == stream_index_path, header = *path == header_path;
   if (!known && !index && !header)
     return fail(fault::unsupported,
                 "The backup contains files that its index does not list (nested subvolumes, perhaps)");

@@ -13,7 +13,7 @@ namespace {
 
 constexpr size_t block_size = 256 << 10;
 
-struct input {
+struct tar_input {
   const archive_file& file;
   report& to;
   uint64_t offset = 0;
@@ -21,7 +21,7 @@ struct input {
 };
 
 la_ssize_t read_block(archive* from, void* state, const void** out) {
-  auto& in = *static_cast<input*>(state);
+  auto& in = *static_cast<tar_input*>(state);
   ssize_t n;
   do n = pread(in.file.fd, in.block.data(), in.block.size(), static_cast<off_t>(in.offset));
   while (n < 0 && errno == EINTR);
@@ -39,7 +39,7 @@ tl::unexpected<error> broken(archive* from) {
   return fail(fault::invalid, std::string{"The archive of the image is broken: "} + (why ? why : "unknown format"));
 }
 
-outcome<void> open_reader(archive* from, input& in) {
+outcome<void> open_reader(archive* from, tar_input& in) {
   // ARCHIVE_WARN would mean that an external program does the work; all these are built in.
   for (auto* support :
        {archive_read_support_filter_gzip, archive_read_support_filter_xz, archive_read_support_filter_lzma,
@@ -141,7 +141,7 @@ outcome<std::optional<entry_judge::verdict>> image_judge::judge(const archive_en
 }
 
 outcome<void> walk_tar(const archive_file& file, entry_judge& judge, report& to) {
-  input in{file, to};
+  tar_input in{file, to};
   reader from{archive_read_new(), archive_read_free};
   if (!from) return fail(fault::too_large, "Not enough memory to read the image");
   if (auto ok = open_reader(from.get(), in); !ok) return ok;

@@ -10,7 +10,7 @@
 namespace troupe::unpack {
 namespace {
 
-constexpr size_t block_size = 256 << 10;
+constexpr size_t write_block_size = 256 << 10;
 constexpr off_t hole_min = 64 << 10; // bytes
 
 struct filter_row {
@@ -95,7 +95,7 @@ outcome<tar_writer> tar_writer::open(int fd, const std::string& filter, const st
   tar_writer out;
   out.to_.reset(archive_write_new());
   out.fd_ = std::make_unique<int>(fd);
-  out.block_.resize(block_size);
+  out.block_.resize(write_block_size);
   auto* to = out.to_.get();
   // A warning would mean that an external program does the work; all these are built in.
   bool good = to && archive_write_set_format_pax_restricted(to) == ARCHIVE_OK &&
@@ -104,7 +104,7 @@ outcome<tar_writer> tar_writer::open(int fd, const std::string& filter, const st
   if (good && filter == "gzip") good = archive_write_set_filter_option(to, "gzip", "timestamp", nullptr) == ARCHIVE_OK;
   if (good && level != "0")
     good = archive_write_set_filter_option(to, filter.c_str(), "compression-level", level.c_str()) == ARCHIVE_OK;
-  if (good) good = archive_write_set_bytes_per_block(to, block_size) == ARCHIVE_OK;
+  if (good) good = archive_write_set_bytes_per_block(to, write_block_size) == ARCHIVE_OK;
   if (good) good = archive_write_set_bytes_in_last_block(to, 1) == ARCHIVE_OK;
   if (good) good = archive_write_open(to, out.fd_.get(), nullptr, write_block, nullptr) == ARCHIVE_OK;
   if (!good) return out.failed("the archive");
@@ -145,7 +145,7 @@ outcome<void> tar_writer::write_content(int from, extent part, const std::string
 
 // Of a hole the library only counts them.
 outcome<void> tar_writer::write_zeros(extent part, const std::string& path) {
-  static constexpr char zeros[block_size] = {};
+  static constexpr char zeros[write_block_size] = {};
   while (part.begin < part.end) {
     auto size = std::min(static_cast<size_t>(part.end - part.begin), sizeof zeros);
     if (archive_write_data(to_.get(), zeros, size) < 0) return failed(path);

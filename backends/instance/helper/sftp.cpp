@@ -31,7 +31,7 @@ using sftp::writer;
 constexpr uint32_t read_bytes_max = 256 << 10, packet_bytes_max = read_bytes_max + PATH_MAX + 1024;
 constexpr size_t handles_max = 1024;
 constexpr int names_per_answer = 100;
-constexpr unsigned patience_seconds = 60; // for one answer
+constexpr unsigned sftp_timeout_seconds = 60; // for one answer
 
 enum attribute : uint32_t { has_size = 1, has_owner = 2, has_mode = 4, has_times = 8, has_more = 0x80000000 };
 
@@ -94,7 +94,7 @@ public:
 
   outcome<void> run() {
     for (std::string packet; receive(packet);) {
-      ::alarm(patience_seconds); // the client may go away while a file system hangs, and nobody else ends this
+      ::alarm(sftp_timeout_seconds); // the client may go away while a file system hangs, and nobody else ends this
       TRY(answer(packet));
       ::alarm(0);
     }
