@@ -13,6 +13,7 @@
 #include "backends/storage/mounts.hpp"
 #include "messages/try.hpp"
 #include "net/ovn/vswitch_rows.hpp"
+#include "runtime/loop.hpp"
 #include "runtime/process.hpp"
 
 #include <algorithm>

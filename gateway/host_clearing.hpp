@@ -1,6 +1,7 @@
 #pragma once
 
 #include "actors/messaging/services.hpp"
+#include "backends/instance/instance_driver.hpp"
 
 namespace troupe {
 

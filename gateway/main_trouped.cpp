@@ -20,6 +20,8 @@
 #include "actors/instances/lxcfs.hpp"
 #include "actors/jobs/jobs.hpp"
 #include "actors/messaging/commit.hpp"
+#include "actors/messaging/figures.hpp"
+#include "actors/messaging/pool_drivers.hpp"
 #include "actors/messaging/stall_watch.hpp"
 #include "actors/messaging/supervised_actor.hpp"
 #include "actors/messaging/warnings.hpp"

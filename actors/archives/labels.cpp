@@ -1,4 +1,5 @@
 #include "actors/archives/labels.hpp"
+#include "actors/messaging/pool_drivers.hpp"
 #include "actors/records/missing_profiles.hpp"
 #include "actors/records/project_homes.hpp"
 #include "actors/records/records.hpp"

@@ -15,6 +15,7 @@
 #include "messages/json.hpp"
 #include "messages/json_read.hpp"
 #include "messages/json_text.hpp"
+#include "runtime/loop.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <nlohmann/json.hpp>

@@ -4,6 +4,7 @@
 #include "actors/operations/operations.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
+#include "runtime/fault_points.hpp"
 
 namespace troupe::cloud {
 namespace {

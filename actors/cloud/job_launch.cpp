@@ -9,6 +9,7 @@
 #include "messages/try.hpp"
 #include "runtime/base/certificate.hpp"
 #include "runtime/base/text.hpp"
+#include "runtime/fault_points.hpp"
 
 namespace troupe::cloud {
 namespace {

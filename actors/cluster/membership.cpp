@@ -12,6 +12,7 @@
 #include "persist/origins.hpp"
 #include "persist/replication/log.hpp"
 #include "persist/replication/replica.hpp"
+#include "runtime/fault_points.hpp"
 
 namespace troupe {
 namespace {

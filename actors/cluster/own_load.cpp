@@ -1,8 +1,10 @@
 #include "actors/cluster/own_load.hpp"
 
+#include "actors/messaging/pool_drivers.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 #include "backends/host/host_nodes.hpp"
+#include "backends/instance/instance_driver.hpp"
 #include "backends/storage/storage_driver.hpp"
 #include "runtime/base/text.hpp"
 

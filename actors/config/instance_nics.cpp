@@ -3,6 +3,8 @@
 #include "actors/config/cloud_seed.hpp"
 #include "actors/config/device_options.hpp"
 #include "actors/records/names.hpp"
+#include "backends/instance/instance_driver.hpp"
+#include "backends/storage/storage_driver.hpp"
 #include "net/acl/acl.hpp"
 #include "net/rates.hpp"
 #include "net/tap.hpp"

@@ -1,13 +1,14 @@
 #pragma once
 
 #include "actors/records/records.hpp"
-#include "backends/instance/instance_driver.hpp"
 #include "net/nic.hpp"
 #include "net/nic_rules.hpp"
 
 #include <vector>
 
 namespace troupe {
+
+struct nic_plan;
 
 /// A network card as the expanded devices and the volatile keys describe it.
 struct nic_facts {

@@ -5,6 +5,7 @@
 #include "actors/config/instance_nics.hpp"
 #include "actors/devices/disk_volumes.hpp"
 #include "actors/messaging/services.hpp"
+#include "backends/instance/instance_driver.hpp"
 #include "messages/try.hpp"
 #include "runtime/child.hpp"
 

@@ -3,6 +3,7 @@
 #include "actors/operations/operations.hpp"
 #include "actors/operations/saga.hpp"
 #include "actors/records/records.hpp"
+#include "backends/image/image_store.hpp"
 #include "backends/image/remote/simplestreams.hpp"
 #include "runtime/blocking_pool.hpp"
 

@@ -7,6 +7,7 @@
 #include "actors/instances/instance_waves.hpp"
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/commit.hpp"
+#include "actors/messaging/pool_drivers.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/networks/host_watch.hpp"
 #include "actors/operations/helper_steps.hpp"

@@ -10,6 +10,7 @@
 #include "actors/records/instance_records.hpp"
 #include "actors/records/records.hpp"
 #include "actors/storage/backup_names.hpp"
+#include "backends/instance/instance_driver.hpp"
 #include "runtime/child.hpp"
 
 #include <deque>

@@ -13,6 +13,7 @@
 #include "actors/instances/pool_change.hpp"
 #include "actors/instances/recorded_idmap.hpp"
 #include "actors/messaging/ask.hpp"
+#include "actors/messaging/pool_drivers.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/projects/device_conflicts.hpp"
 #include "actors/records/location.hpp"

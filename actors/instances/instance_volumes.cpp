@@ -3,6 +3,7 @@
 #include "actors/config/device_options.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/messaging/ask.hpp"
+#include "actors/messaging/pool_drivers.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/operations/pins.hpp"
 #include "actors/records/leases.hpp"

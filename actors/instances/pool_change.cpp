@@ -6,6 +6,7 @@
 #include "actors/instances/instance_saved_state.hpp"
 #include "actors/instances/instance_status.hpp"
 #include "actors/messaging/ask.hpp"
+#include "actors/messaging/pool_drivers.hpp"
 #include "actors/storage/pools.hpp"
 #include "backends/storage/root_disk.hpp"
 #include "messages/pool_change.capnp.h"

@@ -2,6 +2,7 @@
 
 #include "actors/config/volume_content.hpp"
 #include "actors/records/instance_records.hpp"
+#include "backends/instance/instance_driver.hpp"
 #include "backends/storage/ids/disk_ids.hpp"
 #include "messages/try.hpp"
 

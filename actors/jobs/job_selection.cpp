@@ -3,6 +3,7 @@
 #include "actors/records/expander.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/project_homes.hpp"
+#include "messages/boolean.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 

@@ -1,6 +1,7 @@
 #include "actors/messaging/child_set.hpp"
 
 #include "actors/messaging/commit.hpp"
+#include "actors/messaging/figures.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/records/lifecycle_event.hpp"
 

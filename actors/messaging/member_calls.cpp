@@ -1,6 +1,7 @@
 #include "actors/messaging/member_calls.hpp"
 
 #include "actors/messaging/cluster_view.hpp"
+#include "runtime/loop.hpp"
 
 #include <future>
 

@@ -1,5 +1,9 @@
 #include "actors/messaging/services.hpp"
 
+#include "actors/messaging/actor_directory.hpp"
+#include "actors/messaging/figures.hpp"
+#include "actors/messaging/pool_drivers.hpp"
+
 #include <caf/actor_cast.hpp>
 #include <caf/actor_registry.hpp>
 #include <caf/event_based_actor.hpp>
@@ -33,5 +37,9 @@ void services::enter(role who, const caf::actor& self) const {
 void services::forget_all() const {
   for (auto name : names) system.registry().erase(name);
 }
+
+std::shared_ptr<actor_directory> make_actor_directory() { return std::make_shared<actor_directory>(); }
+std::shared_ptr<figures> make_figures() { return std::make_shared<figures>(); }
+std::shared_ptr<pool_drivers> make_pool_drivers() { return std::make_shared<pool_drivers>(); }
 
 } // namespace troupe

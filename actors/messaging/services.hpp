@@ -1,18 +1,12 @@
 #pragma once
 
-#include "actors/messaging/actor_directory.hpp"
-#include "actors/messaging/figures.hpp"
 #include "actors/messaging/mail.hpp"
-#include "actors/messaging/pool_drivers.hpp"
 #include "actors/messaging/step_turns.hpp"
-#include "backends/image/image_store.hpp"
-#include "backends/instance/instance_driver.hpp"
+#include "backends/instance/id_range.hpp"
 #include "messages/instance.capnp.h"
 #include "persist/store.hpp"
 #include "runtime/blocking_pool.hpp"
-#include "runtime/fault_points.hpp"
 #include "runtime/log.hpp"
-#include "runtime/loop.hpp"
 #include "runtime/state_dir.hpp"
 
 #include <caf/actor.hpp>
@@ -55,6 +49,17 @@ enum class role : uint8_t {
 };
 constexpr size_t role_count = 27;
 
+// Only declared: nearly every actor includes this header, and would be compiled again when one of them changes.
+class fault_points;
+class image_store;
+class instance_driver;
+class loop;
+class actor_directory;
+std::shared_ptr<actor_directory> make_actor_directory();
+class figures;
+std::shared_ptr<figures> make_figures();
+class pool_drivers;
+std::shared_ptr<pool_drivers> make_pool_drivers();
 class network_driver;
 using driver_lookup = const network_driver* (*)(std::string_view type);
 class host_watch;
@@ -79,9 +84,9 @@ struct services {
   std::string server_name; // of the host; own_name has that of a member
   id_range ids; // what unprivileged instances may use on this host (root's line of /etc/subuid, or LXD's default)
   std::shared_ptr<step_turns> turns = std::make_shared<step_turns>();
-  std::shared_ptr<figures> counted = std::make_shared<figures>();
-  std::shared_ptr<actor_directory> actors = std::make_shared<actor_directory>();
-  std::shared_ptr<pool_drivers> pools = std::make_shared<pool_drivers>();
+  std::shared_ptr<figures> counted = make_figures();
+  std::shared_ptr<actor_directory> actors = make_actor_directory();
+  std::shared_ptr<pool_drivers> pools = make_pool_drivers();
   std::shared_ptr<cluster_view> cluster = make_cluster_view();
   std::shared_ptr<pin_table> pins = make_pin_table();
   std::shared_ptr<saga_owners> owners = make_saga_owners();

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "actors/messaging/actor_directory.hpp"
 #include "actors/messaging/services.hpp"
 
 #include <thread>

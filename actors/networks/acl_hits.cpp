@@ -5,6 +5,7 @@
 #include "messages/try.hpp"
 #include "net/acl/acl_firewall.hpp"
 #include "net/firewall/packet_log.hpp"
+#include "runtime/loop.hpp"
 
 namespace troupe {
 

@@ -5,6 +5,7 @@
 #include "messages/try.hpp"
 #include "net/bridge/fan.hpp"
 #include "runtime/base/text.hpp"
+#include "runtime/loop.hpp"
 
 #include <sys/inotify.h>
 

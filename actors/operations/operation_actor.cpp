@@ -6,6 +6,7 @@
 #include "actors/operations/unstored_results.hpp"
 #include "actors/records/event_cause.hpp"
 #include "actors/records/records.hpp"
+#include "runtime/fault_points.hpp"
 
 #include <caf/event_based_actor.hpp>
 

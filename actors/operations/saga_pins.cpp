@@ -1,9 +1,11 @@
 #include "actors/operations/saga_pins.hpp"
 
+#include "actors/messaging/pool_drivers.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/volume_records.hpp"
+#include "backends/instance/instance_driver.hpp"
 #include "backends/storage/storage_driver.hpp"
 #include "messages/json_text.hpp"
 #include "runtime/base/text.hpp"

@@ -8,6 +8,7 @@
 #include "net/ovn/acl_log_line.hpp"
 #include "net/ovn/northbound_rows.hpp"
 #include "runtime/base/text.hpp"
+#include "runtime/loop.hpp"
 
 #include <fcntl.h>
 #include <sys/inotify.h>

@@ -6,6 +6,7 @@
 #include "actors/records/expander.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
+#include "backends/instance/instance_driver.hpp"
 #include "net/bridge/fan.hpp"
 #include "net/cidr.hpp"
 #include "net/names.hpp"

@@ -2,6 +2,8 @@
 
 #include "actors/records/expander.hpp"
 #include "actors/records/project_homes.hpp"
+#include "backends/storage/storage_driver.hpp"
+#include "messages/nic_kind.hpp"
 
 namespace troupe {
 namespace {

@@ -1,7 +1,7 @@
 #pragma once
 
 #include "actors/records/records.hpp"
-#include "backends/storage/storage_driver.hpp"
+#include "backends/storage/pool_content.hpp"
 #include "messages/rights.hpp"
 
 #include <map>

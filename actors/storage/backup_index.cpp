@@ -10,6 +10,7 @@
 #include "messages/json.hpp"
 #include "messages/json_read.hpp"
 #include "messages/json_text.hpp"
+#include "messages/nic_kind.hpp"
 #include "messages/time.hpp"
 
 #include <algorithm>

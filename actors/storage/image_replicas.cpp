@@ -4,6 +4,7 @@
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/commit.hpp"
 #include "actors/records/image_holders.hpp"
+#include "backends/image/image_store.hpp"
 
 #include <future>
 

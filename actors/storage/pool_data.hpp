@@ -1,7 +1,9 @@
 #pragma once
 
+#include "actors/messaging/pool_drivers.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_owner.hpp"
+#include "backends/cancel_token.hpp"
 
 namespace troupe {
 

@@ -6,6 +6,7 @@
 #include "actors/storage/pool_site.hpp"
 #include "actors/storage/volumes.hpp"
 #include "backends/image/image_files.hpp"
+#include "backends/image/image_store.hpp"
 #include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/root_disk.hpp"
 #include "backends/storage/volume_tree.hpp"

@@ -1,5 +1,6 @@
 #include "actors/storage/pool_plans.hpp"
 
+#include "actors/messaging/pool_drivers.hpp"
 #include "actors/records/names.hpp"
 #include "actors/storage/pool_site.hpp"
 #include "actors/storage/volume_options.hpp"

@@ -7,6 +7,7 @@
 #include "actors/storage/volume_snapshots.hpp"
 #include "backends/host/replace_file.hpp"
 #include "backends/image/image_files.hpp"
+#include "backends/instance/instance_driver.hpp"
 #include "messages/try.hpp"
 
 #include <cerrno>

@@ -2,6 +2,7 @@
 
 #include "actors/operations/saga.hpp"
 #include "actors/records/volume_records.hpp"
+#include "backends/image/image_store.hpp"
 
 namespace troupe {
 

@@ -11,6 +11,7 @@
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_plans.hpp"
 #include "messages/far_time.hpp"
+#include "messages/nic_kind.hpp"
 #include "messages/time.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"

@@ -11,6 +11,7 @@
 #include "actors/store/references.hpp"
 #include "backends/host/replace_file.hpp"
 #include "messages/try.hpp"
+#include "runtime/fault_points.hpp"
 
 #include <fcntl.h>
 #include <random>

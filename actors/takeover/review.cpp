@@ -8,6 +8,7 @@
 #include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/pool_config.hpp"
 #include "backends/storage/pool_layout.hpp"
+#include "messages/nic_kind.hpp"
 #include "net/network_driver.hpp"
 
 #include <set>

@@ -1,7 +1,9 @@
 #include "actors/usage/usage_sampler.hpp"
 
 #include "actors/cluster/own_load.hpp"
+#include "actors/messaging/pool_drivers.hpp"
 #include "actors/records/location.hpp"
+#include "backends/instance/instance_driver.hpp"
 #include "backends/storage/storage_driver.hpp"
 #include "net/links.hpp"
 

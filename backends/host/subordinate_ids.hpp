@@ -1,6 +1,6 @@
 #pragma once
 
-#include "backends/instance/instance_driver.hpp"
+#include "backends/instance/id_range.hpp"
 
 #include <string>
 

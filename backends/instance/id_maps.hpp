@@ -1,6 +1,8 @@
 #pragma once
 
-#include "backends/instance/instance_driver.hpp"
+#include "backends/instance/id_range.hpp"
+#include "messages/config_map.hpp"
+#include "messages/error.hpp"
 
 #include <optional>
 #include <string>

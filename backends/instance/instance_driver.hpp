@@ -1,5 +1,6 @@
 #pragma once
 
+#include "backends/instance/id_range.hpp"
 #include "backends/instance/root_mount.hpp"
 #include "messages/config_map.hpp"
 #include "messages/error.hpp"
@@ -17,11 +18,6 @@
 #include <vector>
 
 namespace troupe {
-
-struct id_range {
-  uint32_t host = 0; // first id on the host
-  uint32_t size = 0; // 0: privileged, ids are the host's own
-};
 
 /// One network card as the driver sees it; everything is decided by the caller.
 struct nic_plan {

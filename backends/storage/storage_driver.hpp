@@ -1,6 +1,7 @@
 #pragma once
 
 #include "backends/instance/root_mount.hpp"
+#include "backends/storage/pool_content.hpp"
 #include "messages/config_map.hpp"
 #include "messages/error.hpp"
 #include "messages/unique_fd.hpp"
@@ -21,12 +22,6 @@ class concurrent_volumes;
 class shared_volumes;
 class volume_labels;
 class volume_streams;
-
-enum class pool_content : uint8_t {
-  volumes,      // of instances, images and users
-  file_systems, // custom volumes of that content type only
-  buckets,
-};
 
 /// What a driver can do, whichever pool it is for.
 struct storage_traits {

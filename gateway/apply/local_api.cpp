@@ -5,6 +5,7 @@
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
+#include "runtime/loop.hpp"
 
 #include <future>
 

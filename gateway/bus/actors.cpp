@@ -1,3 +1,4 @@
+#include "actors/messaging/actor_directory.hpp"
 #include "gateway/bus/ask.hpp"
 #include "gateway/bus/methods.hpp"
 #include "messages/cancellation.hpp"

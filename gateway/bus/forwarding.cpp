@@ -6,6 +6,7 @@
 #include "gateway/cluster/cluster_door.hpp"
 #include "gateway/cluster/destination.hpp"
 #include "persist/replication/log.hpp"
+#include "runtime/fault_points.hpp"
 
 namespace troupe::on_bus {
 

@@ -5,6 +5,7 @@
 #include "gateway/bus/forwarding.hpp"
 #include "gateway/bus/member_session.hpp"
 #include "messages/message_copy.hpp"
+#include "runtime/loop.hpp"
 
 #include <kj/debug.h>
 

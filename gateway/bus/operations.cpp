@@ -4,6 +4,7 @@
 #include "gateway/bus/page.hpp"
 #include "gateway/bus/visible_operation.hpp"
 #include "gateway/views/visible_operation.hpp"
+#include "runtime/loop.hpp"
 
 #include <set>
 

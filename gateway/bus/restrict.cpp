@@ -4,6 +4,7 @@
 
 #include "actors/records/records.hpp"
 #include "messages/far_time.hpp"
+#include "runtime/loop.hpp"
 
 #include <algorithm>
 #include <capnp/membrane.h>

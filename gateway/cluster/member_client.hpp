@@ -3,6 +3,7 @@
 #include "actors/messaging/cluster_view.hpp"
 #include "gateway/http/http_exchange.hpp"
 #include "gateway/http/tls_dial.hpp"
+#include "runtime/loop.hpp"
 
 #include <list>
 

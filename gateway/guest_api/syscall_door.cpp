@@ -1,6 +1,7 @@
 #include "gateway/guest_api/syscall_door.hpp"
 
 #include "runtime/log.hpp"
+#include "runtime/loop.hpp"
 
 #include <cerrno>
 #include <cstring>

@@ -6,6 +6,7 @@
 #include "gateway/trust/door.hpp"
 #include "messages/time.hpp"
 #include "runtime/base/text.hpp"
+#include "runtime/loop.hpp"
 
 #include <future>
 

@@ -1,3 +1,4 @@
+#include "actors/messaging/actor_directory.hpp"
 #include "gateway/rest/routes.hpp"
 #include "gateway/streams/socket_guard.hpp"
 #include "gateway/views/json_lists.hpp"

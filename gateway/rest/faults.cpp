@@ -1,6 +1,8 @@
+#include "actors/messaging/actor_directory.hpp"
 #include "actors/operations/saga.hpp"
 #include "gateway/rest/routes.hpp"
 #include "messages/json_text.hpp"
+#include "runtime/fault_points.hpp"
 
 #include <caf/send.hpp>
 #include <nlohmann/json.hpp>

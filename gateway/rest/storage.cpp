@@ -1,3 +1,4 @@
+#include "actors/messaging/pool_drivers.hpp"
 #include "actors/records/project_homes.hpp"
 #include "actors/storage/disk_room.hpp"
 #include "actors/storage/pools.hpp"

@@ -2,6 +2,7 @@
 
 #include "actors/operations/operations.hpp"
 #include "actors/records/records.hpp"
+#include "backends/instance/instance_driver.hpp"
 
 namespace troupe {
 namespace {

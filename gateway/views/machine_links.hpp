@@ -2,6 +2,7 @@
 
 #include "actors/messaging/services.hpp"
 #include "actors/records/records.hpp"
+#include "backends/instance/instance_driver.hpp"
 #include "net/links.hpp"
 
 namespace troupe {

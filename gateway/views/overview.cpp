@@ -2,6 +2,7 @@
 
 #include "actors/cluster/own_load.hpp"
 #include "actors/jobs/job_status.hpp"
+#include "actors/messaging/pool_drivers.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/projects/project_limits.hpp"
 #include "actors/records/instance_lifecycle.hpp"

@@ -6,6 +6,8 @@
 #include "actors/operations/operations.hpp"
 #include "actors/records/records.hpp"
 #include "actors/store/store.hpp"
+#include "backends/image/image_store.hpp"
+#include "runtime/loop.hpp"
 #include "tests/actors/fakes.hpp"
 #include "tests/support/deterministic_system.hpp"
 

@@ -3,6 +3,9 @@
 #include "actors/events/event_log.hpp"
 #include "actors/messaging/commit.hpp"
 #include "actors/store/store.hpp"
+#include "backends/image/image_store.hpp"
+#include "backends/instance/instance_driver.hpp"
+#include "runtime/loop.hpp"
 
 #include <caf/actor_system_config.hpp>
 #include <caf/event_based_actor.hpp>

@@ -5,6 +5,7 @@
 #include "backends/instance/lxc/lxc_limits.hpp"
 #include "backends/instance/lxc/lxcfs_mounts.hpp"
 #include "backends/instance/lxc/proc_facts.hpp"
+#include "backends/storage/storage_driver.hpp"
 #include "messages/architecture_table.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"

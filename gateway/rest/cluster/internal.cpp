@@ -3,6 +3,7 @@
 #include "actors/cluster/members.hpp"
 #include "actors/cluster/membership.hpp"
 #include "actors/cluster/news_messages.hpp"
+#include "backends/image/image_store.hpp"
 #include "gateway/cluster/cluster_door.hpp"
 #include "gateway/cluster/quorum_recovery.hpp"
 #include "gateway/http/stream_relay.hpp"

@@ -4,6 +4,7 @@
 #include "actors/messaging/commit.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/store/store.hpp"
+#include "runtime/loop.hpp"
 #include "tests/actors/fakes.hpp"
 
 #include <array>

@@ -8,6 +8,7 @@
 #include "actors/operations/operations.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/store/store.hpp"
+#include "backends/image/image_store.hpp"
 #include "tests/actors/fakes.hpp"
 #include "tests/support/deterministic_system.hpp"
 

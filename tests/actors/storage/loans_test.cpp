@@ -1,9 +1,11 @@
 #include "actors/instances/instances.hpp"
 #include "actors/messaging/commit.hpp"
+#include "actors/messaging/pool_drivers.hpp"
 #include "actors/networks/networks.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/store/store.hpp"
+#include "backends/image/image_store.hpp"
 #include "tests/actors/fakes.hpp"
 
 #include <caf/event_based_actor.hpp>
