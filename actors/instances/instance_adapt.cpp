@@ -194,25 +194,6 @@ expansion live_part(const expansion& effective) {
   return out;
 }
 
-config_map to_arguments(const expansion& live) {
-  config_map out;
-  for (auto& [key, value] : live.config) out["config/" + key] = value;
-  for (auto& [name, device] : live.devices)
-    for (auto& [key, value] : device) out["device/" + name + "/" + key] = value;
-  return out;
-}
-
-expansion from_arguments(const config_map& args) {
-  expansion out;
-  for (auto& [key, value] : args) {
-    if (key.starts_with("config/")) out.config[key.substr(7)] = value;
-    if (!key.starts_with("device/")) continue;
-    auto slash = key.find('/', 7);
-    out.devices[key.substr(7, slash - 7)][key.substr(slash + 1)] = value;
-  }
-  return out;
-}
-
 std::string table_of(const instance_data& me) { return "troupe-" + me.with.dir.id + "-" + me.key(); }
 
 live_instance live_instance_of(const instance_data& me) {

@@ -2,6 +2,7 @@
 
 #include "actors/config/instance_nics.hpp"
 #include "actors/instances/instance.hpp"
+#include "actors/operations/adapt_arguments.hpp"
 
 namespace troupe {
 
@@ -10,9 +11,6 @@ namespace troupe {
 /// What of an effective config a life can be told from another by: devices, limits, the names and allocated addresses
 /// of its NICs, and whether its guest API is off.
 expansion live_part(const expansion& effective);
-/// An expansion as arguments of a step, and back.
-config_map to_arguments(const expansion& live);
-expansion from_arguments(const config_map& args);
 
 /// The name of the instance's own firewall tables.
 std::string table_of(const instance_data& me);

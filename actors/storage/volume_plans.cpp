@@ -1,6 +1,7 @@
 #include "actors/storage/volume_plans.hpp"
 
 #include "actors/config/volume_content.hpp"
+#include "actors/operations/adapt_arguments.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/projects/project_limits.hpp"
 #include "actors/records/expander.hpp"
@@ -100,22 +101,27 @@ outcome<void> check_no_running_user(const snapshot& records, const volume_place&
 
 namespace {
 
-bool boots_user_of(const snapshot& records, const saga_step& step, const volume_place& of) {
-  if (step.kind != "instance.boot") return false;
+device_map devices_attached_by(const snapshot& records, const saga_step& step) {
+  if (step.kind == "instance.adapt") return from_arguments(step.args).devices;
+  if (step.kind != "instance.boot") return {};
+  auto spec = load<schema::InstanceSpec>(records, table::instances,
+                                         in_project(get(step.args, "project"), get(step.args, "name")));
+  return spec ? spec->read([&](auto is) { return expand(records, is).devices; }) : device_map{};
+}
+
+bool attaches_volume(const snapshot& records, const saga_step& step, const volume_place& of) {
   auto project = get(step.args, "project");
-  auto spec = load<schema::InstanceSpec>(records, table::instances, in_project(project, get(step.args, "name")));
-  if (!spec) return false;
-  auto devices = spec->read([&](auto is) { return expand(records, is).devices; });
+  auto devices = devices_attached_by(records, step);
   return std::ranges::any_of(devices, [&](auto& each) { return is_disk_of(records, project, each.second, of); });
 }
 
-// A start does not wait for its status to be stored before it mounts its volumes. It is in the journal by then.
-outcome<void> check_no_starting_user(const snapshot& records, const volume_place& of) {
+// A start or a hot-plug mounts its volumes before the records show that. It is in the journal by then.
+outcome<void> check_no_attaching_user(const snapshot& records, const volume_place& of) {
   for (auto& record : advancing_operations(records))
     for (bool after_commit : {false, true})
       for (auto& step : steps_of(record, after_commit))
-        if (boots_user_of(records, step, of))
-          return fail(fault::in_use, "The storage volume is in use by the starting instance \"" +
+        if (attaches_volume(records, step, of))
+          return fail(fault::in_use, "The storage volume is being attached to the instance \"" +
                                          std::string{get(step.args, "name")} + '"');
   return {};
 }
@@ -125,7 +131,7 @@ outcome<void> check_no_starting_user(const snapshot& records, const volume_place
 outcome<void> require_no_running_user(saga& plan, const snapshot& records, const volume_place& of) {
   also_admit(plan, [of](const snapshot& now) -> outcome<batch> {
     TRY(check_no_running_user(now, of));
-    TRY(check_no_starting_user(now, of));
+    TRY(check_no_attaching_user(now, of));
     return batch{};
   });
   return check_no_running_user(records, of);

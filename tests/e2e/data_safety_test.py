@@ -122,6 +122,22 @@ class Storage(Guards):
         self.daemon.turn("start", name)
         self.assertEqual(self.daemon.exec(name, "cat", "/data/file").stdout, "precious")
 
+    def test_a_volume_is_not_restored_during_its_hot_plug(self):
+        name, _ = self.user_of_changed_volume("plugged")
+        url = f"/1.0/instances/{name}"
+        with_volume = self.daemon.get(url)["devices"]
+        self.must("PUT", url, self.daemon.get(url) | {"devices": {"root": with_volume["root"]}})
+        self.daemon.turn("start", name)
+        helpers = run("pgrep", "--parent", self.daemon.process.pid, "troupe-lxc").stdout.split()
+        run("kill", "-STOP", *helpers, check=False)  # so that the hot-plug waits
+        try:
+            plug = self.daemon.request("PUT", url, self.daemon.get(url) | {"devices": with_volume})[1]["operation"]
+            self.assertIn("being attached", self.refusal("PUT", f"{VOLUMES}/plugged", {"restore": "old"}))
+        finally:
+            run("kill", "-CONT", *helpers, check=False)
+        self.assertEqual(self.daemon.get(f"{plug}/wait")["status"], "Success")
+        self.assertEqual(self.daemon.exec(name, "cat", "/data/file").stdout, "changed")
+
     def test_a_failed_snapshot_keeps_the_one_that_it_replaces(self):
         name = self.daemon.name("reuse")
         snapshots = lambda: [(each["name"], each["created_at"]) for each in self.daemon.get(f"/1.0/instances/{name}/snapshots?recursion=1")]
@@ -209,7 +225,6 @@ class Host(Guards):
         self.assertEqual(os.listdir(state), ["my mount"])
         self.assert_kept(file)
 
-    @unittest.skipUnless((SOURCES / "build/release/bin/trouped").exists(), "./dev needs the release build")
     def test_dev_down_purges_only_a_state_directory(self):
         file = precious(self.daemon.home / "documents/file")
         self.assertIn("not a state directory", run(SOURCES / "dev", "down", "--purge", env={**os.environ, "TROUPE_DIR": str(file.parent)}, check=False).stderr)
