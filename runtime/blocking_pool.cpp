@@ -19,7 +19,11 @@ namespace troupe {
 namespace {
 
 /// Drivers recurse little; the default of 8 MiB would only cost address space and, once touched, memory.
+#ifdef __OPTIMIZE__
 constexpr size_t stack_bytes = 512 << 10;
+#else
+constexpr size_t stack_bytes = 8 << 20; // frames are several times larger
+#endif
 
 void run_guarded(std::function<void()> work) {
   jitter(4, std::chrono::milliseconds{30});
