@@ -1,0 +1,83 @@
+"""Runs suites side by side, each exactly once.
+
+CTest cannot do this job: when it is interrupted it does not wait for the tests to delete their containers and mounts,
+and it loses the results that it has."""
+
+import contextlib
+import os
+import pathlib
+import signal
+import subprocess
+import time
+from collections.abc import Iterator
+
+from results import FAILED, Result, read_result
+from suites import Suite
+
+
+class Execution:
+    def __init__(self, logs: pathlib.Path, slots: int) -> None:
+        self.logs, self.slots = logs, slots
+        self.running: dict[int, tuple[Suite, subprocess.Popen[bytes], float]] = {}
+        self.signalled: set[int] = set()
+        self.is_interrupted = False
+
+    def log_of(self, suite: Suite) -> pathlib.Path:
+        return self.logs / f"{suite.name}.log"
+
+    def run(self, suites: list[Suite]) -> Iterator[tuple[Suite, Result]]:
+        """Yields each suite when it ends. The longest start first, so that none is left running alone at the end."""
+        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+            if number != signal.SIGHUP or signal.getsignal(number) != signal.SIG_IGN:  # nohup
+                signal.signal(number, lambda *_: self._interrupt())
+        waiting = sorted(suites, key=lambda suite: (suite.level == "long", suite.runs_alone, -suite.seconds))
+        try:
+            while (waiting or self.running) and not self.is_interrupted:
+                if waiting and self._has_room_for(waiting[0]):
+                    self._start(waiting.pop(0))
+                elif ended := self._await_one():
+                    yield ended
+        finally:
+            self._interrupt()
+            for _, process, _ in self.running.values():
+                process.wait()
+
+    def _has_room_for(self, suite: Suite) -> bool:
+        together = [suite, *(other for other, _, _ in self.running.values())]
+        return len(together) <= (1 if any(each.runs_alone for each in together) else self.slots)
+
+    def _reports_of(self, suite: Suite) -> list[pathlib.Path]:
+        return sorted(self.logs.glob(f"{suite.name}.asan.*"))
+
+    def _start(self, suite: Suite) -> None:
+        for report in self._reports_of(suite):
+            report.unlink()
+        environment = dict(os.environ, **dict(each.split("=", 1) for each in suite.environment))
+        if "ASAN_OPTIONS" in environment:  # a daemon's report would be deleted with its directory
+            environment["ASAN_OPTIONS"] += f":log_path='{self.logs / suite.name}.asan'"
+        with self.log_of(suite).open("wb") as log:
+            process = subprocess.Popen(suite.command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=self.logs, env=environment, start_new_session=True)
+        self.running[process.pid] = (suite, process, time.monotonic())
+
+    def _await_one(self) -> tuple[Suite, Result] | None:
+        """None: it was interrupted, and has no result."""
+        pid, status = os.wait()
+        suite, process, began = self.running.pop(pid)
+        process.returncode = os.waitstatus_to_exitcode(status)
+        if self.is_interrupted:
+            return None
+        seconds = time.monotonic() - began
+        reports = [text for report in self._reports_of(suite) if b"ERROR: " in (text := report.read_bytes())]
+        if not reports:
+            return suite, read_result(process.returncode, self.log_of(suite).read_text(errors="replace"), seconds)
+        with self.log_of(suite).open("ab") as log:
+            log.writelines(reports)
+        return suite, Result(FAILED, seconds, "sanitizer report")
+
+    def _interrupt(self) -> None:
+        """Signals each suite once: a second signal would end its cleanup."""
+        self.is_interrupted = True
+        for pid in self.running.keys() - self.signalled:
+            self.signalled.add(pid)
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGINT)
