@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs clang-tidy on all C++ code that is new since the commit in .ci/tidy_base, or with --all on all of it.
+"""Runs clang-tidy on all C++ code that is new since the commit in .ci/base, or with --all on all of it.
 
 A pass is cached under a hash of the source, the project's headers that it includes, its flags, and clang-tidy's version and configuration."""
 
@@ -15,6 +15,8 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterable
+
+from changes import changed_files
 
 BUILD = pathlib.Path("build/lint")
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME", pathlib.Path.home() / ".cache")) / "troupe" / "clang-tidy"
@@ -57,8 +59,7 @@ def inputs(source: str) -> frozenset[str]:
 
 def new_sources(sources: Iterable[str]) -> list[str]:
     """Those that have changed, and for each changed header that none of them includes, the smallest that does."""
-    base = pathlib.Path(".ci/tidy_base").read_text().split()[-1]
-    changed = {*output("git", "diff", "--name-only", base).splitlines(), *output("git", "ls-files", "--others", "--exclude-standard").splitlines()}
+    changed = set(changed_files())
     by_size = sorted(sources, key=lambda source: (len(inputs(source)), source))
     chosen = [source for source in by_size if source in changed]
     for header in sorted(file for file in changed if file.endswith(".hpp")):

@@ -21,7 +21,7 @@ class TidyTest(unittest.TestCase):
             self.write(name, text)
         self.git("init")
         self.commit()
-        self.write(".ci/tidy_base", self.git("rev-parse", "HEAD"))
+        self.write(".ci/base", self.git("rev-parse", "HEAD"))
 
     def write(self, name, text):
         (self.root / name).parent.mkdir(parents=True, exist_ok=True)
