@@ -19,6 +19,7 @@ if(CCACHE)
 endif()
 
 include(flags)
+include(targets)
 option(TROUPE_AGENT_ONLY "build only the agent, for VMs of another architecture" OFF)
 if(TROUPE_AGENT_ONLY)
   find_package(CapnProto REQUIRED)
@@ -32,6 +33,9 @@ enable_testing()
 
 # The order is the order of who may know whom: see docs/architecture.md.
 add_subdirectory(messages)
+if(TROUPE_DEV)
+  include(dev/preludes)
+endif()
 add_subdirectory(runtime/base)
 add_subdirectory(persist)
 add_subdirectory(backends)
@@ -43,7 +47,10 @@ add_subdirectory(gateway)
 add_subdirectory(cli)
 add_subdirectory(ui ui-build) # ui/ of the build folder is the page itself
 # What runs on a server, without tests, benchmarks and examples.
-add_custom_target(products DEPENDS trouped troupe troupe-migrate troupe-lxc troupe-qemu troupe-agent troupe-syscalls troupe-proxy troupe-dns
-  troupe-fence troupe-unpack troupe-pack troupe-convert troupe-receive troupe-rsync troupe-restic troupe-zfs troupe-ceph troupe-sinks troupe-web web_ui)
+add_custom_target(products)
+add_dependencies(products trouped troupe helpers troupe-sinks troupe-web web_ui)
+# What the linters need before they can read the sources. One schema generates all.
+add_custom_target(generated_sources DEPENDS ${CMAKE_BINARY_DIR}/messages/bus.capnp.h ${CMAKE_BINARY_DIR}/gateway/migration.pb.h)
+add_dependencies(generated_sources persist_schemas)
 add_subdirectory(tests)
 add_subdirectory(examples)

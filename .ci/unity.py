@@ -1,17 +1,17 @@
 """Finds the names that can break a unity build, for .ci/lint.py.
 
-troupe_unite (cmake/flags.cmake) compiles the files of a directory in groups, and a new file moves the others into other groups.
+troupe_unite (cmake/targets.cmake) compiles the files of a directory in groups, and a new file moves the others into other groups.
 So any two files of a directory must compile together, with each other's file-local names and headers in scope."""
 
 import os
 import re
 from collections import defaultdict, namedtuple
 
-# The files that troupe_library and troupe_unite leave out of the groups.
-COMPILED_ALONE = r"^(?:examples|runtime/base)/|/(?:helper|guest|module|libtroupe)/|/main_[a-z_]+\.cpp$|^tests/.*(?<!_test)\.cpp$"
-OPENS_NAMESPACE = r"(?m)^using (?:enum |namespace (?!(?:troupe|troupe::test|std::[a-z_]*literals);))"
+from cpp_text import bare_code
 
-NOT_CODE = r'''R"(\w*)\((?s:.*?)\)\1"|"(?:\\.|[^"\\\n])*"|(?<!\w)'(?:\\.|[^'\\])+'|//.*|/\*(?s:.*?)\*/|(?m:^#(?:.*\\\n)*.*)'''
+# The files that troupe_library and troupe_unite leave out of the groups.
+COMPILED_ALONE = r"^(?:examples|runtime/base)/|/main_[a-z_]+\.cpp$|^tests/.*(?<!_test)\.cpp$"
+OPENS_NAMESPACE = r"(?m)^using (?:enum |namespace (?!(?:troupe|troupe::test|std::[a-z_]*literals);))"
 
 # `parameters` holds the parameter types of a function, and is None for anything else. `alias` is the target of a `using`.
 Name = namedtuple("Name", "path line namespace name parameters alias local")
@@ -19,7 +19,7 @@ Name = namedtuple("Name", "path line namespace name parameters alias local")
 
 def statements(text):
     """Yields (line, namespaces, text, body) for each statement at namespace scope. An unnamed namespace is ""."""
-    code = re.sub(NOT_CODE, lambda hit: "\n" * hit[0].count("\n"), text)
+    code = bare_code(text)
     scopes, depth, start, body = [], 0, 0, None
     for mark in re.finditer(r"[{}();]", code):
         if depth == 0 and mark[0] in "{};":

@@ -1,19 +1,12 @@
 #pragma once
 
-// Precompiled: what nearly every actor includes.
-#include <algorithm>
+// Precompiled for actors and gateway. A change of any header here rebuilds both, so it has only those that nearly every
+// unity group includes anyway. The drivers' interfaces change often, and must stay out.
+#include "actors/operations/operations.hpp"
+#include "actors/records/location.hpp"
+#include "messages/prelude.hpp"
+
 #include <caf/actor.hpp>
 #include <caf/event_based_actor.hpp>
-#include <charconv>
-#include <filesystem>
-#include <functional>
-#include <map>
-#include <memory>
-#include <nlohmann/json.hpp>
-#include <set>
-#include <string>
-#include <vector>
-
-#include "actors/messaging/ask.hpp"
-#include "actors/operations/operations.hpp"
-#include "actors/records/records.hpp"
+#include <capnp/dynamic.h>
+#include <future>

@@ -7,7 +7,7 @@ troupe_library(cli USES troupe_base troupe_client Boost::headers wslay::wslay ya
 troupe_compile_fast(troupe_cli)
 target_compile_options(troupe_cli PRIVATE -ffunction-sections -fdata-sections)
 target_link_options(troupe_cli PUBLIC -Wl,--gc-sections)
-target_precompile_headers(troupe_cli PRIVATE <nlohmann/json.hpp> <tl/expected.hpp> <charconv> <chrono> <functional> <iostream> <set>
+troupe_prelude(troupe_cli base <nlohmann/json.hpp> <tl/expected.hpp> <charconv> <chrono> <functional> <iostream> <set>
   <span> <variant>)
 
 # Most commands are over sooner than these libraries are tied together by the loader. What is found in the static ones is
@@ -30,7 +30,6 @@ endforeach()
 target_link_libraries(troupe-migrate PRIVATE troupe_flags CLI11::CLI11 $<TARGET_FILE:troupe_cli> $<TARGET_FILE:troupe_base>
   $<TARGET_FILE:troupe_messages> ${static_libraries} ${archive_static} ${expat_static} ${migrate_libraries})
 troupe_compile_fast(troupe-migrate)
-target_link_options(troupe-migrate PRIVATE -Wl,--gc-sections)
-if(NOT TROUPE_SANITIZE) # which has no static form
-  target_link_options(troupe-migrate PRIVATE -static)
-endif()
+troupe_prelude(troupe-migrate base)
+target_link_options(troupe-migrate PRIVATE -static -Wl,--gc-sections)
+troupe_without_sanitizer(troupe-migrate)

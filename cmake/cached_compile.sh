@@ -3,7 +3,19 @@
 # 200 MB again for every file that is compiled with it.
 export CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime CCACHE_PCH_EXTSUM=1
 export GLIBC_TUNABLES=glibc.malloc.hugetlb=1 # huge pages save the compiler a third of its time in the kernel
-# The old one goes first: the preprocessor would name it instead of reading the headers, and ccache would take a new one
+
+# clang's precompiled header holds absolute paths, so it is not cached. Its checksum is that of its sources, with which
+# checkouts still share the objects.
+case " $* " in *" -emit-pch "*)
+  "$@" || exit
+  for word; do
+    case $word in *.pch) tr -s ' \\' '\n' <"$word.d" | grep -v cmake_pch | xargs cat | sha1sum >"$word.sum" ;; esac
+  done
+  exit
+  ;;
+esac
+
+# The old one of g++ goes first: the preprocessor would name it instead of reading the headers, and ccache would take a new one
 # for whatever was made of the same old one before.
 # It is looked up by the headers' exact bytes, not by the preprocessor's output: g++ recognises a "#pragma once" header
 # by its content, and would read one again whose comment has changed.

@@ -12,8 +12,13 @@ set_source_files_properties(migration/wire.cpp PROPERTIES COMPILE_OPTIONS "-isys
 
 troupe_library(gateway USES troupe_actors troupe_wire CapnProto::capnp-rpc Boost::headers wslay::wslay OpenSSL::SSL re2::re2)
 troupe_compile_fast(troupe_gateway)
-troupe_prelude(troupe_gateway gateway/prelude.hpp)
-add_executable(trouped main_trouped.cpp)
-target_link_libraries(trouped PRIVATE troupe_gateway CLI11::CLI11)
+troupe_prelude(troupe_gateway actors <actors/prelude.hpp>)
+# The tests link the same object with other storage drivers.
+add_library(trouped_main OBJECT main_trouped.cpp)
+target_link_libraries(trouped_main PUBLIC troupe_gateway)
+troupe_compile_fast(trouped_main)
+troupe_prelude(trouped_main actors)
+add_executable(trouped)
+target_link_libraries(trouped PRIVATE trouped_main)
 # The loader reads every relocation at each start: packed they are 30 KB instead of 520.
-target_link_options(trouped PRIVATE -Wl,-z,pack-relative-relocs)
+target_link_options(trouped PRIVATE $<$<CONFIG:Release>:-Wl,-z,pack-relative-relocs>)

@@ -19,4 +19,17 @@ add_custom_command(
 
 troupe_library(messages USES CapnProto::capnp nlohmann_json::nlohmann_json)
 target_sources(troupe_messages PRIVATE ${schema_sources} ${schema_headers})
-set_source_files_properties(${schema_sources} PROPERTIES COMPILE_OPTIONS -O1)
+set_target_properties(troupe_messages PROPERTIES POSITION_INDEPENDENT_CODE ON) # it becomes part of the daemon's modules
+target_compile_options(troupe_messages PRIVATE -ffunction-sections -fdata-sections)
+# Helper programs link these without Cap'n Proto.
+set_source_files_properties(error.cpp json_text.cpp release.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+
+# The schemas of interfaces need the RPC library, so each is an object of its own. The others are only tables.
+foreach(schema source IN ZIP_LISTS schemas schema_sources)
+  file(STRINGS ${schema} interfaces REGEX "^ *interface ")
+  if(interfaces)
+    set_source_files_properties(${source} PROPERTIES COMPILE_OPTIONS $<$<CONFIG:Release>:-O1>)
+  else()
+    set_source_files_properties(${source} PROPERTIES UNITY_GROUP schemas)
+  endif()
+endforeach()

@@ -1,16 +1,18 @@
+# What the daemon shares with the helper programs below.
+set(shared cidr.cpp proxy_address.cpp)
+add_library(troupe_addresses STATIC ${shared})
+troupe_unite(troupe_addresses "${shared}")
+troupe_prelude(troupe_addresses base)
+target_link_libraries(troupe_addresses PUBLIC troupe_base)
+
 # libnftables is opened on demand (see firewall/nft.hpp): only its header is used here.
-troupe_library(net USES troupe_base PkgConfig::nl OpenSSL::SSL ${CMAKE_DL_LIBS})
+troupe_library(net EXCEPT ${shared} USES troupe_addresses PkgConfig::nl OpenSSL::SSL ${CMAKE_DL_LIBS})
 troupe_compile_fast(troupe_net)
-troupe_prelude(troupe_net messages/prelude.hpp)
+troupe_prelude(troupe_net base <messages/prelude.hpp>)
 target_include_directories(troupe_net SYSTEM PRIVATE ${nftables_INCLUDE_DIRS})
 
 # The forwarder of proxy devices: a process of its own for each, small.
-file(GLOB proxy_helper CONFIGURE_DEPENDS proxy/helper/*.cpp)
-add_executable(troupe-proxy proxy/main_troupe_proxy.cpp proxy_address.cpp cidr.cpp ${CMAKE_SOURCE_DIR}/messages/error.cpp
-  ${proxy_helper})
-target_link_libraries(troupe-proxy PRIVATE troupe_flags)
+troupe_helper(troupe-proxy proxy/main_troupe_proxy.cpp proxy/helper/*.cpp USES troupe_addresses)
 
 # The server of the network zones.
-file(GLOB zones_helper CONFIGURE_DEPENDS zones/helper/*.cpp)
-add_executable(troupe-dns zones/main_troupe_dns.cpp cidr.cpp ${CMAKE_SOURCE_DIR}/messages/error.cpp ${zones_helper})
-target_link_libraries(troupe-dns PRIVATE troupe_flags PkgConfig::ldns OpenSSL::Crypto)
+troupe_helper(troupe-dns zones/main_troupe_dns.cpp zones/helper/*.cpp USES troupe_addresses PkgConfig::ldns)

@@ -6,6 +6,6 @@ troupe_library(persist USES troupe_messages troupe_base lmdb::lmdb raft::raft z)
 # A target of its own: the linter needs the headers, and nothing has to be compiled for them.
 add_custom_target(persist_schemas DEPENDS ${record_headers})
 add_dependencies(troupe_persist persist_schemas)
-troupe_prelude(troupe_persist messages/prelude.hpp)
+troupe_always_optimize(troupe_persist)
 target_sources(troupe_persist PRIVATE ${record_sources})
-set_source_files_properties(${record_sources} PROPERTIES COMPILE_OPTIONS -O1 SKIP_PRECOMPILE_HEADERS ON)
+set_source_files_properties(${record_sources} PROPERTIES COMPILE_OPTIONS -O1)

@@ -1,1 +1,2 @@
 troupe_library(scheduling)
+troupe_always_optimize(troupe_scheduling)

@@ -135,8 +135,8 @@ outcome<void> limit(const resource_limits& most) {
   TRY(lower_limit(RLIMIT_CORE, 0));
   TRY(lower_limit(RLIMIT_MSGQUEUE, 0));
   TRY(lower_limit(RLIMIT_NOFILE, most.files));
-  TRY(lower_limit(RLIMIT_AS, sanitized ? RLIM_INFINITY : most.memory));
-  return lower_limit(RLIMIT_NPROC, sanitized ? RLIM_INFINITY : most.processes);
+  TRY(lower_limit(RLIMIT_AS, most.memory));
+  return lower_limit(RLIMIT_NPROC, most.processes);
 }
 
 outcome<void> drop_rights(uid_t user, gid_t group, std::initializer_list<int> kept, after_exec then,

@@ -19,12 +19,6 @@
 // The building blocks of the sandboxes around the archive helpers, qemu-img, rsync and QEMU.
 namespace troupe::confinement {
 
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-constexpr bool sanitized = true; // shadow memory needs terabytes of addresses and odd system calls
-#else
-constexpr bool sanitized = false;
-#endif
-
 constexpr uint64_t system_attributes = MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV;
 constexpr uint64_t data_attributes = MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOEXEC;
 

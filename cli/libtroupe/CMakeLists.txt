@@ -2,7 +2,9 @@
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
 
-add_library(troupe_client STATIC client.cpp event_inbox.cpp follow.cpp subscribe.cpp)
+set(sources client.cpp event_inbox.cpp follow.cpp subscribe.cpp)
+add_library(troupe_client STATIC ${sources})
+troupe_unite(troupe_client "${sources}")
 add_library(troupe::client ALIAS troupe_client)
 target_link_libraries(troupe_client PUBLIC troupe_messages CapnProto::capnp-rpc CapnProto::kj-tls OpenSSL::Crypto)
 target_compile_features(troupe_client PUBLIC cxx_std_20)

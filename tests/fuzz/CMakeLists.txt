@@ -27,7 +27,9 @@ if(TROUPE_SANITIZE MATCHES fuzzer-no-link)
   return()
 endif()
 
-troupe_compile_fast(fuzz_targets) # as the daemon is compiled, so that stack frames have the same size
+troupe_compile_fast(fuzz_targets) # as a release is compiled, so that stack frames have the same size
+troupe_always_optimize(fuzz_targets)
+troupe_unite(fuzz_targets "${parsers}")
 add_executable(fuzz_replay main_replay.cpp)
 target_link_libraries(fuzz_replay PRIVATE fuzz_targets)
 # The stack of the daemon's blocking threads. Sanitizers need more.

@@ -85,7 +85,7 @@ outcome<std::vector<unique_fd>> confine(std::vector<visible_tree> trees, tree_ac
   bool on_nfs = std::ranges::any_of(roots, [](auto& root) { return is_on_nfs(root.get()); });
   TRY(drop_rights_for(how, on_nfs ? file_identity::root : file_identity::own));
   TRY(die_with(parent));
-  if (!sanitized) TRY(allow_file_calls_only(how));
+  TRY(allow_file_calls_only(how));
   return roots;
 }
 

@@ -43,7 +43,7 @@ outcome<void> confine_converter(unique_fd source, unique_fd target, uint64_t byt
   TRY(limit({.file_size = bytes_max, .files = 256, .memory = memory_max, .processes = threads_max}));
   TRY(drop_rights(converter_user, converter_group, {}));
   TRY(die_with(parent));
-  return sanitized ? outcome<void>{} : allow_program_calls_only();
+  return allow_program_calls_only();
 }
 
 } // namespace troupe::unpack

@@ -62,7 +62,7 @@ void run_and_exit(outcome<void> (*run)(int, char**), int count, char** words, co
     result = fail(fault::too_large, out_of_memory);
   }
   if (!result) report::failed(result.error());
-  _exit(result ? 0 : 1); // a sanitizer's leak check could not run in the sandbox
+  _exit(result ? 0 : 1);
 }
 
 } // namespace troupe::unpack

@@ -1,15 +1,23 @@
+# Serves the files of an instance, in the agent and in troupe-lxc.
+set(file_service ../helper/answer.cpp ../helper/confined.cpp ../helper/file_service.cpp ../helper/sftp.cpp ../helper/tree_sync.cpp)
+add_library(troupe_file_service STATIC ${file_service})
+troupe_unite(troupe_file_service "${file_service}")
+troupe_always_optimize(troupe_file_service)
+add_dependencies(troupe_file_service troupe_messages)
+target_compile_options(troupe_file_service PRIVATE -ffunction-sections)
+target_link_libraries(troupe_file_service PUBLIC troupe_flags)
+
 # Our program inside virtual machines: static, because any Linux must run it. The tree that it serves is its own root.
 file(GLOB agent_guest CONFIGURE_DEPENDS guest/*.cpp)
-add_executable(troupe-agent ${agent_guest} line.cpp streams.cpp ../frame.cpp
-  ../helper/answer.cpp ../helper/confined.cpp ../helper/file_service.cpp ../helper/sftp.cpp ../helper/tree_sync.cpp)
+list(APPEND agent_guest line.cpp streams.cpp ../frame.cpp)
+add_executable(troupe-agent ${agent_guest})
+troupe_unite(troupe-agent "${agent_guest}")
+troupe_without_sanitizer(troupe-agent)
 add_dependencies(troupe-agent troupe_messages)
-target_link_libraries(troupe-agent PRIVATE troupe_flags $<TARGET_FILE:troupe_messages>)
+target_link_libraries(troupe-agent PRIVATE troupe_file_service $<TARGET_FILE:troupe_messages>)
 foreach(lib capnp-rpc capnp kj-async kj)
   find_library(${lib}_static lib${lib}.a REQUIRED)
   target_link_libraries(troupe-agent PRIVATE ${${lib}_static})
 endforeach()
 target_compile_options(troupe-agent PRIVATE -Os -ffunction-sections)
-target_link_options(troupe-agent PRIVATE -s -Wl,--gc-sections)
-if(NOT TROUPE_SANITIZE) # which has no static form
-  target_link_options(troupe-agent PRIVATE -static)
-endif()
+target_link_options(troupe-agent PRIVATE -s -static -Wl,--gc-sections)

@@ -70,7 +70,6 @@ outcome<void> confine(unique_fd tree, tree_use how) {
 }
 
 outcome<void> allow_manifest_calls_only() {
-  if (sanitized) return {};
   constexpr int allowed[] = {SYS_read,       SYS_write,      SYS_lseek,      SYS_close,     SYS_fcntl,
                              SYS_openat,     SYS_fstat,      SYS_newfstatat, SYS_statx,     SYS_getdents64,
                              SYS_readlinkat, SYS_llistxattr, SYS_lgetxattr,  SYS_lsetxattr, SYS_lremovexattr,
