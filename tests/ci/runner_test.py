@@ -36,7 +36,7 @@ class RunnerTest(unittest.TestCase):
 
     def add(self, name, script, properties="COST 1"):
         with (self.build / "CTestTestfile.cmake").open("a") as out:
-            out.write(f"add_test({name} /bin/sh -c [=[cd {self.build}; echo {name} >>started; {script}]=])\nset_tests_properties({name} PROPERTIES {properties})\n")
+            out.write(f"add_test({name} /bin/sh -c [=[cd {self.build}; echo {name} | tee -a started; {script}]=])\nset_tests_properties({name} PROPERTIES {properties})\n")
 
     def begin(self, *options, **variables):
         return subprocess.Popen([sys.executable, "-B", RUNNER / "run.py", self.build, *options], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
@@ -50,15 +50,18 @@ class RunnerTest(unittest.TestCase):
     def started(self):
         return (self.build / "started").read_text().split()
 
+    def await_suite(self, process):
+        while not (self.build / "waits").exists():
+            self.assertIsNone(process.poll())
+            time.sleep(0.02)
+
     def interrupt_a_run(self):
         self.add("good", "true", "COST 4")
         self.add("flaky", "test -e waits", "COST 3")
         self.add("slow", "test -e waits && exit; trap 'sleep 0.3; touch cleaned; exit 1' INT; : >waits; while :; do sleep 0.05; done", "COST 2")
         self.add("last", "true")
         process = self.begin()
-        while not (self.build / "waits").exists():
-            self.assertIsNone(process.poll())
-            time.sleep(0.02)
+        self.await_suite(process)
         self.assertEqual(self.finish(self.begin()), (1, {}))
         self.assertIn("running already", self.output)
         process.send_signal(signal.SIGINT)
@@ -73,6 +76,16 @@ class RunnerTest(unittest.TestCase):
         self.assertEqual(self.started(), ["last", "slow", "last"])
         self.assertEqual(self.finish(self.begin())[0], 0)
 
+    def test_the_suites_of_a_killed_run_end_before_the_next_run(self):
+        self.add("slow", "test -e waits && exec test -e cleaned; trap 'sleep 0.5; touch cleaned; exit 1' INT; : >waits; while :; do sleep 0.05; done")
+        process = self.begin()
+        self.await_suite(process)
+        process.kill()
+        self.finish(process)
+        while (ended := self.finish(self.begin())) == (1, {}):
+            self.assertIn("running already", self.output)
+        self.assertEqual(ended, (0, {"slow": "passed"}))
+
     def test_results_of_other_programs_do_not_count(self):
         self.interrupt_a_run()
         (self.build / "bin/trouped").touch()
@@ -86,13 +99,15 @@ class RunnerTest(unittest.TestCase):
     def test_a_suite_that_ran_no_case_has_not_passed(self):
         for name, cases in {"some": "Works Lacks", "none": "Lacks", "empty": "Empty"}.items():
             self.add(name, f"{sys.executable} cases.py --verbose {cases}")
-        self.assertEqual(self.finish(self.begin()), (1, {"some": "passed", "none": "skipped", "empty": "FAILED"}))
+        self.add("silent", ": >test-logs/silent.log")
+        self.assertEqual(self.finish(self.begin()), (1, {"some": "passed", "none": "skipped", "empty": "FAILED", "silent": "FAILED"}))
         self.assertIn("1 skipped: needs a tape drive", self.output)
+        self.assertEqual(self.finish(self.begin("--match", "none")), (1, {"none": "skipped"}))
 
     def test_a_pattern_that_selects_nothing_is_refused(self):
         self.add("good", "true")
         for pattern, error in (("typo", "no basic suite matches"), ("*good", "not a regular expression")):
-            self.assertEqual(self.finish(self.begin("--match", pattern)), (1, {}))
+            self.assertEqual(self.finish(self.begin("--match", "good", "--match", pattern)), (1, {}))
             self.assertIn(error, self.output)
 
     def test_nothing_runs_beside_a_serial_suite(self):

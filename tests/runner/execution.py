@@ -16,8 +16,9 @@ from suites import Suite
 
 
 class Execution:
-    def __init__(self, logs: pathlib.Path, slots: int) -> None:
-        self.logs, self.slots = logs, slots
+    def __init__(self, logs: pathlib.Path, slots: int, lock: int) -> None:
+        """The suites inherit the descriptor `lock`. If this process is killed, they hold it until they have cleaned up."""
+        self.logs, self.slots, self.lock = logs, slots, lock
         self.running: dict[int, tuple[Suite, subprocess.Popen[bytes], float]] = {}
         self.signalled: set[int] = set()
         self.is_interrupted = False
@@ -56,7 +57,8 @@ class Execution:
         if "ASAN_OPTIONS" in environment:  # a daemon's report would be deleted with its directory
             environment["ASAN_OPTIONS"] += f":log_path='{self.logs / suite.name}.asan'"
         with self.log_of(suite).open("wb") as log:
-            process = subprocess.Popen(suite.command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=self.logs, env=environment, start_new_session=True)
+            process = subprocess.Popen(["setpriv", "--pdeathsig", "INT", *suite.command], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                                       pass_fds=[self.lock], cwd=self.logs, env=environment, start_new_session=True)
         self.running[process.pid] = (suite, process, time.monotonic())
 
     def _await_one(self) -> tuple[Suite, Result] | None:

@@ -19,7 +19,7 @@ class Result:
 
 
 def read_result(status: int, output: str, seconds: float) -> Result:
-    """unittest exits with 0 even if it has skipped every case, or found none."""
+    """unittest exits with 0 even if it has skipped every case, or found none. A script that does not call it prints nothing."""
     if status == SKIP_STATUS:
         return Result(SKIPPED, seconds, output.strip().rpartition("\n")[2])
     if status != 0:
@@ -29,11 +29,11 @@ def read_result(status: int, output: str, seconds: float) -> Result:
         reasons = "; ".join(dict.fromkeys(re.findall(r"\bskipped ['\"](.*)['\"]$", output, re.MULTILINE)))
         has_passes = re.search(r"(^|\.\.\. )ok$", output, re.MULTILINE)
         return Result(PASSED, seconds, f"{summary[2]} skipped: {reasons}") if has_passes else Result(SKIPPED, seconds, reasons)
-    return Result(FAILED, seconds, "no case ran") if summary and summary[1] == "0" else Result(PASSED, seconds)
+    return Result(FAILED, seconds, "no case ran") if not output.strip() or (summary and summary[1] == "0") else Result(PASSED, seconds)
 
 
 class Journal:
-    """The results of an unfinished run. They count only for the same `fingerprint` of the programs and tests."""
+    """The results of an unfinished run. They count only for the same `fingerprint` of the programs and sources."""
 
     def __init__(self, file: pathlib.Path, fingerprint: str) -> None:
         self.file, self.fingerprint = file, fingerprint
@@ -44,7 +44,7 @@ class Journal:
             return
         stored = json.loads(self.file.read_text())
         if stored["fingerprint"] != self.fingerprint:
-            print("The programs or tests have changed since the interrupted run, so it starts again.")
+            print("The programs or sources have changed since the interrupted run, so it starts again.")
             return
         self.results = {name: Result(**fields) for name, fields in stored["results"].items()}
         print(f"Resuming the interrupted run, which has {len(self.results)} results. --restart discards them.")

@@ -7,12 +7,13 @@ import hashlib
 import os
 import pathlib
 import re
+import subprocess
 import sys
 import textwrap
 
 import selection
 from execution import Execution
-from results import FAILED, NOT_RUN, SKIPPED, Journal, Result, print_table, table_row
+from results import FAILED, NOT_RUN, PASSED, SKIPPED, Journal, Result, print_table, table_row
 from suites import Suite, read_suites
 
 SOURCES = pathlib.Path(__file__).resolve().parents[2]
@@ -23,7 +24,7 @@ def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=lambda path: pathlib.Path(path).resolve())
     parser.add_argument("--levels", default="basic", help="separated by commas")
-    parser.add_argument("--match", default="", help="regular expression for the names")
+    parser.add_argument("--match", action="append", help="regular expression for the names; can be repeated")
     parser.add_argument("--changed", type=pathlib.Path, help="choose as CI does, for the paths in this file")
     parser.add_argument("--slots", type=int, default=1, help="suites that run at once")
     for flag in ("--jitter", "--list", "--restart"):
@@ -36,9 +37,10 @@ def digest(facts: object) -> str:
 
 
 def fingerprint(build: pathlib.Path) -> str:
-    files = [*build.glob("bin/*"), *build.glob("ui/index.html"), *SOURCES.glob("tests/*/*.py"), *SOURCES.glob("ui/tests/*"), *SOURCES.glob("cli/python/*/*.py"),
-             *SOURCES.glob("packaging/*")]
-    return digest([(file, file.stat().st_mtime_ns) for file in sorted(files)])
+    """Tests also read the manual, sample data and scripts, so every source file counts."""
+    listed = subprocess.run(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"], cwd=SOURCES, stdout=subprocess.PIPE, text=True, check=True)
+    files = [*build.glob("bin/*"), *(SOURCES / path for path in listed.stdout.split("\0"))]
+    return digest([(file, file.stat().st_mtime_ns) for file in sorted(files) if file.is_file()])
 
 
 def open_journal(options: argparse.Namespace, chosen: list[Suite]) -> Journal:
@@ -51,17 +53,20 @@ def open_journal(options: argparse.Namespace, chosen: list[Suite]) -> Journal:
     return journal
 
 
+def matching(suites: list[Suite], levels: list[str], pattern: str) -> list[Suite]:
+    try:
+        found = [suite for suite in suites if suite.level in levels and re.search(pattern, suite.name)]
+    except re.error as problem:
+        sys.exit(f"Error: {pattern!r} is not a regular expression: {problem}")
+    return found or sys.exit(f"Error: no {' or '.join(levels)} suite matches {pattern!r}; see ./dev test --all --list")
+
+
 def choose(options: argparse.Namespace) -> tuple[list[Suite], dict[str, list[Suite]]]:
     suites = read_suites(options.build)
     if options.changed:
         return selection.for_ci(suites, options.changed.read_text().splitlines())
-    try:
-        chosen = selection.by_level(suites, set(options.levels.split(",")), options.match)
-    except re.error as problem:
-        sys.exit(f"Error: {options.match!r} is not a regular expression: {problem}")
-    if not chosen:
-        sys.exit(f"Error: no {options.levels.replace(',', ' or ')} suite matches {options.match!r}; see ./dev test --all --list")
-    return chosen, {}
+    chosen = (suite for pattern in options.match or [""] for suite in matching(suites, options.levels.split(","), pattern))
+    return selection.without_parts(list(dict.fromkeys(chosen))), {}
 
 
 def print_left_out(left_out: dict[str, list[Suite]]) -> None:
@@ -71,8 +76,7 @@ def print_left_out(left_out: dict[str, list[Suite]]) -> None:
             print(textwrap.indent(textwrap.fill(" ".join(sorted(suite.name for suite in suites)), 118), "  "))
 
 
-def run(options: argparse.Namespace, chosen: list[Suite], journal: Journal) -> None:
-    execution = Execution(journal.file.parent, options.slots)
+def run(options: argparse.Namespace, chosen: list[Suite], journal: Journal, execution: Execution) -> None:
     for suite, result in execution.run([suite for suite in chosen if suite.name not in journal.results]):
         if options.changed and suite.feature and result.verdict == SKIPPED:
             result = dataclasses.replace(result, verdict=FAILED, note=f"CI must test {suite.feature}: {result.note}")
@@ -80,6 +84,16 @@ def run(options: argparse.Namespace, chosen: list[Suite], journal: Journal) -> N
         print(f"{len(journal.results):3}/{len(chosen)} {table_row(suite.name, result)}", flush=True)
         if result.verdict == FAILED:
             print(execution.log_of(suite).read_text(errors="replace"), flush=True)
+
+
+def lock_logs(logs: pathlib.Path) -> int:
+    logs.mkdir(exist_ok=True)
+    lock = os.open(logs, os.O_RDONLY)
+    try:
+        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        sys.exit(f"Error: tests of {logs.parent} are running already, or still cleaning up")
+    return lock
 
 
 def main() -> int:
@@ -93,21 +107,18 @@ def main() -> int:
     if options.jitter:
         os.environ["TROUPE_JITTER"] = "1"
     logs = options.build / "test-logs"
-    logs.mkdir(exist_ok=True)
-    try:
-        fcntl.flock(os.open(logs, os.O_RDONLY), fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except BlockingIOError:
-        sys.exit(f"Error: the tests of {options.build} are running already")
+    execution = Execution(logs, options.slots, lock_logs(logs))
     journal = open_journal(options, chosen)
     print(f"{len(chosen)} suites{', with random delays' if options.jitter else ''}. Their output is in {logs}.", flush=True)
-    run(options, chosen, journal)
+    run(options, chosen, journal, execution)
     print_left_out(left_out)
     print_table({suite.name: journal.results.get(suite.name, Result(NOT_RUN)) for suite in chosen})
     if len(journal.results) < len(chosen):
         print("Interrupted. The same command resumes the run.")
         return INTERRUPTED_STATUS
     journal.discard()
-    return int(any(result.verdict == FAILED for result in journal.results.values()))
+    verdicts = {result.verdict for result in journal.results.values()}
+    return int(FAILED in verdicts or PASSED not in verdicts)
 
 
 if __name__ == "__main__":

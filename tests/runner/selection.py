@@ -1,7 +1,6 @@
 """Which suites a run has. The choice depends on the sources only, never on the machine or the elapsed time."""
 
 import dataclasses
-import re
 
 from suites import Suite
 
@@ -13,10 +12,6 @@ def without_parts(suites: list[Suite]) -> list[Suite]:
     """A whole suite replaces its part, also as the test of the part's feature."""
     names, features = {suite.name for suite in suites}, {suite.part_of: suite.feature for suite in suites}
     return [dataclasses.replace(suite, feature=features.get(suite.name, suite.feature)) for suite in suites if suite.part_of not in names]
-
-
-def by_level(suites: list[Suite], levels: set[str], pattern: str) -> list[Suite]:
-    return without_parts([suite for suite in suites if suite.level in levels and re.search(pattern, suite.name)])
 
 
 def for_ci(suites: list[Suite], changed: list[str]) -> tuple[list[Suite], dict[str, list[Suite]]]:
