@@ -91,6 +91,11 @@ class Lxd:
         mounted = [line.split()[4] for line in pathlib.Path("/proc/self/mountinfo").read_text().splitlines() if f" {self.dir}/" in line]
         for folder in sorted(mounted, reverse=True):
             run("umount", "-l", folder, check=False)
+        # Other tests' mount namespaces may have copied a pool's mount. Only the removal of the mount point ends those copies.
+        for pool in list(self.dir.glob("storage-pools/*")):
+            if not pool.is_symlink() and not any(pool.iterdir()):
+                pool.rmdir()
+                pool.mkdir(mode=0o711)
         backing = run("losetup", "-ln", "-O", "NAME,BACK-FILE", check=False).stdout.split("\n")
         for loop in [line.split()[0] for line in backing if f" {self.dir}/" in line]:
             run("losetup", "-d", loop, check=False)
