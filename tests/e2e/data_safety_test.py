@@ -128,13 +128,13 @@ class Storage(Guards):
         with_volume = self.daemon.get(url)["devices"]
         self.must("PUT", url, self.daemon.get(url) | {"devices": {"root": with_volume["root"]}})
         self.daemon.turn("start", name)
-        helpers = run("pgrep", "--parent", self.daemon.process.pid, "troupe-lxc").stdout.split()
-        run("kill", "-STOP", *helpers, check=False)  # so that the hot-plug waits
+        helper = int(run("pgrep", "--oldest", "--parent", self.daemon.process.pid, "troupe-lxc").stdout)
+        os.killpg(helper, signal.SIGSTOP)  # with its idle workers, so that the hot-plug waits
         try:
             plug = self.daemon.request("PUT", url, self.daemon.get(url) | {"devices": with_volume})[1]["operation"]
             self.assertIn("being attached", self.refusal("PUT", f"{VOLUMES}/plugged", {"restore": "old"}))
         finally:
-            run("kill", "-CONT", *helpers, check=False)
+            os.killpg(helper, signal.SIGCONT)
         self.assertEqual(self.daemon.get(f"{plug}/wait")["status"], "Success")
         self.assertEqual(self.daemon.exec(name, "cat", "/data/file").stdout, "changed")
 
