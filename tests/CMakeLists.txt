@@ -18,7 +18,7 @@ foreach(folder messages persist backends net runtime scheduling actors gateway c
   if(sources)
     add_executable(test_${folder} ${sources})
     troupe_unite(test_${folder} "${sources}")
-    target_link_libraries(test_${folder} PRIVATE troupe_${folder} test_main)
+    target_link_libraries(test_${folder} PRIVATE troupe_${folder} troupe_messages test_main)
     target_compile_options(test_${folder} PRIVATE $<$<CONFIG:Release>:-O0>) # compiled more often than run
     if(folder MATCHES "actors|gateway")
       troupe_prelude(test_${folder} actors <tests/support/catch.hpp> <actors/prelude.hpp>)
