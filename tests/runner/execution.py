@@ -62,8 +62,10 @@ class Execution:
         self.running[process.pid] = (suite, process, time.monotonic())
 
     def _await_one(self) -> tuple[Suite, Result] | None:
-        """None: it was interrupted, and has no result."""
+        """None: the suite was interrupted, or the process was no suite."""
         pid, status = os.wait()
+        if pid not in self.running:  # inherited from the shell, or an orphan if this is the init of a container
+            return None
         suite, process, began = self.running.pop(pid)
         process.returncode = os.waitstatus_to_exitcode(status)
         if self.is_interrupted:
