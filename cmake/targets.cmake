@@ -57,7 +57,7 @@ function(troupe_always_optimize target)
   endif()
 endfunction()
 
-# Templates take up to twice as long to compile at -O2 as at -O1 and run no faster: no hot loop lives in such a folder.
+# Templates take up to twice as long to compile at -O2 as at -O1 and run no faster: no hot loop lives in such a directory.
 function(troupe_compile_fast target)
   # g++ 12 sees writes beyond short strings there that are none.
   target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1> $<$<CXX_COMPILER_ID:GNU>:-Wno-array-bounds -Wno-stringop-overflow>)
