@@ -6,7 +6,8 @@ find_package(OpenSSL REQUIRED)
 find_package(yaml-cpp REQUIRED)
 find_package(spdlog REQUIRED)
 find_package(Catch2 REQUIRED) # 2 or 3
-find_package(Boost 1.74 REQUIRED CONFIG)
+set(Boost_USE_STATIC_LIBS ON) # a few hundred bytes, for which the packages need no dependency
+find_package(Boost 1.74 REQUIRED CONFIG COMPONENTS context)
 find_package(CLI11 2 REQUIRED)
 find_package(Protobuf REQUIRED)
 pkg_check_modules(uv REQUIRED IMPORTED_TARGET libuv)

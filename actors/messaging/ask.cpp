@@ -1,10 +1,10 @@
 #include "actors/messaging/ask.hpp"
 
 #include "runtime/actor_error.hpp"
+#include "runtime/awaited.hpp"
 
 #include <caf/detail/behavior_impl.hpp>
 #include <caf/event_based_actor.hpp>
-#include <future>
 
 namespace troupe {
 namespace {
@@ -55,11 +55,11 @@ void tell(caf::event_based_actor* self, const caf::actor& whom, letter request) 
 }
 
 response ask_and_wait(caf::actor_system& system, const caf::actor& whom, letter request) {
-  std::promise<response> answer;
-  system.spawn<caf::hidden>([&](caf::event_based_actor* self) {
-    ask_untyped(self, whom, std::move(request), [&](const response& came) { answer.set_value(came); });
+  awaited<response> answer;
+  system.spawn<caf::hidden>([whom, request = std::move(request), answer](caf::event_based_actor* self) {
+    ask_untyped(self, whom, request, answer);
   });
-  return answer.get_future().get();
+  return answer.get();
 }
 
 } // namespace troupe

@@ -54,7 +54,7 @@ void ask_for(const reply_promise<Reply>& promise, caf::event_based_actor* self, 
 /// A request whose answer matters only if it is an error, which is logged.
 void tell(caf::event_based_actor* self, const caf::actor& whom, letter request);
 
-/// For threads that may block.
+/// For a job, or a thread that may block.
 response ask_and_wait(caf::actor_system& system, const caf::actor& whom, letter request);
 
 } // namespace troupe

@@ -1,9 +1,8 @@
 #include "actors/messaging/member_calls.hpp"
 
 #include "actors/messaging/cluster_view.hpp"
+#include "runtime/awaited.hpp"
 #include "runtime/loop.hpp"
-
-#include <future>
 
 namespace troupe {
 
@@ -21,9 +20,9 @@ void call_member(caf::event_based_actor* self, const services& with, member_id w
 }
 
 outcome<member_reply> call_member_and_wait(const services& with, member_id whom, member_request what) {
-  auto result = std::make_shared<std::promise<outcome<member_reply>>>();
-  call_member(with, whom, std::move(what), [result](const outcome<member_reply>& got) { result->set_value(got); });
-  return result->get_future().get();
+  awaited<outcome<member_reply>> result;
+  call_member(with, whom, std::move(what), result);
+  return result.get();
 }
 
 void call_member_by_rest(const services& with, member_id whom, member_rest_request what,

@@ -1,7 +1,8 @@
 #include "actors/operations/pins.hpp"
 
+#include "runtime/awaited.hpp"
+
 #include <algorithm>
-#include <future>
 #include <map>
 #include <mutex>
 
@@ -165,9 +166,8 @@ void take_pins(caf::event_based_actor* self, const services& with, pin_request r
 outcome<pins_ptr> take_pins_and_wait(const services& with, pin_request request) {
   auto patience = request.patience;
   auto entry = std::make_shared<pin_entry>(with, std::move(request));
-  auto granted = std::make_shared<std::promise<void>>();
-  auto answer = granted->get_future();
-  if (entry->wait([granted] { granted->set_value(); })) answer.wait_for(patience);
+  auto granted = std::make_shared<completion>();
+  if (entry->wait([granted] { granted->complete(); })) granted->wait(patience);
   return pins_if_granted(std::move(entry));
 }
 
