@@ -63,7 +63,7 @@ int environment::open_file() {
   if (env_) return MDB_SUCCESS;
   int code = mdb_env_create(&env_);
   if (code != MDB_SUCCESS) return code;
-  mdb_env_set_maxdbs(env_, tables_max);
+  mdb_env_set_maxdbs(env_, static_cast<MDB_dbi>(all_tables().size()));
   mdb_env_set_maxreaders(env_, readers_max);
   mdb_env_set_mapsize(env_, map_bytes_);
   place_lock_file(path_);

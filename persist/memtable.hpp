@@ -2,8 +2,8 @@
 
 #include "persist/tables.hpp"
 
-#include <array>
 #include <memory>
+#include <vector>
 
 namespace troupe {
 
@@ -42,7 +42,7 @@ public:
   cursor lower_bound(table where, std::string_view from) const;
 
 private:
-  std::array<std::shared_ptr<struct memtable_node>, tables_max> roots_;
+  std::vector<std::shared_ptr<struct memtable_node>> roots_{all_tables().size()};
 };
 
 } // namespace troupe

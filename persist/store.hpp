@@ -72,8 +72,8 @@ enum class table : uint8_t {
   meta,           // single facts of this member
 };
 
-/// Resource kinds add their own tables (messages/resource_kinds.hpp).
-inline constexpr size_t tables_max = 64;
+/// Resource kinds add their own tables (messages/resource_kinds.hpp), up to the range of `table`.
+inline constexpr size_t tables_max = 256;
 
 struct write {
   table where;

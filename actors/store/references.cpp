@@ -12,6 +12,7 @@
 #include "persist/tables.hpp"
 
 #include <algorithm>
+#include <bitset>
 #include <cctype>
 #include <set>
 
@@ -118,17 +119,18 @@ references of_certificate(expander&, std::string_view, std::string_view bytes) {
   return out;
 }
 
-static_assert(tables_max <= 64);
-uint64_t set_of(const std::vector<table>& tables) {
-  uint64_t out = 0;
-  for (auto each : tables) out |= uint64_t{1} << static_cast<int>(each);
+using table_set = std::bitset<tables_max>;
+
+table_set set_of(const std::vector<table>& tables) {
+  table_set out;
+  for (auto each : tables) out.set(static_cast<size_t>(each));
   return out;
 }
-constexpr bool has(uint64_t set, table one) { return set >> static_cast<int>(one) & 1; }
+bool has(const table_set& set, table one) { return set[static_cast<size_t>(one)]; }
 
 struct naming_row {
   table what;
-  uint64_t held; // tables of which it holds records
+  table_set held; // tables of which it holds records
   reference_reader names;
 };
 
@@ -284,7 +286,7 @@ private:
       for (auto& row : inside())
         if (row.in == each.first && is_judged_here(row.what))
           if (auto good = ask_all(row.what, each.second + '/', [&](auto, auto) { return &each; }); !good) return good;
-    uint64_t tables = 0;
+    table_set tables;
     for (auto& each : gone) tables |= set_of({each.first});
     for (auto& row : names()) {
       auto named = [&](std::string_view key, std::string_view bytes) -> const place* {
@@ -292,7 +294,7 @@ private:
         auto at = std::find_if(gone.begin(), gone.end(), [&](auto& each) { return held.contains(each); });
         return at == gone.end() ? nullptr : &*at;
       };
-      if (row.held & tables)
+      if ((row.held & tables).any())
         if (auto good = ask_all(row.what, "", named); !good) return good;
     }
     return {};
