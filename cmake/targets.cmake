@@ -88,3 +88,8 @@ function(troupe_helper name)
   target_link_options(${name} PRIVATE -Wl,--gc-sections,--as-needed)
   troupe_without_sanitizer(${name})
 endfunction()
+
+# Sources that a test program replaces with its own. Each is an object by itself, which the linker then leaves out.
+function(troupe_replaceable)
+  set_source_files_properties(${ARGN} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+endfunction()

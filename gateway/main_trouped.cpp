@@ -1,46 +1,24 @@
-#include "actors/access/certificates.hpp"
-#include "actors/access/identities.hpp"
-#include "actors/archives/archives.hpp"
-#include "actors/cloud/cloud.hpp"
 #include "actors/cloud/member_share.hpp"
-#include "actors/cluster/follower.hpp"
-#include "actors/cluster/lease.hpp"
 #include "actors/cluster/members.hpp"
 #include "actors/cluster/membership.hpp"
-#include "actors/cluster/moves.hpp"
-#include "actors/cluster/news.hpp"
-#include "actors/daemon/scheduler.hpp"
-#include "actors/daemon/server.hpp"
 #include "actors/devices/hardware.hpp"
 #include "actors/events/event_log.hpp"
-#include "actors/events/sinks.hpp"
-#include "actors/images/images.hpp"
 #include "actors/instances/adoption.hpp"
 #include "actors/instances/instances.hpp"
 #include "actors/instances/lxcfs.hpp"
-#include "actors/jobs/jobs.hpp"
 #include "actors/messaging/commit.hpp"
-#include "actors/messaging/figures.hpp"
 #include "actors/messaging/pool_drivers.hpp"
 #include "actors/messaging/stall_watch.hpp"
-#include "actors/messaging/supervised_actor.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/networks/host_watch.hpp"
-#include "actors/networks/networks.hpp"
 #include "actors/operations/operations.hpp"
-#include "actors/ovn/ovn.hpp"
-#include "actors/resources/resources.hpp"
-#include "actors/storage/pools.hpp"
 #include "actors/storage/server_files.hpp"
-#include "actors/store/store.hpp"
-#include "actors/usage/usage.hpp"
 #include "backends/host/subordinate_ids.hpp"
+#include "backends/image/image_store.hpp"
 #include "backends/instance/lxc/lxc_driver.hpp"
 #include "backends/instance/lxcfs_follower.hpp"
 #include "backends/instance/qemu/qemu_driver.hpp"
 #include "gateway/acme/acme.hpp"
-#include "gateway/apply/apply.hpp"
-#include "gateway/apply/local_api.hpp"
 #include "gateway/bus_door.hpp"
 #include "gateway/cluster/cluster_door.hpp"
 #include "gateway/cluster/entering.hpp"
@@ -51,16 +29,16 @@
 #include "gateway/migration/job_peers.hpp"
 #include "gateway/migration/transfers.hpp"
 #include "gateway/rest_door.hpp"
-#include "gateway/trust/door.hpp"
+#include "gateway/supervision_tree.hpp"
 #include "gateway/trust/tls_listeners.hpp"
 #include "gateway/views/instance_view.hpp"
+#include "net/network_driver.hpp"
 #include "runtime/config.hpp"
 #include "runtime/fault_points.hpp"
 #include "runtime/limits.hpp"
 #include "runtime/memory.hpp"
 #include "runtime/notify.hpp"
 #include "runtime/state_dir.hpp"
-#include "runtime/supervisor.hpp"
 
 #include <algorithm>
 #include <atomic>
@@ -81,7 +59,7 @@ using namespace troupe;
 
 namespace {
 
-constexpr size_t blocking_threads_max = 24, download_threads_max = 16, apply_threads_max = 16;
+constexpr size_t blocking_threads_max = 24;
 
 // Actors never block, so few threads do; each more costs a wake-up for every message that goes from one to another.
 size_t actor_threads() { return std::clamp<size_t>(std::thread::hardware_concurrency() / 4, 1, 4); }
@@ -92,36 +70,6 @@ std::string host_name() {
   return name;
 }
 
-std::shared_ptr<actor_info> top_level_info(const services& with, const std::string& id, const char* parent) {
-  auto info = std::make_shared<actor_info>();
-  info->id = id;
-  info->parent = parent;
-  info->restarts = with.counted->restarts()[id];
-  return info;
-}
-
-template <caf::spawn_options Options = caf::no_spawn_options, class Behavior>
-actor_spec part(std::string id, role who, services& with, Behavior behavior) {
-  return {id, [id, who, &with, behavior](caf::event_based_actor* parent) {
-            auto info = top_level_info(with, id, who == role::store ? "root" : "parts");
-            auto started = parent->spawn<supervised_actor, Options>(
-                with.actors, info, [&with, behavior](caf::event_based_actor* self) { return behavior(self, with); });
-            with.enter(who, started);
-            with.actors->enter(info, started);
-            return started;
-          }};
-}
-
-std::function<void(const std::string&, const std::string&)> tell_of_restart(services& with) {
-  return [&with](const std::string& child, const std::string& why) {
-    with.counted->actor_restarted(child);
-    auto told = std::make_shared<batch>();
-    told->events.push_back(restart_event(child, why));
-    post(with.find(role::store), propose{*told});
-    raise_warning(with, warnings::part_restarted, "", "/1.0", child + ": " + why);
-  };
-}
-
 std::function<void(const outcome<void>&)> tell_of_disk(services& with) {
   return [&with](const outcome<void>& done) {
     if (done) return resolve_warning(with, warnings::database_stuck, "", "/1.0");
@@ -130,91 +78,20 @@ std::function<void(const outcome<void>&)> tell_of_disk(services& with) {
   };
 }
 
-/// What some parts need beside the services. It ends before the actors' system does: its work answers to actors.
+/// The sockets, and what the supervision tree needs. It ends before the actor system: its work answers to actors.
 struct equipment {
   explicit equipment(services& with)
       : listeners{with}, guests{with}, syscalls{with},
-        migrations{with}, cloud{with, std::bind_front(found_cluster, std::ref(with), std::ref(listeners))}, api{with} {}
-
-  blocking_pool sink_threads{sinks_max}, download_threads{download_threads_max};
+        migrations{with}, tree{with,
+                               {[this, &with](auto* self) { return doors(self, with, listeners, guests, migrations); },
+                                [this, &with](auto* self) { return acme_actor(self, with, listeners); },
+                                std::bind_front(found_cluster, std::ref(with), std::ref(listeners))}} {}
   tls_listeners listeners;
   guest_door guests;
   syscall_door syscalls;
   transfers migrations;
-  blocking_pool cluster_threads{moves_max}, lease_threads{2};
-  attached_ports ovn_ports;
-  cloud::cloud_host cloud;
-  job_host jobs;
-  local_api api;
-  blocking_pool apply_threads{apply_threads_max};
+  supervision_tree tree;
 };
-
-supervisor_spec parts(services& with, equipment& has) {
-  supervisor_spec all;
-  all.name = "parts";
-  all.on_failure = strategy::one_for_one;
-  all.on_restart = tell_of_restart(with);
-  all.children = {
-      part("events", role::events, with, event_log),
-      part("pools", role::pools, with, pools),
-      part("archives", role::archives, with, archives),
-      part("networks", role::networks, with, networks),
-      part("ovn", role::ovn, with, [&has](auto* self, services& known) { return ovn(self, known, has.ovn_ports); }),
-      part("images", role::images, with,
-           [&has](auto* self, services& known) { return images(self, known, has.download_threads); }),
-      part("resources", role::resources, with, resources),
-      part("server", role::server, with, server),
-      part("certificates", role::certificates, with, certificates),
-      part("identities", role::identities, with, identities),
-      part("doors", role::doors, with,
-           [&has](auto* self, services& known) {
-             return doors(self, known, has.listeners, has.guests, has.migrations);
-           }),
-      part("instances", role::instances, with, instances),
-      part("moves", role::moves, with,
-           [&has](auto* self, services& known) { return moves(self, known, has.cluster_threads); }),
-      part("lease", role::lease, with,
-           [&has](auto* self, services& known) { return lease(self, known, has.lease_threads); }),
-      part("apply", role::apply, with,
-           [&has](auto* self, services& known) { return apply_actor(self, known, has.api, has.apply_threads); }),
-      part("operations", role::operations, with, operations),
-      part("scheduler", role::scheduler, with,
-           [&has](auto* self, services& known) {
-             return scheduler(self, known, job_scheduling(self, known, has.jobs));
-           }),
-      part("sinks", role::sinks, with,
-           [&has](auto* self, services& known) { return sinks(self, known, has.sink_threads); }),
-      part("members", role::members, with, members),
-      part("news", role::news, with, news),
-      part("follower", role::follower, with,
-           [&has](auto* self, services& known) { return follower(self, known, has.download_threads); }),
-      part("cloud", role::cloud, with, [&has](auto* self, services&) { return cloud_actor(self, has.cloud); }),
-      part("usage", role::usage, with, usage_actor),
-      part("acme", role::acme, with,
-           [&has](auto* self, services& known) { return acme_actor(self, known, has.listeners); }),
-      part("rest_door", role::rest_door, with, door),
-      part("bus_door", role::bus_door, with, door),
-  };
-  return all;
-}
-
-// A change may be on its way to the store from any part: if it fails, all begin anew with what is on disk.
-supervisor_spec tree(services& with, equipment& has) {
-  supervisor_spec root;
-  root.name = "root";
-  root.on_failure = strategy::rest_for_one;
-  root.on_restart = tell_of_restart(with);
-  root.children = {
-      part<caf::detached>("store", role::store, with, store_actor), // commits block: a thread of its own
-      {"parts",
-       [&with, &has](caf::event_based_actor* parent) {
-         auto started = spawn_supervisor(parent, parts(with, has));
-         with.actors->enter(top_level_info(with, "parts", "root"), started);
-         return started;
-       }},
-  };
-  return root;
-}
 
 // Returns when every part can be asked for: nobody is let in before.
 void wait_for_the_parts(caf::actor_system& system, const caf::actor& root) {
@@ -226,31 +103,6 @@ void wait_for_the_parts(caf::actor_system& system, const caf::actor& root) {
     return found;
   };
   if (auto all = find(root, "parts")) find(all, "bus_door");
-}
-
-// A new database gets what every LXD server has from the start.
-outcome<void> make_first_records(store& db) {
-  if (db.read().get(table::projects, "default")) return {};
-  batch first;
-  first.writes.push_back(
-      put(table::projects, "default", message<schema::ProjectSpec>::make([](schema::ProjectSpec::Builder p) {
-            p.setName("default");
-            p.setDescription("Default LXD project");
-            config_map features{{"features.images", "true"},
-                                {"features.networks", "true"},
-                                {"features.profiles", "true"},
-                                {"features.storage.volumes", "true"}};
-            fill(p.initConfig(static_cast<unsigned>(features.size())), features);
-          })));
-  first.writes.push_back(
-      put(table::profiles, "default/default", message<schema::ProfileSpec>::make([](schema::ProfileSpec::Builder p) {
-            p.setName("default");
-            p.setProject("default");
-            p.setDescription("Default LXD profile");
-          })));
-  auto done = db.commit(std::span{&first, 1});
-  if (!done.front()) return tl::unexpected{done.front().error()};
-  return {};
 }
 
 void stop_instances(services& with) {
@@ -270,9 +122,9 @@ void wait_for_the_end(const sigset_t& signals, equipment& has, services& with) {
   if (number == SIGPWR) {
     log().info("The host is shutting down: stopping instances");
     stop_instances(with);
-    return cloud::stop_services_with_host(has.cloud);
+    return cloud::stop_services_with_host(has.tree.cloud);
   }
-  has.cloud.stop();
+  has.tree.cloud.stop();
   log().info("Signal {}: stopping; instances keep running", number);
 }
 
@@ -340,14 +192,13 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   release_unused_hardware(with.dir, *containers, *machines);
 
   equipment has{with};
-  if (config.clear_host) has.cloud.stop();
-  if (config.clear_host) has.api.close();
-  has.jobs.is_stopping = config.clear_host;
+  if (config.clear_host) has.tree.cloud.stop();
+  if (config.clear_host) has.tree.api.close();
+  has.tree.jobs.is_stopping = config.clear_host;
   auto cluster = config.clear_host
                      ? nullptr
-                     : cluster_door::open(with, has.cluster_threads, [&with] { return measure_running(with); });
-  auto root = spawn_supervisor(system, tree(with, has));
-  with.actors->enter(top_level_info(with, "root", ""), root);
+                     : cluster_door::open(with, has.tree.cluster_threads, [&with] { return measure_running(with); });
+  auto root = has.tree.start();
   std::atomic<bool> gave_up = false; // it fails too often to go on: better a new process than half a daemon
   root->attach_functor([&gave_up](const caf::error& why) {
     if (why == caf::exit_reason::user_shutdown) return;
@@ -372,8 +223,8 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
     auto& door = rest.emplace(with, has.listeners, has.migrations);
     bus_door bus{door.context(), [&door](const std::string& user, int64_t until) { door.trusts(user, until); }};
     has.guests.open_for_running(!found.unknown.empty());
-    door.open(has.api);
-    has.jobs.peers = &peers.emplace(door.context());
+    door.open(has.tree.api);
+    has.tree.jobs.peers = &peers.emplace(door.context());
     listening = bus.listen(with.dir.bus_socket);
     if (listening) has.listeners.apply();
     if (listening) listening = door.listen(with.dir.unix_socket);
@@ -392,8 +243,8 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
       notify_stopping();
       if (with.cluster->now().self != 0) ask_and_wait(system, with.find(role::members), give_up_vote{});
     }
-    has.jobs.is_stopping = true;
-    has.api.close();
+    has.tree.jobs.is_stopping = true;
+    has.tree.api.close();
     door.stop_listening();
     cluster->close();
     bus.stop_listening();
@@ -409,10 +260,10 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   with.forget_all(); // the directory's handles keep dead actors, and the store's thread, in memory
   root = nullptr;
   system.await_all_actors_done();
-  has.cloud.stop();
-  has.cloud.threads.finish();
-  has.jobs.threads.finish();
-  has.apply_threads.finish();
+  has.tree.cloud.stop();
+  has.tree.cloud.threads.finish();
+  has.tree.jobs.threads.finish();
+  has.tree.apply_threads.finish();
   with.pools->finish();
   blocking.finish(); // its work uses the services, and would keep the mounts of clear_host busy
   auto ended = config.clear_host && !gave_up ? clear_host(with) : listening;

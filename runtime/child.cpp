@@ -131,7 +131,7 @@ outcome<std::unique_ptr<child>> spawn(loop& on, const child_spec& spec, std::fun
 }
 
 outcome<std::unique_ptr<child>> adopt(loop& on, pid_t pid, uint64_t start_time, std::function<void()> ended) {
-  unique_fd pidfd{static_cast<int>(::syscall(SYS_pidfd_open, pid, 0))};
+  auto pidfd = open_pidfd(pid);
   // The start time is read after the pidfd is open: what it names had this pid then, and still has it now.
   if (!pidfd || start_time == 0 || process_start_time(pid) != start_time || has_ended(pidfd.get()))
     return fail(fault::not_found, "The process " + std::to_string(pid) + " no longer exists");
@@ -139,6 +139,8 @@ outcome<std::unique_ptr<child>> adopt(loop& on, pid_t pid, uint64_t start_time, 
                  if (call) call();
                }));
 }
+
+unique_fd open_pidfd(pid_t pid) { return unique_fd{static_cast<int>(::syscall(SYS_pidfd_open, pid, 0))}; }
 
 uint64_t process_start_time(pid_t pid) {
   unique_fd stat{::open(("/proc/" + std::to_string(pid) + "/stat").c_str(), O_RDONLY | O_CLOEXEC)};

@@ -48,6 +48,9 @@ outcome<std::unique_ptr<child>> spawn(loop& on, const child_spec& spec, std::fun
 /// (`start_time`: field 22 of /proc/PID/stat).
 outcome<std::unique_ptr<child>> adopt(loop& on, pid_t pid, uint64_t start_time, std::function<void()> ended);
 
+/// Becomes readable when the process ends. Invalid if there is no such process.
+unique_fd open_pidfd(pid_t pid);
+
 /// Field 22 of /proc/PID/stat, 0 when there is no such process.
 uint64_t process_start_time(pid_t pid);
 

@@ -42,4 +42,14 @@ bool handles_signal(pid_t pid, int signal) {
   return (handled >> (signal - 1) & 1) != 0;
 }
 
+const std::string& boot_id() {
+  static const std::string id = [] {
+    std::ifstream in{"/proc/sys/kernel/random/boot_id"};
+    std::string text;
+    std::getline(in, text);
+    return text;
+  }();
+  return id;
+}
+
 } // namespace troupe

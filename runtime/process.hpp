@@ -14,4 +14,7 @@ pid_t find_process(const std::vector<std::string>& command);
 /// Whether the process catches or blocks the signal. True if it has ended.
 bool handles_signal(pid_t pid, int signal);
 
+/// The host's boot: processes of another one are gone.
+const std::string& boot_id();
+
 } // namespace troupe

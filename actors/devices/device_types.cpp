@@ -1,8 +1,8 @@
 #include "actors/devices/host_device.hpp"
+#include "runtime/child.hpp"
 
 #include <csignal>
 #include <poll.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 namespace troupe {
@@ -85,7 +85,7 @@ std::optional<disk_limit> device_type::io_limit(const host_device&) const { retu
 
 void end_forwarder(const forwarder_ptr& process) {
   constexpr int wait_ms = 5000;
-  unique_fd pidfd{static_cast<int>(syscall(SYS_pidfd_open, process->pid(), 0))};
+  auto pidfd = open_pidfd(process->pid());
   process->signal(SIGTERM);
   pollfd end{pidfd.get(), POLLIN, 0};
   if (pidfd) poll(&end, 1, wait_ms);

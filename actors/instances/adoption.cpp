@@ -9,6 +9,7 @@
 #include "backends/instance/id_maps.hpp"
 #include "backends/instance/lxc/cgroup_tree.hpp"
 #include "backends/instance/lxc/proc_facts.hpp"
+#include "runtime/process.hpp"
 
 #include <algorithm>
 #include <filesystem>

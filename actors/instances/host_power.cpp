@@ -16,6 +16,7 @@
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
 #include "runtime/base/text.hpp"
+#include "runtime/process.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <net/if.h>

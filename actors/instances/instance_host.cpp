@@ -13,7 +13,6 @@
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
-#include <sys/syscall.h>
 
 namespace troupe {
 namespace {
@@ -174,8 +173,8 @@ void on_leader_ended(const instance_ptr& me, uint64_t life) {
         alive->leader = (*found)->leader;
         alive->monitor = (*found)->monitor;
         alive->monitor_start = (*found)->monitor_start;
-        alive->leader_pidfd.reset(static_cast<int>(syscall(SYS_pidfd_open, alive->leader, 0)));
-        alive->monitor_pidfd.reset(static_cast<int>(syscall(SYS_pidfd_open, alive->monitor, 0)));
+        alive->leader_pidfd = open_pidfd(alive->leader);
+        alive->monitor_pidfd = open_pidfd(alive->monitor);
         return alive;
       },
       [me, life](found_ptr found) {
@@ -241,8 +240,8 @@ void restore(const instance_ptr& me, const status_record& recorded) {
   alive.monitor = monitor;
   alive.monitor_start = started;
   if (monitor > 0) {
-    alive.monitor_pidfd.reset(static_cast<int>(syscall(SYS_pidfd_open, monitor, 0)));
-    alive.leader_pidfd.reset(static_cast<int>(syscall(SYS_pidfd_open, leader, 0)));
+    alive.monitor_pidfd = open_pidfd(monitor);
+    alive.leader_pidfd = open_pidfd(leader);
   }
   me->now = state;
   if (monitor > 0 && alive.monitor_pidfd && process_start_time(monitor) == started) {

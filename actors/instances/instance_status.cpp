@@ -3,6 +3,7 @@
 #include "actors/instances/instance_waves.hpp"
 #include "actors/messaging/commit.hpp"
 #include "runtime/base/text.hpp"
+#include "runtime/process.hpp"
 
 #include <caf/event_based_actor.hpp>
 

@@ -8,10 +8,10 @@
 #include "actors/instances/pool_change.hpp"
 #include "actors/messaging/ask.hpp"
 #include "messages/try.hpp"
+#include "runtime/child.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <poll.h>
-#include <sys/syscall.h>
 
 namespace troupe {
 namespace {
@@ -110,7 +110,7 @@ outcome<bool> end_what_is_not_recorded(instance_driver& driver, const std::strin
       return status.getMonitor() == (*found)->monitor && status.getMonitorStart() == (*found)->monitor_start;
     });
     if (known) return false;
-    unique_fd monitor{static_cast<int>(syscall(SYS_pidfd_open, (*found)->monitor, 0))};
+    auto monitor = open_pidfd((*found)->monitor);
     TRY(driver.kill(key, (*found)->leader));
     pollfd end{monitor.get(), POLLIN, 0};
     if (monitor && poll(&end, 1, 10'000) != 1) TRY(driver.end_by_force(key, **found));

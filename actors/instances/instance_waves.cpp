@@ -5,8 +5,8 @@
 #include "actors/records/expander.hpp"
 #include "actors/records/location.hpp"
 #include "messages/far_time.hpp"
+#include "runtime/process.hpp"
 
-#include <fstream>
 #include <functional>
 #include <map>
 
@@ -67,16 +67,6 @@ std::vector<wave> waves_to_stop(const snapshot& records) {
         key, number(config, "boot.host_shutdown_timeout", stop_seconds));
   });
   return in_order(std::move(all));
-}
-
-const std::string& boot_id() {
-  static const std::string id = [] {
-    std::ifstream in{"/proc/sys/kernel/random/boot_id"};
-    std::string text;
-    std::getline(in, text);
-    return text;
-  }();
-  return id;
 }
 
 std::set<std::string> cut_off(const snapshot& records) {

@@ -22,8 +22,6 @@ std::vector<wave> waves_to_start(const snapshot& records, const std::set<std::st
 /// Who runs, in the order in which they stop when the host goes down.
 std::vector<wave> waves_to_stop(const snapshot& records);
 
-/// The host's boot: processes of another one are gone.
-const std::string& boot_id();
 /// Those that ran when the host went down without a word.
 std::set<std::string> cut_off(const snapshot& records);
 

@@ -1,6 +1,7 @@
 #include "actors/messaging/member_requests.hpp"
 
 #include "messages/config_map.hpp"
+#include "persist/replication/log.hpp"
 
 #include <algorithm>
 
@@ -42,6 +43,22 @@ void fill(schema::InstanceMove::Caller::Builder into, const principal& who) {
     if (level == who.level) into.setLevel(std::string{name});
   fill(into.initProjects(static_cast<unsigned>(who.projects.size())), who.projects);
   fill(into.initGroups(static_cast<unsigned>(who.groups.size())), who.groups);
+}
+
+message<schema::MemberCall> call_of(const snapshot& records, const member_request& what) {
+  return message<schema::MemberCall>::make([&](schema::MemberCall::Builder call) {
+    what.body.read([&](auto request) { call.setRequest(request); });
+    call.setProject(what.head->project);
+    fill(call.initCaller(), what.head->who);
+    call.setUid(what.head->who.uid);
+    call.setParent(what.head->parent);
+    call.setApplied(replication::read_applied(records));
+  });
+}
+
+outcome<member_reply> reply_in(schema::MemberResult::Reader result) {
+  if (result.isReply()) return copy_of<schema::MemberReply>(result.getReply());
+  return fail(static_cast<fault>(result.getFailure().getCode()), text(result.getFailure().getMessage()));
 }
 
 } // namespace troupe

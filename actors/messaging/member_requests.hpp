@@ -29,6 +29,10 @@ member_request cancel_request(const std::string& operation);
 /// The id of the operation that the request has begun.
 std::string operation_in(const member_reply& reply);
 
+/// The request as it is sent, and the reply or refusal in what comes back.
+message<schema::MemberCall> call_of(const snapshot& records, const member_request& what);
+outcome<member_reply> reply_in(schema::MemberResult::Reader result);
+
 /// The result has no permissions of its groups yet; see `give_rights`.
 principal principal_of(schema::InstanceMove::Caller::Reader caller);
 void fill(schema::InstanceMove::Caller::Builder into, const principal& who);

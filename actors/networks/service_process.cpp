@@ -1,5 +1,6 @@
 #include "actors/networks/service_process.hpp"
 
+#include "runtime/child.hpp"
 #include "runtime/log.hpp"
 #include "runtime/process.hpp"
 
@@ -7,7 +8,6 @@
 #include <filesystem>
 #include <fstream>
 #include <poll.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 namespace troupe {
@@ -62,7 +62,7 @@ written_down find_running(loop& io, const std::string& note, const command_line&
 
 void end_and_wait(const process& which) {
   if (!which) return;
-  unique_fd pidfd{static_cast<int>(syscall(SYS_pidfd_open, which->pid(), 0))};
+  auto pidfd = open_pidfd(which->pid());
   which->signal(SIGTERM);
   pollfd end{pidfd.get(), POLLIN, 0};
   if (!pidfd || poll(&end, 1, end_wait_ms) != 0) return;

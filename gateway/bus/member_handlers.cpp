@@ -11,7 +11,6 @@
 #include "gateway/bus/ask.hpp"
 #include "gateway/cluster/management.hpp"
 #include "gateway/cluster/rest_equivalents.hpp"
-#include "gateway/migration/beginning.hpp"
 #include "gateway/rest/shared_collection.hpp"
 #include "gateway/trust/trust.hpp"
 #include "gateway/views/instance_view.hpp"
@@ -26,18 +25,18 @@ using asked_kind = schema::MemberRequest::Which;
 
 /// One request while it is carried out. Its functions run on any thread, and call `then` once.
 struct served_request {
-  door_context& context;
+  services& with;
+  migration_streams streams;
   std::shared_ptr<const header> head;
   member_id sender;
   std::string name, pool;
   member_then then;
 
-  services& with() const { return context.with; }
   void refuse(const error& why) const { then(tl::unexpected{why}); }
 
   template <class Reply, class Use>
   void ask(role whom, question<Reply> request, Use use) const {
-    ask_through<Reply>(role::bus_door, with(), whom, std::move(use), std::move(request));
+    ask_through<Reply>(role::bus_door, with, whom, std::move(use), std::move(request));
   }
 
   void complete(role whom, question<void> request) const {
@@ -45,7 +44,7 @@ struct served_request {
   }
 
   void on_blocking_thread(std::function<outcome<member_reply>()> work) const {
-    if (!with().blocking.submit([then = then, work = std::move(work)] { then(work()); }))
+    if (!with.blocking.submit([then = then, work = std::move(work)] { then(work()); }))
       refuse({fault::busy, "The server is overloaded; try again"});
   }
 
@@ -94,7 +93,7 @@ struct served_request {
   }
 
   void tell_if_running() const {
-    on_blocking_thread([&with = with(), key = in_project(head->project, name)]() -> outcome<member_reply> {
+    on_blocking_thread([&with = with, key = in_project(head->project, name)]() -> outcome<member_reply> {
       auto records = with.db.read();
       auto spec = load<schema::InstanceSpec>(records, table::instances, key);
       if (!spec) return fail(fault::not_found, "Instance not found");
@@ -106,7 +105,7 @@ struct served_request {
   }
 
   void tell_health() const {
-    cluster_management{role::bus_door, with(), head}.health([then = then](const auto& health) {
+    cluster_management{role::bus_door, with, head}.health([then = then](const auto& health) {
       then(health.map([](const message<schema::ClusterHealth>& seen) {
         return member_reply::make([&](auto reply) { seen.read([&](auto whole) { reply.setHealth(whole); }); });
       }));
@@ -131,8 +130,8 @@ struct served_request {
   }
 
   void begin_receiving(role whom, letter request, const coming& from) const {
-    begin(whom, std::move(request), [&context = context, who = head->who, from](const operation_record& begun) {
-      return receive(context, who, begun, from);
+    begin(whom, std::move(request), [receive = streams.receive, who = head->who, from](const operation_record& begun) {
+      return receive(who, begun, from);
     });
   }
 
@@ -148,11 +147,11 @@ struct served_request {
   }
 
   void begin_sending(const outcome<sending>& what) const {
-    auto out = what.and_then([&](const sending& wanted) { return gather(with(), wanted); });
+    auto out = what.and_then([&](const sending& wanted) { return gather(with, wanted); });
     if (!out) return refuse(out.error());
-    begin(role::operations, operation_of(with(), head, *what),
-          [&context = context, who = head->who, what = *what, out = std::make_shared<outgoing>(std::move(*out))](
-              const operation_record& begun) { return send(context, who, begun, what, *out); });
+    begin(role::operations, operation_of(with, head, *what),
+          [send = streams.send, who = head->who, what = *what, out = std::make_shared<outgoing>(std::move(*out))](
+              const operation_record& begun) { return send(who, begun, what, *out); });
   }
 
   static outcome<member_reply> as_reply(const outcome<void>& done) {
@@ -172,7 +171,7 @@ struct served_request {
       case asked_kind::CATCH_UP:
         return complete(role::follower, letter{catch_up{text(request.getCatchUp())}});
       case asked_kind::RECOVER_VOLUMES:
-        return on_blocking_thread([&with = with(), by = head] { return as_reply(recover_all(with, {}, by)); });
+        return on_blocking_thread([&with = with, by = head] { return as_reply(recover_all(with, {}, by)); });
       case asked_kind::HAND_OVER_VOTE:
         return complete(role::members, letter{relieve_member{sender}});
       case asked_kind::HEALTH:
@@ -201,7 +200,7 @@ struct served_request {
         return begin_sending(sending_of(*head, name, request.getSendInstance()));
       case asked_kind::SEND_VOLUME: {
         auto volume = request.getSendVolume();
-        return begin_sending(sending_of(with(), *head, pool, name, text(volume.getSnapshot()), volume.getPost()));
+        return begin_sending(sending_of(with, *head, pool, name, text(volume.getSnapshot()), volume.getPost()));
       }
     }
   }
@@ -244,19 +243,25 @@ message<schema::MemberResult> result_of(const snapshot& records, asked_kind aske
 
 } // namespace
 
-kj::Promise<message<schema::MemberResult>> serve_member_call(const session_ptr& of, schema::MemberCall::Reader call) {
+void serve_member_call(services& with, const migration_streams& streams, member_id sender,
+                       schema::MemberCall::Reader call,
+                       const std::function<void(message<schema::MemberResult>)>& answer) {
   auto request = call.getRequest();
-  auto& with = of->context.with;
-  return answered_by<message<schema::MemberResult>>([&](auto answer) {
-    auto then = [&with, answer, asked = request.which()](const outcome<member_reply>& reply) {
-      answer(result_of(with.db.read(), asked, reply));
-    };
-    auto head = header_in(with.db.read(), call);
-    if (auto allowed = authorize_request(with.db.read(), *head, request); !allowed)
-      return then(tl::unexpected{allowed.error()});
-    served_request{of->context, head, of->member, text(request.getName()), text(request.getPool()), then}.carry_out(
-        request);
-  });
+  auto then = [&with, answer, asked = request.which()](const outcome<member_reply>& reply) {
+    answer(result_of(with.db.read(), asked, reply));
+  };
+  auto head = header_in(with.db.read(), call);
+  if (auto allowed = authorize_request(with.db.read(), *head, request); !allowed)
+    return then(tl::unexpected{allowed.error()});
+  served_request{with, streams, head, sender, text(request.getName()), text(request.getPool()), then}.carry_out(
+      request);
+}
+
+kj::Promise<message<schema::MemberResult>> serve_member_call(const session_ptr& of, schema::MemberCall::Reader call) {
+  migration_streams streams{[&context = of->context](auto&... rest) { return send(context, rest...); },
+                            [&context = of->context](auto&... rest) { return receive(context, rest...); }};
+  return answered_by<message<schema::MemberResult>>(
+      [&](auto answer) { serve_member_call(of->context.with, streams, of->member, call, answer); });
 }
 
 } // namespace troupe::on_bus

@@ -1,11 +1,24 @@
 #pragma once
 
+#include "actors/records/members.hpp"
 #include "gateway/bus/place.hpp"
+#include "gateway/migration/beginning.hpp"
 #include "messages/member_calls.capnp.h"
 
 namespace troupe::on_bus {
 
-/// Authorizes and carries out the typed request of a cluster member. A refusal is part of the result.
+/// `send` and `receive` of gateway/migration/beginning.hpp.
+struct migration_streams {
+  std::function<migration_secrets(const principal&, const operation_record&, const sending&, const outgoing&)> send;
+  std::function<migration_secrets(const principal&, const operation_record&, const coming&)> receive;
+};
+
+/// Authorizes and carries out the typed request of a cluster member. A refusal is part of the result. `answer` runs on
+/// any thread.
+void serve_member_call(services& with, const migration_streams& streams, member_id sender,
+                       schema::MemberCall::Reader call,
+                       const std::function<void(message<schema::MemberResult>)>& answer);
+/// The same for a call on the bus.
 kj::Promise<message<schema::MemberResult>> serve_member_call(const session_ptr& of, schema::MemberCall::Reader call);
 
 } // namespace troupe::on_bus

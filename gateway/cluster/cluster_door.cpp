@@ -1,5 +1,6 @@
 #include "gateway/cluster/cluster_door.hpp"
 
+#include "actors/messaging/member_requests.hpp"
 #include "gateway/cluster/member_answers.hpp"
 #include "gateway/cluster/member_headers.hpp"
 #include "gateway/cluster/rest_equivalents.hpp"
@@ -31,22 +32,6 @@ outgoing_request passed_on(http_request& request) {
   std::erase_if(out.headers, [](auto& one) { return stays_here(one.first); });
   if (has_token(request.header("Connection"), "upgrade")) out.headers.emplace_back("Connection", "Upgrade");
   return out;
-}
-
-message<schema::MemberCall> call_of(const snapshot& records, const member_request& what) {
-  return message<schema::MemberCall>::make([&](schema::MemberCall::Builder call) {
-    what.body.read([&](auto request) { call.setRequest(request); });
-    call.setProject(what.head->project);
-    fill(call.initCaller(), what.head->who);
-    call.setUid(what.head->who.uid);
-    call.setParent(what.head->parent);
-    call.setApplied(replication::read_applied(records));
-  });
-}
-
-outcome<member_reply> reply_in(schema::MemberResult::Reader result) {
-  if (result.isReply()) return copy_of<schema::MemberReply>(result.getReply());
-  return fail(static_cast<fault>(result.getFailure().getCode()), text(result.getFailure().getMessage()));
 }
 
 } // namespace
