@@ -53,6 +53,18 @@ target_link_libraries(test_backends PRIVATE loop_volumes)
 add_executable(trouped_with_loops)
 target_link_libraries(trouped_with_loops PRIVATE loop_volumes trouped_main)
 
+# It replaces functions of libc, as the sanitizers do.
+if(NOT TROUPE_SANITIZE)
+  file(GLOB sources CONFIGURE_DEPENDS sim/*.cpp)
+  add_executable(simulation ${sources})
+  troupe_unite(simulation "${sources}")
+  target_link_libraries(simulation PRIVATE troupe_gateway)
+  troupe_compile_fast(simulation)
+  troupe_prelude(simulation actors <actors/prelude.hpp>)
+  troupe_test(simulation 1800 /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/sim/run.py --program $<TARGET_FILE:simulation>)
+  set_tests_properties(simulation PROPERTIES COST 300)
+endif()
+
 set_tests_properties(backends PROPERTIES COST 240)
 set_tests_properties(actors gateway persist PROPERTIES COST 100)
 troupe_test(acl_rule_sets 3600 $<TARGET_FILE:test_net> "nftables agrees with the ACL evaluator")

@@ -1,0 +1,97 @@
+#include "tests/sim/guests.hpp"
+
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
+#include "runtime/child.hpp"
+#include "runtime/fiber.hpp"
+#include "tests/support/no_driver.hpp"
+
+#include <fcntl.h>
+#include <utility>
+
+namespace troupe::sim {
+namespace {
+
+struct guest_history {
+  std::string last_write, runs_on;
+};
+std::map<std::string, guest_history> guests_by_tag;
+
+void write_as_guest(const std::string& tag, const unique_fd& file) {
+  auto line = tag + '@' + std::to_string(now() / 1ms) + ' ';
+  require(write_all(file.get(), line, "the guest's file"));
+  guests_by_tag[tag].last_write = line;
+}
+
+class guest_driver final : public no_driver {
+public:
+  explicit guest_driver(host& on) : on_{on} {}
+
+  outcome<boot_result> start(const boot_plan& plan) override {
+    TRY(driver_call("start " + plan.key));
+    if (on_.find_process(plan.key) != 0) return fail(fault::wrong_state, "The instance is already running");
+    auto file = std::make_shared<unique_fd>(::open(data_file(plan.root).c_str(), O_WRONLY | O_CREAT | O_APPEND, 0600));
+    if (!*file) return fail_errno(errno, "Cannot mount the root volume");
+    std::string tag{get(plan.config, tag_key)};
+    auto other = std::exchange(guests_by_tag[tag].runs_on, on_.name);
+    require(other.empty(), "Two writers: " + plan.key + " starts on " + on_.name + " while it runs on " + other);
+    require_last_write(tag, plan.root);
+    write_as_guest(tag, *file);
+    auto pid = on_.start_process(plan.key, [tag, file, key = plan.key] {
+      note("the guest " + key + " ends on " + std::exchange(guests_by_tag[tag].runs_on, ""));
+      write_as_guest(tag, *file);
+    });
+    boot_result alive{pid, pid, process_start_time(pid), open_pidfd(pid), open_pidfd(pid)};
+    wait_for(latency(50ms, 1s));
+    return alive;
+  }
+
+  outcome<std::optional<instance_found>> find(const std::string& key) override {
+    auto pid = on_.find_process(key);
+    return pid == 0 ? std::nullopt : std::optional{instance_found{pid, pid, process_start_time(pid)}};
+  }
+
+  outcome<void> request_stop(const std::string& key, pid_t leader) override {
+    TRY(driver_call("stop " + key));
+    schedule(nullptr, latency(200ms, 3s), [&on = on_, leader] { on.end_process(leader); });
+    return {};
+  }
+
+  outcome<void> kill(const std::string& key, pid_t) override {
+    wait_for(latency(5ms, 200ms));
+    sweep(key);
+    return {};
+  }
+
+  std::vector<pid_t> sweep(const std::string& key) override {
+    on_.end_process(on_.find_process(key));
+    return {};
+  }
+
+  outcome<void> freeze(const std::string& key) override { return driver_call("freeze " + key); }
+  outcome<void> unfreeze(const std::string&) override { return {}; }
+
+private:
+  host& on_;
+};
+
+} // namespace
+
+std::string data_file(const root_mount& volume) { return volume.path + "/data"; }
+
+std::unique_ptr<instance_driver> make_guest_driver(host& on) { return std::make_unique<guest_driver>(on); }
+
+void require_last_write(const std::string& tag, const root_mount& volume) {
+  auto found = read_whole_file(data_file(volume)).value_or("");
+  auto& wanted = guests_by_tag[tag].last_write;
+  require(found.ends_with(wanted), "Lost data: " + volume.path + " has \"" + found + "\" without " + wanted);
+}
+
+outcome<void> driver_call(std::string_view what) {
+  if (fiber::current()) wait_for(latency(10ms, 500ms));
+  bool fails = current_host().drivers_fail && one_in(3);
+  note("driver: " + std::string{what} + (fails ? " fails" : ""));
+  return fails ? fail(fault::backend_failed, "Simulated failure of: " + std::string{what}) : outcome<void>{};
+}
+
+} // namespace troupe::sim

@@ -1,0 +1,11 @@
+#pragma once
+
+#include "tests/sim/workload.hpp"
+
+namespace troupe::sim {
+
+/// Waits until the cluster is at rest after the last fault, and fails the run unless its state agrees with what the
+/// operators were told. Needs a fiber. The invariants of running guests are in guests.hpp.
+void check_final_state(const std::deque<request_record>& requests);
+
+} // namespace troupe::sim

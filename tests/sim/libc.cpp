@@ -1,0 +1,47 @@
+#include "tests/sim/daemon.hpp"
+
+#include <algorithm>
+#include <random>
+#include <sys/random.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+// The clocks, the random sources and the database's writes, in place of those of the C and C++ libraries.
+
+using namespace troupe::sim;
+
+extern "C" int clock_gettime(clockid_t clock, timespec* into) noexcept {
+  if (!has_begun()) return static_cast<int>(syscall(SYS_clock_gettime, clock, into));
+  auto time = now() + 1000s;
+  if (clock == CLOCK_REALTIME) time += 1'800'000'000s + (current_process() ? current_host().clock_skew : 0s);
+  *into = {time / 1s, (time % 1s).count()};
+  return 0;
+}
+
+extern "C" ssize_t getrandom(void* into, size_t size, unsigned flags) {
+  if (!has_begun()) return syscall(SYS_getrandom, into, size, flags);
+  std::generate_n(static_cast<unsigned char*>(into), size, [] { return random_below(256); });
+  return static_cast<ssize_t>(size);
+}
+
+unsigned std::random_device::_M_getval() { return has_begun() ? random_below(UINT32_MAX) : 0; }
+
+extern "C" int getloadavg(double* averages, int count) noexcept {
+  std::fill_n(averages, count, 0.0);
+  return count;
+}
+
+// The write-ahead log and LMDB's commits use this call. A sector is written completely or not at all.
+extern "C" ssize_t pwrite(int fd, const void* bytes, size_t size, off_t at) {
+  constexpr size_t sector = 512;
+  auto* on = has_begun() && current_process() && !current_process()->has_crashed ? &current_host() : nullptr;
+  if (on && on->is_disk_full) {
+    errno = ENOSPC;
+    return -1;
+  }
+  if (on && on->running && on->crashes_in_write) {
+    syscall(SYS_pwrite64, fd, bytes, one_in(2) ? size : random_below(size + 1) / sector * sector, at);
+    crash_daemon(*on);
+  }
+  return syscall(SYS_pwrite64, fd, bytes, size, at);
+}

@@ -1,0 +1,80 @@
+#include "runtime/base/text.hpp"
+#include "runtime/limits.hpp"
+#include "runtime/log.hpp"
+#include "tests/sim/faults.hpp"
+#include "tests/sim/invariants.hpp"
+#include "tests/sim/setup.hpp"
+
+#include <cstring>
+#include <fstream>
+#include <sched.h>
+#include <spdlog/sinks/base_sink.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+
+// simulation SEED [--trace]: runs one seed. See docs/internals/simulation.md.
+
+using namespace troupe;
+using namespace troupe::sim;
+
+namespace {
+
+void must(int result, const std::string& what) { require(result == 0, what + ": " + std::strerror(errno)); }
+
+void replace_proc_file(const std::string& name, const char* content) {
+  std::ofstream{"/run/" + name} << content;
+  must(mount(("/run/" + name).c_str(), ("/proc/" + name).c_str(), nullptr, MS_BIND, nullptr), "Cannot replace " + name);
+}
+
+// The run leaves nothing behind, and does not depend on the real host's load.
+void isolate() {
+  must(unshare(CLONE_NEWNS | CLONE_NEWNET), "The simulation needs root for its namespaces");
+  must(mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr), "Cannot make the mounts private");
+  must(mount("tmpfs", "/run", "tmpfs", 0, "mode=755,size=4g"), "Cannot mount a tmpfs");
+  must(mkdir(root_directory.c_str(), 0755), "Cannot create " + root_directory);
+  replace_proc_file("stat", "cpu 0 0 0 0 0 0 0 0 0 0\n");
+  replace_proc_file("meminfo", "MemTotal: 67108864 kB\nMemAvailable: 60000000 kB\n");
+  replace_proc_file("cpuinfo", "");
+  static_cast<void>(raise_open_files());
+}
+
+struct log_to_trace final : spdlog::sinks::base_sink<std::mutex> {
+  void sink_it_(const spdlog::details::log_msg& entry) override {
+    std::string line{entry.payload.begin(), entry.payload.end()};
+    trace("* log: " + line);
+    require(!line.starts_with("Internal error"), line);
+  }
+  void flush_() override {}
+};
+
+void simulate() {
+  form_cluster(one_in(8) ? 4 : 3);
+  auto end = now() + 30s;
+  bool have_faults_ended = false;
+  start_fiber(nullptr, [&] {
+    inject_faults(end);
+    have_faults_ended = true;
+  });
+  auto requests = run_workload(end);
+  wait_until([&] { return have_faults_ended; }, 1h);
+  check_final_state(requests);
+  std::printf("passed: %016lx", hash_of_run());
+  for (auto& one : requests)
+    if (one.told == request_record::result::succeeded) std::printf(" %s", one.verb.c_str());
+  std::printf("\n");
+}
+
+} // namespace
+
+int main(int argc, char** argv) {
+  std::setvbuf(stdout, nullptr, _IOLBF, 0);
+  auto seed = parse_number<uint64_t>(argc > 1 ? argv[1] : "");
+  bool traces = argc == 3 && std::string_view{argv[2]} == "--trace";
+  require(seed && (argc == 2 || traces), "Usage: simulation SEED [--trace]");
+  isolate();
+  log().sinks() = {std::make_shared<log_to_trace>()};
+  log().set_level(spdlog::level::info);
+  begin_world(*seed, traces);
+  run_world(simulate);
+  _exit(0);
+}

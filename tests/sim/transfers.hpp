@@ -1,0 +1,14 @@
+#pragma once
+
+#include "gateway/bus/member_handlers.hpp"
+
+namespace troupe::sim {
+
+// A model of gateway/migration/transfers.hpp between members, for containers and custom volumes. A transfer breaks when
+// either side crashes or is cancelled, or when they are disconnected.
+
+on_bus::migration_streams simulated_streams(services& with);
+/// In place of the actor of the listeners, which performs the steps of the receiving side.
+caf::behavior transfers_actor(caf::event_based_actor* self, services& with);
+
+} // namespace troupe::sim
