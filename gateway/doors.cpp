@@ -30,8 +30,8 @@ auto move_in_turn(caf::event_based_actor* self, services& with, const Step& step
   return in_turn(self, with, step, [self, &with, pool, work](const auto& promise) {
     auto lent = [self, &with, work, promise](const outcome<driver_ptr>& driver) {
       if (!driver) return promise.deliver(driver.error());
-      on_blocking_thread(
-          self, with, [work, driver = *driver] { return work(*driver); },
+      on_thread_of(
+          *with.long_work, self, [work, driver = *driver] { return work(*driver); },
           [promise](const auto& done) { answer(promise, done); });
     };
     ask<driver_reply>(self, with.find(role::pools), borrow_driver{pool}, lent);

@@ -264,6 +264,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   has.tree.cloud.threads.finish();
   has.tree.jobs.threads.finish();
   has.tree.apply_threads.finish();
+  for (auto& threads : {with.exports, with.long_work, with.urgent}) threads->finish();
   with.pools->finish();
   blocking.finish(); // its work uses the services, and would keep the mounts of clear_host busy
   auto ended = config.clear_host && !gave_up ? clear_host(with) : listening;

@@ -4,6 +4,7 @@
 
 #include "actors/operations/operations.hpp"
 #include "actors/storage/backup_files.hpp"
+#include "backends/download_stream.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
@@ -48,8 +49,8 @@ void perform(const archives_ptr& me, const step_act& act, step_promise promise) 
   auto row = std::find_if(std::begin(acts), std::end(acts), [&](auto& each) { return each.kind == act.kind(); });
   if (row == std::end(acts)) return promise.deliver(error{fault::internal, "Unknown archive step: " + act.kind()});
   auto stop = me->working[act.operation()] = std::make_shared<cancel_token>();
-  on_blocking_thread(
-      me->self, me->with,
+  on_thread_of(
+      input_of<download_stream>(act) ? *me->with.exports : *me->with.long_work, me->self,
       [&with = me->with, act, row, stop, sink = report_to(me->with, act.operation(), *row)] {
         return row->act(with, act, sink, *stop);
       },

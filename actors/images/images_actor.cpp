@@ -241,8 +241,8 @@ void store_upload(const images_ptr& me, const step_act& act, step_promise promis
           return;
         }
         auto kept = std::make_shared<image_facts>(std::move(*facts));
-        on_blocking_thread(
-            me->self, me->with,
+        on_thread_of(
+            *me->with.long_work, me->self,
             [&files = me->with.image_files, upload = request.upload, kept] { return files.keep(*upload, *kept); },
             [me, promise, operation, request, kept](outcome<void> done) mutable {
               if (done) return promise.deliver(stored(me->with.db.read(), request, *kept));

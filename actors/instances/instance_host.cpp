@@ -201,7 +201,7 @@ void give_up_halting(const instance_ptr& me, const error& why) {
 // The kill was sent a while ago. The end of its monitor is what tells, here as well; or a start that fails for it.
 void end_by_force(const instance_ptr& me) {
   if (me->now == instance_state::STARTING)
-    return on_blocking_thread(
+    return on_urgent_thread(
         me->self, me->with,
         [&driver = me->driver(), key = me->key()]() -> outcome<void> {
           static_cast<void>(driver.sweep(key));
@@ -211,7 +211,7 @@ void end_by_force(const instance_ptr& me) {
   auto it = me->status.read([](schema::InstanceStatus::Reader s) {
     return instance_found{s.getLeader(), s.getMonitor(), s.getMonitorStart()};
   });
-  on_blocking_thread(
+  on_urgent_thread(
       me->self, me->with, [&driver = me->driver(), key = me->key(), it] { return driver.end_by_force(key, it); },
       [me, life = me->life](const outcome<void>& done) {
         if (!done && life == me->life && me->halting.pending()) give_up_halting(me, done.error());

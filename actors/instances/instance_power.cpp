@@ -114,7 +114,7 @@ void boot_done(const instance_ptr& me, const boot_request& request, boot_outcome
     me->boot_abandoned = false;
     send_later(me->self, std::chrono::seconds{force_patience}, halt_timeout{me->life, true});
     auto leader = me->status.read([](auto s) { return s.getLeader(); });
-    on_blocking_thread(
+    on_urgent_thread(
         me->self, me->with, [&driver = me->driver(), key = me->key(), leader] { return driver.kill(key, leader); },
         [](const auto&) {}); // the timeout above handles a failure
   }
@@ -281,7 +281,7 @@ pid_t leader_of(const instance_ptr& me) {
 }
 
 void kill(const instance_ptr& me) {
-  on_blocking_thread(
+  on_urgent_thread(
       me->self, me->with,
       [&driver = me->driver(), key = me->key(), leader = leader_of(me), links = host_links_of(*me)] {
         auto killed = driver.kill(key, leader);
@@ -298,7 +298,7 @@ void kill(const instance_ptr& me) {
 /// An init that has only just been started would not hear it: then it is asked again, and only the first request's
 /// failure is the stop's, as the instance may be about to be gone.
 void ask_to_stop(const instance_ptr& me, bool first, std::chrono::milliseconds pause = first_pause) {
-  on_blocking_thread(
+  on_urgent_thread(
       me->self, me->with,
       [&driver = me->driver(), key = me->key(), leader = leader_of(me), first] {
         auto awake = first ? driver.unfreeze(key) : outcome<void>{};

@@ -20,7 +20,7 @@ void abandon_migrated(const instance_ptr& me, const step_promise& promise) {
 void kill_migrated(const instance_ptr& me, std::function<void(const outcome<void>&)> then) {
   if (me->now != instance_state::STOPPING) return then({}); // QEMU has ended meanwhile
   auto leader = me->status.read([](auto s) { return s.getLeader(); });
-  on_blocking_thread(
+  on_urgent_thread(
       me->self, me->with, [&driver = me->driver(), key = me->key(), leader] { return driver.kill(key, leader); },
       std::move(then));
 }

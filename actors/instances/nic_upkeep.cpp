@@ -114,16 +114,15 @@ void check_nics(const instance_ptr& me, const when_repaired& then) {
       return check;
     };
     ++me->clearing;
-    on_blocking_thread(
-        me->self, me->with, work, [me, nics = me->nics, then, end_turn](const outcome<nic_check>& found) {
-          if (found) nics->indexes = found->indexes;
-          end_check(me, found, is_down(*me));
-          end_turn();
-          if (!found || me->nics != nics) return then({false, found ? "" : found.error().message});
-          // A change that has waited may have started: then another look follows it.
-          me->adapting ? report_repairs(me, found->changes, found->problem, then) : replug_gone(me, *found, then);
-          if (me->adapting && !found->gone.empty()) nics->repairs->request();
-        });
+    on_urgent_thread(me->self, me->with, work, [me, nics = me->nics, then, end_turn](const outcome<nic_check>& found) {
+      if (found) nics->indexes = found->indexes;
+      end_check(me, found, is_down(*me));
+      end_turn();
+      if (!found || me->nics != nics) return then({false, found ? "" : found.error().message});
+      // A change that has waited may have started: then another look follows it.
+      me->adapting ? report_repairs(me, found->changes, found->problem, then) : replug_gone(me, *found, then);
+      if (me->adapting && !found->gone.empty()) nics->repairs->request();
+    });
   });
 }
 

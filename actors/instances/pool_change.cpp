@@ -102,8 +102,8 @@ void add_pool_change(saga& plan, const instance_data& me, const std::string& poo
 void mirror_to_pool(const instance_ptr& me, const step_act& act, const step_promise& promise) {
   if (!is_same_process(*me, act.step()))
     return promise.deliver(error{fault::wrong_state, "The virtual machine has stopped"});
-  on_blocking_thread(
-      me->self, me->with,
+  on_thread_of(
+      *me->with.long_work, me->self,
       [vm = moving_vm{me}, from = recorded_pool(*me), to = std::string{act.arg("pool")},
        operation = act.operation()]() -> outcome<void> {
         auto change = TRY(vm.change_to(to));

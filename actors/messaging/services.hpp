@@ -90,6 +90,10 @@ struct services {
   std::shared_ptr<cluster_view> cluster = make_cluster_view();
   std::shared_ptr<pin_table> pins = make_pin_table();
   std::shared_ptr<saga_owners> owners = make_saga_owners();
+  // Beside `blocking`, which is for short work: see "Threads" in docs/architecture.md.
+  std::shared_ptr<blocking_pool> urgent = std::make_shared<blocking_pool>(24);    // stops, firewall repairs, revocation
+  std::shared_ptr<blocking_pool> long_work = std::make_shared<blocking_pool>(64); // takes as long as its data
+  std::shared_ptr<blocking_pool> exports = std::make_shared<blocking_pool>(32);   // takes as long as its client
   driver_lookup network_drivers = nullptr;
   host_watch* kernel = nullptr;   // reports changes of the host's network; null in tests without a host
   fault_points* faults = nullptr; // only for fault tests
@@ -120,6 +124,12 @@ void on_thread_of(blocking_pool& threads, caf::event_based_actor* self, Work wor
 template <class Work, class Then>
 void on_blocking_thread(caf::event_based_actor* self, services& with, Work work, Then then) {
   on_thread_of(with.blocking, self, std::move(work), std::move(then));
+}
+
+/// The same for short work that must not wait behind any other.
+template <class Work, class Then>
+void on_urgent_thread(caf::event_based_actor* self, services& with, Work work, Then then) {
+  on_thread_of(*with.urgent, self, std::move(work), std::move(then));
 }
 
 /// Performs a step when its operation's turn comes: perform(promise), whose answer ends the turn.

@@ -48,7 +48,7 @@ template <class Work, class Then>
 void between_changes(const network_ptr& me, Work work, Then then) {
   change_in_turn(me, [me, work, then] {
     if (!me->applied) return finish_change(me);
-    on_blocking_thread(
+    on_urgent_thread(
         me->self, me->with, [work, on = me->now, setup = me->applied] { return work(*on->driver, *setup); },
         [me, then](const auto& result) {
           then(result);
@@ -238,7 +238,7 @@ void apply(const network_ptr& me, const driven_ptr& on, bool repeats, bool is_ne
     auto reply = [then, applied = done.map([](auto& it) { return it.applied; })] { then(applied); };
     bool changed = done && done->rules_changed;
     if (changed && (!before->listeners.empty() || !done->setup->listeners.empty()))
-      return on_blocking_thread(
+      return on_urgent_thread(
           me->self, me->with, [before, now = me->applied] { return forget_stale_flows(*before, *now); },
           [me, reply](const outcome<void>& ended) {
             log_failure(me, ended);
@@ -249,7 +249,7 @@ void apply(const network_ptr& me, const driven_ptr& on, bool repeats, bool is_ne
     reply();
     finish_change(me);
   };
-  on_blocking_thread(
+  on_urgent_thread(
       me->self, me->with, [job] { return apply_on_host(job); }, back);
 }
 

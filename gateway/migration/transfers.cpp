@@ -328,7 +328,7 @@ void transfers::send(const std::string& operation, std::shared_ptr<transfer_link
     forget(operation);
   };
   if (!offer(operation, to)) return end(fail(fault::busy, "The server is stopping"));
-  bool taken = with_.blocking.submit(
+  bool taken = with_.long_work->submit(
       [this, operation, to, order = std::move(order), end, inside = enter()] { end(send_now(operation, *to, order)); });
   if (!taken) end(fail(fault::busy, "The server is overloaded; try again"));
 }

@@ -123,7 +123,7 @@ void trust_watch::data::run(std::function<void()> work) {
     --self->cutting;
     self->idle.notify_all();
   };
-  if (!with.blocking.submit(whole)) whole(); // better late than never
+  if (!with.urgent->submit(whole)) whole(); // better late than never
 }
 
 trust_watch::trust_watch(services& with, std::function<void(const std::string&)> lost, std::function<void()> distrusted)
