@@ -49,6 +49,7 @@ struct header {
   std::string parent;         // operation this is a part of
   std::string request_digest; // of the whole request: another request under the same request_id is refused
   bool plan = false;          // only tell what would be done
+  std::vector<std::string> ancestors = {}; // of a parent on another member, whose record may not be here yet
 };
 
 /// The header of what the daemon does on its own behalf.

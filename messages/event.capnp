@@ -30,6 +30,7 @@ struct Event {
   location @17 :Text;            # that member's name at the time
   originCursor @18 :Text;        # its cursor in that member's log; empty in that log itself
   changes  @19 :List(FieldChange);   # only for readers that may view the resource
+  ancestors @20 :List(Text);     # lifecycle: the operations of which `operation` is a part
 }
 
 struct FieldChange {

@@ -13,9 +13,10 @@ using Error = import "error.capnp".Error;
 struct MemberRequest {
   name @0 :Text;   # of the operation, instance or custom volume
   pool @1 :Text;   # of a custom volume
+  repliesFailure @25 :Bool;   # awaitOperation: the failure of the operation is in the reply
   union {
     # These are answered when they are done.
-    awaitOperation  @2 :Void;                  # fails with backend_failed unless the operation succeeds
+    awaitOperation  @2 :Void;                  # without repliesFailure, fails with backend_failed unless it succeeds
     cancelOperation @3 :Void;
     isRunning       @4 :Void;
     allowDeletion   @5 :Void;                  # clears security.protection.delete
@@ -46,6 +47,7 @@ struct MemberReply {
   isRunning @2 :Bool;
   health    @3 :Clu.ClusterHealth;
   load      @4 :Plc.MemberLoad;
+  failure   @5 :Error;                          # of the awaited operation
 }
 
 struct MemberCall {
@@ -55,6 +57,7 @@ struct MemberCall {
   uid     @3 :UInt32;                           # the caller's
   parent  @4 :Text;                             # the operation that the request is a part of
   applied @5 :UInt64;                           # the receiver first applies the cluster's log up to this entry
+  ancestors @6 :List(Text);                     # of the parent
 }
 
 struct MemberResult {

@@ -32,6 +32,20 @@ struct Operation {
   kind        @18 :Text $Json.hidden;               # saga name, e.g. "instance.create"
   cancelEffect @19 :CancelEffect $Json.hidden;      # mayCancel is false exactly with `no`
   plan        @20 :Forecast $Json.hidden;           # only in the answer to a dry run, never stored
+  progress    @21 :Progress $Json.hidden;           # only while it runs
+  ancestors   @22 :List(Text) $Json.hidden;         # its parent, that one's parent, and so on
+  requestDigest @23 :Text $Json.hidden;             # of a job with a requestId, which every member then recognizes
+}
+
+struct Progress {
+  # Of the running step if that knows its total; otherwise the unit is "steps".
+  unit        @0 :Text;
+  done        @1 :UInt64;
+  total       @2 :UInt64;
+  # Sums over all steps and descendants.
+  bytes       @3 :UInt64 $Json.omitEmpty;
+  rate        @4 :UInt64 $Json.omitEmpty;    # bytes a second, of those that run
+  secondsLeft @5 :UInt64 $Json.omitEmpty;    # until `done` is `total`, or until the running children end; 0: unknown
 }
 
 enum CancelEffect {
@@ -83,11 +97,12 @@ struct Step {
   attempts  @3 :UInt16;
   startedAt @4 :Int64 $Json.time;
   endedAt   @5 :Int64 $Json.time;
-  unit      @6 :Text $Json.omitEmpty;        # of the progress: "bytes"
+  unit      @6 :Text $Json.omitEmpty;        # of the progress: "bytes", or what a job counts
   done      @7 :UInt64 $Json.omitEmpty;
   total     @8 :UInt64 $Json.omitEmpty;
   after     @9 :Bool;                        # comes after the commit: can only go forward
   rate      @10 :UInt64 $Json.omitEmpty;     # units a second, on average since the step began
   problem   @11 :Text $Json.omitEmpty;       # why it failed, or could not be undone
   undo      @12 :Text $Json.omitEmpty;       # what its undoing does; filled in for plans from the step table
+  title     @13 :Text $Json.omitEmpty;       # of a job's step, for people
 }

@@ -68,6 +68,7 @@ event_facts facts_of(schema::Event::Reader event) {
   facts.name = as_part(view(event.getEntity()));
   facts.verb = as_part(lower(verb_of(view(event.getAction()), view(event.getKind()))));
   facts.operation = view(facts.type == schema::Event::Type::OPERATION ? event.getEntity() : event.getOperation());
+  facts.ancestors = to_vector(event.getAncestors());
   facts.principal = view(event.getRequestor().getUsername());
   return facts;
 }
@@ -143,7 +144,8 @@ bool event_matcher::fits(const event_facts& facts, size_t parts) const {
 }
 
 bool event_matcher::matches(const event_facts& facts) const {
-  return wants(facts.type) && facts.level >= least_level_ && (operation_.empty() || operation_ == facts.operation) &&
+  return wants(facts.type) && facts.level >= least_level_ &&
+         (operation_.empty() || operation_ == facts.operation || std::ranges::count(facts.ancestors, operation_) > 0) &&
          (principal_.empty() || principal_ == facts.principal) && fits(facts, parts_max);
 }
 

@@ -17,7 +17,7 @@ struct event_filter {
   std::vector<std::string> subjects;
   std::vector<std::string> types; // lifecycle, operation, logging, security
   schema::Event::Level least_level = schema::Event::Level::DEBUG;
-  std::string operation; // id: the operation's own events and those of what it brought about
+  std::string operation; // id: the operation's own events and the changes that it and its descendants make
   std::string principal; // user name of the requestor
 
   bool operator==(const event_filter&) const = default;
@@ -31,6 +31,7 @@ struct event_facts {
   std::string operation, principal;
   uint32_t origin = 0;
   uint64_t number = 0;
+  std::vector<std::string> ancestors = {}; // of the operation that has made the change
 };
 event_facts facts_of(schema::Event::Reader event);
 /// "default.instance.c1.started"

@@ -1,5 +1,7 @@
 #include "actors/messaging/member_requests.hpp"
 
+#include "actors/records/error_record.hpp"
+#include "actors/records/event_cause.hpp"
 #include "messages/config_map.hpp"
 #include "persist/replication/log.hpp"
 
@@ -52,13 +54,15 @@ message<schema::MemberCall> call_of(const snapshot& records, const member_reques
     fill(call.initCaller(), what.head->who);
     call.setUid(what.head->who.uid);
     call.setParent(what.head->parent);
+    auto ancestors = ancestors_of_parent(records, *what.head);
+    fill(call.initAncestors(static_cast<unsigned>(ancestors.size())), ancestors);
     call.setApplied(replication::read_applied(records));
   });
 }
 
 outcome<member_reply> reply_in(schema::MemberResult::Reader result) {
   if (result.isReply()) return copy_of<schema::MemberReply>(result.getReply());
-  return fail(static_cast<fault>(result.getFailure().getCode()), text(result.getFailure().getMessage()));
+  return tl::unexpected{error_of(result.getFailure())};
 }
 
 } // namespace troupe

@@ -47,8 +47,8 @@ caf::behavior live_operation(caf::event_based_actor* self, services& with, opera
   return envelope_handlers([op](const finish_live& last) { finish_live_operation(op, last); },
                            [op](const cancel_operation&) { return cancel_live_operation(op); },
                            [op](const operation_progress& progress) {
-                             if (op->cancel_asked || progress->getKey().size() == 0) return;
-                             op->record = with_progress_text(op->record, progress);
+                             if (op->cancel_asked) return;
+                             if (progress->getKey().size() > 0) op->record = with_progress_text(op->record, progress);
                              running_operation::show_now_and_then(op);
                            },
                            [op](const find_operation&) { return op->record; }, [](const resume& back) { back.run(); });

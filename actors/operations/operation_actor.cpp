@@ -28,7 +28,7 @@ void begin_undo(operation_ptr op, size_t steps, error why, state how);
 using on_error = std::function<void(error)>;
 
 void put_on_disk(const operation_ptr& op, batch what, std::function<void()> then, on_error otherwise) {
-  mark_cause(what, id_of(op->record));
+  mark_cause(what, op->record);
   commit(op->self, op->with, what,
          [then, otherwise](const outcome<void>& done) { done ? then() : otherwise(done.error()); });
 }
@@ -401,9 +401,8 @@ void show_now_and_then(const operation_ptr& op, bool soon) {
   auto tell = [op = op.get()] {
     // The end or the commit is on its way to the disk: what is written after it must not be older.
     if (op->now != phase::before && op->now != phase::after) return;
-    batch seen;
-    seen.writes.push_back(put(table::operations, id_of(op->record), op->record));
-    seen.events.push_back(operation_event(op->record));
+    auto shown = with_summed_progress(op->record, op->with.db.read(), &op->settled);
+    batch seen{{}, {put(table::operations, id_of(shown), shown)}, {operation_event(shown)}};
     propose_quietly(op->self, op->with, seen);
   };
   soon ? op->pace.tell_soon(op->self, tell) : op->pace.tell_later(op->self, tell);

@@ -4,6 +4,7 @@
 #include "actors/operations/event_pace.hpp"
 #include "actors/operations/operations.hpp"
 #include "actors/operations/saga_pins.hpp"
+#include "actors/operations/summed_progress.hpp"
 
 // What the actors of sagas and of live operations share.
 
@@ -32,6 +33,7 @@ struct operation_data {
   saga_pins pins = {};
   unsigned tries_in_a_row = 0; // of a step whose performer failed at it
   bool recovered = false;      // what was done until now, an earlier daemon did
+  settled_bytes settled = {};
 };
 using operation_ptr = std::shared_ptr<operation_data>;
 

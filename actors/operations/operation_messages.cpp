@@ -1,4 +1,5 @@
 #include "actors/operations/operations.hpp"
+#include "actors/records/error_record.hpp"
 #include "messages/json_plan.hpp"
 
 namespace troupe {
@@ -81,16 +82,11 @@ finish_live::finish_live(const std::string& id, bool succeeded, const error& why
     : command{[&](mail::FinishOperation::Builder m) {
         m.setId(id);
         m.setSucceeded(succeeded);
-        m.getError().setCode(static_cast<uint16_t>(why.code));
-        m.getError().setMessage(why.message);
-        m.getError().setEntity(why.entity);
+        fill(m.initError(), why);
         fill(m.initMetadata(count(metadata)), metadata);
       }} {}
 
-error finish_live::why() const {
-  auto why = (*this)->getError();
-  return {static_cast<fault>(why.getCode()), text(why.getMessage()), text(why.getEntity())};
-}
+error finish_live::why() const { return error_of((*this)->getError()); }
 
 operation_progress::operation_progress(const std::string& id, const std::string& key, const std::string& text,
                                        const std::string& unit, uint64_t done, uint64_t total)

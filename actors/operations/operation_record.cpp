@@ -1,5 +1,6 @@
 #include "actors/operations/operation_record.hpp"
 
+#include "actors/records/error_record.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/members.hpp"
 #include "actors/records/records.hpp"
@@ -71,12 +72,6 @@ void forget_progress(nlohmann::json& metadata) {
     at = is_progress(at.key()) ? metadata.erase(at) : std::next(at);
 }
 
-void add_error(schema::Error::Builder into, const error& why) {
-  into.setCode(static_cast<uint16_t>(why.code));
-  into.setMessage(why.message);
-  into.setEntity(why.entity);
-}
-
 } // namespace
 
 operation_record make_record(const saga& what, const std::string& id, const std::string& location) {
@@ -104,7 +99,7 @@ operation_record make_forecast(const saga& what, const std::string& id, const st
     auto plan = op.initPlan();
     fill(plan.initAtRestart(static_cast<unsigned>(what.at_restart.size())), what.at_restart);
     auto list = plan.initRestrictions(static_cast<unsigned>(restrictions.size()));
-    for (unsigned i = 0; i < restrictions.size(); ++i) add_error(list[i], restrictions[i]);
+    for (unsigned i = 0; i < restrictions.size(); ++i) fill(list[i], restrictions[i]);
   });
 }
 
@@ -141,13 +136,14 @@ operation_record in_state(const operation_record& from, schema::Operation::State
       op.setMayCancel(false);
       op.setCancelEffect(schema::CancelEffect::NO);
     }
+    if (is_over(state)) op.disownProgress();
     if (state == schema::Operation::State::SUCCEEDED) { // an earlier try may have failed behind the commit
       op.setErr("");
       op.disownError();
     }
     if (!why) return;
     op.setErr(why->message);
-    add_error(op.initError(), *why);
+    fill(op.initError(), *why);
   });
 }
 

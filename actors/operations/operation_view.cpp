@@ -1,5 +1,6 @@
 #include "actors/operations/operation_view.hpp"
 
+#include "actors/operations/summed_progress.hpp"
 #include "actors/records/records.hpp"
 #include "messages/json.hpp"
 
@@ -55,7 +56,7 @@ message<schema::OperationDetails> details_of(const operation_record& record, con
 }
 
 std::string detailed_operation_json(const operation_record& record, const snapshot& records) {
-  auto out = operation_json(record);
+  auto out = operation_json(with_summed_progress(record, records));
   out.pop_back(); // the brace; LXD's fields come first
   auto more = to_json(details_of(record, records));
   // An operation in state `unknown` shows its state to everybody; it stands there once.

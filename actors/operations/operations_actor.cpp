@@ -11,6 +11,7 @@
 #include "actors/operations/pins.hpp"
 #include "actors/operations/saga_owners.hpp"
 #include "actors/operations/unstored_results.hpp"
+#include "actors/records/event_cause.hpp"
 #include "actors/records/members.hpp"
 #include "actors/records/records.hpp"
 #include "messages/time.hpp"
@@ -41,7 +42,7 @@ struct operations_data {
   std::map<std::string, std::vector<std::function<void(const operation_record&)>>> waiting;
   std::set<std::pair<std::string, std::string>> unfinished; // an entity, an operation that left something there
   std::set<std::string> recovering;
-  std::map<std::string, std::string> parents; // of live operations, whose progress they show, too
+  std::map<std::string, std::pair<std::string, bool>> parents; // by child; and whether they show its text, too
 };
 using operations_ptr = std::shared_ptr<operations_data>;
 
@@ -127,9 +128,18 @@ std::pair<std::string, std::string> new_operation_id(const services& with) {
   return {make_operation_id(own_member(records)), own_name(records, with.server_name)};
 }
 
+operation_record with_ancestors(const operations_ptr& all, const operation_record& record, const header& head,
+                                bool shares_text) {
+  if (head.parent.empty()) return record;
+  if (all->running.find(head.parent)) all->parents.try_emplace(id_of(record), head.parent, shares_text);
+  auto ancestors = ancestors_of_parent(all->with.db.read(), head);
+  ancestors.insert(ancestors.begin(), head.parent);
+  return changed(record, [&](schema::Operation::Builder op) { fill(op.initAncestors(count(ancestors)), ancestors); });
+}
+
 caf::actor begin(const operations_ptr& all, const std::shared_ptr<const saga>& what) {
   auto [id, location] = new_operation_id(all->with);
-  auto record = make_record(*what, id, location);
+  auto record = with_ancestors(all, make_record(*what, id, location), *what->head, false);
   if (what->owner) all->with.owners->add(id, what->owner);
   return all->running.start(
       id,
@@ -193,8 +203,7 @@ answers<operation_record> begin_or_refuse(const operations_ptr& all, const begin
 
 operation_record begin(const operations_ptr& all, const begin_live& request) {
   auto [id, location] = new_operation_id(all->with);
-  auto record = make_record(request, id, location);
-  if (all->running.find(request.head->parent)) all->parents.emplace(id, request.head->parent);
+  auto record = with_ancestors(all, make_record(request, id, location), *request.head, true);
   all->starts.store(record);
   run_live(all, record, request.owner);
   return record;
@@ -254,6 +263,15 @@ reply_promise<void> cancel(const operations_ptr& all, const cancel_operation& re
     if (stored(all, id)) return fail(fault::invalid, "This operation can't be cancelled");
     return fail(fault::not_found, "Operation not found");
   });
+}
+
+// Any message makes the parent sum up its children again.
+void pass_on_progress(const operations_ptr& all, const operation_progress& progress) {
+  if (auto child = all->running.find(progress->getId())) send(all->self, child, progress);
+  auto at = all->parents.find(progress->getId());
+  if (at == all->parents.end()) return;
+  auto& [parent, shares_text] = at->second;
+  pass_on_progress(all, {parent, shares_text ? text(progress->getKey()) : "", progress->getText()});
 }
 
 // ---- the end
@@ -328,11 +346,7 @@ caf::behavior operations(caf::event_based_actor* self, services& with) {
         all->starts.store(request.record);
         run_live(all, request.record);
       },
-      [self, all](const operation_progress& progress) {
-        if (auto child = all->running.find(progress->getId())) send(self, child, progress);
-        if (auto at = all->parents.find(progress->getId()); at != all->parents.end())
-          send(self, self, operation_progress{at->second, progress->getKey(), progress->getText()});
-      },
+      [all](const operation_progress& progress) { pass_on_progress(all, progress); },
       [all](const claim_request& request) { return all->claims.take(request); },
       [all](const release_claim& gone) { all->claims.release(gone); },
       [all](const await_operation& request) { return await(all, request.id); },

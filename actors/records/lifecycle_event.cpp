@@ -70,6 +70,18 @@ void write_lifecycle(std::string& out, schema::Event::Reader event, bool with_ch
   out += '}';
 }
 
+// An operation that a restart has interrupted has the code `cancelled`, but not that state.
+void write_failure(std::string& out, schema::Operation::Reader op) {
+  auto code = static_cast<fault>(op.getError().getCode());
+  bool is_retryable = code == fault::busy || code == fault::unavailable || code == fault::timed_out ||
+                      (code == fault::cancelled && op.getState() != schema::Operation::State::CANCELLED);
+  write_json_name(out, "failure");
+  out.append(R"({"code":")")
+      .append(to_string(code))
+      .append(R"(","retryable":)")
+      .append(is_retryable ? "true}" : "false}");
+}
+
 constexpr std::string_view type_names[] = {"lifecycle", "operation", "logging", "security"};
 
 } // namespace
@@ -128,6 +140,11 @@ std::string operation_json(const message<schema::Operation>& record) {
     out += std::to_string(shown.code);
     if (op.hasOwner() && op.getOwner().getProtocol() != schema::Principal::Protocol::INTERNAL)
       write_requestor(out, op.getOwner());
+    if (op.hasProgress()) {
+      write_json_name(out, "progress");
+      write_json(out, op.getProgress());
+    }
+    if (op.hasError()) write_failure(out, op);
     if (op.getState() != schema::Operation::State::UNKNOWN) return;
     write_json_name(out, "state"); // our own: neither completed nor undone
     write_json_string(out, "unknown");

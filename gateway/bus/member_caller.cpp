@@ -24,6 +24,7 @@ kj::Promise<outcome<bus_call::result>> call_through(bus::MemberBus::Client root,
     request.setCaller(from.getCaller());
     request.setUid(from.getUid());
     request.setParent(from.getParent());
+    request.setAncestors(from.getAncestors());
     request.setApplied(from.getApplied());
   });
   return request.send().then([](capnp::Response<schema::MemberResult>&& got) -> outcome<bus_call::result> {

@@ -7,6 +7,7 @@
 #include "actors/instances/instances.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "actors/records/error_record.hpp"
 #include "actors/storage/volumes.hpp"
 #include "gateway/bus/ask.hpp"
 #include "gateway/cluster/management.hpp"
@@ -68,16 +69,21 @@ struct served_request {
 
   template <class Schema>
   void change_instance(typename Schema::Reader body) const {
+    // The sender's records or ours are out of date, which passes.
+    if (auto here = check_not_elsewhere(with.db.read(), in_project(head->project, name)); !here)
+      return refuse({fault::busy, here.error().message});
     begin(role::instances, to_own_instance(copy_of<Schema>(body)));
   }
 
   // Its own error code must not be mistaken for that of the call: `unavailable` means that the caller may ask again.
-  void await(const std::string& operation) const {
+  void await(const std::string& operation, bool replies_failure = false) const {
     ask<operation_record>(role::operations, await_operation{operation},
-                          [then = then](const outcome<operation_record>& ended) {
+                          [then = then, replies_failure](const outcome<operation_record>& ended) {
                             if (!ended) return then(tl::unexpected{ended.error()});
                             auto done = outcome_of(*ended);
-                            then(done ? outcome<member_reply>{} : fail(fault::backend_failed, done.error().message));
+                            if (done) return then({});
+                            if (!replies_failure) return then(fail(fault::backend_failed, done.error().message));
+                            then(member_reply::make([&](auto reply) { fill(reply.initFailure(), done.error()); }));
                           });
   }
 
@@ -161,7 +167,7 @@ struct served_request {
   void carry_out(schema::MemberRequest::Reader request) const {
     switch (request.which()) {
       case asked_kind::AWAIT_OPERATION:
-        return await(name);
+        return await(name, request.getRepliesFailure());
       case asked_kind::CANCEL_OPERATION:
         return complete(role::operations, troupe::cancel_operation{name, head});
       case asked_kind::IS_RUNNING:
@@ -213,6 +219,7 @@ std::shared_ptr<const header> header_in(const snapshot& records, schema::MemberC
   if (head->who.level == trust::granted) give_rights(head->who, records);
   head->project = text(call.getProject());
   head->parent = text(call.getParent());
+  head->ancestors = to_vector(call.getAncestors());
   return head;
 }
 
@@ -235,9 +242,7 @@ message<schema::MemberResult> result_of(const snapshot& records, asked_kind aske
     result.setApplied(replication::read_applied(records));
     if (!reads && !has_begun) result.setEvents(counted_events(records, own_member(records)));
     if (reply) return reply->read([&](auto whole) { result.setReply(whole); });
-    auto failure = result.initFailure();
-    failure.setCode(static_cast<uint16_t>(reply.error().code));
-    failure.setMessage(reply.error().message);
+    fill(result.initFailure(), reply.error());
   });
 }
 

@@ -1,4 +1,5 @@
 #include "actors/operations/operation_record.hpp"
+#include "actors/operations/summed_progress.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "gateway/bus/methods.hpp"
 #include "gateway/bus/page.hpp"
@@ -23,7 +24,7 @@ void reply_record(const call_ptr& c, const operation_record& record) {
 
 kj::Promise<void> find(const call_ptr& c) {
   if (auto record = load<schema::Operation>(c->with().db.read(), table::operations, c->at.name())) {
-    reply_record(c, *record);
+    reply_record(c, with_summed_progress(*record, c->with().db.read()));
     return kj::READY_NOW;
   }
   return ask<operation_record>(c->at, role::operations, find_operation{c->at.name()})
