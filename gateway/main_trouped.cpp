@@ -124,7 +124,7 @@ void wait_for_the_end(const sigset_t& signals, equipment& has, services& with) {
     stop_instances(with);
     return cloud::stop_services_with_host(has.tree.cloud);
   }
-  has.tree.cloud.stop();
+  *with.is_stopping = true;
   log().info("Signal {}: stopping; instances keep running", number);
 }
 
@@ -192,12 +192,8 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   release_unused_hardware(with.dir, *containers, *machines);
 
   equipment has{with};
-  if (config.clear_host) has.tree.cloud.stop();
-  if (config.clear_host) has.tree.api.close();
-  has.tree.jobs.is_stopping = config.clear_host;
-  auto cluster = config.clear_host
-                     ? nullptr
-                     : cluster_door::open(with, has.tree.cluster_threads, [&with] { return measure_running(with); });
+  *with.is_stopping = config.clear_host;
+  auto cluster = config.clear_host ? nullptr : cluster_door::open(with, [&with] { return measure_running(with); });
   auto root = has.tree.start();
   std::atomic<bool> gave_up = false; // it fails too often to go on: better a new process than half a daemon
   root->attach_functor([&gave_up](const caf::error& why) {
@@ -243,7 +239,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
       notify_stopping();
       if (with.cluster->now().self != 0) ask_and_wait(system, with.find(role::members), give_up_vote{});
     }
-    has.tree.jobs.is_stopping = true;
+    *with.is_stopping = true;
     has.tree.api.close();
     door.stop_listening();
     cluster->close();
@@ -260,10 +256,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   with.forget_all(); // the directory's handles keep dead actors, and the store's thread, in memory
   root = nullptr;
   system.await_all_actors_done();
-  has.tree.cloud.stop();
-  has.tree.cloud.threads.finish();
-  has.tree.jobs.threads.finish();
-  has.tree.apply_threads.finish();
+  has.tree.api.close(); // for a call that came after the first closing
   for (auto& threads : {with.exports, with.long_work, with.urgent}) threads->finish();
   with.pools->finish();
   blocking.finish(); // its work uses the services, and would keep the mounts of clear_host busy

@@ -26,7 +26,6 @@
 #include "gateway/apply/apply.hpp"
 #include "gateway/trust/door.hpp"
 #include "messages/profile.capnp.h"
-#include "messages/project.capnp.h"
 #include "runtime/supervisor.hpp"
 
 namespace troupe {
@@ -40,8 +39,10 @@ std::shared_ptr<actor_info> top_level_info(const services& with, const std::stri
   return info;
 }
 
-// Commits block.
-bool needs_own_thread(role who) { return who == role::store; }
+// Commits block, and fibers must stay on one thread.
+bool needs_own_thread(role who) {
+  return who == role::store || who == role::moves || who == role::backups || who == role::cloud || who == role::apply;
+}
 
 actor_spec top_level_actor(supervision_tree& tree, const std::string& id, role who, const actor_start& start) {
   bool is_detached = tree.outside.has_threads && needs_own_thread(who);
@@ -85,12 +86,12 @@ supervisor_spec top_level_actors(supervision_tree& tree) {
   add("identities", role::identities, identities);
   add_start("doors", role::doors, tree.outside.listeners);
   add("instances", role::instances, instances);
-  add("moves", role::moves, moves, tree.cluster_threads);
+  add("moves", role::moves, moves);
   add("lease", role::lease, lease, tree.lease_threads);
-  add("apply", role::apply, apply_actor, tree.api, tree.apply_threads);
+  add("apply", role::apply, apply_actor, tree.api);
   add("operations", role::operations, operations);
-  add_start("scheduler", role::scheduler,
-            [&tree](auto* self) { return scheduler(self, tree.with, job_scheduling(self, tree.with, tree.jobs)); });
+  add("scheduler", role::scheduler, scheduler);
+  add("backups", role::backups, backups_actor, tree.jobs);
   add("sinks", role::sinks, sinks, tree.sink_threads);
   add("members", role::members, members);
   add("news", role::news, news);

@@ -27,7 +27,6 @@ struct supervision_tree {
   services& with;
   const environment outside;
   blocking_pool sink_threads, download_threads{16}, lease_threads{2};
-  blocking_pool cluster_threads{4}, apply_threads{16};
   attached_ports ovn_ports;
   cloud::cloud_host cloud;
   job_host jobs;

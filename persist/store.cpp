@@ -37,9 +37,14 @@ struct snapshot::data {
   const read_txn& of(table where) const { return row_of(where).where == scope::cluster ? cluster : local; }
 };
 
-snapshot::snapshot(std::unique_ptr<data> d) : data_{std::move(d)} {}
+namespace {
+thread_local int open_snapshots = 0;
+}
+
+snapshot::snapshot(std::unique_ptr<data> d) : data_{std::move(d)} { ++open_snapshots; }
 snapshot::snapshot(snapshot&&) noexcept = default;
-snapshot::~snapshot() = default;
+snapshot::~snapshot() { open_snapshots -= data_ ? 1 : 0; }
+int snapshot::open_count() { return open_snapshots; }
 
 std::optional<std::string_view> snapshot::get(table where, std::string_view key) const {
   if (const memtable::entry* recent = data_->newest->recent.find(where, key)) return recent->value;

@@ -132,6 +132,9 @@ public:
   /// Number of the last event of this view; 0: none yet.
   uint64_t last_seq() const;
 
+  /// How many this thread has open.
+  static int open_count();
+
   snapshot(snapshot&&) noexcept;
   ~snapshot();
 

@@ -15,6 +15,7 @@
 #include "messages/json.hpp"
 #include "messages/json_read.hpp"
 #include "messages/json_text.hpp"
+#include "messages/try.hpp"
 #include "runtime/loop.hpp"
 
 #include <caf/event_based_actor.hpp>
@@ -29,27 +30,20 @@ using steady = std::chrono::steady_clock;
 
 constexpr auto starting_grace = 30s; // for which something that is not up yet raises no warning
 constexpr auto first_cloud_retry = 200ms, last_cloud_retry = 5000ms;
-constexpr auto operations_pause = 50ms; // until the OPERATIONS actor is there
 
 struct cloud_data {
   cloud_host& host;
   caf::event_based_actor* self;
   std::shared_ptr<repair_loop> share = {}, coordinator = {}, installer = {};
-  bool is_used = false, has_resumed = false;
+  std::shared_ptr<job_set> jobs = {};
+  bool is_used = false, is_beginning = false;
 };
 using cloud_ptr = std::shared_ptr<cloud_data>;
 
-/// Runs `work` on one of the cloud's threads. An exception would leave `then` waiting.
-template <class Work, class Then>
-void on_cloud_thread(const cloud_ptr& me, Work work, Then then) {
-  auto guarded = [work]() -> std::invoke_result_t<Work> {
-    try {
-      return work();
-    } catch (const std::exception& broken) {
-      return fail(fault::internal, broken.what());
-    }
-  };
-  on_thread_of(me->host.threads, me->self, guarded, std::move(then));
+/// For a fiber. Repairs do not wait behind long work.
+template <outcome<void> (*Work)(cloud_host&)>
+outcome<void> on_general_thread(cloud_host& host) {
+  return run_blocking(host.with.blocking, [&] { return Work(host); });
 }
 
 // Neither Ceph nor OVN reports that it has come up, so an unfinished run is repeated.
@@ -60,36 +54,22 @@ std::shared_ptr<repair_loop> make_loop(const cloud_ptr& me, std::shared_ptr<repa
               failing_since](std::function<void(const repair_loop::result&)> then) {
     auto alive = weak.lock();
     if (!alive) return;
-    on_cloud_thread(
-        alive, [&host = alive->host, work] { return work(host); },
-        [=](const outcome<void>& done) {
-          if (auto left = time_until_lost(alive->host.with.db.read()); left && slot == &cloud_data::coordinator)
-            alive->coordinator->start_after(*left);
-          if (done) {
-            failing_since->reset();
-            return then({});
-          }
-          auto failing_for = steady::now() - failing_since->value_or(steady::now());
-          if (!*failing_since) *failing_since = steady::now();
-          bool is_early = done.error().code == fault::unavailable && failing_for < starting_grace;
-          then({false, is_early ? "" : done.error().message});
-          ((*alive).*slot)
-              ->start_after(std::clamp<steady::duration>(failing_for / 8, first_cloud_retry, last_cloud_retry));
-        });
+    alive->jobs->spawn(internal_header(), [=](job_context&) {
+      auto done = without_exceptions([&] { return work(alive->host); });
+      if (auto left = time_until_lost(alive->host.with.db.read()); left && slot == &cloud_data::coordinator)
+        alive->coordinator->start_after(*left);
+      if (done) {
+        failing_since->reset();
+        return then({});
+      }
+      auto failing_for = steady::now() - failing_since->value_or(steady::now());
+      if (!*failing_since) *failing_since = steady::now();
+      bool is_early = done.error().code == fault::unavailable && failing_for < starting_grace;
+      then({false, is_early ? "" : done.error().message});
+      ((*alive).*slot)->start_after(std::clamp<steady::duration>(failing_for / 8, first_cloud_retry, last_cloud_retry));
+    });
   };
   return std::make_shared<repair_loop>(me->host.with, me->self, repair_loop::subject{warning, "", "/1.0/cloud"}, run);
-}
-
-// Not before the member knows what has become of its earlier commits.
-void take_up_jobs(const cloud_ptr& me) {
-  auto& with = me->host.with;
-  auto now = with.cluster->now();
-  if (me->has_resumed || me->host.is_stopping || (is_clustered(with.db.read()) && (!now.current || now.leader == 0)))
-    return;
-  if (!with.find(role::operations)) return send_later(me->self, operations_pause, standing_changed{});
-  me->has_resumed = true;
-  if (keys_of(with.db.read(), table::journal).empty()) return;
-  if (!me->host.threads.submit([&host = me->host] { resume_jobs(host); })) me->has_resumed = false;
 }
 
 /// False on a server that has never had anything of a cloud, where no thread is started.
@@ -98,14 +78,13 @@ bool has_cloud(const cloud_ptr& me) {
 }
 
 void follow_standing(const cloud_ptr& me) {
-  me->host.signal->raise();
-  take_up_jobs(me);
+  me->jobs->notify();
   if (!has_cloud(me)) return;
   for (auto& loop : {me->share, me->coordinator, me->installer}) loop->request_soon();
 }
 
 void follow_cloud_records(const cloud_ptr& me, const std::set<record_key>& changed) {
-  me->host.signal->raise();
+  me->jobs->notify();
   auto is_cloud = [](auto& one) { return one.first == table::cloud && one.second != job_key; };
   if (std::ranges::none_of(changed, is_cloud) || !has_cloud(me)) return;
   me->coordinator->request_soon();
@@ -120,26 +99,34 @@ change_request request_in(const message<Schema>& body) {
   return request_from(parse_json(to_json(body)));
 }
 
-/// Answers with what `work` returns on one of the cloud's threads.
+/// Answers with what `work` returns on a blocking thread.
 template <class Reply, class Work>
 reply_promise<Reply> answer_from_thread(const cloud_ptr& me, Work work) {
-  reply_promise<Reply> promise = promise_of(me->self);
-  on_cloud_thread(
-      me, [&host = me->host, work]() -> outcome<Reply> { return work(host); },
-      [promise](const outcome<Reply>& result) { answer(promise, result); });
-  return promise;
+  return me->jobs->reply_with<Reply>(internal_header(), [&host = me->host, work](job_context& job) {
+    return job.blocking([&]() -> outcome<Reply> { return work(host); });
+  });
+}
+
+outcome<operation_record> begin_in_turn(const cloud_ptr& me, const change_cloud& asked, job_context& job) {
+  TRY(job.wait([&] { return !me->is_beginning; }));
+  me->is_beginning = true;
+  auto begun = without_exceptions([&] { return begin_job(job, *me->jobs, me->host, request_in(asked.request.body)); });
+  me->is_beginning = false;
+  me->jobs->notify();
+  return begun;
 }
 
 } // namespace
 
 caf::behavior cloud_actor(caf::event_based_actor* self, cloud_host& host) {
   auto me = std::make_shared<cloud_data>(cloud_data{host, self});
-  me->share = make_loop(me, &cloud_data::share, service_down, apply_share);
-  me->coordinator = make_loop(me, &cloud_data::coordinator, change_stuck, coordinate);
+  me->jobs = job_set::make(self, host.with, role::cloud, std::bind_front(run_stored_job, std::ref(host)));
+  me->share = make_loop(me, &cloud_data::share, service_down, on_general_thread<apply_share>);
+  me->coordinator = make_loop(me, &cloud_data::coordinator, change_stuck, on_general_thread<coordinate>);
   me->installer = make_loop(me, &cloud_data::installer, upgrade_stuck, install_upgrades);
   me->is_used = path_exists(host.processes.directory());
   follow_standing(me);
-  return handlers{
+  handlers own{
       [me](standing_changed) { follow_standing(me); },
       [me](const records_changed& told) { follow_cloud_records(me, told.which); },
       [me](service_exited) { me->share->request_soon(); },
@@ -163,12 +150,10 @@ caf::behavior cloud_actor(caf::event_based_actor* self, cloud_host& host) {
         });
       },
       [me](const change_cloud& asked) {
-        return answer_from_thread<operation_record>(
-            me, [asked](cloud_host& on) { return begin_job(on, request_in(asked.request.body), *asked.request.head); });
+        return me->jobs->reply_with<operation_record>(asked.request.head, std::bind_front(begin_in_turn, me, asked));
       },
-      [me](const step_interrupt& stop) { cancel_job(me->host, stop.operation()); },
-      [](const resume& back) { back.run(); },
   };
+  return std::move(own).with(me->jobs->messages());
 }
 
 } // namespace troupe

@@ -14,7 +14,6 @@ using namespace std::chrono_literals;
 
 constexpr auto step_patience = 120s; // for a member that restarts, or an election
 constexpr auto services_patience = 600s;
-constexpr auto first_retry_pause = 250ms, last_retry_pause = 2000ms;
 
 bool may_pass(const outcome<void>& done) {
   return !done && (done.error().code == fault::unavailable || done.error().code == fault::busy);
@@ -56,34 +55,20 @@ outcome<void> cloud_job::assign(const std::vector<member_id>& members,
 
 void cloud_job::show(const std::string& detail) const {
   auto text = detail.empty() ? title_ : title_ + ": " + detail;
-  if (std::exchange(shown_, text) != text)
-    post(host.with.find(role::operations), operation_progress{record.operation, "cloud_progress", text});
+  if (std::exchange(shown_, text) != text) context.show("cloud_progress", text);
 }
 
-// `pause` 0: until something changes.
-outcome<void> cloud_job::repeat(seconds patience, std::chrono::milliseconds pause,
-                                const std::function<outcome<void>()>& attempt) const {
-  using clock = change_signal::clock;
-  auto is_stopped = [&] { return host.is_stopping || *is_cancelled_; };
-  for (auto deadline = clock::now() + patience;; pause = std::min(2 * pause, last_retry_pause)) {
-    auto seen = host.signal->count();
-    if (is_stopped()) return fail(fault::cancelled, "The operation was cancelled");
-    auto done = attempt();
-    if (!may_pass(done)) return done;
-    if (clock::now() >= deadline) return fail(fault::timed_out, done.error().message);
-    show(done.error().message);
-    if (pause == 0ms) host.signal->wait(seen, deadline);
-    for (auto next = clock::now() + pause; seen = host.signal->count(), clock::now() < next && !is_stopped();)
-      host.signal->wait(seen, next);
-  }
+outcome<void> cloud_job::shown(outcome<void> attempt) const {
+  if (may_pass(attempt)) show(attempt.error().message);
+  return attempt;
 }
 
 outcome<void> cloud_job::await(seconds patience, const std::function<outcome<void>(const snapshot&)>& check) const {
-  return repeat(patience, 0ms, [&] { return check(records()); });
+  return context.until(patience, [&] { return shown(check(records())); });
 }
 
 outcome<void> cloud_job::retry(seconds patience, const std::function<outcome<void>()>& attempt) const {
-  return repeat(patience, first_retry_pause, attempt);
+  return context.retry(patience, [&] { return shown(attempt()); });
 }
 
 outcome<void> cloud_job::await_members(const std::vector<member_id>& members) const {
@@ -96,8 +81,11 @@ outcome<void> cloud_job::await_members(const std::vector<member_id>& members) co
 }
 
 outcome<json> cloud_job::begin(member_id whom, std::string method, std::string target, const json& body) const {
-  return host.request(whom, {std::move(method), std::move(target), body.is_null() ? "" : dump_json(body), head},
-                      is_cancelled_.get());
+  awaited<outcome<std::string>> reply;
+  call_member_by_rest(host.with, whom,
+                      {std::move(method), std::move(target), body.is_null() ? "" : dump_json(body), head}, reply);
+  TRY(context.wait([&] { return reply.is_ready(); }));
+  return reply.get().and_then(parse_json_text);
 }
 
 outcome<json> cloud_job::finish(member_id whom, const json& begun) const {
@@ -118,25 +106,23 @@ outcome<void> cloud_job::change(member_id whom, std::string method, std::string 
 }
 
 outcome<void> cloud_job::run() {
-  auto reach = [&](const std::string& id, const char* moment) -> outcome<void> {
-    auto point = "cloud." + record.request.action + '/' + id + '/' + moment;
-    if (!host.with.faults || host.with.faults->reach(point) != fault_points::effect::fail) return {};
-    return fail(fault::backend_failed, "Injected fault at " + point);
-  };
   auto note_progress = [&](const snapshot& now) -> outcome<batch> {
     if (auto stored = find_job(now); !stored || stored->operation != record.operation)
       return fail(fault::cancelled, "Another member has taken the change over");
     return batch{{unchanged(now, table::cloud, job_key)}, {put_record(record)}};
   };
   auto steps = steps_of(records(), spec(), record);
+  for (auto& step : steps) context.plan({{step.id, step.title}});
   for (size_t number = 0; auto& step : steps) {
     title_ = '[' + std::to_string(++number) + '/' + std::to_string(steps.size()) + "] " + step.title;
-    if (std::ranges::count(record.done, step.id) > 0) continue;
-    TRY(retry(step_patience, [&] { return commit_and_wait(host.with, note_progress); }));
+    if (std::ranges::count(record.done, step.id) > 0) {
+      context.skip({step.id, step.title});
+      continue;
+    }
+    TRY(retry(step_patience, [&] { return context.commit_planned(note_progress); }));
     show({});
-    auto done = reach(step.id, "begun")
-                    .and_then([&] { return retry(step_patience, [&] { return step.run(*this); }); })
-                    .and_then([&] { return reach(step.id, "acted"); });
+    auto done =
+        context.step({step.id, step.title}, [&] { return retry(step_patience, [&] { return step.run(*this); }); });
     if (!done)
       return done.error().code == fault::cancelled ? done
                                                    : fail(done.error().code, step.title + ": " + done.error().message);
@@ -185,11 +171,11 @@ outcome<void> await_may_stop(const cloud_job& job, member_id member, bool contro
     if (control && own.control != control_role::none) {
       if (!keeps_control_quorum(job.records(), member))
         return not_yet("The monitors and database servers would lose their quorum");
-      if (job.spec().has_ceph) TRY(job.host.ceph.check_may_stop(own.service_name));
+      if (job.spec().has_ceph) TRY(job.in_ceph([&](auto& ceph) { return ceph.check_may_stop(own.service_name); }));
     }
     std::vector<int> osds;
     for (auto& osd : status_of(job.records(), member).osds) osds.push_back(osd.number);
-    return disks ? job.host.ceph.check_may_stop(osds) : outcome<void>{};
+    return disks ? job.in_ceph([&](auto& ceph) { return ceph.check_may_stop(osds); }) : outcome<void>{};
   });
 }
 

@@ -2,30 +2,34 @@
 
 #include "actors/cloud/cloud_host.hpp"
 #include "actors/cloud/cloud_records.hpp"
+#include "actors/operations/job.hpp"
 
 #include <nlohmann/json.hpp>
 
 namespace troupe::cloud {
 
-/// One operation that changes the cloud. It runs on a thread of its own, and all its calls block. Each of them fails
-/// with fault::cancelled when the operation is cancelled or the daemon ends.
+/// One operation that changes the cloud. Its waits fail with fault::cancelled when it is cancelled.
 class cloud_job {
 public:
   using seconds = std::chrono::seconds;
 
-  cloud_job(cloud_host& on, job_record what, std::shared_ptr<const header> by,
-            std::shared_ptr<std::atomic<bool>> cancelled)
-      : host{on}, record{std::move(what)}, head{std::move(by)}, is_cancelled_{std::move(cancelled)} {}
+  cloud_job(job_context& in, cloud_host& on, job_record what) : context{in}, host{on}, record{std::move(what)} {}
 
+  job_context& context;
   cloud_host& host;
   job_record record;
-  const std::shared_ptr<const header> head; // has all permissions; its parent is the operation
+  const std::shared_ptr<const header> head = context.head_in("default");
 
   snapshot records() const { return host.with.db.read(); }
   member_id self() const { return own_member(records()); }
   /// As it is now; empty if there is none.
   cloud_spec spec() const { return find_spec(records()).value_or(cloud_spec{}); }
   outcome<void> edit(const std::function<void(cloud_edit&)>& change) const;
+  /// Calls `work(ceph_admin&)` on a blocking thread.
+  template <class Work>
+  auto in_ceph(Work work) const {
+    return context.blocking([&] { return work(host.ceph); });
+  }
   /// Changes the assignments of these members, and waits until they have applied them.
   outcome<void> assign(const std::vector<member_id>& members, const std::function<void(assignment&)>& change) const;
 
@@ -51,11 +55,10 @@ public:
   outcome<void> run();
 
 private:
-  outcome<void> repeat(seconds patience, std::chrono::milliseconds pause,
-                       const std::function<outcome<void>()>& attempt) const;
+  /// Shows why the step waits.
+  outcome<void> shown(outcome<void> attempt) const;
   void show(const std::string& detail) const;
 
-  std::shared_ptr<std::atomic<bool>> is_cancelled_;
   std::string title_; // of the step that runs
   mutable std::string shown_;
 };

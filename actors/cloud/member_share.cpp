@@ -277,7 +277,7 @@ outcome<void> write_client_files(cloud_host& host) {
 }
 
 void stop_services_with_host(cloud_host& host) {
-  host.stop();
+  host.is_stopping = true;
   std::lock_guard lock{host.share_mutex};
   if (!path_exists(host.processes.directory())) return;
   if (auto done = unmount_cephfs(host.with); !done) log().warn("{}", done.error().message);

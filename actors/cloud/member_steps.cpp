@@ -29,7 +29,7 @@ outcome<void> advance_disks(const cloud_job& job, const disk_test& selects, disk
   });
 }
 
-/// Whether Ceph can do without these disks now. Without `force`, it also has Ceph move their data.
+/// Whether Ceph can do without these disks now. Without `force`, it also has Ceph move their data. Blocks.
 outcome<void> check_disks_dispensable(const cloud_job& job, const disk_test& selects, std::set<int>& drained) {
   auto& ceph = job.host.ceph;
   auto known = TRY(ceph.osds());
@@ -56,7 +56,7 @@ outcome<void> await_disks_dispensable(const cloud_job& job, const disk_test& sel
   std::set<int> drained;
   std::optional<clock::time_point> since;
   return job.retry(job.record.request.force ? forced_patience : long_patience, [&]() -> outcome<void> {
-    if (auto verdict = check_disks_dispensable(job, selects, drained); !verdict) {
+    if (auto verdict = job.context.blocking([&] { return check_disks_dispensable(job, selects, drained); }); !verdict) {
       since.reset();
       return verdict;
     }
@@ -116,9 +116,12 @@ outcome<void> await_failover(const cloud_job& job) {
     return !lease || is_revoked(lease) ? outcome<void>{} : not_yet("Its lease has not run out yet");
   }));
   auto member = find_member(job.records(), id);
-  auto done = member ? job.change(job.self(), "POST", member_url(member->name) + "/failover") : outcome<void>{};
-  if (done || done.error().code == fault::busy || done.error().code == fault::unavailable) return done;
-  return done.error().code == fault::cancelled ? done : outcome<void>{}; // what cannot fail over has a warning
+  if (!member) return {};
+  auto begun = job.begin(job.self(), "POST", member_url(member->name) + "/failover");
+  if (!begun && (begun.error().code == fault::busy || begun.error().code == fault::unavailable))
+    return tl::unexpected{begun.error()};
+  if (begun) static_cast<void>(job.finish(job.self(), *begun)); // what cannot fail over has a warning
+  return job.context.is_cancelled() ? job_cancelled() : outcome<void>{};
 }
 
 outcome<void> leave_cluster(const cloud_job& job, bool force) {
@@ -143,8 +146,8 @@ bool is_named(const cloud_job& job, const assigned_disk& disk) {
 outcome<void> keep_draining_disks(const cloud_job& job) {
   auto is_draining = [&](auto& disk) { return is_named(job, disk) && disk.state == disk_state::draining; };
   for (auto& kept : disks_of(job, is_draining)) {
-    auto osd = TRY(job.host.ceph.osds())[kept.uuid];
-    if (osd.has_been_up) TRY(job.host.ceph.refill_osd(osd.number));
+    auto osd = TRY(job.in_ceph([&](auto& ceph) { return ceph.osds(); }))[kept.uuid];
+    if (osd.has_been_up) TRY(job.in_ceph([&](auto& ceph) { return ceph.refill_osd(osd.number); }));
     TRY(job.edit([&](cloud_edit& cloud) {
       if (auto* member = cloud.find(subject_of(job)))
         for (auto& disk : member->disks)
@@ -158,7 +161,7 @@ outcome<void> keep_draining_disks(const cloud_job& job) {
 // Another disk of the member may be dead, and be the reason for adding these.
 outcome<void> await_named_disks(const cloud_job& job) {
   return job.retry(std::chrono::minutes{10}, [&]() -> outcome<void> {
-    auto known = TRY(job.host.ceph.osds());
+    auto known = TRY(job.in_ceph([&](auto& ceph) { return ceph.osds(); }));
     auto member = find_assignment(job.records(), subject_of(job)).value_or(assignment{});
     auto is_pending = [&](auto& disk) {
       return is_named(job, disk) && (disk.state != disk_state::active || !known[disk.uuid].is_up);

@@ -3,23 +3,20 @@
 #include "backends/cloud/components.hpp"
 #include "backends/cloud/service_files.hpp"
 #include "messages/try.hpp"
+#include "runtime/awaited.hpp"
 #include "runtime/base/io.hpp"
 
 namespace troupe::cloud {
 namespace {
 
-// The upgrade restarts the daemon, which therefore must not wait for it when it stops.
+// On a fiber: the upgrade restarts the daemon, which therefore must not wait for it when it stops.
 outcome<child_exit> run_detached(cloud_host& host, const names& command, int lock, int output) {
-  auto ended = std::make_shared<std::promise<child_exit>>();
-  auto result = ended->get_future();
+  awaited<child_exit> ended;
   child_spec spec{command,
                   {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND=noninteractive"},
                   {{lock, 0}, {output, 1}, {output, 2}}};
-  auto running = TRY(spawn(host.with.io, spec, [ended, signal = host.signal](child_exit how) {
-    ended->set_value(how);
-    signal->raise();
-  }));
-  return host.wait_for(result);
+  auto running = TRY(spawn(host.with.io, spec, ended));
+  return ended.get();
 }
 
 /// Empty if all commands have succeeded.
@@ -37,7 +34,6 @@ outcome<std::string> run_upgrade(cloud_host& host) {
 
 // A daemon that the upgrade has restarted runs the commands again, which then change nothing.
 outcome<void> install_upgrades(cloud_host& host) {
-  std::lock_guard lock{host.install_mutex};
   auto own = find_assignment(host.with.db.read(), own_member(host.with.db.read()));
   if (host.is_stopping || !own || own->installs == status_of(host.with.db.read(), own->id).installs) return {};
   auto problem = TRY(run_upgrade(host));

@@ -113,12 +113,15 @@ outcome<void> set_power(const cloud_job& job, power_level level) {
       member.power = level == power_level::running ? level : std::max(member.power, level);
     if (level == power_level::stopped) cloud.events.emplace_back("cloud-stopped", config_map{});
   }));
-  return job.await_members(online_members(job.records()));
+  auto online = online_members(job.records());
+  return job.await_members(online);
 }
 
 outcome<void> hold_all_data(const cloud_job& job) {
   auto own = find_assignment(job.records(), job.self()).value_or(assignment{});
-  return job.spec().has_ceph && own.power == power_level::running ? job.host.ceph.set_noout("", true) : outcome<void>{};
+  return job.spec().has_ceph && own.power == power_level::running
+             ? job.in_ceph([&](auto& ceph) { return ceph.set_noout("", true); })
+             : outcome<void>{};
 }
 
 // ---- up
@@ -126,8 +129,8 @@ outcome<void> hold_all_data(const cloud_job& job) {
 outcome<void> await_pools(const cloud_job& job) {
   if (!job.spec().has_ceph) return {};
   return job.retry(std::chrono::minutes{10}, [&]() -> outcome<void> {
-    TRY(job.host.ceph.check_all_active());
-    TRY(job.host.ceph.set_noout("", false));
+    TRY(job.in_ceph([&](auto& ceph) { return ceph.check_all_active(); }));
+    TRY(job.in_ceph([&](auto& ceph) { return ceph.set_noout("", false); }));
     for (auto id : online_members(job.records()))
       for (auto& pool : TRY(job.call(id, "GET", "/1.0/storage-pools?recursion=1")))
         if (pool.value("status", "") == "Unavailable" && pool.value("driver", "").starts_with("ceph"))

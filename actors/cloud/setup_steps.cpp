@@ -98,7 +98,8 @@ outcome<void> create_shared(const cloud_job& job, table where, const std::string
   for (auto& member : own_keys ? all_assignments(job.records()) : assignments{}) {
     auto part = body;
     part["config"] = own_keys(member);
-    TRY(job.change(member.id, "POST", collection + "?target=" + percent_encoded(name_of(job.records(), member)), part));
+    auto target = percent_encoded(name_of(job.records(), member));
+    TRY(job.change(member.id, "POST", collection + "?target=" + target, part));
   }
   return job.change(job.self(), "POST", collection, body);
 }
@@ -106,7 +107,7 @@ outcome<void> create_shared(const cloud_job& job, table where, const std::string
 // From here on the disk counts as the cloud's, so an interrupted creation may erase it again.
 outcome<void> claim_local_disk(const cloud_job& job, const assignment& member) {
   auto& disk = member.local_disk;
-  auto has = TRY(inventory_of(job.host, member.id, {disk.path}));
+  auto has = TRY(job.context.blocking([&] { return inventory_of(job.host, member.id, {disk.path}); }));
   auto* found = find_disk(has, disk.path);
   auto named = has.name + ": The disk " + disk.path;
   if (!found || found->identity != disk.identity)

@@ -29,7 +29,7 @@ outcome<void> delete_created(const cloud_job& job) {
 // OVN's databases are about to be deleted, so their rows need no removal.
 outcome<void> restore_server_keys(const cloud_job& job) {
   if (job.spec().has_ovn())
-    TRY(commit_and_wait(job.host.with, [](const snapshot& records) -> outcome<batch> {
+    TRY(job.context.commit_planned([](const snapshot& records) -> outcome<batch> {
       batch out;
       erase_all(out, records, table::ovn);
       return out;
@@ -39,7 +39,8 @@ outcome<void> restore_server_keys(const cloud_job& job) {
 }
 
 outcome<void> release_members(const cloud_job& job) {
-  return job.assign(online_members(job.records()), [](assignment& member) { member.released = true; });
+  auto online = online_members(job.records());
+  return job.assign(online, [](assignment& member) { member.released = true; });
 }
 
 assignments servers_of_cloud(const cloud_job& job) {
@@ -68,20 +69,18 @@ outcome<void> remove_joined_servers(const cloud_job& job) {
 }
 
 outcome<void> forget_cloud(const cloud_job& job) {
-  auto& with = job.host.with;
   auto spec = job.spec();
   bool dissolves = !spec.origin.was_clustered && all_members(job.records()).size() <= 1;
   if (dissolves) {
     config_map keys{{"core.https_address", spec.origin.https_address}};
     if (!is_clustered(job.records())) keys["cluster.https_address"] = "";
-    TRY(run_operation_and_wait(with, role::server, change_server_config{job.head, keys, true}));
+    TRY(job.context.run(role::server, change_server_config{job.head, keys, true}, on_cancel::finish));
   }
   if (dissolves && is_clustered(job.records())) {
-    TRY(read_answer<void>(ask_and_wait(with.system, with.find(role::members), dissolve_cluster{})));
-    return read_answer<void>(ask_and_wait(with.system, with.find(role::store),
-                                          propose{{{}, {}, {cloud_event(*job.head, "cloud-deleted")}}}));
+    TRY(job.context.ask<void>(role::members, dissolve_cluster{}));
+    return job.context.commit({{}, {}, {cloud_event(*job.head, "cloud-deleted")}});
   }
-  return commit_and_wait(with, [&](const snapshot& records) -> outcome<batch> {
+  return job.context.commit_planned([&](const snapshot& records) -> outcome<batch> {
     batch out{{}, {}, {cloud_event(*job.head, "cloud-deleted")}};
     erase_all(out, records, table::cloud);
     return out;
@@ -92,7 +91,10 @@ outcome<void> forget_cloud(const cloud_job& job) {
 
 cloud_steps undo_steps() {
   auto in_cluster = [](auto run) {
-    return [run](const cloud_job& job) { return is_clustered(job.records()) ? run(job) : outcome<void>{}; };
+    return [run](const cloud_job& job) {
+      if (!is_clustered(job.records())) return outcome<void>{};
+      return run(job);
+    };
   };
   return {
       {"test", "Delete the test instances", in_cluster(delete_test_instances)},

@@ -18,7 +18,8 @@ outcome<void> change_member_state(const cloud_job& job, bool evacuates) {
 
 outcome<void> hold_data_of(const cloud_job& job, bool holds) {
   auto member = find_assignment(job.records(), job.record.members.front()).value_or(assignment{});
-  return member.disks.empty() ? outcome<void>{} : job.host.ceph.set_noout(member.service_name, holds);
+  return member.disks.empty() ? outcome<void>{}
+                              : job.in_ceph([&](auto& ceph) { return ceph.set_noout(member.service_name, holds); });
 }
 
 outcome<void> check_dispensable(const cloud_job& job) {
@@ -87,11 +88,9 @@ outcome<void> finish_upgrade(const cloud_job& job) {
   for (auto& member : own->members)
     if (status_of(job.records(), member.id).versions != status_of(job.records(), own->members.front().id).versions)
       return fail(fault::wrong_state, "The members have different versions of Ceph or OVN; see troupe cloud status");
-  if (own->spec.has_ceph) TRY(job.host.ceph.finish_upgrade());
-  if (own->spec.has_ovn()) TRY(convert_databases(*own));
-  auto& with = job.host.with;
-  return read_answer<void>(
-      ask_and_wait(with.system, with.find(role::store), propose{{{}, {}, {cloud_event(*job.head, "cloud-upgraded")}}}));
+  if (own->spec.has_ceph) TRY(job.in_ceph([&](auto& ceph) { return ceph.finish_upgrade(); }));
+  if (own->spec.has_ovn()) TRY(job.context.blocking([&] { return convert_databases(*own); }));
+  return job.context.commit({{}, {}, {cloud_event(*job.head, "cloud-upgraded")}});
 }
 
 } // namespace

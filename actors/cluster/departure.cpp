@@ -25,10 +25,8 @@ std::string departing_key(const saga_step& step) {
                                   : in_project(get(step.args, "project"), get(step.args, "name"));
 }
 
-/// Blocks. `arrives` gets the operation of the other member.
-outcome<void> send_to_member(const services& with, const step_act& departure,
-                             const std::function<void(member_id, const std::string&)>& arrives) {
-  auto job = member_job{with, departure.head}.trusted();
+outcome<void> send_to_member(job_context& job, const step_act& departure) {
+  auto& with = job.with;
   std::string name{departure.arg("name")}, key = in_project(job.head->project, name);
   bool live = is_true(departure.arg("live"));
   auto to = find_member(with.db.read(), member_at(departure.arg("to")));
@@ -40,7 +38,7 @@ outcome<void> send_to_member(const services& with, const step_act& departure,
         return s.getLastUsedAt();
       });
   bool is_shared = is_true(departure.arg("shared"));
-  auto arrival = job.ask(to->id, name, [&](request_builder ask) {
+  auto request = request_about(job.head, name, [&](request_builder ask) {
     auto arrive = ask.initArrive();
     arrive.setName(name);
     arrive.setMark(departure.operation());
@@ -51,12 +49,13 @@ outcome<void> send_to_member(const services& with, const step_act& departure,
     for (auto& disk : departing_disks(departure.step())) disks.push_back(disk.first);
     fill(arrive.initDisks(static_cast<unsigned>(disks.size())), disks);
   });
+  auto arrival = call_member_and_wait(with, to->id, request);
   if (!arrival) return tl::unexpected{arrival.error()};
-  if (is_shared) return job.await(to->id, *arrival);
-  arrives(to->id, operation_in(*arrival));
-  return push_to_member(job, job.self(),
-                        {.name = name, .live = live, .stop_late = is_true(departure.arg("stops_late"))}, to->id,
-                        *arrival);
+  if (is_shared) return job.await_at(to->id, operation_in(*arrival), on_cancel::finish, false);
+  return push_to_member(
+      job, job.self(),
+      {.project = job.head->project, .name = name, .live = live, .stop_late = is_true(departure.arg("stops_late"))},
+      to->id, *arrival);
 }
 
 void clear_after_departure(const departure_site& me, const saga_step& step, const std::string& key,
@@ -104,7 +103,7 @@ void settle_departure(const departure_site& me, const std::string& operation, co
 
 } // namespace
 
-void perform_departure(caf::event_based_actor* self, services& with, const step_act& act, const job_ptr& job,
+void perform_departure(caf::event_based_actor* self, services& with, const step_act& act, job_set& jobs,
                        const step_promise& promise) {
   auto sent = [me = departure_site{self, with}, act, promise](const outcome<void>& arrived) {
     settle_departure(me, act.operation(), act.step(), [promise, arrived](const outcome<bool>& has_gone) {
@@ -115,15 +114,12 @@ void perform_departure(caf::event_based_actor* self, services& with, const step_
       promise.deliver(step_done{});
     });
   };
-  auto arrives = [back = handle_of(self), weak = std::weak_ptr{job}](member_id at, const std::string& operation) {
-    post(back, resume{[weak, at, operation] {
-           if (auto running = weak.lock()) running->add_cancellable(at, operation);
-         }});
-  };
-  auto send = [&with, act, arrives] {
-    return is_custom_transfer(act.step()) ? send_volume_to_member(with, act) : send_to_member(with, act, arrives);
-  };
-  on_blocking_thread(self, with, send, sent);
+  auto trusted =
+      std::make_shared<header>(header{.who = act.head->who, .project = act.head->project, .parent = act.head->parent});
+  trusted->who.level = trust::full;
+  jobs.spawn(trusted, [act, sent](job_context& job) {
+    sent(is_custom_transfer(act.step()) ? send_volume_to_member(job, act) : send_to_member(job, act));
+  });
 }
 
 void undo_departure(caf::event_based_actor* self, services& with, const step_undo& undo, const undo_promise& promise) {

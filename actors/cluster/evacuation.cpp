@@ -5,6 +5,7 @@
 #include "actors/cluster/move_plans.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/location.hpp"
+#include "messages/try.hpp"
 
 namespace troupe {
 namespace {
@@ -12,71 +13,69 @@ namespace {
 constexpr const char* evacuation_progress = "evacuation_progress";
 constexpr size_t evacuation_width = 4; // instances at a time
 
-void evacuate_instance(const job_ptr& job, const planned_move& one, const job_then& then) {
-  if (one.refusal) return then(tl::unexpected{*one.refusal});
+outcome<void> evacuate_instance(job_context& job, const planned_move& one) {
+  if (one.refusal) return tl::unexpected{*one.refusal};
   if (one.to.empty()) {
-    job->tell(evacuation_progress, "Stopping \"" + one.key + '"');
-    return stop_for_move(job, one.key, then);
+    job.show(evacuation_progress, "Stopping \"" + one.key + '"');
+    return stop_for_move(job, one.key);
   }
-  job->tell(evacuation_progress, "Moving \"" + one.key + "\" to \"" + one.to.front().name + '"');
+  job.show(evacuation_progress, "Moving \"" + one.key + "\" to \"" + one.to.front().name + '"');
   auto move = one.spec.read([&](schema::InstanceSpec::Reader s) {
-    return new_move(job->with.db.read(), s, one.to.front().id, one.what == planned_move::action::live_migrate);
+    return new_move(job.records(), s, one.to.front().id, one.what == planned_move::action::live_migrate);
   });
-  run_move(job, move, then);
+  return run_move(job, move);
 }
 
-void ask_for_return(const job_ptr& job, const planned_move& one, member_id owner, const job_then& then) {
+outcome<void> ask_for_return(job_context& job, const planned_move& one, member_id owner) {
   auto slash = one.key.find('/');
   auto request =
-      request_about(job->head_in(one.key.substr(0, slash)), one.key.substr(slash + 1), [&](request_builder ask) {
+      request_about(job.head_in(one.key.substr(0, slash)), one.key.substr(slash + 1), [&](request_builder ask) {
         auto back = ask.initMoveInstance();
         back.setTo(one.to.front().name);
         back.setLive(one.what == planned_move::action::live_migrate);
       });
-  run_at(job, owner, request, then, true);
+  return job.run_at(owner, request, on_cancel::cancel);
 }
 
-void bring_back(const job_ptr& job, const planned_move& one, const job_then& then) {
-  job->tell(evacuation_progress, "Restoring \"" + one.key + '"');
-  if (one.what == planned_move::action::start) return start_after_move(job, one.key, then);
-  auto owner = other_owner(job->with.db.read(), one.key);
+outcome<void> bring_back(job_context& job, const planned_move& one) {
+  job.show(evacuation_progress, "Restoring \"" + one.key + '"');
+  if (one.what == planned_move::action::start) return start_after_move(job, one.key);
+  auto owner = other_owner(job.records(), one.key);
   if (one.to.empty() && !one.reason.empty()) log().warn("The instance {} does not return: {}", one.key, one.reason);
-  if (one.to.empty() || owner == 0) return then({});
-  auto move = find_move(job->with.db.read(), one.key);
+  if (one.to.empty() || owner == 0) return {};
+  auto move = find_move(job.records(), one.key);
   if (!move || move->read([](auto m) { return m.getTo(); }) != one.to.front().id)
-    return ask_for_return(job, one, owner, then);
+    return ask_for_return(job, one, owner);
   // This restore has begun the move before a restart, which may have broken it.
   auto operation = move->read([](auto m) { return text(m.getOperation()); });
-  await_at(job, member_in_id(operation), operation, [job, one, then](const outcome<void>& done) {
-    auto still_at = done || job->is_cancelled ? 0 : other_owner(job->with.db.read(), one.key);
-    still_at == 0 ? then(done) : ask_for_return(job, one, still_at, then);
-  });
+  auto done = job.await_at(member_in_id(operation), operation, on_cancel::cancel);
+  auto still_at = done || job.is_cancelled() ? 0 : other_owner(job.records(), one.key);
+  return still_at == 0 ? done : ask_for_return(job, one, still_at);
 }
 
-void restore_instance(const job_ptr& job, const planned_move& one, const job_then& then) {
-  bring_back(job, one, [job, note = evacuation_note(one.spec), then](const outcome<void>& done) {
-    done ? commit(job->self, job->with, {{}, {erase(table::meta, note)}}, then) : then(done);
-  });
+outcome<void> restore_instance(job_context& job, const planned_move& one) {
+  TRY(bring_back(job, one));
+  return job.commit({{}, {erase(table::meta, evacuation_note(one.spec))}});
 }
 
-void for_each_planned(const job_ptr& job, const move_plan& plan,
-                      void (*act)(const job_ptr&, const planned_move&, const job_then&), job_then then) {
-  std::vector<job_task> tasks;
+outcome<void> for_each_planned(job_context& job, const char* title, const move_plan& plan,
+                               outcome<void> (*act)(job_context&, const planned_move&)) {
+  std::vector<resource_task> tasks;
   tasks.reserve(plan.size());
-  for (auto& one : plan)
-    tasks.push_back({one.key, [job, one, act](const job_then& done) { act(job, one, done); }, one.needs_own_id_range});
-  run_tasks(job, std::move(tasks), evacuation_width, "Some instances could not be migrated, stopped or started",
-            std::move(then));
+  for (auto& one : plan) tasks.push_back({one.key, [&] { return act(job, one); }, one.needs_own_id_range});
+  return job.step({"instances", title}, [&] {
+    return run_tasks(job, "instances", tasks, evacuation_width,
+                     "Some instances could not be migrated, stopped or started");
+  });
 }
 
 /// `more` is committed with the state.
-void reach_state(const job_ptr& job, member_state to, void (*more)(batch&, const snapshot&), const job_then& then) {
-  auto plan = [head = job->head, to, more](const snapshot& records) {
-    auto change = plan_own_state(records, *head, to);
+outcome<void> reach_state(job_context& job, member_state to, void (*more)(batch&, const snapshot&) = nullptr) {
+  return job.commit_planned([&](const snapshot& records) {
+    auto change = plan_own_state(records, *job.head, to);
     if (change && more) more(*change, records);
     return change;
-  };
-  commit_planned(job->self, job->with, plan, then);
+  });
 }
 
 // An instance that a first attempt has stopped still counts as running.
@@ -92,24 +91,18 @@ void forget_evacuees(batch& into, const snapshot& records) { erase_all(into, rec
 
 } // namespace
 
-void evacuate_member(const job_ptr& job, const std::string& mode, const job_then& then) {
-  reach_state(job, member_state::EVACUATING, note_evacuees, [job, mode, then](const outcome<void>& begun) {
-    if (!begun) return then(begun);
-    auto plan = plan_evacuation(job->with.db.read(), mode);
-    for_each_planned(job, plan, evacuate_instance, [job, then](const outcome<void>& done) {
-      done ? reach_state(job, member_state::EVACUATED, nullptr, then) : then(done);
-    });
-  });
+outcome<void> evacuate_member(job_context& job, const std::string& mode) {
+  TRY(reach_state(job, member_state::EVACUATING, note_evacuees));
+  auto plan = plan_evacuation(job.records(), mode);
+  TRY(for_each_planned(job, "Move or stop the instances", plan, evacuate_instance));
+  return reach_state(job, member_state::EVACUATED);
 }
 
-void restore_member(const job_ptr& job, const std::string& mode, const job_then& then) {
-  reach_state(job, member_state::RESTORING, nullptr, [job, mode, then](const outcome<void>& begun) {
-    if (!begun) return then(begun);
-    auto plan = mode == "skip" ? move_plan{} : plan_return(job->with.db.read());
-    for_each_planned(job, plan, restore_instance, [job, then](const outcome<void>& done) {
-      done ? reach_state(job, member_state::ACTIVE, forget_evacuees, then) : then(done);
-    });
-  });
+outcome<void> restore_member(job_context& job, const std::string& mode) {
+  TRY(reach_state(job, member_state::RESTORING));
+  auto plan = mode == "skip" ? move_plan{} : plan_return(job.records());
+  TRY(for_each_planned(job, "Bring the instances back", plan, restore_instance));
+  return reach_state(job, member_state::ACTIVE, forget_evacuees);
 }
 
 } // namespace troupe

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/cluster/cluster_job.hpp"
+#include "actors/cluster/member_work.hpp"
 
 namespace troupe {
 
@@ -8,8 +8,8 @@ namespace troupe {
 
 /// Moves this member's instances to others, or stops them. `mode`: a value of cluster.evacuate for all; empty: each
 /// one's own.
-void evacuate_member(const job_ptr& job, const std::string& mode, const job_then& then);
+outcome<void> evacuate_member(job_context& job, const std::string& mode);
 /// Brings them back, and starts those that it has stopped. `mode` "skip": they stay as they are.
-void restore_member(const job_ptr& job, const std::string& mode, const job_then& then);
+outcome<void> restore_member(job_context& job, const std::string& mode);
 
 } // namespace troupe

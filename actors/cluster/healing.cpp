@@ -16,22 +16,23 @@ constexpr size_t healing_width = 64; // instances at a time
 
 bool heals(const snapshot& records) { return server_number(records, "cluster.healing_threshold") > 0; }
 
-void heal_instance(const job_ptr& job, member_id lost, const planned_move& one, bool rescue, size_t tried,
-                   const job_then& then) {
-  if (one.refusal) return then(tl::unexpected{*one.refusal});
+outcome<void> heal_instance(job_context& job, member_id lost, const planned_move& one, bool rescue) {
+  if (one.refusal) return tl::unexpected{*one.refusal};
   auto slash = one.key.find('/');
   auto name = one.key.substr(slash + 1);
-  job->tell("healing_progress", "Moving \"" + one.key + "\" to \"" + one.to[tried].name + '"');
-  auto request = request_about(job->head_in(one.key.substr(0, slash)), name, [&](request_builder ask) {
+  auto request = request_about(job.head_in(one.key.substr(0, slash)), name, [&](request_builder ask) {
     auto takeover = ask.initTakeOver();
     takeover.setName(name);
     takeover.setStopped(rescue);
   });
-  run_at(job, one.to[tried].id, request, [=](const outcome<void>& done) {
-    if (!is_revoked(find_lease(job->with.db.read(), lost))) return then({});    // its member is back
-    bool has_moved = done || other_owner(job->with.db.read(), one.key) != lost; // also if its start has failed
-    has_moved || tried + 1 == one.to.size() ? then(done) : heal_instance(job, lost, one, rescue, tried + 1, then);
-  });
+  outcome<void> done;
+  for (auto& target : one.to) {
+    job.show("healing_progress", "Moving \"" + one.key + "\" to \"" + target.name + '"');
+    done = job.run_at(target.id, request, on_cancel::finish);
+    if (!is_revoked(find_lease(job.records(), lost))) return {};    // its member is back
+    if (done || other_owner(job.records(), one.key) != lost) break; // it has moved, also if its start has failed
+  }
+  return done;
 }
 
 void note_healing(const services& with, const warning_kind& kind, const std::string& project, const std::string& url,
@@ -39,50 +40,37 @@ void note_healing(const services& with, const warning_kind& kind, const std::str
   done ? resolve_warning(with, kind, project, url) : raise_warning(with, kind, project, url, done.error().message);
 }
 
-void heal_volume(const job_ptr& job, const volume_failover& one, size_t tried, const job_then& then) {
-  if (one.to.empty()) return then(fail(fault::wrong_state, "No other member has its storage pool"));
-  auto request = volume_arrival_request(job->head_in(one.volume.project), one.volume, "", true);
-  run_at(job, one.to[tried], request, [=](const outcome<void>& done) {
-    done || tried + 1 == one.to.size() ? then(done) : heal_volume(job, one, tried + 1, then);
-  });
+outcome<void> heal_volume(job_context& job, const volume_failover& one) {
+  auto request = volume_arrival_request(job.head_in(one.volume.project), one.volume, "", true);
+  outcome<void> done = fail(fault::wrong_state, "No other member has its storage pool");
+  for (auto target = one.to.begin(); !done && target != one.to.end(); ++target)
+    done = job.run_at(*target, request, on_cancel::finish);
+  note_healing(job.with, warnings::volume_not_healed, one.volume.project, one.volume.url(), done);
+  return done;
 }
 
-void heal_volumes(const job_ptr& job, member_id lost, const std::vector<volume_failover>& plan, const job_then& then) {
-  if (plan.empty() || !is_revoked(find_lease(job->with.db.read(), lost))) return then({}); // its member is back
-  std::vector<job_task> tasks;
+outcome<void> heal_volumes(job_context& job, const job_step& step, member_id lost,
+                           const std::vector<volume_failover>& plan) {
+  if (plan.empty() || !is_revoked(find_lease(job.records(), lost))) return {}; // its member is back
+  std::vector<resource_task> tasks;
   tasks.reserve(plan.size());
-  for (auto& one : plan) {
-    auto heal = [job, one](const job_then& healed) {
-      heal_volume(job, one, 0, [job, volume = one.volume, healed](const outcome<void>& done) {
-        note_healing(job->with, warnings::volume_not_healed, volume.project, volume.url(), done);
-        healed(done);
-      });
-    };
-    tasks.push_back({one.volume.key(), heal});
-  }
-  run_tasks(job, std::move(tasks), healing_width, "Some storage volumes did not fail over", then);
+  for (auto& one : plan) tasks.push_back({one.volume.key(), [&] { return heal_volume(job, one); }});
+  return job.step(
+      step, [&] { return run_tasks(job, "volumes", tasks, healing_width, "Some storage volumes did not fail over"); });
 }
 
-// An instance takes its own volumes along. The volumes of one that has failed stay with it for the next attempt.
-void heal_instances_then_volumes(const job_ptr& job, member_id lost, bool rescue, const job_then& then) {
-  auto plan = plan_failover(job->with.db.read(), lost, rescue);
-  std::vector<job_task> tasks;
+outcome<void> heal_each_instance(job_context& job, member_id lost, bool rescue) {
+  auto heal = [&](const planned_move& one) {
+    auto done = heal_instance(job, lost, one, rescue);
+    auto project = one.key.substr(0, one.key.find('/')), name = one.key.substr(project.size() + 1);
+    note_healing(job.with, warnings::not_healed, project, url_of_in("instances", project, name), done);
+    return done;
+  };
+  auto plan = plan_failover(job.records(), lost, rescue);
+  std::vector<resource_task> tasks;
   tasks.reserve(plan.size());
-  for (auto& one : plan) {
-    auto heal = [job, lost, one, rescue](const job_then& healed) {
-      heal_instance(job, lost, one, rescue, 0, [job, key = one.key, healed](const outcome<void>& done) {
-        auto project = key.substr(0, key.find('/')), name = key.substr(project.size() + 1);
-        note_healing(job->with, warnings::not_healed, project, url_of_in("instances", project, name), done);
-        healed(done);
-      });
-    };
-    tasks.push_back({one.key, heal, one.needs_own_id_range});
-  }
-  run_tasks(
-      job, std::move(tasks), healing_width, "Some instances did not fail over", [=](const outcome<void>& instances) {
-        auto rest = plan_volume_failover(job->with.db.read(), lost, rescue && instances);
-        heal_volumes(job, lost, rest, [=](const outcome<void>& volumes) { then(instances ? volumes : instances); });
-      });
+  for (auto& one : plan) tasks.push_back({one.key, [&] { return heal(one); }, one.needs_own_id_range});
+  return run_tasks(job, "instances", tasks, healing_width, "Some instances did not fail over");
 }
 
 } // namespace
@@ -143,12 +131,16 @@ outcome<void> check_lease_has_ended(const snapshot& records, member_id lost) {
 }
 
 // A volume of several instances follows none of them. In a rescue it goes first, and they follow it.
-void heal_instances(const job_ptr& job, member_id lost, bool rescue, const job_then& then) {
-  auto shared = rescue ? plan_volume_failover(job->with.db.read(), lost, true) : std::vector<volume_failover>{};
-  std::erase_if(shared, [&](auto& one) { return instances_with_volume(job->with.db.read(), one.volume).size() < 2; });
-  heal_volumes(job, lost, shared, [=](const outcome<void>& volumes) {
-    heal_instances_then_volumes(job, lost, rescue, [=](const outcome<void>& rest) { then(volumes ? rest : volumes); });
-  });
+outcome<void> heal_instances(job_context& job, member_id lost, bool rescue) {
+  auto shared = rescue ? plan_volume_failover(job.records(), lost, true) : std::vector<volume_failover>{};
+  std::erase_if(shared, [&](auto& one) { return instances_with_volume(job.records(), one.volume).size() < 2; });
+  auto first = heal_volumes(job, {"shared-volumes", "Fail over the volumes of several instances"}, lost, shared);
+  auto instances =
+      job.step({"instances", "Fail over the instances"}, [&] { return heal_each_instance(job, lost, rescue); });
+  // An instance takes its own volumes along. The volumes of one that has failed stay with it for the next attempt.
+  auto rest = plan_volume_failover(job.records(), lost, rescue && instances);
+  auto last = heal_volumes(job, {"volumes", "Fail over the other volumes"}, lost, rest);
+  return !first ? first : !instances ? instances : last;
 }
 
 } // namespace troupe

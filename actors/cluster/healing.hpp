@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/cluster/cluster_job.hpp"
+#include "actors/cluster/member_work.hpp"
 
 #include <chrono>
 
@@ -36,6 +36,6 @@ outcome<batch> plan_revocation(const snapshot& records, const header& head, memb
 outcome<void> check_lease_has_ended(const snapshot& records, member_id lost);
 /// Has other members take over that member's instances on shared pools. Each that stays where it is gets a warning.
 /// `rescue`: the member is about to be removed, so all of them are taken over, and none is started.
-void heal_instances(const job_ptr& job, member_id lost, bool rescue, const job_then& then);
+outcome<void> heal_instances(job_context& job, member_id lost, bool rescue);
 
 } // namespace troupe

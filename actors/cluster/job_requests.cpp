@@ -70,26 +70,23 @@ outcome<member_facts> check_move(const snapshot& records, const move_to_member& 
 // ---- copies
 
 /// The copy has been created, or never will be.
-void move_copy(const job_ptr& job, const move_record& move, const outcome<void>& created, const job_then& then) {
+outcome<void> move_copy(job_context& job, const move_record& move, const outcome<void>& created) {
   auto key = move_key(move);
-  auto copy = created ? own_instance(job->with.db.read(), key.substr(move_prefix.size())) : std::nullopt;
+  auto copy = created ? own_instance(job.records(), key.substr(move_prefix.size())) : std::nullopt;
   auto next = changed(move, [&](schema::InstanceMove::Builder m) {
     m.setInstance(copy ? copy->read([](auto s) { return s.getId(); }) : 0);
     m.setPhase(move_phase::TRANSFERRING);
   });
   batch change{{{table::counters, key, std::string{move.bytes()}}}, {put(table::counters, key, next)}};
-  commit(job->self, job->with, change, [job, next, created, then](const outcome<void>& done) {
-    if (!done) return then(done);
-    advance_move(job, next, [created, then](const outcome<void>& moved) { then(created ? moved : created); });
-  });
+  TRY(job.commit(change));
+  auto moved = advance_move(job, next);
+  return created ? moved : created;
 }
 
 // Another request may have created an instance of that name meanwhile.
-outcome<void> check_copy_created(const snapshot& records, const std::string& job) {
-  auto prefix = entity_prefix(children_of(job));
-  for (auto& key : keys_of(records, table::operation_entities, prefix))
-    if (auto child = load<schema::Operation>(records, table::operations, key.substr(prefix.size())))
-      return outcome_of(*child);
+outcome<void> check_copy_created(const job_context& job) {
+  for (auto& child : children_of_job(job))
+    if (member_in_id(id_of(child)) == job.self()) return outcome_of(child);
   return fail(fault::cancelled, "The daemon was restarted before the copy began");
 }
 
@@ -106,27 +103,23 @@ outcome<void> check_arrived(const snapshot& records, const std::string& key, con
   return fail(fault::cancelled, "The daemon was restarted, and the instance is on cluster member \"" + location + '"');
 }
 
-void resume_one_move(const job_ptr& job, const move_record& move, const job_then& then) {
-  if (move.read([](auto m) { return m.getPhase(); }) != move_phase::COPYING) return resume_move(job, move, true, then);
-  move_copy(job, move, check_copy_created(job->with.db.read(), job->id()), then);
+outcome<void> resume_one_move(job_context& job, const move_record& move) {
+  if (move.read([](auto m) { return m.getPhase(); }) != move_phase::COPYING) return resume_move(job, move, true);
+  return move_copy(job, move, check_copy_created(job));
 }
 
 // Its failed moves are tried again by the new plan.
-void resume_evacuation(const job_ptr& job, const std::vector<move_record>& moves, const std::string& mode,
-                       const job_then& then) {
-  std::vector<job_task> tasks;
+outcome<void> resume_evacuation(job_context& job, const std::vector<move_record>& moves, const std::string& mode) {
+  std::vector<resource_task> tasks;
   tasks.reserve(moves.size());
   for (auto& move : moves)
-    tasks.push_back({move_key(move).substr(move_prefix.size()),
-                     [job, move](const job_then& done) { resume_move(job, move, true, done); }, true});
-  run_tasks(job, std::move(tasks), 1, "Some instances could not be migrated or started",
-            [job, mode, then](const outcome<void>& resumed) {
-              evacuate_member(job, mode, [job, resumed, then](const outcome<void>& done) {
-                auto self = find_member(job->with.db.read(), own_member(job->with.db.read()));
-                bool is_complete = self && self->state == member_state::EVACUATED;
-                then(is_complete ? resumed : done);
-              });
-            });
+    tasks.push_back({move_key(move).substr(move_prefix.size()), [&] { return resume_move(job, move, true); }});
+  auto resumed = job.step({"resume", "Complete the interrupted moves"}, [&] {
+    return run_tasks(job, "instances", tasks, 1, "Some instances could not be migrated or started");
+  });
+  auto done = evacuate_member(job, mode);
+  auto self = find_member(job.records(), job.self());
+  return self && self->state == member_state::EVACUATED ? resumed : done;
 }
 
 } // namespace
@@ -153,7 +146,7 @@ outcome<job_request> plan_job(services& with, caf::event_based_actor* self, cons
       auto action = live ? planned_move::action::live_migrate : planned_move::action::migrate;
       job_request out{instance_job(head, request.name, is.getType(), "instance.relocate", "Migrating instance"),
                       {{*spec, key, action, "", {to}, restarts}},
-                      [move](const job_ptr& job, const job_then& then) { run_move(job, move, then); }};
+                      [move](job_context& job) { return run_move(job, move); }};
       out.operation.metadata =
           dump_json(nlohmann::json{{"target", to.name}, {"instance_id", std::to_string(is.getId())}});
       return out;
@@ -183,14 +176,12 @@ outcome<job_request> plan_job(services& with, const copy_to_member& request) {
     m.setStarts(starts);
     m.setIsCopy(true);
   });
-  auto run = [body, move, head](const job_ptr& job, const job_then& then) {
-    record_move(job, move, [=](const outcome<move_record>& recorded) {
-      if (!recorded) return then(tl::unexpected{recorded.error()});
-      auto as_caller = std::make_shared<header>(*head);
-      as_caller->parent = job->id();
-      run_operation(job->self, job->with, role::instances, envelope<schema::CreateInstance>{body, as_caller},
-                    [job, recorded, then](const outcome<void>& created) { move_copy(job, *recorded, created, then); });
-    });
+  auto run = [body, move, head](job_context& job) -> outcome<void> {
+    auto recorded = TRY(record_move(job, move));
+    envelope<schema::CreateInstance> create{body, job.head_as(head->who, head->project)};
+    auto created =
+        job.step({"copy", "Copy the instance"}, [&] { return job.run(role::instances, create, on_cancel::cancel); });
+    return move_copy(job, recorded, created);
   };
   job_request out{instance_job(head, name, type, "instance.copy", "Creating instance"), {}, run};
   out.operation.metadata =
@@ -209,15 +200,14 @@ outcome<job_request> plan_job(services& with, const envelope<schema::ClusterMemb
                                          : "The mode must be auto, stop, migrate or live-migrate");
   auto records = with.db.read();
   TRY(plan_own_state(records, {}, restores ? member_state::RESTORING : member_state::EVACUATING));
-  job_request out{{.kind = "cluster." + action,
-                   .description = restores ? "Restoring cluster member" : "Evacuating cluster member",
-                   .entity = "cluster-member/" + own_name(records, {}),
-                   .head = request.head,
-                   .metadata = dump_json(nlohmann::json{{"mode", mode}})},
-                  {},
-                  [restores, mode = mode](const job_ptr& job, const job_then& then) {
-                    (restores ? restore_member : evacuate_member)(job, mode, then);
-                  }};
+  job_request out{
+      {.kind = "cluster." + action,
+       .description = restores ? "Restoring cluster member" : "Evacuating cluster member",
+       .entity = "cluster-member/" + own_name(records, {}),
+       .head = request.head,
+       .metadata = dump_json(nlohmann::json{{"mode", mode}})},
+      {},
+      [restores, mode = mode](job_context& job) { return (restores ? restore_member : evacuate_member)(job, mode); }};
   if (request.head->plan && mode != "skip") out.plan = restores ? plan_return(records) : plan_evacuation(records, mode);
   return out;
 }
@@ -233,13 +223,9 @@ outcome<job_request> plan_job(services& with, const heal_member& request) {
   if (plan.empty() && plan_volume_failover(records, request.lost, rescue).empty())
     return fail(fault::precondition,
                 "Cluster member \"" + name + "\" has no instance on a shared pool that can fail over");
-  auto run = [request, rescue, is_asked](const job_ptr& job, const job_then& then) {
-    auto heal = [=](const outcome<void>& revoked) {
-      revoked ? heal_instances(job, request.lost, rescue, then) : then(revoked);
-    };
-    if (!is_asked) return heal({});
-    auto revoke = [request](const snapshot& now) { return plan_revocation(now, *request.head, request.lost); };
-    commit_planned(job->self, job->with, revoke, heal);
+  auto run = [request, rescue, is_asked](job_context& job) -> outcome<void> {
+    if (is_asked) TRY(job.commit_planned([&](auto& now) { return plan_revocation(now, *request.head, request.lost); }));
+    return heal_instances(job, request.lost, rescue);
   };
   return job_request{{.kind = "cluster.heal",
                       .description = "Healing cluster member",
@@ -250,33 +236,35 @@ outcome<job_request> plan_job(services& with, const heal_member& request) {
                      run};
 }
 
-void resume_job(const job_ptr& job, const operation_record& record, const job_then& then) {
-  auto [kind, entity, stored] = record.read([](schema::Operation::Reader op) {
-    return std::tuple{text(op.getKind()), text(op.getEntity()), text(op.getMetadata())};
+outcome<void> resume_job(job_context& job) {
+  if (!is_clustered(job.records())) return fail(fault::cancelled, "The server has left its cluster");
+  auto [kind, entity, metadata] = job.operation().read([](schema::Operation::Reader op) {
+    return std::tuple{text(op.getKind()), text(op.getEntity()), try_parse_json(view(op.getMetadata()))};
   });
+  if (kind == "volume.copy") return check_copy_created(job);
+  if (kind == "cluster.restore-backup") return job_interrupted(); // the backup came with the request
   if (kind == "cluster.rebalance") // its plan is out of date, and each of its moves is a job of its own
-    return then(fail(fault::cancelled, "The daemon was restarted; the moves that had started are completed"));
-  auto metadata = try_parse_json(stored);
+    return fail(fault::cancelled, "The daemon was restarted; the moves that had started are completed");
   if (!metadata.is_object() ||
       !(metadata.contains("target") || metadata.contains("mode") || metadata.contains("member_id")))
-    return then(fail(fault::cancelled, "The daemon was upgraded during the operation; repeat it"));
-  auto moves = all_moves(job->with.db.read());
+    return fail(fault::cancelled, "The daemon was upgraded during the operation; repeat it");
+  auto moves = all_moves(job.records());
   std::erase_if(moves,
-                [&](auto& move) { return move.read([&](auto m) { return view(m.getOperation()) != job->id(); }); });
-  if (kind == "cluster.evacuate") return resume_evacuation(job, moves, metadata.value("mode", ""), then);
+                [&](auto& move) { return move.read([&](auto m) { return view(m.getOperation()) != job.id(); }); });
+  if (kind == "cluster.evacuate") return resume_evacuation(job, moves, metadata.value("mode", ""));
   if (kind == "cluster.restore") {
-    auto self = find_member(job->with.db.read(), own_member(job->with.db.read()));
-    return self && self->state == member_state::ACTIVE ? then({})
-                                                       : restore_member(job, metadata.value("mode", ""), then);
+    auto self = find_member(job.records(), job.self());
+    return self && self->state == member_state::ACTIVE ? outcome<void>{}
+                                                       : restore_member(job, metadata.value("mode", ""));
   }
   if (kind == "cluster.heal") {
     auto lost = metadata.value("member_id", member_id{});
-    if (!is_revoked(find_lease(job->with.db.read(), lost)))
-      return then(fail(fault::cancelled, "The daemon was restarted, and the member's lease is not revoked"));
-    return heal_instances(job, lost, metadata.value("stopped", false), then);
+    if (!is_revoked(find_lease(job.records(), lost)))
+      return fail(fault::cancelled, "The daemon was restarted, and the member's lease is not revoked");
+    return heal_instances(job, lost, metadata.value("stopped", false));
   }
-  if (!moves.empty()) return resume_one_move(job, moves.front(), then);
-  then(check_arrived(job->with.db.read(), entity.substr(entity.find('/') + 1), metadata));
+  if (!moves.empty()) return resume_one_move(job, moves.front());
+  return check_arrived(job.records(), entity.substr(entity.find('/') + 1), metadata);
 }
 
 } // namespace troupe

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/cluster/cluster_job.hpp"
+#include "actors/cluster/member_work.hpp"
 #include "actors/cluster/move_plans.hpp"
 #include "actors/cluster/moves.hpp"
 
@@ -8,10 +8,12 @@ namespace troupe {
 
 // The requests of the MOVES actor, validated and turned into jobs.
 
+/// The actor also takes one as a message, for a job that the gateway has planned.
 struct job_request {
+  using reply_type = operation_record;
   begin_live operation; // its metadata has what `resume_job` needs
   move_plan plan;       // for a forecast
-  std::function<void(const job_ptr&, const job_then&)> run;
+  job_body run;
 };
 
 outcome<job_request> plan_job(services& with, caf::event_based_actor* self, const move_to_member& request);
@@ -19,7 +21,7 @@ outcome<job_request> plan_job(services& with, const copy_to_member& request);
 outcome<job_request> plan_job(services& with, const envelope<schema::ClusterMemberStatePost>& request);
 outcome<job_request> plan_job(services& with, const heal_member& request);
 
-/// Goes on with a job that a restart has interrupted. The operations that it had begun on this member must have ended.
-void resume_job(const job_ptr& job, const operation_record& record, const job_then& then);
+/// Goes on with a job that a restart has interrupted.
+outcome<void> resume_job(job_context& job);
 
 } // namespace troupe

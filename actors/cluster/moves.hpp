@@ -43,10 +43,7 @@ struct measure_load {};
 /// The MOVES actor. (envelope<ClusterMemberStatePost>): evacuates this member, or restores it.
 /// (envelope<RebalancePost>): rebalances the cluster. It reports this member's load. (create_volume):
 /// copies a custom volume from another member. It performs the step "instance.depart". When it starts, it resumes its
-/// jobs (cluster_job.hpp). On the leader it completes the moves of members that are offline.
-caf::behavior moves(caf::event_based_actor* self, services& with, blocking_pool& threads);
-
-/// Copies of custom volumes at a time. More wait for their turn.
-inline constexpr size_t moves_max = 4;
+/// jobs. On the leader it completes the moves of members that are offline.
+caf::behavior moves(caf::event_based_actor* self, services& with);
 
 } // namespace troupe

@@ -77,13 +77,13 @@ balancing_move balancing_move_of(schema::RebalancePlan::Move::Reader move) {
 }
 
 // The cooldown starts first, so that a move that fails does not restart the instance in every round.
-void move_for_balance(const job_ptr& job, const balancing_move& move, const job_then& then) {
-  auto spec = load<schema::InstanceSpec>(job->with.db.read(), table::instances, move.key());
+outcome<void> move_for_balance(job_context& job, const balancing_move& move) {
+  auto spec = load<schema::InstanceSpec>(job.records(), table::instances, move.key());
   auto location = spec ? location_in(table::instances, spec->bytes()) : "";
-  if (!spec || shown_location(job->with.db.read(), location) != move.from)
-    return then(fail(fault::wrong_state, "The instance is no longer on cluster member \"" + move.from + '"'));
-  job->tell("rebalance_progress", "Moving \"" + move.key() + "\" to \"" + move.to + '"');
-  auto head = job->head_in(move.project);
+  if (!spec || shown_location(job.records(), location) != move.from)
+    return fail(fault::wrong_state, "The instance is no longer on cluster member \"" + move.from + '"');
+  job.show("rebalance_progress", "Moving \"" + move.key() + "\" to \"" + move.to + '"');
+  auto head = job.head_in(move.project);
   batch start{{},
               {last_move_now(move.key())},
               {lifecycle_event(*head, "instance", move.name, "instance-rebalancing", "/1.0/instances/" + move.name,
@@ -93,24 +93,25 @@ void move_for_balance(const job_ptr& job, const balancing_move& move, const job_
     wanted.setTo(move.to);
     wanted.setLive(move.live);
   });
-  commit(job->self, job->with, start, [job, source = member_at(location), request, then](const outcome<void>& done) {
-    done ? run_at(job, source, request, then, true) : then(done);
-  });
+  TRY(job.commit(start));
+  return job.run_at(member_at(location), request, on_cancel::cancel);
 }
 
 // Instances with their own ID range move one at a time, as in an evacuation.
-void run_rebalancing(const job_ptr& job, const rebalance_record& plan, const job_then& then) {
-  std::vector<job_task> tasks;
+outcome<void> run_rebalancing(job_context& job, const rebalance_record& plan) {
+  std::vector<resource_task> tasks;
   plan.read([&](schema::RebalancePlan::Reader all) {
-    auto records = job->with.db.read();
+    auto records = job.records();
     for (auto one : all.getMoves()) {
       auto move = balancing_move_of(one);
       auto spec = load<schema::InstanceSpec>(records, table::instances, move.key());
-      tasks.push_back({move.key(), [job, move](const job_then& done) { move_for_balance(job, move, done); },
+      tasks.push_back({move.key(), [&job, move] { return move_for_balance(job, move); },
                        spec && plan_for(records, *spec).needs_own_id_range});
     }
   });
-  run_tasks(job, std::move(tasks), rebalancing_width, "Some instances could not be moved", then);
+  return job.step({"instances", "Move the instances"}, [&] {
+    return run_tasks(job, "instances", tasks, rebalancing_width, "Some instances could not be moved");
+  });
 }
 
 } // namespace
@@ -137,7 +138,7 @@ job_request rebalancing_job(const rebalance_record& plan, std::shared_ptr<const 
            .head = std::move(head),
            .metadata = "{\"plan\":" + to_json(changed(plan, [](auto shown) { shown.initMembers(0); })) + '}'},
           {},
-          [plan](const job_ptr& job, const job_then& then) { run_rebalancing(job, plan, then); }};
+          [plan](job_context& job) { return run_rebalancing(job, plan); }};
 }
 
 void rebalance_timer::check(const job_starter& begin) {
@@ -151,11 +152,10 @@ void rebalance_timer::check(const job_starter& begin) {
   find_rebalancing(with_, self_, {}, [me = shared_from_this(), begin](const outcome<rebalance_record>& plan) {
     if (!plan || plan->read([](auto p) { return p.getMoves().size() == 0; })) return me->end(plan.map([](auto&&) {}));
     auto request = rebalancing_job(*plan, internal_header());
-    request.run = [me, run = request.run](const job_ptr& job, const job_then& then) {
-      run(job, [me, then](const outcome<void>& done) {
-        me->end(done);
-        then(done);
-      });
+    request.run = [me, run = request.run](job_context& job) {
+      auto done = run(job);
+      me->end(done);
+      return done;
     };
     begin(std::move(request), [me](const outcome<void>& refused) { me->end(refused); });
   });

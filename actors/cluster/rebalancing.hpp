@@ -18,7 +18,7 @@ job_request rebalancing_job(const rebalance_record& plan, std::shared_ptr<const 
 class rebalance_timer : public std::enable_shared_from_this<rebalance_timer> {
 public:
   /// `begin` starts the job, and calls its second argument if it cannot.
-  using job_starter = std::function<void(job_request, job_then)>;
+  using job_starter = std::function<void(job_request, std::function<void(const outcome<void>&)>)>;
   rebalance_timer(services& with, caf::event_based_actor* self) : with_{with}, self_{self} {}
 
   /// Starts a rebalancing if one is due.

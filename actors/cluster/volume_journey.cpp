@@ -36,21 +36,21 @@ member_request volume_arrival_request(std::shared_ptr<const header> head, const 
   });
 }
 
-outcome<void> send_volume_to_member(const services& with, const step_act& departure) {
+outcome<void> send_volume_to_member(job_context& job, const step_act& departure) {
   auto where = transferred_volume(departure.step());
-  auto job = member_job{with, departure.head}.trusted();
   auto to = member_at(departure.arg("to"));
   TRY(job.commit({{}, {{table::counters, departure_mark(where.key()), departure.operation()}}}));
   bool is_shared = is_true(departure.arg("shared"));
   auto request = volume_arrival_request(job.head, where, departure.operation(), is_shared);
-  auto arrival = TRY(call_member_and_wait(with, to, request));
-  if (is_shared) return job.await(to, arrival);
-  return push_to_member(job, job.self(), {where.name, where.pool}, to, arrival);
+  auto arrival = TRY(call_member_and_wait(job.with, to, request));
+  if (is_shared) return job.await_at(to, operation_in(arrival), on_cancel::finish, false);
+  return push_to_member(job, job.self(), {job.head->project, where.name, where.pool}, to, arrival);
 }
 
-outcome<copy_from_member> plan_copy_from_member(const snapshot& records, const create_volume& request) {
+outcome<job_request> plan_copy_from_member(const snapshot& records, const create_volume& request) {
   auto& head = request.request.head;
-  return request.request.body.read([&](schema::VolumesPost::Reader post) -> outcome<copy_from_member> {
+  if (head->plan) return fail(fault::unsupported, "A copy of a volume between cluster members cannot be planned");
+  return request.request.body.read([&](schema::VolumesPost::Reader post) -> outcome<job_request> {
     auto from = TRY(find_volume_source(records, *head, post, request.pool));
     auto to = place_of(records, *head, request.pool, text(post.getName()));
     if (to.key() == from.place.key())
@@ -59,22 +59,29 @@ outcome<copy_from_member> plan_copy_from_member(const snapshot& records, const c
     auto migration = as_migration(request.request.body, from);
     TRY(plan_of(records, create_volume{request.pool, {migration, head}})); // so that a refusal is the response
     auto name = view(post.getSource().getName());
-    pushed_data source{.name = from.place.name, .pool = from.place.pool, .volume_only = !from.with_snapshots};
+    pushed_data source{.project = from.place.project,
+                       .name = from.place.name,
+                       .pool = from.place.pool,
+                       .volume_only = !from.with_snapshots};
     if (auto slash = name.find('/'); slash != name.npos) source.snapshot = name.substr(slash + 1);
-    auto work = [=, owner = member_of_source(records, request)](const member_job& job) -> outcome<void> {
+    auto work = [=, owner = member_of_source(records, request)](job_context& job) {
       auto receive = [&](request_builder ask) {
         ask.setPool(to.pool);
         migration.read([&](auto wanted) { ask.setReceiveCopy(wanted); });
       };
-      auto arrival = TRY(job.ask(job.self(), to.name, receive));
-      return push_to_member(job.trusted().in(from.place.project), owner, source, job.self(), arrival);
+      return job.step({"transfer", "Transfer the volume"}, [&]() -> outcome<void> {
+        auto asked = request_about(job.head_as(head->who, head->project), to.name, receive);
+        auto arrival = TRY(call_member_and_wait(job.with, job.self(), asked));
+        auto done = push_to_member(job, owner, source, job.self(), arrival);
+        return done || !job.is_cancelled() ? done : job_cancelled();
+      });
     };
     begin_live operation{.kind = "volume.copy",
                          .description = "Copying storage volume",
                          .entity = "storage-volume/" + to.key(),
                          .head = head,
                          .resources = {{"storage_volumes", {to.url()}}}};
-    return copy_from_member{std::move(operation), std::move(work)};
+    return job_request{std::move(operation), {}, std::move(work)};
   });
 }
 

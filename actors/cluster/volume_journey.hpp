@@ -1,6 +1,7 @@
 #pragma once
 
-#include "actors/cluster/member_jobs.hpp"
+#include "actors/cluster/job_requests.hpp"
+#include "actors/cluster/member_work.hpp"
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/volumes.hpp"
 
@@ -12,14 +13,10 @@ namespace troupe {
 member_request volume_arrival_request(std::shared_ptr<const header> head, const volume_place& volume,
                                       const std::string& mark, bool is_shared);
 
-/// The first half of the step "instance.depart" for a custom volume. Blocks.
-outcome<void> send_volume_to_member(const services& with, const step_act& departure);
+/// The first half of the step "instance.depart" for a custom volume.
+outcome<void> send_volume_to_member(job_context& job, const step_act& departure);
 
-struct copy_from_member {
-  begin_live operation;
-  std::function<outcome<void>(const member_job&)> work; // blocks
-};
 /// A copy or refresh on this member whose source is on another one. It is a migration between the two.
-outcome<copy_from_member> plan_copy_from_member(const snapshot& records, const create_volume& request);
+outcome<job_request> plan_copy_from_member(const snapshot& records, const create_volume& request);
 
 } // namespace troupe

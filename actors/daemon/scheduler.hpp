@@ -9,8 +9,7 @@ namespace troupe {
 /// images that nobody uses and looks for newer ones (image_upkeep.hpp). It knows one moment of each instance, volume
 /// and image, from the records at its start and from the event log since, and sleeps until the first. What was due
 /// while no daemon ran is not made up for, but for snapshots that have expired.
-/// It also handles the messages of `jobs` (actors/jobs/jobs.hpp).
-caf::behavior scheduler(caf::event_based_actor* self, services& with, handlers jobs = handlers{});
+caf::behavior scheduler(caf::event_based_actor* self, services& with);
 
 /// Of what it asks for by itself, in that project.
 std::shared_ptr<const header> head_in(std::string_view project);

@@ -390,11 +390,11 @@ std::shared_ptr<const header> head_in(std::string_view project) {
   return head;
 }
 
-caf::behavior scheduler(caf::event_based_actor* self, services& with, handlers jobs) {
+caf::behavior scheduler(caf::event_based_actor* self, services& with) {
   auto me = std::make_shared<agenda>(agenda{with, self, {}, {}, 0, 0, {}, {}});
   self->attach_functor([me] { me->events.reset(); });
   subscribe(me);
-  handlers own{
+  return handlers{
       [me](const agenda_due& due) {
         if (due.alarm == me->alarm) serve_due(me);
       },
@@ -403,7 +403,6 @@ caf::behavior scheduler(caf::event_based_actor* self, services& with, handlers j
         if (lost.reader == me->reader) subscribe(me);
       },
   };
-  return std::move(own).with(std::move(jobs));
 }
 
 } // namespace troupe

@@ -50,9 +50,13 @@ outcome<std::string> path_in_backup(const stored_index& index, const std::string
 
 } // namespace
 
+outcome<std::string> read_stored_text(const job_run& run, const std::string& id, const std::string& path) {
+  return run.context.blocking([&] { return read_from_backup(repository_of(run), id, path, run.context.stop); });
+}
+
 outcome<stored_index> read_stored_index(job_run& run, const std::string& id) {
   stored_index out{id};
-  out.yaml = TRY(read_from_backup(repository_of(run), id, "/backup/index.yaml", run.stop));
+  out.yaml = TRY(read_stored_text(run, id, "/backup/index.yaml"));
   auto fields = TRY(json_of_yaml(out.yaml, "The backup's index.yaml", {.nodes = 200'000}));
   auto word = [&](const char* key) {
     return fields.is_object() && fields[key].is_string() ? fields[key].get<std::string>() : "";
@@ -89,18 +93,18 @@ outcome<void> restore_stored(job_run& run, const std::string& id, const message<
     auto request = TRY(volume_import_of(run, index, project));
     if (!name.empty()) request.name = name;
     if (!pool.empty()) request.pool = pool;
-    return run.perform(role::pools, request).map([](auto&&) {});
+    return run.perform(role::pools, request);
   }
   auto request = TRY(instance_import_of(run, index, project));
   request.name = name;
   request.pool = pool;
-  return run.perform(role::instances, request).map([](auto&&) {});
+  return run.perform(role::instances, request);
 }
 
 outcome<void> list_stored(job_run& run, const list_stored_backups&,
                           const std::function<void(list_stored_backups::reply_type)>& reply) {
   list_stored_backups::reply_type out;
-  for (auto& backup : TRY(list_backups(repository_of(run), run.stop)))
+  for (auto& backup : TRY(in_repository(run, list_backups)))
     out.push_back(message<schema::StoredBackup>::make([&](schema::StoredBackup::Builder shown) {
       shown.setId(backup.id);
       shown.setCreatedAt(backup.created_at);
@@ -118,12 +122,14 @@ outcome<void> list_stored(job_run& run, const list_stored_backups&,
 outcome<void> send_stored_file(job_run& run, const read_stored_file& request,
                                const std::function<void(stored_file)>& reply) {
   auto path = TRY(path_in_backup(TRY(read_stored_index(run, request.id)), request.path));
-  auto type = TRY(type_in_backup(repository_of(run), request.id, path, run.stop));
+  auto type = TRY(in_repository(run, type_in_backup, request.id, path));
   if (type != "file" && type != "dir")
     return fail(fault::invalid, "The path is a " + type + " in the backup; only files and directories can be read");
   auto download = TRY(make_download());
   reply({std::move(download.reader), type == "dir"});
-  TRY(read_from_backup(repository_of(run), request.id, path, run.stop, download.writer->fd()));
+  TRY(run_blocking(*run.with.exports, [&] {
+    return read_from_backup(repository_of(run), request.id, path, run.context.stop, download.writer->fd());
+  }));
   download.writer->finish();
   return {};
 }

@@ -78,11 +78,11 @@ outcome<void> remove_expired_backups(job_run& run) {
   for (auto* grouping : {"--group-by=paths", "--group-by=paths,tags"}) {
     options.back() = grouping;
     bool has_namesakes = false;
-    for (auto& group : TRY(plan_retention(repository_of(run), run.setting("host"), run.job.name, options, run.stop)))
+    for (auto& group : TRY(in_repository(run, plan_retention, run.setting("host"), run.job.name, options)))
       has_namesakes |= !TRY(collect_expired(run, group, ids));
     if (!has_namesakes) break;
   }
-  return forget_backups(repository_of(run), ids, run.stop);
+  return run.context.blocking([&] { return forget_backups(repository_of(run), ids, run.context.stop); });
 }
 
 } // namespace troupe

@@ -5,6 +5,7 @@
 #include "actors/jobs/backups.hpp"
 #include "actors/jobs/job_selection.hpp"
 #include "actors/jobs/job_status.hpp"
+#include "actors/operations/operation_view.hpp"
 #include "actors/records/location.hpp"
 #include "backends/backup/disk_pieces.hpp"
 #include "runtime/base/io.hpp"
@@ -14,7 +15,6 @@
 #include "runtime/base/uuid.hpp"
 
 #include <filesystem>
-#include <poll.h>
 #include <sys/stat.h>
 
 namespace troupe {
@@ -96,11 +96,14 @@ outcome<backup_source> source_of_volume(const snapshot& records, const std::stri
 // of earlier writes must be in the copy.
 outcome<void> start_bitmap(const job_run& run, backup_source& source) {
   auto bitmap = bitmap_prefix(run.job.name) + random_hex(8);
-  TRY(disk_changes::of(run.with.machines)->record_changes(*source.order.running, bitmap, piece_bytes));
-  auto volume = TRY(TRY(await_driver(run.with, source.pool))->use(volume_named(source.volume)));
-  if (fsync(TRY(open_path(volume.disk, O_RDONLY)).get()) != 0) return fail_errno(errno, "Cannot sync the disk");
-  source.order.bitmap = bitmap;
-  return {};
+  auto driver = TRY(await_driver(run.with, source.pool));
+  return run.context.blocking([&]() -> outcome<void> {
+    TRY(disk_changes::of(run.with.machines)->record_changes(*source.order.running, bitmap, piece_bytes));
+    auto volume = TRY(driver->use(volume_named(source.volume)));
+    if (fsync(TRY(open_path(volume.disk, O_RDONLY)).get()) != 0) return fail_errno(errno, "Cannot sync the disk");
+    source.order.bitmap = bitmap;
+    return {};
+  });
 }
 
 saga saga_of_backup(const job_run& run, const backup_source& source) {
@@ -135,8 +138,8 @@ outcome<backup_source> await_source(const job_run& run, const std::string& key, 
   constexpr int attempts = 60;
   for (int attempt = 1;; ++attempt) {
     auto source = (is_instance ? source_of_instance : source_of_volume)(run.with.db.read(), key);
-    pollfd cancelled{run.stop.fd(), POLLIN, 0};
-    if (source || source.error().code != fault::wrong_state || attempt == attempts || poll(&cancelled, 1, 1000) != 0)
+    if (source || source.error().code != fault::wrong_state || attempt == attempts ||
+        !run.context.delay(std::chrono::seconds{1}))
       return source;
   }
 }
@@ -152,7 +155,49 @@ outcome<void> back_up_one(job_run& run, const std::string& key, bool is_instance
     log().warn("The backup of {} reads its whole disk: {}", key, started.error().message);
     order.running.reset();
   }
-  return run.perform(role::operations, begin_saga{saga_of_backup(run, source)}).map([](auto&&) {});
+  return run.perform(role::operations, begin_saga{saga_of_backup(run, source)});
+}
+
+/// What this run has stored before a restart, by entity: when each backup began.
+std::map<std::string, int64_t> stored_before_restart(const job_run& run) {
+  std::map<std::string, int64_t> out;
+  for (auto& child : children_of_job(run.context))
+    child.read([&](schema::Operation::Reader op) {
+      if (op.getState() == schema::Operation::State::SUCCEEDED) out[op.getEntity()] = op.getCreatedAt();
+    });
+  return out;
+}
+
+/// Whether the name may have gone to another instance or volume since that time, which takes an operation on it.
+bool has_changed_since(const snapshot& records, const std::string& entity, int64_t time) {
+  return std::ranges::any_of(operations_of(records, entity), [&](const std::string& id) {
+    return load<schema::Operation>(records, table::operations, id).value_or(operation_record{}).read([&](auto op) {
+      return op.getUpdatedAt() > time &&
+             !has_word("backup.store instance.start instance.stop instance.exec", view(op.getKind()));
+    });
+  });
+}
+
+/// Returns how many are stored.
+size_t store_selected(job_run& run, const job_step& step, const backup_selection& selected) {
+  auto earlier = stored_before_restart(run);
+  std::vector<job_task> items;
+  size_t number = 0, stored = 0;
+  auto store_one = [&](const std::string& key, bool is_instance) {
+    auto title = (is_instance ? "Instance " : "Storage volume ") + key;
+    run.show(title + " (" + std::to_string(++number) + " of " + std::to_string(items.size()) + ')');
+    auto before = earlier.find((is_instance ? "instance/" : "storage-volume/") + key);
+    bool is_stored = before != earlier.end() && !has_changed_since(run.with.db.read(), before->first, before->second);
+    auto done = is_stored ? outcome<void>{} : back_up_one(run, key, is_instance);
+    stored += done ? 1 : 0;
+    // One that has moved to another member meanwhile is a failure, because that member's run may have missed it too.
+    if (run.with.db.read().get(is_instance ? table::instances : table::custom_volumes, key)) run.note(title, done);
+  };
+  for (bool is_instance : {true, false})
+    for (auto& key : is_instance ? selected.instances : selected.volumes)
+      items.push_back({std::bind_front(store_one, key, is_instance)});
+  run.for_each(step, "backups", items);
+  return stored;
 }
 
 outcome<void> keep_digests_of(const job_run& run, const backup_selection& selected) {
@@ -209,25 +254,21 @@ outcome<void> run_backups(job_run& run) {
   auto selected = select_for_backup(run.with.db.read(), run.job);
   auto total = selected.instances.size() + selected.volumes.size();
   bool with_configuration = stores_configuration(run);
-  run.metadata["stored"] = "0";
+  run.context.metadata["stored"] = "0";
   run.note("The selection", selected.completeness);
   if (total == 0 && !with_configuration) return run.result();
-  TRY(prepare_repository(run));
-  TRY(keep_digests_of(run, selected));
-  size_t number = 0, stored = 0;
-  for (bool is_instance : {true, false})
-    for (auto& key : is_instance ? selected.instances : selected.volumes) {
-      if (run.stop.cancelled()) return run.result();
-      auto title = (is_instance ? "Instance " : "Storage volume ") + key;
-      run.show(title + " (" + std::to_string(++number) + " of " + std::to_string(total) + ')');
-      auto done = back_up_one(run, key, is_instance);
-      stored += done ? 1 : 0;
-      // One that has moved to another member meanwhile is a failure, because that member's run may have missed it too.
-      if (run.with.db.read().get(is_instance ? table::instances : table::custom_volumes, key)) run.note(title, done);
-    }
-  run.metadata["stored"] = std::to_string(stored);
-  if (with_configuration) run.note("The configuration", store_configuration(run));
-  run.note("The retention", remove_expired_backups(run));
+  const job_step open{"repository", "Open the repository"}, store{"store", "Store the instances and volumes"},
+      configuration{"configuration", "Store the configuration"}, retention{"retention", "Remove old backups"};
+  auto& job = run.context;
+  job.plan(with_configuration ? std::vector{open, store, configuration, retention}
+                              : std::vector{open, store, retention});
+  TRY(job.step(open, [&] { return prepare_repository(run); }));
+  TRY(job.blocking([&] { return keep_digests_of(run, selected); }));
+  job.metadata["stored"] = std::to_string(store_selected(run, store, selected));
+  if (job.is_cancelled()) return run.result();
+  if (with_configuration)
+    run.note("The configuration", job.step(configuration, [&] { return store_configuration(run); }));
+  run.note("The retention", job.step(retention, [&] { return remove_expired_backups(run); }));
   return run.result();
 }
 

@@ -9,8 +9,6 @@
 #include "runtime/base/text.hpp"
 #include "runtime/base/uuid.hpp"
 
-#include <poll.h>
-
 namespace troupe {
 namespace {
 
@@ -43,26 +41,26 @@ backup_index isolated_index(const snapshot& records, const backup_index& index, 
 /// A VM has booted when its agent answers, and a container when it still runs after some seconds.
 outcome<void> boot_restored(job_run& run, const std::string& name, bool is_vm) {
   constexpr uint32_t credits = 1000;
-  auto stopped = std::make_shared<cancel_token>(), answered = std::make_shared<cancel_token>();
+  auto stopped = std::make_shared<completion>(), answered = std::make_shared<completion>();
   open_subscription wanted;
   wanted.filter.subjects = {"default.instance." + name + ".>"};
   wanted.filter.types = {"lifecycle"};
   wanted.deliver = [stopped, answered](const delivery& what) {
     if (what.what != delivery::kind::event) return;
     auto action = what.event.read([](auto event) { return text(event.getAction()); });
-    if (action == "instance-agent-started") answered->cancel();
-    if (has_word("instance-shutdown instance-stopped instance-panicked", action)) stopped->cancel();
+    if (action == "instance-agent-started") answered->complete();
+    if (has_word("instance-shutdown instance-stopped instance-panicked", action)) stopped->complete();
   };
   wanted.ended = [](const error&) {};
-  auto events = TRY(read_answer<subscription_ptr>(ask_and_wait(run.with.system, run.with.find(role::events), wanted)));
+  auto events = TRY(run.context.ask<subscription_ptr>(role::events, wanted));
   events->grant(credits);
   auto start = change_to("default", "start");
   start.head = run.head_in("default");
   TRY(run.perform(role::instances, letter_to_instance{{"default", name}, start}));
-  pollfd watched[] = {{stopped->fd(), POLLIN, 0}, {answered->fd(), POLLIN, 0}, {run.stop.fd(), POLLIN, 0}};
-  poll(watched, 3, static_cast<int>((is_vm ? vm_boot_patience : container_trial).count()));
-  if (stopped->cancelled()) return fail(fault::backend_failed, "The restored instance stopped during its boot");
-  if (is_vm && !answered->cancelled()) return fail(fault::timed_out, "The agent of the restored VM did not start");
+  auto is_late = fiber::current()->alarm(is_vm ? vm_boot_patience : container_trial);
+  TRY(run.context.wait([&] { return stopped->is_complete() || answered->is_complete() || *is_late; }));
+  if (stopped->is_complete()) return fail(fault::backend_failed, "The restored instance stopped during its boot");
+  if (is_vm && !answered->is_complete()) return fail(fault::timed_out, "The agent of the restored VM did not start");
   return {};
 }
 
@@ -92,7 +90,7 @@ outcome<stored_backup> latest_backup_of(job_run& run, const std::vector<stored_b
 
 /// Notes each selected instance and volume that has no backup. Returns the instances' latest backups by their keys.
 outcome<std::map<std::string, stored_backup>> find_selected_backups(job_run& run, const backup_selection& selected) {
-  auto backups = TRY(list_backups(repository_of(run), run.stop));
+  auto backups = TRY(in_repository(run, list_backups));
   std::erase_if(backups, [&](auto& one) { return one.of.job != run.job.name || one.of.host != run.setting("host"); });
   std::ranges::reverse(backups);
   if (stores_configuration(run) && std::ranges::none_of(backups, [](auto& one) { return one.of.type == "server"; }))
@@ -112,14 +110,17 @@ outcome<std::map<std::string, stored_backup>> find_selected_backups(job_run& run
 
 void boot_backups(job_run& run, const std::map<std::string, stored_backup>& latest) {
   size_t booted = 0;
-  for (auto& [key, backup] : latest) {
-    if (run.stop.cancelled()) break;
+  auto boot = [&](const std::string& key, const stored_backup& backup) {
     run.show("Booting the backup of " + key);
     auto done = try_backup(run, backup);
     booted += done ? 1 : 0;
     run.note("Instance " + key, done);
-  }
-  run.metadata["booted"] = std::to_string(booted);
+  };
+  std::vector<job_task> items;
+  items.reserve(latest.size());
+  for (auto& [key, backup] : latest) items.push_back({std::bind_front(boot, key, backup)});
+  run.for_each({"boot", "Boot the backups"}, "instances", items);
+  run.context.metadata["booted"] = std::to_string(booted);
 }
 
 /// This member has stored nothing, and another has.
@@ -139,7 +140,7 @@ outcome<void> delete_verifications(job_run& run) {
   });
   for (auto& name : names) {
     auto ask_instance = [&](auto request) {
-      return run_operation_and_wait(run.with, role::instances, letter_to_instance{{"default", name}, request});
+      return run.context.run(role::instances, letter_to_instance{{"default", name}, request}, on_cancel::finish);
     };
     static_cast<void>(ask_instance(change_to("default", "stop", -1, true))); // it may not run
     TRY(ask_instance(delete_instance{run.head_in("default")}));
@@ -153,10 +154,12 @@ outcome<void> verify_backups(job_run& run) {
   run.note("The selection", selected.completeness);
   bool stores_nothing = selected.instances.empty() && selected.volumes.empty() && !stores_configuration(run);
   if (stores_nothing && is_left_to_other_members(run.with.db.read(), run.job)) return run.result();
-  TRY(open_repository(repository_of(run), run.stop));
-  TRY(check_repository_keys(repository_of(run), run.stop));
-  run.show("Checking the repository");
-  TRY(check_repository(repository_of(run), parse_number<int>(run.setting("verify.data")).value_or(0), run.stop));
+  TRY(run.context.step({"check", "Check the repository"}, [&]() -> outcome<void> {
+    TRY(in_repository(run, open_repository));
+    TRY(in_repository(run, check_repository_keys));
+    run.show("Checking the repository");
+    return in_repository(run, check_repository, parse_number<int>(run.setting("verify.data")).value_or(0));
+  }));
   auto latest = TRY(find_selected_backups(run, selected));
   if (is_true(run.setting("verify.boot"))) boot_backups(run, latest);
   return run.result();

@@ -9,13 +9,20 @@
 
 namespace troupe {
 
-// The work of backup jobs. All calls block.
+// The work of backup jobs. It runs on their fibers.
 
 // backup_run.cpp
 
 /// Holds a directory for each job, with restic's cache and the digests of disks. Losing it costs only time.
 std::string backup_cache_of(const services& with);
 restic_repository repository_of(const job_run& run);
+/// Calls `function(repository, arguments..., stop)` of backends/backup on a blocking thread.
+template <class Function, class... Argument>
+auto in_repository(const job_run& run, Function function, const Argument&... arguments) {
+  return run.context.blocking([&] { return function(repository_of(run), arguments..., run.context.stop); });
+}
+/// A small file of a stored backup.
+outcome<std::string> read_stored_text(const job_run& run, const std::string& id, const std::string& path);
 /// Whether this member stores the configuration.
 bool stores_configuration(const job_run& run);
 /// Stores what the job selects on this member, and applies the retention.

@@ -87,8 +87,8 @@ public:
 
   // One resource may need another, in either order, so what has failed is tried again while anything succeeds.
   outcome<void> restore(const nlohmann::json& server) {
-    auto stored = TRY(list_backups(repository_of(run_), run_.stop));
-    run_.metadata["titles"] = dump_json(nlohmann::json(titles_of_backups(backup_, stored)));
+    auto stored = TRY(in_repository(run_, list_backups));
+    run_.context.metadata["titles"] = dump_json(nlohmann::json(titles_of_backups(backup_, stored)));
     add_pools();
     for (auto& kind : resource_kinds())
       if (kind.lineage().front()->type != "storage_pool") add_resources(kind);
@@ -101,12 +101,12 @@ public:
       if ((part.result = part.create())) created.push_back(part.title);
       return part.result.has_value();
     };
-    while (!run_.stop.cancelled() && parts_.remove_if(succeeds) > 0) continue;
+    while (!run_.context.is_cancelled() && parts_.remove_if(succeeds) > 0) continue;
     for (auto& part : parts_) run_.note("Cannot restore the " + part.title, part.result);
-    run_.metadata["created"] = dump_json(nlohmann::json(created));
-    run_.metadata["missing"] = dump_json(nlohmann::json(data_missing_from(records(), backup_)));
-    run_.metadata["members"] = dump_json(nlohmann::json(former_members(records(), backup_)));
-    run_.metadata["creation_times"] = dump_json(nlohmann::json(creation_times(backup_)));
+    run_.context.metadata["created"] = dump_json(nlohmann::json(created));
+    run_.context.metadata["missing"] = dump_json(nlohmann::json(data_missing_from(records(), backup_)));
+    run_.context.metadata["members"] = dump_json(nlohmann::json(former_members(records(), backup_)));
+    run_.context.metadata["creation_times"] = dump_json(nlohmann::json(creation_times(backup_)));
     return run_.result();
   }
 
@@ -120,7 +120,7 @@ private:
   snapshot records() const { return run_.with.db.read(); }
 
   outcome<void> request(role whom, question<operation_record> what) const {
-    return run_.perform(whom, std::move(what)).map([](auto&&) {});
+    return run_.perform(whom, std::move(what));
   }
 
   void add_pools() {
@@ -190,7 +190,7 @@ private:
   void add_record(const std::string& title, const write& record) {
     if (records().get(record.where, record.key)) return;
     parts_.push_back({title, [this, record] {
-                        return run_.commit([&](const snapshot&) { return batch{{}, {record}}; });
+                        return run_.context.commit_planned([&](const snapshot&) { return batch{{}, {record}}; });
                       }});
   }
 
@@ -245,13 +245,11 @@ outcome<void> store_configuration(job_run& run) {
   files.push_back(TRY(text_mount(server_file, dump_json(server, {.indent = 2}))));
   backup_identity of{
       .host = run.setting("host"), .job = run.job.name, .type = "server", .origin = backup_origin(run.job)};
-  return store_backup(repository_of(run), of, files, UINT64_MAX, nullptr, run.stop).map([](auto&&) {});
+  return in_repository(run, store_backup, of, files, UINT64_MAX, nullptr).map([](auto&&) {});
 }
 
 outcome<void> restore_configuration(job_run& run, const std::string& id) try {
-  auto read = [&](const char* file) {
-    return read_from_backup(repository_of(run), id, '/' + std::string{file}, run.stop);
-  };
+  auto read = [&](const char* file) { return read_stored_text(run, id, '/' + std::string{file}); };
   auto backup = TRY(decode_cluster_backup(TRY(read(database_file))));
   auto server = TRY(parse_json_text(TRY(read(server_file))));
   return configuration_restorer{run, backup}.restore(server);

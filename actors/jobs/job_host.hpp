@@ -1,6 +1,7 @@
 #pragma once
 
 #include "actors/messaging/member_calls.hpp"
+#include "actors/operations/job.hpp"
 #include "actors/operations/operations.hpp"
 #include "messages/storage.capnp.h"
 
@@ -8,11 +9,11 @@
 
 namespace troupe {
 
-/// What replication needs of the gateway. The calls block.
+/// What replication needs of the gateway. The calls wait, on a job's fiber.
 class replication_peers {
 public:
   /// A REST request to a server with that certificate, with replication.crt as the client's. Returns the `metadata`.
-  virtual outcome<std::string> call(const std::string& address, const std::string& fingerprint,
+  virtual outcome<std::string> call(job_context& job, const std::string& address, const std::string& fingerprint,
                                     const member_rest_request& request) = 0;
   /// Begin the creation or refresh of an instance or volume whose source is another server.
   virtual outcome<operation_record> receive(const envelope<schema::CreateInstance>& request) = 0;
@@ -24,9 +25,7 @@ protected:
 
 /// What jobs need beside the services. It outlives the actors.
 struct job_host {
-  blocking_pool threads{32};
   std::atomic<replication_peers*> peers = nullptr; // null until the gateway is open
-  std::atomic<bool> is_stopping = false;           // no scheduled run starts, and none counts as failed
 };
 
 } // namespace troupe

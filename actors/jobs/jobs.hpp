@@ -6,7 +6,7 @@
 
 namespace troupe {
 
-// Requests about jobs, to the SCHEDULER actor. Each is served by the member that gets it.
+// Requests about jobs, to the BACKUPS actor. Each is served by the member that gets it.
 
 struct job_request_head {
   std::shared_ptr<const header> head;
@@ -42,8 +42,8 @@ struct read_stored_file : job_request_head {
   std::string id, path;
 };
 
-/// Serves these requests, starts the jobs that are due on this member, and keeps their warnings. A run that was due
-/// while the daemon was down, or that its end has interrupted, is made up for.
-handlers job_scheduling(caf::event_based_actor* self, services& with, job_host& host);
+/// The BACKUPS actor: serves these requests, starts the backup and replication jobs that are due on this member, and
+/// keeps their warnings. A run that was due while the daemon was down is made up for.
+caf::behavior backups_actor(caf::event_based_actor* self, services& with, job_host& host);
 
 } // namespace troupe

@@ -3,6 +3,7 @@
 #include "actors/jobs/replica_guards.hpp"
 #include "actors/jobs/replication.hpp"
 #include "actors/jobs/replication_source.hpp"
+#include "actors/operations/operation_record.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
@@ -47,13 +48,13 @@ outcome<void> update_replica(job_run& run, const std::string& project, const std
                              const nlohmann::json& put) {
   auto body = TRY(message_from<schema::UpdateInstance>(put));
   envelope<schema::UpdateInstance> request{body, run.head_in(project)};
-  return run.perform(role::instances, letter_to_instance{{project, name}, request}).map([](auto&&) {});
+  return run.perform(role::instances, letter_to_instance{{project, name}, request});
 }
 
 /// An empty value unsets the key.
 outcome<void> set_replica_volume_key(const job_run& run, const volume_place& where, const char* key,
                                      const std::string& value) {
-  return run.commit([&](const snapshot& records) -> outcome<batch> {
+  return run.context.commit_planned([&](const snapshot& records) -> outcome<batch> {
     auto volume = TRY(find_volume(records, where));
     auto config = config_in(volume);
     config.erase(key);
@@ -122,7 +123,8 @@ public:
     post["source"] = TRY(source_.offer(of.url()));
     post["source"]["refresh"] = before.has_value();
     auto request = TRY(message_from<schema::CreateInstance>(post));
-    TRY(run_.await(TRY(TRY(peers())->receive({request, run_.head_in(of.project)}))));
+    auto begun = TRY(TRY(peers())->receive({request, run_.head_in(of.project)}));
+    TRY(run_.context.await(id_of(begun), on_cancel::cancel));
     auto after = own_instance(run_.with.db.read(), key);
     if (!after) return fail(fault::not_found, "The replica has been deleted");
     body["config"][replica_creation_key] = to_rfc3339(after->read([](auto s) { return s.getCreatedAt(); }));
@@ -273,8 +275,8 @@ private:
     post["source"] = TRY(source_.offer(volume.url));
     post["source"]["refresh"] = before.has_value();
     auto request = TRY(message_from<schema::VolumesPost>(post));
-    return run_.await(TRY(TRY(peers())->receive(volume.replica.pool, {request, run_.head_in(project)})))
-        .map([](auto&&) {});
+    auto begun = TRY(TRY(peers())->receive(volume.replica.pool, {request, run_.head_in(project)}));
+    return run_.context.await(id_of(begun), on_cancel::cancel);
   }
 
   job_run& run_;
@@ -312,7 +314,7 @@ outcome<void> promote_replica(job_run& run, const std::string& project, const st
   if (!starts) return {};
   auto start = change_to(project, "start");
   start.head = run.head_in(project);
-  return run.perform(role::instances, letter_to_instance{{project, name}, start}).map([](auto&&) {});
+  return run.perform(role::instances, letter_to_instance{{project, name}, start});
 }
 
 std::vector<to_instance> replicas_of(const job_run& run, const std::string& patterns) {
@@ -390,15 +392,18 @@ outcome<void> run_replication(job_run& run) {
   auto selected = TRY(work.selected());
   run.note("The selection",
            selected.empty() ? fail(fault::not_found, "The job selects no instance") : work.check_listed_instances());
-  for (auto& one : selected) {
-    if (run.stop.cancelled()) break;
+  auto replicate = [&](const source_instance& one) {
     auto title = "Instance " + in_project(one.project, one.name);
     run.show(title);
     auto done = work.replicate(one, one.shown.value("status", ""));
     replicated += done ? 1 : 0;
     run.note(title, done);
-  }
-  run.metadata["replicated"] = std::to_string(replicated);
+  };
+  std::vector<job_task> items;
+  items.reserve(selected.size());
+  for (auto& one : selected) items.push_back({[&] { replicate(one); }});
+  run.for_each({"instances", "Replicate the instances"}, "instances", items);
+  run.context.metadata["replicated"] = std::to_string(replicated);
   return run.result();
 }
 
@@ -457,7 +462,7 @@ outcome<void> fail_over_replicas(job_run& run, const message<schema::JobStatePos
                        {"source_protected", is_source_protected},
                        {"data_from", config_of_replica(*spec)[replica_time_key]}});
   }
-  run.metadata["failed_over"] = dump_json(results);
+  run.context.metadata["failed_over"] = dump_json(results);
   return run.result();
 }
 

@@ -7,8 +7,6 @@
 #include "runtime/base/text.hpp"
 #include "runtime/listen_address.hpp"
 
-#include <future>
-
 namespace troupe {
 
 outcome<replication_source> replication_source::connect(job_run& run) {
@@ -45,17 +43,17 @@ outcome<void> replication_source::choose_member(const std::string& name) {
 
 outcome<nlohmann::json> replication_source::call(const char* method, const std::string& target,
                                                  const nlohmann::json& body) const {
-  if (run_->stop.cancelled()) return fail(fault::cancelled, "The operation was cancelled");
+  if (run_->context.is_cancelled()) return job_cancelled();
   member_rest_request request{method, target, body.is_null() ? "" : dump_json(body)};
   if (is_own_cluster()) {
-    auto result = std::make_shared<std::promise<outcome<std::string>>>();
-    call_member_by_rest(run_->with, member_.id, request,
-                        [result](outcome<std::string> json) { result->set_value(std::move(json)); });
-    return result->get_future().get().and_then(parse_json_text);
+    awaited<outcome<std::string>> result;
+    call_member_by_rest(run_->with, member_.id, request, result);
+    TRY(run_->context.wait([&] { return result.is_ready(); }));
+    return result.get().and_then(parse_json_text);
   }
   auto* peers = run_->host.peers.load();
   if (!peers) return fail(fault::busy, "The server is starting or stopping");
-  auto answer = peers->call(address_, run_->setting("source.fingerprint"), request);
+  auto answer = peers->call(run_->context, address_, run_->setting("source.fingerprint"), request);
   if (!answer && answer.error().code == fault::unavailable)
     return fail(fault::unavailable, "The source does not answer at " + address_ + ", or has another certificate");
   return answer.and_then(parse_json_text);

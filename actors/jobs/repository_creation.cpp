@@ -8,7 +8,6 @@
 #include "runtime/base/text.hpp"
 
 #include <filesystem>
-#include <poll.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 
@@ -17,25 +16,24 @@ namespace {
 
 constexpr const char* creation_claim_key = "backup repository creation";
 constexpr int64_t creation_claim_seconds = 200; // longer than the time limits of a creation
-constexpr int creation_retry_ms = 250, directory_lock_attempts = 240;
+constexpr std::chrono::milliseconds creation_retry_pause{250};
+constexpr int directory_lock_attempts = 240;
 
-outcome<void> wait_before_retry(const job_run& run) {
-  pollfd cancelled{run.stop.fd(), POLLIN, 0};
-  poll(&cancelled, 1, creation_retry_ms);
-  return run.stop.cancelled() ? run.result() : outcome<void>{};
-}
+outcome<void> wait_before_retry(const job_run& run) { return run.context.delay(creation_retry_pause); }
 
 outcome<unique_fd> lock_for_creation(const job_run& run, const std::string& path, int flags, int attempts) {
-  auto file = TRY(open_path(path, flags));
-  while (flock(file.get(), LOCK_EX | LOCK_NB) != 0) {
-    if (errno != EWOULDBLOCK) {
-      log().warn("Cannot lock {}, so no other server may create the repository now", path);
-      break;
-    }
-    if (--attempts == 0) return fail(fault::busy, "Another server is creating the repository");
+  auto try_once = [&]() -> outcome<unique_fd> {
+    auto file = TRY(open_path(path, flags));
+    if (flock(file.get(), LOCK_EX | LOCK_NB) == 0) return file;
+    if (errno == EWOULDBLOCK) return fail(fault::busy, "Another server is creating the repository");
+    log().warn("Cannot lock {}, so no other server may create the repository now", path);
+    return file;
+  };
+  for (;;) {
+    auto locked = run.context.blocking(try_once);
+    if (locked || locked.error().code != fault::busy || --attempts == 0) return locked;
     TRY(wait_before_retry(run));
   }
-  return file;
 }
 
 // A claim expires, because its member may have died.
@@ -48,7 +46,7 @@ outcome<void> claim_creation(const job_run& run) {
                  {{table::counters, creation_claim_key, std::to_string(now_seconds())}}};
   };
   for (;;) {
-    auto claimed = run.commit(claim);
+    auto claimed = run.context.commit_planned(claim);
     if (claimed || claimed.error().code != fault::busy) return claimed;
     TRY(wait_before_retry(run));
   }
@@ -79,24 +77,27 @@ outcome<void> check_never_existed(const job_run& run) {
 
 // The lock file excludes other servers that share the directory.
 outcome<void> create_in_directory(const job_run& run, const std::string& directory) {
-  std::error_code problem;
-  if (std::filesystem::create_directories(directory, problem)) chmod(directory.c_str(), 0700);
-  if (problem) return fail_errno(problem.value(), "Cannot create " + directory);
+  TRY(run.context.blocking([&] {
+    std::error_code problem;
+    if (std::filesystem::create_directories(directory, problem)) chmod(directory.c_str(), 0700);
+    return problem ? fail_errno(problem.value(), "Cannot create " + directory) : outcome<void>{};
+  }));
   auto path = directory + "/creation.lock";
   auto lock = TRY(lock_for_creation(run, path, O_RDWR | O_CREAT | O_NOFOLLOW, directory_lock_attempts));
-  bool exists = access((directory + "/config").c_str(), F_OK) == 0;
-  TRY((exists ? open_repository : create_repository)(repository_of(run), run.stop));
-  unlink(path.c_str());
-  return {};
+  return run.context.blocking([&]() -> outcome<void> {
+    bool exists = access((directory + "/config").c_str(), F_OK) == 0;
+    TRY((exists ? open_repository : create_repository)(repository_of(run), run.context.stop));
+    unlink(path.c_str());
+    return {};
+  });
 }
 
 outcome<void> open_or_create_repository(const job_run& run) {
-  auto opened = open_repository(repository_of(run), run.stop);
+  auto opened = in_repository(run, open_repository);
   if (opened || opened.error().code != fault::not_found) return opened;
   TRY(check_never_existed(run));
   auto location = run.setting("repository");
-  return location.starts_with('/') ? create_in_directory(run, location)
-                                   : create_repository(repository_of(run), run.stop);
+  return location.starts_with('/') ? create_in_directory(run, location) : in_repository(run, create_repository);
 }
 
 outcome<void> remember_repository(const job_run& run) {
@@ -107,15 +108,18 @@ outcome<void> remember_repository(const job_run& run) {
 } // namespace
 
 outcome<void> prepare_repository(job_run& run) {
-  auto repository = repository_of(run);
   auto member = own_member(run.with.db.read());
-  if (has_used_repository(run.with.db.read(), run.job, member)) return open_repository(repository, run.stop);
+  if (has_used_repository(run.with.db.read(), run.job, member)) return in_repository(run, open_repository);
+  mkdir(backup_cache_of(run.with).c_str(), 0700);
   auto lock = TRY(lock_for_creation(run, backup_cache_of(run.with), O_RDONLY, INT_MAX));
   TRY(claim_creation(run));
-  auto done = open_or_create_repository(run)
-                  .and_then([&] { return check_repository_keys(repository, run.stop); })
-                  .and_then([&] { return remember_repository(run); });
-  TRY(run.commit([](const snapshot&) { return batch{{}, {erase(table::counters, creation_claim_key)}}; }));
+  auto done =
+      open_or_create_repository(run).and_then([&] { return in_repository(run, check_repository_keys); }).and_then([&] {
+        return remember_repository(run);
+      });
+  TRY(run.context.commit_planned([](const snapshot&) {
+    return batch{{}, {erase(table::counters, creation_claim_key)}};
+  }));
   return done;
 }
 

@@ -35,7 +35,7 @@ void call_member(const services& with, member_id whom, member_request what, memb
 /// The same, and `then` runs in the actor, which has to take `resume`.
 void call_member(caf::event_based_actor* self, const services& with, member_id whom, member_request what,
                  member_then then);
-/// The same for threads that may block.
+/// The same for a job.
 outcome<member_reply> call_member_and_wait(const services& with, member_id whom, member_request what);
 
 struct member_rest_request {

@@ -3,6 +3,7 @@
 #include "actors/records/error_record.hpp"
 #include "actors/records/event_cause.hpp"
 #include "messages/config_map.hpp"
+#include "messages/message_copy.hpp"
 #include "persist/replication/log.hpp"
 
 #include <algorithm>

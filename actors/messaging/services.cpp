@@ -15,10 +15,10 @@ constexpr caf::atom_value names[] = {
     caf::atom("store"),     caf::atom("events"),    caf::atom("operations"), caf::atom("images"),
     caf::atom("pools"),     caf::atom("archives"),  caf::atom("networks"),   caf::atom("ovn"),
     caf::atom("resources"), caf::atom("instances"), caf::atom("server"),     caf::atom("sinks"),
-    caf::atom("certs"),     caf::atom("scheduler"), caf::atom("idents"),     caf::atom("members"),
-    caf::atom("news"),      caf::atom("follower"),  caf::atom("moves"),      caf::atom("lease"),
-    caf::atom("cloud"),     caf::atom("usage"),     caf::atom("doors"),      caf::atom("apply"),
-    caf::atom("acme"),      caf::atom("rest_door"), caf::atom("bus_door"),
+    caf::atom("certs"),     caf::atom("scheduler"), caf::atom("backups"),    caf::atom("idents"),
+    caf::atom("members"),   caf::atom("news"),      caf::atom("follower"),   caf::atom("moves"),
+    caf::atom("lease"),     caf::atom("cloud"),     caf::atom("usage"),      caf::atom("doors"),
+    caf::atom("apply"),     caf::atom("acme"),      caf::atom("rest_door"),  caf::atom("bus_door"),
 };
 static_assert(std::size(names) == role_count);
 

@@ -9,6 +9,7 @@
 #include "runtime/log.hpp"
 #include "runtime/state_dir.hpp"
 
+#include <atomic>
 #include <caf/actor.hpp>
 #include <caf/fwd.hpp>
 #include <memory>
@@ -33,6 +34,7 @@ enum class role : uint8_t {
   sinks,
   certificates,
   scheduler,
+  backups,
   identities,
   members,
   news,
@@ -47,7 +49,7 @@ enum class role : uint8_t {
   rest_door,
   bus_door,
 };
-constexpr size_t role_count = 27;
+constexpr size_t role_count = 28;
 
 // Only declared: nearly every actor includes this header, and would be compiled again when one of them changes.
 class fault_points;
@@ -94,6 +96,8 @@ struct services {
   std::shared_ptr<blocking_pool> urgent = std::make_shared<blocking_pool>(24);    // stops, firewall repairs, revocation
   std::shared_ptr<blocking_pool> long_work = std::make_shared<blocking_pool>(64); // takes as long as its data
   std::shared_ptr<blocking_pool> exports = std::make_shared<blocking_pool>(32);   // takes as long as its client
+  /// The daemon ends. Jobs stay at their waits from then on, and the next daemon resumes them.
+  std::shared_ptr<std::atomic<bool>> is_stopping = std::make_shared<std::atomic<bool>>();
   driver_lookup network_drivers = nullptr;
   host_watch* kernel = nullptr;   // reports changes of the host's network; null in tests without a host
   fault_points* faults = nullptr; // only for fault tests

@@ -1,3 +1,4 @@
+#include "actors/operations/job_kinds.hpp"
 #include "actors/operations/operation_data.hpp"
 #include "actors/operations/operation_record.hpp"
 
@@ -17,17 +18,22 @@ void finish_live_operation(const live_ptr& op, const finish_live& last) {
   running_operation::end(op, how, {}, last.why());
 }
 
+void take_job_steps(const live_ptr& op, const job_steps& now) {
+  op->record = changed(op->record, [&](schema::Operation::Builder record) { record.setSteps(now->getSteps()); });
+  running_operation::show_now_and_then(op);
+}
+
 // The job ends the operation, because it may have succeeded by now.
 void ask_job_to_stop(const live_ptr& op, const reply_promise<void>& promise) {
   op->record = with_cancel(op->record, schema::CancelEffect::NO, true);
   batch change{{}, {put(table::operations, id_of(op->record), op->record)}, {operation_event(op->record)}};
   commit(op->self, op->with, change, [promise](const outcome<void>& done) { answer(promise, done); });
-  send(op->self, op->with.find(is_cloud_job(op->record) ? role::cloud : role::moves),
-       step_interrupt{id_of(op->record), {}});
+  send(op->self, op->with.find(find_job_kind(op->record)->runner), step_interrupt{id_of(op->record), {}});
 }
 
 answers<void> cancel_live_operation(const live_ptr& op) {
-  bool is_job = is_cluster_job(op->record) || is_cloud_job(op->record);
+  auto* job = find_job_kind(op->record);
+  bool is_job = job && job->cancel_effect != schema::CancelEffect::NO;
   if ((!op->owner && !is_job) || op->now == running_operation::phase::ending || std::exchange(op->cancel_asked, true))
     return error{fault::invalid, "This operation can't be cancelled"};
   op->revoked = promise_of(op->self); // lists read the database, and must not show it as running afterwards
@@ -45,6 +51,7 @@ caf::behavior live_operation(caf::event_based_actor* self, services& with, opera
   op->owner = std::move(owner);
   op->cancel_asked = state_of(op->record) == live_state::CANCELLING;
   return envelope_handlers([op](const finish_live& last) { finish_live_operation(op, last); },
+                           [op](const job_steps& now) { take_job_steps(op, now); },
                            [op](const cancel_operation&) { return cancel_live_operation(op); },
                            [op](const operation_progress& progress) {
                              if (op->cancel_asked) return;

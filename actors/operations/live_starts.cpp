@@ -8,14 +8,15 @@
 
 namespace troupe {
 
-void live_starts::store(const operation_record& record) {
+void live_starts::store(const operation_record& record, const std::function<void(const outcome<void>&)>& stored) {
   batch start;
   add_writes(start, record, journal_running);
-  add_index(start, record, {});
+  add_index(start, record, record.read([](auto op) { return text(op.getRequestDigest()); }));
   start.events.push_back(operation_event(record));
   pending_[++count_];
-  commit(self_, with_, start, [this, number = count_](const outcome<void>& done) {
+  commit(self_, with_, start, [this, stored, number = count_](const outcome<void>& done) {
     if (!done) log().error("Cannot commit a change to the database: {}", done.error().message);
+    if (stored) stored(done);
     auto ended = pending_.extract(number);
     auto later = pending_.upper_bound(number);
     for (auto& then : ended.mapped()) {

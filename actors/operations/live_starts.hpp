@@ -13,7 +13,7 @@ public:
   live_starts(const services& with, caf::event_based_actor* self) : with_{with}, self_{self} {}
 
   /// Call it before the operation's actor starts, so that the store gets the start before the result.
-  void store(const operation_record& record);
+  void store(const operation_record& record, const std::function<void(const outcome<void>&)>& stored = {});
   /// Calls `then` when the store has committed or refused all earlier starts; at once if none is pending.
   void when_stored(std::function<void()> then);
 

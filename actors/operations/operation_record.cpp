@@ -1,5 +1,6 @@
 #include "actors/operations/operation_record.hpp"
 
+#include "actors/operations/job_kinds.hpp"
 #include "actors/records/error_record.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/members.hpp"
@@ -107,25 +108,11 @@ operation_record make_record(const begin_live& what, const std::string& id, cons
   return operation_record::make([&](schema::Operation::Builder op) {
     fill_common(op, id, location, what.kind, what.description, *what.head, what.resources, what.entity, what.metadata);
     op.setClass(what.type);
-    if (what.owner || is_cluster_job(what.kind) || is_cloud_job(what.kind)) {
-      op.setMayCancel(true);
-      bool undoes = !what.owner && what.kind.starts_with("instance."); // the moves that a member's job has made stay
-      op.setCancelEffect(undoes ? schema::CancelEffect::WILL_UNDO : schema::CancelEffect::NOW);
-    }
+    auto* job = find_job_kind(what.kind);
+    op.setCancelEffect(job ? job->cancel_effect : what.owner ? schema::CancelEffect::NOW : schema::CancelEffect::NO);
+    op.setMayCancel(op.getCancelEffect() != schema::CancelEffect::NO);
+    if (job && !what.head->request_id.empty()) op.setRequestDigest(what.head->request_digest);
   });
-}
-
-bool is_cluster_job(std::string_view kind) {
-  return has_word("instance.relocate instance.copy cluster.evacuate cluster.restore cluster.heal cluster.rebalance",
-                  kind);
-}
-
-bool is_cluster_job(const operation_record& record) {
-  return record.read([](schema::Operation::Reader op) { return is_cluster_job(view(op.getKind())); });
-}
-
-bool is_cloud_job(const operation_record& record) {
-  return record.read([](schema::Operation::Reader op) { return is_cloud_job(view(op.getKind())); });
 }
 
 operation_record in_state(const operation_record& from, schema::Operation::State state, const error* why) {
@@ -273,7 +260,14 @@ void add_copy(batch& into, const operation_record& record) {
   into.writes.push_back(put(table::operations, id, record));
   auto runs = is_over(state_of(record)) ? std::nullopt : std::optional{std::string{}};
   into.writes.push_back({table::meta, std::string{running_elsewhere} + id, runs});
-  record.read([&](auto op) { add_to_history(into, op); });
+  record.read([&](schema::Operation::Reader op) {
+    add_to_history(into, op);
+    if (!op.hasRequestDigest()) return;
+    // The repeat of a move goes to the instance's new member.
+    into.writes.push_back({table::operation_requests,
+                           request_key(op.getOwner(), view(op.getProject()), view(op.getRequestId())),
+                           text(op.getRequestDigest()) + ' ' + id});
+  });
 }
 
 std::vector<operation_record> advancing_operations(const snapshot& records) {

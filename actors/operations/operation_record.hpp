@@ -27,13 +27,6 @@ operation_record with_metadata(const operation_record& from, const config_map& k
 
 std::string id_of(const operation_record& record);
 schema::Operation::State state_of(const operation_record& record);
-/// A move, copy, evacuation, restore or failover between cluster members. The MOVES actor resumes it after a restart,
-/// and decides what a cancellation does.
-bool is_cluster_job(std::string_view kind);
-bool is_cluster_job(const operation_record& record);
-/// A change of the cloud, which the CLOUD actor resumes and cancels in the same way.
-inline bool is_cloud_job(std::string_view kind) { return kind.starts_with("cloud."); }
-bool is_cloud_job(const operation_record& record);
 bool is_over(schema::Operation::State state);
 std::vector<saga_step> steps_of(const operation_record& record, bool after_commit);
 

@@ -5,6 +5,7 @@
 #include "actors/messaging/commit.hpp"
 #include "actors/messaging/settle_store.hpp"
 #include "actors/operations/helper_steps.hpp"
+#include "actors/operations/job_kinds.hpp"
 #include "actors/operations/live_starts.hpp"
 #include "actors/operations/operation_claims.hpp"
 #include "actors/operations/operation_record.hpp"
@@ -43,6 +44,7 @@ struct operations_data {
   std::set<std::pair<std::string, std::string>> unfinished; // an entity, an operation that left something there
   std::set<std::string> recovering;
   std::map<std::string, std::pair<std::string, bool>> parents; // by child; and whether they show its text, too
+  std::map<std::string, finish_live> endings;                  // of live operations, in case their actors fail
 };
 using operations_ptr = std::shared_ptr<operations_data>;
 
@@ -71,17 +73,18 @@ void recover(const operations_ptr& all, const std::string& id) {
 }
 
 void run_live(const operations_ptr& all, const operation_record& record, const caf::actor& owner = {}) {
-  all->running.start(
+  auto child = all->running.start(
       id_of(record),
       [&with = all->with, record, owner](caf::event_based_actor* actor) {
         return live_operation(actor, with, record, owner);
       },
       entity_of(record));
+  if (auto last = all->endings.find(id_of(record)); last != all->endings.end()) send(all->self, child, last->second);
 }
 
-// A command goes on without us; who looks for it will tell how it ended, or that it is gone. A cluster job is resumed.
+// A command goes on without us; who looks for it will tell how it ended, or that it is gone. A job is resumed.
 bool outlives_us(const operation_record& record) {
-  return is_cluster_job(record) || is_cloud_job(record) ||
+  return find_job_kind(record) ||
          record.read([](schema::Operation::Reader op) { return view(op.getKind()) == "instance.exec"; });
 }
 
@@ -117,6 +120,9 @@ void recover_late_ones(const operations_ptr& all) {
     recover_all(all);
     for (auto& id : all->with.owners->operations())
       if (!all->running.find(id)) notify_owner(all, id);
+    std::set<role> runners;
+    for (auto& kind : job_kinds()) runners.insert(kind.runner);
+    for (auto runner : runners) send(all->self, all->with.find(runner), operations_started{});
   });
 }
 
@@ -201,17 +207,24 @@ answers<operation_record> begin_or_refuse(const operations_ptr& all, const begin
   return hand_over(all->self, begin(all, plan), request);
 }
 
-operation_record begin(const operations_ptr& all, const begin_live& request) {
-  auto [id, location] = new_operation_id(all->with);
-  auto record = with_ancestors(all, make_record(request, id, location), *request.head, true);
-  all->starts.store(record);
-  run_live(all, record, request.owner);
-  return record;
+// A job must be known after a crash, so it begins only when it is stored.
+operation_promise begin_when_stored(const operations_ptr& all, const operation_record& record) {
+  operation_promise promise = promise_of(all->self);
+  all->starts.store(record, [all, record, promise](const outcome<void>& done) {
+    if (!done) all->parents.erase(id_of(record));
+    if (done && !all->running.find(id_of(record))) run_live(all, record);
+    answer(promise, done.map([&] { return record; }));
+  });
+  return promise;
 }
 
 // A token is looked up in the database, and a client may use it as soon as it has it.
 answers<operation_record> begin_listed(const operations_ptr& all, const begin_live& request) {
-  auto record = begin(all, request);
+  auto [id, location] = new_operation_id(all->with);
+  auto record = with_ancestors(all, make_record(request, id, location), *request.head, true);
+  if (find_job_kind(request.kind)) return begin_when_stored(all, record);
+  all->starts.store(record);
+  run_live(all, record, request.owner);
   if (request.type != schema::Operation::Class::TOKEN) return record;
   auto promise = promise_of(all->self);
   all->starts.when_stored([promise, record] { promise.deliver(record); });
@@ -280,6 +293,7 @@ void over(const operations_ptr& all, const std::string& id, const operation_reco
   all->running.forget(id);
   all->recovering.erase(id);
   all->parents.erase(id);
+  all->endings.erase(id);
   auto entity = entity_of(record);
   if (!is_settled(record))
     all->unfinished.emplace(entity, id);
@@ -339,7 +353,13 @@ caf::behavior operations(caf::event_based_actor* self, services& with) {
       [all](const begin_saga& request) { return begin_or_refuse(all, request); },
       [all](const begin_live& request) { return begin_listed(all, request); },
       [self, all](const finish_live& last) {
-        if (auto child = all->running.find(last->getId())) send(self, child, last);
+        auto child = all->running.find(last->getId());
+        if (!child) return;
+        all->endings.emplace(text(last->getId()), last);
+        send(self, child, last);
+      },
+      [self, all](const job_steps& now) {
+        if (auto child = all->running.find(now->getId())) send(self, child, now);
       },
       [all](const resume_live& request) {
         if (all->running.find(id_of(request.record))) return;

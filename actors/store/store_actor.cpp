@@ -165,7 +165,7 @@ void note_writes(caf::event_based_actor* self, store_state& state, const std::ve
   for (auto& each : writes) {
     if (is_on_labels(each.where)) noted.emplace(each.where, each.key);
     if (concerns_ovn(each.where)) state.for_ovn.which.emplace(each.where, each.key);
-    if (is_job_table(each.where)) send(self, state.with.find(role::scheduler), records_changed{});
+    if (is_job_table(each.where)) send(self, state.with.find(role::backups), records_changed{});
     state.configured |= each.where == table::config;
     if (each.where == table::config && each.key.starts_with("acme."))
       send(self, state.with.find(role::acme), records_changed{});
@@ -192,7 +192,7 @@ void name_origin(store_state& state) {
 
 void tell_standing(caf::event_based_actor* self, store_state& state) {
   for (auto who : {role::members, role::news, role::follower, role::lease, role::moves, role::events, role::sinks,
-                   role::ovn, role::cloud, role::acme})
+                   role::ovn, role::cloud, role::acme, role::backups})
     send(self, state.with.find(who), standing_changed{});
   if (auto network = state.with.cluster->network()) network->members_changed();
 }

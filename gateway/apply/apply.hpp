@@ -35,7 +35,7 @@ struct export_resources {
 };
 
 /// The APPLY actor. It plans applies and reverts, and performs their steps. Its work waits for other operations, so it
-/// has threads of its own.
-caf::behavior apply_actor(caf::event_based_actor* self, services& with, local_api& api, blocking_pool& threads);
+/// runs on fibers.
+caf::behavior apply_actor(caf::event_based_actor* self, services& with, local_api& api);
 
 } // namespace troupe

@@ -1,5 +1,6 @@
 #include "gateway/apply/apply.hpp"
 
+#include "actors/operations/job_set.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "gateway/apply/apply_steps.hpp"
 #include "gateway/apply/document.hpp"
@@ -18,23 +19,15 @@ struct apply_data {
   caf::event_based_actor* self;
   services& with;
   local_api& api;
-  blocking_pool& threads;
+  std::shared_ptr<job_set> jobs;
   std::set<std::string> beginning = {}; // the entities of sagas that are not in the journal yet
   std::map<std::string, std::weak_ptr<const change_set>> begun = {}; // by entity; some may have ended
 
   api_session session_of(const header& head) const { return {with, api, {head.who, head.project}}; }
 
-  /// The API's answers are read as JSON, which throws if one has another form.
   template <class Work, class Then>
   void run(Work work, Then then) const {
-    auto guarded = [work]() -> std::invoke_result_t<Work> {
-      try {
-        return work();
-      } catch (const std::exception& broken) {
-        return fail(fault::internal, broken.what());
-      }
-    };
-    on_thread_of(threads, self, guarded, std::move(then));
+    jobs->spawn(internal_header(), [work, then](job_context&) { then(without_exceptions(work)); });
   }
 };
 using apply_ptr = std::shared_ptr<apply_data>;
@@ -109,8 +102,8 @@ reply_promise<Reply> answer_by_work(const apply_ptr& me, Work work) {
 
 } // namespace
 
-caf::behavior apply_actor(caf::event_based_actor* self, services& with, local_api& api, blocking_pool& threads) {
-  auto me = std::make_shared<apply_data>(apply_data{self, with, api, threads});
+caf::behavior apply_actor(caf::event_based_actor* self, services& with, local_api& api) {
+  auto me = std::make_shared<apply_data>(apply_data{self, with, api, job_set::make(self, with, role::apply)});
   return handlers{
       [me](const begin_changes& request) { return begin_source(me, request); },
       [me](const preview_changes& request) {

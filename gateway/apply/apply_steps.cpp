@@ -76,7 +76,7 @@ public:
   outcome<step_result> delete_all() {
     if (!journal_) return step_result{};
     for (const auto& one : std::exchange(journal_->changes, {})) {
-      auto done = while_unavailable(session_, [&] { return delete_planned(one); });
+      auto done = while_unavailable([&] { return delete_planned(one); });
       if (!done && has_unknown_outcome(done.error())) return failure_of(one.of, done.error());
       if (!done)
         journal_->result += (journal_->result.empty() ? "" : "; ") + failure_of(one.of, done.error()).value().message;
@@ -93,7 +93,7 @@ public:
   outcome<void> undo() {
     if (!journal_) return {};
     if (!journal_->changes.empty()) {
-      auto undone = while_unavailable(session_, [this] { return take_back(); });
+      auto undone = while_unavailable([this] { return take_back(); });
       if (!undone) return failure_of(journal_->changes.front().of, undone.error());
     }
     return commit_write(erase(table::meta, key_));
@@ -183,7 +183,7 @@ private:
       auto event = event_of_request(session_.with.db, journal_->since, session_.head.parent,
                                     journal_->request.idempotency_key, change);
       if (event || !may_be_late || attempt == late_event_seconds) return event;
-      if (!session_.api.pause(std::chrono::seconds{1})) return fail(fault::cancelled, "The daemon is stopping");
+      pause_for(std::chrono::seconds{1});
     }
   }
 

@@ -7,21 +7,18 @@
 #include "runtime/base/io.hpp"
 #include "runtime/loop.hpp"
 
-#include <future>
-
 namespace troupe {
 namespace {
 
-tl::unexpected<error> api_closed() { return fail(fault::cancelled, "The daemon is stopping"); }
-
-outcome<std::string> whole_body(const http_response& response) {
+outcome<std::string> whole_body(const services& with, const http_response& response) {
   std::string out;
   for (const auto& part : response.body) {
     if (const auto* bytes = std::get_if<std::string>(&part)) out += *bytes;
     if (const auto* shared = std::get_if<std::shared_ptr<const std::string>>(&part)) out += **shared;
     if (const auto* pipe = std::get_if<pipe_stream>(&part)) { // a long answer of another member
       ::fcntl(pipe->source.get(), F_SETFL, 0);
-      out += TRY(read_all(pipe->source.get(), "the answer of a cluster member"));
+      out += TRY(run_blocking(*with.long_work,
+                              [&] { return read_all(pipe->source.get(), "the answer of a cluster member"); }));
     }
   }
   return out;
@@ -39,26 +36,20 @@ error error_of_response(int status, const std::string& message) {
 } // namespace
 
 void local_api::open(entry_point serve) {
-  std::lock_guard guard{state_->lock};
-  if (!state_->is_closed) state_->serve = std::move(serve);
-  state_->changed.notify_all();
+  with_.io.post([this, serve = std::move(serve)] {
+    serve_ = serve;
+    for (auto& call : std::exchange(early_, {})) call();
+  });
 }
 
 void local_api::close() {
-  {
-    std::lock_guard guard{state_->lock};
-    state_->is_closed = true;
-    state_->serve = nullptr;
-    state_->changed.notify_all();
-  }
-  std::promise<void> passed; // a request that the loop has begun to serve
-  with_.io.post([&] { passed.set_value(); });
-  passed.get_future().wait();
-}
-
-bool local_api::pause(std::chrono::milliseconds time) {
-  std::unique_lock held{state_->lock};
-  return !state_->changed.wait_for(held, time, [this] { return state_->is_closed; });
+  auto closed = std::make_shared<completion>();
+  with_.io.post([this, closed] {
+    serve_ = nullptr;
+    early_.clear();
+    closed->complete();
+  });
+  closed->wait();
 }
 
 outcome<http_response> local_api::exchange(const header& head, const local_request& request) {
@@ -67,29 +58,17 @@ outcome<http_response> local_api::exchange(const header& head, const local_reque
   if (!request.body.is_null()) http->body = dump_json(request.body);
   if (!request.etag.empty()) http->headers.emplace_back("If-Match", request.etag);
   if (!request.idempotency_key.empty()) http->headers.emplace_back("Idempotency-Key", request.idempotency_key);
-  auto result = std::make_shared<std::optional<http_response>>();
-  auto receive = [state = state_, result](http_response response) {
-    std::lock_guard guard{state->lock};
-    *result = std::move(response);
-    state->changed.notify_all();
+  awaited<http_response> result;
+  auto serve = [this, http, result, head, member = request.member] {
+    serve_(std::move(*http), responder::into(with_.io, result), head, member);
   };
-  auto serve = [state = state_, &io = with_.io, http, receive, head, member = request.member] {
-    std::unique_lock reading{state->lock};
-    auto entry = state->serve;
-    reading.unlock();
-    if (entry) entry(std::move(*http), responder::into(io, receive), head, member);
-  };
-  std::unique_lock held{state_->lock};
-  state_->changed.wait(held, [this] { return state_->serve || state_->is_closed; });
-  if (!state_->is_closed) with_.io.post(serve);
-  state_->changed.wait(held, [&] { return result->has_value() || state_->is_closed; });
-  if (state_->is_closed) return api_closed();
-  return std::move(**result);
+  with_.io.post([this, serve] { serve_ ? serve() : early_.push_back(serve); });
+  return result.get();
 }
 
 outcome<local_reply> local_api::call(const header& head, const local_request& request) {
   auto response = TRY(exchange(head, request));
-  auto reply = try_parse_json(TRY(whole_body(response)));
+  auto reply = try_parse_json(TRY(whole_body(with_, response)));
   if (!reply.is_object()) return fail(fault::unavailable, "The answer to " + request.target + " is incomplete");
   if (response.status >= 400) return tl::unexpected{error_of_response(response.status, reply.value("error", ""))};
   if (reply.value("type", "") != "async")

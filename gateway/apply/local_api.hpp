@@ -1,9 +1,9 @@
 #pragma once
 
 #include "actors/messaging/services.hpp"
+#include "actors/operations/actor_fibers.hpp"
 #include "gateway/http/http_server.hpp"
 
-#include <condition_variable>
 #include <nlohmann/json.hpp>
 
 namespace troupe {
@@ -20,8 +20,8 @@ struct local_reply {
   std::string etag;
 };
 
-/// The daemon's own REST API, for threads that may block. The request's header names the caller and the parent
-/// operation. Thread-safe.
+/// The daemon's own REST API, for fibers. The request's header names the caller and the parent
+/// operation.
 class local_api {
 public:
   /// Runs on the loop's thread.
@@ -31,25 +31,19 @@ public:
 
   /// Calls wait until then.
   void open(entry_point serve);
-  /// Running and later calls fail with fault::cancelled. The entry point is not used after it has returned.
+  /// The entry point is not used after it has returned.
   void close();
 
   /// Also waits for the operation that the request has started, which is then the result.
   outcome<local_reply> call(const header& head, const local_request& request);
-  /// False if it was closed in that time.
-  bool pause(std::chrono::milliseconds time);
 
 private:
-  struct shared_state {
-    std::mutex lock;
-    std::condition_variable changed;
-    entry_point serve;
-    bool is_closed = false;
-  };
   outcome<http_response> exchange(const header& head, const local_request& request);
 
   services& with_;
-  const std::shared_ptr<shared_state> state_ = std::make_shared<shared_state>();
+  // On the loop's thread.
+  entry_point serve_;
+  std::vector<std::function<void()>> early_;
 };
 
 } // namespace troupe

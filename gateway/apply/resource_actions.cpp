@@ -101,12 +101,13 @@ outcome<void> delete_resource(const api_session& session, const resource_ref& of
   });
 }
 
-outcome<void> while_unavailable(const api_session& session, const std::function<outcome<void>()>& attempt) {
+outcome<void> while_unavailable(const std::function<outcome<void>()>& attempt) {
   auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes{1};
   auto done = attempt();
-  while (!done && done.error().code == fault::unavailable && std::chrono::steady_clock::now() < deadline &&
-         session.api.pause(std::chrono::milliseconds{500}))
+  while (!done && done.error().code == fault::unavailable && std::chrono::steady_clock::now() < deadline) {
+    pause_for(std::chrono::milliseconds{500});
     done = attempt();
+  }
   return done;
 }
 

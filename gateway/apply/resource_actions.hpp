@@ -22,6 +22,6 @@ outcome<void> delete_resource(const api_session& session, const resource_ref& of
                               bool is_unprotected = false);
 
 /// Repeats `attempt` for a minute while a cluster member or the quorum is missing, as after a restart.
-outcome<void> while_unavailable(const api_session& session, const std::function<outcome<void>()>& attempt);
+outcome<void> while_unavailable(const std::function<outcome<void>()>& attempt);
 
 } // namespace troupe

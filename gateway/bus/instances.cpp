@@ -1,6 +1,6 @@
 #include "actors/instances/instances.hpp"
 
-#include "actors/cluster/member_jobs.hpp"
+#include "actors/cluster/member_work.hpp"
 #include "actors/cluster/moves.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "gateway/bus/check.hpp"

@@ -29,29 +29,29 @@ kj::Promise<void> view_job_state(const call_ptr& c) {
 
 kj::Promise<void> start_job(const call_ptr& c) {
   auto post = copy_of<schema::JobStatePost>(c->params<schema::JobStatePost>());
-  return begin(c, std::nullopt, role::scheduler, start_job_action{job_at(c), type_of_job(c), post});
+  return begin(c, std::nullopt, role::backups, start_job_action{job_at(c), type_of_job(c), post});
 }
 
 kj::Promise<void> list_job_backups(const call_ptr& c) {
-  return ask<list_stored_backups::reply_type>(c->at, role::scheduler, list_stored_backups{job_at(c)})
+  return ask<list_stored_backups::reply_type>(c->at, role::backups, list_stored_backups{job_at(c)})
       .then([c](list_stored_backups::reply_type&& backups) { reply_with_items(c, backups); });
 }
 
 kj::Promise<void> restore_job_backup(const call_ptr& c) {
   auto params = c->params<bus::BackupJob::RestoreParams>();
   return begin(
-      c, std::nullopt, role::scheduler,
+      c, std::nullopt, role::backups,
       use_stored_backup{job_at(c), text(params.getBackup()), copy_of<schema::StoredBackupPost>(params.getAs())});
 }
 
 kj::Promise<void> delete_job_backup(const call_ptr& c) {
   auto id = text(c->params<bus::BackupJob::DeleteBackupParams>().getBackup());
-  return begin(c, std::nullopt, role::scheduler, use_stored_backup{job_at(c), id, std::nullopt});
+  return begin(c, std::nullopt, role::backups, use_stored_backup{job_at(c), id, std::nullopt});
 }
 
 kj::Promise<void> read_job_file(const call_ptr& c) {
   auto params = c->params<bus::BackupJob::ReadFileParams>();
-  return ask<stored_file>(c->at, role::scheduler,
+  return ask<stored_file>(c->at, role::backups,
                           read_stored_file{job_at(c), text(params.getBackup()), text(params.getPath())})
       .then([c, to = params.getTo()](stored_file&& file) mutable {
         c->results<bus::BackupJob::ReadFileResults>().setDirectory(file.is_directory);

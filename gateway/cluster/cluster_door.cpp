@@ -45,9 +45,8 @@ struct cluster_door::parts {
   std::vector<std::function<void()>> want_leader;
 };
 
-std::shared_ptr<cluster_door> cluster_door::open(services& with, blocking_pool& threads,
-                                                 std::function<measured_states()> measure) {
-  auto made = std::make_shared<cluster_door>(with, threads);
+std::shared_ptr<cluster_door> cluster_door::open(services& with, std::function<measured_states()> measure) {
+  auto made = std::make_shared<cluster_door>(with);
   auto by_the_leader = [&with](member_id to, std::string bytes) {
     auto now = with.cluster->now();
     if (auto door = of(with))

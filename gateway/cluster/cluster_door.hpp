@@ -11,11 +11,10 @@ namespace troupe {
 class cluster_door final : public member_network, public std::enable_shared_from_this<cluster_door> {
 public:
   /// Makes itself known to the actors. `measure`: the instances that run here.
-  static std::shared_ptr<cluster_door> open(services& with, blocking_pool& threads,
-                                            std::function<measured_states()> measure);
+  static std::shared_ptr<cluster_door> open(services& with, std::function<measured_states()> measure);
   /// Null if there is none.
   static std::shared_ptr<cluster_door> of(const services& with);
-  cluster_door(services& with, blocking_pool& threads) : with_{with}, threads_{threads} {}
+  explicit cluster_door(services& with) : with_{with} {}
   /// What waits for a member fails. Off the loop's thread, before the doors for clients go.
   void close();
 
@@ -43,8 +42,6 @@ public:
   member_id member_of(const http_peer& peer);
   void accept_link(member_id from, std::shared_ptr<websocket> socket);
 
-  /// For work that waits for other members.
-  blocking_pool& threads() { return threads_; }
   member_measures& measures() { return *measures_; }
   recent_placements& placements() { return placements_; }
   /// Serves a bus session of the member `via` on the socket, for the client `who`. Event loop thread only.
@@ -66,7 +63,6 @@ private:
   void keep_sweeping();
 
   services& with_;
-  blocking_pool& threads_;
   std::shared_ptr<member_measures> measures_;
   recent_placements placements_;
   std::shared_ptr<parts> parts_;             // the loop's; made at its first use

@@ -1,6 +1,5 @@
 #include "gateway/cluster/cluster_restore.hpp"
 
-#include "actors/cluster/member_jobs.hpp"
 #include "actors/cluster/members.hpp"
 #include "actors/cluster/membership.hpp"
 #include "actors/records/location.hpp"
@@ -28,8 +27,7 @@ constexpr int restore_rounds = 3;
 
 class cluster_restorer {
 public:
-  cluster_restorer(services& with, std::shared_ptr<const header> head, const cluster_backup& backup)
-      : job_{with, std::move(head)}, backup_{backup} {}
+  cluster_restorer(job_context& job, const cluster_backup& backup) : job_{job}, backup_{backup} {}
 
   void forecast() {
     take(plan_restore(job_.with.db.read(), backup_));
@@ -93,12 +91,13 @@ private:
     auto members = all_members(job_.with.db.read());
     for (auto& one : members) {
       if (one.is_witness) continue;
-      auto note = [&](const outcome<member_reply>& done) {
+      auto call = [&](auto choose) {
+        auto done = call_member_and_wait(job_.with, one.id, member_wide_request(job_.head, choose));
         if (!done) failures_.push_back("member " + one.name + ": " + done.error().message);
         return done || done.error().code != fault::unavailable;
       };
-      if (note(job_.ask(one.id, "", [](request_builder ask) { ask.setCatchUp(""); })) && lacks_volumes)
-        note(job_.ask(one.id, "", [](request_builder ask) { ask.setRecoverVolumes(); }));
+      if (call([](request_builder ask) { ask.setCatchUp(""); }) && lacks_volumes)
+        call([](request_builder ask) { ask.setRecoverVolumes(); });
     }
     has_recovered_ = data_missing_from(job_.with.db.read(), backup_) != before;
     if (!lacks_volumes) return;
@@ -120,16 +119,14 @@ private:
       auto [project, name] = spec.read([](auto s) { return std::pair{text(s.getProject()), text(s.getName())}; });
       auto owner = member_at(location_in(table::instances, spec.bytes()));
       auto update = [&](request_builder ask) { spec.read([&](auto s) { fill_update(ask.initUpdateInstance(), s); }); };
-      auto done = job_.in(project).ask(owner, name, update).and_then([&](const member_reply& begun) {
-        return job_.await(owner, begun);
-      });
+      auto done = job_.run_at(owner, request_about(job_.head_in(project), name, update), on_cancel::finish);
       done ? void(lists_["changed"].insert(title_of(spec)))
            : failures_.push_back(title_of(spec) + ": " + done.error().message);
     }
     has_recovered_ = has_recovered_ || !all.empty();
   }
 
-  member_job job_;
+  job_context& job_;
   const cluster_backup& backup_;
   std::map<std::string, std::set<std::string>> lists_;
   std::vector<std::string> failures_; // of the last round
@@ -138,16 +135,16 @@ private:
 
 } // namespace
 
-restore_report restore_cluster(services& with, const std::shared_ptr<const header>& head, const cluster_backup& backup,
-                               bool dry_run) try {
-  cluster_restorer restorer{with, head, backup};
+outcome<void> restore_cluster(job_context& job, const cluster_backup& backup, bool dry_run) try {
+  cluster_restorer restorer{job, backup};
   if (dry_run) restorer.forecast();
   auto result = dry_run ? outcome<void>{} : restorer.run();
-  return {restorer.metadata(), result};
+  job.metadata = restorer.metadata();
+  return result;
 } catch (const kj::Exception& damage) {
-  return {{}, fail(fault::invalid, std::string{"The backup has a damaged record: "} + damage.getDescription().cStr())};
+  return fail(fault::invalid, std::string{"The backup has a damaged record: "} + damage.getDescription().cStr());
 } catch (const std::exception& damage) {
-  return {{}, fail(fault::invalid, std::string{"The backup has a damaged record: "} + damage.what())};
+  return fail(fault::invalid, std::string{"The backup has a damaged record: "} + damage.what());
 }
 
 } // namespace troupe

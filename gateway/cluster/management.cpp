@@ -4,6 +4,7 @@
 #include "actors/cloud/cloud_records.hpp"
 #include "actors/cluster/health.hpp"
 #include "actors/cluster/invitations.hpp"
+#include "actors/cluster/job_requests.hpp"
 #include "actors/cluster/member_change.hpp"
 #include "actors/cluster/members.hpp"
 #include "actors/cluster/membership.hpp"
@@ -119,7 +120,7 @@ void cluster_management::enter(tls_listeners& listeners, const message<schema::C
       post(it.with.find(role::operations), finish_live{id, result});
     };
     auto work = [it, &listeners, entry, end] { end(enter_cluster(it.with, listeners, it.head, *entry)); };
-    if (!cluster_door::of(it.with)->threads().submit(work)) end(fail(fault::busy, "The server is stopping"));
+    if (!it.with.long_work->submit(work)) end(fail(fault::busy, "The server is stopping"));
   };
   ask_through<operation_record>(door, with, role::operations, begun, live);
 }
@@ -170,14 +171,6 @@ void cluster_management::remove_member(const std::string& name, bool force, cons
                                 heal_member{member->id, heal_member::cause::removal, head});
 }
 
-void cluster_management::fail_over(const std::string& name,
-                                   const std::function<void(const outcome<operation_record>&)>& then) const {
-  auto member = member_named(with.db.read(), name);
-  if (!member) return then(tl::unexpected{member.error()});
-  ask_through<operation_record>(door, with, role::moves, then,
-                                heal_member{member->id, heal_member::cause::operator_asks, head});
-}
-
 void cluster_management::health(const std::function<void(const outcome<message<schema::ClusterHealth>>&)>& then) const {
   if (auto good = check_clustered(with.db.read()); !good) return then(tl::unexpected{good.error()});
   auto own_view = [&with = with] { return cluster_health(with.db.read(), *with.cluster); };
@@ -217,21 +210,10 @@ void cluster_management::restore(std::string_view backup, bool dry_run,
                   .description = dry_run ? "Comparing cluster with backup" : "Restoring cluster from backup",
                   .entity = "cluster",
                   .head = head};
-  auto begun = [it = *this, saved = std::make_shared<const cluster_backup>(std::move(*decoded)), dry_run,
-                then](const outcome<operation_record>& record) {
-    then(record);
-    if (!record) return;
-    auto as_part = std::make_shared<header>(header{it.head->who});
-    as_part->parent = id_of(*record);
-    auto end = [it, as_part](const restore_report& report) {
-      post(it.with.find(role::operations),
-           finish_live{as_part->parent, report.result.has_value(), report.result ? error{} : report.result.error(),
-                       report.metadata});
-    };
-    if (!cluster_door::of(it.with)->threads().submit([=] { end(restore_cluster(it.with, as_part, *saved, dry_run)); }))
-      end({{}, fail(fault::busy, "The server is stopping")});
+  auto run = [saved = std::make_shared<const cluster_backup>(std::move(*decoded)), dry_run](job_context& job) {
+    return restore_cluster(job, *saved, dry_run);
   };
-  ask_through<operation_record>(door, with, role::operations, begun, live);
+  ask_through<operation_record>(door, with, role::moves, then, job_request{live, {}, run});
 }
 
 void cluster_management::accept_password(const std::string& secret, const std::string& name,

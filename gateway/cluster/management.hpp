@@ -24,8 +24,6 @@ struct cluster_management {
   void change(change_plan plan, const done& then) const;
   void remove_member(const std::string& name, bool force, const done& then) const;
   void update_certificate(schema::ClusterCertificatePut::Reader request, const done& then) const;
-  /// Other members take over the instances that the member has on shared pools.
-  void fail_over(const std::string& name, const std::function<void(const outcome<operation_record>&)>& then) const;
   /// Tells this member where the members are now, itself included. It needs no quorum.
   void set_addresses(const config_map& addresses, const done& then) const;
   /// `backup`: the bytes of the file. It is validated first. Blocks for that.

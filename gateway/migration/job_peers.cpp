@@ -9,9 +9,6 @@
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
-#include <future>
-#include <mutex>
-
 namespace troupe {
 namespace {
 
@@ -26,19 +23,16 @@ outcome<operation_record> begin_pull(door_context& context, const envelope<Post>
 
 } // namespace
 
-outcome<std::string> job_peers::call(const std::string& address, const std::string& fingerprint,
+outcome<std::string> job_peers::call(job_context& job, const std::string& address, const std::string& fingerprint,
                                      const member_rest_request& request) {
-  static std::mutex creation; // each job calls from its own thread
-  auto own = TRY([&] {
-    std::lock_guard hold{creation};
-    return load_or_make_replication_certificate(context_.with.dir.path, context_.with.server_name);
-  }());
+  auto own = TRY(load_or_make_replication_certificate(context_.with.dir.path, context_.with.server_name));
   auto door = cluster_door::of(context_.with);
   if (!door) return fail(fault::busy, "The server is stopping");
-  auto result = std::make_shared<std::promise<outcome<std::string>>>();
+  awaited<outcome<std::string>> result;
   door->call_by_rest(member_way{{}, address, lower(fingerprint), tls_identity::make_client(own.certificate, own.key)},
-                     request, [result](outcome<std::string> json) { result->set_value(std::move(json)); });
-  return result->get_future().get();
+                     request, result);
+  TRY(job.wait([&] { return result.is_ready(); }));
+  return result.get();
 }
 
 outcome<operation_record> job_peers::receive(const envelope<schema::CreateInstance>& request) {

@@ -1,4 +1,4 @@
-#include "actors/cluster/member_jobs.hpp"
+#include "actors/cluster/member_work.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/location.hpp"

@@ -13,6 +13,11 @@ std::string job_type_of(const rest_request& from) {
 
 job_request_head about_job(const rest_request& from) { return {from.head, from.parameter(0)}; }
 
+void begin_action(const rest_request& from, const question<operation_record>& request) {
+  if (from.head->plan) return reply_error(from, {fault::unsupported, "This request cannot be planned"});
+  ask_async(from, role::backups, request);
+}
+
 } // namespace
 
 void get_job_state(const rest_request& from) {
@@ -24,7 +29,7 @@ void get_job_state(const rest_request& from) {
 void post_job_state(const rest_request& from) {
   auto body = body_of<schema::JobStatePost>(from);
   if (!body) return reply_error(from, body.error());
-  ask_async(from, role::scheduler, start_job_action{about_job(from), job_type_of(from), *body});
+  begin_action(from, start_job_action{about_job(from), job_type_of(from), *body});
 }
 
 void get_stored_backups(const rest_request& from) {
@@ -34,17 +39,17 @@ void get_stored_backups(const rest_request& from) {
     for (auto& backup : *backups) list.next() += to_json(backup);
     reply_sync(from, std::move(list).take());
   };
-  ask<list_stored_backups::reply_type>(from, role::scheduler, listed, list_stored_backups{about_job(from)});
+  ask<list_stored_backups::reply_type>(from, role::backups, listed, list_stored_backups{about_job(from)});
 }
 
 void delete_stored_backup(const rest_request& from) {
-  ask_async(from, role::scheduler, use_stored_backup{about_job(from), from.parameter(1), std::nullopt});
+  begin_action(from, use_stored_backup{about_job(from), from.parameter(1), std::nullopt});
 }
 
 void post_stored_backup(const rest_request& from) {
   auto body = body_of<schema::StoredBackupPost>(from);
   if (!body) return reply_error(from, body.error());
-  ask_async(from, role::scheduler, use_stored_backup{about_job(from), from.parameter(1), *body});
+  begin_action(from, use_stored_backup{about_job(from), from.parameter(1), *body});
 }
 
 void get_stored_file(const rest_request& from) {
@@ -55,7 +60,7 @@ void get_stored_file(const rest_request& from) {
     out.body.emplace_back(pipe_stream{std::move(*file->content)});
     from.answer.send(std::move(out));
   };
-  ask<stored_file>(from, role::scheduler, opened,
+  ask<stored_file>(from, role::backups, opened,
                    read_stored_file{about_job(from), from.parameter(1), std::string{from.http->parameter("path")}});
 }
 

@@ -81,6 +81,26 @@ class Moves(ClusterTest):
         self.m1.lxc("restore", "renamed", "one")
         self.assertEqual((self.m1.locations(), self.read("renamed")), ({"renamed": "m2"}, b"old"))
 
+    def test_a_repeated_move_is_one_operation_with_the_changes_of_its_children(self):
+        self.m1.create(self.name, "m1", start=True, config=QUICK_STOP)
+        move = ("POST", f"/1.0/instances/{self.name}?target=m2", {"migration": True}, {"Idempotency-Key": self.name})
+        url = self.m1.request(*move)[1]["operation"]
+        ended = self.m1.get(f"{url}/wait?recursion=1")
+        self.assertEqual([(step["kind"], step["state"]) for step in ended["steps"]], [("transfer", "done"), ("start", "done")])
+        self.assertEqual({one.request(*move)[1]["operation"] for one in self.cluster}, {url})
+        changes = self.m1.get(f"/1.0/events/history?type=lifecycle&operation={ended['id']}")
+        self.assertLessEqual({"instance-migrated", "instance-started"}, {event["metadata"]["action"] for event in changes})
+
+    def test_copies_of_a_volume_wait_for_their_turn(self):
+        volumes = "/1.0/storage-pools/default/volumes/custom"
+        self.m1.must("POST", f"{volumes}?target=m1", {"name": "source"})
+        names = [f"copy{number}" for number in range(12)]
+        source = {"type": "copy", "pool": "default", "name": "source", "location": "m1"}
+        begun = [self.m2.request("POST", f"{volumes}?target=m2", {"name": name, "source": source})[1]["operation"] for name in names]
+        self.assertEqual({self.m2.get(f"{url}/wait")["err"] for url in begun}, {""})
+        for name in ["source", *names]:
+            self.m1.must("DELETE", f"{volumes}/{name}")
+
     def test_nobody_writes_to_the_volume_that_is_left_behind(self):
         self.m1.create(self.name, "m2")
         with socket.socket(socket.AF_UNIX) as session:

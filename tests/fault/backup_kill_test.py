@@ -39,7 +39,7 @@ class BackupKillTest(KillPoints, DaemonTest):
         self.job.run()
         case = Case("POST", f"{self.job.url}/state", {"action": "run"}, None)
         for point, again, committed in self.points(self.plan_like_the_last("backup.store"), set()):
-            self.assertIn(self.kill_at(case, "backup.store", point, again)["state"], ("succeeded",) if committed else BACK, point)
+            self.assertIn(self.kill_at(case, "backup.store", point, again, is_repeated=True)["state"], ("succeeded",) if committed else BACK, point)
             self.assert_clean(point)
         self.job.run()
         self.job.run("verify")
@@ -48,14 +48,14 @@ class BackupKillTest(KillPoints, DaemonTest):
     def test_2_a_kill_while_restic_writes(self):
         self.daemon.exec(self.name, "sh", "-c", "head -c 20000000 /dev/urandom >/root/large")
         self.job.set({"limits.upload": "100kB"})
-        self.daemon.request("POST", f"{self.job.url}/state", {"action": "run"})
+        run = self.daemon.request("POST", f"{self.job.url}/state", {"action": "run"})[1]["operation"]
         eventually(lambda: list(pathlib.Path(self.job.repository).glob("data/*/*-tmp-*")), "the upload")
+        self.job.set({"limits.upload": ""})
         self.daemon.stop(9)
         eventually(lambda: not any(self.name in _command_line(pid) and "restic" in _command_line(pid) for pid in _processes()), "the end of restic")
         self.daemon.start()
+        self.assertEqual(self.daemon.get(f"{run}/wait")["err"], "")
         self.assert_clean("the upload")
-        self.job.set({"limits.upload": ""})
-        self.job.run()
         self.job.run("verify")
 
     def test_3_a_restore(self):

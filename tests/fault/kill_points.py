@@ -95,8 +95,8 @@ class KillPoints:
         by_status = self.daemon.get("/1.0/operations?all=1&recursion=2&limit=100000")
         return {op["id"]: op for some in by_status.values() for op in some if op["kind"] == kind}
 
-    def kill_at(self, case, kind, point, again):
-        """The operation after the daemon was killed and came back."""
+    def kill_at(self, case, kind, point, again, is_repeated=False):
+        """The operation after the daemon was killed and came back. `is_repeated`: by a job, unless it has succeeded."""
         before = set(self.operations_of(kind))
         self.must("POST", "/internal/faults", {"arm": point})
         self.submit(case)
@@ -111,8 +111,10 @@ class KillPoints:
         self.daemon.start()
         eventually(lambda: set(self.host.operations()) <= ENDED, "the end of all operations")
         fresh = {i: op for i, op in self.operations_of(kind).items() if i not in before}
-        self.assertEqual(len(fresh), 1, f"{point}: {fresh}")
-        return fresh.popitem()[1]
+        first = fresh.pop(min(fresh))
+        repeats = ["succeeded"] if is_repeated and first["state"] != "succeeded" else []
+        self.assertEqual([one["state"] for one in fresh.values()], repeats, f"{point}: {fresh}")
+        return first
 
     def died(self):
         """Whether the daemon has ended or is about to: every point comes before the answer that `submit` waits for."""

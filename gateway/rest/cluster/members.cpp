@@ -1,5 +1,6 @@
 #include "actors/cluster/members.hpp"
 #include "actors/cluster/member_change.hpp"
+#include "actors/cluster/moves.hpp"
 #include "gateway/rest/cluster/routes.hpp"
 #include "gateway/views/json_lists.hpp"
 #include "gateway/views/member_view.hpp"
@@ -76,9 +77,9 @@ void post_member_state(const rest_request& from) {
 }
 
 void post_member_failover(const rest_request& from) {
-  management_for(from).fail_over(from.parameter(0), [from](const outcome<operation_record>& record) {
-    from.head->plan ? reply_plan(from, record) : reply_begun(from, record);
-  });
+  auto lost = member_named(from.with().db.read(), from.parameter(0));
+  if (!lost) return from.head->plan ? reply_plan(from, tl::unexpected{lost.error()}) : reply_error(from, lost.error());
+  ask_async(from, role::moves, heal_member{lost->id, heal_member::cause::operator_asks, from.head});
 }
 
 } // namespace troupe
