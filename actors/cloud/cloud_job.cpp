@@ -1,7 +1,9 @@
 #include "actors/cloud/cloud_job.hpp"
 
 #include "actors/cloud/coordinator.hpp"
+#include "actors/operations/job_kinds.hpp"
 #include "actors/operations/operations.hpp"
+#include "messages/json_read.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/fault_points.hpp"
@@ -90,9 +92,11 @@ outcome<json> cloud_job::begin(member_id whom, std::string method, std::string t
 
 outcome<json> cloud_job::finish(member_id whom, const json& begun) const {
   if (!begun.is_object() || !begun.contains("class")) return begun;
-  auto ended = TRY(begin(whom, "GET", "/1.0/operations/" + begun.value("id", "") + "/wait"));
+  auto ended = TRY(begin(whom, "GET", "/1.0/operations/" + begun.value("id", "") + "/wait?recursion=1"));
   if (ended.value("status_code", 0) == 200) return ended;
-  return fail(fault::backend_failed, ended.value("err", "The operation has failed"));
+  // The step is repeated after `busy`. An evacuation is not, because it would restart its instances each time.
+  bool is_busy = ended.value("/failure/code"_json_pointer, "") == "busy" && !find_job_kind(ended.value("kind", ""));
+  return fail(is_busy ? fault::busy : fault::backend_failed, ended.value("err", "The operation has failed"));
 }
 
 outcome<json> cloud_job::call(member_id whom, std::string method, std::string target, const json& body) const {

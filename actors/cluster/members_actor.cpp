@@ -29,7 +29,8 @@ constexpr std::chrono::milliseconds members_period{500}, answer_time{1000};
 constexpr std::chrono::milliseconds handover_pause{20}; // the store does not tell when a change of voters is agreed on
 constexpr std::chrono::seconds departure_patience{30}, handover_patience{3}, health_period{2};
 constexpr std::chrono::seconds shutdown_time{5}; // after which a member that has announced its shutdown counts again
-constexpr char not_leader[] = "This member is not the leader";
+// Its entity distinguishes it from a call that has failed. Members of older releases compare the text.
+const error not_leader{fault::unavailable, "This member is not the leader", "/1.0/cluster"};
 
 struct announced_shutdown {
   cluster_view::clock::time_point since;
@@ -94,7 +95,7 @@ void note_health(batch& into, members_data& me, const snapshot& records, const c
 void answer_handovers(members_data& me, const cluster_view::standing& now, bool is_settled) {
   std::erase_if(me.handovers, [&](auto& waiting) {
     if (!now.leads())
-      waiting.second.deliver(error{fault::unavailable, not_leader});
+      waiting.second.deliver(not_leader);
     else if (is_settled || !now.votes.contains(waiting.first) || !now.votes.at(waiting.first))
       waiting.second.deliver();
     return !waiting.second.pending();
@@ -159,7 +160,8 @@ void ask_to_be_relieved(const members_ptr& me, const sure_promise& promise, bool
   auto answered = [me, promise, again, leader](const outcome<void>& done) {
     auto now = me->with.cluster->now();
     // A new leader announces itself to the others before its own actors learn that it leads.
-    bool is_changing = !done && (leader != now.leader || done.error().message == not_leader);
+    bool is_changing = !done && (leader != now.leader || done.error().entity == not_leader.entity ||
+                                 has_other_release(me->with.db.read(), leader));
     if (is_changing && done.error().code == fault::unavailable) return again();
     if (promise.pending()) promise.deliver();
   };

@@ -140,14 +140,15 @@ outcome<device_claim> claim_of_free_function(const host_device& it, const device
   bool creates = ::access((physical.path + "/virtfn0").c_str(), F_OK) != 0;
   auto functions = TRY(pci_bus{}.virtual_functions(physical));
   if (creates) await_udev(); // else the claim would restore the kernel's temporary name of an interface
+  std::string reason;        // of the last refusal
   for (size_t number = 0; number < functions.size(); ++number) {
     if (taken.find("pci", functions[number].address)) continue;
     auto claim = claim_of_function(it, taken, functions[number], parent, number);
     if (claim || claim.error().code != fault::in_use) return claim;
-    if (number + 1 == functions.size() && claim.error().message.find("IOMMU") != std::string::npos) return claim;
+    reason = ": " + claim.error().message;
   }
   return fail(fault::in_use, "all " + std::to_string(functions.size()) + " virtual functions of " +
-                                 (parent.empty() ? physical.address : parent) + " are in use");
+                                 (parent.empty() ? physical.address : parent) + " are in use" + reason);
 }
 
 outcome<std::vector<device_claim>> claim_hardware(const host_device& it, const hardware_choice& choose) {

@@ -260,7 +260,7 @@ outcome<void> check_together(const snapshot& records, const expansion& wants, co
   auto before = had_before ? std::optional{with_ports(records, *had_before)} : std::nullopt;
   if (auto alone = check_alone(effective); !alone) { // the same fault it may keep
     auto known = before ? check_alone(*before) : outcome<void>{};
-    if (known || known.error().message != alone.error().message) return alone;
+    if (known || known.error() != alone.error()) return alone;
   }
   for (auto& nic : nics_of(effective))
     if (auto good = check_nic_acls(records, effective.project, nic); !good) return good;

@@ -1,10 +1,12 @@
 #include "gateway/apply/local_api.hpp"
 
+#include "actors/records/error_record.hpp"
 #include "gateway/http/http_exchange.hpp"
 #include "gateway/http/http_parser.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
+#include "runtime/base/text.hpp"
 #include "runtime/loop.hpp"
 
 namespace troupe {
@@ -24,9 +26,19 @@ outcome<std::string> whole_body(const services& with, const http_response& respo
   return out;
 }
 
-error error_of_response(int status, const std::string& message) {
+// Some codes tell the callers that the request itself had no answer or no effect, so an operation does not pass them
+// on.
+fault fault_of_operation(const nlohmann::json& ended) {
+  auto name = ended.value("/failure/code"_json_pointer, "");
+  if (name == "unavailable") return fault::busy;
+  return has_word("cancelled not_found precondition", name) ? fault::wrong_state
+                                                            : fault_named(name, fault::wrong_state);
+}
+
+error error_of_response(const http_response& response, const std::string& message) {
+  auto status = response.status;
   if (status == to_http(fault::busy))
-    return {message.find("exists") != std::string::npos ? fault::already_exists : fault::busy, message};
+    return {fault_named(find_header(response.headers, "X-Troupe-Error"), fault::busy), message};
   for (auto one :
        {fault::invalid, fault::forbidden, fault::not_found, fault::precondition, fault::too_large, fault::unavailable})
     if (to_http(one) == status) return {one, message};
@@ -70,14 +82,14 @@ outcome<local_reply> local_api::call(const header& head, const local_request& re
   auto response = TRY(exchange(head, request));
   auto reply = try_parse_json(TRY(whole_body(with_, response)));
   if (!reply.is_object()) return fail(fault::unavailable, "The answer to " + request.target + " is incomplete");
-  if (response.status >= 400) return tl::unexpected{error_of_response(response.status, reply.value("error", ""))};
+  if (response.status >= 400) return tl::unexpected{error_of_response(response, reply.value("error", ""))};
   if (reply.value("type", "") != "async")
     return local_reply{std::move(reply["metadata"]), std::string{find_header(response.headers, "ETag")}};
   auto query = request.target.substr(std::min(request.target.find("?project="), request.target.size()));
   header waiter; // the caller may have lost the permission to see it
   auto ended = TRY(call(waiter, {"GET", reply.value("operation", "") + "/wait" + query.substr(0, query.find('&'))}));
   if (ended.metadata.value("status_code", 0) == 200) return ended;
-  return fail(fault::wrong_state, ended.metadata.value("err", "The operation has failed"));
+  return fail(fault_of_operation(ended.metadata), ended.metadata.value("err", "The operation has failed"));
 }
 
 } // namespace troupe

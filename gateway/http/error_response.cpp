@@ -19,6 +19,7 @@ http_response error_response(const error& why) {
   write_json_string(out, why.message);
   out += ",\"metadata\":null}\n";
   auto response = json_response(status, std::move(out));
+  response.headers.emplace_back("X-Troupe-Error", to_string(why.code));
   response.headers.emplace_back("X-Content-Type-Options", "nosniff");
   return response;
 }
