@@ -47,7 +47,7 @@ struct saga {
   std::vector<std::pair<std::string, std::vector<std::string>>> resources; // "instances" -> URLs
   std::string entity;                                                      // "instance/default/c1": key of the history
   std::string metadata;                                                    // a JSON object or empty
-  bool may_cancel = false; // also if a step copies between pools: see can_be_cancelled
+  bool may_cancel = false; // also if a step copies a volume: see can_be_cancelled
   std::vector<saga_step> before;
   batch commit;
   std::vector<saga_step> after;

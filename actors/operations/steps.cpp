@@ -195,9 +195,7 @@ const step_kind* find_step_kind(std::string_view kind) {
 }
 
 bool can_be_cancelled(const saga& plan) {
-  return plan.may_cancel || std::ranges::any_of(plan.before, [](auto& step) {
-           return step.kind == "volume.copy" && step.args.contains("from_pool");
-         });
+  return plan.may_cancel || std::ranges::any_of(plan.before, [](auto& step) { return step.kind == "volume.copy"; });
 }
 
 } // namespace troupe

@@ -64,6 +64,16 @@ void copy_from_pool(const pool_ptr& me, const step_act& act, const step_promise&
   ask<driver_reply>(me->self, me->with.find(role::pools), borrow_driver{std::string{act.arg("from_pool")}}, found);
 }
 
+void copy_within_pool(const pool_ptr& me, const step_act& act, const step_promise& promise) {
+  auto stop = me->copies[act.operation()] = std::make_shared<cancel_token>();
+  run_step(me, act, promise, [stop](const volume_work& at, const saga_step& step) {
+    return make_limited(at, step, [&](const volume_id& volume, volume_request request) {
+      request.stop = stop.get();
+      return at.driver.clone_volume(volume_named(get(step.args, "from")), volume, request);
+    });
+  });
+}
+
 void import_upload(const pool_ptr& me, const step_act& act, const step_promise& promise) {
   run_step(me, act, promise, [act](const volume_work& at, const saga_step& step) -> outcome<void> {
     auto download = input_of<volume_download>(act);
@@ -109,7 +119,8 @@ void perform(const pool_ptr& me, const step_act& act, const step_promise& promis
   if (is_bucket_step(act.kind())) return perform_on_bucket(me, act, promise);
   if (act.kind() == "pool.vacate") return vacate_for_deletion(me, act, promise);
   if (act.kind() == "volume.import") return import_upload(me, act, promise);
-  if (act.kind() == "volume.copy" && !from.empty() && from != me->name) return copy_from_pool(me, act, promise);
+  if (act.kind() == "volume.copy")
+    return (from.empty() || from == me->name ? copy_within_pool : copy_from_pool)(me, act, promise);
   if (act.kind() == "image.unload") return unload_image(me, image, promise);
   if (act.kind() != "volume.clone") return run_step(me, act, promise, act_in_pool);
   with_image(me, image, act.operation(), [me, act, promise](const outcome<void>& there) {

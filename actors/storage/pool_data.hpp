@@ -25,7 +25,7 @@ struct pool_data {
   std::string name;
   driver_ptr driver;
   std::map<std::string, image_load> loading = {};                   // by image
-  std::map<std::string, std::shared_ptr<cancel_token>> copies = {}; // from other pools, by operation
+  std::map<std::string, std::shared_ptr<cancel_token>> copies = {}; // by operation
   bool emptying = false, empty_again = false;
   bool has_stuck_trash = false, is_checkpoint_due = false;
 

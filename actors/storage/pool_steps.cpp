@@ -47,8 +47,7 @@ outcome<void> create_volume_in(const volume_work& at, const saga_step& step) {
 }
 
 outcome<void> clone_volume_in(const volume_work& at, const saga_step& step) {
-  auto from =
-      step.kind == "volume.clone" ? volume_id{"images", std::string{get(step.args, "image")}} : volume_in(step, "from");
+  volume_id from{"images", std::string{get(step.args, "image")}};
   return make_limited(at, step,
                       [&](auto& volume, auto& request) { return at.driver.clone_volume(from, volume, request); });
 }
@@ -104,7 +103,6 @@ constexpr volume_act volume_acts[] = {
     {"pool.vacate", [](auto& at, auto&) { return vacate_pool(at, false); }},
     {"volume.check", [](auto& at, auto& step) { return check_found(at.driver, volume_in(step)); }},
     {"volume.clone", clone_volume_in},
-    {"volume.copy", clone_volume_in},
     {"volume.create", create_volume_in},
     {"volume.destroy", [](auto& at, auto& step) { return destroy_forgotten(at, volume_in(step)); }},
     {"volume.limit", limit_volume_in},

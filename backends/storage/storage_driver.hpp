@@ -18,6 +18,7 @@
 namespace troupe {
 
 class bucket_store;
+class cancel_token;
 class concurrent_volumes;
 class shared_volumes;
 class volume_labels;
@@ -81,6 +82,7 @@ struct volume_request {
   bool is_followed = false;           // the next clone makes this one durable, or both are undone
   std::string snapshot = {};          // the name that users know it by
   std::optional<volume_id> base = {}; // `begin_volume`: it starts with the files of this volume
+  const cancel_token* stop = nullptr; // `clone_volume`: ends a copy of the files
 };
 
 /// A volume that is being filled. It is invisible until it is published, and is deleted if this object ends first.

@@ -254,7 +254,8 @@ outcome<void> dir_driver::fill_overlay(const std::string& directory, const std::
   return {};
 }
 
-outcome<void> dir_driver::copy_volume(const volume_id& source, const volume_id& target) const {
+outcome<void> dir_driver::copy_volume(const volume_id& source, const volume_id& target,
+                                      const cancel_token* stop) const {
   auto in_use = source.kind == "containers" ? users_->use(source.name) : nullptr;
   auto lower = lower_of(source);
   if (!lower.empty() && !may_overlay(target))
@@ -264,16 +265,18 @@ outcome<void> dir_driver::copy_volume(const volume_id& source, const volume_id& 
   if (auto made = make_directory(staged->path, target); !made) return made;
   auto from = layout_.path(source);
   if (auto moved = lower.empty() ? outcome<void>{} : move_tpm_directories(from, from + "/upper"); !moved) return moved;
-  auto done = lower.empty() ? copy_tree(from, staged->path, nested_subvolumes::keep)
+  auto done = lower.empty() ? copy_tree(from, staged->path, nested_subvolumes::keep, {.stop = stop})
                             : fill_overlay(staged->path, lower).and_then([&] {
-                                return copy_tree(from + "/upper", staged->path + "/upper");
+                                return copy_tree(from + "/upper", staged->path + "/upper", nested_subvolumes::flatten,
+                                                 {.stop = stop});
                               });
   if (!done) return done;
   if (auto synced = sync_volume(staged->path, target); !synced) return synced;
   return publish(std::move(*staged), target);
 }
 
-outcome<void> dir_driver::clone_volume(const volume_id& source, const volume_id& target, const volume_request&) {
+outcome<void> dir_driver::clone_volume(const volume_id& source, const volume_id& target,
+                                       const volume_request& request) {
   auto from = layout_.exists(source), to = layout_.is_made(target);
   if (!from) return tl::unexpected{from.error()};
   if (!to) return tl::unexpected{to.error()};
@@ -286,7 +289,8 @@ outcome<void> dir_driver::clone_volume(const volume_id& source, const volume_id&
   if (image && !is_sealed(source))
     return fail(fault::wrong_state, "The image volume " + layout_.path(source) + " is not complete");
   bool is_layer = image && ::access((layout_.path(source) + '/' + no_layer_name).c_str(), F_OK) != 0 && errno == ENOENT;
-  if (!is_layer || target.kind != "containers" || shared_ || !has_overlays()) return copy_volume(source, target);
+  if (!is_layer || target.kind != "containers" || shared_ || !has_overlays())
+    return copy_volume(source, target, request.stop);
   auto staged = layout_.stage();
   if (!staged) return tl::unexpected{staged.error()};
   if (auto made = make_directory(staged->path, target); !made) return made;

@@ -66,7 +66,7 @@ private:
   outcome<void> make_directory(const std::string& staged, const volume_id& id) const;
   outcome<void> fill_overlay(const std::string& directory, const std::string& image) const;
   outcome<void> publish(staged_volume staged, const volume_id& id) const;
-  outcome<void> copy_volume(const volume_id& source, const volume_id& target) const;
+  outcome<void> copy_volume(const volume_id& source, const volume_id& target, const cancel_token* stop) const;
   outcome<root_mount> locate(const volume_id& id);
   outcome<void> destroy_image(const volume_id& id) const;
 
