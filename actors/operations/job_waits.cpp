@@ -65,6 +65,7 @@ outcome<void> job_context::run(role whom, question<operation_record> request, on
 
 // An operation that cannot be cancelled any more refuses, which changes nothing.
 outcome<void> job_context::await(const std::string& operation, on_cancel policy) {
+  show("", ""); // an event, so that clients see the new child
   for (;; pause_for(actor_restart_pause)) {
     auto operations = with.find(role::operations);
     if (!operations) continue;
@@ -84,6 +85,7 @@ outcome<void> job_context::run_at(member_id whom, member_request request, on_can
 
 outcome<void> job_context::await_at(member_id whom, const std::string& operation, on_cancel policy,
                                     bool across_restarts) {
+  show("", "");
   auto request = await_request(operation);
   request.body = changed(request.body, [](request_builder asked) { asked.setRepliesFailure(true); });
   for (;; pause_for(member_restart_pause)) {

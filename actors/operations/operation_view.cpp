@@ -3,6 +3,7 @@
 #include "actors/operations/summed_progress.hpp"
 #include "actors/records/records.hpp"
 #include "messages/json.hpp"
+#include "messages/json_text.hpp"
 
 namespace troupe {
 namespace {
@@ -17,6 +18,11 @@ std::vector<schema::Step::Reader> steps_where(schema::Operation::Reader op, Sele
 
 void copy(const std::vector<schema::Step::Reader>& steps, capnp::List<schema::Step>::Builder into) {
   for (unsigned i = 0; i < steps.size(); ++i) into.setWithCaveats(i, steps[i]);
+}
+
+bool is_running_operation(const snapshot& records, const std::string& id) {
+  auto record = load<schema::Operation>(records, table::operations, id);
+  return record && !is_over(state_of(*record));
 }
 
 void fill_restriction(schema::OperationPlan::Restriction::Builder into, const error& why) {
@@ -61,7 +67,11 @@ std::string detailed_operation_json(const operation_record& record, const snapsh
   auto more = to_json(details_of(record, records));
   // An operation in state `unknown` shows its state to everybody; it stands there once.
   if (state_of(record) == schema::Operation::State::UNKNOWN) more.erase(1, more.find(','));
-  return out + ',' + more.substr(1);
+  std::vector<std::string> running;
+  if (!is_over(state_of(record)))
+    for (auto& id : operations_of(records, children_of(id_of(record))))
+      if (is_running_operation(records, id)) running.push_back("/1.0/operations/" + id);
+  return out + ",\"running_children\":" + dump_json(nlohmann::json(running)) + ',' + more.substr(1);
 }
 
 message<schema::OperationPlan> plan_of(const operation_record& forecast) {

@@ -31,6 +31,7 @@ progress::progress(std::string subject)
     : subject_{std::move(subject)}, live_{!quiet_mode && isatty(STDERR_FILENO) == 1} {}
 
 progress::~progress() {
+  if (lines_ > 0) lines({});
   if (drawn_) std::cerr << "\r\033[K" << std::flush;
 }
 
@@ -56,6 +57,13 @@ void progress::say(const std::string& line) {
   if (drawn_) std::cerr << "\r\033[K";
   drawn_ = false;
   std::cerr << subject_ << ": " << printable(line) << std::endl;
+}
+
+void progress::lines(const std::vector<std::string>& all) {
+  auto out = (lines_ > 0 ? "\033[" + std::to_string(lines_) + 'A' : "") + "\r\033[J";
+  for (auto& line : all) out += printable(line).substr(0, columns() - 1) + '\n';
+  lines_ = all.size();
+  std::cerr << out << std::flush;
 }
 
 void progress::draw(const std::string& text) {

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstdint>
 #include <string>
+#include <vector>
 
 namespace troupe {
 
@@ -15,6 +16,9 @@ public:
   void step(const std::string& what);
   /// Within a step; shown on terminals only.
   void amount(uint64_t done_bytes, uint64_t total_bytes);
+  /// Replaces what the last call has shown. Only if `is_live`.
+  void lines(const std::vector<std::string>& all);
+  bool is_live() const { return live_; }
   /// A line that stays.
   void say(const std::string& line);
 
@@ -22,6 +26,7 @@ private:
   void draw(const std::string& text);
 
   std::string subject_, step_;
+  size_t lines_ = 0;
   bool live_, drawn_ = false;
   std::chrono::steady_clock::time_point next_draw_{};
 };

@@ -6,6 +6,7 @@
 #include "cli/list/output.hpp"
 #include "cli/list/terminal.hpp"
 #include "cli/list/text.hpp"
+#include "cli/operations/operation_tree.hpp"
 #include "cli/operations/runs.hpp"
 #include "cli/remote/chosen_server.hpp"
 #include "cli/resources/entity_name.hpp"
@@ -16,6 +17,7 @@
 #include <algorithm>
 #include <iostream>
 #include <nlohmann/json.hpp>
+#include <set>
 
 namespace troupe {
 
@@ -159,17 +161,25 @@ outcome<void> run_operation_follow(const invocation& call) {
   {
     progress line{operation->value("description", id)};
     std::string shown;
+    std::set<std::string> in_tree{id};
+    auto read_child = [&](const std::string& url) {
+      in_tree.insert(url.substr(url.rfind('/') + 1));
+      return daemon.get(url + "?recursion=1");
+    };
     auto look = [&] {
       operation = daemon.get(path + "?recursion=1");
       if (!running()) return false;
-      if (auto now = progress_text(*operation); !now.empty() && now != shown) line.step(shown = now);
+      if (line.is_live())
+        line.lines(operation_tree(*operation, read_child));
+      else if (auto now = progress_text(*operation); !now.empty() && now != shown)
+        line.step(shown = now);
       return true;
     };
     auto take = [&](const std::string& text) {
       auto event = try_parse_json(text);
-      return event.is_discarded() || event.value(json::json_pointer{"/metadata/id"}, "") != id || look();
+      return event.is_discarded() || !in_tree.contains(event.value("/metadata/id"_json_pointer, "")) || look();
     };
-    if (running()) TRY(read_messages(daemon.http(), "/1.0/events?type=operation", look, take));
+    if (running()) TRY(read_messages(daemon.http(), "/1.0/events?type=operation&all-projects=true", look, take));
   }
   if (!operation) return tl::unexpected{operation.error()};
   return show(*operation);

@@ -53,7 +53,7 @@ std::string moment(const json& object, const char* field) {
 
 std::vector<std::string> step_cells(const json& step) {
   return {step.value("kind", ""),
-          step.value("after", false) ? "forward" : "can be undone",
+          step.value("after", false) || step.contains("title") ? "forward" : "can be undone",
           upper(step.value("state", "")),
           std::to_string(step.value("attempts", 0)),
           moment(step, "started_at"),
@@ -84,8 +84,13 @@ std::string_view meaning_of_cancel(std::string_view effect) {
 }
 
 std::string progress_text(const json& operation) {
+  std::string sentence;
+  if (auto metadata = operation.find("metadata"); metadata != operation.end() && metadata->is_object())
+    for (auto& [key, value] : metadata->items())
+      if (key.ends_with("_progress") && value.is_string()) sentence = value.get<std::string>();
   for (auto& step : operation.value("steps", json::array())) {
     if (step.value("state", "") != "running") continue;
+    if (step.contains("title")) return sentence.empty() ? step.value("title", "") : sentence;
     auto out = step.value("kind", "");
     if (auto shown = progress_of(step); !shown.empty()) out += " " + shown;
     auto rate = step.value("rate", uint64_t{0}), total = step.value("total", uint64_t{0});
@@ -93,7 +98,7 @@ std::string progress_text(const json& operation) {
       out += ", " + std::to_string((total - std::min(total, step.value("done", uint64_t{0}))) / rate) + " s left";
     return out;
   }
-  return {};
+  return sentence;
 }
 
 std::string operation_text(const json& operation) {
@@ -102,7 +107,7 @@ std::string operation_text(const json& operation) {
     if (auto value = operation.value(field, ""); !value.empty()) facts[field] = value;
   facts["state"] = state_text(operation);
   facts["cancel"] = meaning_of_cancel(operation.value("cancel_effect", "no"));
-  for (auto* field : {"resources", "metadata", "children"})
+  for (auto* field : {"resources", "metadata", "children", "progress", "failure"})
     if (operation.contains(field) && !operation[field].empty()) facts[field] = operation[field];
   auto out = to_yaml(facts);
   if (auto steps = operation.value("steps", json::array()); !steps.empty()) out += table_of(steps);

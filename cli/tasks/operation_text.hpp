@@ -11,7 +11,7 @@ namespace troupe {
 std::string operation_text(const nlohmann::json& operation);
 
 /// The step that runs, with its progress, rate and the time it will still take: "volume.clone 42% of 10.0 MiB, 5.1
-/// MiB/s, 1 s left". Empty if none runs.
+/// MiB/s, 1 s left". Of a job, or an operation of LXD, the sentence in its metadata. Empty if there is none.
 std::string progress_text(const nlohmann::json& operation);
 
 /// A cancel_effect as a sentence's end.

@@ -23,16 +23,6 @@ constexpr int farewell_ms = 5000; // for what became of an interrupted operation
 constexpr int reconnect_ms = 500;
 constexpr std::chrono::minutes restart_patience{10};
 
-/// Of a Troupe the step that runs, of an LXD the text that it gives.
-std::string how_far(const json& operation) {
-  if (auto text = progress_text(operation); !text.empty()) return text;
-  auto at = operation.find("metadata");
-  if (at == operation.end() || !at->is_object()) return {};
-  for (auto& [key, value] : at->items())
-    if (key.ends_with("_progress") && value.is_string()) return value;
-  return {};
-}
-
 bool has_ended(const json& operation) { return operation.value("status_code", 0) >= running; }
 
 } // namespace
@@ -73,7 +63,7 @@ outcome<void> task::watch() {
   auto look = [&] {
     auto now = here.get(path_ + "?recursion=1");
     if (!now || has_ended(*now)) return false;
-    if (auto text = how_far(*now); !text.empty() && text != shown) line.step(shown = text);
+    if (auto text = progress_text(*now); !text.empty() && text != shown) line.step(shown = text);
     return true;
   };
   return read_messages(here.http(), "/1.0/events?type=operation&project=" + percent_encoded(on_.project), look,

@@ -390,25 +390,26 @@ constexpr std::string_view extension_names[] = {
     "troupe_acl_decision",      // ours: see docs/how-to/network-acls.md
     "troupe_event_cursor",      // ours: see docs/reference/events.md
     "troupe_operation_history", // ours: see docs/reference/operations.md
-    "troupe_sinks",             // ours: see docs/how-to/sinks.md
-    "troupe_backup_jobs",       // ours: see docs/how-to/backup-jobs.md
-    "troupe_replication_jobs",  // ours: see docs/how-to/replication.md
-    "troupe_export_stream",     // ours: see docs/how-to/backups.md
-    "troupe_exec_attach",       // ours: see docs/how-to/instances.md
-    "troupe_figures",           // ours: see docs/reference/metrics.md
-    "troupe_image_catalog",     // ours: see docs/how-to/images.md
-    "troupe_portable_cursor",   // ours: see docs/reference/events.md
-    "troupe_event_history",     // ours: see docs/reference/events.md
-    "troupe_volume_url",        // ours: see docs/how-to/volumes.md
-    "troupe_actors",            // ours: see docs/reference/actors.md
-    "troupe_resource_kinds",    // ours: see docs/reference/resource-kinds.md
-    "troupe_cloud",             // ours: see docs/how-to/cloud.md
-    "troupe_browser_login",     // ours: see docs/how-to/authentication.md
-    "troupe_apply",             // ours: see docs/how-to/apply.md
-    "troupe_revert",            // ours: see docs/how-to/undo.md
-    "troupe_overview",          // ours: see docs/reference/metrics.md
-    "troupe_usage_history",     // ours: see docs/reference/metrics.md
-    "troupe_token_expiry",      // ours: see docs/how-to/authentication.md
+    "troupe_operation_progress",
+    "troupe_sinks",            // ours: see docs/how-to/sinks.md
+    "troupe_backup_jobs",      // ours: see docs/how-to/backup-jobs.md
+    "troupe_replication_jobs", // ours: see docs/how-to/replication.md
+    "troupe_export_stream",    // ours: see docs/how-to/backups.md
+    "troupe_exec_attach",      // ours: see docs/how-to/instances.md
+    "troupe_figures",          // ours: see docs/reference/metrics.md
+    "troupe_image_catalog",    // ours: see docs/how-to/images.md
+    "troupe_portable_cursor",  // ours: see docs/reference/events.md
+    "troupe_event_history",    // ours: see docs/reference/events.md
+    "troupe_volume_url",       // ours: see docs/how-to/volumes.md
+    "troupe_actors",           // ours: see docs/reference/actors.md
+    "troupe_resource_kinds",   // ours: see docs/reference/resource-kinds.md
+    "troupe_cloud",            // ours: see docs/how-to/cloud.md
+    "troupe_browser_login",    // ours: see docs/how-to/authentication.md
+    "troupe_apply",            // ours: see docs/how-to/apply.md
+    "troupe_revert",           // ours: see docs/how-to/undo.md
+    "troupe_overview",         // ours: see docs/reference/metrics.md
+    "troupe_usage_history",    // ours: see docs/reference/metrics.md
+    "troupe_token_expiry",     // ours: see docs/how-to/authentication.md
 };
 
 } // namespace

@@ -11,7 +11,7 @@ from . import models
 from .client import Client
 from .errors import Error, Gap, Gone
 from .events import Event
-from .operations import Operation, OperationFailed, Record, Step
+from .operations import Operation, OperationFailed, Progress, Record, Step
 from .routes import Started
 
-__all__ = ["Client", "Error", "Event", "Gap", "Gone", "Operation", "OperationFailed", "Record", "Started", "Step", "models"]
+__all__ = ["Client", "Error", "Event", "Gap", "Gone", "Operation", "OperationFailed", "Progress", "Record", "Started", "Step", "models"]

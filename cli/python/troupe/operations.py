@@ -27,6 +27,17 @@ class Step:
     unit: str = ""
     rate: int = 0  # units a second
     problem: str = ""
+    title: str = ""  # of a job's step
+
+
+@dataclass(frozen=True)
+class Progress:
+    done: int  # of `total`, in `unit`s
+    total: int
+    unit: str
+    bytes: int = 0  # summed over the children, as is the rate
+    rate: int = 0
+    seconds_left: int = 0  # 0: unknown
 
 
 @dataclass(frozen=True)
@@ -43,6 +54,9 @@ class Record:
     steps: tuple[Step, ...]
     metadata: Mapping[str, Any]
     resources: Mapping[str, list[str]]
+    progress: Progress | None = None  # while it runs
+    error_code: str = ""  # busy
+    retryable: bool = False
 
     @property
     def is_over(self) -> bool:
@@ -59,12 +73,18 @@ class OperationFailed(Error):
 
 def step_of(shown: Mapping[str, Any]) -> Step:
     return Step(shown["kind"], shown["state"], shown.get("done", 0), shown.get("total", 0), shown.get("unit", ""),
-                shown.get("rate", 0), shown.get("problem", ""))
+                shown.get("rate", 0), shown.get("problem", ""), shown.get("title", ""))
+
+
+def progress_of(shown: Mapping[str, Any]) -> Progress:
+    return Progress(shown["done"], shown["total"], shown["unit"], shown.get("bytes", 0), shown.get("rate", 0), shown.get("seconds_left", 0))
 
 
 def record_of(shown: Mapping[str, Any]) -> Record:
+    failure = shown.get("failure", {})
     return Record(shown["id"], shown["description"], shown["kind"], shown["entity"], shown["state"], shown["err"],
-                  shown["cancel_effect"], tuple(map(step_of, shown["steps"])), shown["metadata"] or {}, shown["resources"] or {})
+                  shown["cancel_effect"], tuple(map(step_of, shown["steps"])), shown["metadata"] or {}, shown["resources"] or {},
+                  progress_of(shown["progress"]) if "progress" in shown else None, failure.get("code", ""), failure.get("retryable", False))
 
 
 class Operation:

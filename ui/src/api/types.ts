@@ -197,6 +197,16 @@ export interface Step {
   rate?: number;
   problem?: string;
   undo?: string;
+  title?: string; // only the steps of jobs have one
+}
+
+export interface Progress {
+  unit: string;
+  done: number;
+  total: number;
+  bytes?: number;
+  rate?: number;
+  seconds_left?: number;
 }
 
 export interface Operation {
@@ -212,7 +222,10 @@ export interface Operation {
   may_cancel: boolean;
   requestor?: { username: string };
   err: string;
+  progress?: Progress;
   // With recursion only.
+  entity?: string;
+  running_children?: string[];
   cancel_effect?: "no" | "now" | "after_step" | "will_undo";
   steps?: Step[];
   left_behind?: Step[];

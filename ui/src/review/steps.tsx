@@ -1,8 +1,8 @@
 import { Check, CircleAlert, CircleDashed, Undo2 } from "lucide-preact";
-import type { Operation, Step } from "../api/types";
+import type { Operation, Progress, Step } from "../api/types";
 import { Run } from "../changes/run";
 import { cancelling } from "../changes/server";
-import { isOver } from "../live/operations";
+import { isOver, useOperation } from "../live/operations";
 import { usualProject } from "../live/session";
 import { cancelText, stepText } from "../text/steps";
 import { duration, moment, size, sizeRate } from "../text/units";
@@ -54,6 +54,7 @@ function StepLine({ step }: { step: Step }) {
 /** The steps before the commit, the commit, and the steps after it. */
 export function Steps({ steps, committed }: { steps: Step[]; committed: boolean }) {
   const lines = (after: boolean) => steps.map((step, at) => step.after === after && <StepLine key={at} step={step} />);
+  if (steps.some(({ title }) => title)) return <ol class="steps">{lines(false)}</ol>; // a job has no commit
   const state = committed ? "done" : "planned";
   return (
     <ol class="steps">
@@ -86,15 +87,60 @@ function Cancel({ operation }: { operation: Operation }) {
   );
 }
 
+function Bar({ label, progress }: { label: string; progress: Progress }) {
+  const { unit, done, total, bytes, rate, seconds_left: left } = progress;
+  const amounts =
+    unit === "bytes" ? [`${size(done)} of ${size(total)}`] : [`${done} of ${total} ${unit}`, bytes && size(bytes)];
+  const text = [...amounts, rate && sizeRate(rate), left && `${duration(left * 1000)} left`]
+    .filter(Boolean)
+    .join(" · ");
+  return <Meter label={label} used={done} total={total} text={text} />;
+}
+
+const childrenShown = 8;
+
+/** The operation's progress, and below it that of its running descendants. */
+function Tree({ operation }: { operation: Operation }) {
+  const children = (operation.running_children ?? []).slice(0, childrenShown);
+  return (
+    <>
+      {operation.progress && <Bar label={operation.description} progress={operation.progress} />}
+      {children.length > 0 && (
+        <ul class="steps" aria-label="Running child operations">
+          {children.map((url) => (
+            <Child key={url} url={url} />
+          ))}
+        </ul>
+      )}
+    </>
+  );
+}
+
+function Child({ url }: { url: string }) {
+  const child = useOperation(url.split("/").pop()).data;
+  if (!child || isOver(child)) return null;
+  return (
+    <li class="running">
+      <Spinner />
+      <div>
+        {child.description} <span class="faint">{child.entity?.split("/").pop()}</span>
+        <Tree operation={child} />
+      </div>
+    </li>
+  );
+}
+
 export function OperationSteps({ operation }: { operation: Operation }) {
   const steps = operation.steps ?? [];
   const committed = operation.status_code === 200 || steps.some(({ after, state }) => after && state !== "planned");
   const runs = !isOver(operation);
+  const hasChildren = steps.some(({ title }) => title) || Boolean(operation.running_children?.length);
   const progress = operation.metadata?.cloud_progress;
   return (
     <>
       {runs && typeof progress === "string" && <p role="status">{progress}</p>}
       {operation.class === "task" && (steps.length > 0 || committed) && <Steps steps={steps} committed={committed} />}
+      {runs && hasChildren && <Tree operation={operation} />}
       {runs && operation.may_cancel && <Cancel operation={operation} />}
       {runs && !operation.may_cancel && operation.class === "task" && <small>{cancelText.no}</small>}
     </>

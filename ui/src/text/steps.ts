@@ -61,6 +61,7 @@ const words: Record<string, string> = {
 };
 
 export function stepText(step: Step): string {
+  if (step.title) return step.title;
   const text = words[step.kind] ?? capital(step.kind.replace(".", ": "));
   if (step.kind === "instance.follow" && step.args.name) return `Apply the profiles to ${step.args.name}`;
   const of = step.args.snapshot
