@@ -29,7 +29,7 @@ foreach(folder messages persist backends net runtime scheduling actors gateway c
   endif()
 endforeach()
 
-set_source_files_properties(gateway/openapi_test.cpp gateway/option_pages_test.cpp PROPERTIES COMPILE_DEFINITIONS TROUPE_SOURCE="${CMAKE_SOURCE_DIR}")
+set_source_files_properties(actors/operations/job_test.cpp gateway/openapi_test.cpp gateway/option_pages_test.cpp PROPERTIES COMPILE_DEFINITIONS TROUPE_SOURCE="${CMAKE_SOURCE_DIR}")
 target_link_libraries(test_messages PRIVATE CapnProto::capnp-rpc) # calls servers
 target_link_libraries(test_net PRIVATE PkgConfig::nftables) # asks the kernel what the product has told it
 # Archives are read and written by the programs, and the tests pack some.
@@ -61,7 +61,7 @@ if(NOT TROUPE_SANITIZE)
   target_link_libraries(simulation PRIVATE troupe_gateway)
   troupe_compile_fast(simulation)
   troupe_prelude(simulation actors <actors/prelude.hpp>)
-  troupe_test(simulation 1800 /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/sim/run.py --program $<TARGET_FILE:simulation>)
+  troupe_test(simulation 1800 /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/sim/run.py --program $<TARGET_FILE:simulation> --jobs 2)
   set_tests_properties(simulation PROPERTIES COST 300)
 endif()
 
