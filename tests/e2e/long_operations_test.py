@@ -1,0 +1,88 @@
+"""Long work: a job that is resumed, repeated and cancelled, and urgent work beside exports that nobody reads."""
+
+import json
+import os
+import socket
+import unittest
+
+from jobs_e2e import BackupJob
+from troupe_e2e import DaemonTest, eventually
+
+VOLUMES = "/1.0/storage-pools/default/volumes/custom"
+
+
+class LongOperations(DaemonTest):
+    driver = "dir"
+    process_env = {"TROUPE_FAULTS": ""}
+
+    def must(self, method, path, body=None):
+        status, error = self.daemon.outcome(method, path, body)
+        self.assertIn(status, (200, 201), error)
+
+    def add_volume(self, name, size):
+        self.must("POST", VOLUMES, {"name": name})
+        self.addCleanup(self.must, "DELETE", f"{VOLUMES}/{name}")
+        (self.daemon.dir / f"storage-pools/default/custom/default_{name}/data").write_bytes(os.urandom(size))
+
+    def slow_run(self, name):
+        """Returns the job, its request and its operation, which has stored one volume and is slow with the second."""
+        self.add_volume("a", 10)
+        self.add_volume("b", 20 << 20)
+        job = BackupJob(self.daemon, name, {"volumes": "*", "limits.upload": "100kB"})
+        self.addCleanup(job.delete)
+        request = ("POST", f"{job.url}/state", {"action": "run"}, {"Idempotency-Key": name})
+        url = self.daemon.request(*request)[1]["operation"]
+
+        def stores_the_second():
+            now = self.daemon.get(f"{url}?recursion=1")
+            return now["running_children"] and {"unit": "backups", "done": 1, "total": 2}.items() <= now["progress"].items()
+        eventually(stores_the_second, "the second backup")
+        return job, request, url
+
+    def test_a_backup_run_resumes_with_what_is_missing(self):
+        job, request, url = self.slow_run("resumed")
+        job.set({"limits.upload": ""})
+        self.daemon.stop()
+        self.daemon.start()
+        self.assertEqual(self.daemon.request(*request)[1]["operation"], url)
+        ended = self.daemon.get(f"{url}/wait")
+        self.assertEqual((ended["err"], ended["metadata"]["stored"]), ("", 2))
+        self.assertEqual(sorted(one["name"] for one in job.backups()), ["a", "b"])
+
+    def test_a_resumed_run_stores_a_volume_that_has_got_the_name_of_a_stored_one(self):
+        job, _, url = self.slow_run("reused")
+        self.must("DELETE", f"{VOLUMES}/a")
+        self.must("POST", VOLUMES, {"name": "a"})
+        job.set({"limits.upload": ""})
+        self.daemon.stop(9)
+        self.daemon.start()
+        self.assertEqual(self.daemon.get(f"{url}/wait")["err"], "")
+        self.assertEqual(sorted(one["name"] for one in job.backups()), ["a", "a", "b"])
+
+    def test_a_cancelled_run_ends_after_its_child(self):
+        job, _, url = self.slow_run("cancelled")
+        self.must("DELETE", url)
+        ended = self.daemon.get(f"{url}/wait?recursion=1")
+        self.assertEqual((ended["state"], ended["failure"]), ("cancelled", {"code": "cancelled", "retryable": False}))
+        self.assertEqual([self.daemon.get(child)["status"] for child in ended["children"]], ["Success", "Cancelled"])
+        self.assertEqual([one["name"] for one in job.backups()], ["a"])
+
+    def test_stalled_exports_hold_up_no_other_work(self):
+        self.add_volume("large", 16 << 20)
+        name = self.daemon.launch("web")
+        self.addCleanup(self.daemon.delete, name)
+        self.addCleanup(eventually, lambda: "running" not in self.daemon.get("/1.0/operations"), "the end of the exports")
+        body = json.dumps({"compression_algorithm": "none"})
+        for _ in range(40):
+            client = self.enterContext(socket.socket(socket.AF_UNIX))
+            client.connect(str(self.daemon.dir / "unix.socket"))
+            client.sendall(f"POST {VOLUMES}/large/backups HTTP/1.1\r\nHost: x\r\nAccept: application/octet-stream\r\n"
+                           f"Content-Length: {len(body)}\r\n\r\n{body}".encode())
+            self.assertEqual(client.recv(12), b"HTTP/1.1 200")
+        self.must("PUT", f"/1.0/instances/{name}/state", {"action": "stop", "force": True})
+        self.must("POST", f"/1.0/instances/{name}/backups", {"name": "kept"})
+        self.assertEqual(len(self.daemon.get("/1.0/operations")["running"]), 40)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
