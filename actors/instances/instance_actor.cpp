@@ -17,6 +17,7 @@
 #include "actors/messaging/commit.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/projects/project_claims.hpp"
+#include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 
 #include <caf/event_based_actor.hpp>
@@ -75,10 +76,23 @@ void begin(const instance_ptr& me, const planner& plan, const operation_promise&
   ask<void>(me->self, me->with.find(role::instances), claim_use{whose, me->id(), *(*work)->claim}, granted);
 }
 
+// A deletion or rename would miss the volumes that the former member still holds. An arrival that has failed to take
+// them is retried by the OPERATIONS actor before the change.
+outcome<void> check_has_arrived(const snapshot& records, const std::string& key) {
+  if (!records.get(table::counters, takeover_note(key))) return {};
+  auto takes = [](const saga_step& step) { return step.kind == "instance.take"; };
+  for (auto& record : advancing_operations(records))
+    if (record.read([&](auto op) { return view(op.getEntity()) == "instance/" + key && !is_over(op.getState()); }) &&
+        std::ranges::any_of(steps_of(record, true), takes))
+      return fail(fault::busy, "The instance is still arriving on this cluster member; try again");
+  return {};
+}
+
 // It may have gone to another member while the request waited.
 planner while_here(const instance_ptr& me, const planner& plan) {
   return [me, plan] {
     auto here = check_not_elsewhere(me->with.db.read(), me->id());
+    if (here) here = check_has_arrived(me->with.db.read(), me->id());
     return here.and_then(plan);
   };
 }
