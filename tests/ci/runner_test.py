@@ -104,6 +104,11 @@ class RunnerTest(unittest.TestCase):
         self.assertIn("1 skipped: needs a tape drive", self.output)
         self.assertEqual(self.finish(self.begin("--match", "none")), (1, {"none": "skipped"}))
 
+    def test_a_skipped_case_of_a_unit_test_is_shown(self):
+        self.add("unit", "echo '  skipped: needs a tape drive'")
+        self.assertEqual(self.finish(self.begin()), (0, {"unit": "passed"}))
+        self.assertIn("some skipped: needs a tape drive", self.output)
+
     def test_a_pattern_that_selects_nothing_is_refused(self):
         self.add("good", "true")
         for pattern, error in (("typo", "no basic suite matches"), ("*good", "not a regular expression")):

@@ -29,6 +29,8 @@ def read_result(status: int, output: str, seconds: float) -> Result:
         reasons = "; ".join(dict.fromkeys(re.findall(r"\bskipped ['\"](.*)['\"]$", output, re.MULTILINE)))
         has_passes = re.search(r"(^|\.\.\. )ok$", output, re.MULTILINE)
         return Result(PASSED, seconds, f"{summary[2]} skipped: {reasons}") if has_passes else Result(SKIPPED, seconds, reasons)
+    if needs := dict.fromkeys(re.findall(r"^ +skipped: (.*)$", output, re.MULTILINE)):  # warnings of Catch2
+        return Result(PASSED, seconds, "some skipped: " + "; ".join(needs))
     return Result(FAILED, seconds, "no case ran") if not output.strip() or (summary and summary[1] == "0") else Result(PASSED, seconds)
 
 
