@@ -307,12 +307,20 @@ void over(const operations_ptr& all, const std::string& id, const operation_reco
 }
 
 // An operation's actor that failed: what it had begun is finished by another, once.
-void child_down(const operations_ptr& all, const std::string& id) {
+void take_up_failed(const operations_ptr& all, const std::string& id) {
+  if (all->running.find(id)) return;
   if (!all->recovering.count(id) && all->with.db.read().get(table::journal, id)) return take_up(all, id);
   all->recovering.erase(id);
   all->running.forget(id);
   notify_owner(all, id);
   if (auto record = stored(all, id)) over(all, id, *record);
+}
+
+// Its first commit may still be on its way.
+void child_down(const operations_ptr& all, const std::string& id) {
+  if (stored(all, id)) return take_up_failed(all, id);
+  ask<void>(all->self, all->with.find(role::store), settle_store{},
+            [all, id](const outcome<void>&) { take_up_failed(all, id); });
 }
 
 // Keys are in order of beginning: whatever began after the limit has not ended before it.
