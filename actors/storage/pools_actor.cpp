@@ -16,6 +16,7 @@
 #include "actors/storage/volume_plans.hpp"
 #include "actors/storage/volume_snapshots.hpp"
 #include "actors/storage/volume_transfer.hpp"
+#include "runtime/base/text.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <deque>
@@ -288,6 +289,7 @@ outcome<driver_ptr> driver_of_pool(const services& with, std::string_view pool) 
 
 caf::behavior pools(caf::event_based_actor* self, services& with) {
   auto me = std::make_shared<pools_data>(pools_data{with, self, {self, with, "pool"}});
+  self->attach_functor([me] { me->changing.clear(); }); // what waits refers to us, and would never be answered
   open_recorded(me);
   me->all.supervise(
       [me](const std::string& name, bool) { tell(me->self, add(me, name, me->with.pools->find(name)), open_pool{}); });
