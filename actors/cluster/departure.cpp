@@ -66,7 +66,9 @@ void clear_after_departure(const departure_site& me, const saga_step& step, cons
   auto steps = steps_after_departure(step);
   // The other member was removed by force, and the record with it: this may be the last copy.
   bool may_be_last = !records.get(table::instances, key) && !find_member(records, member_at(get(step.args, "to")));
-  bool is_taken = is_true(get(step.args, "shared")) || records.get(table::counters, takeover_note(key));
+  // On a local pool, a note is that of another instance, which has got the name since.
+  bool is_shared = !holder_of(records, own_member(records), std::string{get(step.args, "pool")}).empty();
+  bool is_taken = is_true(get(step.args, "shared")) || (is_shared && records.get(table::counters, takeover_note(key)));
   if (may_be_last || is_taken) std::erase_if(steps, [](auto& one) { return one.kind == "volume.destroy"; });
   for (auto& [device, disk] : departing_disks(step)) {
     auto record = load<schema::VolumeSpec>(records, table::custom_volumes, departing_key(disk));
