@@ -51,24 +51,24 @@ std::vector<capnp::StructSchema> structs() {
 /// The structs that the tables name. Those that they contain are found by reflection.
 inline std::vector<capnp::StructSchema> named_structs() {
   namespace s = schema;
-  return structs<s::BackupSpec, s::BackupsPost, s::BackupPost, s::VolumeBackupSpec, s::VolumeBackupsPost,
-                 s::Certificate, s::CertificatePut, s::CertificatesPost, s::Cluster, s::ClusterPut, s::ClusterMember,
-                 s::ClusterMemberPut, s::ClusterMemberPost, s::ClusterMemberStatePost, s::ClusterCertificatePut,
-                 s::ClusterGroup, s::ClusterHealth, s::ClusterAddresses, s::Placement, s::RebalancePlan,
-                 s::RebalancePost, s::Permission, s::Identity, s::IdentityPut, s::IdentitiesTlsPost, s::ImageSpec,
-                 s::ImageAlias, s::ImageAliasEntry, s::ImagePut, s::ImagesPost, s::ImageExportPost, s::ImageAliasesPost,
-                 s::ImageAliasPut, s::ImageAliasRename, s::ImageMetadata, s::InstanceSpec, s::SnapshotSpec,
-                 s::CreateInstance, s::UpdateInstance, s::SnapshotsPost, s::SnapshotPut, s::SnapshotPost,
-                 s::RetainedSnapshot, s::RebuildInstance, s::ChangeInstanceState, s::RenameInstance, s::ExecInstance,
-                 s::InstanceConsole, s::InstanceState, s::UefiVariables, s::Rename, s::NetworkLease, s::NetworkState,
-                 s::NetworkAclDecision, s::NetworkLoadBalancerState, s::NetworkFinding, s::Operation,
-                 s::OperationDetails, s::OperationPlan, s::Server, s::Server::Environment, s::ServerPut, s::SinkStatus,
-                 s::DeadLetter, s::JobState, s::JobResult, s::JobStatePost, s::StoredBackup, s::StoredBackupPost,
-                 s::PoolSpec, s::PoolsPost, s::PoolPut, s::VolumeSpec, s::VolumesPost, s::VolumePut, s::VolumePost,
-                 s::PoolResources, s::VolumeState, s::VolumeSnapshotSpec, s::VolumeSnapshotsPost, s::VolumeSnapshotPut,
-                 s::VolumeSnapshotPost, s::Warning, s::WarningPut, s::Cloud, s::CloudPost, s::CloudPlan,
-                 s::CloudInventory, s::ApplyPost, s::RevertPost, s::ChangePlan, s::Overview, s::BackupStatus,
-                 s::UsageHistory, s::IdentitiesBearerPost, s::IdentityBearerTokenPost, s::IdentityBearerToken>();
+  return structs<
+      s::BackupSpec, s::BackupsPost, s::BackupPost, s::VolumeBackupSpec, s::VolumeBackupsPost, s::Certificate,
+      s::CertificatePut, s::CertificatesPost, s::Cluster, s::ClusterPut, s::ClusterMember, s::ClusterMemberPut,
+      s::ClusterMemberPost, s::ClusterMemberStatePost, s::ClusterCertificatePut, s::ClusterGroup, s::ClusterHealth,
+      s::ClusterAddresses, s::Placement, s::RebalancePlan, s::RebalancePost, s::Permission, s::Identity, s::IdentityPut,
+      s::IdentitiesTlsPost, s::ImageSpec, s::ImageAlias, s::ImageAliasEntry, s::ImagePut, s::ImagesPost,
+      s::ImageExportPost, s::ImageAliasesPost, s::ImageAliasPut, s::ImageAliasRename, s::ImageMetadata, s::InstanceSpec,
+      s::SnapshotSpec, s::CreateInstance, s::UpdateInstance, s::SnapshotsPost, s::SnapshotPut, s::SnapshotPost,
+      s::RetainedSnapshot, s::RebuildInstance, s::ChangeInstanceState, s::RenameInstance, s::ExecInstance,
+      s::InstanceConsole, s::InstanceState, s::UefiVariables, s::Rename, s::NetworkLease, s::NetworkState,
+      s::NetworkAclDecision, s::NetworkLoadBalancerState, s::NetworkFinding, s::Operation, s::OperationDetails,
+      s::Progress, s::OperationPlan, s::Server, s::Server::Environment, s::ServerPut, s::SinkStatus, s::DeadLetter,
+      s::JobState, s::JobResult, s::JobStatePost, s::StoredBackup, s::StoredBackupPost, s::PoolSpec, s::PoolsPost,
+      s::PoolPut, s::VolumeSpec, s::VolumesPost, s::VolumePut, s::VolumePost, s::PoolResources, s::VolumeState,
+      s::VolumeSnapshotSpec, s::VolumeSnapshotsPost, s::VolumeSnapshotPut, s::VolumeSnapshotPost, s::Warning,
+      s::WarningPut, s::Cloud, s::CloudPost, s::CloudPlan, s::CloudInventory, s::ApplyPost, s::RevertPost,
+      s::ChangePlan, s::Overview, s::BackupStatus, s::UsageHistory, s::IdentitiesBearerPost, s::IdentityBearerTokenPost,
+      s::IdentityBearerToken>();
 }
 
 /// An object that a handler composes. `parts`: the structs whose fields it has, and further fields as NAME:TYPE.
@@ -98,7 +98,9 @@ inline const std::vector<shape> shapes = {
     {"Subscription", "name:string filter:SubscriptionFilter acknowledged:string created_at:time acknowledged_at:time "
                      "owner:string connected:bool lag:integer"},
     {"SubscriptionFilter", "subjects:[string] types:[string] level:string operation:string principal:string"},
-    {"Operation", "Operation OperationDetails status:string status_code:integer requestor:OperationRequestor"},
+    {"Operation", "Operation OperationDetails status:string status_code:integer requestor:OperationRequestor "
+                  "progress:Progress failure:OperationFailure running_children:[string]"},
+    {"OperationFailure", "code:string retryable:bool"},
     {"OperationRequestor", "username:string protocol:string address:string"},
     {"OperationPlan", "OperationPlan ChangePlan location:string"},
     {"Instance", "InstanceSpec status:string status_code:integer last_used_at:time start_error:string expanded_config:{string} "

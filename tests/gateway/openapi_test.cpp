@@ -68,7 +68,11 @@ std::map<std::string, tagged_entry> entries_of(const std::vector<group>& all) {
 
 bool is_public(const route& row) { return !row.pattern.starts_with("/internal") && !row.pattern.starts_with("/ui"); }
 std::string key_of(const route& row) { return std::string{row.method} + ' ' + std::string{row.pattern}; }
-bool can_be_planned(const route& row) { return row.one_saga && row.method != "GET" && row.method != "HEAD"; }
+bool takes_key(const route& row) { return row.one_saga && row.method != "GET" && row.method != "HEAD"; }
+// The actions of backup and replication jobs refuse it.
+bool can_be_planned(const route& row) {
+  return takes_key(row) && row.pattern.find("-jobs/{name}/") == row.pattern.npos;
+}
 
 json reference(const std::string& section, const std::string& name) {
   return {{"$ref", "#/components/" + section + '/' + name}};
@@ -112,7 +116,8 @@ json parameters_of(const route& row, const entry& about) {
   std::set<std::string> keys{words.begin(), words.end()};
   if (row.who == access::project) keys.insert("project");
   if (about.replies.starts_with("list:")) keys.insert("recursion");
-  if (can_be_planned(row)) keys.insert({"plan", "Idempotency-Key"});
+  if (can_be_planned(row)) keys.insert("plan");
+  if (takes_key(row)) keys.insert("Idempotency-Key");
   auto out = json::array();
   for (auto& key : keys) {
     CAPTURE(key);

@@ -265,25 +265,25 @@ class Api(Routes):
         """List the backups in a job's repository."""
         return cast("list[m.StoredBackup]", await self._send("GET", f"/1.0/backup-jobs/{part(name)}/backups", None, {"target": target}, {}))
 
-    async def delete_backup_job_backup(self, name: str, backup: str, *, target: str | None = None) -> Started:
+    async def delete_backup_job_backup(self, name: str, backup: str, *, idempotency_key: str | None = None, target: str | None = None) -> Started:
         """Delete a backup from the repository."""
-        return cast("Started", await self._send("DELETE", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}", None, {"target": target}, {}))
+        return cast("Started", await self._send("DELETE", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}", None, {"target": target}, {"Idempotency-Key": idempotency_key}))
 
     async def get_backup_job_backup_files(self, name: str, backup: str, *, path: str | None = None, target: str | None = None) -> bytes:
         """Download a file from a backup, or a directory as a tar archive."""
         return cast("bytes", await self._send("GET", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}/files", None, {"path": path, "target": target}, {}))
 
-    async def post_backup_job_backup_restore(self, name: str, backup: str, body: m.StoredBackupPost | None = None, *, target: str | None = None) -> Started:
+    async def post_backup_job_backup_restore(self, name: str, backup: str, body: m.StoredBackupPost | None = None, *, idempotency_key: str | None = None, target: str | None = None) -> Started:
         """Restore an instance, a volume or the configuration."""
-        return cast("Started", await self._send("POST", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}/restore", body, {"target": target}, {}))
+        return cast("Started", await self._send("POST", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}/restore", body, {"target": target}, {"Idempotency-Key": idempotency_key}))
 
     async def get_backup_job_state(self, name: str) -> list[m.JobState]:
         """Get a backup job's state on each cluster member."""
         return cast("list[m.JobState]", await self._send("GET", f"/1.0/backup-jobs/{part(name)}/state", None, {}, {}))
 
-    async def post_backup_job_state(self, name: str, body: m.JobStatePost | None = None, *, target: str | None = None) -> Started:
+    async def post_backup_job_state(self, name: str, body: m.JobStatePost | None = None, *, idempotency_key: str | None = None, target: str | None = None) -> Started:
         """Run a backup job, or verify its repository."""
-        return cast("Started", await self._send("POST", f"/1.0/backup-jobs/{part(name)}/state", body, {"target": target}, {}))
+        return cast("Started", await self._send("POST", f"/1.0/backup-jobs/{part(name)}/state", body, {"target": target}, {"Idempotency-Key": idempotency_key}))
 
     async def get_backup_status(self, *, all_projects: bool | None = None, project: str | None = None) -> list[m.BackupStatus]:
         """List the last snapshot and backup of each instance."""
@@ -1473,9 +1473,9 @@ class Api(Routes):
         """Get a replication job's state."""
         return cast("list[m.JobState]", await self._send("GET", f"/1.0/replication-jobs/{part(name)}/state", None, {}, {}))
 
-    async def post_replication_job_state(self, name: str, body: m.JobStatePost | None = None) -> Started:
+    async def post_replication_job_state(self, name: str, body: m.JobStatePost | None = None, *, idempotency_key: str | None = None) -> Started:
         """Run a replication job, or fail over to its replicas."""
-        return cast("Started", await self._send("POST", f"/1.0/replication-jobs/{part(name)}/state", body, {}, {}))
+        return cast("Started", await self._send("POST", f"/1.0/replication-jobs/{part(name)}/state", body, {}, {"Idempotency-Key": idempotency_key}))
 
     async def get_resources(self, *, project: str | None = None, target: str | None = None) -> m.HostResources:
         """Get the host's hardware."""

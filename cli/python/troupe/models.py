@@ -1001,6 +1001,7 @@ Operation = TypedDict("Operation", {
     "description": str,
     "entity": str,
     "err": str,
+    "failure": "OperationFailure",
     "id": str,
     "kind": str,
     "left_behind": "list[Step]",
@@ -1008,13 +1009,19 @@ Operation = TypedDict("Operation", {
     "may_cancel": bool,
     "metadata": Any,
     "parent": str,
+    "progress": "Progress",
     "requestor": "OperationRequestor",
     "resources": dict[str, list[str]],
+    "running_children": list[str],
     "state": Literal['pending', 'running', 'cancelling', 'succeeded', 'failed', 'cancelled', 'rolledBack', 'unknown'],
     "status": str,
     "status_code": int,
     "steps": "list[Step]",
     "updated_at": str,
+}, total=False)
+OperationFailure = TypedDict("OperationFailure", {
+    "code": str,
+    "retryable": bool,
 }, total=False)
 OperationPlan = TypedDict("OperationPlan", {
     "adopted": list[str],
@@ -1183,6 +1190,14 @@ ProfilesPost = TypedDict("ProfilesPost", {
     "description": str,
     "devices": dict[str, dict[str, str]],
     "name": str,
+}, total=False)
+Progress = TypedDict("Progress", {
+    "bytes": int,
+    "done": int,
+    "rate": int,
+    "seconds_left": int,
+    "total": int,
+    "unit": str,
 }, total=False)
 ProjectPut = TypedDict("ProjectPut", {
     "config": dict[str, str],
@@ -1428,6 +1443,7 @@ Step = TypedDict("Step", {
     "rate": int,
     "started_at": str,
     "state": Literal['planned', 'running', 'done', 'undone', 'failed', 'left'],
+    "title": str,
     "total": int,
     "undo": str,
     "unit": str,
