@@ -279,6 +279,7 @@ bool is_followed(const write& what, bool elsewhere) {
 
 caf::behavior follower(caf::event_based_actor* self, services& with, blocking_pool& download_threads) {
   auto me = std::make_shared<follower_data>(follower_data{with, self, download_threads});
+  self->attach_functor([me] { me->jobs.clear(); }); // they refer to us
   follow_standing(me);
   return handlers{
       [me](standing_changed) { follow_standing(me); },
