@@ -169,12 +169,12 @@ TEST_CASE("many small messages from another thread arrive in order and in few re
 }
 
 TEST_CASE("a full queue closes the slow reader only") {
+  std::atomic<int> closed{0};
   auto limits = quiet();
   limits.websocket_queue_bytes = 1 << 20;
   ws_fixture fixture{{}, limits};
   ws_client slow{fixture.http.path}, fast{fixture.http.path};
   auto first = fixture.at(0), second = fixture.at(1);
-  std::atomic<int> closed{0};
   first->on_close([&] { ++closed; });
   second->on_close([&] { ++closed; });
   fixture.http.settle();
@@ -192,10 +192,10 @@ TEST_CASE("a full queue closes the slow reader only") {
 }
 
 TEST_CASE("on_drain tells when the queue is low again") {
+  std::atomic<int> drained{0};
   ws_fixture fixture;
   ws_client client{fixture.http.path};
   auto socket = fixture.at(0);
-  std::atomic<int> drained{0};
   socket->on_drain([&] { ++drained; });
   fixture.http.settle();
   socket->send_binary(std::string(1000, 'x'));
