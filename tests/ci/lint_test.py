@@ -15,6 +15,7 @@ spec.loader.exec_module(lint)
 
 # For each rule a file that breaks it in its last line, or from there on. The words are cut in two, so that this file breaks none.
 BROKEN = {
+    "decide by an error's code, not by its text": ("actors/a.cpp", 'bool is_busy = why.message.starts_with("Busy");'),
     "no shell: spawn with an argument vector": ("net/a.cpp", "int x;\nint y = std::system(command);"),
     "wait for an event instead of sleeping": ("net/a.cpp", "std::this_thread::sleep_for(1s);"),
     "use messages/json_text.hpp, which compiles the parser and the serializer once": ("net/a.cpp", "auto text = value.dump();"),
