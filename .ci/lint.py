@@ -46,7 +46,7 @@ PRODUCT = r"(?!tests/)" + CPP
 
 RULES = [
     Rule(PRODUCT, r"(?<![.>\w])(?:std::|::)?(?:system|popen)\([^)]", "no shell: spawn with an argument vector"),
-    Rule(r"(?!runtime/jitter)" + PRODUCT, r"sleep_for|sleep_until|\bu?sleep\(|nanosleep\(", "wait for an event instead of sleeping"),
+    Rule(PRODUCT, r"sleep_for|sleep_until|\bu?sleep\(|nanosleep\(", "wait for an event instead of sleeping"),
     # A parser with a callback is another instantiation in any case.
     Rule(r"(?!tests/|examples/|messages/json_text)" + CPP, r"json::(?:parse|accept)\((?!\w+, (?!nullptr))|(?:\.|->)dump\(",
          "use messages/json_text.hpp, which compiles the parser and the serializer once"),

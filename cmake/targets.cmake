@@ -89,7 +89,7 @@ function(troupe_helper name)
   troupe_without_sanitizer(${name})
 endfunction()
 
-# Sources that a test program replaces with its own. Each is an object by itself, which the linker then leaves out.
+# Sources that a test program replaces with its own, or whose functions it wraps. Each must be an object by itself.
 function(troupe_replaceable)
   set_source_files_properties(${ARGN} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endfunction()

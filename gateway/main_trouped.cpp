@@ -34,7 +34,6 @@
 #include "gateway/views/instance_view.hpp"
 #include "net/network_driver.hpp"
 #include "runtime/config.hpp"
-#include "runtime/fault_points.hpp"
 #include "runtime/limits.hpp"
 #include "runtime/memory.hpp"
 #include "runtime/notify.hpp"
@@ -152,8 +151,6 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   if (!dir) return tl::unexpected{dir.error()};
   open_log(dir->logs + "/troupe.log", config.debug);
   static_cast<void>(raise_open_files());
-  auto faults = fault_points::from_environment();
-  if (!faults) return tl::unexpected{faults.error()};
   auto programs = std::filesystem::read_symlink("/proc/self/exe").parent_path().string();
   auto containers = make_lxc_driver({programs + "/troupe-lxc", dir->lxc, "troupe-" + dir->id, config.lxcfs});
   auto machines =
@@ -184,7 +181,6 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
                 *machines, image_files, std::move(*dir), host_name(), subordinate_ids(read_id_facts())};
   with.network_drivers = find_network_driver;
   with.kernel = &kernel;
-  with.faults = faults->get();
   image_files.locate_with([&with] { return locate_files(with, images_volume_key); });
   machines->listen([&with](const machine_news& told) { post(with.find(role::instances), vm_event{told}); });
 

@@ -1,8 +1,8 @@
 #include "runtime/blocking_pool.hpp"
 
-#include "runtime/jitter.hpp"
 #include "runtime/keyed_work.hpp"
 #include "runtime/log.hpp"
+#include "runtime/test_points.hpp"
 
 #include <algorithm>
 #include <condition_variable>

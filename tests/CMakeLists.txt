@@ -45,13 +45,34 @@ troupe_test(runner 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/runner_te
 troupe_test(lint_changes 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/changes_test.py)
 troupe_test(deadline 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/deadline_test.py)
 
+# What only tests need is not in the shipped daemon; see docs/internals/fault-injection.md.
+add_library(test_points OBJECT hooks/test_points.cpp)
+target_link_libraries(test_points PUBLIC troupe_runtime)
+troupe_prelude(test_points base)
+foreach(program test_runtime test_actors test_gateway)
+  target_link_libraries(${program} PRIVATE test_points)
+endforeach()
+set(sources hooks/fault_routes.cpp hooks/odd_member.cpp)
+add_library(daemon_hooks OBJECT ${sources})
+target_link_libraries(daemon_hooks PUBLIC troupe_gateway)
+troupe_prelude(daemon_hooks actors)
+foreach(source ${sources})
+  file(STRINGS ${source} wrapped REGEX "\"__wrap_")
+  foreach(line IN LISTS wrapped)
+    string(REGEX MATCH "__wrap_([A-Za-z0-9_]+)" found "${line}")
+    target_link_options(daemon_hooks INTERFACE -Wl,--wrap=${CMAKE_MATCH_1})
+  endforeach()
+endforeach()
+add_executable(trouped_with_faults)
+target_link_libraries(trouped_with_faults PRIVATE test_points daemon_hooks trouped_main)
+
 # A storage driver for tests, whose volumes are mounted while somebody uses them, and a daemon that has it.
 add_library(loop_volumes OBJECT loops/fuse_cephfs.cpp loops/fuse_rbd.cpp loops/loop_store.cpp loops/storage_drivers.cpp)
 target_link_libraries(loop_volumes PUBLIC troupe_backends)
 troupe_prelude(loop_volumes base)
 target_link_libraries(test_backends PRIVATE loop_volumes)
 add_executable(trouped_with_loops)
-target_link_libraries(trouped_with_loops PRIVATE loop_volumes trouped_main)
+target_link_libraries(trouped_with_loops PRIVATE loop_volumes test_points daemon_hooks trouped_main)
 
 # It replaces functions of libc, as the sanitizers do.
 if(NOT TROUPE_SANITIZE)

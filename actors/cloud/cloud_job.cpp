@@ -6,7 +6,6 @@
 #include "messages/json_read.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
-#include "runtime/fault_points.hpp"
 
 namespace troupe::cloud {
 namespace {

@@ -9,7 +9,7 @@
 #include "messages/try.hpp"
 #include "runtime/base/certificate.hpp"
 #include "runtime/base/text.hpp"
-#include "runtime/fault_points.hpp"
+#include "runtime/test_points.hpp"
 
 namespace troupe::cloud {
 namespace {
@@ -36,10 +36,6 @@ outcome<void> store_spec(job_context& job, const planned_change& plan, const con
              : fail(fault::busy, "The cloud has changed meanwhile; try again");
 }
 
-void reach_fault_point(const services& with, const char* moment) {
-  if (with.faults) with.faults->reach(std::string{"cloud.init/"} + moment);
-}
-
 } // namespace
 
 outcome<operation_record> begin_job(job_context& asked, job_set& jobs, cloud_host& host,
@@ -57,10 +53,10 @@ outcome<operation_record> begin_job(job_context& asked, job_set& jobs, cloud_hos
   auto plan = TRY(asked.blocking([&] { return plan_change(host, request); }));
   if (!plan.found.problems.empty()) return fail(fault::invalid, joined(plan.found.problems, "; "));
   TRY(store_spec(asked, plan, job_unchanged));
-  reach_fault_point(with, "accepted");
+  fails_at_point("cloud.init/accepted");
   if (!plan.founder_name.empty())
     TRY(asked.blocking([&] { return host.found_cluster(asked.head, plan.founder_name, plan.founder_address); }));
-  reach_fault_point(with, "founded");
+  fails_at_point("cloud.init/founded");
   // The reply waits for the record, by which a repeated request finds this operation.
   awaited<outcome<operation_record>> begun;
   auto run = [&host, record = plan.job, job_unchanged, begun](job_context& job) mutable -> outcome<void> {

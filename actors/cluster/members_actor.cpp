@@ -344,7 +344,7 @@ void write_upkeep(const members_ptr& me, const snapshot& records, const cluster_
   batch change;
   if (now.leads()) note_health(change, *me, records, now);
   if (now.leads()) me->leases.revoke_expired(change, records, cluster_view::clock::now());
-  if (change.writes.empty()) note_own_version(change, records, own_format(me->with));
+  if (change.writes.empty()) note_own_version(change, records, own_format());
   if (change.writes.empty()) note_own_address(change, records);
   if (change.writes.empty()) note_cpu_features(change, me, records);
   drop_told_addresses(change, records);

@@ -12,7 +12,6 @@
 #include "persist/origins.hpp"
 #include "persist/replication/log.hpp"
 #include "persist/replication/replica.hpp"
-#include "runtime/fault_points.hpp"
 
 namespace troupe {
 namespace {
@@ -116,11 +115,7 @@ std::optional<message<schema::Peers>> peers_ahead_of_tables(const snapshot& reco
 
 } // namespace
 
-uint32_t own_format(const services& with) {
-  bool plays_older = with.faults && with.faults->reach("member/format") == fault_points::effect::fail;
-  constexpr uint32_t older_format = 8;
-  return plays_older ? older_format : built_in_formats().newest.cluster;
-}
+uint32_t own_format() { return built_in_formats().newest.cluster; }
 
 member_record new_member(member_id id, schema::JoinRequest::Reader server, member_state state) {
   return member_record::make([&](schema::MemberSpec::Builder m) {

@@ -10,7 +10,7 @@ namespace troupe {
 using pair_record = message<schema::KeyPair>;
 
 /// The newest format of the cluster's records that this daemon understands.
-uint32_t own_format(const services& with);
+uint32_t own_format();
 member_record new_member(member_id id, schema::JoinRequest::Reader server, member_state state);
 
 /// The server becomes the first member, with all that it has. Clients go on seeing `for_clients`.

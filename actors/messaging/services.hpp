@@ -52,7 +52,6 @@ enum class role : uint8_t {
 constexpr size_t role_count = 28;
 
 // Only declared: nearly every actor includes this header, and would be compiled again when one of them changes.
-class fault_points;
 class image_store;
 class instance_driver;
 class loop;
@@ -99,8 +98,7 @@ struct services {
   /// The daemon ends. Jobs stay at their waits from then on, and the next daemon resumes them.
   std::shared_ptr<std::atomic<bool>> is_stopping = std::make_shared<std::atomic<bool>>();
   driver_lookup network_drivers = nullptr;
-  host_watch* kernel = nullptr;   // reports changes of the host's network; null in tests without a host
-  fault_points* faults = nullptr; // only for fault tests
+  host_watch* kernel = nullptr; // reports changes of the host's network; null in tests without a host
   std::chrono::steady_clock::time_point started = std::chrono::steady_clock::now();
 
   instance_driver& driver(schema::InstanceType type) const {
@@ -115,13 +113,8 @@ struct services {
 /// Runs `work` on one of these threads and `then(result)` back in the actor.
 template <class Work, class Then>
 void on_thread_of(blocking_pool& threads, caf::event_based_actor* self, Work work, Then then) {
-  using result = std::invoke_result_t<Work>;
-  auto back = handle_of(self);
-  bool taken = threads.submit([back, work = std::move(work), then]() mutable {
-    auto value = std::make_shared<result>(work());
-    post(back, resume{[then, value]() mutable { then(std::move(*value)); }});
-  });
-  if (!taken) then(result{fail(fault::busy, "The server is overloaded; try again")});
+  if (!threads.submit(reporting_to(self, std::move(work), then)))
+    then(std::invoke_result_t<Work&>{fail(fault::busy, "The server is overloaded; try again")});
 }
 
 /// The same on a blocking thread that all share.

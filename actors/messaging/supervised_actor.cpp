@@ -1,7 +1,7 @@
 #include "actors/messaging/supervised_actor.hpp"
 
 #include "runtime/actor_error.hpp"
-#include "runtime/jitter.hpp"
+#include "runtime/test_points.hpp"
 
 namespace troupe {
 namespace {

@@ -1,7 +1,7 @@
 #include "actors/operations/job.hpp"
 #include "actors/operations/job_kinds.hpp"
 #include "actors/operations/operation_record.hpp"
-#include "runtime/fault_points.hpp"
+#include "runtime/test_points.hpp"
 
 namespace troupe {
 
@@ -38,9 +38,9 @@ void job_context::skip(const job_step& which) {
 }
 
 outcome<void> job_context::reach_fault_point(const std::string& step, const char* moment) const {
-  if (!with.faults) return {};
+  if (!has_fault_points()) return {};
   auto point = operation_.read([](auto op) { return text(op.getKind()); }) + '/' + step + '/' + moment;
-  if (with.faults->reach(point) != fault_points::effect::fail) return {};
+  if (!fails_at_point(point)) return {};
   return fail(fault::backend_failed, "Injected fault at " + point);
 }
 

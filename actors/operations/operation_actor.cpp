@@ -6,7 +6,7 @@
 #include "actors/operations/unstored_results.hpp"
 #include "actors/records/event_cause.hpp"
 #include "actors/records/records.hpp"
-#include "runtime/fault_points.hpp"
+#include "runtime/test_points.hpp"
 
 #include <caf/event_based_actor.hpp>
 
@@ -58,11 +58,11 @@ void take_back(const operation_ptr& op, const saga_step& step, std::function<voi
 
 // Where fault tests stop the daemon, or have a step fail. True: what was to be done here fails.
 bool fails_at(const operation_ptr& op, moment when, const saga_step* step = nullptr) {
-  if (!op->with.faults) return false;
+  if (!has_fault_points()) return false;
   auto point = op->record.read([](schema::Operation::Reader record) { return text(record.getKind()); }) + "/";
   if (step) point += step->kind + "/";
   point += moments()[static_cast<size_t>(when)].name;
-  return op->with.faults->reach(point) == fault_points::effect::fail;
+  return fails_at_point(point);
 }
 
 const error fault_on_purpose{fault::backend_failed, "This step failed by fault injection"};

@@ -11,7 +11,6 @@
 #include "actors/store/references.hpp"
 #include "backends/host/replace_file.hpp"
 #include "messages/try.hpp"
-#include "runtime/fault_points.hpp"
 
 #include <fcntl.h>
 #include <random>
@@ -24,8 +23,8 @@ using std::chrono::milliseconds;
 constexpr replication::engine::timing cluster_pace{.election_ms = 700, .heartbeat_ms = 100};
 constexpr milliseconds leader_silence{2 * cluster_pace.election_ms}; // then it counts as gone
 constexpr milliseconds longest_rest{500}, overdue_rest{50};
-constexpr milliseconds greeting_time{2000};                           // see awaits_other_members
-constexpr milliseconds clock_period{3000}, faulty_clock_skew{60'000}; // the second one is for tests
+constexpr milliseconds greeting_time{2000}; // see awaits_other_members
+constexpr milliseconds clock_period{3000};
 
 int64_t wall_ms() { return now_ns() / 1'000'000; }
 
@@ -80,17 +79,15 @@ outcome<std::unique_ptr<member_store>> member_store::make(services& with, ways_o
       return true;
     });
   if (restarted) made->old_arrivals_ = arrival_notes(with.db.read());
-  bool is_skewed = with.faults && with.faults->reach("member/clock") == fault_points::effect::fail;
   auto send = [&cluster = *with.cluster](uint64_t to, const message<schema::MemberMessage>& what) {
     if (auto network = cluster.network())
       network->send(static_cast<member_id>(to), link_channel::replication, std::string{what.bytes()});
   };
-  replication::replica_options options{
-      .self = made->self_,
-      .seed = std::random_device{}(),
-      .pace = cluster_pace,
-      .rules = {concerns_others, complete_change},
-      .wall_clock = [is_skewed] { return wall_ms() + (is_skewed ? faulty_clock_skew.count() : 0); }};
+  replication::replica_options options{.self = made->self_,
+                                       .seed = std::random_device{}(),
+                                       .pace = cluster_pace,
+                                       .rules = {concerns_others, complete_change},
+                                       .wall_clock = wall_ms};
   auto replica = replication::replica::make(
       with.db, options,
       {send, std::move(out.tell), std::move(out.wrote),

@@ -17,7 +17,8 @@
 #include "actors/store/references.hpp"
 #include "actors/store/warning_writer.hpp"
 #include "messages/time.hpp"
-#include "runtime/jitter.hpp"
+#include "messages/try.hpp"
+#include "runtime/test_points.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>

@@ -6,7 +6,6 @@
 #include "gateway/cluster/cluster_door.hpp"
 #include "gateway/cluster/destination.hpp"
 #include "persist/replication/log.hpp"
-#include "runtime/fault_points.hpp"
 
 namespace troupe::on_bus {
 
@@ -102,8 +101,6 @@ private:
 
   kj::Promise<void> call(CallContext context) override {
     auto& with = of_->context.with;
-    if (with.faults && with.faults->reach("member/calls") == fault_points::effect::fail)
-      return bus::MemberBus::Server::call(context);
     return called_back(
                [&](auto then) { cluster_door::of(with)->after_applying(context.getParams().getApplied(), then); })
         .then([of = of_, context]() mutable {

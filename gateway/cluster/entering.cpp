@@ -60,7 +60,7 @@ pair_record record_of(const key_pair& pair) {
   });
 }
 
-message<schema::JoinRequest> introduction_of(const services& with, const cluster_entry& entry, const key_pair& own) {
+message<schema::JoinRequest> introduction_of(const cluster_entry& entry, const key_pair& own) {
   return message<schema::JoinRequest>::make([&](schema::JoinRequest::Builder r) {
     r.setSecret(entry.secret);
     r.setName(entry.name);
@@ -68,7 +68,7 @@ message<schema::JoinRequest> introduction_of(const services& with, const cluster
     r.setFingerprint(parse_certificate(own.certificate)->fingerprint);
     r.setArchitecture(host_architecture());
     r.setVersion(release_version());
-    r.setFormat(own_format(with));
+    r.setFormat(own_format());
     entry.request.read([&](auto put) { r.setMemberConfig(put.getMemberConfig()); });
   });
 }
@@ -141,7 +141,7 @@ outcome<void> enter_cluster(services& with, tls_listeners& listeners, const std:
   });
   auto own = server ? make_member_certificate() : server;
   if (!own) return tl::unexpected{own.error()};
-  auto request = introduction_of(with, entry, *own);
+  auto request = introduction_of(entry, *own);
   change_plan plan = [=](const snapshot& records) {
     return request.read([&](auto r) { return founding_batch(records, *head, r, record_of(*own), record_of(*server)); });
   };

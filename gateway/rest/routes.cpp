@@ -248,8 +248,6 @@ constexpr route own_routes[] = {
     {"POST", "/internal/recover/validate", access::admin, post_recover_validate, false, false},
     {"POST", "/internal/recover/import", access::admin, post_recover_import, false, false},
     {"POST", "/internal/takeover/{step}", access::admin, post_takeover_step, true, false},
-    {"GET", "/internal/faults", access::admin, get_faults},
-    {"POST", "/internal/faults", access::admin, post_faults, false, false},
 };
 
 std::vector<std::string_view> split(std::string_view pattern) {

@@ -217,8 +217,5 @@ void delete_warning(const rest_request&);
 void post_recover_validate(const rest_request&);
 void post_recover_import(const rest_request&);
 void post_takeover_step(const rest_request&);
-// faults.cpp, for fault tests
-void get_faults(const rest_request&);
-void post_faults(const rest_request&);
 
 } // namespace troupe

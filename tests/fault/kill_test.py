@@ -19,7 +19,7 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 
 from host_state import ENDED, Host  # noqa: E402
-from troupe_e2e import DaemonTest, eventually  # noqa: E402
+from troupe_e2e import BIN, DaemonTest, eventually  # noqa: E402
 
 SEED = int(os.environ.get("TROUPE_KILL_SEED", random.SystemRandom().randrange(1 << 32)))
 SETTLE_SECONDS = 10      # bounds the wait for what goes on behind a finished operation
@@ -87,6 +87,8 @@ class KillTest(DaemonTest):
         self.assertEqual(report, [], f"seed {SEED}:\n" + "\n".join(report))
 
     def test_a_daemon_without_fault_tests_knows_nothing_of_them(self):
+        shipped = (BIN / "trouped").read_bytes()
+        self.assertEqual([word for word in (b"TROUPE_FAULTS", b"TROUPE_JITTER", b"/internal/faults", b"member/clock") if word in shipped], [])
         self.assertEqual(self.daemon.request("GET", "/internal/faults")[0], 404)
         self.assertEqual(self.daemon.request("POST", "/internal/faults", {"arm": ""})[0], 404)
 

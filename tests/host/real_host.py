@@ -19,7 +19,7 @@ from troupe_e2e import BIN, Daemon, has_failed, require_root, run
 
 # The layout that the end-to-end tests expect of a build directory. A kept image is named by the client's modification time.
 LINK_PROGRAMS = """
-ln -s /usr/lib/troupe/trouped /usr/lib/troupe/troupe-* /usr/bin/troupe /usr/bin/troupe-migrate /mnt/build/bin
+ln -s /usr/lib/troupe/trouped /usr/lib/troupe/trouped_with_faults /usr/lib/troupe/troupe-* /usr/bin/troupe /usr/bin/troupe-migrate /mnt/build/bin
 [ ! -e /mnt/build/test-images/busybox ] || mv /mnt/build/test-images/busybox "/mnt/build/test-images/busybox@$(stat -c %Y /usr/bin/troupe)000000000"
 """
 
@@ -88,6 +88,7 @@ class RealHostTest(unittest.TestCase):
         for directory in ("bin", "test-images"):
             (payload / "build" / directory).mkdir(parents=True, exist_ok=True)
         shutil.copy(BIN / "isolation_probe", payload / "build/bin")
+        run("strip", "-o", payload / "build/trouped_with_faults", BIN / "trouped_with_faults")
         for image in KEPT.glob(f"busybox@{(BIN / 'troupe').stat().st_mtime_ns}"):
             shutil.copy(image, payload / "build/test-images/busybox")
 
@@ -102,8 +103,10 @@ class RealHostTest(unittest.TestCase):
 
     def run_inside(self, file, *cases, seconds=1800):
         """Runs a test program of ours in the host, with the installed programs. It must run at least one case."""
+        self.host.run("cp /mnt/build/trouped_with_faults /usr/lib/troupe")  # a daemon finds its helpers beside itself
         printed = self.host.run(f"systemd-run -q --pipe -p Delegate=yes -p TasksMax=infinity -p LimitNOFILE=65536 -E HOME=/root -E LC_ALL=C.UTF-8 "
                                 f"-E TROUPE_BIN=/mnt/build/bin -E TROUPE_COMMAND_SECONDS=600 -E PYTHONPATH=/mnt/tests/e2e "
                                 f"python3 /mnt/tests/{file} -v {' '.join(cases)} </dev/null", seconds=seconds)
+        self.host.run("rm /usr/lib/troupe/trouped_with_faults")
         sys.stderr.write(printed + "\n")
         self.assertRegex(printed, r"\.\.\. ok\n")

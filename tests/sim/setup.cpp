@@ -58,7 +58,7 @@ void enter_cluster(host& newcomer) {
     server.setFingerprint(newcomer.name);
     server.setArchitecture(host_architecture());
     server.setVersion(release_version());
-    server.setFormat(own_format(*newcomer.running->with));
+    server.setFormat(own_format());
   }};
   if (&newcomer == &first)
     return must_commit(first, [&](auto& records) { return founding_batch(records, {}, *request, {}, cluster_pair()); });
