@@ -39,11 +39,13 @@ void run_guarded(std::function<void()> work) {
 /// Threads for keyed work. A key has as many of them as it has calls that run, and each takes the next of the same key.
 class lanes {
 public:
+  explicit lanes(keyed_limits limits) : limits_{limits} {}
+
   bool submit(keyed_work job) {
     std::lock_guard held{lock_};
     auto& its = lanes_[job.key];
-    if (its.running == keyed_each_max) {
-      if (its.queue.size() >= keyed_queue_max) return false;
+    if (its.running == limits_.threads_each) {
+      if (its.queue.size() >= limits_.queue_each) return false;
       its.queue.push_back(std::move(job.work));
       return true;
     }
@@ -76,9 +78,10 @@ private:
     return work;
   }
 
+  const keyed_limits limits_;
   std::mutex lock_; // guards lanes_
   std::map<std::string, lane> lanes_;
-  blocking_pool threads_{keyed_threads_max}; // last: it ends first
+  blocking_pool threads_{limits_.threads}; // last: it ends first
 };
 
 } // namespace
@@ -89,12 +92,13 @@ struct blocking_pool::data {
     bool called = false;
   };
 
-  data(size_t most, size_t longest, std::chrono::milliseconds patience)
-      : threads_max{most}, queue_max{longest}, idle_max{patience} {}
+  data(size_t most, size_t longest, std::chrono::milliseconds patience, keyed_limits of_keys)
+      : threads_max{most}, queue_max{longest}, idle_max{patience}, lane_limits{of_keys} {}
 
   const size_t threads_max;
   const size_t queue_max;
   const std::chrono::milliseconds idle_max;
+  const keyed_limits lane_limits;
 
   mutable std::mutex lock; // guards all below
   std::condition_variable empty;
@@ -162,8 +166,9 @@ struct blocking_pool::data {
   }
 };
 
-blocking_pool::blocking_pool(size_t threads_max, size_t queue_max, std::chrono::milliseconds idle_max)
-    : data_{std::make_unique<data>(std::max<size_t>(threads_max, 1), queue_max, idle_max)} {}
+blocking_pool::blocking_pool(size_t threads_max, size_t queue_max, std::chrono::milliseconds idle_max,
+                             keyed_limits keyed)
+    : data_{std::make_unique<data>(std::max<size_t>(threads_max, 1), queue_max, idle_max, keyed)} {}
 
 blocking_pool::~blocking_pool() { finish(); }
 
@@ -186,7 +191,7 @@ bool blocking_pool::submit(std::function<void()> work) {
   std::unique_lock held{data_->lock};
   if (auto* job = work.target<keyed_work>()) {
     if (data_->no_more_keyed) return false;
-    if (!data_->keyed) data_->keyed = std::make_unique<lanes>();
+    if (!data_->keyed) data_->keyed = std::make_unique<lanes>(data_->lane_limits);
     return data_->keyed->submit(std::move(*job));
   }
   if (data_->closing || data_->queue.size() >= data_->queue_max) return false;

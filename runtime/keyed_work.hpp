@@ -14,6 +14,4 @@ struct keyed_work {
   void operator()() const { work(); }
 };
 
-constexpr size_t keyed_threads_max = 64, keyed_each_max = 3, keyed_queue_max = 256; // in all; of one key
-
 } // namespace troupe

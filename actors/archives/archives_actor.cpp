@@ -5,6 +5,7 @@
 #include "actors/operations/operations.hpp"
 #include "actors/storage/backup_files.hpp"
 #include "backends/download_stream.hpp"
+#include "runtime/keyed_work.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
@@ -49,15 +50,16 @@ void perform(const archives_ptr& me, const step_act& act, step_promise promise) 
   auto row = std::find_if(std::begin(acts), std::end(acts), [&](auto& each) { return each.kind == act.kind(); });
   if (row == std::end(acts)) return promise.deliver(error{fault::internal, "Unknown archive step: " + act.kind()});
   auto stop = me->working[act.operation()] = std::make_shared<cancel_token>();
-  on_thread_of(
-      input_of<download_stream>(act) ? *me->with.exports : *me->with.long_work, me->self,
-      [&with = me->with, act, row, stop, sink = report_to(me->with, act.operation(), *row)] {
-        return row->act(with, act, sink, *stop);
-      },
-      [me, promise, operation = act.operation()](const outcome<step_done>& done) {
-        me->working.erase(operation);
-        answer(promise, done);
-      });
+  auto work = [&with = me->with, act, row, stop, sink = report_to(me->with, act.operation(), *row)] {
+    return row->act(with, act, sink, *stop);
+  };
+  auto ended = [me, promise, operation = act.operation()](const outcome<step_done>& done) {
+    me->working.erase(operation);
+    answer(promise, done);
+  };
+  if (!input_of<download_stream>(act)) return on_thread_of(*me->with.long_work, me->self, work, ended);
+  if (!me->with.exports->submit(keyed_work{act.head->project, reporting_to(me->self, work, ended)}))
+    ended(fail(fault::busy, "Too many exports of this project are waiting; try again later"));
 }
 
 void take_back(const archives_ptr& me, const saga_step& step, undo_promise promise) {

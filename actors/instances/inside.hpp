@@ -9,14 +9,8 @@ namespace troupe {
 /// What ends an instance is not done here, but on a blocking thread.
 template <class Self, class Work, class Then>
 void inside_instance(Self* self, services& with, const std::string& key, Work work, Then then) {
-  using result = std::invoke_result_t<Work>;
-  auto back = handle_of(self);
-  bool taken = with.blocking.submit(keyed_work{key, [back, work = std::move(work), then]() mutable {
-                                                 auto value = std::make_shared<result>(work());
-                                                 auto go_on = [then, value]() mutable { then(std::move(*value)); };
-                                                 post(back, resume{go_on});
-                                               }});
-  if (!taken) then(result{fail(fault::busy, "The instance is handling too many requests; try again")});
+  if (!with.blocking.submit(keyed_work{key, reporting_to(self, std::move(work), then)}))
+    then(std::invoke_result_t<Work&>{fail(fault::busy, "The instance is handling too many requests; try again")});
 }
 
 } // namespace troupe

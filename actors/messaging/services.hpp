@@ -94,7 +94,8 @@ struct services {
   // Beside `blocking`, which is for short work: see "Threads" in docs/architecture.md.
   std::shared_ptr<blocking_pool> urgent = std::make_shared<blocking_pool>(24);    // stops, firewall repairs, revocation
   std::shared_ptr<blocking_pool> long_work = std::make_shared<blocking_pool>(64); // takes as long as its data
-  std::shared_ptr<blocking_pool> exports = std::make_shared<blocking_pool>(32);   // takes as long as its client
+  /// For work that takes as long as its client. An export is keyed by its project.
+  std::shared_ptr<blocking_pool> exports = std::make_shared<blocking_pool>(32, keyed_limits{1024, 32, 1024});
   /// The daemon ends. Jobs stay at their waits from then on, and the next daemon resumes them.
   std::shared_ptr<std::atomic<bool>> is_stopping = std::make_shared<std::atomic<bool>>();
   driver_lookup network_drivers = nullptr;
@@ -109,6 +110,15 @@ struct services {
              const caf::actor& self) const; // whoever starts the actor makes it known, before it can be asked for
   void forget_all() const;                  // at the end, when none of them runs any more
 };
+
+/// A task for any thread, which runs `work` and then has the actor run `then(result)`.
+template <class Work, class Then>
+auto reporting_to(caf::event_based_actor* self, Work work, Then then) {
+  return [back = handle_of(self), work = std::move(work), then = std::move(then)]() mutable {
+    auto value = std::make_shared<std::invoke_result_t<Work&>>(work());
+    post(back, resume{[then, value]() mutable { then(std::move(*value)); }});
+  };
+}
 
 /// Runs `work` on one of these threads and `then(result)` back in the actor.
 template <class Work, class Then>

@@ -1,8 +1,10 @@
 """Long work: a job that is resumed, repeated and cancelled, and urgent work beside exports that nobody reads."""
 
+import io
 import json
 import os
 import socket
+import tarfile
 import unittest
 
 from jobs_e2e import BackupJob
@@ -82,6 +84,14 @@ class LongOperations(DaemonTest):
         self.must("PUT", f"/1.0/instances/{name}/state", {"action": "stop", "force": True})
         self.must("POST", f"/1.0/instances/{name}/backups", {"name": "kept"})
         self.assertEqual(len(self.daemon.get("/1.0/operations")["running"]), 40)
+        self.must("POST", "/1.0/projects", {"name": "other"})
+        self.addCleanup(self.must, "DELETE", "/1.0/projects/other")
+        self.must("POST", f"{VOLUMES}?project=other", {"name": "small"})
+        self.addCleanup(self.must, "DELETE", f"{VOLUMES}/small?project=other")
+        status, archive = self.daemon.request("POST", f"{VOLUMES}/small/backups?project=other", body.encode(), {"Accept": "application/octet-stream"})
+        self.assertEqual(status, 200)
+        self.assertIn("name: small", tarfile.open(fileobj=io.BytesIO(archive)).extractfile("backup/index.yaml").read().decode().replace('"', ""))
+        eventually(lambda: "running" not in self.daemon.get("/1.0/operations?project=other"), "the end of that export")
 
 
 if __name__ == "__main__":

@@ -43,7 +43,7 @@ TEST_CASE("whose calls hang holds up neither the pool nor other keys") {
   std::atomic<int> hanging = 0, ended = 0;
   {
     blocking_pool pool{1};
-    for (size_t i = 0; i < keyed_each_max + 20; ++i)
+    for (size_t i = 0; i < keyed_limits{}.threads_each + 20; ++i)
       REQUIRE(pool.submit(keyed_work{"bad", [&] {
                                        ++hanging;
                                        gate.wait();
@@ -57,17 +57,17 @@ TEST_CASE("whose calls hang holds up neither the pool nor other keys") {
     std::promise<void> ran;
     REQUIRE(pool.submit([&] { ran.set_value(); }));
     ran.get_future().wait();
-    CHECK(hanging <= static_cast<int>(keyed_each_max));
+    CHECK(hanging <= static_cast<int>(keyed_limits{}.threads_each));
     open.set_value();
   }
-  CHECK(ended == static_cast<int>(keyed_each_max) + 20); // each in its turn
+  CHECK(ended == static_cast<int>(keyed_limits{}.threads_each) + 20); // each in its turn
 }
 
 TEST_CASE("a key has so much work, and no more") {
   std::promise<void> open;
   auto gate = open.get_future().share();
   blocking_pool pool{1};
-  for (size_t i = 0; i < keyed_each_max + keyed_queue_max; ++i)
+  for (size_t i = 0; i < keyed_limits{}.threads_each + keyed_limits{}.queue_each; ++i)
     REQUIRE(pool.submit(keyed_work{"bad", [gate] { gate.wait(); }}));
   CHECK_FALSE(pool.submit(keyed_work{"bad", [] {}}));
   CHECK(pool.submit(keyed_work{"good", [] {}}));
@@ -140,6 +140,7 @@ TEST_CASE("no job of many submitters is lost") {
   {
     blocking_pool pool{4, 100000, 1ms};
     std::vector<std::thread> submitters;
+    submitters.reserve(4);
     for (int t = 0; t < 4; ++t)
       submitters.emplace_back([&] {
         for (int i = 0; i < 5000; ++i)

@@ -39,7 +39,8 @@ struct blocking_pool::data {
   }
 };
 
-blocking_pool::blocking_pool(size_t threads_max, size_t, std::chrono::milliseconds) : data_{new data{threads_max}} {}
+blocking_pool::blocking_pool(size_t threads_max, size_t, std::chrono::milliseconds, keyed_limits)
+    : data_{new data{threads_max}} {}
 blocking_pool::~blocking_pool() = default;
 void blocking_pool::finish() { sim::require(false, "A simulated daemon ends only by a crash"); }
 size_t blocking_pool::queued() const { return data_->queue.size(); }
