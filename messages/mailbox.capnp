@@ -85,8 +85,6 @@ struct ChangeBackup { verb @0 :Edit; name @1 :Text; newName @2 :Text; }
 struct ChangeVolumeNotes { put @0 :VolumePut; pool @1 :Text; type @2 :Text; snapshot @3 :Text; etag @4 :Text; patch @5 :Bool; }
 struct RunCommand { console @0 :Bool; }
 struct LocateRoot { write @0 :Bool; }
-struct MoveBegan { sent @0 :List(Text); }
-struct MoveEnded { succeeded @0 :Bool; paused @1 :Bool; }   # paused: by the move, and still so
 struct HostChanged {}
 struct LxcfsChanged {}
 struct VmEvent { key @0 :Text; what @1 :Text; detail @2 :Text; }

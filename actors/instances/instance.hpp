@@ -138,7 +138,7 @@ struct instance_data {
   std::weak_ptr<void> file_visits; // of those who have located its root
   bool files_closed = false;       // while it moves to another member
   std::function<void()> when_files_rest;
-  move_guard moved; // to another server
+  std::shared_ptr<move_guard> moved; // to another server
 
   int clearing = 0; // jobs that remove what the last life left on the host; a boot waits for them
   std::vector<std::function<void()>> when_clear;
@@ -151,7 +151,6 @@ struct instance_data {
   std::string volume() const { return volume_word(type, key()); } // as steps name it
   std::optional<spec_record> spec() const { return load<schema::InstanceSpec>(with.db.read(), table::instances, id()); }
 };
-using instance_ptr = std::shared_ptr<instance_data>;
 
 /// The INSTANCE actor: owns one instance's life. Restores itself from the record and from what runs on the host.
 caf::behavior instance(caf::event_based_actor* self, services& with, std::string project, std::string name);

@@ -19,6 +19,7 @@
 #include "actors/projects/project_claims.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
+#include "messages/move_guard.capnp.h"
 
 #include <caf/event_based_actor.hpp>
 
@@ -104,21 +105,21 @@ operation_promise aside(const instance_ptr& me, const planner& plan) {
   return promise;
 }
 
+void queue_change(const instance_ptr& me, const planner& plan, const operation_promise& promise) {
+  if (!me->busy) return begin(me, while_here(me, plan), promise, true);
+  if (me->queue.size() >= queue_max)
+    return promise.deliver(error{fault::busy, "Too many changes of this instance are waiting; try again"});
+  me->queue.push_back([me, plan, promise] {
+    if (me->spec()) return begin(me, while_here(me, plan), promise, true);
+    promise.deliver(error{fault::not_found, "Instance not found"}); // it has gone, or has another name
+    serve_next(me);
+  });
+}
+
 // One change after the other. A forced stop does not wait behind what it is there to end.
 operation_promise change(const instance_ptr& me, const planner& plan, bool urgent = false) {
   operation_promise promise = promise_of(me->self);
-  if (urgent)
-    begin(me, plan, promise, !me->busy);
-  else if (!me->busy)
-    begin(me, while_here(me, plan), promise, true);
-  else if (me->queue.size() >= queue_max)
-    promise.deliver(error{fault::busy, "Too many changes of this instance are waiting; try again"});
-  else
-    me->queue.push_back([me, plan, promise] {
-      if (me->spec()) return begin(me, while_here(me, plan), promise, true);
-      promise.deliver(error{fault::not_found, "Instance not found"}); // it has gone, or has another name
-      serve_next(me);
-    });
+  urgent ? begin(me, plan, promise, !me->busy) : queue_change(me, plan, promise);
   return promise;
 }
 
@@ -167,39 +168,21 @@ outcome<std::shared_ptr<saga>> plan_again(const instance_data& me, const envelop
   return comes ? plan_receive_again(me, request) : plan_refresh(me, request);
 }
 
-// A restore, a rebuild or a refresh. It counts at its end, because it may have waited for the move since before that
-// began.
-bool has_replaced_files(const instance_data& me, const operation_ended& over) {
-  auto record = load<schema::Operation>(me.with.db.read(), table::operations, over.id());
-  auto replaces = [](const saga_step& step) { return step.kind == "volume.replace"; };
-  return over->getSucceeded() && record && std::ranges::any_of(steps_of(*record, true), replaces);
-}
-
-// Identifies the boot by its time. `instance_data::life` would also count the stop that ends the move of a running one.
-uint64_t last_boot(const instance_data& me) {
-  return static_cast<uint64_t>(me.status.read([](auto status) { return status.getBootedAt(); }));
-}
-
-void end_move(const instance_ptr& me, const move_ended& move) {
-  me->moved.end(move->getSucceeded());
-  if (!move->getPaused()) return;
-  auto resume_if_kept = [me, boot = last_boot(*me)] {
-    if (me->now == instance_state::FROZEN && boot == last_boot(*me) && !me->moved.was_resumed())
-      post(handle_of(me->self), change_to(me->project, "unfreeze"));
-  };
-  send_later(me->self, move_guard::pause_after_copy, resume{resume_if_kept});
-}
-
-outcome<std::shared_ptr<saga>> plan_guarded_delete(instance_data& me, const delete_instance& request,
+outcome<std::shared_ptr<saga>> plan_guarded_delete(const instance_ptr& me, const delete_instance& request,
                                                    bool follows_stop) {
-  if (auto spec = me.spec(); follows_stop && spec && !spec->read([](auto s) { return s.getEphemeral(); }))
+  if (auto spec = me->spec(); follows_stop && spec && !spec->read([](auto s) { return s.getEphemeral(); }))
     return fail(fault::precondition, "The instance is no longer ephemeral");
-  auto plan = plan_delete(me, request);
-  if (!plan || !me.moved.is_active()) return plan;
-  auto guard = me.moved;
-  auto allowed = guard.allow_delete(parts_of_instance(me.with.db.read(), me.project, me.name), last_boot(me));
-  if (!request.head->plan) me.moved = std::move(guard); // a dry run changes nothing
-  return allowed.and_then([&] { return plan; });
+  auto plan = plan_delete(*me, request);
+  return plan ? guard_deletion(me, **plan, follows_stop).and_then([&] { return plan; }) : plan;
+}
+
+// The actor sends this request to itself only when an ephemeral instance has stopped.
+operation_promise delete_unless_guarded(const instance_ptr& me, const delete_instance& request) {
+  bool follows_stop = me->self->current_sender() == me->self->ctrl(); // a promise takes the sender away
+  operation_promise promise = promise_of(me->self);
+  planner plan = [me, request, follows_stop] { return plan_guarded_delete(me, request, follows_stop); };
+  before_deletion(me, [me, plan, promise] { queue_change(me, plan, promise); });
+  return promise;
 }
 
 } // namespace
@@ -208,6 +191,7 @@ caf::behavior instance(caf::event_based_actor* self, services& with, std::string
   auto me = std::make_shared<instance_data>(instance_data{with, self, std::move(project), std::move(name)});
   if (auto spec = me->spec()) me->type = spec->read([](auto s) { return s.getType(); });
   if (auto recorded = load<schema::InstanceStatus>(with.db.read(), table::statuses, me->id())) restore(me, *recorded);
+  load_move_guard(me);
   self->attach_functor([me] { // the actor's state refers to itself: let go
     for (auto left = std::exchange(me->queue, {}); !left.empty() && !me->spec(); left.pop_front()) left.front()();
     me->when_clear.clear();
@@ -220,6 +204,7 @@ caf::behavior instance(caf::event_based_actor* self, services& with, std::string
     me->leader_watch.reset();
     me->node_watch.reset();
     me->nics.reset();
+    me->moved.reset();
   });
   return envelope_handlers(
       [me](const envelope<schema::UpdateInstance>& request) {
@@ -256,13 +241,17 @@ caf::behavior instance(caf::event_based_actor* self, services& with, std::string
       [me](const change_volume_notes& request) {
         return change(me, [me, request] { return plan_volume_notes(*me, request); });
       },
-      [me](const delete_instance& request) {
-        // The actor sends this to itself only when an ephemeral instance has stopped.
-        bool follows_stop = me->self->current_sender() == me->self->ctrl();
-        return change(me, [me, request, follows_stop] { return plan_guarded_delete(*me, request, follows_stop); });
+      [me](const delete_instance& request) { return delete_unless_guarded(me, request); },
+      [me](const move_began& move) {
+        reply_promise<void> promise = promise_of(me->self);
+        begin_move_guard(me, move, [promise](const outcome<void>& done) { answer(promise, done); });
+        return promise;
       },
-      [me](const move_began& move) { me->moved.begin(move.sent(), last_boot(*me)); },
-      [me](const move_ended& move) { end_move(me, move); },
+      [me](const move_ended& move) {
+        reply_promise<void> promise = promise_of(me->self);
+        end_guarded_transfer(me, move, [promise] { promise.deliver(); });
+        return promise;
+      },
       [me](const depart_instance& request) {
         return change(me, [me, request] { return plan_departure(*me, request); });
       },
@@ -273,7 +262,6 @@ caf::behavior instance(caf::event_based_actor* self, services& with, std::string
       [me](const step_undo& step) { return take_back(me, step); },
       [me](const operation_ended& over) {
         if (over.id() != me->busy_with) return;
-        if (me->moved.is_active() && has_replaced_files(*me, over)) me->moved.allow_write(false);
         give_back_claim(me);
         me->busy = false;
         me->busy_with.clear();

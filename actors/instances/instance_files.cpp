@@ -82,8 +82,9 @@ reply_promise<root_reply> locate_files(const instance_ptr& me, bool write) {
   take_pins(me->self, me->with, {{{instance_pin(me->key()), pin_kind::write}}, "Writing a file"},
             [me, promise](const outcome<pins_ptr>& pins) {
               if (!pins) return promise.deliver(pins.error());
-              if (me->moved.allow_write(me->busy)) return locate_pinned(me, promise, *pins);
-              promise.deliver(error{fault::not_found, "The instance has moved to another server"});
+              before_file_write(me, [me, promise, pins](const outcome<void>& allowed) {
+                allowed ? locate_pinned(me, promise, *pins) : promise.deliver(allowed.error());
+              });
             });
   return promise;
 }

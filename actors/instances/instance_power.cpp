@@ -356,7 +356,7 @@ void change_freezer(const instance_ptr& me, const step_act& step, bool freeze, s
           return;
         }
         move(me, freeze ? trigger::frozen : trigger::thawed);
-        if (!freeze) me->moved.note_resumed();
+        if (!freeze) after_thaw(me);
         me->status = status_now(me, nullptr);
         promise.deliver(step_done{result_with(me, *head, freeze ? "instance-paused" : "instance-resumed")});
       });
@@ -383,6 +383,41 @@ void change_devices(const instance_ptr& me, const saga_step& step, step_promise 
   });
 }
 
+void run_instance_step(const instance_ptr& me, const step_act& act, const step_promise& promise) {
+  auto kind = act.kind();
+  if (kind == "instance.boot")
+    boot(me, act, promise);
+  else if (kind == "instance.halt")
+    halt(me, act, promise);
+  else if (kind == "instance.freeze")
+    change_freezer(me, act, true, promise);
+  else if (kind == "instance.thaw")
+    change_freezer(me, act, false, promise);
+  else if (kind == "instance.close")
+    close_files(me, promise);
+  else if (kind == "instance.save")
+    save_machine(me, promise);
+  else if (kind == "instance.hold")
+    hold_disks(me, act.operation(), holds_still(act.step()), promise);
+  else if (kind == "instance.release")
+    release_disks(me, act.operation(), holds_still(act.step()),
+                  [promise](const outcome<void>& done) { answer_step(promise, done); });
+  else if (kind == "instance.wake")
+    wake(me, act, promise);
+  else if (kind == "instance.mirror")
+    mirror_to_pool(me, act, promise);
+  else if (kind == "instance.switch")
+    switch_to_pool(me, act, promise);
+  else if (kind == "instance.adapt")
+    change_devices(me, act.step(), promise);
+  else if (kind == "instance.follow" && is_true(act.arg("disks")))
+    refresh_disks(me, [promise] { promise.deliver(step_done{}); });
+  else if (kind == "instance.follow")
+    follow_record(me, [promise] { promise.deliver(step_done{}); });
+  else
+    promise.deliver(error{fault::internal, "Unknown instance step: " + kind});
+}
+
 } // namespace
 
 void repeat_stop(const instance_ptr& me) {
@@ -391,38 +426,9 @@ void repeat_stop(const instance_ptr& me) {
 
 step_promise perform(const instance_ptr& me, const step_act& act) {
   return in_turn(me->self, me->with, act, [me, act](const auto& promise) {
-    auto kind = act.kind();
-    if (kind == "instance.boot")
-      boot(me, act, promise);
-    else if (kind == "instance.halt")
-      halt(me, act, promise);
-    else if (kind == "instance.freeze")
-      change_freezer(me, act, true, promise);
-    else if (kind == "instance.thaw")
-      change_freezer(me, act, false, promise);
-    else if (kind == "instance.close")
-      close_files(me, promise);
-    else if (kind == "instance.save")
-      save_machine(me, promise);
-    else if (kind == "instance.hold")
-      hold_disks(me, act.operation(), holds_still(act.step()), promise);
-    else if (kind == "instance.release")
-      release_disks(me, act.operation(), holds_still(act.step()),
-                    [promise](const outcome<void>& done) { answer_step(promise, done); });
-    else if (kind == "instance.wake")
-      wake(me, act, promise);
-    else if (kind == "instance.mirror")
-      mirror_to_pool(me, act, promise);
-    else if (kind == "instance.switch")
-      switch_to_pool(me, act, promise);
-    else if (kind == "instance.adapt")
-      change_devices(me, act.step(), promise);
-    else if (kind == "instance.follow" && is_true(act.arg("disks")))
-      refresh_disks(me, [promise] { promise.deliver(step_done{}); });
-    else if (kind == "instance.follow")
-      follow_record(me, [promise] { promise.deliver(step_done{}); });
-    else
-      promise.deliver(error{fault::internal, "Unknown instance step: " + kind});
+    before_step(me, act, [me, act, promise](const outcome<void>& allowed) {
+      allowed ? run_instance_step(me, act, promise) : promise.deliver(allowed.error());
+    });
   });
 }
 

@@ -332,6 +332,7 @@ caf::behavior instances(caf::event_based_actor* self, services& with) {
   all->cut_off = cut_off(with.db.read());
   adopt_running(all);
   reserve_unfinished(all);
+  if (auto expired = expired_move_guards(with.db.read()); !expired.writes.empty()) propose_quietly(self, with, expired);
   release_unused_ceph_disks(self, with);
   auto heard = [&with] { post(with.find(role::instances), host_changed{}); };
   if (auto events = host_events::listen(with.io, heard))

@@ -1,63 +1,50 @@
 #pragma once
 
-#include "actors/messaging/command.hpp"
+#include "actors/operations/saga.hpp"
 #include "actors/records/instance_records.hpp"
 
-#include <chrono>
 #include <set>
 
 namespace troupe {
 
 // A move to another server is a copy, after which the client deletes the source. The guard refuses that deletion if the
-// instance has changed since the copy began, because the change would be lost.
+// instance has changed since the copy began, because the change would be lost. It is stored, and so is each change
+// before it is made.
 
 /// What a deletion destroys besides the files: the settings, each snapshot and each backup.
 using instance_parts = std::set<std::string>;
 instance_parts parts_of_instance(const snapshot& records, std::string_view project, std::string_view name);
 
-/// To the instance, from the migration that sends it. No answer.
-struct move_began : command<mail::MoveBegan> {
-  explicit move_began(const instance_parts& sent)
-      : command{[&](auto m) { fill(m.initSent(count(sent)), std::vector(sent.begin(), sent.end())); }} {}
-  instance_parts sent() const {
-    auto parts = to_vector((*this)->getSent());
-    return {parts.begin(), parts.end()};
-  }
-};
-struct move_ended : command<mail::MoveEnded> {
-  move_ended(bool succeeded, bool paused)
-      : command{[&](auto m) {
-          m.setSucceeded(succeeded);
-          m.setPaused(paused);
-        }} {}
-};
+namespace mail {
+struct MoveBegan;
+struct MoveEnded;
+} // namespace mail
+/// To the instance, from the migration that sends it. They are answered when the guard is stored, and the instance is
+/// paused or resumed.
+using move_began = envelope<mail::MoveBegan, void>;
+using move_ended = envelope<mail::MoveEnded, void>;
 
-class move_guard {
-public:
-  using clock = std::chrono::steady_clock;
-  /// A deletion that comes later than this after the copy is not part of the move.
-  static constexpr std::chrono::minutes duration{10};
-  /// A running instance is paused for its move. It resumes if the client has not deleted it this long after the copy.
-  static constexpr std::chrono::seconds pause_after_copy{60};
+struct move_guard; // an instance without a guard has none
+struct instance_data;
+using instance_ptr = std::shared_ptr<instance_data>;
+using guard_then = std::function<void(const outcome<void>&)>;
 
-  /// `life`: the number of the instance's current or last boot.
-  void begin(instance_parts sent, uint64_t life);
-  void end(bool succeeded, clock::time_point now = clock::now());
-  bool is_active(clock::time_point now = clock::now()) const { return now < until_; }
+void load_move_guard(const instance_ptr& me);
+void begin_move_guard(const instance_ptr& me, const move_began& move, const guard_then& then);
+void end_guarded_transfer(const instance_ptr& me, const move_ended& move, const std::function<void()>& then);
 
-  /// Before a file is written. False: the deletion is under way, and the write must be refused.
-  bool allow_write(bool operation_runs);
-  /// The guest runs again, and can write.
-  void note_resumed() { resumed_ = true; }
-  bool was_resumed() const { return resumed_; }
-  /// Before the instance is deleted. It refuses only once: the user knows of the change after that.
-  outcome<void> allow_delete(const instance_parts& parts, uint64_t life);
+// Without a guard, these call `then` at once. An error means that the change must not be made.
+void before_file_write(const instance_ptr& me, const guard_then& then);
+void before_step(const instance_ptr& me, const step_act& step, const guard_then& then);
 
-private:
-  instance_parts sent_;
-  uint64_t life_ = 0;
-  bool written_ = false, resumed_ = false, deleting_ = false;
-  clock::time_point until_ = clock::time_point::min();
-};
+void after_thaw(const instance_ptr& me);
+/// Waits briefly for the end of a refresh, and finds out whether a guest that kept running has written files.
+void before_deletion(const instance_ptr& me, const std::function<void()>& then);
+/// Adds the guard's removal to the plan, or refuses it. A client is refused only once: it knows of the change after
+/// that. `is_automatic`: the instance is ephemeral, and has stopped.
+outcome<void> guard_deletion(const instance_ptr& me, saga& plan, bool is_automatic);
+
+/// The removal of the guards whose time is over, and whose actors were not there to remove them.
+batch expired_move_guards(const snapshot& records);
 
 } // namespace troupe

@@ -1,5 +1,6 @@
 #include "backends/transfer/changed_files.hpp"
 
+#include "backends/storage/pool_layout.hpp"
 #include "backends/storage/tree.hpp"
 #include "backends/storage/tree_walk.hpp"
 #include "messages/try.hpp"
@@ -16,6 +17,19 @@ namespace {
 // A file that has changed this recently may change again within the same tick of its file system's clock.
 constexpr time_t settled_after_seconds = 2;
 constexpr time_t outdated_time = 19'876'543; // neither 0 nor 1, which reproducible builds use
+
+// A directory's time of change is left out: it also changes with a socket, which a proxy removes at the stop.
+outcome<uint64_t> digest_of_entry(const tree_entry& entry, const struct stat& facts) {
+  auto identity = std::to_string(facts.st_ino) + '/' + entry.name + '/';
+  if (!S_ISDIR(facts.st_mode))
+    return std::hash<std::string>{}(identity + std::to_string(facts.st_ctim.tv_sec) + ' ' +
+                                    std::to_string(facts.st_ctim.tv_nsec));
+  struct stat parent {};
+  if (::fstat(entry.parent, &parent) != 0) return fail_errno(errno, "Cannot look at a directory of the instance");
+  for (uint64_t one : std::initializer_list<uint64_t>{parent.st_ino, facts.st_mode, facts.st_uid, facts.st_gid})
+    identity += ' ' + std::to_string(one);
+  return std::hash<std::string>{}(identity);
+}
 
 } // namespace
 
@@ -52,6 +66,24 @@ outcome<std::string> changed_files::find(unique_fd tree) {
   std::ranges::sort(unchanged);
   unchanged_ = std::move(unchanged);
   return out;
+}
+
+outcome<uint64_t> digest_of_changes(const std::string& volume, const char* top) {
+  uint64_t sum = 0;
+  auto visit = [&](const tree_entry& entry) -> outcome<unique_fd> {
+    struct stat facts {};
+    if (::fstatat(entry.parent, entry.name, &facts, AT_SYMLINK_NOFOLLOW) != 0)
+      return errno == ENOENT ? outcome<unique_fd>{} : fail_errno(errno, "Cannot look at a file of the instance");
+    if (!S_ISSOCK(facts.st_mode)) sum += TRY(digest_of_entry(entry, facts));
+    if (!S_ISDIR(facts.st_mode)) return unique_fd{};
+    unique_fd below{open_below(entry.parent, entry.name, O_RDONLY)};
+    if (!below && errno != ENOENT) return fail_errno(errno, "Cannot open a directory of the instance");
+    return below;
+  };
+  auto directory = TRY(open_directory(volume));
+  if (::syncfs(directory.get()) != 0) return fail_errno(errno, "Cannot write the instance's files to the disk");
+  if (auto tree = TRY(visit({directory.get(), top, DT_DIR}))) TRY(walk_tree(std::move(tree), visit));
+  return std::max<uint64_t>(sum, 1);
 }
 
 outcome<void> mark_as_outdated(const unique_fd& tree, std::string_view paths) {

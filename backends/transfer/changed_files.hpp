@@ -23,6 +23,10 @@ private:
   std::vector<size_t> unchanged_; // sorted digests of path, inode and time of change
 };
 
+/// Differs after any change of a file or directory below `volume`/`top`, which need not exist. Sockets do not count.
+/// Never 0. It writes back the file system first.
+outcome<uint64_t> digest_of_changes(const std::string& volume, const char* top);
+
 /// Gives those of these files that exist a time of modification that rsync does not expect.
 outcome<void> mark_as_outdated(const unique_fd& tree, std::string_view paths);
 

@@ -55,7 +55,9 @@ outcome<received> receive_instance(transfer_link& from, store& db, storage_drive
   auto taken = TRY(judge_offer(db.read(), step, offer.snapshots));
   std::vector<std::string> wanted;
   std::ranges::transform(taken, std::back_inserter(wanted), name_of_taken);
-  auto notes = notes_in_index(TRY(receiver.answer(wanted)));
+  auto spec = input_of<spec_record>(act);
+  auto id = spec ? spec->read([](auto s) { return s.getId(); }) : 0;
+  auto notes = notes_in_index(TRY(receiver.answer(wanted, id)));
   bool has_record = is_true(act.arg("same")) || !act.arg("base").empty(); // which keeps its keys
   if (!has_record) receiver.add_options(TRY(adopt_options(db.read(), at.pool, notes.own.config)));
   std::map<std::string, volume_id> kept;

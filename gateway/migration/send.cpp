@@ -343,7 +343,7 @@ outcome<transfer_header> send_volumes(transfer_link& to, const outgoing& what, c
   if (what.live() && !answer->mirrors && std::ranges::any_of(what.devices, is_further_disk))
     return fail(fault::unsupported, "The other server cannot receive a running VM that has more disks than its root "
                                     "disk; upgrade it, or stop the VM");
-  if (answer->moves) TRY(report.moves());
+  if (answer->moves || answer->refresh) TRY(report.moves(answer->refresh, answer->instance));
   if (bool may_be_lxd = !answer->confirmed;
       may_be_lxd && (what.volume.kind == "containers" || what.volume.kind == "virtual-machines"))
     TRY(what.driver->use(what.volume).and_then([](auto&& volume) { return link_tpm_states(volume.written()); }));

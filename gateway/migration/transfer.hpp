@@ -63,7 +63,8 @@ struct outgoing {
 /// What a sender reports while it works.
 struct send_report {
   transfer_progress progress;
-  std::function<outcome<void>()> moves;  // the client will delete the instance afterwards
+  /// The client will delete the instance afterwards, or brings an earlier copy up to date.
+  std::function<outcome<void>(bool is_refresh, uint64_t target)> moves;
   std::function<void()> all_read;        // the volumes are not read any more
   std::function<void()> attributes_lost; // the other server cannot receive the trusted.* attributes that the files have
   std::function<void(const std::string& idmap)> idmap_lost; // nor the ID map of a shifted custom volume

@@ -15,6 +15,7 @@
 #include "actors/storage/volume_transfer.hpp"
 #include "gateway/migration/disk_streams.hpp"
 #include "gateway/migration/progress.hpp"
+#include "messages/move_guard.capnp.h"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/base/uuid.hpp"
@@ -52,6 +53,15 @@ instance_state state_of_source(const snapshot& records, const outgoing& what) {
 outcome<void> change_state(services& with, const outgoing& what, const char* action, bool force = false) {
   auto request = change_to(what.project, action, -1, force);
   return run_operation_and_wait(with, role::instances, letter_to_instance{{what.project, what.name}, request});
+}
+
+/// Blocks.
+template <class Schema>
+outcome<void> tell_source(services& with, const outgoing& what,
+                          const std::function<void(typename Schema::Builder)>& describe) {
+  envelope<Schema, void> request{message<Schema>::make(describe), internal_header()};
+  return read_answer<void>(
+      ask_and_wait(with.system, with.find(role::instances), letter_to_instance{{what.project, what.name}, request}));
 }
 
 /// Without an operation, which would wait for other operations of the instance, such as its departure. Blocks.
@@ -263,17 +273,18 @@ outcome<void> transfers::send_pinned(const std::string& operation, transfer_link
     raise_warning(with_, attributes_lost, what.project, url,
                   "The target server cannot receive trusted.* attributes, which Docker's overlay storage needs");
   };
-  auto tell_instance = [&](auto news) {
-    post(with_.find(role::instances), letter_to_instance{{what.project, what.name}, std::move(news)});
-  };
-  bool guarded = false, paused = false;
-  auto moves = [&]() -> outcome<void> {
-    guarded = !what.parts.empty(); // a snapshot has none
+  bool guarded = false;
+  auto guard = [&](bool is_refresh, uint64_t target) -> outcome<void> {
+    guarded = !what.parts.empty() && !what.departs; // a snapshot has no parts
     if (!guarded) return {};
-    tell_instance(move_began{what.parts});
-    if (!what.may_pause || state_of_source(with_.db.read(), what) != instance_state::RUNNING) return {};
-    // What the guest writes from now on would be deleted with the source.
-    return change_state(with_, what, "freeze").map([&] { paused = true; });
+    return tell_source<mail::MoveBegan>(with_, what, [&](mail::MoveBegan::Builder move) {
+      move.setOperation(operation);
+      fill(move.initSent(count(what.parts)), std::vector(what.parts.begin(), what.parts.end()));
+      move.setTarget(target);
+      move.setIsRefresh(is_refresh);
+      move.setMayPause(what.may_pause);
+      move.setFollowsGuest(what.live() || what.stops_late);
+    });
   };
   auto reporter = reporter_of(operation);
   bool stopped = false;
@@ -283,7 +294,7 @@ outcome<void> transfers::send_pinned(const std::string& operation, transfer_link
     return stop_container(with_, what);
   };
   send_report report{reporter->of_bytes(),
-                     moves,
+                     guard,
                      [&] { pins->release(pin_kind::read); },
                      warn,
                      warn_of_idmap,
@@ -297,8 +308,11 @@ outcome<void> transfers::send_pinned(const std::string& operation, transfer_link
   if (auto again = stopped && !sent && !what.departs ? change_state(with_, what, "start") : outcome<void>{}; !again)
     sent =
         fail(sent.error().code, sent.error().message + "; the instance did not start again: " + again.error().message);
-  if (paused && !sent) paused = !change_state(with_, what, "unfreeze");
-  if (guarded) tell_instance(move_ended{sent.has_value(), paused});
+  if (guarded)
+    static_cast<void>(tell_source<mail::MoveEnded>(with_, what, [&](mail::MoveEnded::Builder move) {
+      move.setOperation(operation);
+      move.setSucceeded(sent.has_value());
+    }));
   if (sent) post(with_.find(role::operations), keep_pins{pins, delete_time});
   return sent;
 }

@@ -110,8 +110,9 @@ outcome<transfer_header> volume_receiver::read_offer() {
   return offer_;
 }
 
-outcome<nlohmann::json> volume_receiver::answer(const std::vector<std::string>& wanted) {
+outcome<nlohmann::json> volume_receiver::answer(const std::vector<std::string>& wanted, uint64_t instance) {
   transfer_header out;
+  out.instance = instance;
   if (by_streams_) out.streams = offer_.streams;
   out.compressed_streams = offer_.compressed_streams;
   out.by_disk = layout_of(kind_).has_disk;

@@ -24,7 +24,7 @@ public:
   /// Reads and validates the sender's offer. The keys that say how IDs are stored are taken out of its snapshots.
   outcome<transfer_header> read_offer();
   /// `wanted`: the snapshots that are not here yet. Returns the sender's index, or null if it has none.
-  outcome<nlohmann::json> answer(const std::vector<std::string>& wanted);
+  outcome<nlohmann::json> answer(const std::vector<std::string>& wanted, uint64_t instance = 0);
   /// Adds keys of the driver that the sender's index has for the volume.
   void add_options(const config_map& options) { step_ = with_options(std::move(step_), options); }
   /// `kept`: the volumes of the offered snapshots that are here, by name. Returns how many of the first offered

@@ -144,6 +144,7 @@ std::string encode(const transfer_header& header) {
   out.set_refresh(header.refresh);
   if (header.confirmed) out.set_confirmed(true);
   if (header.moves) out.set_moves(true);
+  if (header.instance != 0) out.set_instance(header.instance);
   if (header.rounds) out.set_rounds(true);
   if (header.mirrors) out.set_mirrors(true);
   if (header.awaits_stop) out.set_awaits_stop(true);
@@ -182,6 +183,7 @@ outcome<transfer_header> decode_header(std::string_view bytes) {
   out.refresh = in.refresh();
   out.confirmed = in.confirmed();
   out.moves = in.moves();
+  out.instance = in.instance();
   out.rounds = in.rounds();
   out.mirrors = in.mirrors();
   out.awaits_stop = in.awaits_stop();

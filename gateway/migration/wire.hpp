@@ -28,6 +28,7 @@ struct transfer_header {
   bool refresh = false;
   bool confirmed = false;   // the sender confirms what it has sent: see migration.proto
   bool moves = false;       // in the answer: the client will delete the instance at the source
+  uint64_t instance = 0;    // in the answer: the ID of the one that is created or refreshed; 0: unknown
   std::string idmap = "[]"; // how the IDs of a container's files are stored, as in volatile.last_state.idmap
   bool compressed_streams = false;
   unsigned index_version = 0;

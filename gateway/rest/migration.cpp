@@ -43,7 +43,8 @@ bool asks_to_send(schema::RenameInstance::Reader post) {
 
 void send_migration(const rest_request& from, schema::RenameInstance::Reader post) {
   auto what = sending_of(*from.head, from.parameter(0), post);
-  // A move is recognized by the UUID in the target's request. Only lxc and incus are known to omit it from copies.
+  // A move is recognized by the UUID in the target's request. Only lxc and incus are known to omit it from copies,
+  // so the source is not paused for other clients. The guard protects its writes either way (move_guard.hpp).
   auto client = from.http->header("User-Agent");
   bool is_stock_client = client.starts_with("LXD ") || client.starts_with("Incus ");
   if (what && is_stock_client)

@@ -1,4 +1,5 @@
-"""`lxc move --stateless` pauses a running instance, so that the deletion of the source loses no write."""
+"""The deletion of the source after a move to another server loses no write: `lxc move --stateless` pauses a running instance, and a stored
+guard refuses the deletion for any client."""
 
 import unittest
 
@@ -22,14 +23,31 @@ class RunningMoves(Pair):
         (daemon or self.near).lxc("launch", "busybox", name)
         return name
 
-    def copy_with_uuid(self, name, headers):
+    def copy_with_uuid(self, name, headers, refresh=False):
         """The first half of a move."""
         offer = self.near.request("POST", f"/1.0/instances/{name}", {"migration": True}, headers)[1]
         pull = {"type": "migration", "mode": "pull", "operation": self.near.url + offer["operation"], "secrets": offer["metadata"]["metadata"],
-                "certificate": self.near.get("/1.0")["environment"]["certificate"]}
+                "certificate": self.near.get("/1.0")["environment"]["certificate"], "refresh": refresh}
         config = self.near.get(f"/1.0/instances/{name}")["config"]
         self.assertEqual(self.far.outcome("POST", "/1.0/instances", {"name": name, "config": config, "source": pull}), (200, ""))
         self.assertEqual(self.near.get(offer["operation"] + "/wait")["err"], "")
+
+    def begin_stalled_move(self, name):
+        offer = self.near.request("POST", f"/1.0/instances/{name}", {"migration": True}, LXC)[1]
+        control, files = (Stream(self.near, offer["operation"], offer["metadata"]["metadata"][which]) for which in ("control", "fs"))
+        control.frame()
+        control.send(Header.make() + Header.int(MOVES_FIELD, 1))
+        eventually(lambda: self.near.status(name) == "Frozen" and len(self.near.get("/1.0/operations")["running"]) == 1, "the pause")
+        return offer, control, files
+
+    def stop_and_delete(self, name, force=True):
+        """The second half of a move. Returns the refusal."""
+        self.near.outcome("PUT", f"/1.0/instances/{name}/state", {"action": "stop", "force": force, "timeout": 30})
+        return self.near.outcome("DELETE", f"/1.0/instances/{name}")[1]
+
+    def kill_and_restart(self):
+        self.near.stop(9)
+        self.near.start()
 
     def test_every_write_arrives(self):
         for source, target in (("far", "near"), ("near", "far")):
@@ -47,11 +65,7 @@ class RunningMoves(Pair):
 
     def test_the_source_resumes_when_the_transfer_fails(self):
         name = self.launched("fails")
-        offer = self.near.request("POST", f"/1.0/instances/{name}", {"migration": True}, LXC)[1]
-        control, files = (Stream(self.near, offer["operation"], offer["metadata"]["metadata"][which]) for which in ("control", "fs"))
-        control.frame()
-        control.send(Header.make() + Header.int(MOVES_FIELD, 1))
-        eventually(lambda: self.near.status(name) == "Frozen", "the pause")
+        offer, control, files = self.begin_stalled_move(name)
         control.close()
         files.close()
         self.assertNotEqual(self.near.request("GET", offer["operation"] + "/wait")[1]["metadata"]["err"], "")
@@ -68,8 +82,96 @@ class RunningMoves(Pair):
     def test_a_source_that_is_kept_resumes_by_itself(self):
         name = self.launched("kept")
         self.copy_with_uuid(name, LXC)
+        self.kill_and_restart()
         self.assertEqual(self.near.status(name), "Frozen")
         eventually(lambda: self.near.status(name) == "Running", "the end of the pause", 180)
+        self.assertIn("it was resumed", self.stop_and_delete(name))
+
+    def test_the_source_resumes_when_its_daemon_is_killed_during_the_transfer(self):
+        name = self.launched("killed")
+        _, control, files = self.begin_stalled_move(name)
+        self.kill_and_restart()
+        control.close()
+        files.close()
+        eventually(lambda: self.near.status(name) == "Running", "the end of the pause")
+
+    def test_a_paused_source_that_was_shut_down_is_not_deleted(self):
+        name = self.launched("shut-down")
+        self.copy_with_uuid(name, LXC)
+        self.assertIn("it was resumed", self.stop_and_delete(name, force=False))
+
+    def test_a_source_that_was_not_paused_keeps_what_its_guest_wrote(self):
+        for what, command in (("written", "echo late >>/root/file"), ("removed", "rm /root/file"), ("backdated", "echo late >/root/file; touch -r /etc /root/file")):
+            name = self.launched(what)
+            self.near.exec(name, "sh", "-c", "echo some >/root/file; touch -r /etc /root/file")
+            self.copy_with_uuid(name, {})
+            self.near.exec(name, "sh", "-c", command)
+            self.assertIn("it kept running, and wrote to its disk", self.stop_and_delete(name), what)
+            self.assertEqual("late" in self.near.lxc("file", "pull", f"{name}/root/file", "-", check=False).stdout, what != "removed")
+            self.assertEqual(self.stop_and_delete(name), "", "the second time")
+
+    def test_a_refresh_of_the_stopped_source_completes_the_move(self):
+        name = self.launched("refreshed")
+        self.copy_with_uuid(name, {})
+        self.near.exec(name, "sh", "-c", "echo late >/root/file")
+        self.near.turn("stop", name, force=True)
+        self.copy_with_uuid(name, {}, refresh=True)
+        self.assertEqual((self.stop_and_delete(name), self.read(name).strip()), ("", "late"))
+
+    def test_only_a_successful_refresh_of_the_target_counts(self):
+        name, other = self.launched("counts"), self.name("other")
+        self.lxc("copy", f"near:{name}", f"far:{other}", "--stateless", "--refresh")
+        self.copy_with_uuid(name, {})
+        self.near.exec(name, "sh", "-c", "echo late >/root/file")
+        self.near.turn("stop", name, force=True)
+        self.lxc("copy", f"near:{name}", f"far:{other}", "--refresh")
+        self.far.stop()
+        self.far.process_env = {"TROUPE_FAULTS": "instance.refresh/instance.receive/acted=fail"}
+        self.far.start()
+        self.assertRaisesRegex(AssertionError, "fault injection", self.copy_with_uuid, name, {}, refresh=True)
+        self.assertEqual(self.far.outcome("POST", "/internal/faults", {"arm": ""})[0], 200)
+        self.assertIn("wrote to its disk", self.stop_and_delete(name))
+        self.copy_with_uuid(name, {}, refresh=True)
+        self.write(name, "later")
+        self.assertIn("a file was written", self.stop_and_delete(name))
+        self.copy_with_uuid(name, {}, refresh=True)
+        self.assertEqual((self.stop_and_delete(name), self.read(name)), ("", "later"))
+
+    def test_an_ephemeral_or_renamed_source_keeps_its_guard(self):
+        ephemeral, old, new = self.name("ephemeral"), self.launched("old"), self.name("new")
+        self.near.lxc("launch", "--ephemeral", "busybox", ephemeral)
+        for name in (ephemeral, old):
+            self.copy_with_uuid(name, {})
+            self.near.exec(name, "sh", "-c", "echo late >/root/file")
+            self.near.turn("stop", name, force=True)
+        eventually(lambda: any("has changed since" in one["last_message"] for one in self.near.get("/1.0/warnings?recursion=1")), "the warning")
+        self.near.lxc("rename", old, new)
+        for name in (ephemeral, new):
+            self.assertIn("wrote to its disk", self.stop_and_delete(name))
+            self.assertEqual(self.read(name, daemon=self.near).strip(), "late")
+
+    def test_an_idle_source_with_the_socket_of_a_proxy_is_deleted(self):
+        name = self.launched("idle")
+        self.near.lxc("config", "device", "add", name, "p", "proxy", "bind=instance", "listen=unix:/root/s.sock", "connect=tcp:127.0.0.1:9")
+        self.copy_with_uuid(name, {})
+        self.assertEqual(self.stop_and_delete(name), "")
+
+    def test_the_guard_outlives_the_daemon(self):
+        before, after, restored, unchanged = names = [self.stopped(word) for word in ("before", "after", "restored", "unchanged")]
+        self.near.lxc("snapshot", restored, "early")
+        for name in names:
+            self.copy_with_uuid(name, {})
+        self.write(before, "late")
+        self.near.lxc("restore", restored, "early")
+        self.kill_and_restart()
+        self.write(after, "late")
+        for name in (before, after):
+            self.assertIn("a file was written", self.stop_and_delete(name))
+            self.assertEqual(self.read(name, daemon=self.near), "late")
+        self.assertIn("its files were replaced", self.stop_and_delete(restored))
+        self.assertEqual(self.stop_and_delete(unchanged), "")
+        self.near.lxc("init", "busybox", unchanged)
+        self.assertEqual(self.stop_and_delete(unchanged), "", "a new instance of that name")
 
     def test_copies_do_not_pause_the_source(self):
         by_lxc, by_program = self.launched("by-lxc"), self.launched("by-program")
