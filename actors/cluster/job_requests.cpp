@@ -5,6 +5,7 @@
 #include "actors/cluster/instance_move.hpp"
 #include "actors/cluster/member_change.hpp"
 #include "actors/cluster/placement.hpp"
+#include "actors/cluster/rebalancing.hpp"
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/instances/migrating_disks.hpp"
 #include "actors/operations/helper_steps.hpp"
@@ -243,8 +244,7 @@ outcome<void> resume_job(job_context& job) {
   });
   if (kind == "volume.copy") return check_copy_created(job);
   if (kind == "cluster.restore-backup") return job_interrupted(); // the backup came with the request
-  if (kind == "cluster.rebalance") // its plan is out of date, and each of its moves is a job of its own
-    return fail(fault::cancelled, "The daemon was restarted; the moves that had started are completed");
+  if (kind == "cluster.rebalance") return resume_rebalancing(job);
   if (!metadata.is_object() ||
       !(metadata.contains("target") || metadata.contains("mode") || metadata.contains("member_id")))
     return fail(fault::cancelled, "The daemon was upgraded during the operation; repeat it");

@@ -7,17 +7,22 @@
 #include "actors/messaging/warnings.hpp"
 #include "actors/records/cluster_features.hpp"
 #include "actors/records/lifecycle_event.hpp"
+#include "actors/records/move_records.hpp"
 #include "messages/json.hpp"
+#include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "messages/message_copy.hpp"
 #include "messages/try.hpp"
 
 #include <caf/event_based_actor.hpp>
+#include <nlohmann/json.hpp>
 
 namespace troupe {
 namespace {
 
 constexpr warning_kind not_rebalanced_warning{"Automatic rebalancing has failed", schema::Warning::Severity::MODERATE};
-constexpr size_t rebalancing_width = 4; // instances at a time
+constexpr size_t rebalancing_width = 4;                                      // instances at a time
+constexpr std::chrono::nanoseconds plan_lifetime = std::chrono::minutes{15}; // for a job that is resumed
 constexpr const char* rebalance_url = "/1.0/cluster/rebalance";
 constexpr std::chrono::seconds timer_slack{5}; // so that jitter does not postpone a run to the next check
 
@@ -76,10 +81,23 @@ balancing_move balancing_move_of(schema::RebalancePlan::Move::Reader move) {
           {{"from", text(move.getFrom())}, {"to", text(move.getTo())}, {"reason", text(move.getReason())}}};
 }
 
+int64_t created_at(const auto& record) {
+  return record.read([](auto fields) { return fields.getCreatedAt(); });
+}
+
 // The cooldown starts first, so that a move that fails does not restart the instance in every round.
-outcome<void> move_for_balance(job_context& job, const balancing_move& move) {
+outcome<void> move_for_balance(job_context& job, const balancing_move& move, bool is_resumed) {
+  if (auto running = is_resumed ? find_move(job.records(), move.key()) : std::nullopt) {
+    auto [source, operation] = running->read([](auto m) { return std::pair{m.getFrom(), text(m.getOperation())}; });
+    TRY(job.await_at(source, operation, on_cancel::cancel));
+  }
   auto spec = load<schema::InstanceSpec>(job.records(), table::instances, move.key());
   auto location = spec ? location_in(table::instances, spec->bytes()) : "";
+  if (is_resumed && spec && shown_location(job.records(), location) == move.to) return {};
+  if (is_resumed && spec && created_at(*spec) > created_at(job.operation()))
+    return fail(fault::wrong_state, "Another instance has got its name");
+  if (is_resumed && now_ns() - created_at(job.operation()) > plan_lifetime.count())
+    return fail(fault::cancelled, "The plan is out of date after the daemon's restart; rebalance again");
   if (!spec || shown_location(job.records(), location) != move.from)
     return fail(fault::wrong_state, "The instance is no longer on cluster member \"" + move.from + '"');
   job.show("rebalance_progress", "Moving \"" + move.key() + "\" to \"" + move.to + '"');
@@ -98,14 +116,14 @@ outcome<void> move_for_balance(job_context& job, const balancing_move& move) {
 }
 
 // Instances with their own ID range move one at a time, as in an evacuation.
-outcome<void> run_rebalancing(job_context& job, const rebalance_record& plan) {
+outcome<void> run_rebalancing(job_context& job, const rebalance_record& plan, bool is_resumed) {
   std::vector<resource_task> tasks;
   plan.read([&](schema::RebalancePlan::Reader all) {
     auto records = job.records();
     for (auto one : all.getMoves()) {
       auto move = balancing_move_of(one);
       auto spec = load<schema::InstanceSpec>(records, table::instances, move.key());
-      tasks.push_back({move.key(), [&job, move] { return move_for_balance(job, move); },
+      tasks.push_back({move.key(), [&job, move, is_resumed] { return move_for_balance(job, move, is_resumed); },
                        spec && plan_for(records, *spec).needs_own_id_range});
     }
   });
@@ -138,7 +156,12 @@ job_request rebalancing_job(const rebalance_record& plan, std::shared_ptr<const 
            .head = std::move(head),
            .metadata = "{\"plan\":" + to_json(changed(plan, [](auto shown) { shown.initMembers(0); })) + '}'},
           {},
-          [plan](job_context& job) { return run_rebalancing(job, plan); }};
+          [plan](job_context& job) { return run_rebalancing(job, plan, false); }};
+}
+
+outcome<void> resume_rebalancing(job_context& job) {
+  auto metadata = job.operation().read([](auto op) { return parse_json(view(op.getMetadata())); });
+  return run_rebalancing(job, TRY(message_from<schema::RebalancePlan>(metadata.at("plan"))), true);
 }
 
 void rebalance_timer::check(const job_starter& begin) {

@@ -13,6 +13,8 @@ void find_rebalancing(services& with, caf::event_based_actor* self, const messag
 
 /// The job that makes the plan's moves.
 job_request rebalancing_job(const rebalance_record& plan, std::shared_ptr<const header> head);
+/// Waits for the moves of its plan that run, and makes the others.
+outcome<void> resume_rebalancing(job_context& job);
 
 /// Runs the rebalancing every cluster.rebalance.interval, on the leader. A failure raises a warning.
 class rebalance_timer : public std::enable_shared_from_this<rebalance_timer> {

@@ -210,7 +210,7 @@ constexpr route own_routes[] = {
     {"PUT", "/1.0/cluster/certificate", access::admin, put_cluster_certificate, false, false},
     {"POST", "/1.0/cluster/placement", access::project, post_placement, false, false},
     {"GET", "/1.0/cluster/rebalance", access::admin, get_rebalance},
-    {"POST", "/1.0/cluster/rebalance", access::admin, post_rebalance, false, false},
+    {"POST", "/1.0/cluster/rebalance", access::admin, post_rebalance},
     {"GET", "/1.0/cluster/health", access::admin, get_cluster_health},
     {"POST", "/1.0/cluster/addresses", access::admin, post_cluster_addresses, false, false},
     {"GET", "/1.0/cluster/backup", access::admin, get_cluster_backup},

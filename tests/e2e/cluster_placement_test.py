@@ -216,6 +216,20 @@ class Rebalancing(Scheduling):
         events = [frame["metadata"] for frames in self.m1.events().values() for _, frame in frames if frame["type"] == "lifecycle"]
         self.assertEqual(sum(one["action"] == "instance-rebalancing" and one["source"].split("/")[-1] in names for one in events), 2)
 
+    def test_it_resumes_after_a_kill(self):
+        names = self.crowd(3, 0.3, **{"cluster.rebalance": "restart", "boot.host_shutdown_timeout": "0"})
+        request = ("POST", "/1.0/cluster/rebalance", {"batch": 5}, {"Idempotency-Key": names[0]})
+        self.m1.must("POST", "/internal/faults", {"arm": "instance.depart/accepted=kill"})
+        url = self.m1.request(*request)[1]["operation"]
+        self.m1.process.wait(60)
+        self.m1.kill()
+        self.m1.start()
+        self.assertEqual(self.m1.request(*request)[1]["operation"], url)
+        self.assertEqual(self.m1.get(f"{url}/wait")["err"], "")
+        self.cluster.await_online()
+        self.assertEqual(sorted(self.where(*names)), ["m1", "m2", "m3"])
+        self.assertEqual([len(self.cluster.runners(name)) for name in names], [1, 1, 1])
+
     def test_a_vm_moves_live_and_a_container_stays(self):
         # The members share one host, so each reports the VM's CPU use as its own, and a move seems to unbalance the CPUs.
         # The container's reservation makes the gain of moving 512 MiB larger than that loss can be, on a host of any size.
