@@ -3,6 +3,7 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Cloud = import "cloud.capnp";
 using Clu = import "cluster.capnp";
 using Inst = import "instance.capnp";
 using Json = import "json.capnp";
@@ -11,9 +12,10 @@ using Stor = import "storage.capnp";
 using Error = import "error.capnp".Error;
 
 struct MemberRequest {
-  name @0 :Text;   # of the operation, instance or custom volume
+  name @0 :Text;   # of the operation, instance, custom volume, pool, network or member
   pool @1 :Text;   # of a custom volume
   repliesFailure @25 :Bool;   # awaitOperation: the failure of the operation is in the reply
+  member @37 :Text;   # the receiver's name, for prepare, changeConfig and createInstance
   union {
     # These are answered when they are done.
     awaitOperation  @2 :Void;                  # without repliesFailure, fails with backend_failed unless it succeeds
@@ -25,6 +27,12 @@ struct MemberRequest {
     handOverVote    @8 :Void;                  # to the leader, before the sender shuts down
     health          @9 :Void;
     measureLoad     @24 :Void;                 # of the host and of each running instance
+    inventory       @26 :List(Text);           # with these disks beside the physical ones
+    unavailablePools @27 :Void;
+    exitStatus      @28 :Void;                 # of the operation of a command
+    prepare :group { isNetwork @29 :Bool; type @30 :Text; config @31 :List(Json.KeyValue); }   # the receiver's own keys
+    changeConfig    @32 :List(Json.KeyValue);  # patches the server's keys
+    removeMember    @33 :Bool;                 # true: by force
 
     # These begin an operation.
     changeState     @10 :Inst.ChangeInstanceState;
@@ -38,6 +46,9 @@ struct MemberRequest {
     receiveCopy     @20 :Stor.VolumesPost;
     sendInstance    @21 :Inst.RenameInstance;
     sendVolume   :group { post @22 :Stor.VolumePost; snapshot @23 :Text; }
+    changeMemberState @34 :Clu.ClusterMemberStatePost;
+    createInstance  @35 :Inst.CreateInstance;
+    runCommand      @36 :Inst.ExecInstance;    # without streams
   }
 }
 
@@ -48,6 +59,9 @@ struct MemberReply {
   health    @3 :Clu.ClusterHealth;
   load      @4 :Plc.MemberLoad;
   failure   @5 :Error;                          # of the awaited operation
+  inventory @6 :Cloud.CloudInventory;
+  pools     @7 :List(Text);
+  exitStatus @8 :Int32 = -1;
 }
 
 struct MemberCall {

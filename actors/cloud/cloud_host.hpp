@@ -19,9 +19,6 @@ struct cloud_host {
 
   cloud_host(services& shared, founder found);
 
-  /// A REST request to a member, for a thread that may block; returns the metadata of its response.
-  outcome<nlohmann::json> request(member_id whom, member_rest_request what) const;
-
   services& with;
   const founder found_cluster;
   std::atomic<bool>& is_stopping = *with.is_stopping; // no more work begins; the processes keep running

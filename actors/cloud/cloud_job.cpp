@@ -1,16 +1,15 @@
 #include "actors/cloud/cloud_job.hpp"
 
 #include "actors/cloud/coordinator.hpp"
-#include "actors/operations/job_kinds.hpp"
+#include "actors/daemon/server.hpp"
 #include "actors/operations/operations.hpp"
-#include "messages/json_read.hpp"
-#include "messages/json_text.hpp"
+#include "actors/resources/resources.hpp"
+#include "messages/profile.capnp.h"
 #include "messages/try.hpp"
 
 namespace troupe::cloud {
 namespace {
 
-using nlohmann::json;
 using namespace std::chrono_literals;
 
 constexpr auto step_patience = 120s; // for a member that restarts, or an election
@@ -18,6 +17,12 @@ constexpr auto services_patience = 600s;
 
 bool may_pass(const outcome<void>& done) {
   return !done && (done.error().code == fault::unavailable || done.error().code == fault::busy);
+}
+
+// A child that a restart has rolled back reports fault::cancelled, which must not pass for the job's cancellation.
+outcome<void> result_of_child(const cloud_job& job, const outcome<void>& done) {
+  if (!done && job.context.is_cancelled()) return job_cancelled();
+  return !done && done.error().code == fault::cancelled ? fail(fault::busy, done.error().message) : done;
 }
 
 outcome<void> check_applied(const snapshot& records, member_id id) {
@@ -81,31 +86,31 @@ outcome<void> cloud_job::await_members(const std::vector<member_id>& members) co
   });
 }
 
-outcome<json> cloud_job::begin(member_id whom, std::string method, std::string target, const json& body) const {
-  awaited<outcome<std::string>> reply;
-  call_member_by_rest(host.with, whom,
-                      {std::move(method), std::move(target), body.is_null() ? "" : dump_json(body), head}, reply);
+outcome<member_reply> cloud_job::send(member_id whom, member_request request) const {
+  awaited<outcome<member_reply>> reply;
+  call_member(host.with, whom, std::move(request), reply);
   TRY(context.wait([&] { return reply.is_ready(); }));
-  return reply.get().and_then(parse_json_text);
+  return reply.get();
 }
 
-outcome<json> cloud_job::finish(member_id whom, const json& begun) const {
-  if (!begun.is_object() || !begun.contains("class")) return begun;
-  auto ended = TRY(begin(whom, "GET", "/1.0/operations/" + begun.value("id", "") + "/wait?recursion=1"));
-  if (ended.value("status_code", 0) == 200) return ended;
-  // The step is repeated after `busy`. An evacuation is not, because it would restart its instances each time.
-  bool is_busy = ended.value("/failure/code"_json_pointer, "") == "busy" && !find_job_kind(ended.value("kind", ""));
-  return fail(is_busy ? fault::busy : fault::backend_failed, ended.value("err", "The operation has failed"));
+outcome<void> cloud_job::finish(member_id whom, const outcome<member_reply>& begun) const {
+  return result_of_child(*this, context.await_at(whom, operation_in(TRY(begun)), on_cancel::cancel));
 }
 
-outcome<json> cloud_job::call(member_id whom, std::string method, std::string target, const json& body) const {
-  return begin(whom, std::move(method), std::move(target), body).and_then([&](const json& begun) {
-    return finish(whom, begun);
-  });
+outcome<void> cloud_job::perform(role whom, question<operation_record> request) const {
+  return result_of_child(*this, context.run(whom, std::move(request), on_cancel::cancel));
 }
 
-outcome<void> cloud_job::change(member_id whom, std::string method, std::string target, const json& body) const {
-  return call(whom, std::move(method), std::move(target), body).map([](auto&&) {});
+outcome<void> cloud_job::catch_up(const std::vector<member_id>& members, const std::string& url) const {
+  auto request = member_wide_request(head, [&](request_builder to) { to.setCatchUp(url); });
+  std::vector<awaited<outcome<member_reply>>> replies(members.size());
+  for (size_t i = 0; i < members.size(); ++i) call_member(host.with, members[i], request, replies[i]);
+  TRY(context.wait([&] { return std::ranges::all_of(replies, [](auto& one) { return one.is_ready(); }); }));
+  for (size_t i = 0; i < members.size(); ++i)
+    if (auto done = replies[i].get(); !done)
+      return fail(done.error().code,
+                  shown_location(records(), location_of_member(members[i])) + ": " + done.error().message);
+  return {};
 }
 
 outcome<void> cloud_job::run() {
@@ -150,6 +155,37 @@ std::vector<member_id> online_members(const snapshot& records) {
   for (auto& member : all_members(records))
     if (member.online && records.get(table::cloud, assignment_key(member.id))) out.push_back(member.id);
   return out;
+}
+
+// A failed evacuation is not repeated, because it would restart its instances each time.
+outcome<void> change_member_state(const cloud_job& job, const member_facts& member, const char* action) {
+  auto begun = TRY(job.ask(member.id, member.name, [&](auto to) { to.initChangeMemberState().setAction(action); }));
+  auto done = job.finish(member.id, begun);
+  return may_pass(done) ? fail(fault::backend_failed, done.error().message) : done;
+}
+
+outcome<void> remove_member(const cloud_job& job, const member_facts& member, bool force) {
+  return job.ask(job.self(), member.name, [&](auto to) { to.setRemoveMember(force); }).map([](auto&&) {});
+}
+
+outcome<void> patch_server(const cloud_job& job, const config_map& keys) {
+  return job.perform(role::server, change_server_config{job.head, keys, true});
+}
+
+outcome<void> edit_default_devices(const cloud_job& job, const std::function<void(device_map&)>& edit) {
+  if (!users_of_profile(job.records(), "default", "default").empty()) return {};
+  auto now = load<schema::ProfileSpec>(job.records(), table::profiles, in_project("default", "default"));
+  if (!now) return fail(fault::not_found, "The default profile does not exist");
+  auto put = message<schema::ProfilePut>::make([&](schema::ProfilePut::Builder next) {
+    now->read([&](schema::ProfileSpec::Reader profile) {
+      auto devices = to_map(profile.getDevices());
+      edit(devices);
+      fill(next.initDevices(count(devices)), devices);
+      next.setConfig(profile.getConfig());
+      next.setDescription(profile.getDescription());
+    });
+  });
+  return job.perform(role::resources, resource_request("profile", change_verb::UPDATE, {"default"}, put, job.head));
 }
 
 outcome<void> await_coordinator(const cloud_job& job) {

@@ -4,8 +4,6 @@
 #include "actors/cloud/cloud_records.hpp"
 #include "actors/operations/job.hpp"
 
-#include <nlohmann/json.hpp>
-
 namespace troupe::cloud {
 
 /// One operation that changes the cloud. Its waits fail with fault::cancelled when it is cancelled.
@@ -41,20 +39,27 @@ public:
   /// Waits until these members run what their assignments say.
   outcome<void> await_members(const std::vector<member_id>& members) const;
 
-  /// A REST request to a member, with the validation that clients get. An operation that it begins is returned.
-  outcome<nlohmann::json> begin(member_id whom, std::string method, std::string target,
-                                const nlohmann::json& body = {}) const;
-  /// Waits for what `begin` has returned, and returns the final operation.
-  outcome<nlohmann::json> finish(member_id whom, const nlohmann::json& begun) const;
-  outcome<nlohmann::json> call(member_id whom, std::string method, std::string target,
-                               const nlohmann::json& body = {}) const;
-  /// The same for a reply that does not matter.
-  outcome<void> change(member_id whom, std::string method, std::string target, const nlohmann::json& body = {}) const;
+  /// A request about the member, instance, pool or network `name`. `choose` sets the union.
+  template <class Choose>
+  outcome<member_reply> ask(member_id whom, const std::string& name, Choose choose,
+                            const std::string& project = "default") const {
+    return send(whom, request_about(context.head_in(project), name, [&](request_builder to) {
+                  to.setMember(shown_location(records(), location_of_member(whom)));
+                  choose(to);
+                }));
+  }
+  /// Waits for the operation that `ask` has begun.
+  outcome<void> finish(member_id whom, const outcome<member_reply>& begun) const;
+  /// Runs an operation on this member.
+  outcome<void> perform(role whom, question<operation_record> request) const;
+  /// Waits until these members have what the records say of that pool or network; with an empty URL, of everything.
+  outcome<void> catch_up(const std::vector<member_id>& members, const std::string& url) const;
 
   /// Runs the steps that are not done yet.
   outcome<void> run();
 
 private:
+  outcome<member_reply> send(member_id whom, member_request request) const;
   /// Shows why the step waits.
   outcome<void> shown(outcome<void> attempt) const;
   void show(const std::string& detail) const;
@@ -95,6 +100,13 @@ std::vector<member_id> online_members(const snapshot& records);
 outcome<void> await_coordinator(const cloud_job& job);
 /// Waits until Ceph and OVN can do without those services of that member.
 outcome<void> await_may_stop(const cloud_job& job, member_id member, bool control, bool disks);
+
+/// `action`: evacuate or restore.
+outcome<void> change_member_state(const cloud_job& job, const member_facts& member, const char* action);
+outcome<void> remove_member(const cloud_job& job, const member_facts& member, bool force);
+outcome<void> patch_server(const cloud_job& job, const config_map& keys);
+/// Does nothing while instances use the default profile.
+outcome<void> edit_default_devices(const cloud_job& job, const std::function<void(device_map&)>& edit);
 
 /// The devices of the default profile.
 device_map default_devices(const cloud_spec& spec);

@@ -3,9 +3,12 @@
 #include "actors/cloud/cloud_records.hpp"
 #include "actors/cluster/membership.hpp"
 #include "actors/config/server_keys.hpp"
+#include "actors/messaging/member_requests.hpp"
 #include "backends/cloud/components.hpp"
 #include "backends/cloud/host_disks.hpp"
-#include "messages/percent.hpp"
+#include "messages/json.hpp"
+#include "messages/json_text.hpp"
+#include "messages/message_copy.hpp"
 #include "messages/release.hpp"
 #include "messages/try.hpp"
 #include "net/links.hpp"
@@ -69,8 +72,12 @@ outcome<inventory> own_inventory(const services& with, const names& disks) {
 
 outcome<inventory> inventory_of(const cloud_host& host, member_id member, const names& disks) {
   if (member == own_member(host.with.db.read())) return own_inventory(host.with, disks);
-  return host.request(member, {"GET", "/1.0/cloud/inventory?disks=" + percent_encoded(joined(disks, ","))})
-      .map(inventory_from);
+  auto request = member_wide_request(internal_header(), [&](request_builder ask) {
+    fill(ask.initInventory(static_cast<unsigned>(disks.size())), disks);
+  });
+  auto reply = TRY(call_member_and_wait(host.with, member, request));
+  return inventory_from(
+      parse_json(to_json(reply.read([](auto got) { return copy_of<schema::CloudInventory>(got.getInventory()); }))));
 }
 
 const host_disk* find_disk(const inventory& has, const std::string& path) {

@@ -2,10 +2,11 @@
 
 #include "actors/cloud/cloud_job.hpp"
 #include "actors/cluster/member_change.hpp"
+#include "actors/cluster/moves.hpp"
 #include "actors/config/server_keys.hpp"
+#include "actors/operations/operation_record.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
-#include "messages/percent.hpp"
 #include "messages/try.hpp"
 
 namespace troupe::cloud {
@@ -86,8 +87,7 @@ outcome<void> remove_disks(const cloud_job& job, const disk_test& selects) {
 outcome<void> evacuate_leaving(const cloud_job& job) {
   auto member = find_member(job.records(), subject_of(job));
   if (!member || member->state == member_state::LEAVING) return {};
-  if (member->state != member_state::EVACUATED)
-    TRY(job.change(member->id, "POST", member_url(member->name) + "/state", {{"action", "evacuate"}}));
+  if (member->state != member_state::EVACUATED) TRY(change_member_state(job, *member, "evacuate"));
   if (auto things = things_at(job.records(), member->location()); !things.empty())
     return fail(fault::in_use, things.front().second + " is still on " + member->name + "; move or delete it");
   return plan_member_removal(job.records(), *job.head, member->name, false).map([](auto&&) {});
@@ -115,19 +115,19 @@ outcome<void> await_failover(const cloud_job& job) {
     auto lease = find_lease(records, id);
     return !lease || is_revoked(lease) ? outcome<void>{} : not_yet("Its lease has not run out yet");
   }));
-  auto member = find_member(job.records(), id);
-  if (!member) return {};
-  auto begun = job.begin(job.self(), "POST", member_url(member->name) + "/failover");
+  if (!find_member(job.records(), id)) return {};
+  auto begun =
+      job.context.ask<operation_record>(role::moves, heal_member{id, heal_member::cause::operator_asks, job.head});
   if (!begun && (begun.error().code == fault::busy || begun.error().code == fault::unavailable))
     return tl::unexpected{begun.error()};
-  if (begun) static_cast<void>(job.finish(job.self(), *begun)); // what cannot fail over has a warning
+  if (begun)
+    static_cast<void>(job.context.await(id_of(*begun), on_cancel::cancel)); // what cannot fail over has a warning
   return job.context.is_cancelled() ? job_cancelled() : outcome<void>{};
 }
 
 outcome<void> leave_cluster(const cloud_job& job, bool force) {
   auto member = find_member(job.records(), subject_of(job));
-  return member ? job.change(job.self(), "DELETE", member_url(member->name) + (force ? "?force=1" : ""))
-                : outcome<void>{};
+  return member ? remove_member(job, *member, force) : outcome<void>{};
 }
 
 outcome<void> await_forgotten(const cloud_job& job) {

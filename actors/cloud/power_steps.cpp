@@ -2,20 +2,19 @@
 
 #include "actors/cloud/cloud_job.hpp"
 #include "actors/records/expander.hpp"
-#include "messages/percent.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
 namespace troupe::cloud {
 namespace {
 
-using nlohmann::json;
+using state_builder = schema::ChangeInstanceState::Builder;
 
 constexpr const char* healing_key = "cluster.healing_threshold";
 constexpr size_t instances_at_once = 64;
 
 struct cloud_instance {
-  std::string key, state_url;
+  std::string key, project, name;
   member_id owner = 0;
   config_map config;
   bool runs = false, has_saved_state = false;
@@ -36,10 +35,8 @@ std::vector<cloud_instance> instances_by(const snapshot& records, const char* pr
       if (std::ranges::count(online, owner) == 0) return;
       bool runs = expand.members().status_of(spec).read(
           [](auto s) { return s.getState() != schema::InstanceStatus::State::STOPPED; });
-      out.push_back({key,
-                     "/1.0/instances/" + percent_encoded(view(spec.getName())) +
-                         "/state?project=" + percent_encoded(view(spec.getProject())),
-                     owner, expand(spec).config, runs, spec.getStateful()});
+      out.push_back(
+          {key, text(spec.getProject()), text(spec.getName()), owner, expand(spec).config, runs, spec.getStateful()});
     });
   std::ranges::stable_sort(out, std::greater{}, [&](auto& one) { return one.number(priority_key, 0); });
   return out;
@@ -48,15 +45,19 @@ std::vector<cloud_instance> instances_by(const snapshot& records, const char* pr
 /// Changes the instances of one priority together. Returns those for which that has failed, each with the reason.
 outcome<config_map> change_in_waves(const cloud_job& job, const std::vector<cloud_instance>& all,
                                     const char* priority_key,
-                                    const std::function<json(const cloud_instance&)>& request) {
+                                    const std::function<void(const cloud_instance&, state_builder)>& request) {
+  auto begin = [&](const cloud_instance& one) {
+    return job.ask(
+        one.owner, one.name, [&](request_builder to) { request(one, to.initChangeState()); }, one.project);
+  };
   config_map failed;
   for (auto next = all.begin(); next != all.end();) {
-    std::vector<std::pair<const cloud_instance*, outcome<json>>> wave;
+    std::vector<std::pair<const cloud_instance*, outcome<member_reply>>> wave;
     for (auto priority = next->number(priority_key, 0);
          next != all.end() && next->number(priority_key, 0) == priority && wave.size() < instances_at_once; ++next)
-      wave.emplace_back(&*next, job.begin(next->owner, "PUT", next->state_url, request(*next)));
+      wave.emplace_back(&*next, begin(*next));
     for (auto& [one, begun] : wave) {
-      auto done = begun ? job.finish(one->owner, *begun) : begun;
+      auto done = job.finish(one->owner, begun);
       if (!done && done.error().code == fault::cancelled) return tl::unexpected{done.error()};
       if (!done) failed[one->key] = done.error().message;
     }
@@ -70,8 +71,10 @@ outcome<void> check_states(const cloud_job& job, const std::vector<cloud_instanc
   names reasons;
   for (auto& one : all)
     if (failed.contains(one.key))
-      if (auto state = job.call(one.owner, "GET", one.state_url);
-          state ? (state->value("status", "") != "Stopped") != runs : state.error().code != fault::not_found)
+      if (auto state = job.ask(
+              one.owner, one.name, [](request_builder to) { to.setIsRunning(); }, one.project);
+          state ? state->read([](auto got) { return got.getIsRunning(); }) != runs
+                : state.error().code != fault::not_found)
         reasons.push_back(one.key + ": " + failed.at(one.key));
   return reasons.empty() ? outcome<void>{} : fail(fault::backend_failed, joined(reasons, "; "));
 }
@@ -84,7 +87,7 @@ outcome<void> suspend_failover(const cloud_job& job) {
     if (std::exchange(cloud.spec.state, cloud_state::stopped) == cloud_state::ready)
       cloud.spec.healing_threshold = cloud.records.get(table::config, healing_key).value_or("");
   }));
-  return job.change(job.self(), "PATCH", "/1.0", {{"config", {{healing_key, ""}}}});
+  return patch_server(job, {{healing_key, ""}});
 }
 
 outcome<void> stop_instances(const cloud_job& job) {
@@ -97,12 +100,14 @@ outcome<void> stop_instances(const cloud_job& job) {
     for (auto& one : running) keys.insert(one.key);
     cloud.spec.stopped_instances = {keys.begin(), keys.end()};
   }));
-  auto failed = TRY(change_in_waves(job, running, priority_key, [](auto& one) {
-    return json{{"action", "stop"}, {"timeout", one.number("boot.host_shutdown_timeout", usual_timeout)}};
+  auto failed = TRY(change_in_waves(job, running, priority_key, [](auto& one, state_builder to) {
+    to.setAction("stop");
+    to.setTimeout(one.number("boot.host_shutdown_timeout", usual_timeout));
   }));
   std::erase_if(running, [&](auto& one) { return !failed.contains(one.key); });
-  failed = TRY(change_in_waves(job, running, priority_key, [](auto&) {
-    return json{{"action", "stop"}, {"force", true}};
+  failed = TRY(change_in_waves(job, running, priority_key, [](auto&, state_builder to) {
+    to.setAction("stop");
+    to.setForce(true);
   }));
   return check_states(job, running, failed, false);
 }
@@ -126,22 +131,27 @@ outcome<void> hold_all_data(const cloud_job& job) {
 
 // ---- up
 
+outcome<void> check_ceph_pools(const cloud_job& job, member_id member) {
+  auto reply = TRY(job.ask(member, {}, [](request_builder to) { to.setUnavailablePools(); }));
+  for (auto& name : reply.read([](auto got) { return to_vector(got.getPools()); }))
+    if (auto pool = load<schema::PoolSpec>(job.records(), table::pools, name);
+        pool && pool->read([](auto spec) { return view(spec.getDriver()).starts_with("ceph"); }))
+      return not_yet("The pool " + name + " is not available yet");
+  return {};
+}
+
 outcome<void> await_pools(const cloud_job& job) {
   if (!job.spec().has_ceph) return {};
   return job.retry(std::chrono::minutes{10}, [&]() -> outcome<void> {
     TRY(job.in_ceph([&](auto& ceph) { return ceph.check_all_active(); }));
     TRY(job.in_ceph([&](auto& ceph) { return ceph.set_noout("", false); }));
-    for (auto id : online_members(job.records()))
-      for (auto& pool : TRY(job.call(id, "GET", "/1.0/storage-pools?recursion=1")))
-        if (pool.value("status", "") == "Unavailable" && pool.value("driver", "").starts_with("ceph"))
-          return not_yet("The pool " + pool.value("name", "") + " is not available yet");
+    for (auto id : online_members(job.records())) TRY(check_ceph_pools(job, id));
     return {};
   });
 }
 
 outcome<void> resume_failover(const cloud_job& job) {
-  if (auto seconds = job.spec().healing_threshold; !seconds.empty())
-    TRY(job.change(job.self(), "PATCH", "/1.0", {{"config", {{healing_key, seconds}}}}));
+  if (auto seconds = job.spec().healing_threshold; !seconds.empty()) TRY(patch_server(job, {{healing_key, seconds}}));
   return job.edit([](cloud_edit& cloud) {
     cloud.spec.state = cloud_state::ready;
     cloud.spec.healing_threshold.clear();
@@ -156,8 +166,9 @@ outcome<void> start_instances(const cloud_job& job) {
   std::set<std::string> waiting{listed.begin(), listed.end()};
   auto due = instances_by(job.records(), priority_key);
   std::erase_if(due, [&](auto& one) { return waiting.erase(one.key) == 0 || one.runs; });
-  auto failed = TRY(change_in_waves(job, due, priority_key, [](auto& one) {
-    return json{{"action", "start"}, {"stateful", one.has_saved_state}};
+  auto failed = TRY(change_in_waves(job, due, priority_key, [](auto& one, state_builder to) {
+    to.setAction("start");
+    to.setStateful(one.has_saved_state);
   }));
   auto started = check_states(job, due, failed, true);
   TRY(job.edit([&](cloud_edit& cloud) {

@@ -4,8 +4,8 @@
 #include "actors/cloud/coordinator.hpp"
 #include "actors/cloud/inventory.hpp"
 #include "actors/records/member_parts.hpp"
+#include "actors/resources/resources.hpp"
 #include "backends/cloud/ovn_central.hpp"
-#include "messages/percent.hpp"
 #include "messages/try.hpp"
 #include "net/cidr.hpp"
 #include "runtime/base/text.hpp"
@@ -13,7 +13,6 @@
 namespace troupe::cloud {
 namespace {
 
-using nlohmann::json;
 using member_keys_of = std::function<config_map(const assignment&)>;
 
 constexpr std::chrono::hours join_patience{3}; // as long as a token is valid
@@ -77,31 +76,47 @@ outcome<void> start_services(const cloud_job& job) {
 
 // ---- pools and networks
 
-outcome<void> await_shared(const cloud_job& job, const std::string& url) {
-  for (auto id : new_members(job))
-    if (auto done = job.change(id, "POST", "/internal/cluster/catch-up?url=" + percent_encoded(url)); !done)
-      return fail(done.error().code,
-                  shown_location(job.records(), location_of_member(id)) + ": " + done.error().message);
-  return {};
+/// A pool or network.
+struct shared_resource {
+  table where;
+  std::string name, type, description = {};
+  config_map config = {};
+};
+
+outcome<void> begin_and_await_creation(const cloud_job& job, const shared_resource& wanted) {
+  auto describe = [&](auto post) {
+    post.setName(wanted.name);
+    post.setDescription(wanted.description);
+    fill(post.initConfig(count(wanted.config)), wanted.config);
+    return post;
+  };
+  if (wanted.where == table::pools) {
+    auto post = message<schema::PoolsPost>::make([&](auto pool) { describe(pool).setDriver(wanted.type); });
+    return job.perform(role::pools, envelope{post, job.head});
+  }
+  auto post = message<schema::NetworksPost>::make([&](auto network) { describe(network).setType(wanted.type); });
+  return job.perform(role::resources, resource_request("network", change_verb::CREATE, {}, post, job.head));
 }
 
-/// Creates a pool or network on all members, unless it exists. `body`: without its name.
-outcome<void> create_shared(const cloud_job& job, table where, const std::string& name, json body,
-                            const member_keys_of& own_keys = {}) {
-  record_key thing{where, where == table::pools ? name : in_project("default", name)};
-  auto url = url_of_shared(thing), collection = url.substr(0, url.rfind('/'));
-  body["name"] = name;
-  if (job.records().get(where, thing.second)) return await_shared(job, url);
+/// Creates it on all members, unless it exists.
+outcome<void> create_shared(const cloud_job& job, const shared_resource& wanted, const member_keys_of& own_keys = {}) {
+  bool is_network = wanted.where == table::networks;
+  record_key key{wanted.where, is_network ? in_project("default", wanted.name) : wanted.name};
+  auto url = url_of_shared(key);
+  if (job.records().get(key.first, key.second)) return job.catch_up(new_members(job), url);
   TRY(job.edit([&](cloud_edit& cloud) {
     if (std::ranges::count(cloud.spec.origin.created, url) == 0) cloud.spec.origin.created.push_back(url);
   }));
-  for (auto& member : own_keys ? all_assignments(job.records()) : assignments{}) {
-    auto part = body;
-    part["config"] = own_keys(member);
-    auto target = percent_encoded(name_of(job.records(), member));
-    TRY(job.change(member.id, "POST", collection + "?target=" + target, part));
-  }
-  return job.change(job.self(), "POST", collection, body);
+  for (auto& member : own_keys ? all_assignments(job.records()) : assignments{})
+    TRY(job.ask(member.id, wanted.name, [&](request_builder to) {
+      auto part = to.initPrepare();
+      auto config = own_keys(member);
+      part.setIsNetwork(is_network);
+      part.setType(wanted.type);
+      fill(part.initConfig(count(config)), config);
+    }));
+  TRY(begin_and_await_creation(job, wanted));
+  return job.catch_up(new_members(job), url);
 }
 
 // From here on the disk counts as the cloud's, so an interrupted creation may erase it again.
@@ -120,19 +135,18 @@ outcome<void> claim_local_disk(const cloud_job& job, const assignment& member) {
 }
 
 outcome<void> create_local_pool(const cloud_job& job) {
-  json body{{"driver", job.spec().local_driver}, {"description", "Storage on each member"}};
-  if (body["driver"] == "dir") return create_shared(job, table::pools, local_pool, body);
+  shared_resource pool{table::pools, local_pool, job.spec().local_driver, "Storage on each member"};
+  if (pool.type == "dir") return create_shared(job, pool);
   if (!job.records().get(table::pools, local_pool))
     for (auto& member : all_assignments(job.records())) TRY(claim_local_disk(job, member));
-  return create_shared(job, table::pools, local_pool, body, [](const assignment& member) {
+  return create_shared(job, pool, [](const assignment& member) {
     return config_map{{"source", member.local_disk.path}, {"source.wipe", "true"}};
   });
 }
 
 outcome<void> create_ceph_pool(const cloud_job& job) {
-  return create_shared(
-      job, table::pools, ceph_pool,
-      {{"driver", "ceph"}, {"description", "Storage on Ceph"}, {"config", {{"ceph.osd.pool_name", "lxd_remote"}}}});
+  return create_shared(job,
+                       {table::pools, ceph_pool, "ceph", "Storage on Ceph", {{"ceph.osd.pool_name", "lxd_remote"}}});
 }
 
 outcome<void> create_cephfs_pool(const cloud_job& job) {
@@ -140,8 +154,7 @@ outcome<void> create_cephfs_pool(const cloud_job& job) {
                     {"cephfs.create_missing", "true"},
                     {"cephfs.meta_pool", "lxd_cephfs_meta"},
                     {"cephfs.data_pool", "lxd_cephfs_data"}};
-  return create_shared(job, table::pools, cephfs_pool,
-                       {{"driver", "cephfs"}, {"description", "Shared file systems on Ceph"}, {"config", config}});
+  return create_shared(job, {table::pools, cephfs_pool, "cephfs", "Shared file systems on Ceph", config});
 }
 
 outcome<void> set_server_keys(const cloud_job& job, const config_map& keys) {
@@ -149,7 +162,7 @@ outcome<void> set_server_keys(const cloud_job& job, const config_map& keys) {
     for (auto& [key, value] : keys)
       cloud.spec.origin.config.try_emplace(key, cloud.records.get(table::config, key).value_or(""));
   }));
-  return job.change(job.self(), "PATCH", "/1.0", {{"config", keys}});
+  return patch_server(job, keys);
 }
 
 outcome<void> connect_ovn(const cloud_job& job) {
@@ -171,16 +184,24 @@ config_map without_empty(config_map config) {
 // The routers get the upper half of the bridge's subnet.
 outcome<void> create_nat_uplink(const cloud_job& job) {
   TRY(create_shared(
-      job, table::networks, uplink_network,
-      {{"type", "bridge"}, {"description", "Uplink of OVN, with NAT"}, {"config", {{"ipv6.address", "none"}}}}));
-  auto url = std::string{"/1.0/networks/"} + uplink_network;
-  auto subnet = parse_cidr(TRY(job.call(job.self(), "GET", url)).value("/config/ipv4.address"_json_pointer, ""));
+      job, {table::networks, uplink_network, "bridge", "Uplink of OVN, with NAT", {{"ipv6.address", "none"}}}));
+  record_key key{table::networks, in_project("default", uplink_network)};
+  auto uplink = load<schema::NetworkSpec>(job.records(), key.first, key.second);
+  auto subnet = parse_cidr(uplink ? config_in(*uplink)["ipv4.address"] : "");
   if (!subnet) return fail(fault::wrong_state, "The uplink has no IPv4 subnet");
   auto range = [&](int first, int last) {
     return ip_text(nth_address(*subnet, first)) + '-' + ip_text(nth_address(*subnet, last));
   };
-  return job.change(job.self(), "PATCH", url,
-                    {{"config", {{"ipv4.dhcp.ranges", range(2, 127)}, {"ipv4.ovn.ranges", range(128, -2)}}}});
+  auto patch = with_config(message<schema::NetworkPut>{},
+                           {{"ipv4.dhcp.ranges", range(2, 127)}, {"ipv4.ovn.ranges", range(128, -2)}});
+  auto request = patch.read([&](auto fields) {
+    return change_resource{job.head,
+                           *find_resource_kind("network"),
+                           change_verb::PATCH,
+                           {.names = {uplink_network}, .body = capnp::toDynamic(fields), .given = names{"config"}}};
+  });
+  TRY(job.perform(role::resources, request));
+  return job.catch_up(new_members(job), url_of_shared(key));
 }
 
 outcome<void> create_uplink(const cloud_job& job) {
@@ -196,32 +217,26 @@ outcome<void> create_uplink(const cloud_job& job) {
        {"ipv6.gateway", network.ipv6_gateway},
        {"dns.nameservers", joined(network.dns_servers.empty() ? gateways : words_of(network.dns_servers), ",")},
        {"vlan", network.vlan}});
-  return create_shared(job, table::networks, uplink_network,
-                       {{"type", "physical"}, {"description", "Uplink of OVN"}, {"config", config}}, parent_of);
+  return create_shared(job, {table::networks, uplink_network, "physical", "Uplink of OVN", config}, parent_of);
 }
 
 outcome<void> create_network(const cloud_job& job) {
   auto network = job.spec().setup.network;
   if (network.type == "fan")
-    return create_shared(job, table::networks, fan_network, {{"type", "bridge"}, {"config", {{"bridge.mode", "fan"}}}});
+    return create_shared(job, {table::networks, fan_network, "bridge", "", {{"bridge.mode", "fan"}}});
   if (network.type == "ovn")
-    return create_shared(job, table::networks, default_network,
-                         {{"type", "ovn"}, {"config", {{"network", uplink_network}}}});
-  return create_shared(job, table::networks, default_network,
-                       {{"type", "macvlan"}, {"config", without_empty({{"vlan", network.vlan}})}}, parent_of);
+    return create_shared(job, {table::networks, default_network, "ovn", "", {{"network", uplink_network}}});
+  return create_shared(job, {table::networks, default_network, "macvlan", "", without_empty({{"vlan", network.vlan}})},
+                       parent_of);
 }
 
 // ---- the end
 
 outcome<void> set_default_profile(const cloud_job& job) {
-  if (!users_of_profile(job.records(), "default", "default").empty()) return {};
-  auto url = "/1.0/profiles/default";
-  auto profile = TRY(job.call(job.self(), "GET", url));
-  auto devices = profile.value("devices", device_map{});
-  std::erase_if(devices, [](auto& entry) { return is_root(entry.second) || get(entry.second, "name") == "eth0"; });
-  for (auto& [name, device] : default_devices(job.spec())) devices[name] = device;
-  profile["devices"] = devices;
-  return job.change(job.self(), "PUT", url, profile);
+  return edit_default_devices(job, [&](device_map& devices) {
+    std::erase_if(devices, [](auto& entry) { return is_root(entry.second) || get(entry.second, "name") == "eth0"; });
+    for (auto& [name, device] : default_devices(job.spec())) devices[name] = device;
+  });
 }
 
 outcome<void> limit_overcommit(const cloud_job& job) {
@@ -280,7 +295,7 @@ cloud_steps setup_steps(const cloud_spec& spec, const job_record& job) {
   add(is_first, "overcommit", std::string{"Set "} + memory_ratio_key + " to " + memory_ratio + ", unless it is set",
       limit_overcommit);
   add(!is_first, "follow", "Create the pools and networks on the new members",
-      [](auto& it) { return await_shared(it, ""); });
+      [](auto& it) { return it.catch_up(new_members(it), ""); });
   add(true, "test", "Run a test instance on each new member",
       [](auto& it) { return run_test_instances(it, new_members(it)); });
   add(true, "complete", spec.has_ceph ? "Enable failover if there are three members" : "Complete the cloud",

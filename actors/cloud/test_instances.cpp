@@ -1,13 +1,10 @@
 #include "actors/cloud/cloud_job.hpp"
 #include "actors/records/location.hpp"
 #include "backends/cloud/components.hpp"
-#include "messages/percent.hpp"
 #include "messages/try.hpp"
 
 namespace troupe::cloud {
 namespace {
-
-using nlohmann::json;
 
 constexpr std::string_view test_prefix = "troupe-cloud-test-";
 constexpr const char* test_mark = "user.troupe.cloud-test";
@@ -37,17 +34,18 @@ constexpr std::pair<int, const char*> test_failures[] = {
 
 std::string test_name(member_id member) { return std::string{test_prefix} + std::to_string(member); }
 
-json test_request(const cloud_spec& spec, member_id member) {
+void describe_test_instance(schema::CreateInstance::Builder post, const cloud_spec& spec, member_id member) {
   auto devices = default_devices(spec);
   if (spec.has_ceph) devices["root"]["size"] = "128MiB";
   for (auto [name, path] : {std::pair{"init", "/sbin/init"}, {"busybox", busybox_path}})
     devices[name] = {{"type", "disk"}, {"source", busybox_path}, {"path", path}, {"readonly", "true"}};
-  return {{"name", test_name(member)},
-          {"source", {{"type", "none"}}},
-          {"profiles", json::array()},
-          {"config", {{test_mark, "true"}, {"boot.autostart", "false"}, {"cluster.evacuate", "stop"}}},
-          {"devices", devices},
-          {"start", true}};
+  config_map config{{test_mark, "true"}, {"boot.autostart", "false"}, {"cluster.evacuate", "stop"}};
+  post.setName(test_name(member));
+  post.initSource().setType("none");
+  post.initProfiles(0);
+  fill(post.initConfig(count(config)), config);
+  fill(post.initDevices(count(devices)), devices);
+  post.setStart(true);
 }
 
 /// The argument of the script.
@@ -61,15 +59,17 @@ std::string uplink_gateway(const cloud_job& job) {
   return std::string{gateway.substr(0, gateway.find('/'))};
 }
 
-/// Begins a request on each member, and then waits for all. Returns the first error, with the member's name.
+using operation_check = std::function<outcome<void>(const cloud_job&, member_id, const std::string& operation)>;
+
+/// Begins an operation on each member, and then waits for all. Returns the first error, with the member's name.
 outcome<void> on_each(const cloud_job& job, const std::vector<member_id>& members,
-                      const std::function<outcome<json>(member_id)>& begin,
-                      const std::function<outcome<void>(const json&)>& check) {
-  std::vector<outcome<json>> begun;
+                      const std::function<outcome<member_reply>(member_id)>& begin, const operation_check& check = {}) {
+  std::vector<outcome<member_reply>> begun;
   std::ranges::transform(members, std::back_inserter(begun), begin);
   outcome<void> first;
   for (size_t i = 0; i < members.size(); ++i) {
-    auto done = begun[i].and_then([&](const json& it) { return job.finish(members[i], it); }).and_then(check);
+    auto done = job.finish(members[i], begun[i]);
+    if (done && check) done = check(job, members[i], operation_in(*begun[i]));
     if (!done && first)
       first = fail(done.error().code,
                    shown_location(job.records(), location_of_member(members[i])) + ": " + done.error().message);
@@ -77,16 +77,15 @@ outcome<void> on_each(const cloud_job& job, const std::vector<member_id>& member
   return first;
 }
 
-outcome<void> check_exit_code(const json& operation) {
-  int code = operation.value("/metadata/return"_json_pointer, -1);
+outcome<void> check_exit_code(const cloud_job& job, member_id member, const std::string& operation) {
+  auto reply = TRY(job.ask(member, operation, [](request_builder to) { to.setExitStatus(); }));
+  int code = reply.read([](auto got) { return got.getExitStatus(); });
   if (code == 0) return {};
   auto* known = std::ranges::find(test_failures, code, &std::pair<int, const char*>::first);
   return fail(fault::backend_failed, known == std::end(test_failures)
                                          ? "The test has ended with code " + std::to_string(code)
                                          : std::string{"The test instance "} + known->second);
 }
-
-outcome<void> accept_any(const json&) { return {}; }
 
 } // namespace
 
@@ -96,34 +95,39 @@ bool is_test_instance(schema::InstanceSpec::Reader spec) {
 }
 
 outcome<void> delete_test_instances(const cloud_job& job) {
-  std::map<member_id, std::string> urls;
+  std::map<member_id, std::string> instances;
   std::vector<member_id> members;
   for (auto& key : keys_of(job.records(), table::instances, in_project("default", test_prefix)))
     if (auto spec = load<schema::InstanceSpec>(job.records(), table::instances, key);
         spec && spec->read(is_test_instance)) {
       members.push_back(member_at(location_in(table::instances, spec->bytes())));
-      urls[members.back()] = "/1.0/instances/" + key.substr(key.find('/') + 1);
+      instances[members.back()] = key.substr(key.find('/') + 1);
     }
   auto stop = [&](member_id id) {
-    return job.begin(id, "PUT", urls[id] + "/state", {{"action", "stop"}, {"force", true}});
+    return job.ask(id, instances[id], [](request_builder to) {
+      auto change = to.initChangeState();
+      change.setAction("stop");
+      change.setForce(true);
+    });
   };
-  static_cast<void>(on_each(job, members, stop, accept_any)); // one that still runs cannot be deleted
-  auto remove = [&](member_id id) { return job.begin(id, "DELETE", urls[id]); };
-  return on_each(job, members, remove, accept_any);
+  static_cast<void>(on_each(job, members, stop)); // one that still runs cannot be deleted
+  auto remove = [&](member_id id) {
+    return job.ask(id, instances[id], [](request_builder to) { to.setDeleteInstance(); });
+  };
+  return on_each(job, members, remove);
 }
 
 outcome<void> run_test_instances(const cloud_job& job, const std::vector<member_id>& members) {
   TRY(delete_test_instances(job));
   auto launch = [&, spec = job.spec()](member_id id) {
-    auto name = shown_location(job.records(), location_of_member(id));
-    return job.begin(id, "POST", "/1.0/instances?target=" + percent_encoded(name), test_request(spec, id));
+    return job.ask(id, {}, [&](request_builder to) { describe_test_instance(to.initCreateInstance(), spec, id); });
   };
-  auto test = [&, gateway = uplink_gateway(job)](member_id id) {
-    return job.begin(id, "POST", "/1.0/instances/" + test_name(id) + "/exec",
-                     {{"command", {busybox_path, "sh", "-c", test_script, "test", gateway}}});
+  names command{busybox_path, "sh", "-c", test_script, "test", uplink_gateway(job)};
+  auto test = [&](member_id id) {
+    return job.ask(id, test_name(id),
+                   [&](request_builder to) { fill(to.initRunCommand().initCommand(count(command)), command); });
   };
-  auto tested =
-      on_each(job, members, launch, accept_any).and_then([&] { return on_each(job, members, test, check_exit_code); });
+  auto tested = on_each(job, members, launch).and_then([&] { return on_each(job, members, test, check_exit_code); });
   auto deleted = delete_test_instances(job);
   return tested ? deleted : tested;
 }

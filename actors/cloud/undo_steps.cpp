@@ -4,26 +4,40 @@
 #include "actors/cluster/members.hpp"
 #include "actors/daemon/server.hpp"
 #include "actors/operations/helper_steps.hpp"
-#include "messages/percent.hpp"
+#include "actors/records/member_parts.hpp"
+#include "actors/resources/resources.hpp"
+#include "actors/storage/pools.hpp"
 #include "messages/try.hpp"
 
 namespace troupe::cloud {
 namespace {
 
 outcome<void> restore_default_profile(const cloud_job& job) {
-  if (!users_of_profile(job.records(), "default", "default").empty()) return {};
-  auto url = "/1.0/profiles/default";
-  auto profile = TRY(job.call(job.self(), "GET", url));
-  profile["devices"] = job.spec().origin.devices;
-  return job.change(job.self(), "PUT", url, profile);
+  return edit_default_devices(job, [&](device_map& devices) { devices = job.spec().origin.devices; });
+}
+
+outcome<void> await_online_members(const cloud_job& job, const std::string& url) {
+  auto online = online_members(job.records());
+  return job.catch_up(online, url);
+}
+
+outcome<void> delete_shared(const cloud_job& job, const std::string& url) {
+  auto name = url.substr(url.rfind('/') + 1);
+  bool is_network = url.starts_with("/1.0/networks");
+  auto key = is_network ? record_key{table::networks, in_project("default", name)} : record_key{table::pools, name};
+  if (!job.records().get(key.first, key.second))
+    return job.context.commit_planned([&](const snapshot& records) { return plan_abandonment(records, key); });
+  TRY(is_network ? job.perform(role::resources,
+                               change_resource{job.head, *find_resource_kind("network"), change_verb::REMOVE, {{name}}})
+                 : job.perform(role::pools, delete_pool{name, job.head}));
+  return await_online_members(job, url);
 }
 
 outcome<void> delete_created(const cloud_job& job) {
   auto created = job.spec().origin.created;
   for (auto url = created.rbegin(); url != created.rend(); ++url)
-    if (auto done = job.change(job.self(), "DELETE", *url); !done && done.error().code != fault::not_found) return done;
-  for (auto id : online_members(job.records())) TRY(job.change(id, "POST", "/internal/cluster/catch-up"));
-  return {};
+    if (auto done = delete_shared(job, *url); !done && done.error().code != fault::not_found) return done;
+  return await_online_members(job, "");
 }
 
 // OVN's databases are about to be deleted, so their rows need no removal.
@@ -35,7 +49,7 @@ outcome<void> restore_server_keys(const cloud_job& job) {
       return out;
     }));
   auto keys = job.spec().origin.config;
-  return keys.empty() ? outcome<void>{} : job.change(job.self(), "PATCH", "/1.0", {{"config", keys}});
+  return keys.empty() ? outcome<void>{} : patch_server(job, keys);
 }
 
 outcome<void> release_members(const cloud_job& job) {
@@ -58,12 +72,12 @@ outcome<void> remove_joined_servers(const cloud_job& job) {
   for (auto& one : servers_of_cloud(job)) {
     auto member = find_member(job.records(), one.id);
     if (!member || one.was_member || one.id == job.self()) continue;
-    auto name = percent_encoded(member->name);
     bool has_joined = member->state != member_state::JOINING;
     if (has_joined && member->state != member_state::LEAVING)
-      TRY(job.change(one.id, "PATCH", "/1.0?target=" + name,
-                     {{"config", {{"core.https_address", one.https_address}}}}));
-    TRY(job.change(job.self(), "DELETE", "/1.0/cluster/members/" + name + (has_joined ? "" : "?force=1")));
+      TRY(job.ask(one.id, {}, [&](request_builder to) {
+        fill(to.initChangeConfig(1), config_map{{"core.https_address", one.https_address}});
+      }));
+    TRY(remove_member(job, *member, !has_joined));
   }
   return {};
 }

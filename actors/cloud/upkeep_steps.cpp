@@ -8,12 +8,11 @@
 namespace troupe::cloud {
 namespace {
 
-outcome<void> change_member_state(const cloud_job& job, bool evacuates) {
+outcome<void> set_evacuated(const cloud_job& job, bool evacuates) {
   auto member = find_member(job.records(), job.record.members.front());
   if (!member) return fail(fault::not_found, "The member has left the cluster");
   if (member->state == (evacuates ? member_state::EVACUATED : member_state::ACTIVE)) return {};
-  return job.change(member->id, "POST", member_url(member->name) + "/state",
-                    {{"action", evacuates ? "evacuate" : "restore"}});
+  return change_member_state(job, *member, evacuates ? "evacuate" : "restore");
 }
 
 outcome<void> hold_data_of(const cloud_job& job, bool holds) {
@@ -99,11 +98,11 @@ cloud_steps maintenance_steps(const job_record& job) {
   auto& name = job.request.member;
   if (job.request.action == "enter-maintenance")
     return {{"check", "Check that the cloud can do without " + name, check_dispensable},
-            {"evacuate", "Evacuate " + name, [](auto& it) { return change_member_state(it, true); }},
+            {"evacuate", "Evacuate " + name, [](auto& it) { return set_evacuated(it, true); }},
             {"services", "Stop its services, and keep Ceph from moving its data", stop_for_maintenance}};
   return {{"services", "Start the services of " + name, [](auto& it) { return set_maintenance(it, false); }},
           {"data", "Let Ceph move its data again", [](auto& it) { return hold_data_of(it, false); }},
-          {"restore", "Bring its instances back", [](auto& it) { return change_member_state(it, false); }}};
+          {"restore", "Bring its instances back", [](auto& it) { return set_evacuated(it, false); }}};
 }
 
 // Ceph wants all monitors upgraded before any OSD.

@@ -169,6 +169,15 @@ outcome<batch> plan_part(const snapshot& records, const record_key& thing, const
                {put_part(own_location(records), thing, type, config, is_restored_here(records, thing))}};
 }
 
+outcome<batch> plan_abandonment(const snapshot& records, const record_key& thing) {
+  if (records.get(thing.first, thing.second))
+    return fail(fault::wrong_state, "The pool or network is not pending: it has already been created");
+  batch out{{absent(thing.first, thing.second)}};
+  erase_parts(out, records, thing);
+  return out.writes.empty() ? fail(fault::not_found, "No pool or network of that name is pending")
+                            : outcome<batch>{out};
+}
+
 void erase_parts(batch& into, const snapshot& records, const record_key& thing) {
   for (auto& key : keys_of(records, table::member_parts))
     if (thing_of_part(key) == thing) into.writes.push_back(erase(table::member_parts, key));

@@ -78,6 +78,8 @@ record_key thing_of_part(std::string_view key);
 outcome<batch> plan_part(const snapshot& records, const record_key& thing, const std::string& type,
                          const config_map& config);
 void erase_parts(batch& into, const snapshot& records, const record_key& thing);
+/// Erases the keys of all members for one that is pending. fault::not_found: there are none.
+outcome<batch> plan_abandonment(const snapshot& records, const record_key& thing);
 
 // ---- following the cluster
 

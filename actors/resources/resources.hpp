@@ -22,6 +22,15 @@ struct change_resource : command<mail::ChangeResource, operation_record> {
   change_resource(std::shared_ptr<const header> by, const resource_kind& kind, change_verb verb, const fields& what);
 };
 
+/// For a creation, `names` has those of the ancestors.
+template <class Body>
+change_resource resource_request(std::string_view type, change_verb verb, const std::vector<std::string>& names,
+                                 const message<Body>& body, std::shared_ptr<const header> head = internal_header()) {
+  return body.read([&](auto fields) {
+    return change_resource{head, *find_resource_kind(type), verb, {.names = names, .body = capnp::toDynamic(fields)}};
+  });
+}
+
 /// Validates the request on one read view and turns it into a saga. Blocks if the kind's hooks do.
 outcome<std::shared_ptr<saga>> plan_resource(const services& with, const change_resource& request);
 

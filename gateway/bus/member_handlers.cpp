@@ -1,10 +1,13 @@
 #include "gateway/bus/member_handlers.hpp"
 
 #include "actors/archives/recovery.hpp"
+#include "actors/cloud/cloud.hpp"
 #include "actors/cluster/follower.hpp"
 #include "actors/cluster/members.hpp"
 #include "actors/cluster/moves.hpp"
+#include "actors/daemon/server.hpp"
 #include "actors/instances/instances.hpp"
+#include "actors/messaging/pool_drivers.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/error_record.hpp"
@@ -13,8 +16,10 @@
 #include "gateway/cluster/management.hpp"
 #include "gateway/cluster/rest_equivalents.hpp"
 #include "gateway/rest/shared_collection.hpp"
+#include "gateway/streams/exec_streams.hpp"
 #include "gateway/trust/trust.hpp"
 #include "gateway/views/instance_view.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "persist/origins.hpp"
 #include "persist/replication/log.hpp"
@@ -27,7 +32,7 @@ using asked_kind = schema::MemberRequest::Which;
 /// One request while it is carried out. Its functions run on any thread, and call `then` once.
 struct served_request {
   services& with;
-  migration_streams streams;
+  member_streams streams;
   std::shared_ptr<const header> head;
   member_id sender;
   std::string name, pool;
@@ -40,9 +45,7 @@ struct served_request {
     ask_through<Reply>(role::bus_door, with, whom, std::move(use), std::move(request));
   }
 
-  void complete(role whom, question<void> request) const {
-    ask<void>(whom, std::move(request), [then = then](const outcome<void>& done) { then(as_reply(done)); });
-  }
+  void complete(role whom, question<void> request) const { ask<void>(whom, std::move(request), replying()); }
 
   void on_blocking_thread(std::function<outcome<member_reply>()> work) const {
     if (!with.blocking.submit([then = then, work = std::move(work)] { then(work()); }))
@@ -87,15 +90,18 @@ struct served_request {
                           });
   }
 
+  void run_to_end(role whom, question<operation_record> request) const {
+    ask<operation_record>(whom, std::move(request), [me = *this](const outcome<operation_record>& begun) {
+      begun ? me.await(id_of(*begun)) : me.refuse(begun.error());
+    });
+  }
+
   void allow_deletion() const {
     auto patch = message<schema::UpdateInstance>::make([](schema::UpdateInstance::Builder update) {
       fill(update.initConfig(1), config_map{{"security.protection.delete", "false"}});
       update.initGiven(1).set(0, "config");
     });
-    ask<operation_record>(role::instances, to_own_instance(patch),
-                          [me = *this](const outcome<operation_record>& begun) {
-                            begun ? me.await(id_of(*begun)) : me.refuse(begun.error());
-                          });
+    run_to_end(role::instances, to_own_instance(patch));
   }
 
   void tell_if_running() const {
@@ -125,6 +131,55 @@ struct served_request {
         return member_reply::make([&](auto reply) { seen.read([&](auto whole) { reply.setLoad(whole); }); });
       }));
     });
+  }
+
+  void report_inventory(std::vector<std::string> disks) const {
+    using inventory = view_inventory::reply_type;
+    ask<inventory>(role::cloud, view_inventory{std::move(disks)}, [then = then](const outcome<inventory>& has) {
+      then(has.map([](const inventory& seen) {
+        return member_reply::make([&](auto reply) { seen.read([&](auto whole) { reply.setInventory(whole); }); });
+      }));
+    });
+  }
+
+  void report_unavailable_pools() const {
+    auto pools = keys_of(with.db.read(), table::pools);
+    std::erase_if(pools, [&](auto& one) { return with.pools->is_available(one); });
+    then(member_reply::make([&](auto reply) { fill(reply.initPools(count(pools)), pools); }));
+  }
+
+  void report_exit_status() const {
+    ask<operation_record>(
+        role::operations, find_operation{name}, [then = then](const outcome<operation_record>& found) {
+          then(found.map([](const operation_record& record) {
+            auto metadata = record.read([](auto op) { return try_parse_json(view(op.getMetadata())); });
+            int status = metadata.is_object() ? metadata.value("return", -1) : -1;
+            return member_reply::make([&](auto reply) { reply.setExitStatus(status); });
+          }));
+        });
+  }
+
+  cluster_management::done replying() const {
+    return [then = then](const outcome<void>& done) { then(as_reply(done)); };
+  }
+
+  void prepare(std::string member, schema::MemberRequest::Prepare::Reader part) const {
+    auto key =
+        part.getIsNetwork() ? record_key{table::networks, in_project("default", name)} : record_key{table::pools, name};
+    cluster_management{role::bus_door, with, head, std::move(member)}.prepare(key, text(part.getType()),
+                                                                              to_map(part.getConfig()), replying());
+  }
+
+  void run_command(schema::ExecInstance::Reader post) const {
+    auto plan = plan_exec(with.db.read(), in_project(head->project, name), post);
+    if (!plan) return refuse(plan.error());
+    begin(role::operations, exec_operation(head, type_of(with.db.read(), head->project, name), name, post),
+          [me = *this, plan = *plan](const operation_record& begun) {
+            exec_facts facts{me.head->project, me.name, me.head->who.username, exec_output::nowhere};
+            facts.operation = begun;
+            me.streams.run_command(facts, plan, me.head);
+            return migration_secrets{};
+          });
   }
 
   void move_instance(schema::MemberRequest::MoveInstance::Reader move) const {
@@ -208,6 +263,26 @@ struct served_request {
         auto volume = request.getSendVolume();
         return begin_sending(sending_of(with, *head, pool, name, text(volume.getSnapshot()), volume.getPost()));
       }
+      case asked_kind::INVENTORY:
+        return report_inventory(to_vector(request.getInventory()));
+      case asked_kind::UNAVAILABLE_POOLS:
+        return report_unavailable_pools();
+      case asked_kind::EXIT_STATUS:
+        return report_exit_status();
+      case asked_kind::PREPARE:
+        return prepare(text(request.getMember()), request.getPrepare());
+      case asked_kind::CHANGE_CONFIG:
+        return run_to_end(role::server, change_server_config{head, to_map(request.getChangeConfig()), true});
+      case asked_kind::REMOVE_MEMBER:
+        return cluster_management{role::bus_door, with, head}.remove_member(name, request.getRemoveMember(),
+                                                                            replying());
+      case asked_kind::CHANGE_MEMBER_STATE:
+        return begin(role::moves,
+                     envelope{copy_of<schema::ClusterMemberStatePost>(request.getChangeMemberState()), head});
+      case asked_kind::CREATE_INSTANCE:
+        return begin(role::instances, envelope{copy_of<schema::CreateInstance>(request.getCreateInstance()), head});
+      case asked_kind::RUN_COMMAND:
+        return run_command(request.getRunCommand());
     }
   }
 };
@@ -236,7 +311,8 @@ outcome<void> authorize_request(const snapshot& records, const header& head, sch
 
 // The sender need not wait for events after a read, or while an operation runs.
 message<schema::MemberResult> result_of(const snapshot& records, asked_kind asked, const outcome<member_reply>& reply) {
-  bool reads = asked == asked_kind::IS_RUNNING || asked == asked_kind::HEALTH || asked == asked_kind::MEASURE_LOAD;
+  bool reads = asked == asked_kind::IS_RUNNING || asked == asked_kind::HEALTH || asked == asked_kind::MEASURE_LOAD ||
+               (asked >= asked_kind::INVENTORY && asked <= asked_kind::EXIT_STATUS);
   bool has_begun = reply && !operation_in(*reply).empty();
   return message<schema::MemberResult>::make([&](schema::MemberResult::Builder result) {
     result.setApplied(replication::read_applied(records));
@@ -248,8 +324,7 @@ message<schema::MemberResult> result_of(const snapshot& records, asked_kind aske
 
 } // namespace
 
-void serve_member_call(services& with, const migration_streams& streams, member_id sender,
-                       schema::MemberCall::Reader call,
+void serve_member_call(services& with, const member_streams& streams, member_id sender, schema::MemberCall::Reader call,
                        const std::function<void(message<schema::MemberResult>)>& answer) {
   auto request = call.getRequest();
   auto then = [&with, answer, asked = request.which()](const outcome<member_reply>& reply) {
@@ -263,8 +338,9 @@ void serve_member_call(services& with, const migration_streams& streams, member_
 }
 
 kj::Promise<message<schema::MemberResult>> serve_member_call(const session_ptr& of, schema::MemberCall::Reader call) {
-  migration_streams streams{[&context = of->context](auto&... rest) { return send(context, rest...); },
-                            [&context = of->context](auto&... rest) { return receive(context, rest...); }};
+  member_streams streams{[&context = of->context](auto&... rest) { return send(context, rest...); },
+                         [&context = of->context](auto&... rest) { return receive(context, rest...); },
+                         [&context = of->context](auto... rest) { run_without_streams(context, rest...); }};
   return answered_by<message<schema::MemberResult>>(
       [&](auto answer) { serve_member_call(of->context.with, streams, of->member, call, answer); });
 }

@@ -170,7 +170,7 @@ void cluster_door::end_call(member_id whom, const member_request& what, const ou
                             const member_then& then) {
   // An operation that the shutdown has ended must not count as failed: its job is resumed after the start.
   if (!running()) return then(tl::unexpected{door_closed});
-  if (!got && got.error().code == fault::unsupported) {
+  if (got ? is_unknown_to_member(what, got->read(reply_in)) : got.error().code == fault::unsupported) {
     auto rest = as_rest_request(what);
     if (!rest) return then(tl::unexpected{rest.error()});
     return call_by_rest(whom, std::move(*rest), [what, then](const outcome<std::string>& metadata) {

@@ -307,15 +307,7 @@ bool cluster_management::correct(const record_key& thing, config_map config, boo
 }
 
 void cluster_management::abandon(const record_key& thing, const done& then) const {
-  auto plan = [thing](const snapshot& records) -> outcome<batch> {
-    if (records.get(thing.first, thing.second))
-      return fail(fault::wrong_state, "The pool or network is not pending: it has already been created");
-    batch out{{absent(thing.first, thing.second)}};
-    erase_parts(out, records, thing);
-    return out.writes.empty() ? fail(fault::not_found, "No pool or network of that name is pending")
-                              : outcome<batch>{out};
-  };
-  change(plan, then);
+  change([thing](const snapshot& records) { return plan_abandonment(records, thing); }, then);
 }
 
 outcome<message<schema::Placement>> cluster_management::explain_placement(const std::string& project,

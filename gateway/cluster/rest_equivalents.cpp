@@ -6,6 +6,7 @@
 #include "messages/json_text.hpp"
 #include "messages/percent.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/text.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -44,12 +45,26 @@ member_reply reply_with_operation(const nlohmann::json& operation) {
   });
 }
 
+member_reply reply_with_unavailable(const nlohmann::json& pools) {
+  std::vector<std::string> names;
+  for (auto& pool : pools)
+    if (pool.is_object() && pool.value("status", "") == "Unavailable") names.push_back(pool.value("name", ""));
+  return member_reply::make([&](auto reply) { fill(reply.initPools(static_cast<unsigned>(names.size())), names); });
+}
+
 } // namespace
+
+bool is_unknown_to_member(const member_request& request, const outcome<member_reply>& reply) {
+  return !reply && reply.error().code == fault::unsupported &&
+         request.body.read([](auto asked) { return asked.which() >= request_kind::INVENTORY; });
+}
 
 outcome<rest_equivalent> rest_equivalent_of(schema::MemberRequest::Reader request) {
   using rest = rest_equivalent;
   auto name = text(request.getName());
   path_segments operation{"1.0", "operations", name}, instance{"1.0", "instances", name};
+  path_segments member{"1.0", "cluster", "members", name};
+  auto target = query_part("target", request.getMember());
   path_segments volumes{"1.0", "storage-pools", text(request.getPool()), "volumes", "custom"};
   switch (request.which()) {
     case request_kind::AWAIT_OPERATION:
@@ -103,6 +118,29 @@ outcome<rest_equivalent> rest_equivalent_of(schema::MemberRequest::Reader reques
       if (send.getSnapshot().size() > 0) path.insert(path.end(), {"snapshots", text(send.getSnapshot())});
       return rest{"POST", path, "", body_text(send.getPost())};
     }
+    case request_kind::INVENTORY:
+      return rest{
+          "GET", {"1.0", "cloud", "inventory"}, query_part("disks", joined(to_vector(request.getInventory()), ","))};
+    case request_kind::UNAVAILABLE_POOLS:
+      return rest{"GET", {"1.0", "storage-pools"}, "recursion=1"};
+    case request_kind::EXIT_STATUS:
+      return rest{"GET", operation};
+    case request_kind::PREPARE: {
+      auto part = request.getPrepare();
+      nlohmann::json body{{"name", name}, {"config", to_map(part.getConfig())}};
+      body[part.getIsNetwork() ? "type" : "driver"] = text(part.getType());
+      return rest{"POST", {"1.0", part.getIsNetwork() ? "networks" : "storage-pools"}, target, dump_json(body)};
+    }
+    case request_kind::CHANGE_CONFIG:
+      return rest{"PATCH", {"1.0"}, target, dump_json(nlohmann::json{{"config", to_map(request.getChangeConfig())}})};
+    case request_kind::REMOVE_MEMBER:
+      return rest{"DELETE", member, request.getRemoveMember() ? "force=1" : ""};
+    case request_kind::CHANGE_MEMBER_STATE:
+      return rest{"POST", below(member, "state"), "", body_text(request.getChangeMemberState())};
+    case request_kind::CREATE_INSTANCE:
+      return rest{"POST", {"1.0", "instances"}, target, body_text(request.getCreateInstance())};
+    case request_kind::RUN_COMMAND:
+      return rest{"POST", below(instance, "exec"), "", body_text(request.getRunCommand())};
   }
   return fail(fault::unsupported, "That cluster member runs an older release, which does not support this request");
 }
@@ -117,8 +155,17 @@ outcome<member_rest_request> as_rest_request(const member_request& request) {
 
 outcome<member_reply> reply_from_rest(const member_request& request, const std::string& metadata) {
   auto got = TRY(parse_json_text(metadata));
+  auto kind = request.body.read([](auto asked) { return asked.which(); });
+  if (kind == request_kind::UNAVAILABLE_POOLS) return reply_with_unavailable(got);
   if (!got.is_object()) return member_reply{};
-  switch (request.body.read([](auto asked) { return asked.which(); })) {
+  switch (kind) {
+    case request_kind::INVENTORY: {
+      auto has = TRY(message_from<schema::CloudInventory>(got));
+      return member_reply::make([&](auto reply) { has.read([&](auto seen) { reply.setInventory(seen); }); });
+    }
+    case request_kind::EXIT_STATUS:
+      return member_reply::make(
+          [&](auto reply) { reply.setExitStatus(got.value("/metadata/return"_json_pointer, -1)); });
     case request_kind::AWAIT_OPERATION:
       if (got.value("status_code", 0) != 200) return fail(fault::backend_failed, got.value("err", ""));
       return member_reply{};

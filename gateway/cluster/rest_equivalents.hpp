@@ -17,6 +17,9 @@ struct rest_equivalent {
 /// fault::unsupported for a request of a later release.
 outcome<rest_equivalent> rest_equivalent_of(schema::MemberRequest::Reader request);
 
+/// Whether the reply may be that of a release which serves typed requests, but not yet this one.
+bool is_unknown_to_member(const member_request& request, const outcome<member_reply>& reply);
+
 outcome<member_rest_request> as_rest_request(const member_request& request);
 /// `metadata`: the JSON that `as_rest_request(request)` was answered with.
 outcome<member_reply> reply_from_rest(const member_request& request, const std::string& metadata);

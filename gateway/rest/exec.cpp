@@ -43,17 +43,15 @@ void post_exec(const rest_request& from) {
           auto secrets = facts.secrets;
           bool interactive = facts.interactive;
           facts.operation = *record;
-          auto streams = std::make_shared<exec_streams>(from.context, std::move(facts), plan, from.head);
-          auto& owner = from.head->who.username;
           if (secrets.empty()) {
-            from.context.streams.open(id, owner, {}, {}, streams); // to be cut with him
-            reply_operation(from, *record);
-            return from.with().io.post([streams] { streams->start(); });
+            run_without_streams(from.context, std::move(facts), plan, from.head);
+            return reply_operation(from, *record);
           }
+          auto streams = std::make_shared<exec_streams>(from.context, std::move(facts), plan, from.head);
           auto required =
               interactive ? std::vector<std::string>{"0", "control"} : std::vector<std::string>{"0", "1", "2"};
           streams->expect(required);
-          from.context.streams.open(id, owner, secrets, required, streams);
+          from.context.streams.open(id, from.head->who.username, secrets, required, streams);
           from.with().io.post([streams] { streams->prepare(); }); // before anybody can connect
           reply_operation(from, *record, dump_json(nlohmann::json{{"fds", secrets}}));
         },

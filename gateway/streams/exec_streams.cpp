@@ -404,4 +404,12 @@ void exec_streams::record_end(finish_live end) {
       await_operation{operation_});
 }
 
+void run_without_streams(door_context& context, exec_facts facts, std::shared_ptr<exec_plan> plan,
+                         const std::shared_ptr<const header>& head) {
+  auto id = id_of(facts.operation);
+  auto streams = std::make_shared<exec_streams>(context, std::move(facts), std::move(plan), head);
+  context.streams.open(id, head->who.username, {}, {}, streams); // so that it ends with its client's trust
+  context.with.io.post([streams] { streams->start(); });
+}
+
 } // namespace troupe

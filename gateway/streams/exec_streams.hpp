@@ -95,4 +95,8 @@ private:
 /// Blocks until it has heard of all.
 void adopt_execs(door_context& context);
 
+/// Starts the command of `facts.operation`, for which no websocket will connect.
+void run_without_streams(door_context& context, exec_facts facts, std::shared_ptr<exec_plan> plan,
+                         const std::shared_ptr<const header>& head);
+
 } // namespace troupe

@@ -182,6 +182,18 @@ class Creation(CloudTest):
         self.assertEqual(json.loads(cloud[1].troupe("bus", "call", "cloud.view").stdout)["state"], "ready")
         self.assertEqual(cloud.command(cloud[1], "status").returncode, 0)
 
+    def test_with_members_that_serve_no_typed_requests(self):
+        cloud = self.new_cloud(2)
+        m1, m2 = cloud
+        m2.must("POST", "/internal/faults", {"arm": "member/calls=fail"})
+        cloud.apply(cloud.preseed())
+        self.assertEqual(m1.get("/1.0/networks/UPLINK?target=m2")["config"]["parent"], "ext")
+        cloud.command(m1, "maintenance", "enter", "m2", "--force")
+        self.assertEqual(m1.members()["m2"]["status"], "Evacuated")
+        for command in (("maintenance", "exit", "m2"), ("shutdown", "--yes"), ("start",)):
+            cloud.command(m1, *command)
+        self.assertEqual((m1.members()["m2"]["status"], cloud.status()["state"]), ("Online", "ready"))
+
     def test_a_gateway_that_does_not_answer_fails_it(self):
         cloud = self.new_cloud(1)
         cloud.switch.ip(f"address delete {GATEWAY}/24 dev outside")

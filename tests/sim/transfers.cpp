@@ -85,7 +85,7 @@ auto with_driver(caf::event_based_actor* self, services& with, const Step& step,
 
 } // namespace
 
-on_bus::migration_streams simulated_streams(services& with) {
+on_bus::member_streams simulated_streams(services& with) {
   auto send = [&with](const principal&, const operation_record& operation, const sending& order, const outgoing&) {
     auto transfer = transfer_of(id_of(operation)) = transfer_of(order.to->secrets.at("control"));
     start_fiber(current_process(), [&with, id = id_of(operation), order, transfer] {

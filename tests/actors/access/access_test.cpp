@@ -2,8 +2,8 @@
 #include "actors/access/certificate_change.hpp"
 #include "actors/access/entities.hpp"
 #include "actors/access/rights_cache.hpp"
+#include "actors/resources/resources.hpp"
 #include "actors/store/permission_upkeep.hpp"
-#include "tests/actors/resource_request.hpp"
 #include "tests/actors/saga_stage.hpp"
 
 #include <algorithm>

@@ -1,6 +1,7 @@
 #include "actors/messaging/ask.hpp"
 #include "actors/networks/networks.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "actors/resources/resources.hpp"
 #include "actors/store/store.hpp"
 #include "backends/image/image_store.hpp"
 #include "messages/profile.capnp.h"
@@ -8,7 +9,6 @@
 #include "runtime/loop.hpp"
 #include "runtime/process.hpp"
 #include "tests/actors/networks/fake_network.hpp"
-#include "tests/actors/resource_request.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <fstream>

@@ -3,9 +3,9 @@
 #include "actors/instances/instances.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "actors/resources/resources.hpp"
 #include "actors/store/store.hpp"
 #include "tests/actors/fakes.hpp"
-#include "tests/actors/resource_request.hpp"
 
 #include <caf/event_based_actor.hpp>
 

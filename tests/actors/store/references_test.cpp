@@ -1,7 +1,7 @@
+#include "actors/resources/resources.hpp"
 #include "actors/store/references.hpp"
 #include "messages/certificate.capnp.h"
 #include "messages/identity.capnp.h"
-#include "tests/actors/resource_request.hpp"
 #include "tests/actors/saga_stage.hpp"
 
 #include <random>
