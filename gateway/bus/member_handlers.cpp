@@ -322,14 +322,31 @@ message<schema::MemberResult> result_of(const snapshot& records, asked_kind aske
   });
 }
 
+/// Answers a call once: with fault::busy if the actor that waits for its result fails, and so drops its callback.
+class sure_answer {
+public:
+  using callback = std::function<void(message<schema::MemberResult>)>;
+  explicit sure_answer(callback to) : to_{std::move(to)} {}
+  sure_answer(const sure_answer&) = delete;
+  ~sure_answer() {
+    if (!to_) return;
+    to_(message<schema::MemberResult>::make([](schema::MemberResult::Builder result) {
+      fill(result.initFailure(), error{fault::busy, "A component of the cluster member was restarted; try again"});
+    }));
+  }
+  void give(message<schema::MemberResult> result) { std::exchange(to_, nullptr)(std::move(result)); }
+
+private:
+  callback to_;
+};
+
 } // namespace
 
 void serve_member_call(services& with, const member_streams& streams, member_id sender, schema::MemberCall::Reader call,
                        const std::function<void(message<schema::MemberResult>)>& answer) {
   auto request = call.getRequest();
-  auto then = [&with, answer, asked = request.which()](const outcome<member_reply>& reply) {
-    answer(result_of(with.db.read(), asked, reply));
-  };
+  auto then = [&with, sure = std::make_shared<sure_answer>(answer), asked = request.which()](
+                  const outcome<member_reply>& reply) { sure->give(result_of(with.db.read(), asked, reply)); };
   auto head = header_in(with.db.read(), call);
   if (auto allowed = authorize_request(with.db.read(), *head, request); !allowed)
     return then(tl::unexpected{allowed.error()});
