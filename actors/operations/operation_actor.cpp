@@ -336,8 +336,10 @@ void accept_and_run(operation_ptr op) {
       [op](error why) { refused(op, why); });
 }
 
-void recover(operation_ptr op, std::string_view phase) {
-  log().info("{} operation {}", phase == journal_committed ? "Completing the" : "Rolling back the", id_of(op->record));
+void recover(operation_ptr op, std::string_view phase, bool is_first = true) {
+  if (is_first)
+    log().info("{} operation {}", phase == journal_committed ? "Completing the" : "Rolling back the",
+               id_of(op->record));
   if (phase == journal_committed) return run_after(op, 0);
   bool cancelled = state_of(op->record) == state::CANCELLING;
   error why{fault::cancelled,
@@ -351,15 +353,15 @@ void recover(operation_ptr op, std::string_view phase) {
   batch mark;
   mark.conditions.push_back(journal_says(op, journal_running));
   mark.writes.push_back({table::journal, id_of(op->record), std::string{journal_undoing}});
-  auto look_again = [op, why, how](const error& refused) {
+  auto look_again = [op, why, how, is_first](const error& refused) {
     auto records = op->with.db.read();
     auto now = records.get(table::journal, id_of(op->record));
     if (auto stored = load<schema::Operation>(records, table::operations, id_of(op->record))) op->record = *stored;
     if (now && *now == journal_committed) return run_after(op, 0);
     if (now && *now == journal_undoing) return undo(op, op->before.size(), why, how); // the failed actor's own mark
     if (!now) return leave(op, state_of(op->record) == state::SUCCEEDED);             // its commit came through
-    log().error("Operation {} is left unchanged: {}", id_of(op->record), refused.message);
-    leave(op, false);
+    if (is_first) log().error("Operation {} cannot be rolled back yet: {}", id_of(op->record), refused.message);
+    send_later(op->self, failed_commit_pause, resume{[op] { recover(op, journal_running, false); }});
   };
   put_on_disk(
       op, std::move(mark),

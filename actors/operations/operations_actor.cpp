@@ -233,7 +233,14 @@ answers<operation_record> begin_listed(const operations_ptr& all, const begin_li
 
 // ---- while it runs
 
+// It has reached the journal after this actor's start, from an actor that has failed.
+void take_up_if_unfinished(const operations_ptr& all, const std::string& id) {
+  auto record = all->with.db.read().get(table::journal, id) ? stored(all, id) : std::nullopt;
+  if (record && !is_over(state_of(*record))) take_up(all, id);
+}
+
 answers<operation_record> await(const operations_ptr& all, const std::string& id) {
+  if (!all->running.find(id)) take_up_if_unfinished(all, id);
   if (all->running.find(id)) {
     auto promise = promise_of(all->self);
     all->waiting[id].push_back([promise](const operation_record& last) mutable { promise.deliver(last); });
@@ -306,10 +313,11 @@ void over(const operations_ptr& all, const std::string& id, const operation_reco
     send(all->self, all->self, trim_old{});
 }
 
-// An operation's actor that failed: what it had begun is finished by another, once.
-void take_up_failed(const operations_ptr& all, const std::string& id) {
+// Another actor finishes what this one had begun. A recovery that ends by itself has given up.
+void take_up_ended(const operations_ptr& all, const std::string& id, bool has_failed) {
   if (all->running.find(id)) return;
-  if (!all->recovering.count(id) && all->with.db.read().get(table::journal, id)) return take_up(all, id);
+  if ((has_failed || !all->recovering.count(id)) && all->with.db.read().get(table::journal, id))
+    return take_up(all, id);
   all->recovering.erase(id);
   all->running.forget(id);
   notify_owner(all, id);
@@ -317,10 +325,10 @@ void take_up_failed(const operations_ptr& all, const std::string& id) {
 }
 
 // Its first commit may still be on its way.
-void child_down(const operations_ptr& all, const std::string& id) {
-  if (stored(all, id)) return take_up_failed(all, id);
+void child_down(const operations_ptr& all, const std::string& id, bool has_failed) {
+  if (stored(all, id)) return take_up_ended(all, id, has_failed);
   ask<void>(all->self, all->with.find(role::store), settle_store{},
-            [all, id](const outcome<void>&) { take_up_failed(all, id); });
+            [all, id, has_failed](const outcome<void>&) { take_up_ended(all, id, has_failed); });
 }
 
 // Keys are in order of beginning: whatever began after the limit has not ended before it.
@@ -352,7 +360,7 @@ void trim(const operations_ptr& all) {
 caf::behavior operations(caf::event_based_actor* self, services& with) {
   auto all = std::make_shared<operations_data>(
       operations_data{with, self, {with, self}, {with, self}, {with, self}, {self, with, "operation"}});
-  all->running.supervise([all](const std::string& id, bool) { child_down(all, id); });
+  all->running.supervise([all](const std::string& id, bool has_failed) { child_down(all, id, has_failed); });
   self->attach_functor([all] { all->waiting.clear(); }); // they refer to us
   recover_all(all);
   recover_late_ones(all);

@@ -1,4 +1,5 @@
 // The actor of an operation, or its parent, fails while the daemon keeps running.
+#include "actors/messaging/actor_directory.hpp"
 #include "tests/actors/saga_stage.hpp"
 
 using namespace troupe;
@@ -63,6 +64,42 @@ TEST_CASE("An operation's actor that fails is replaced by one that finishes what
   CHECK(s.end_of(*accepted) == state::ROLLED_BACK);
   CHECK(s.around.made.empty());
   CHECK(s.rows(table::journal).empty());
+}
+
+TEST_CASE("A recovery whose actor fails is taken up again") {
+  stage s;
+  s.hanging = "do pool.create";
+  auto accepted = s.begin(s.make({"pool.create"}));
+  REQUIRE(accepted);
+  s.store_held = true;
+  s.crash();
+  REQUIRE(s.proposals.size() == 1); // its mark
+  for (auto& info : s.with.actors->all())
+    if (info->id == "operation/" + id_of(*accepted)) caf::anon_send_exit(info->address, caf::exit_reason::kill);
+  s.store_held = false;
+  s.d.run();
+  CHECK(s.end_of(*accepted) == state::ROLLED_BACK);
+  CHECK(s.around.made.empty());
+}
+
+TEST_CASE("A recovery waits until a full disk takes its mark") {
+  stage s;
+  s.hanging = "do pool.create";
+  auto accepted = s.begin(s.make({"pool.create"}));
+  REQUIRE(accepted);
+  s.store_held = true;
+  s.crash();
+  REQUIRE(s.proposals.size() == 1);
+  post(s.with.find(role::store), resume{[&] {
+         s.proposals.front().answer.deliver(error{fault::backend_failed, "Full"});
+       }});
+  s.d.run();
+  s.proposals.clear();
+  s.store_held = false;
+  CHECK(s.end_of(*accepted) == state::RUNNING);
+  s.d.advance(failed_commit_pause);
+  CHECK(s.end_of(*accepted) == state::ROLLED_BACK);
+  CHECK(s.around.made.empty());
 }
 
 TEST_CASE("The owner hears of the end once, whichever actor fails") {
