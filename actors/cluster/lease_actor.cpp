@@ -8,6 +8,7 @@
 #include "actors/instances/instance_status.hpp"
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/commit.hpp"
+#include "actors/messaging/readiness.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/records/leases.hpp"
@@ -205,6 +206,7 @@ void end_round(const lease_ptr& me, fence::time next_at, const outcome<void>& do
       std::exchange(me->trouble, trouble) != trouble && !trouble.empty())
     log().warn("This member's lease was not renewed: {}", trouble);
   if (done && !me->around.is_closed()) {
+    me->with.ready->note_change();
     start_those_gone_down(me);
     for (auto& go_on : std::exchange(me->want_lease, {})) go_on();
   }

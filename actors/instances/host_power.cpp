@@ -8,6 +8,7 @@
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/commit.hpp"
 #include "actors/messaging/pool_drivers.hpp"
+#include "actors/messaging/readiness.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/networks/host_watch.hpp"
 #include "actors/operations/helper_steps.hpp"
@@ -24,7 +25,7 @@
 namespace troupe {
 namespace {
 
-constexpr std::chrono::seconds cluster_pause{1}, note_patience{2}, autostart_pause{5};
+constexpr std::chrono::seconds failed_start_pause{1}, note_patience{2}, autostart_pause{5};
 constexpr int autostart_attempts = 3;
 
 /// Of table::meta: the instances that went down with the host and were to be started, each as its `boot_mark` of that
@@ -158,13 +159,20 @@ struct host_power {
   // A start needs the pools of its disks, and may need the cluster's majority, or this member's lease. Not if it was
   // started meanwhile, or another member has it by now.
   void start_when_able(const std::string& key, int64_t last_boot) const {
-    send_later(self, cluster_pause, resume{[host = *this, key, last_boot] {
-                 auto now = host.with.cluster->now();
-                 if (host.booted_at(key) != last_boot || !own_instance(host.with.db.read(), key)) return;
-                 bool is_able = now.self == 0 || (now.leader != 0 && !fence_of(host.with.dir).is_closed());
-                 if (is_able && has_available_pools(host.with, key)) return host.start(key, [] {});
-                 host.start_when_able(key, last_boot);
-               }});
+    auto is_due = [host = *this, key, last_boot] {
+      return host.booted_at(key) == last_boot && own_instance(host.with.db.read(), key);
+    };
+    auto is_decided = [host = *this, key, is_due] { return !is_due() || host.can_start(key); };
+    auto go_on = [host = *this, key, is_due] {
+      if (is_due()) host.start(key, [] {});
+    };
+    send_later(self, failed_start_pause,
+               resume{[=, host = *this] { when_ready(host.self, host.with, is_decided, go_on); }});
+  }
+
+  bool can_start(const std::string& key) const {
+    auto now = with.cluster->now();
+    return (now.self == 0 || (now.leader != 0 && !fence_of(with.dir).is_closed())) && has_available_pools(with, key);
   }
 
   void stop(const std::string& key, std::chrono::seconds timeout, std::function<void()> then) const {

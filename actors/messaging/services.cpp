@@ -3,6 +3,7 @@
 #include "actors/messaging/actor_directory.hpp"
 #include "actors/messaging/figures.hpp"
 #include "actors/messaging/pool_drivers.hpp"
+#include "actors/messaging/readiness.hpp"
 
 #include <caf/actor_cast.hpp>
 #include <caf/actor_registry.hpp>
@@ -32,10 +33,12 @@ void services::enter(role who, const caf::actor& self) const {
   auto name = names[static_cast<size_t>(who)];
   system.registry().erase(name); // `put` keeps what is there, which is the dead one after a restart
   system.registry().put(name, caf::actor_cast<caf::strong_actor_ptr>(self));
+  ready->note_change();
 }
 
 void services::forget_all() const {
   for (auto name : names) system.registry().erase(name);
+  ready->note_change(); // the waiters hold handles too
 }
 
 std::shared_ptr<actor_directory> make_actor_directory() { return std::make_shared<actor_directory>(); }

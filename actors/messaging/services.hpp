@@ -68,6 +68,8 @@ class cluster_view;
 std::shared_ptr<cluster_view> make_cluster_view();
 struct pin_table;
 std::shared_ptr<pin_table> make_pin_table();
+class readiness;
+std::shared_ptr<readiness> make_readiness();
 class saga_owners;
 std::shared_ptr<saga_owners> make_saga_owners();
 
@@ -89,6 +91,7 @@ struct services {
   std::shared_ptr<actor_directory> actors = make_actor_directory();
   std::shared_ptr<pool_drivers> pools = make_pool_drivers();
   std::shared_ptr<cluster_view> cluster = make_cluster_view();
+  std::shared_ptr<readiness> ready = make_readiness();
   std::shared_ptr<pin_table> pins = make_pin_table();
   std::shared_ptr<saga_owners> owners = make_saga_owners();
   // Beside `blocking`, which is for short work: see "Threads" in docs/architecture.md.

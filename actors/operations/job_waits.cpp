@@ -1,3 +1,4 @@
+#include "actors/messaging/readiness.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/operations/job.hpp"
 #include "actors/operations/operation_record.hpp"
@@ -9,8 +10,8 @@
 namespace troupe {
 namespace {
 
-// Neither reports the end of its restart to those whose requests have failed.
-constexpr std::chrono::milliseconds actor_restart_pause{50}, member_restart_pause{500};
+// A member does not report the end of its restart to those whose requests have failed.
+constexpr std::chrono::milliseconds member_restart_pause{500};
 
 bool is_transient(const error& why) { return why.code == fault::unavailable || why.code == fault::busy; }
 
@@ -66,15 +67,17 @@ outcome<void> job_context::run(role whom, question<operation_record> request, on
 // An operation that cannot be cancelled any more refuses, which changes nothing.
 outcome<void> job_context::await(const std::string& operation, on_cancel policy) {
   show("", ""); // an event, so that clients see the new child
-  for (;; pause_for(actor_restart_pause)) {
-    auto operations = with.find(role::operations);
-    if (!operations) continue;
+  for (caf::actor operations;;) {
+    wait_until_ready(with, [&, failed = operations] {
+      operations = with.find(role::operations);
+      return operations && operations != failed;
+    });
     awaited<outcome<operation_record>> end;
     troupe::ask<operation_record>(fibers_.self, operations, await_operation{operation}, end);
     if (policy == on_cancel::cancel && !wait([&] { return end.is_ready(); }))
       static_cast<void>(ask<void>(role::operations, cancel_operation{operation, head}));
     auto ended = end.get();
-    if (ended ? is_over(state_of(*ended)) : ended.error().code != fault::busy) return ended.and_then(outcome_of);
+    if (ended || ended.error().code != fault::busy) return ended.and_then(outcome_of);
   }
 }
 

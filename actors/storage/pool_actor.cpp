@@ -1,5 +1,6 @@
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/cluster_view.hpp"
+#include "actors/messaging/readiness.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/members.hpp"
 #include "actors/storage/bucket_steps.hpp"
@@ -100,9 +101,8 @@ void vacate_for_deletion(const pool_ptr& me, const step_act& act, const step_pro
 
 // A daemon that has just started may have old records, and would bring back a key that was deleted since.
 void with_current_records(const pool_ptr& me, const std::function<void()>& then) {
-  constexpr std::chrono::milliseconds catch_up_pause{200};
-  if (!is_clustered(me->with.db.read()) || me->with.cluster->now().current) return then();
-  send_later(me->self, catch_up_pause, resume{[me, then] { with_current_records(me, then); }});
+  auto is_current = [&with = me->with] { return !is_clustered(with.db.read()) || with.cluster->now().current; };
+  when_ready(me->self, me->with, is_current, then);
 }
 
 void perform_on_bucket(const pool_ptr& me, const step_act& act, const step_promise& promise) {

@@ -1,4 +1,5 @@
 #include "actors/messaging/commit.hpp"
+#include "actors/messaging/readiness.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/storage/pool_data.hpp"
 #include "actors/storage/pool_site.hpp"
@@ -54,6 +55,7 @@ void report_health(const pool_ptr& me, const pool_health& now) {
   if (!change.events.empty()) propose_quietly(me->self, me->with, change);
   me->troubles = now.troubles;
   me->with.pools->set_available(me->name, !now.troubles.contains(pool_trouble::unavailable));
+  me->with.ready->note_change();
 }
 
 bool needs_opening(const std::map<pool_trouble, std::string>& troubles) {

@@ -6,6 +6,7 @@
 #include "actors/cluster/members.hpp"
 #include "actors/cluster/news.hpp"
 #include "actors/config/server_keys.hpp"
+#include "actors/messaging/readiness.hpp"
 #include "actors/messaging/settle_store.hpp"
 #include "actors/ovn/ovn.hpp"
 #include "actors/records/job_records.hpp"
@@ -195,6 +196,7 @@ void tell_standing(caf::event_based_actor* self, store_state& state) {
   for (auto who : {role::members, role::news, role::follower, role::lease, role::moves, role::events, role::sinks,
                    role::ovn, role::cloud, role::acme, role::backups})
     send(self, state.with.find(who), standing_changed{});
+  state.with.ready->note_change();
   if (auto network = state.with.cluster->network()) network->members_changed();
 }
 

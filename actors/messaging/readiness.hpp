@@ -1,0 +1,30 @@
+#pragma once
+
+#include "actors/messaging/services.hpp"
+
+#include <mutex>
+
+namespace troupe {
+
+/// Reports changes of what this server is ready for: its standing in the cluster, its lease, the availability of its
+/// pools, and its top-level actors. Work waits for these here, instead of polling. Thread-safe.
+class readiness {
+public:
+  uint64_t version() const;
+  /// Runs `then` once, as soon as the version is not `seen`. It must not block.
+  void after_change(uint64_t seen, std::function<void()> then);
+  void note_change();
+
+private:
+  mutable std::mutex lock_;
+  uint64_t version_ = 0;
+  std::vector<std::function<void()>> waiting_;
+};
+
+/// Runs `then` in the actor as soon as `is_ready`, which is checked now and after each change of readiness.
+void when_ready(caf::event_based_actor* self, const services& with, const std::function<bool()>& is_ready,
+                const std::function<void()>& then);
+/// The same for a fiber.
+void wait_until_ready(const services& with, const std::function<bool()>& is_ready);
+
+} // namespace troupe
