@@ -103,7 +103,7 @@ suite(host_smoke extended FEATURE "the packages on an emulated host" SECONDS 620
 suite(cloud_disks basic SECONDS 230 LIMIT 1800 CASES OneServer)
 suite(data_safety basic ALONE) # a mount namespace of another test would keep the disk of a deleted pool busy
 foreach(name actor_kill apply_kill backups bus bus_tls cluster_faults lifecycle migrate networks remote_images replication resource_contract
-    running_moves snapshots transfer_contents transfer_pins trust)
+    running_moves saga_table snapshots transfer_contents transfer_pins trust)
   suite(${name} basic SECONDS 60)
 endforeach()
 

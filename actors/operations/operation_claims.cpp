@@ -20,12 +20,23 @@ outcome<void> check_id(std::string_view id) {
 
 error reused() { return {fault::already_exists, "This request id was used for another request"}; }
 
+// An operation on a resource outside projects belongs to no project or to `default`, whichever its request has named.
+std::optional<std::string_view> same_request_of_server(const snapshot& records, header head) {
+  for (const auto* project : {"", "default"}) {
+    head.project = project;
+    auto row = records.get(table::operation_requests, request_key(head));
+    if (row && read_request_row(*row).digest == head.request_digest) return row;
+  }
+  return std::nullopt;
+}
+
 } // namespace
 
 // nullopt: nothing has begun under this id yet.
 outcome<std::optional<claim_answer>> request_claims::begun(const std::string& key, const header& head) const {
   auto records = with_.db.read();
   auto row = records.get(table::operation_requests, key);
+  if (!row) row = same_request_of_server(records, head);
   if (!row) return std::nullopt;
   auto [digest, operation] = read_request_row(*row);
   if (digest != head.request_digest) return tl::unexpected{reused()};

@@ -153,6 +153,8 @@ void patch_certificate(const rest_request& from) { change(from, certificate_verb
 
 void delete_certificate(const rest_request& from) {
   auto found = named_certificate(from.head->who, from.with().db.read(), from.parameter(0));
+  if (!found && found.error().code == fault::not_found && !from.head->request_id.empty())
+    found = from.parameter(0); // this may repeat the request that has deleted it
   if (!found) return reply_error(from, found.error());
   ask_sync(from, role::certificates, "", change_certificate{certificate_verb::remove, from.head, *found, {}, {}, {}});
 }

@@ -61,6 +61,17 @@ class LongOperations(DaemonTest):
         self.assertEqual(self.daemon.get(f"{url}/wait")["err"], "")
         self.assertEqual(sorted(one["name"] for one in job.backups()), ["a", "a", "b"])
 
+    def test_the_key_of_a_run_holds_through_any_project(self):
+        self.add_volume("a", 10)
+        self.must("POST", "/1.0/projects", {"name": "through"})
+        self.addCleanup(self.must, "DELETE", "/1.0/projects/through")
+        job = BackupJob(self.daemon, "keyed", {"volumes": "*"})
+        self.addCleanup(job.delete)
+        request = ("POST", f"{job.url}/state?project=through", {"action": "run"}, {"Idempotency-Key": "once"})
+        url = self.daemon.request(*request)[1]["operation"]
+        self.assertEqual(self.daemon.get(f"{url}/wait")["err"], "")
+        self.assertEqual((self.daemon.request(*request)[1]["operation"], len(job.backups())), (url, 1))
+
     def test_a_cancelled_run_ends_after_its_child(self):
         job, _, url = self.slow_run("cancelled")
         self.must("DELETE", url)
