@@ -31,6 +31,8 @@ public:
   virtual void call(member_id whom, member_request what, member_then then) = 0;
   virtual void call_by_rest(member_id whom, member_rest_request what,
                             std::function<void(outcome<std::string>)> then) = 0;
+  /// Tells a member that it has been removed, if it can be reached.
+  virtual void bid_farewell(const member_facts& gone, std::function<void()> then) = 0;
   /// The body of a GET, in a file without a name.
   virtual void download(member_id whom, std::string target, std::function<void(outcome<unique_fd>)> then) = 0;
   /// The members, the leader or a certificate may be others now.

@@ -251,8 +251,16 @@ batch with_undecided_arrivals(snapshot records, const end_membership& request) {
   return rest;
 }
 
+// A membership cannot go on once it has been ended, so a full disk must refuse before that.
+outcome<void> check_disk_takes_commits(store& db) {
+  auto same = unchanged(db.read(), table::meta, std::string{own_member_key});
+  batch rewrite{{}, {{same.where, same.key, same.value}}};
+  return std::move(db.commit({&rewrite, 1}).front()).map([](auto&&) {});
+}
+
 outcome<void> leave_cluster(caf::event_based_actor* self, store_state& state, const end_membership& request) {
   if (!state.member) return {};
+  TRY(check_disk_takes_commits(state.with.db));
   auto held = state.member->end();
   auto rest = with_undecided_arrivals(state.with.db.read(), request);
   state.with.db.set_origin(0, {});

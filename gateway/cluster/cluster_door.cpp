@@ -200,6 +200,11 @@ void cluster_door::call_by_rest(member_way way, member_rest_request what,
   });
 }
 
+void cluster_door::bid_farewell(const member_facts& gone, std::function<void()> then) {
+  call_by_rest(member_way{gone.name, gone.address, gone.fingerprint}, {"POST", "/internal/cluster/farewell"},
+               [then = std::move(then)](const outcome<std::string>&) { then(); });
+}
+
 void cluster_door::download(member_id whom, std::string target, std::function<void(outcome<unique_fd>)> then) {
   ask(
       whom, nullptr, {"GET", std::move(target)}, [then](auto& client, auto&) { return into_file(client, then); },

@@ -21,6 +21,7 @@ public:
   void send(member_id to, link_channel channel, std::string bytes) override;
   void call(member_id whom, member_request what, member_then then) override;
   void call_by_rest(member_id whom, member_rest_request what, std::function<void(outcome<std::string>)> then) override;
+  void bid_farewell(const member_facts& gone, std::function<void()> then) override;
   void download(member_id whom, std::string target, std::function<void(outcome<unique_fd>)> then) override;
   void members_changed() override;
 

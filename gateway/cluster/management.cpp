@@ -46,9 +46,7 @@ void fill_scores(schema::Placement::Candidate::Builder into, const load_scores& 
 // It would find out by itself within seconds; told so, it can join again at once.
 void bid_farewell(const services& with, const member_facts& gone, const cluster_management::done& then) {
   if (!gone.online || !is_clustered(with.db.read())) return then({});
-  cluster_door::of(with)->call_by_rest(member_way{gone.name, gone.address, gone.fingerprint},
-                                       {"POST", "/internal/cluster/farewell"},
-                                       [then](const outcome<std::string>&) { then({}); });
+  with.cluster->network()->bid_farewell(gone, [then] { then({}); });
 }
 
 void after_operation(const cluster_management& it, const outcome<operation_record>& begun,

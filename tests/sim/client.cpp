@@ -22,6 +22,15 @@ std::optional<response> ask_at(host& at, role whom, const letter& request) {
   return *reply;
 }
 
+std::optional<outcome<member_reply>> call_at(host& at, const member_request& request) {
+  if (!serves(&at)) return std::nullopt;
+  auto* server = at.running;
+  auto reply = std::make_shared<std::optional<outcome<member_reply>>>();
+  start_fiber(server, [=, id = at.id] { *reply = call_member_and_wait(*server->with, id, request); });
+  require(wait_until([&] { return *reply || server->has_crashed; }, answer_time_max), "No answer from " + at.name);
+  return *reply;
+}
+
 operation_record await_end(host& at, const std::string& operation) {
   for (auto deadline = now() + answer_time_max;; wait_for(300ms)) {
     require(now() < deadline, "The operation " + operation + " does not end");
@@ -35,7 +44,7 @@ operation_record await_end(host& at, const std::string& operation) {
 
 host& any_running_host() {
   for (;; wait_for(10ms))
-    if (auto* one = any_of(hosts()); serves(one)) return *one;
+    if (auto* one = any_of(hosts()); serves(one) && !has_left(*one)) return *one;
 }
 
 } // namespace troupe::sim

@@ -31,6 +31,12 @@ config_map contents_of(const host& at, table where) {
   return out;
 }
 
+std::vector<host*> remaining_members() {
+  auto out = hosts();
+  std::erase_if(out, [](auto* one) { return has_left(*one); });
+  return out;
+}
+
 /// An operation in the state `unknown` waits for the next change of its resource, or for a restart.
 bool has_leftovers(const host& at) {
   auto records = records_of(at);
@@ -44,9 +50,12 @@ std::string unfinished_work(const host& at) {
   auto records = records_of(at);
   auto standing = at.running->with->cluster->now();
   if (standing.leader == 0 || !standing.current) return "no leader";
-  for (auto& member : all_members(records))
+  for (auto& member : all_members(records)) {
+    if (member.state == member_state::LEAVING || has_left(*hosts().at(member.id - 1)))
+      return member.name + " is leaving";
     if (!member.online || is_revoked(find_lease(records, member.id)))
       return member.name + " is offline or has no lease";
+  }
   if (auto ids = running_operations(records); !ids.empty()) {
     auto record = *load<schema::Operation>(records, table::operations, ids.front());
     return "the operation " +
@@ -64,7 +73,7 @@ void await_rest() {
   std::string problem;
   auto since = now();
   auto rests = [&] {
-    for (auto* each : hosts()) {
+    for (auto* each : remaining_members()) {
       auto work = unfinished_work(*each);
       if (work.empty()) continue;
       problem = each->name + ": " + work;
@@ -74,7 +83,7 @@ void await_rest() {
   };
   for (int round = 0; round < 12; ++round) {
     if (wait_until(rests, 10s)) return;
-    for (auto* each : hosts()) {
+    for (auto* each : remaining_members()) {
       if (!has_leftovers(*each)) continue;
       crash_daemon(*each);
       start_daemon(*each);
@@ -99,7 +108,10 @@ void each_lifecycle_event(const host& at, const std::function<void(schema::Event
 void check_answers(const host& at, const std::deque<request_record>& requests) {
   using result = request_record::result;
   std::map<std::pair<std::string, std::string>, int> events; // by user and action
-  each_lifecycle_event(at, [&](auto event) { ++events[{event.getRequestor().getUsername(), event.getAction()}]; });
+  each_lifecycle_event(at, [&](auto event) {
+    auto action = text(event.getAction()); // the start of a frozen instance resumes it
+    ++events[{event.getRequestor().getUsername(), action == "instance-resumed" ? "instance-started" : action}];
+  });
   for (auto& one : requests) {
     auto found = events[{one.user, one.event}];
     bool agrees = one.told == result::unknown ? found <= 1 : found == (one.told == result::succeeded ? 1 : 0);
@@ -172,17 +184,25 @@ void stop_all_instances(host& at) {
     require(one.name == fence_process, "The guest " + one.name + " runs unknown to the daemon of " + at.name);
 }
 
+void check_former_member(const host& former) {
+  auto left = things_at(records_of(*hosts().front()), location_of_member(former.id));
+  require(left.empty(), "Lost data: " + (left.empty() ? "" : left.front().second) + " was on " + former.name);
+  for (auto& [pid, one] : former.processes)
+    require(one.name == fence_process, "The guest " + one.name + " runs on " + former.name + ", which has left");
+}
+
 } // namespace
 
 void check_final_state(const std::deque<request_record>& requests) {
   await_rest();
   note("the cluster is at rest");
-  for (auto* each : hosts()) {
+  if (has_left(*hosts().back())) check_former_member(*hosts().back());
+  for (auto* each : remaining_members()) {
     check_answers(*each, requests);
     check_existence(*each, requests);
     for (const auto* pool : {local_pool, shared_pool}) check_volumes(*each, pool);
   }
-  for (auto* each : hosts()) stop_all_instances(*each);
+  for (auto* each : remaining_members()) stop_all_instances(*each);
 }
 
 } // namespace troupe::sim

@@ -48,7 +48,7 @@ struct log_to_trace final : spdlog::sinks::base_sink<std::mutex> {
 };
 
 void simulate() {
-  form_cluster(one_in(8) ? 4 : 3);
+  form_cluster(one_in(4) ? 4 : 3);
   auto end = now() + 30s;
   bool have_faults_ended = false;
   start_fiber(nullptr, [&] {

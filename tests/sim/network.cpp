@@ -1,5 +1,6 @@
 #include "tests/sim/network.hpp"
 
+#include "actors/cluster/members.hpp"
 #include "actors/cluster/membership.hpp"
 #include "actors/messaging/member_requests.hpp"
 #include "actors/records/location.hpp"
@@ -51,8 +52,18 @@ public:
     require(what.target.starts_with("/internal/cluster/peers"), "There is no model of " + what.target);
     schedule(&self_, network_latency(), [=, this] {
       auto* other = reachable(whom);
-      then(other ? outcome<std::string>{to_json(known_peers(*other->with))} : unreachable(whom));
+      if (!other || other->with->cluster->now().self == 0) return then(unreachable(whom));
+      bool is_removed = is_shut_out(other->with->db.read(), self_.on.name); // the name is its fingerprint
+      then(is_removed ? R"({"removed":true})" : to_json(known_peers(*other->with)));
     });
+  }
+
+  void bid_farewell(const member_facts& gone, std::function<void()> then) override {
+    if (auto* other = reachable(gone.id))
+      start_fiber(other, [&with = *other->with, from = self_.on.id] {
+        ask_and_wait(with.system, with.find(role::members), ask_for_peers{from});
+      });
+    schedule(&self_, 2 * network_latency(), std::move(then));
   }
 
   void download(member_id, std::string target, std::function<void(outcome<unique_fd>)>) override {

@@ -58,9 +58,14 @@ public:
 
 private:
   static outcome<void> change(const std::string& verb, const volume_id& id, const std::function<outcome<void>()>& act) {
-    TRY(sim::driver_call(verb + ' ' + id.kind + '/' + id.name));
-    auto done = act();
-    sim::wait_for(sim::latency(std::chrono::milliseconds{5}, std::chrono::milliseconds{300}));
+    auto& calls = sim::current_process()->storage_calls;
+    ++calls;
+    auto done = sim::driver_call(verb + ' ' + id.kind + '/' + id.name).and_then([&] {
+      auto result = act();
+      sim::wait_for(sim::latency(std::chrono::milliseconds{5}, std::chrono::milliseconds{300}));
+      return result;
+    });
+    --calls;
     return done;
   }
 

@@ -138,7 +138,9 @@ void checkpointer::watch(std::function<void(const outcome<void>&)> told) { told_
 void checkpointer::notify(bool now) {
   if (std::exchange(dirty_, true) && !now) return;
   sim::schedule(sim::current_process(), now ? sim::duration{} : after_, [this] {
-    if (std::exchange(dirty_, false) && !state_.checkpoint()) notify(false);
+    // A checkpoint that fails waits for all read views, which would block the only thread.
+    bool must_wait = sim::current_host().is_disk_full && sim::current_process()->storage_calls > 0;
+    if (std::exchange(dirty_, false) && (must_wait || !state_.checkpoint())) notify(false);
   });
 }
 

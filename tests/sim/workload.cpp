@@ -30,6 +30,7 @@ struct request_draft {
   host* at = &entry;
   role whom = role::instances;
   letter request = {};
+  std::optional<member_request> call = {}; // in place of `request`
 
   template <class Schema>
   envelope<Schema> body(const json& fields) const {
@@ -89,6 +90,7 @@ struct request_draft {
   void stop() {
     to_any_instance(body<schema::ChangeInstanceState>({{"action", "stop"}, {"timeout", 30}, {"force", one_in(2)}}));
   }
+  void freeze() { to_any_instance(body<schema::ChangeInstanceState>({{"action", "freeze"}})); }
   void rename() { to_any_instance(body<schema::RenameInstance>({{"name", any_name()}})); }
   void take_snapshot() { to_any_instance(body<schema::SnapshotsPost>({{"name", record.user}})); }
   void remove() { to_any_instance(delete_instance{head}); }
@@ -107,6 +109,24 @@ struct request_draft {
     whom = role::moves;
     request =
         body<schema::ClusterMemberStatePost>({{"action", mention(out == members.end() ? "evacuate" : "restore")}});
+  }
+
+  // Of four members, the last is evacuated and then removed.
+  void remove_member() {
+    auto* last = hosts().back();
+    auto member = find_member(records_of(entry), last->id);
+    if (!member) {
+      record.verb = "move";
+      return move();
+    }
+    if (member->state == member_state::ACTIVE) {
+      at = last;
+      whom = role::moves;
+      record.verb = "member";
+      request = body<schema::ClusterMemberStatePost>({{"action", mention("evacuate")}});
+      return;
+    }
+    call = request_about(head, last->name, [](request_builder to) { to.setRemoveMember(false); });
   }
 
   void add_volume() {
@@ -147,6 +167,7 @@ constexpr action all_actions[] = {
     {"create", 4, &request_draft::create, "instance-created"},
     {"start", 4, &request_draft::start, "instance-started"},
     {"stop", 3, &request_draft::stop},
+    {"freeze", 1, &request_draft::freeze, "instance-paused"},
     {"delete", 2, &request_draft::remove, "instance-deleted"},
     {"rename", 3, &request_draft::rename, "instance-renamed"},
     {"snapshot", 1, &request_draft::take_snapshot, "instance-snapshot-created"},
@@ -154,6 +175,7 @@ constexpr action all_actions[] = {
     {"copy-away", 1, &request_draft::copy_away},
     {"move", 5, &request_draft::move},
     {"member", 2, &request_draft::evacuate_or_restore},
+    {"remove-member", 3, &request_draft::remove_member},
     {"create-volume", 1, &request_draft::add_volume, "storage-volume-created"},
     {"copy-volume", 1, &request_draft::copy_volume},
     {"move-volume", 1, &request_draft::relocate_volume},
@@ -165,13 +187,23 @@ constexpr action all_actions[] = {
 std::vector<const action*> choose_actions() {
   std::vector<const action*> out;
   for (auto& one : all_actions)
-    if (one.build == &request_draft::create || !one_in(4)) out.insert(out.end(), one.weight, &one);
+    if (one.build == &request_draft::remove_member ? hosts().size() == 4
+                                                   : one.build == &request_draft::create || !one_in(4))
+      out.insert(out.end(), one.weight, &one);
   return out;
+}
+
+std::string submit_call(const request_draft& draft) {
+  auto reply = call_at(*draft.at, *draft.call);
+  if (reply && *reply) draft.record.told = request_record::result::succeeded;
+  return !reply ? "no connection" : *reply ? "success" : reply->error().message;
 }
 
 /// Returns the answer as text.
 std::string submit(const request_draft& draft) {
   using result = request_record::result;
+  if (has_left(*draft.at)) return "it has left the cluster";
+  if (draft.call) return submit_call(draft);
   auto reply = ask_at(*draft.at, draft.whom, draft.request);
   if (!reply) return "no connection";
   auto begun = read_answer<operation_record>(*reply);
@@ -199,6 +231,8 @@ void perform(const action& what, std::deque<request_record>& all) {
   note(record.user + ": " + record.verb + record.subject + " at " + draft.at->name);
   wait_for(latency(2ms, 300ms));
   note(record.user + " ends: " + submit(draft));
+  if (has_left(*draft.at) && !draft.call)
+    record.told = request_record::result::unknown; // a lone server may have answered
 }
 
 } // namespace

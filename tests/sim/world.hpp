@@ -21,6 +21,7 @@ struct process {
   bool has_crashed = false;
   duration paused_until = {};
   std::function<void(const std::function<void()>& task)> run = {};
+  int storage_calls = 0; // that are under way; their callers may hold a read view
 };
 
 void begin_world(uint64_t seed, bool traces);
