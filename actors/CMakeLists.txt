@@ -1,5 +1,6 @@
 troupe_library(actors USES troupe_runtime troupe_persist troupe_backends troupe_net troupe_scheduling argon2::argon2 re2::re2)
 troupe_compile_fast(troupe_actors)
+troupe_thin_archives()
 troupe_prelude(troupe_actors actors <actors/prelude.hpp>)
 troupe_replaceable(cluster/membership.cpp records/records.cpp)
 

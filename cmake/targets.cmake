@@ -38,6 +38,15 @@ function(troupe_library directory)
   target_link_libraries(troupe_${directory} PUBLIC $<BUILD_INTERFACE:troupe_flags> ${arg_USES})
 endfunction()
 
+# The libraries of the calling directory only name their objects, and have no index, which mold does not need. That saves
+# seconds after each edit, but they cannot be installed.
+macro(troupe_thin_archives)
+  if(TROUPE_DEV)
+    set(CMAKE_CXX_ARCHIVE_CREATE "<CMAKE_AR> qcST <TARGET> <OBJECTS>")
+    set(CMAKE_CXX_ARCHIVE_FINISH "")
+  endif()
+endmacro()
+
 # Gives a target its precompiled header: the shared one (`base` or `actors`) in the development build, and otherwise
 # its own of the further arguments. They are in angle brackets, because an absolute path would keep checkouts from
 # sharing the compiler cache.

@@ -12,6 +12,7 @@ set_source_files_properties(migration/wire.cpp PROPERTIES COMPILE_OPTIONS "-isys
 
 troupe_library(gateway USES troupe_actors troupe_wire CapnProto::capnp-rpc Boost::headers wslay::wslay OpenSSL::SSL re2::re2)
 troupe_compile_fast(troupe_gateway)
+troupe_thin_archives()
 troupe_prelude(troupe_gateway actors <actors/prelude.hpp>)
 troupe_replaceable(bus/member_handlers.cpp rest/resources.cpp)
 # The tests link the same object with their hooks, and with other storage drivers.
