@@ -42,6 +42,7 @@ troupe_test(lint_wording 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/wor
 troupe_test(lint_manual 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/manual_test.py)
 troupe_test(lint_tidy 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/tidy_test.py)
 troupe_test(runner 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/runner_test.py)
+troupe_test(dev_script 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/dev_test.py)
 troupe_test(lint_changes 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/changes_test.py)
 troupe_test(deadline 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/deadline_test.py)
 
