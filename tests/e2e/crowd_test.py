@@ -52,6 +52,7 @@ class CrowdTest(DaemonTest):
                 "bus": self.call_bus, "bus over TLS": lambda: self.call_bus(*far)}
 
     def test_crowds_on_every_listener_keep_nobody_out(self):
+        self.daemon.restart_for_measuring_memory()
         pid = self.daemon.process.pid
         for call in self.calls().values():
             call()

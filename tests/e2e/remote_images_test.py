@@ -310,6 +310,7 @@ class RemoteImagesTest(StreamsTest):
                 handler.wfile.write(piece)
 
         self.streams.faults["lxd_combined"] = zeros
+        self.daemon.restart_for_measuring_memory()
         peak = lambda: int(re.search(r"VmHWM:\s+(\d+) kB", pathlib.Path(f"/proc/{self.daemon.process.pid}/status").read_text())[1]) >> 10
         pathlib.Path(f"/proc/{self.daemon.process.pid}/clear_refs").write_text("5")
         before = peak()

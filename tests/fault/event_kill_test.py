@@ -158,6 +158,7 @@ class EventKillTest(DaemonTest):
                     self.assertEqual(frame, reader.events[seq_of(frame)])
 
     def test_a_reader_that_does_not_read_costs_nothing_and_gets_one_gap(self):
+        self.daemon.restart_for_measuring_memory()
         self.assertEqual(self.daemon.outcome("POST", "/1.0/profiles", {"name": "busy"})[0], 201)
         self.work(200)
         alone, before = self.work(UPDATES), self.memory()
