@@ -39,9 +39,13 @@ class Standalone(ClusterTest):
         while self.server.outcome("PATCH", "/1.0", {"config": {"user.filler": os.urandom(20_000).hex()}})[0] == 200:
             pass
 
+        refused = []
+
         def run_command():
-            self.server.must("POST", f"/1.0/instances/{name}/exec", {"command": ["true"]})
-            return self.has_failed_to_store("the result of operation")
+            url = self.server.request("POST", f"/1.0/instances/{name}/exec", {"command": ["true"]})[1]["operation"]
+            self.assertEqual(self.server.get(f"{url}/wait")["err"], "")
+            refused.append(self.has_failed_to_store(f"the result of operation {url.split('/')[-1]}"))
+            return refused[-5:] == 5 * [True]  # a single result can fail because it shares its commit with a large change
         eventually(run_command, "a full log")
 
     def running_operations(self, at):
