@@ -140,6 +140,17 @@ scene("the daemon is killed and comes back: no reload, no gap in the timeline", 
   await isSamePage();
 });
 
+scene("an attempt to reconnect that gets no answer is made again", async () => {
+  const page = await visit();
+  let swallowed = false;
+  await page.route("**/1.0", () => (swallowed = true), { times: 1 });
+  await order("kill");
+  await eventually(() => assert.ok(swallowed));
+  await shows(page, "Reconnecting");
+  await order("start");
+  await isLive(page);
+});
+
 scene("a shell outlives the daemon", async () => {
   const name = await create("shell", { start: true });
   const page = await visit(`instances/${name}/terminal`);

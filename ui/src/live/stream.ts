@@ -20,6 +20,7 @@ export const socketsRefused = signal(false);
 
 const subjectsMax = 64;
 const pauses = [100, 200, 400, 800, 1500]; // milliseconds before each new try; the last one is repeated
+const attemptTimeout = 10_000; // milliseconds; grows with each timeout, so that a slow link still connects
 const refusalsMax = 3; // of a cursor, by a server that answers otherwise
 
 const listeners = new Set<Listener>();
@@ -28,6 +29,7 @@ let timer: number | undefined;
 let round = 0; // a try that a newer one has overtaken gives up
 let failures = 0;
 let refusals = 0;
+let timeouts = 0;
 let cursor: string | undefined;
 let subscribed: string | undefined;
 
@@ -74,7 +76,8 @@ export function follows(project: string): boolean {
 }
 
 function arrive(state: "live" | "blind", whole: boolean): void {
-  failures = refusals = 0;
+  clearTimeout(timer);
+  failures = refusals = timeouts = 0;
   socketsRefused.value = false;
   link.value = state;
   for (const listener of [...listeners]) listener.back?.(whole);
@@ -132,12 +135,20 @@ function lose(): void {
   timer = setTimeout(connect, pauses[Math.min(failures++, pauses.length - 1)]);
 }
 
+/** A connection that died without a reset neither answers nor fails. */
+function timeOut(): void {
+  timeouts++;
+  lose();
+}
+
 /** Asks who we are, since rights may have changed, and follows the events from the last one that was heard. */
 export async function connect(): Promise<void> {
   hangUp();
   const mine = round;
+  timer = setTimeout(timeOut, attemptTimeout * (timeouts + 1));
   const known = await loadSession().catch(() => undefined);
-  if (mine !== round || known === false) return;
+  if (mine !== round) return;
+  if (known === false) return hangUp();
   if (known === undefined) {
     socketsRefused.value = false;
     return lose();
