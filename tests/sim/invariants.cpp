@@ -12,6 +12,7 @@
 #include "actors/records/records.hpp"
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/pools.hpp"
+#include "messages/config_key.hpp"
 #include "persist/origins.hpp"
 #include "runtime/base/text.hpp"
 #include "tests/sim/client.hpp"
