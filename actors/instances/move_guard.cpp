@@ -105,12 +105,16 @@ void note_change(const instance_ptr& me, const char* what, const guard_then& the
 void digest_files(const instance_ptr& me, const std::function<void(uint64_t)>& then) {
   auto spec = me->spec();
   if (!spec || me->is_machine()) return then(0);
-  auto mounted = [me, then](const outcome<root_mount_ptr>& root) {
-    if (!root) return then(0);
+  auto digested = [id = me->id(), then](const outcome<uint64_t>& digest) {
+    if (!digest) log().warn("The files of instance {} cannot be checked for changes: {}", id, digest.error().message);
+    then(digest.value_or(0));
+  };
+  auto mounted = [me, digested](const outcome<root_mount_ptr>& root) {
+    if (!root) return digested(tl::unexpected{root.error()});
     on_thread_of(
         *me->with.long_work, me->self,
         [volume = *root]() mutable { return digest_of_changes(std::exchange(volume, nullptr)->written(), "rootfs"); },
-        [then](const outcome<uint64_t>& digest) { then(digest.value_or(0)); });
+        digested);
   };
   borrow_volume request{spec->read([](auto s) { return text(s.getPool()); }), volume_named(me->volume())};
   ask<mount_reply>(me->self, me->with.find(role::pools), request, mounted);
@@ -227,7 +231,7 @@ bool has_replaced_files(const snapshot& records, const std::string& instance, in
 std::string change_since_copy(const instance_data& me, guard_reader guard) {
   if (guard.getHasRefused()) return {};
   if (guard.hasChange()) return text(guard.getChange());
-  if (guard.getKeptRunning()) return "it kept running, and wrote to its disk";
+  if (guard.getKeptRunning()) return "it kept running, and may have written to its disk";
   auto records = me.with.db.read();
   if (has_replaced_files(records, me.id(), guard.getBeganAt())) return "its files were replaced";
   bool is_sent = std::ranges::includes(to_vector(guard.getSent()), parts_of_instance(records, me.project, me.name));

@@ -106,7 +106,7 @@ class RunningMoves(Pair):
             self.near.exec(name, "sh", "-c", "echo some >/root/file; touch -r /etc /root/file")
             self.copy_with_uuid(name, {})
             self.near.exec(name, "sh", "-c", command)
-            self.assertIn("it kept running, and wrote to its disk", self.stop_and_delete(name), what)
+            self.assertIn("it kept running, and may have written to its disk", self.stop_and_delete(name), what)
             self.assertEqual("late" in self.near.lxc("file", "pull", f"{name}/root/file", "-", check=False).stdout, what != "removed")
             self.assertEqual(self.stop_and_delete(name), "", "the second time")
 
@@ -130,7 +130,7 @@ class RunningMoves(Pair):
         self.far.start()
         self.assertRaisesRegex(AssertionError, "fault injection", self.copy_with_uuid, name, {}, refresh=True)
         self.assertEqual(self.far.outcome("POST", "/internal/faults", {"arm": ""})[0], 200)
-        self.assertIn("wrote to its disk", self.stop_and_delete(name))
+        self.assertIn("may have written to its disk", self.stop_and_delete(name))
         self.copy_with_uuid(name, {}, refresh=True)
         self.write(name, "later")
         self.assertIn("a file was written", self.stop_and_delete(name))
@@ -147,7 +147,7 @@ class RunningMoves(Pair):
         eventually(lambda: any("has changed since" in one["last_message"] for one in self.near.get("/1.0/warnings?recursion=1")), "the warning")
         self.near.lxc("rename", old, new)
         for name in (ephemeral, new):
-            self.assertIn("wrote to its disk", self.stop_and_delete(name))
+            self.assertIn("may have written to its disk", self.stop_and_delete(name))
             self.assertEqual(self.read(name, daemon=self.near).strip(), "late")
 
     def test_an_idle_source_with_the_socket_of_a_proxy_is_deleted(self):
