@@ -93,7 +93,7 @@ answers<operation_record> begin_volume_copy(const moves_ptr& me, const create_vo
     copy->run = [me, run = copy->run](job_context& job) -> outcome<void> {
       TRY(job.wait([&] { return me->copies < copies_max; }));
       ++me->copies;
-      auto done = run(job);
+      auto done = without_exceptions([&] { return run(job); });
       --me->copies;
       return done;
     };
