@@ -21,7 +21,7 @@ inline bool is_reported(table where) {
 /// Each member asks the leader for the events that it lacks, and the leader asks each member. So there is no mesh, and
 /// nothing depends on one message: who asks says how many events of each origin its log has (persist/origins.hpp).
 /// An event comes after what it tells of: it leaves when the member's states are reported, and it is taken when the
-/// tables have come as far as the sender's.
+/// tables have come as far as the sender's. If an answer skips events, all members are asked for a while.
 caf::behavior news(caf::event_based_actor* self, services& with);
 
 } // namespace troupe

@@ -7,6 +7,7 @@
 #include "persist/keys.hpp"
 #include "runtime/base/uuid.hpp"
 
+#include <algorithm>
 #include <caf/event_based_actor.hpp>
 
 namespace troupe {
@@ -17,6 +18,7 @@ struct news_tick {}; // INTERNAL
 constexpr std::chrono::seconds wish_period{3}; // a wish is repeated: it may have been lost
 constexpr size_t report_key_bytes = 511;       // the store's; a warning about a very long URL stays with its member
 constexpr size_t reports_at_once = 500;
+constexpr auto skipped_events_patience = 2 * wish_period;
 
 /// A member that has asked this one.
 struct news_reader {
@@ -27,7 +29,12 @@ struct news_reader {
 /// A member that this one asks.
 struct news_source {
   uint64_t after = 0;
-  bool taking = false; // its last answer is not in the log yet
+  bool taking = false;                                        // its last answer is not in the log yet
+  std::optional<cluster_view::clock::time_point> skips_since; // its answers skip events of other members
+
+  bool is_held_back() const {
+    return skips_since && cluster_view::clock::now() - *skips_since < skipped_events_patience;
+  }
 };
 
 struct news_data {
@@ -165,9 +172,21 @@ void take_link(const news_ptr& me, member_id to) {
   wish(me, to);
 }
 
+void take_standing(const news_ptr& me);
+
+// A member has only the events since it joined. Before those that it skips count as missed, all members are asked.
+bool waits_for_skipped_events(const news_ptr& me, member_id from, news_source& source, const news_message& what) {
+  if (!what.read([&](auto m) { return skips_relayed_events(me->with.db.read(), from, m.getNews()); })) return false;
+  if (!source.skips_since) source.skips_since = cluster_view::clock::now();
+  if (!source.is_held_back()) return false;
+  source.taking = false; // it is asked again at the next tick
+  take_standing(me);
+  return true;
+}
+
 void append_news(const news_ptr& me, member_id from, const std::shared_ptr<news_source>& source,
                  const news_message& what) {
-  if (me->now.self == 0) return;
+  if (me->now.self == 0 || waits_for_skipped_events(me, from, *source, what)) return;
   auto [change, up_to] = what.read([&](auto m) {
     return std::pair{take_news(me->with.db.read(), from, m.getNews()), m.getNews().getUpTo()};
   });
@@ -181,6 +200,7 @@ void append_news(const news_ptr& me, member_id from, const std::shared_ptr<news_
     if (!done && done.error().code == fault::precondition) wish(me, from);
     if (!done) return;
     source->after = up_to;
+    source->skips_since.reset();
     for (auto [origin, number] : counts) me->with.cluster->reach(origin, number);
     wish(me, from);
   });
@@ -198,8 +218,8 @@ void take_message(const news_ptr& me, const from_member& came) {
   });
 }
 
-bool is_source(const cluster_view::standing& now, member_id who) {
-  return who != now.self && (now.leads() ? now.votes.contains(who) : who == now.leader);
+bool is_source(const cluster_view::standing& now, member_id who, bool asks_all) {
+  return who != now.self && (asks_all || now.leads() ? now.votes.contains(who) : who == now.leader);
 }
 
 // Not at the founding, because the clusters of earlier releases need one too.
@@ -221,11 +241,13 @@ void take_standing(const news_ptr& me) {
       if (done) send(me->self, me->self, events_on_disk{seq});
     });
   }
-  std::erase_if(me->sources, [&](auto& one) { return !is_source(me->now, one.first); });
+  bool asks_all = std::ranges::any_of(me->sources, [](auto& one) { return one.second->is_held_back(); });
+  std::erase_if(me->sources, [&](auto& one) { return !is_source(me->now, one.first, asks_all); });
   if (me->now.self == 0) me->used.clear();
   if (me->now.self == 0) return me->readers.clear();
   for (auto [id, votes] : me->now.votes)
-    if (is_source(me->now, id) && me->sources.try_emplace(id, std::make_shared<news_source>()).second) wish(me, id);
+    if (is_source(me->now, id, asks_all) && me->sources.try_emplace(id, std::make_shared<news_source>()).second)
+      wish(me, id);
   if (!std::exchange(me->ticking, true)) send_later(me->self, wish_period, news_tick{});
   assign_cluster_id(me);
   report(me);

@@ -82,6 +82,16 @@ std::optional<news_message> read_news(const snapshot& records, const event_count
   });
 }
 
+bool skips_relayed_events(const snapshot& records, member_id sender, schema::NewsMessage::News::Reader news) {
+  std::set<member_id> seen{sender};
+  for (auto bytes : news.getEvents())
+    if (message<schema::Event>::from_bytes(to_string(bytes)).read([&](schema::Event::Reader e) {
+          return seen.insert(e.getOrigin()).second && e.getNumber() > counted_events(records, e.getOrigin()) + 1;
+        }))
+      return true;
+  return false;
+}
+
 batch take_news(const snapshot& records, member_id sender, schema::NewsMessage::News::Reader news) {
   batch out{{unchanged(records, table::meta, own_member_key)}};
   event_counts counts;

@@ -18,6 +18,9 @@ news_message wish_for_news(const snapshot& records, uint64_t after, uint64_t use
 /// the portion has none for it.
 std::optional<news_message> read_news(const snapshot& records, const event_counts& has, uint64_t& after, uint64_t end);
 
+/// Whether events would be missed of a member other than the sender.
+bool skips_relayed_events(const snapshot& records, member_id sender, schema::NewsMessage::News::Reader news);
+
 /// Appends the events, and keeps the operations. Where events are missing that no log has any more, an event says so.
 batch take_news(const snapshot& records, member_id sender, schema::NewsMessage::News::Reader news);
 

@@ -122,6 +122,23 @@ TEST_CASE("events that no log has any more are said to be missed") {
   CHECK(two.actions()[2] == std::vector<std::string>{"cluster-member-events-missed"});
 }
 
+TEST_CASE("an answer that skips events of a third member is told from one whose sender has lost its own") {
+  member_log origin{1}, newcomer{2}, absent{3};
+  for (auto action : {"a", "b", "c"}) origin.happen(action);
+  auto skips = [&](const member_log& sender) {
+    return sender.news_for(absent)->read(
+        [&](auto m) { return skips_relayed_events(absent.db->read(), own_member(sender.db->read()), m.getNews()); });
+  };
+  auto whole = *origin.news_for(absent);
+  REQUIRE(origin.db->sync());
+  REQUIRE(origin.db->trim_events(0, 1));
+  newcomer.commit(newcomer.taking(origin, *origin.news_for(newcomer)));
+  CHECK_FALSE(skips(origin));
+  CHECK(skips(newcomer));
+  absent.commit(absent.taking(origin, whole));
+  CHECK_FALSE(skips(newcomer));
+}
+
 TEST_CASE("an older copy of an operation does not replace its end, which another member has sent at the same time") {
   using state = schema::Operation::State;
   member_log one{1}, two{2}, leader{3};
