@@ -19,6 +19,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/storage/pools.hpp"
+#include "actors/storage/transfer_steps.hpp"
 #include "backends/storage/ids/disk_ids.hpp"
 #include "messages/far_time.hpp"
 #include "messages/try.hpp"
@@ -318,6 +319,10 @@ void halt(const instance_ptr& me, const step_act& step, step_promise promise) {
   if (step.arg("action") == "abandon") return abandon_migrated(me, promise);
   // It has ended since this was asked for, or the step is repeated after a crash.
   if (step.arg("action") == "stop" && is_down(*me)) return promise.deliver(step_done{result_with(me, "")});
+  // The thread that sends the instance may ask when its departure has failed, and then nobody would start it again.
+  if (step.arg("departs") == "true" &&
+      !me->with.db.read().get(table::counters, departure_mark(in_project(me->project, me->name))))
+    return promise.deliver(error{fault::cancelled, "The move of the instance has ended"});
   bool force = step.arg("force") == "true";
   if (me->now == instance_state::STARTING && force) {
     me->boot_abandoned = true;

@@ -110,7 +110,10 @@ struct served_request {
       auto spec = load<schema::InstanceSpec>(records, table::instances, key);
       if (!spec) return fail(fault::not_found, "Instance not found");
       expander expand{records};
-      auto state = spec->read([&](auto s) { return measure_state(with, expand, s, expand.members().status_of(s)); });
+      auto status = spec->read([&](auto s) { return expand.members().status_of(s); });
+      if (status.read([](auto s) { return s.getState(); }) == instance_state::STOPPING)
+        return fail(fault::busy, "The instance is stopping");
+      auto state = spec->read([&](auto s) { return measure_state(with, expand, s, status); });
       return member_reply::make(
           [&](auto reply) { reply.setIsRunning(state.read([](auto s) { return s.getPid() > 0; })); });
     });

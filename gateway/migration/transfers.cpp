@@ -77,6 +77,7 @@ outcome<void> halt_for_departure(services& with, const outgoing& what, int64_t t
   config_map args{{"project", what.project},
                   {"name", what.name},
                   {"action", "stop"},
+                  {"departs", "true"},
                   {"timeout", std::to_string(timeout)},
                   {"force", force ? "true" : "false"}};
   return run_one_step(with, {"instance.halt", args});
