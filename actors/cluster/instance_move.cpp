@@ -1,5 +1,6 @@
 #include "actors/cluster/instance_move.hpp"
 
+#include "actors/instances/host_power.hpp"
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/records/location.hpp"
@@ -266,7 +267,7 @@ move_record new_move(const snapshot& records, schema::InstanceSpec::Reader insta
     m.setTo(to);
     m.setPhase(move_phase::STOPPING);
     m.setLive(live && runs);
-    m.setStarts(runs && !live);
+    m.setStarts(runs ? !live : awaits_automatic_start(records, instance));
     m.setStopsLate(runs && can_stop_late(records, instance, to));
   });
 }

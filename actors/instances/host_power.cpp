@@ -4,6 +4,7 @@
 #include "actors/config/instance_nics.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/instances/instance_fence.hpp"
+#include "actors/instances/instance_status.hpp"
 #include "actors/instances/instance_waves.hpp"
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/commit.hpp"
@@ -90,7 +91,7 @@ struct host_power {
 
   /// `then` runs after the last attempt.
   void start(const std::string& key, const std::function<void()>& then, int attempt = 1) const {
-    if (status_of(key).read([](auto s) { return s.getMonitor() > 0; })) return then();
+    if (runs_now(with.db.read(), key)) return then(); // after a boot, the status may still be that of the last one
     auto ended = [host = *this, key, then, attempt](const outcome<void>& done) {
       auto last_boot = host.booted_at(key); // an attempt that was undone may have booted it
       if (done || runs_now(host.with.db.read(), key) || !host.is_still_due(key, last_boot)) return then();
@@ -229,6 +230,15 @@ bool has_available_pools(const services& with, const std::string& key) {
   return spec->read([&](schema::InstanceSpec::Reader s) {
     return with.pools->is_available(view(s.getPool())) && std::ranges::all_of(expand(records, s).devices, is_there);
   });
+}
+
+bool awaits_automatic_start(const snapshot& records, schema::InstanceSpec::Reader spec) {
+  auto key = in_project(view(spec.getProject()), view(spec.getName()));
+  if (has_gone_down(load<schema::InstanceStatus>(records, table::statuses, key).value_or(status_record{}))) return true;
+  auto marks = words_of(records.get(table::meta, unstarted_key).value_or(""));
+  if (std::ranges::count(marks, boot_mark(records, key, spec)) == 0) return false;
+  auto project_and_url = text(spec.getProject()) + "/1.0/instances/" + text(spec.getName());
+  return !has_open_warning(records, own_location(records), warnings::autostart_failed, project_and_url);
 }
 
 void start_with_host(caf::event_based_actor* self, services& with, std::set<std::string> cut_off) {
