@@ -127,25 +127,13 @@ message<schema::Event> cloud_event(header head, std::string_view action, const c
   return lifecycle_event(head, "cloud", "cloud", action, "/1.0/cloud", context);
 }
 
-outcome<void> commit_and_wait(const services& with, const change_plan& plan) {
-  constexpr int tries = 256; // fifty members report at once
-  outcome<void> done;
-  for (int attempt = 0; attempt < tries; ++attempt) {
-    auto change = TRY(plan(with.db.read()));
-    if (change.writes.empty()) return {};
-    done = read_answer<void>(ask_and_wait(with.system, with.find(role::store), propose{change}));
-    if (done || done.error().code != fault::precondition) break;
-  }
-  return done;
-}
-
 assignment* cloud_edit::find(member_id id) {
   auto at = std::ranges::find(members, id, &assignment::id);
   return at == members.end() ? nullptr : &*at;
 }
 
 outcome<void> edit_cloud(const services& with, const header& head, const std::function<void(cloud_edit&)>& edit) {
-  return commit_and_wait(with, [&](const snapshot& records) -> outcome<batch> {
+  return commit_planned_and_wait(with, [&](const snapshot& records) -> outcome<batch> {
     auto spec = find_spec(records);
     if (!spec) return fail(fault::not_found, "There is no cloud; create one with \"troupe cloud init\"");
     auto before = all_assignments(records);
@@ -165,6 +153,7 @@ outcome<void> edit_cloud(const services& with, const header& head, const std::fu
       ++one.revision;
       out.writes.push_back(put_record(one));
     }
+    if (out.writes.empty()) return batch{};
     for (auto& [action, context] : after.events) out.events.push_back(cloud_event(head, action, context));
     return out;
   });

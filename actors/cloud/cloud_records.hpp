@@ -57,9 +57,6 @@ nlohmann::json json_of(const change_request& request);
 
 message<schema::Event> cloud_event(header head, std::string_view action, const config_map& context = {});
 
-/// Commits what `plan` makes of the records, and plans again after a conflict. An empty batch is not committed. Blocks.
-outcome<void> commit_and_wait(const services& with, const change_plan& plan);
-
 /// The spec and the assignments while they are changed.
 struct cloud_edit {
   const snapshot& records;

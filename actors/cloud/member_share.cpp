@@ -231,7 +231,7 @@ private:
   }
 
   outcome<void> report() {
-    return commit_and_wait(host_.with, [&](const snapshot& records) -> outcome<batch> {
+    return commit_planned_and_wait(host_.with, [&](const snapshot& records) -> outcome<batch> {
       auto member = find_assignment(records, own_.id);
       if (!member) return batch{};
       auto stored = status_of(records, own_.id);

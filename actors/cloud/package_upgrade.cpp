@@ -37,7 +37,7 @@ outcome<void> install_upgrades(cloud_host& host) {
   auto own = find_assignment(host.with.db.read(), own_member(host.with.db.read()));
   if (host.is_stopping || !own || own->installs == status_of(host.with.db.read(), own->id).installs) return {};
   auto problem = TRY(run_upgrade(host));
-  return commit_and_wait(host.with, [&](const snapshot& records) -> outcome<batch> {
+  return commit_planned_and_wait(host.with, [&](const snapshot& records) -> outcome<batch> {
     auto status = status_of(records, own->id);
     status.installs = own->installs;
     status.install_problem = problem;

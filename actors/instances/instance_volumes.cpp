@@ -1,9 +1,11 @@
 #include "actors/instances/instance_volumes.hpp"
 
 #include "actors/config/device_options.hpp"
+#include "actors/instances/host_power.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/pool_drivers.hpp"
+#include "actors/messaging/readiness.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/operations/pins.hpp"
 #include "actors/records/leases.hpp"
@@ -114,9 +116,11 @@ void keep_reacquired(const instance_ptr& me, const reacquired& result) {
     if (auto* volume = result.volumes.find(device))
       me->volumes.disks.emplace(instance_volumes::key_of(device), *volume);
   if (!result.awaits_pool) return;
-  send_later(me->self, pool_pause, resume{[me, life = me->life] {
-               if (life == me->life) borrow_again(me);
-             }});
+  auto is_due = [me, life = me->life] { return life != me->life || has_available_pools(me->with, me->id()); };
+  auto again = [me, life = me->life] {
+    if (life == me->life) borrow_again(me);
+  };
+  send_later(me->self, pool_pause, resume{[=] { when_ready(me->self, me->with, is_due, again); }});
 }
 
 } // namespace

@@ -135,13 +135,12 @@ saga saga_of_backup(const job_run& run, const backup_source& source) {
 
 // An instance that is starting or stopping cannot be copied, but soon can.
 outcome<backup_source> await_source(const job_run& run, const std::string& key, bool is_instance) {
-  constexpr int attempts = 60;
-  for (int attempt = 1;; ++attempt) {
-    auto source = (is_instance ? source_of_instance : source_of_volume)(run.with.db.read(), key);
-    if (source || source.error().code != fault::wrong_state || attempt == attempts ||
-        !run.context.delay(std::chrono::seconds{1}))
-      return source;
-  }
+  outcome<backup_source> source;
+  TRY(run.context.await_records(std::chrono::minutes{1}, [&] {
+    source = (is_instance ? source_of_instance : source_of_volume)(run.with.db.read(), key);
+    return source || source.error().code != fault::wrong_state;
+  }));
+  return source;
 }
 
 outcome<void> back_up_one(job_run& run, const std::string& key, bool is_instance) {

@@ -15,40 +15,28 @@ namespace troupe {
 namespace {
 
 constexpr const char* creation_claim_key = "backup repository creation";
-constexpr int64_t creation_claim_seconds = 200; // longer than the time limits of a creation
-constexpr std::chrono::milliseconds creation_retry_pause{250};
-constexpr int directory_lock_attempts = 240;
+constexpr std::chrono::seconds creation_claim_time{200}; // longer than the time limits of a creation
+constexpr std::chrono::seconds directory_lock_patience{60};
 
-outcome<void> wait_before_retry(const job_run& run) { return run.context.delay(creation_retry_pause); }
-
-outcome<unique_fd> lock_for_creation(const job_run& run, const std::string& path, int flags, int attempts) {
-  auto try_once = [&]() -> outcome<unique_fd> {
-    auto file = TRY(open_path(path, flags));
-    if (flock(file.get(), LOCK_EX | LOCK_NB) == 0) return file;
-    if (errno == EWOULDBLOCK) return fail(fault::busy, "Another server is creating the repository");
-    log().warn("Cannot lock {}, so no other server may create the repository now", path);
-    return file;
-  };
-  for (;;) {
-    auto locked = run.context.blocking(try_once);
-    if (locked || locked.error().code != fault::busy || --attempts == 0) return locked;
-    TRY(wait_before_retry(run));
-  }
+/// Leaves `lock` open, and locked if the file system can.
+outcome<void> lock_file(const std::string& path, unique_fd& lock) {
+  lock = TRY(open_path(path, O_RDWR | O_CREAT | O_NOFOLLOW));
+  if (flock(lock.get(), LOCK_EX | LOCK_NB) == 0) return {};
+  if (errno == EWOULDBLOCK) return fail(fault::busy, "Another server is creating the repository");
+  log().warn("Cannot lock {}, so no other server may create the repository now", path);
+  return {};
 }
 
-// A claim expires, because its member may have died.
+// A claim expires, because its member may have died. That member's clock may have been ahead.
 outcome<void> claim_creation(const job_run& run) {
-  auto claim = [](const snapshot& records) -> outcome<batch> {
-    auto since = parse_number<int64_t>(records.get(table::counters, creation_claim_key).value_or("")).value_or(0);
-    if (is_clustered(records) && now_seconds() - since < creation_claim_seconds)
-      return fail(fault::busy, "Another member is creating a repository");
-    return batch{{unchanged(records, table::counters, creation_claim_key)},
-                 {{table::counters, creation_claim_key, std::to_string(now_seconds())}}};
-  };
   for (;;) {
-    auto claimed = run.context.commit_planned(claim);
-    if (claimed || claimed.error().code != fault::busy) return claimed;
-    TRY(wait_before_retry(run));
+    auto seen = unchanged(run.with.db.read(), table::counters, creation_claim_key);
+    std::chrono::seconds age{now_seconds() - parse_number<int64_t>(seen.value.value_or("")).value_or(0)};
+    auto is_free = [&] { return unchanged(run.with.db.read(), seen.where, seen.key).value != seen.value; };
+    if (is_clustered(run.with.db.read()) && age < creation_claim_time)
+      TRY(run.context.await_records(std::min(creation_claim_time - age, creation_claim_time), is_free));
+    auto claimed = run.context.commit({{seen}, {{seen.where, seen.key, std::to_string(now_seconds())}}});
+    if (claimed || claimed.error().code != fault::precondition) return claimed;
   }
 }
 
@@ -83,7 +71,9 @@ outcome<void> create_in_directory(const job_run& run, const std::string& directo
     return problem ? fail_errno(problem.value(), "Cannot create " + directory) : outcome<void>{};
   }));
   auto path = directory + "/creation.lock";
-  auto lock = TRY(lock_for_creation(run, path, O_RDWR | O_CREAT | O_NOFOLLOW, directory_lock_attempts));
+  unique_fd lock;
+  TRY(run.context.retry(directory_lock_patience,
+                        [&] { return run.context.blocking([&] { return lock_file(path, lock); }); }));
   return run.context.blocking([&]() -> outcome<void> {
     bool exists = access((directory + "/config").c_str(), F_OK) == 0;
     TRY((exists ? open_repository : create_repository)(repository_of(run), run.context.stop));
@@ -110,8 +100,9 @@ outcome<void> remember_repository(const job_run& run) {
 outcome<void> prepare_repository(job_run& run) {
   auto member = own_member(run.with.db.read());
   if (has_used_repository(run.with.db.read(), run.job, member)) return in_repository(run, open_repository);
-  mkdir(backup_cache_of(run.with).c_str(), 0700);
-  auto lock = TRY(lock_for_creation(run, backup_cache_of(run.with), O_RDONLY, INT_MAX));
+  awaited<step_turns::turn> later;
+  auto turn = run.with.turns->take(creation_claim_key, later); // among the jobs of this server
+  if (!turn) TRY(run.context.wait([&] { return later.is_ready(); }));
   TRY(claim_creation(run));
   auto done =
       open_or_create_repository(run).and_then([&] { return in_repository(run, check_repository_keys); }).and_then([&] {

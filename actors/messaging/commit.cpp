@@ -1,4 +1,5 @@
 #include "actors/messaging/commit.hpp"
+#include "messages/try.hpp"
 
 namespace troupe {
 namespace {
@@ -80,6 +81,20 @@ void commit_planned(caf::event_based_actor* self, const services& with, change_p
            if (done || done.error().code != fault::precondition || tries <= 1) return then(done);
            commit_planned(self, with, plan, then, tries - 1);
          });
+}
+
+outcome<void> commit_and_wait(const services& with, const batch& what) {
+  return read_answer<void>(ask_and_wait(with.system, with.find(role::store), propose{what}));
+}
+
+outcome<void> commit_planned_and_wait(const services& with, const change_plan& plan) {
+  constexpr int tries = 256; // fifty members report at once
+  for (int attempt = 1;; ++attempt) {
+    auto change = TRY(plan(with.db.read()));
+    if (change.writes.empty() && change.events.empty()) return {};
+    auto done = commit_and_wait(with, change);
+    if (done || done.error().code != fault::precondition || attempt == tries) return done;
+  }
 }
 
 } // namespace troupe

@@ -41,4 +41,8 @@ using change_plan = std::function<outcome<batch>(const snapshot&)>;
 void commit_planned(caf::event_based_actor* self, const services& with, change_plan plan,
                     std::function<void(outcome<void>)> then, unsigned tries = 64);
 
+/// The same two for code that may wait: a fiber or a blocking thread.
+outcome<void> commit_and_wait(const services& with, const batch& what);
+outcome<void> commit_planned_and_wait(const services& with, const change_plan& plan);
+
 } // namespace troupe

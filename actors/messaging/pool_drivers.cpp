@@ -10,15 +10,22 @@ std::shared_ptr<storage_driver> pool_drivers::find(std::string_view pool) const 
   return at == all_.end() ? nullptr : at->second;
 }
 
+std::shared_ptr<storage_driver> pool_drivers::find_opened(std::string_view pool) const {
+  std::lock_guard held{mutex_};
+  auto at = all_.find(pool);
+  return at == all_.end() || !available_.contains(pool) ? nullptr : at->second;
+}
+
 void pool_drivers::enter(const std::string& pool, std::shared_ptr<storage_driver> driver) {
   std::lock_guard held{mutex_};
+  if (all_[pool] != driver) available_.erase(pool);
   all_[pool] = std::move(driver);
 }
 
 void pool_drivers::forget(const std::string& pool) {
   std::shared_ptr<storage_driver> last; // it may have something to do at its end
   std::lock_guard held{mutex_};
-  unavailable_.erase(pool);
+  available_.erase(pool);
   if (auto at = all_.find(pool); at != all_.end()) {
     last = std::move(at->second);
     all_.erase(at);
@@ -42,15 +49,13 @@ void pool_drivers::finish() {
 
 bool pool_drivers::is_available(std::string_view pool) const {
   std::lock_guard held{mutex_};
-  return !unavailable_.contains(pool);
+  auto at = available_.find(pool);
+  return at == available_.end() || at->second;
 }
 
 void pool_drivers::set_available(const std::string& pool, bool available) {
   std::lock_guard held{mutex_};
-  if (available)
-    unavailable_.erase(pool);
-  else
-    unavailable_.insert(pool);
+  available_[pool] = available;
 }
 
 } // namespace troupe

@@ -3,7 +3,6 @@
 #include <map>
 #include <memory>
 #include <mutex>
-#include <set>
 #include <string>
 #include <string_view>
 
@@ -18,6 +17,8 @@ class pool_drivers {
 public:
   /// nullptr: there is no such pool.
   std::shared_ptr<storage_driver> find(std::string_view pool) const;
+  /// nullptr also until the first attempt to open the pool has ended.
+  std::shared_ptr<storage_driver> find_opened(std::string_view pool) const;
   void enter(const std::string& pool, std::shared_ptr<storage_driver> driver);
   void forget(const std::string& pool);
 
@@ -33,7 +34,7 @@ private:
   mutable std::mutex mutex_;
   std::map<std::string, std::shared_ptr<storage_driver>, std::less<>> all_;
   std::map<std::string, std::shared_ptr<blocking_pool>> threads_; // kept for good: idle threads end by themselves
-  std::set<std::string, std::less<>> unavailable_;
+  std::map<std::string, bool, std::less<>> available_;            // of the pools that were checked
 };
 
 } // namespace troupe

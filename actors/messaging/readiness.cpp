@@ -1,6 +1,6 @@
 #include "actors/messaging/readiness.hpp"
 
-#include "runtime/awaited.hpp"
+#include "runtime/fiber.hpp"
 
 #include <utility>
 
@@ -8,19 +8,19 @@ namespace troupe {
 
 std::shared_ptr<readiness> make_readiness() { return std::make_shared<readiness>(); }
 
-uint64_t readiness::version() const {
+uint64_t change_signal::version() const {
   std::lock_guard held{lock_};
   return version_;
 }
 
-void readiness::after_change(uint64_t seen, std::function<void()> then) {
+void change_signal::after_change(uint64_t seen, std::function<void()> then) {
   std::unique_lock held{lock_};
   if (seen == version_) return waiting_.push_back(std::move(then));
   held.unlock();
   then();
 }
 
-void readiness::note_change() {
+void change_signal::note_change() {
   std::unique_lock held{lock_};
   ++version_;
   auto due = std::exchange(waiting_, {});
@@ -36,12 +36,17 @@ void when_ready(caf::event_based_actor* self, const services& with, const std::f
   with.ready->after_change(seen, [back = handle_of(self), again] { post(back, again); });
 }
 
-void wait_until_ready(const services& with, const std::function<bool()>& is_ready) {
-  for (auto seen = with.ready->version(); !is_ready(); seen = with.ready->version()) {
-    auto changed = std::make_shared<completion>();
-    with.ready->after_change(seen, [changed] { changed->complete(); });
-    changed->wait();
-  }
+bool change_signal::wait_until(const std::function<bool()>& is_ready, std::optional<std::chrono::nanoseconds> timeout) {
+  auto is_late = timeout ? fiber::current()->alarm(*timeout) : std::make_shared<const bool>();
+  std::optional<uint64_t> awaited;
+  bool holds = false;
+  fiber::current()->wait_until([&] {
+    auto seen = version();
+    holds = is_ready();
+    if (!holds && std::exchange(awaited, seen) != seen) after_change(seen, fiber::current()->waker());
+    return holds || *is_late;
+  });
+  return holds;
 }
 
 } // namespace troupe

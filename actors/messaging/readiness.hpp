@@ -6,14 +6,15 @@
 
 namespace troupe {
 
-/// Reports changes of what this server is ready for: its standing in the cluster, its lease, the availability of its
-/// pools, and its top-level actors. Work waits for these here, instead of polling. Thread-safe.
-class readiness {
+/// Counts changes, so that work can wait for the next one instead of polling. Thread-safe.
+class change_signal {
 public:
   uint64_t version() const;
   /// Runs `then` once, as soon as the version is not `seen`. It must not block.
   void after_change(uint64_t seen, std::function<void()> then);
   void note_change();
+  /// For a fiber. `is_ready` is checked now and after each change. False: the time is over.
+  bool wait_until(const std::function<bool()>& is_ready, std::optional<std::chrono::nanoseconds> timeout = {});
 
 private:
   mutable std::mutex lock_;
@@ -21,10 +22,15 @@ private:
   std::vector<std::function<void()>> waiting_;
 };
 
+/// Reports changes of what this server is ready for: its standing in the cluster, its lease, the availability of its
+/// pools, and its top-level actors.
+class readiness : public change_signal {
+public:
+  change_signal commits; // apart, because they are frequent
+};
+
 /// Runs `then` in the actor as soon as `is_ready`, which is checked now and after each change of readiness.
 void when_ready(caf::event_based_actor* self, const services& with, const std::function<bool()>& is_ready,
                 const std::function<void()>& then);
-/// The same for a fiber.
-void wait_until_ready(const services& with, const std::function<bool()>& is_ready);
 
 } // namespace troupe

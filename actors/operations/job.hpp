@@ -45,6 +45,7 @@ public:
   const std::string& id() const { return head->parent; }
   const operation_record& operation() const { return operation_; }
   snapshot records() const { return with.db.read(); }
+  caf::event_based_actor* actor() const { return fibers_.self; }
   member_id self() const { return own_member(records()); }
   std::shared_ptr<const header> head_in(const std::string& project) const;
   /// For a request with the permissions of that caller.
@@ -84,6 +85,8 @@ public:
   outcome<void> until(std::chrono::seconds patience, const check& attempt);
   /// The same at growing intervals, for outside programs that report no changes.
   outcome<void> retry(std::chrono::seconds patience, const check& attempt);
+  /// `is_ready` is checked after each commit. It also succeeds when the time is over.
+  outcome<void> await_records(std::chrono::seconds patience, const std::function<bool()>& is_ready);
 
   // ---- progress
 

@@ -48,15 +48,11 @@ outcome<void> job_context::commit(batch change) {
 }
 
 outcome<void> job_context::commit_planned(const change_plan& plan) {
-  constexpr int tries = 256;
-  outcome<void> done;
-  for (int attempt = 0; attempt < tries; ++attempt) {
-    auto change = TRY(plan(records()));
-    if (change.writes.empty() && change.events.empty()) return {};
-    done = commit(std::move(change));
-    if (done || done.error().code != fault::precondition) break;
-  }
-  return done;
+  return commit_planned_and_wait(with, [&](const snapshot& now) -> outcome<batch> {
+    auto change = TRY(plan(now));
+    mark_cause(change, operation_);
+    return change;
+  });
 }
 
 outcome<void> job_context::run(role whom, question<operation_record> request, on_cancel policy) {
@@ -68,7 +64,7 @@ outcome<void> job_context::run(role whom, question<operation_record> request, on
 outcome<void> job_context::await(const std::string& operation, on_cancel policy) {
   show("", ""); // an event, so that clients see the new child
   for (caf::actor operations;;) {
-    wait_until_ready(with, [&, failed = operations] {
+    with.ready->wait_until([&, failed = operations] {
       operations = with.find(role::operations);
       return operations && operations != failed;
     });
@@ -134,6 +130,11 @@ outcome<void> job_context::until(std::chrono::seconds patience, const check& att
 
 outcome<void> job_context::retry(std::chrono::seconds patience, const check& attempt) {
   return repeat(patience, std::chrono::milliseconds{250}, attempt);
+}
+
+outcome<void> job_context::await_records(std::chrono::seconds patience, const std::function<bool()>& is_ready) {
+  with.ready->commits.wait_until([&] { return is_cancelled() || is_ready(); }, patience);
+  return is_cancelled() ? job_cancelled() : outcome<void>{};
 }
 
 std::vector<operation_record> children_of_job(const job_context& job) {

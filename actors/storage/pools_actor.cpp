@@ -276,6 +276,7 @@ driver_ptr make_driver(const services& with, const std::string& pool, const std:
 }
 
 outcome<driver_ptr> await_driver(const services& with, std::string_view pool) {
+  if (auto driver = with.pools->find_opened(pool)) return driver;
   // The answer is not needed: the driver outlives a pool's actor that has failed.
   ask_and_wait(with.system, with.find(role::pools), borrow_driver{std::string{pool}});
   return driver_of_pool(with, pool);

@@ -176,6 +176,7 @@ void note_writes(caf::event_based_actor* self, store_state& state, const std::ve
     if (state.member) note_for_cluster(state, each, elsewhere);
   }
   if (first && !noted.empty()) send_later(self, labels_wait, tell_labels{});
+  state.with.ready->commits.note_change();
 }
 
 void tell_ovn(caf::event_based_actor* self, store_state& state) {

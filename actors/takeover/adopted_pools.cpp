@@ -1,3 +1,4 @@
+#include "actors/messaging/commit.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/location.hpp"

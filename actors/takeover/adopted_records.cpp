@@ -2,6 +2,7 @@
 #include "actors/archives/recovery.hpp"
 #include "actors/images/images.hpp"
 #include "actors/instances/recorded_idmap.hpp"
+#include "actors/messaging/commit.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/takeover/inventory.hpp"

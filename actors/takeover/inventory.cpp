@@ -68,10 +68,6 @@ outcome<void> add_custom(std::vector<foreign_volume>& out, const json& pool, jso
 
 } // namespace
 
-outcome<void> commit_and_wait(const services& with, const batch& change) {
-  return read_answer<void>(ask_and_wait(with.system, with.find(role::store), propose{change}));
-}
-
 outcome<std::vector<foreign_volume>> assign_volumes(json& inventory, const json& pool) {
   std::vector<foreign_volume> out;
   for (auto& image : pool.at("images")) {

@@ -24,9 +24,6 @@ inline pool_place place_of_pool(const services& with, const std::string& name) {
   return {name, with.dir.storage_pools + '/' + name, with.dir.disks};
 }
 
-/// Blocks until the change is on disk.
-outcome<void> commit_and_wait(const services& with, const batch& change);
-
 /// Lists the volumes of a pool's images, custom volumes and instances. Each entry and each of its snapshots gets the
 /// field "stored": its `foreign_volume`.
 outcome<std::vector<foreign_volume>> assign_volumes(nlohmann::json& inventory, const nlohmann::json& pool);

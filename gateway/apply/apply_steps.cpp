@@ -1,5 +1,6 @@
 #include "gateway/apply/apply_steps.hpp"
 
+#include "actors/messaging/readiness.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/records/members.hpp"
 #include "gateway/apply/applied_record.hpp"
@@ -20,7 +21,8 @@ namespace {
 
 constexpr warning_kind partial_rollback{"Apply was not rolled back completely", schema::Warning::Severity::MODERATE};
 constexpr int update_attempts = 5;
-constexpr int late_event_seconds = 60; // until the event of another cluster member is in this one's log
+constexpr std::chrono::milliseconds actor_restart_pause{500};
+constexpr std::chrono::minutes late_event_patience{1}; // until the event of another cluster member is in this one's log
 
 // The operation's own journal is public, so the values that a step needs for its undo are stored beside it.
 struct step_journal {
@@ -100,10 +102,7 @@ public:
   }
 
 private:
-  outcome<void> commit_write(write one) const {
-    return read_answer<void>(
-        ask_and_wait(session_.with.system, session_.with.find(role::store), propose{{{}, {std::move(one)}}}));
-  }
+  outcome<void> commit_write(write one) const { return commit_and_wait(session_.with, {{}, {std::move(one)}}); }
   outcome<void> store_journal() const {
     return commit_write({table::meta, key_, dump_json(nlohmann::json(*journal_))});
   }
@@ -176,15 +175,17 @@ private:
   }
 
   // A request can fail after its commit, and succeed without creating anything. Only its own event proves a change.
-  outcome<std::optional<message<schema::Event>>> own_event() const {
+  std::optional<message<schema::Event>> own_event() const {
     const auto& change = journal_->changes.front();
     bool may_be_late = change.action == "create" && journal_->result == "done" && is_clustered(session_.with.db.read());
-    for (int attempt = 1;; ++attempt) {
-      auto event = event_of_request(session_.with.db, journal_->since, session_.head.parent,
-                                    journal_->request.idempotency_key, change);
-      if (event || !may_be_late || attempt == late_event_seconds) return event;
-      pause_for(std::chrono::seconds{1});
-    }
+    std::optional<message<schema::Event>> event;
+    auto has_come = [&] {
+      event = event_of_request(session_.with.db, journal_->since, session_.head.parent,
+                               journal_->request.idempotency_key, change);
+      return event || !may_be_late;
+    };
+    session_.with.ready->commits.wait_until(has_come, late_event_patience);
+    return event;
   }
 
   outcome<void> leave_in_place(const resource_ref& of, const std::string& why) const {
@@ -198,7 +199,7 @@ private:
       if (journal_->result.empty()) return repeated;
       TRY(store_journal());
     }
-    auto event = TRY(own_event());
+    auto event = own_event();
     if (!event && journal_->result != "done") return {};
     auto session = session_.with_all_permissions();
     const auto& change = journal_->changes.front();

@@ -70,7 +70,7 @@ outcome<void> run_one_step(services& with, const saga_step& step) {
   auto more =
       decode(TRY(read_answer<step_done>(ask_and_wait(with.system, with.find(role::instances), act)))->getMore());
   if (more.writes.empty() && more.events.empty()) return {};
-  return read_answer<void>(ask_and_wait(with.system, with.find(role::store), propose{more}));
+  return commit_and_wait(with, more);
 }
 
 outcome<void> halt_for_departure(services& with, const outgoing& what, int64_t timeout, bool force) {
