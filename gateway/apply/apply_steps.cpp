@@ -38,6 +38,9 @@ NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(step_journal, caller, changes, r
 
 bool has_unknown_outcome(const error& why) { return why.code == fault::unavailable || why.code == fault::cancelled; }
 
+// An actor that has failed may have passed the request on.
+bool may_have_lost_reply(const error& why) { return why.code == fault::busy || why.code == fault::backend_failed; }
+
 // A disk cannot shrink, and a running VM cannot give up CPUs or memory.
 bool may_only_grow(const field_change& one) { return has_word("size limits.cpu limits.memory", one.path.back()); }
 
@@ -169,6 +172,10 @@ private:
   // makes the change, so either way the outcome is known afterwards.
   outcome<void> send_request() {
     auto done = session_.call(journal_->request);
+    if (!done && may_have_lost_reply(done.error()) && !journal_->request.idempotency_key.empty()) {
+      pause_for(actor_restart_pause);
+      done = session_.call(journal_->request);
+    }
     if (!done && has_unknown_outcome(done.error())) return tl::unexpected{done.error()};
     journal_->result = done ? "done" : "failed";
     return done.map([](auto&&) {});

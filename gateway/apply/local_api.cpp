@@ -28,8 +28,7 @@ outcome<std::string> whole_body(const services& with, const http_response& respo
 
 // Some codes tell the callers that the request itself had no answer or no effect, so an operation does not pass them
 // on.
-fault fault_of_operation(const nlohmann::json& ended) {
-  auto name = ended.value("/failure/code"_json_pointer, "");
+fault fault_of_operation(std::string_view name) {
   if (name == "unavailable") return fault::busy;
   return has_word("cancelled not_found precondition", name) ? fault::wrong_state
                                                             : fault_named(name, fault::wrong_state);
@@ -37,6 +36,8 @@ fault fault_of_operation(const nlohmann::json& ended) {
 
 error error_of_response(const http_response& response, const std::string& message) {
   auto status = response.status;
+  if (status == to_http(fault::unavailable) && !find_header(response.headers, "X-Troupe-Operation").empty())
+    return {fault_of_operation("unavailable"), message};
   if (status == to_http(fault::busy))
     return {fault_named(find_header(response.headers, "X-Troupe-Error"), fault::busy), message};
   for (auto one :
@@ -87,9 +88,12 @@ outcome<local_reply> local_api::call(const header& head, const local_request& re
     return local_reply{std::move(reply["metadata"]), std::string{find_header(response.headers, "ETag")}};
   auto query = request.target.substr(std::min(request.target.find("?project="), request.target.size()));
   header waiter; // the caller may have lost the permission to see it
-  auto ended = TRY(call(waiter, {"GET", reply.value("operation", "") + "/wait" + query.substr(0, query.find('&'))}));
-  if (ended.metadata.value("status_code", 0) == 200) return ended;
-  return fail(fault_of_operation(ended.metadata), ended.metadata.value("err", "The operation has failed"));
+  auto ended = call(waiter, {"GET", reply.value("operation", "") + "/wait" + query.substr(0, query.find('&'))});
+  if (!ended) return fail(fault::unavailable, ended.error().message); // the operation goes on
+  auto& shown = ended->metadata;
+  if (shown.value("status_code", 0) == 200) return ended;
+  return fail(fault_of_operation(shown.value("/failure/code"_json_pointer, "")),
+              shown.value("err", "The operation has failed"));
 }
 
 } // namespace troupe

@@ -150,12 +150,6 @@ struct websocket_opening final : http_exchange::listener {
 
 } // namespace
 
-std::string_view find_header(const header_list& headers, std::string_view name) {
-  for (auto& [each, value] : headers)
-    if (same_text(each, name)) return value;
-  return {};
-}
-
 std::weak_ptr<http_exchange> http_exchange::start(std::unique_ptr<http_stream> stream, outgoing_request request,
                                                   std::shared_ptr<listener> hears) {
   auto made = std::make_shared<running_exchange>(std::move(stream), std::move(hears));

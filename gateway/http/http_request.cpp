@@ -1,4 +1,5 @@
 #include "gateway/http/client_headers.hpp"
+#include "gateway/http/http_exchange.hpp"
 #include "gateway/http/http_parser.hpp"
 #include "messages/percent.hpp"
 #include "runtime/base/text.hpp"
@@ -70,6 +71,12 @@ bool split_target(http_request& request) {
     if (end == rest.size()) return true;
     rest.remove_prefix(end + 1);
   }
+}
+
+std::string_view find_header(const header_list& headers, std::string_view name) {
+  for (auto& [each, value] : headers)
+    if (same_text(each, name)) return value;
+  return {};
 }
 
 std::string_view http_request::header(std::string_view name) const {

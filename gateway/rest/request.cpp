@@ -123,12 +123,11 @@ void reply_at_end(const rest_request& to, const outcome<operation_record>& recor
       [to, location, created](const outcome<operation_record>& ended) {
         if (!ended) return reply_error(to, ended.error());
         ended->read([&](schema::Operation::Reader op) {
-          if (op.getState() != schema::Operation::State::SUCCEEDED)
-            to.answer.send(error_response({static_cast<fault>(op.getError().getCode()), text(op.getErr())}));
-          else if (location.empty())
-            reply_sync(to, "{}");
-          else
-            reply_created(to, location, created ? created() : "{}");
+          if (op.getState() == schema::Operation::State::SUCCEEDED)
+            return location.empty() ? reply_sync(to, "{}") : reply_created(to, location, created ? created() : "{}");
+          auto response = error_response({static_cast<fault>(op.getError().getCode()), text(op.getErr())});
+          response.headers.emplace_back("X-Troupe-Operation", text(op.getId()));
+          to.answer.send(std::move(response));
         });
       },
       await_operation{id_of(*record)});
