@@ -84,7 +84,7 @@ struct equipment {
         migrations{with}, tree{with,
                                {[this, &with](auto* self) { return doors(self, with, listeners, guests, migrations); },
                                 [this, &with](auto* self) { return acme_actor(self, with, listeners); },
-                                std::bind_front(found_cluster, std::ref(with), std::ref(listeners))}} {}
+                                std::bind_front(found_cluster, std::ref(listeners))}} {}
   tls_listeners listeners;
   guest_door guests;
   syscall_door syscalls;

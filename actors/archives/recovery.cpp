@@ -3,6 +3,7 @@
 #include "actors/archives/lost_things.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/networks/networks.hpp"
+#include "actors/operations/actor_fibers.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/expander.hpp"
@@ -16,6 +17,7 @@
 #include "backends/storage/mounts.hpp"
 #include "backends/storage/pool_layout.hpp"
 #include "backends/storage/volume_labels.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -325,11 +327,10 @@ outcome<recovery_plan> plan_alone(const services& with, const wanted_pools& pool
 }
 
 // A pool that one only looks at, another may take into use.
-outcome<std::unique_lock<std::mutex>> one_at_a_time() {
-  static std::mutex recovering;
-  std::unique_lock alone{recovering, std::try_to_lock};
-  if (!alone) return fail(fault::busy, "Another recovery is in progress");
-  return alone;
+outcome<std::shared_ptr<void>> one_at_a_time() {
+  static std::atomic<bool> is_recovering;
+  if (is_recovering.exchange(true)) return fail(fault::busy, "Another recovery is in progress");
+  return std::shared_ptr<void>{nullptr, [](void*) { is_recovering = false; }};
 }
 
 } // namespace
@@ -362,9 +363,8 @@ outcome<recovery_plan> plan_recovery(const services& with, const wanted_pools& p
 
 outcome<void> recover_all(const services& with, const wanted_pools& pools, const std::shared_ptr<const header>& by) {
   auto head = in_project_of(by, "default");
-  auto alone = one_at_a_time();
-  if (!alone) return tl::unexpected{alone.error()};
-  auto plan = plan_alone(with, pools);
+  auto alone = TRY(one_at_a_time());
+  auto plan = run_blocking(*with.long_work, [&] { return plan_alone(with, pools); });
   if (!plan) return tl::unexpected{plan.error()};
   if (!plan->missing.empty()) return fail(fault::wrong_state, "Create these first: " + joined(plan->missing, "; "));
   std::vector<std::string> failed;
@@ -374,15 +374,18 @@ outcome<void> recover_all(const services& with, const wanted_pools& pools, const
   for (auto& pool : plan->pools)
     note("Storage pool \"" + name_of(pool) + '"',
          run_operation_and_wait(with, role::pools, recover_pool{{pool, head}}));
-  auto found = find_in_recorded(with, recorded_pools(with));
+  auto found = TRY(run_blocking(
+      *with.long_work, [&]() -> outcome<found_things> { return find_in_recorded(with, recorded_pools(with)); }));
   auto all = needs_of(with.db.read(), found.lost);
   for (auto& [name, project] : all.projects)
     note("Project \"" + name + '"', recover_resource(with, head, "project", project));
   for (auto& [name, network] : all.networks)
     note("Network \"" + name + '"', recover_resource(with, head, "network", network));
-  for (auto& [key, profile] : all.profiles)
-    note(title_of(key), recover_resource(with, in_project_of(head, key.substr(0, key.find('/'))), "profile", profile,
-                                         with.db.read().get(table::profiles, key).has_value()));
+  for (auto& [key, profile] : all.profiles) {
+    bool exists = with.db.read().get(table::profiles, key).has_value();
+    auto in_its_project = in_project_of(head, key.substr(0, key.find('/')));
+    note(title_of(key), recover_resource(with, in_its_project, "profile", profile, exists));
+  }
   for (auto& each : found.lost) note(each.title(), recover_thing(with, head, each));
   if (failed.empty()) return {};
   return fail(fault::wrong_state, "Not recovered: " + joined(failed, "; "));

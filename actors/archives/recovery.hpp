@@ -23,10 +23,10 @@ struct recovery_plan {
   std::vector<std::string> left;     // what stays as it is, and why
 };
 
-/// Both block for long, and need no actor's thread. `plan_recovery` changes no record.
+/// Changes no record. It blocks for long.
 outcome<recovery_plan> plan_recovery(const services& with, const wanted_pools& pools);
 /// Each thing comes back by an operation of its own. wrong_state: something is missing, or some could not come back;
-/// the message names them, and all others are there.
+/// the message names them, and all others are there. For a fiber.
 outcome<void> recover_all(const services& with, const wanted_pools& pools, const std::shared_ptr<const header>& head);
 
 struct lost_thing;

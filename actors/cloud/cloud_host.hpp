@@ -1,7 +1,7 @@
 #pragma once
 
 #include "actors/cloud/service_set.hpp"
-#include "actors/messaging/member_calls.hpp"
+#include "actors/operations/job.hpp"
 #include "backends/cloud/ceph_admin.hpp"
 
 #include <mutex>
@@ -13,9 +13,8 @@ struct service_exited {};
 
 /// What the cloud's threads share. It outlives a restart of the actor, so that no process exists twice.
 struct cloud_host {
-  /// Makes this server the first member of a cluster. Blocks.
-  using founder = std::function<outcome<void>(const std::shared_ptr<const header>& head, const std::string& name,
-                                              const std::string& address)>;
+  /// Makes this server the first member of a cluster.
+  using founder = std::function<outcome<void>(job_context& job, const std::string& name, const std::string& address)>;
 
   cloud_host(services& shared, founder found);
 

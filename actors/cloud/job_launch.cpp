@@ -54,8 +54,7 @@ outcome<operation_record> begin_job(job_context& asked, job_set& jobs, cloud_hos
   if (!plan.found.problems.empty()) return fail(fault::invalid, joined(plan.found.problems, "; "));
   TRY(store_spec(asked, plan, job_unchanged));
   fails_at_point("cloud.init/accepted");
-  if (!plan.founder_name.empty())
-    TRY(asked.blocking([&] { return host.found_cluster(asked.head, plan.founder_name, plan.founder_address); }));
+  if (!plan.founder_name.empty()) TRY(host.found_cluster(asked, plan.founder_name, plan.founder_address));
   fails_at_point("cloud.init/founded");
   // The reply waits for the record, by which a repeated request finds this operation.
   awaited<outcome<operation_record>> begun;

@@ -1,9 +1,11 @@
 #include "actors/cluster/job_requests.hpp"
 
 #include "actors/cluster/evacuation.hpp"
+#include "actors/cluster/follower.hpp"
 #include "actors/cluster/healing.hpp"
 #include "actors/cluster/instance_move.hpp"
 #include "actors/cluster/member_change.hpp"
+#include "actors/cluster/membership.hpp"
 #include "actors/cluster/placement.hpp"
 #include "actors/cluster/rebalancing.hpp"
 #include "actors/instances/instance_relocation.hpp"
@@ -237,11 +239,33 @@ outcome<job_request> plan_job(services& with, const heal_member& request) {
                      run};
 }
 
+outcome<void> catch_up_with_cluster(job_context& job) {
+  constexpr std::chrono::minutes patience{2};
+  return job.step(catch_up_step, [&]() -> outcome<void> {
+    awaited<outcome<void>> done;
+    ask<void>(job.actor(), job.with.find(role::follower), catch_up{}, done);
+    TRY(job.await_records(patience, [&] { return done.is_ready(); }));
+    auto self = known_peer(job.with, job.self());
+    if (!self) return fail(fault::cancelled, "The server has left its cluster");
+    if (!done.is_ready())
+      return fail(fault::unavailable, "The cluster has not reached this server at " + self->address +
+                                          ". It joins as soon as that works; to cancel, run \"troupe cluster remove "
+                                          "--force " +
+                                          self->name + "\" on a member");
+    return done.get().map_error([](const error& why) {
+      return error{why.code, "The server has joined, but lacks " + why.message};
+    });
+  });
+}
+
 outcome<void> resume_job(job_context& job) {
-  if (!is_clustered(job.records())) return fail(fault::cancelled, "The server has left its cluster");
   auto [kind, entity, metadata] = job.operation().read([](schema::Operation::Reader op) {
     return std::tuple{text(op.getKind()), text(op.getEntity()), try_parse_json(view(op.getMetadata()))};
   });
+  bool is_member = is_clustered(job.records());
+  if (kind == "cluster.found" || kind == "cluster.join") // the token came with the request
+    return is_member ? catch_up_with_cluster(job) : job_interrupted();
+  if (!is_member) return fail(fault::cancelled, "The server has left its cluster");
   if (kind == "volume.copy") return check_copy_created(job);
   if (kind == "cluster.restore-backup") return job_interrupted(); // the backup came with the request
   if (kind == "cluster.rebalance") return resume_rebalancing(job);

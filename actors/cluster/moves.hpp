@@ -33,6 +33,11 @@ struct heal_member {
   std::shared_ptr<const header> head = internal_header();
 };
 
+/// Work without an operation of its own that waits for actors or members. It runs on a fiber, and answers by itself.
+struct fiber_work {
+  std::function<void()> run;
+};
+
 /// Answered with a RebalancePlan. Nothing is moved.
 struct show_rebalancing {
   message<schema::RebalancePost> request;

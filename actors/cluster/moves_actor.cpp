@@ -42,6 +42,7 @@ operation_record forecast_of(const services& with, const job_request& request) {
 
 const char* why_busy(std::string_view kind) {
   if (kind == "cluster.restore-backup") return "The cluster is already being restored";
+  if (kind == "cluster.found" || kind == "cluster.join") return "This server is already joining a cluster";
   if (kind == "cluster.rebalance") return "The cluster is already being rebalanced";
   return kind == "cluster.heal" ? "The member's instances are already failing over"
                                 : "The member is already being evacuated or restored";
@@ -140,6 +141,7 @@ caf::behavior moves(caf::event_based_actor* self, services& with) {
   watch_load(me);
   handlers own{
       [me](const job_request& request) { return begin_job(me, request); },
+      [me](const fiber_work& work) { me->jobs->spawn(internal_header(), [work](job_context&) { work.run(); }); },
       [me](const move_to_member& request) { return begin_job(me, plan_job(me->with, me->self, request)); },
       [me](const copy_to_member& request) { return begin_job(me, plan_job(me->with, request)); },
       [me](const envelope<schema::ClusterMemberStatePost>& request) {

@@ -13,6 +13,8 @@ std::span<const job_kind> job_kinds() {
       {"cluster.heal", role::moves},
       {"cluster.rebalance", role::moves},
       {"cluster.restore-backup", role::moves, schema::CancelEffect::NO},
+      {"cluster.found", role::moves, schema::CancelEffect::NO},
+      {"cluster.join", role::moves, schema::CancelEffect::NO},
       {"backup_job.run", role::backups},
       {"backup_job.verify", role::backups},
       {"backup_job.restore", role::backups},

@@ -1,11 +1,9 @@
 #include "gateway/apply/user_projects.hpp"
 
-#include "actors/operations/helper_steps.hpp"
 #include "gateway/apply/apply.hpp"
 #include "gateway/trust/door.hpp"
 #include "gateway/trust/trust.hpp"
 #include "messages/json_text.hpp"
-#include "messages/try.hpp"
 
 #include <nlohmann/json.hpp>
 #include <pwd.h>
@@ -82,15 +80,15 @@ void user_projects::create(uint32_t uid, then_type then) {
 
 // An existing project must not be adopted: it may be another user's.
 void user_projects::begin_apply(uint32_t uid) {
-  auto apply = [&]() -> outcome<void> {
-    if (with_.db.read().get(table::projects, project_of_user(uid))) return {};
-    auto user = TRY(find_host_user(uid));
-    auto document = dump_json(document_for(user, TRY(pool_for_users(with_.db.read()))));
-    auto post = message<schema::ApplyPost>::make([&](auto out) { out.setDocument(document); });
-    return run_operation_and_wait(with_, role::apply,
-                                  begin_changes{{std::make_shared<header>(header{unix_principal(uid)}), post}});
-  };
-  finish(uid, apply());
+  if (with_.db.read().get(table::projects, project_of_user(uid))) return finish(uid, {});
+  auto document = find_host_user(uid).and_then([&](const host_user& user) {
+    return pool_for_users(with_.db.read()).map([&](const std::string& pool) { return document_for(user, pool); });
+  });
+  if (!document) return finish(uid, tl::unexpected{document.error()});
+  auto post = message<schema::ApplyPost>::make([&](auto out) { out.setDocument(dump_json(*document)); });
+  run_through(role::rest_door, with_, role::apply,
+              begin_changes{{std::make_shared<header>(header{unix_principal(uid)}), post}},
+              std::bind_front(&user_projects::finish, this, uid));
 }
 
 void user_projects::finish(uint32_t uid, const outcome<void>& done) {

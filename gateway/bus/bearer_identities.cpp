@@ -1,8 +1,6 @@
-#include "actors/operations/helper_steps.hpp"
 #include "gateway/bus/ask.hpp"
 #include "gateway/bus/methods.hpp"
 #include "gateway/views/identity_access.hpp"
-#include "messages/try.hpp"
 
 namespace troupe::on_bus {
 
@@ -14,13 +12,18 @@ kj::Promise<void> create_bearer(const call_ptr& c) {
 
 kj::Promise<void> issue_bearer_token(const call_ptr& c) {
   auto work = [&context = c->at.of->context, head = c->at.head, names = c->at.names,
-               expiry = text(c->params<schema::IdentityBearerTokenPost>().getExpiry())]()
-      -> outcome<message<schema::IdentityBearerToken>> {
-    auto issue = TRY(plan_bearer_token(head, context.with, context.listeners, names, expiry));
-    TRY(run_operation_and_wait(context.with, role::identities, issue.change));
-    return message<schema::IdentityBearerToken>::make([&](auto out) { out.setToken(issue.token); });
+               expiry = text(c->params<schema::IdentityBearerTokenPost>().getExpiry())] {
+    return plan_bearer_token(head, context.with, context.listeners, names, expiry);
   };
-  return reply_from_blocking_thread(c, work);
+  auto commit = [&with = c->at.with()](token_issue&& issue) {
+    return answered_by<std::string>([&](auto answer) {
+      run_through(role::bus_door, with, role::identities, issue.change,
+                  [answer, issue](const outcome<void>& done) { answer(done.map([&] { return issue.token; })); });
+    });
+  };
+  return on_blocking_thread(c->at, work).then(commit).then([c](std::string&& token) {
+    reply(c, message<schema::IdentityBearerToken>::make([&](auto out) { out.setToken(token); }));
+  });
 }
 
 kj::Promise<void> revoke_bearer_token(const call_ptr& c) {

@@ -235,7 +235,8 @@ struct served_request {
       case asked_kind::CATCH_UP:
         return complete(role::follower, letter{catch_up{text(request.getCatchUp())}});
       case asked_kind::RECOVER_VOLUMES:
-        return on_blocking_thread([&with = with, by = head] { return as_reply(recover_all(with, {}, by)); });
+        return post(with.find(role::moves),
+                    fiber_work{[me = *this] { me.replying()(recover_all(me.with, {}, me.head)); }});
       case asked_kind::HAND_OVER_VOTE:
         return complete(role::members, letter{relieve_member{sender}});
       case asked_kind::HEALTH:

@@ -45,6 +45,7 @@ public:
 
   member_measures& measures() { return *measures_; }
   recent_placements& placements() { return placements_; }
+  std::atomic<bool> is_entering = false; // this server founds or joins a cluster
   /// Serves a bus session of the member `via` on the socket, for the client `who`. Event loop thread only.
   std::function<void(member_id via, const http_peer& peer, principal who, unique_fd socket)> serve_bus;
   /// `send` takes the calls to the bus thread. Earlier calls have waited for it.

@@ -1,28 +1,25 @@
 #include "gateway/cluster/entering.hpp"
 
-#include "actors/cluster/follower.hpp"
+#include "actors/cluster/job_requests.hpp"
 #include "actors/cluster/member_change.hpp"
 #include "actors/cluster/members.hpp"
 #include "actors/cluster/membership.hpp"
 #include "actors/config/server_keys.hpp"
 #include "actors/daemon/server.hpp"
 #include "actors/images/instance_image.hpp"
-#include "actors/operations/helper_steps.hpp"
 #include "gateway/cluster/cluster_door.hpp"
-#include "gateway/trust/door.hpp"
 #include "gateway/trust/join_secret.hpp"
 #include "gateway/trust/server_certificate.hpp"
 #include "gateway/trust/tls_listeners.hpp"
 #include "messages/json.hpp"
 #include "messages/json_read.hpp"
 #include "messages/release.hpp"
+#include "messages/try.hpp"
 
 #include <nlohmann/json.hpp>
 
 namespace troupe {
 namespace {
-
-constexpr std::chrono::minutes join_patience{2};
 
 // `lxd init` puts the token where the password was.
 outcome<void> read_join_token(cluster_entry& into, schema::ClusterPut::Reader put) {
@@ -46,11 +43,12 @@ outcome<void> read_join_token(cluster_entry& into, schema::ClusterPut::Reader pu
   return {};
 }
 
-outcome<void> listen_as_member(const services& with, const std::shared_ptr<const header>& head,
-                               const std::string& address) {
+const job_step listen_step{"listen", "Listen on the member's address"}, enter_step{"enter", "Enter the cluster"};
+
+outcome<void> listen_as_member(job_context& job, const std::string& address) {
   config_map config{{"cluster.https_address", address}};
-  if (server_text(with.db.read(), "core.https_address").empty()) config.emplace("core.https_address", address);
-  return run_operation_and_wait(with, role::server, change_server_config{head, std::move(config), true});
+  if (server_text(job.records(), "core.https_address").empty()) config.emplace("core.https_address", address);
+  return job.run(role::server, change_server_config{job.head, std::move(config), true}, on_cancel::finish);
 }
 
 pair_record record_of(const key_pair& pair) {
@@ -78,32 +76,31 @@ outcome<message<schema::JoinAnswer>> ask_to_join(const services& with, const clu
   auto as = tls_identity::make_client(server.certificate, server.key);
   outcome<std::string> got;
   for (auto& address : entry.members) {
-    auto result = std::make_shared<std::promise<outcome<std::string>>>();
+    awaited<outcome<std::string>> result;
     cluster_door::of(with)->call_by_rest(member_way{{}, address, entry.fingerprint, as},
-                                         {"POST", "/internal/cluster/join", to_json(request)},
-                                         [result](outcome<std::string> json) { result->set_value(std::move(json)); });
-    got = result->get_future().get();
+                                         {"POST", "/internal/cluster/join", to_json(request)}, result);
+    got = result.get();
     if (got || got.error().code != fault::unavailable) break;
   }
   return got.and_then(parse_json_text).and_then(message_from<schema::JoinAnswer>);
 }
 
-outcome<void> await_catching_up(const services& with, const cluster_entry& entry) try {
-  auto result = std::make_shared<std::promise<outcome<void>>>();
-  auto coming = result->get_future();
-  ask_through<void>(
-      role::rest_door, with, role::follower,
-      [result = std::move(result)](const outcome<void>& done) { result->set_value(done); }, catch_up{});
-  if (coming.wait_for(join_patience) != std::future_status::ready)
-    return fail(fault::unavailable,
-                "The cluster has not reached this server at " + entry.address +
-                    ". It joins as soon as that works; to cancel, run \"troupe cluster remove --force " + entry.name +
-                    "\" on a member");
-  return coming.get().map_error([](const error& why) {
-    return error{why.code, "The server has joined, but lacks " + why.message};
-  });
-} catch (const std::future_error&) {
-  return fail(fault::cancelled, "The server is stopping");
+outcome<void> become_member(job_context& job, const cluster_entry& entry) {
+  auto server =
+      TRY(job.blocking([&] { return load_or_make_server_certificate(job.with.dir.path, job.with.server_name); }));
+  auto own = TRY(job.blocking(make_member_certificate));
+  auto request = introduction_of(entry, own);
+  change_plan plan = [=, head = job.head](const snapshot& records) {
+    return request.read([&](auto r) { return founding_batch(records, *head, r, record_of(own), record_of(server)); });
+  };
+  if (!entry.members.empty()) {
+    auto welcome = TRY(ask_to_join(job.with, entry, server, request));
+    plan = [=](const snapshot& records) {
+      bool as_witness = entry.request.read([](auto put) { return put.getWitness(); });
+      return welcome.read([&](auto w) { return joining_batch(records, w, record_of(own), as_witness); });
+    };
+  }
+  return job.ask<void>(role::members, letter{change_members{plan}});
 }
 
 } // namespace
@@ -131,43 +128,27 @@ outcome<cluster_entry> read_entry(const services& with, const message<schema::Cl
   });
 }
 
-outcome<void> enter_cluster(services& with, tls_listeners& listeners, const std::shared_ptr<const header>& head,
-                            const cluster_entry& entry) {
-  static std::mutex one_at_a_time;
-  std::unique_lock entering{one_at_a_time, std::try_to_lock};
-  if (!entering || is_clustered(with.db.read())) return fail(fault::busy, "This server is already joining a cluster");
-  auto server = listen_as_member(with, head, entry.address).and_then([&] {
-    return load_or_make_server_certificate(with.dir.path, with.server_name);
-  });
-  auto own = server ? make_member_certificate() : server;
-  if (!own) return tl::unexpected{own.error()};
-  auto request = introduction_of(entry, *own);
-  change_plan plan = [=](const snapshot& records) {
-    return request.read([&](auto r) { return founding_batch(records, *head, r, record_of(*own), record_of(*server)); });
-  };
-  if (!entry.members.empty()) {
-    auto welcome = ask_to_join(with, entry, *server, request);
-    if (!welcome) return tl::unexpected{welcome.error()};
-    plan = [=](const snapshot& records) {
-      bool as_witness = entry.request.read([](auto put) { return put.getWitness(); });
-      return welcome->read([&](auto w) { return joining_batch(records, w, record_of(*own), as_witness); });
-    };
-  }
-  if (auto done = read_answer<void>(ask_and_wait(with.system, with.find(role::members), change_members{plan})); !done)
-    return done;
-  listeners.apply();
-  auto done = await_catching_up(with, entry);
-  listeners.apply(); // with the cluster's certificate
+outcome<void> enter_cluster(job_context& job, tls_listeners& listeners, const cluster_entry& entry) {
+  auto door = cluster_door::of(job.with);
+  if (is_clustered(job.records()) || door->is_entering.exchange(true))
+    return fail(fault::busy, "This server is already joining a cluster");
+  std::shared_ptr<void> entering{nullptr, [door](void*) { door->is_entering = false; }};
+  auto use_certificates = [&] { return job.blocking([&] { return listeners.apply(), outcome<void>{}; }); };
+  job.plan({listen_step, enter_step, catch_up_step});
+  TRY(job.step(listen_step, [&] { return listen_as_member(job, entry.address); }));
+  TRY(job.step(enter_step, [&] { return become_member(job, entry).and_then(use_certificates); }));
+  auto done = catch_up_with_cluster(job);
+  TRY(use_certificates()); // now also the cluster's
   return done;
 }
 
-outcome<void> found_cluster(services& with, tls_listeners& listeners, const std::shared_ptr<const header>& head,
-                            const std::string& name, const std::string& address) {
+outcome<void> found_cluster(tls_listeners& listeners, job_context& job, const std::string& name,
+                            const std::string& address) {
   auto request = message<schema::ClusterPut>::make([&](schema::ClusterPut::Builder put) {
     put.setServerName(name);
     put.setServerAddress(address);
   });
-  return read_entry(with, request).and_then([&](auto&& entry) { return enter_cluster(with, listeners, head, entry); });
+  return enter_cluster(job, listeners, TRY(read_entry(job.with, request)));
 }
 
 } // namespace troupe

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/messaging/services.hpp"
+#include "actors/operations/job.hpp"
 #include "actors/records/members.hpp"
 
 namespace troupe {
@@ -16,11 +16,10 @@ struct cluster_entry {
 };
 outcome<cluster_entry> read_entry(const services& with, const message<schema::ClusterPut>& request);
 
-/// Blocks until this server is a member, and has the cluster's pools and networks.
-outcome<void> enter_cluster(services& with, tls_listeners& listeners, const std::shared_ptr<const header>& head,
-                            const cluster_entry& entry);
+/// Returns when this server is a member, and has the cluster's pools and networks.
+outcome<void> enter_cluster(job_context& job, tls_listeners& listeners, const cluster_entry& entry);
 /// The same for the first member.
-outcome<void> found_cluster(services& with, tls_listeners& listeners, const std::shared_ptr<const header>& head,
-                            const std::string& name, const std::string& address);
+outcome<void> found_cluster(tls_listeners& listeners, job_context& job, const std::string& name,
+                            const std::string& address);
 
 } // namespace troupe

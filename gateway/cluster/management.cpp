@@ -49,13 +49,6 @@ void bid_farewell(const services& with, const member_facts& gone, const cluster_
   with.cluster->network()->bid_farewell(gone, [then] { then({}); });
 }
 
-void after_operation(const cluster_management& it, const outcome<operation_record>& begun,
-                     const cluster_management::done& then) {
-  if (!begun) return then(tl::unexpected{begun.error()});
-  auto ended = [then](const outcome<operation_record>& record) { then(record.and_then(outcome_of)); };
-  ask_through<operation_record>(it.door, it.with, role::operations, ended, await_operation{id_of(*begun)});
-}
-
 // Keys that all members share are refused when the part is stored, with a message of their own.
 outcome<void> check_member_keys(table where, const std::string& type, const config_map& config) {
   std::vector<config_key> known;
@@ -111,16 +104,8 @@ void cluster_management::enter(tls_listeners& listeners, const message<schema::C
                   .description = founds ? "Creating cluster" : "Joining cluster",
                   .entity = "cluster-member/" + entry->name,
                   .head = head};
-  auto begun = [it = *this, &listeners, entry, then](const outcome<operation_record>& record) {
-    then(record);
-    if (!record) return;
-    auto end = [it, id = id_of(*record)](const outcome<void>& result) {
-      post(it.with.find(role::operations), finish_live{id, result});
-    };
-    auto work = [it, &listeners, entry, end] { end(enter_cluster(it.with, listeners, it.head, *entry)); };
-    if (!it.with.long_work->submit(work)) end(fail(fault::busy, "The server is stopping"));
-  };
-  ask_through<operation_record>(door, with, role::operations, begun, live);
+  auto run = [&listeners, entry = *entry](job_context& job) { return enter_cluster(job, listeners, entry); };
+  ask_through<operation_record>(door, with, role::moves, then, job_request{live, {}, run});
 }
 
 void cluster_management::change(change_plan plan, const done& then) const {
@@ -162,8 +147,8 @@ void cluster_management::remove_member(const std::string& name, bool force, cons
     moved ? remove({}) : then(fail(moved.error().code, result.error().message + ". " + moved.error().message));
   };
   auto rescuing = [it = *this, rescued, then](const outcome<operation_record>& begun) {
-    !begun&& begun.error().code == fault::busy ? then(tl::unexpected{begun.error()})
-                                               : after_operation(it, begun, rescued);
+    if (!begun) return (begun.error().code == fault::busy ? then : done{rescued})(tl::unexpected{begun.error()});
+    run_through(it.door, it.with, role::operations, find_operation{id_of(*begun)}, rescued);
   };
   ask_through<operation_record>(door, with, role::moves, rescuing,
                                 heal_member{member->id, heal_member::cause::removal, head});
@@ -189,10 +174,7 @@ void cluster_management::set_addresses(const config_map& addresses, const done& 
          [it = *this, own = plan->own, then](const outcome<void>& told) {
            cluster_door::of(it.with)->members_changed();
            if (!told || own.empty()) return then(told);
-           ask_through<operation_record>(
-               it.door, it.with, role::server,
-               [it, then](const outcome<operation_record>& begun) { after_operation(it, begun, then); },
-               change_server_config{it.head, own, true});
+           run_through(it.door, it.with, role::server, change_server_config{it.head, own, true}, then);
          });
 }
 

@@ -5,8 +5,8 @@
 #include "actors/cluster/membership.hpp"
 #include "messages/json_read.hpp"
 #include "persist/replication/log.hpp"
+#include "runtime/awaited.hpp"
 
-#include <future>
 #include <nlohmann/json.hpp>
 
 namespace troupe {
@@ -23,13 +23,9 @@ auto log_order(const message<schema::LogPosition>& of) {
 
 outcome<roll_call> call_the_roll(const services& with) {
   auto all = all_members(with.db.read());
-  std::vector<std::future<outcome<std::string>>> answers;
-  for (auto& one : all) {
-    auto result = std::make_shared<std::promise<outcome<std::string>>>();
-    answers.push_back(result->get_future());
-    call_member_by_rest(with, one.id, {"GET", "/internal/cluster/log"},
-                        [result](outcome<std::string> json) { result->set_value(std::move(json)); });
-  }
+  std::vector<awaited<outcome<std::string>>> answers(all.size());
+  for (size_t i = 0; i < all.size(); ++i)
+    call_member_by_rest(with, all[i].id, {"GET", "/internal/cluster/log"}, answers[i]);
   roll_call out;
   auto own = own_log_position(with);
   auto now = with.cluster->now();

@@ -126,16 +126,7 @@ void oidc_gate::enter(const oidc_login& login, const std::string& address, std::
     });
   };
   note_login request{head, login.email, login.name, login.subject, login.groups, login.told_at};
-  ask_through<operation_record>(
-      role::rest_door, with_, role::identities,
-      [&with = with_, settle](const outcome<operation_record>& begun) {
-        if (!begun) return settle(tl::unexpected{begun.error()});
-        ask_through<operation_record>(
-            role::rest_door, with, role::operations,
-            [settle](const outcome<operation_record>& ended) { settle(ended.and_then(outcome_of)); },
-            await_operation{begun->read([](auto op) { return text(op.getId()); })});
-      },
-      request);
+  run_through(role::rest_door, with_, role::identities, request, settle);
 }
 
 void oidc_gate::forget(const std::string& user) {

@@ -1,6 +1,5 @@
 #include "gateway/rest/bearer_identities.hpp"
 
-#include "actors/operations/helper_steps.hpp"
 #include "gateway/views/identity_access.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
@@ -16,12 +15,18 @@ void post_bearer_identities(const rest_request& from) {
 }
 
 void post_bearer_token(const rest_request& from) {
-  reply_from_blocking_thread(from, [from]() -> outcome<std::string> {
+  auto issue_token = [from]() -> outcome<void> {
     auto expiry = TRY(body_of<schema::IdentityBearerTokenPost>(from)).read([](auto p) { return text(p.getExpiry()); });
     auto issue = TRY(plan_bearer_token(from.head, from.with(), from.context.listeners, from.parameters, expiry));
-    TRY(run_operation_and_wait(from.with(), role::identities, issue.change));
-    return dump_json(nlohmann::json{{"token", issue.token}});
+    run_through(role::rest_door, from.with(), role::identities, issue.change, [from, issue](const outcome<void>& done) {
+      done ? reply_sync(from, dump_json(nlohmann::json{{"token", issue.token}})) : reply_error(from, done.error());
+    });
+    return {};
+  };
+  bool taken = from.with().blocking.submit([from, issue_token] {
+    if (auto begun = issue_token(); !begun) reply_error(from, begun.error());
   });
+  if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
 void delete_bearer_token(const rest_request& from) {

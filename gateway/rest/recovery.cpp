@@ -56,11 +56,10 @@ void post_recover_validate(const rest_request& from) {
 void post_recover_import(const rest_request& from) {
   auto pools = pools_of(from);
   if (!pools) return reply_error(from, pools.error());
-  reply_from_blocking_thread(
-      from, [&with = from.with(), pools = std::move(*pools), head = from.head]() -> outcome<std::string> {
-        auto done = recover_all(with, pools, head);
-        return done ? outcome<std::string>{"{}"} : tl::unexpected{done.error()};
-      });
+  reply_from_fiber(from, [&with = from.with(), pools = std::move(*pools), head = from.head]() -> outcome<std::string> {
+    auto done = recover_all(with, pools, head);
+    return done ? outcome<std::string>{"{}"} : tl::unexpected{done.error()};
+  });
 }
 
 } // namespace troupe

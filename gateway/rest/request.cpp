@@ -1,5 +1,6 @@
 #include "gateway/rest/request.hpp"
 
+#include "actors/cluster/moves.hpp"
 #include "actors/operations/operation_view.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/members.hpp"
@@ -154,6 +155,13 @@ void reply_from_blocking_thread(const rest_request& to, std::function<outcome<st
     to.answer.send(std::move(response));
   });
   if (!taken) reply_error(to, {fault::busy, "The server is overloaded; try again"});
+}
+
+void reply_from_fiber(const rest_request& to, const std::function<outcome<std::string>()>& work) {
+  post(to.with().find(role::moves), fiber_work{[to, work] {
+         auto result = work();
+         result ? reply_sync(to, *result) : reply_error(to, result.error());
+       }});
 }
 
 outcome<nlohmann::json> json_body(const rest_request& from) {

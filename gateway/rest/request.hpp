@@ -72,6 +72,8 @@ void ask_sync(const rest_request& from, role whom, const std::string& location, 
 
 /// Work that reads much or from the host: on a blocking thread; its outcome is the metadata of a sync answer.
 void reply_from_blocking_thread(const rest_request& to, std::function<outcome<std::string>()> work);
+/// The same for work that waits for actors, and does not block.
+void reply_from_fiber(const rest_request& to, const std::function<outcome<std::string>()>& work);
 
 // ---- reading the request
 

@@ -1,5 +1,7 @@
 #include "gateway/trust/door.hpp"
 
+#include "actors/operations/helper_steps.hpp"
+#include "actors/operations/operation_record.hpp"
 #include "runtime/actor_error.hpp"
 
 #include <caf/event_based_actor.hpp>
@@ -31,6 +33,16 @@ void ask_untyped(role door, const services& with, role whom, letter request,
     then({{}, to_caf({fault::busy, "This component of the server is being restarted; try again"})});
   };
   post(with.find(door), door_work{std::move(work)});
+}
+
+void run_through(role door, const services& with, role whom, letter request,
+                 const std::function<void(const outcome<void>&)>& then) {
+  auto ended = [then](const outcome<operation_record>& record) { then(record.and_then(outcome_of)); };
+  auto begun = [door, &with, ended](const outcome<operation_record>& record) {
+    record ? ask_through<operation_record>(door, with, role::operations, ended, await_operation{id_of(*record)})
+           : ended(record);
+  };
+  ask_through<operation_record>(door, with, whom, begun, std::move(request));
 }
 
 principal unix_principal(uint32_t uid) { return {user_name(uid), "unix", "@", uid}; }

@@ -31,4 +31,8 @@ void ask_through(role door, const services& with, role whom, Then then, question
   ask_untyped(door, with, whom, std::move(request), into_outcome<Reply>(std::move(then)));
 }
 
+/// Asks that role for an operation. `then` gets its result, or why it did not begin.
+void run_through(role door, const services& with, role whom, letter request,
+                 const std::function<void(const outcome<void>&)>& then);
+
 } // namespace troupe

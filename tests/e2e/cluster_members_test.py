@@ -191,17 +191,17 @@ class ComingAndGoing(ClusterTest):
         self.voter.lxc("init", "--empty", "again", "--target", gone.member)
         self.voter.lxc("delete", "again")
 
-    def test_a_joining_member_is_not_marked_offline(self):
-        threshold, new = 8, self.spare
-        self.leader.lxc("config", "set", "cluster.offline_threshold", str(threshold))
-        self.addCleanup(self.leader.lxc, "config", "set", "cluster.offline_threshold", "3")
+    def test_a_join_resumes_after_a_crash(self):
+        new = self.spare
         self.leader.lxc("cluster", "remove", new.member)
-        time.sleep(threshold)  # the leader has now led for longer than the threshold
-        with EventStream(self.leader.dir, 60, filter=">", type="lifecycle") as stream:
-            self.cluster.join(new, self.leader)
-            actions = (frame["metadata"]["action"] for frame in stream if frame["type"] == "lifecycle")
-            self.assertEqual(next(one for one in actions if one in ("cluster-member-offline", "cluster-member-joined")), "cluster-member-joined")
-        self.assertEqual(self.leader.members()[new.member]["status"], "Online")
+        new.must("POST", "/internal/faults", {"arm": "cluster.join/enter/acted=kill"})
+        url = new.request("PUT", "/1.0/cluster", {"enabled": True, "server_address": new.https, "cluster_token": self.cluster.token(new.member, self.leader)})[1]["operation"]
+        new.process.wait(60)
+        new.start()
+        ended = new.get(f"{url}/wait?recursion=1")
+        self.assertEqual((ended["state"], ended["steps"][-1]["kind"]), ("succeeded", "catch-up"), ended["err"])
+        new.create("joined", new.member)
+        new.delete("joined")
 
     def test_tokens(self):
         new, join = self.spare, lambda token, **more: new.outcome("PUT", "/1.0/cluster", {"enabled": True, "cluster_token": token, **more})[1]

@@ -63,7 +63,7 @@ void post_placement(const rest_request& from) {
 void post_cluster_recovery(const rest_request& from) {
   auto body = body_of<schema::ClusterRecovery>(from);
   if (!body) return reply_error(from, body.error());
-  reply_from_blocking_thread(from, [from, request = *body] {
+  reply_from_fiber(from, [from, request = *body] {
     return recover_quorum(from.with(), *from.head, request).map(to_json<schema::ClusterRecovery>);
   });
 }
