@@ -56,10 +56,13 @@ void post_join(const rest_request& from) {
     done ? welcome_member(from, name) : reply_error(from, done.error());
   };
   if (!is_clustered(from.with().db.read())) return reply_error(from, {fault::forbidden, "not authorized"});
-  management_for(from).accept_password(
-      secret, name, from.http->peer.shown->fingerprint, [from, plan, admitted](const outcome<void>& good) {
-        good ? ask<void>(from, role::members, admitted, change_members{plan}) : admitted(good);
-      });
+  auto admit = [from, plan, admitted](const outcome<void>& good) {
+    good ? ask<void>(from, role::members, admitted, change_members{plan}) : admitted(good);
+  };
+  // Another member may have issued the token a moment ago.
+  cluster_door::of(from.with())->after_catching_up([from, admit, name = name, secret = secret] {
+    management_for(from).accept_password(secret, name, from.http->peer.shown->fingerprint, admit);
+  });
 }
 
 void get_peers(const rest_request& from) {
