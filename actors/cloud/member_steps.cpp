@@ -118,7 +118,7 @@ outcome<void> await_failover(const cloud_job& job) {
   if (!find_member(job.records(), id)) return {};
   auto begun =
       job.context.ask<operation_record>(role::moves, heal_member{id, heal_member::cause::operator_asks, job.head});
-  if (!begun && (begun.error().code == fault::busy || begun.error().code == fault::unavailable))
+  if (!begun && begun.error().code != fault::precondition) // that one: there is nothing to fail over
     return tl::unexpected{begun.error()};
   if (begun)
     static_cast<void>(job.context.await(id_of(*begun), on_cancel::cancel)); // what cannot fail over has a warning
