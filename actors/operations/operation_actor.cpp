@@ -293,7 +293,11 @@ handlers saga_handlers(operation_ptr op) {
 
 // ---- the beginning
 
-void refused(const operation_ptr& op, const error& why) {
+// A request's key is claimed in the project that it names, but stored in that of its operation.
+void refused(const operation_ptr& op, error why) {
+  if (why.code == fault::precondition && !op->head->request_id.empty() &&
+      op->with.db.read().get(table::operation_requests, request_key(*op->head)))
+    why = reused_request_id();
   op->accepted.deliver(why);
   op->record = in_state(op->record, state::FAILED, &why);
   quit(op, false); // who asked logs it

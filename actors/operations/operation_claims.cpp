@@ -18,8 +18,6 @@ outcome<void> check_id(std::string_view id) {
   return {};
 }
 
-error reused() { return {fault::already_exists, "This request id was used for another request"}; }
-
 // An operation on a resource outside projects belongs to no project or to `default`, whichever its request has named.
 std::optional<std::string_view> same_request_of_server(const snapshot& records, header head) {
   for (const auto* project : {"", "default"}) {
@@ -39,7 +37,7 @@ outcome<std::optional<claim_answer>> request_claims::begun(const std::string& ke
   if (!row) row = same_request_of_server(records, head);
   if (!row) return std::nullopt;
   auto [digest, operation] = read_request_row(*row);
-  if (digest != head.request_digest) return tl::unexpected{reused()};
+  if (digest != head.request_digest) return tl::unexpected{reused_request_id()};
   auto record = load<schema::Operation>(records, table::operations, operation);
   if (!record) return fail(fault::corrupt, "The operation of this request id no longer exists");
   return claim_answer{*record, {}};
@@ -65,7 +63,7 @@ answers<claim_answer> request_claims::take(const claim_request& request) {
   if (*found) return **found;
   auto at = held_.find(key);
   if (at == held_.end()) return grant(key, head);
-  if (at->second.digest != head.request_digest) return reused();
+  if (at->second.digest != head.request_digest) return reused_request_id();
   auto later = promise_of(self_);
   at->second.waiting.push_back({request, later});
   return later;

@@ -29,6 +29,7 @@ void fill_common(schema::Operation::Builder op, const std::string& id, const std
   op.setLocation(location);
   op.setProject(head.project);
   op.setRequestId(head.request_id);
+  if (!head.request_id.empty()) op.setRequestDigest(head.request_digest);
   op.setParent(head.parent);
   op.setEntity(std::string{entity});
   op.setMetadata(metadata);
@@ -111,7 +112,6 @@ operation_record make_record(const begin_live& what, const std::string& id, cons
     auto* job = find_job_kind(what.kind);
     op.setCancelEffect(job ? job->cancel_effect : what.owner ? schema::CancelEffect::NOW : schema::CancelEffect::NO);
     op.setMayCancel(op.getCancelEffect() != schema::CancelEffect::NO);
-    if (job && !what.head->request_id.empty()) op.setRequestDigest(what.head->request_digest);
   });
 }
 
@@ -263,7 +263,6 @@ void add_copy(batch& into, const operation_record& record) {
   record.read([&](schema::Operation::Reader op) {
     add_to_history(into, op);
     if (!op.hasRequestDigest()) return;
-    // The repeat of a move goes to the instance's new member.
     into.writes.push_back({table::operation_requests,
                            request_key(op.getOwner(), view(op.getProject()), view(op.getRequestId())),
                            text(op.getRequestDigest()) + ' ' + id});

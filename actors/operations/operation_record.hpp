@@ -48,6 +48,11 @@ std::string entity_prefix(std::string_view entity);
 /// The entity under which the children of an operation are found.
 std::string children_of(std::string_view operation);
 std::string request_key(const header& head);
+/// Whether an operation has begun under the request's id.
+inline bool is_repeat(const snapshot& records, const header& head) {
+  return !head.request_id.empty() && records.get(table::operation_requests, request_key(head));
+}
+inline error reused_request_id() { return {fault::already_exists, "This request id was used for another request"}; }
 struct request_row {
   std::string digest, operation;
 };

@@ -3,6 +3,7 @@
 #include "actors/cluster/placement_records.hpp"
 #include "actors/jobs/job_status.hpp"
 #include "actors/messaging/warnings.hpp"
+#include "actors/operations/job_kinds.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/cluster_features.hpp"
 #include "actors/records/field_values.hpp"
@@ -220,7 +221,20 @@ bool is_below(const routed_request& request, std::string_view pattern) {
          request.names.size() >= static_cast<size_t>(std::count(pattern.begin(), pattern.end(), '{'));
 }
 
+// A repeat goes where the first request went, although its resource may have moved or gone since.
+std::optional<member_id> to_first_request(const routing& it) {
+  auto& head = it.request.head;
+  if (head.request_id.empty() || it.reads()) return std::nullopt;
+  auto row = it.records.get(table::operation_requests, request_key(head));
+  auto first =
+      row ? load<schema::Operation>(it.records, table::operations, read_request_row(*row).operation) : std::nullopt;
+  if (!first) return std::nullopt;
+  auto owner = member_in_id(id_of(*first));
+  return is_over(state_of(*first)) || find_job_kind(*first) ? it.if_online(owner) : owner;
+}
+
 outcome<member_id> find_destination(const routing& it) {
+  if (auto first = to_first_request(it)) return *first;
   if (it.request.pattern == "/1.0") return to_target(it);
   for (auto& row : destination_rows)
     if (it.request.pattern.starts_with(row.pattern))

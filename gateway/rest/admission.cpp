@@ -40,7 +40,7 @@ void admit(rest_request request, const route& row, std::function<void(const rest
     return reply_error(request,
                        {fault::invalid, "plan must be true or false"}); // a typing error must not change anything
   if (!keyed && !plan) return then(request);
-  if (!row.one_saga)
+  if (row.change == starts::other || (plan && row.change != starts::operation))
     return reply_error(request, {fault::unsupported, plan ? "This request cannot be planned"
                                                           : "This request cannot have an Idempotency-Key"});
   if (!request.http->spool || !keyed) {

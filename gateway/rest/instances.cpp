@@ -1,5 +1,6 @@
 #include "actors/instances/instances.hpp"
 #include "actors/cluster/moves.hpp"
+#include "actors/operations/operation_record.hpp"
 #include "gateway/cluster/destination.hpp"
 #include "gateway/rest/all_projects.hpp"
 #include "gateway/rest/cluster/routes.hpp"
@@ -124,8 +125,9 @@ void post_instances(const rest_request& from) {
     return receive_migration(from, *body);
   auto onward = body->read(
       [&](auto post) { return destination_of_copy(from.with().db.read(), *from.head, post, named_target(from)); });
-  if (!onward) return reply_error(from, onward.error());
-  if (*onward != 0) return ask_async(from, role::moves, copy_to_member{{*body, from.head}, *onward});
+  // A repeat gets the first operation, even if the request would be refused by now.
+  if (!onward && !is_repeat(from.with().db.read(), *from.head)) return reply_error(from, onward.error());
+  if (onward.value_or(0) != 0) return ask_async(from, role::moves, copy_to_member{{*body, from.head}, *onward});
   ask_async(from, role::instances, envelope<schema::CreateInstance>{*body, from.head});
 }
 

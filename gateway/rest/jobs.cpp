@@ -13,11 +13,6 @@ std::string job_type_of(const rest_request& from) {
 
 job_request_head about_job(const rest_request& from) { return {from.head, from.parameter(0)}; }
 
-void begin_action(const rest_request& from, const question<operation_record>& request) {
-  if (from.head->plan) return reply_error(from, {fault::unsupported, "This request cannot be planned"});
-  ask_async(from, role::backups, request);
-}
-
 } // namespace
 
 void get_job_state(const rest_request& from) {
@@ -29,7 +24,7 @@ void get_job_state(const rest_request& from) {
 void post_job_state(const rest_request& from) {
   auto body = body_of<schema::JobStatePost>(from);
   if (!body) return reply_error(from, body.error());
-  begin_action(from, start_job_action{about_job(from), job_type_of(from), *body});
+  ask_async(from, role::backups, start_job_action{about_job(from), job_type_of(from), *body});
 }
 
 void get_stored_backups(const rest_request& from) {
@@ -43,13 +38,13 @@ void get_stored_backups(const rest_request& from) {
 }
 
 void delete_stored_backup(const rest_request& from) {
-  begin_action(from, use_stored_backup{about_job(from), from.parameter(1), std::nullopt});
+  ask_async(from, role::backups, use_stored_backup{about_job(from), from.parameter(1), std::nullopt});
 }
 
 void post_stored_backup(const rest_request& from) {
   auto body = body_of<schema::StoredBackupPost>(from);
   if (!body) return reply_error(from, body.error());
-  begin_action(from, use_stored_backup{about_job(from), from.parameter(1), *body});
+  ask_async(from, role::backups, use_stored_backup{about_job(from), from.parameter(1), *body});
 }
 
 void get_stored_file(const rest_request& from) {

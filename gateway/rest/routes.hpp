@@ -18,14 +18,17 @@ enum class access : uint8_t {
   member,  // the other members of the cluster, in whosever name
 };
 
+/// What a request starts that changes something. Only a single operation can have an idempotency key.
+enum class starts : uint8_t { other, job_without_plan, operation };
+
 /// One row per method and path. `{x}` matches one segment, `{x...}` the rest of the path.
 struct route {
   std::string_view method;
   std::string_view pattern;
   access who;
   rest_handler handle;
-  bool upload = false;  // the body is spooled to a file instead of held in memory
-  bool one_saga = true; // what changes something begins exactly one operation: it can be planned and made idempotent
+  bool upload = false; // the body is spooled to a file instead of held in memory
+  starts change = starts::operation;
   bool takes_files = false;            // a body of type application/octet-stream is spooled, another one is not
   const resource_kind* kind = nullptr; // if it is one of the kind's standard routes
 };

@@ -218,7 +218,12 @@ class OneSystem(ClusterTest):
     def test_a_repeated_request_is_one_operation_from_any_member(self):
         begun = {one.request("POST", "/1.0/instances", {"source": {"type": "none"}}, {"Idempotency-Key": "once"})[1]["operation"] for one in self.cluster}
         self.assertEqual(len(begun), 1)
-        self.m1.get(begun.pop() + "/wait")
+        url = self.m1.get(begun.pop() + "/wait")["resources"]["instances"][0]
+        delete = ("DELETE", url, None, {"Idempotency-Key": "gone"})
+        deletion = self.m1.request(*delete)[1]["operation"]
+        for one in self.cluster:
+            self.assertEqual(one.get(f"{deletion}/wait")["status"], "Success")
+            self.assertEqual(one.request(*delete)[1]["operation"], deletion, one.member)
 
     def test_a_tenant_has_the_same_rights_at_every_member(self):
         self.m1.lxc("cluster", "group", "create", "tenants")

@@ -55,6 +55,14 @@ class OperationsTest(DaemonTest):
         self.assertEqual(self.create("k2", name, description="not the same")[0], 409)
         self.assertEqual(self.create("k2", self.daemon.name("another"))[0], 409)
 
+    def test_a_key_of_a_request_about_a_project_is_refused_for_another_one(self):
+        name = self.daemon.name("keyed")
+        self.daemon.request("POST", "/1.0/projects", {"name": name})
+        self.addCleanup(self.daemon.outcome, "DELETE", f"/1.0/projects/{name}")
+        url = f"/1.0/projects/{name}?project={name}"
+        self.assertEqual([self.keyed("k-project", "PATCH", url, {"description": text})[0] for text in ("one", "one", "two")], [200, 200, 409])
+        self.assertEqual(self.daemon.get(url)["description"], "one")
+
     def test_one_key_sent_many_times_at_once_begins_one_operation(self):
         name = self.daemon.name("crowd")
         self.addCleanup(self.delete, name)

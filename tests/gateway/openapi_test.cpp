@@ -68,11 +68,8 @@ std::map<std::string, tagged_entry> entries_of(const std::vector<group>& all) {
 
 bool is_public(const route& row) { return !row.pattern.starts_with("/internal") && !row.pattern.starts_with("/ui"); }
 std::string key_of(const route& row) { return std::string{row.method} + ' ' + std::string{row.pattern}; }
-bool takes_key(const route& row) { return row.one_saga && row.method != "GET" && row.method != "HEAD"; }
-// The actions of backup and replication jobs refuse it.
-bool can_be_planned(const route& row) {
-  return takes_key(row) && row.pattern.find("-jobs/{name}/") == row.pattern.npos;
-}
+bool takes_key(const route& row) { return row.change != starts::other && row.method != "GET" && row.method != "HEAD"; }
+bool can_be_planned(const route& row) { return takes_key(row) && row.change == starts::operation; }
 
 json reference(const std::string& section, const std::string& name) {
   return {{"$ref", "#/components/" + section + '/' + name}};

@@ -59,7 +59,7 @@ std::vector<route> routes_with_faults() {
   auto out = shipped_routes();
   if (!has_fault_points()) return out;
   out.push_back({"GET", "/internal/faults", access::admin, get_faults});
-  out.push_back({"POST", "/internal/faults", access::admin, post_faults, false, false});
+  out.push_back({"POST", "/internal/faults", access::admin, post_faults, false, starts::other});
   return out;
 }
 

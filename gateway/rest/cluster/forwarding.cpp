@@ -57,7 +57,8 @@ void find_member_for(const rest_request& one, const route& row, const serve_here
     });
   auto to = destination_of(one.with(), records, asked);
   if (!to)
-    return head.plan && row.one_saga ? reply_plan(one, tl::unexpected{to.error()}) : reply_error(one, to.error());
+    return head.plan && row.change == starts::operation ? reply_plan(one, tl::unexpected{to.error()})
+                                                        : reply_error(one, to.error());
   if (*to != own_member(records)) return pass_on_request(one, *to);
   if (row.method != "GET" && row.who != access::open && !row.upload && row.pattern.starts_with("/1.0"))
     bound_waiting(one);
